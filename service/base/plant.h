@@ -55,6 +55,8 @@ enum class Plant {
   kProducersExpireByLocalClock,
   // A forwarder repeats an append of unknown outcome.
   kForwarderRepeatsUnknown,
+  // A client is told "refused" although an earlier attempt of its append has an unknown outcome.
+  kRefusalHidesUnknown,
   // The condition of an append is judged against the high watermark.
   kConditionIsJudgedAtWatermark,
   // A session answer that was sent before a read began counts as proof for that read.
@@ -164,6 +166,10 @@ enum class Plant {
   kRefusalExpires,
   // A restart forgets the refusal of a start.
   kRestartForgetsRefusal,
+  // A relay that moves a tail to another stream asks for one offset too many.
+  kRelayResumesLate,
+  // A reader whose records are gone goes on without a reset.
+  kResetIsDropped,
 };
 
 #ifdef QUORUM_PLANTS

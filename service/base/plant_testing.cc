@@ -37,6 +37,7 @@ constexpr NamedPlant kPlants[] = {
     {"ProducersOutliveTruncation", Plant::kProducersOutliveTruncation},
     {"ProducersExpireByLocalClock", Plant::kProducersExpireByLocalClock},
     {"ForwarderRepeatsUnknown", Plant::kForwarderRepeatsUnknown},
+    {"RefusalHidesUnknown", Plant::kRefusalHidesUnknown},
     {"ConditionIsJudgedAtWatermark", Plant::kConditionIsJudgedAtWatermark},
     {"OldAnswerProvesARead", Plant::kOldAnswerProvesARead},
     {"ConditionIsJudgedAtLogEnd", Plant::kConditionIsJudgedAtLogEnd},
@@ -91,6 +92,8 @@ constexpr NamedPlant kPlants[] = {
     {"RefillTrustsDamagedVoters", Plant::kRefillTrustsDamagedVoters},
     {"RefusalExpires", Plant::kRefusalExpires},
     {"RestartForgetsRefusal", Plant::kRestartForgetsRefusal},
+    {"RelayResumesLate", Plant::kRelayResumesLate},
+    {"ResetIsDropped", Plant::kResetIsDropped},
 };
 
 }  // namespace

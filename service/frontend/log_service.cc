@@ -1,6 +1,5 @@
 #include "service/frontend/log_service.h"
 
-#include <algorithm>
 #include <functional>
 #include <map>
 #include <memory>
@@ -14,12 +13,10 @@
 #include "service/base/check.h"
 #include "service/frontend/read/list_offsets.h"
 #include "service/frontend/read/range_read.h"
-#include "service/frontend/read/tail_feeds.h"
 #include "service/frontend/read/tail_many.h"
 #include "service/frontend/read/tail_stream.h"
 #include "service/frontend/routing/budgeted_call.h"
 #include "service/frontend/routing/call_options.h"
-#include "service/frontend/routing/current_catalog.h"
 #include "service/frontend/routing/partition_lookup.h"
 #include "service/frontend/routing/partition_read.h"
 #include "service/frontend/routing/topic_ids.h"
@@ -104,18 +101,8 @@ void ServeAppend(ClientParts& parts, const WithRecords<v1::AppendRequest>& reque
     EncodeCommitted(outcome.committed(), response);
     answer(grpc::Status::OK);
   };
-  const AppendEntry entry = EntryOf(request.message, request.message, request.records[0]);
-  SettleTopicIds(parts, options, IsAheadOfCatalog(parts, entry.topic, entry.topic_id),
-                 [&parts, entry, done = std::move(done)](const CallOptions& settled) {
-                   AppendFlow::Run(parts, entry, settled, /*forwarder=*/nullptr, done);
-                 });
-}
-
-template <typename Request>
-bool IsAnyAheadOfCatalog(const ClientParts& parts, const Request& request) {
-  return std::any_of(request.topics().begin(), request.topics().end(), [&](const auto& topic) {
-    return IsAheadOfCatalog(parts, topic.topic(), TopicIdIn(topic));
-  });
+  AppendFlow::Run(parts, EntryOf(request.message, request.message, request.records[0]), options,
+                  /*forwarder=*/nullptr, std::move(done));
 }
 
 void AppendEntries(ClientParts& parts, const WithRecords<BatchRequest>& request,
@@ -150,10 +137,10 @@ void ServeAppendBatch(ClientParts& parts, const WithRecords<BatchRequest>& reque
                       const CallOptions& options, BatchResponse* response, const Answer& answer) {
   std::optional<CallError> error = CheckTopics(parts, request.message);
   if (error.has_value()) return answer(error->Refused().ToGrpc());
-  SettleTopicIds(parts, options, IsAnyAheadOfCatalog(parts, request.message),
-                 [&parts, &request, response, answer](const CallOptions& settled) {
-                   AppendEntries(parts, request, settled, response, answer);
-                 });
+  ResolveTopics(parts, options, request.message,
+                [&parts, &request, response, answer](const CallOptions& resolved) {
+                  AppendEntries(parts, request, resolved, response, answer);
+                });
 }
 
 void ServeListOffsets(const ClientCall<v1::ListOffsetsRequest, v1::ListOffsetsResponse>& call) {
@@ -166,11 +153,8 @@ void ServeListOffsets(const ClientCall<v1::ListOffsetsRequest, v1::ListOffsetsRe
     error = InvalidField("timestamp_ms", "must be at least 0");
   }
   if (error.has_value()) return call.Fail(error->Refused());
-  SettleTopicIds(call.parts, call.options, IsAnyAheadOfCatalog(call.parts, request),
-                 [call](const CallOptions& settled) {
-                   ReadPartitions<ListOffsetsTraits>(call.parts, call.request, settled,
-                                                     call.response, call.Filled());
-                 });
+  ReadPartitions<ListOffsetsTraits>(call.parts, request, call.options, call.response,
+                                    call.Filled());
 }
 
 // For the parts of a request that are not records, such as names and producer stamps.
@@ -219,20 +203,21 @@ void LogService::AddAppend(const char* name, std::unique_ptr<BudgetedRequest> (*
 
 LogService::LogService(ClientParts& parts, size_t shards)
     : ClientService("quorum.v1.LogService", parts),
-      tail_feeds_(std::make_shared<TailFeeds>(parts, shards * kTailMessagesPerShard)) {
+      read_parts_(std::make_shared<ReadParts>(parts, shards * kTailMessagesPerShard)) {
   using Single = AppendCall<v1::AppendRequest, v1::AppendResponse, ServeAppend>;
   using Batch = AppendCall<BatchRequest, BatchResponse, ServeAppendBatch>;
   AddAppend<v1::AppendRequest>("Append", Single::Make, /*kept=*/false);
   AddAppend<BatchRequest>("AppendBatch", Batch::Make, /*kept=*/false);
   AddAppend<BatchRequest>("AppendStream", Batch::Make, /*kept=*/true);
   AddStream<v1::TailRequest>("Tail", [this](const auto& request, const CallOptions& options) {
-    TailStream::Start(parts_, *tail_feeds_, request, options);
+    ServeTail(*read_parts_, request, options);
   });
   AddRequestStream<v1::TailManyRequest>("TailMany",
                                         [this](ServerCall& call, const RequestReader& reader) {
-                                          ServeTailMany(parts_, *tail_feeds_, call, reader);
+                                          ServeTailMany(*read_parts_, call, reader);
                                         });
-  Add("Read", ServeRead);
+  AddCall<v1::ReadRequest, v1::ReadResponse>(
+      "Read", [this](const auto& call) { ServeRead(*read_parts_, call); });
   Add("ListOffsets", ServeListOffsets);
   Add("InitProducer", InitProducer);
   AddRequestStream<v1::UploadSnapshotRequest>(

@@ -18,7 +18,7 @@
 
 namespace quorum::transport {
 
-class TailFeeds;
+struct ReadParts;
 
 class LogService : public ClientService {
  public:
@@ -31,7 +31,7 @@ class LogService : public ClientService {
   void AddAppend(const char* name, std::unique_ptr<BudgetedRequest> (*make)(), bool kept);
 
   RestoreChecks restore_checks_{parts_.limits.memory_max / 8};
-  const std::shared_ptr<TailFeeds> tail_feeds_;
+  const std::shared_ptr<ReadParts> read_parts_;
 };
 
 }  // namespace quorum::transport

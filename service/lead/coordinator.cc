@@ -1,181 +1,123 @@
 #include "service/lead/coordinator.h"
 
 #include <algorithm>
-#include <map>
 #include <numeric>
-#include <optional>
 #include <utility>
 #include <variant>
 
 #include "service/base/check.h"
 #include "service/base/plant.h"
-#include "service/lead/group.h"
-#include "service/lead/group_state.h"
 
 namespace quorum::lead {
 
-// Passes each event to the groups that it concerns.
-class Coordinator::Groups {
- public:
-  Groups(uint32_t partition_count, const Settings& settings, MonoTime leads_since)
-      : partition_count_(partition_count),
-        leads_since_(leads_since),
-        topic_{settings, leads_since, ProvedMoment(leads_since + settings.timeout), Proofs()} {
-    if (Planted(Plant::kNewCoordinatorDoesNotWait)) topic_.settling = ProvedMoment(leads_since);
-  }
-
-  Effects Step(const Event& event, MonoTime now) {
-    CHECK(now >= topic_.now);
-    // Each wake-up time is computed for the moment of the last step.
-    for (auto& [name, group] : groups_) {
-      if (now >= group.wake_at()) touched_.emplace(name, &group);
-    }
-    topic_.now = now;
-    std::visit([this](const auto& kind) { On(kind); }, event);
-    for (const auto& [name, group] : std::exchange(touched_, {})) {
-      group->Finish();
-      // Until then the group remembers which partitions were released, and need not wait.
-      if (now >= topic_.settling.at() && group->MayBeForgotten()) groups_.erase(name);
-    }
-    if (groups_.empty()) topic_.proofs.Cancel();
-    if (const auto round = topic_.proofs.Begin(now, topic_.settings.timeout)) {
-      topic_.effects.emplace_back(*round);
-    }
-    return std::exchange(topic_.effects, {});
-  }
-
-  MonoTime wake_at() const {
-    MonoTime at = topic_.proofs.wake_at();
-    for (const auto& [name, group] : groups_) at = std::min(at, group.wake_at());
-    return at;
-  }
-
-  Owners Describe(const std::string& name) const {
-    Owners owners;
-    if (const auto found = groups_.find(name); found != groups_.end()) {
-      found->second.Describe(&owners);
-    } else {
-      owners.unowned.resize(partition_count_);
-      std::iota(owners.unowned.begin(), owners.unowned.end(), 0);
-    }
-    for (const auto& [other, group] : groups_) {
-      if (!group.empty()) owners.groups.push_back(other);
-    }
-    return owners;
-  }
-
-  uint64_t VersionOf(const std::string& name) const {
-    const auto found = groups_.find(name);
-    return std::max(topic_.names_version, found == groups_.end() ? 0 : found->second.version());
-  }
-
-  Census Count() const {
-    Census census;
-    for (const auto& [name, group] : groups_) group.AddTo(&census);
-    return census;
-  }
-
- private:
-  void On(const Join& join) {
-    if (ended_.has_value()) {
-      topic_.effects.emplace_back(EndStream{join.stream, *ended_});
-    } else if (groups_.count(join.group) == 0 && !MakeRoom()) {
-      topic_.effects.emplace_back(EndStream{join.stream, EndStream::Reason::kTooManyGroups});
-    } else {
-      groups_.try_emplace(join.group, join.group, partition_count_, &topic_);
-      Touch(join.group)->On(join);
-    }
-  }
-
-  // The other events of a stream.
-  template <typename OfStream>
-  void On(const OfStream& event) {
-    const auto found = topic_.streams.find(event.stream);
-    if (found == topic_.streams.end()) return;
-    const auto [group, member] = found->second;
-    Touch(group->name())->On(member, event);
-  }
-
-  void On(const RoundEnded& ended) {
-    if (!topic_.proofs.End(ended.round, ended.proved, topic_.now)) return;
-    for (const auto& [name, group] : groups_) Touch(name)->OnRoundProved();
-  }
-
-  void On(const BindingsTold& told) {
-    if (Group* group = Touch(told.group)) group->On(told);
-  }
-
-  void On(const BindEnded& ended) {
-    if (Group* group = Touch(ended.group)) group->On(ended);
-  }
-
-  void On(const TimePassed&) {}
-
-  void On(const SettingsChanged& changed) {
-    const Settings before = std::exchange(topic_.settings, changed.settings);
-    // The members may have learned either timeout from an earlier coordinator.
-    const MonoTime longer = leads_since_ + changed.settings.timeout;
-    if (topic_.now < topic_.settling.at() && topic_.settling.at() < longer) {
-      topic_.settling = ProvedMoment(longer);
-    }
-    for (const auto& [name, group] : groups_) Touch(name)->OnSettingsChanged(before);
-  }
-
-  void On(const LeadershipEnded&) { End(EndStream::Reason::kLeadershipEnded); }
-  void On(const TopicDeleted&) { End(EndStream::Reason::kTopicDeleted); }
-
-  void End(EndStream::Reason reason) {
-    for (const auto& [stream, member] : std::exchange(topic_.streams, {})) {
-      topic_.effects.emplace_back(EndStream{stream, reason});
-    }
-    touched_.clear();
-    groups_.clear();
-    topic_.names_version = ++topic_.version;
-    ended_ = reason;
-  }
-
-  // Returns null if there is no such group.
-  Group* Touch(const std::string& name) {
-    const auto found = groups_.find(name);
-    if (found == groups_.end()) return nullptr;
-    return touched_[name] = &found->second;
-  }
-
-  bool MakeRoom() {
-    if (groups_.size() < kGroupsMax) return true;
-    const auto found = std::find_if(groups_.begin(), groups_.end(), [](const auto& entry) {
-      return entry.second.MayBeForgotten();
-    });
-    if (found == groups_.end()) return false;
-    touched_.erase(found->first);
-    groups_.erase(found);
-    return true;
-  }
-
-  const uint32_t partition_count_;
-  const MonoTime leads_since_;
-  TopicState topic_;
-  std::map<std::string, Group> groups_;
-  // The groups that the present step must finish.
-  std::map<std::string, Group*> touched_;
-  std::optional<EndStream::Reason> ended_;
-};
-
 Coordinator::Coordinator(uint32_t partition_count, const Settings& settings, MonoTime leads_since)
-    : groups_(std::make_unique<Groups>(partition_count, settings, leads_since)) {}
-
-Coordinator::~Coordinator() = default;
-
-Effects Coordinator::Step(const Event& event, MonoTime now) { return groups_->Step(event, now); }
-
-MonoTime Coordinator::wake_at() const { return groups_->wake_at(); }
-
-Owners Coordinator::Describe(const std::string& group) const { return groups_->Describe(group); }
-
-uint64_t Coordinator::VersionOf(const std::string& group) const {
-  return groups_->VersionOf(group);
+    : partition_count_(partition_count),
+      leads_since_(leads_since),
+      topic_{settings, leads_since, ProvedMoment(leads_since + settings.timeout), Proofs()} {
+  if (Planted(Plant::kNewCoordinatorDoesNotWait)) topic_.settling = ProvedMoment(leads_since);
 }
 
-Census Coordinator::Count() const { return groups_->Count(); }
+Effects Coordinator::Step(const Event& event, MonoTime now) {
+  CHECK(now >= topic_.now);
+  // Each wake-up time is computed for the moment of the last step.
+  for (auto& [name, group] : groups_) {
+    if (now >= group.wake_at()) touched_.emplace(name, &group);
+  }
+  topic_.now = now;
+  std::visit([this](const auto& kind) { On(kind); }, event);
+  for (const auto& [name, group] : std::exchange(touched_, {})) {
+    group->Finish();
+    // Until then the group remembers which partitions were released, and need not wait.
+    if (now >= topic_.settling.at() && group->MayBeForgotten()) groups_.erase(name);
+  }
+  if (groups_.empty()) topic_.proofs.Cancel();
+  if (const auto round = topic_.proofs.Begin(now, topic_.settings.timeout)) {
+    topic_.effects.emplace_back(*round);
+  }
+  return std::exchange(topic_.effects, {});
+}
+
+MonoTime Coordinator::wake_at() const {
+  MonoTime at = topic_.proofs.wake_at();
+  for (const auto& [name, group] : groups_) at = std::min(at, group.wake_at());
+  return at;
+}
+
+Owners Coordinator::Describe(const std::string& name) const {
+  Owners owners;
+  if (const auto found = groups_.find(name); found != groups_.end()) {
+    found->second.Describe(&owners);
+  } else {
+    owners.unowned.resize(partition_count_);
+    std::iota(owners.unowned.begin(), owners.unowned.end(), 0);
+  }
+  for (const auto& [other, group] : groups_) {
+    if (!group.empty()) owners.groups.push_back(other);
+  }
+  return owners;
+}
+
+uint64_t Coordinator::VersionOf(const std::string& name) const {
+  const auto found = groups_.find(name);
+  return std::max(topic_.names_version, found == groups_.end() ? 0 : found->second.version());
+}
+
+Census Coordinator::Count() const {
+  Census census;
+  for (const auto& [name, group] : groups_) group.AddTo(&census);
+  return census;
+}
+
+void Coordinator::On(const Join& join) {
+  if (groups_.count(join.group) == 0 && !MakeRoom()) {
+    topic_.effects.emplace_back(EndStream{join.stream, EndStream::Reason::kTooManyGroups});
+  } else {
+    groups_.try_emplace(join.group, join.group, partition_count_, &topic_);
+    Touch(join.group)->On(join);
+  }
+}
+
+template <typename OfStream>
+void Coordinator::On(const OfStream& event) {
+  const auto found = topic_.streams.find(event.stream);
+  if (found == topic_.streams.end()) return;
+  const auto [group, member] = found->second;
+  Touch(group->name())->On(member, event);
+}
+
+void Coordinator::On(const RoundEnded& ended) {
+  if (!topic_.proofs.End(ended.round, ended.proved, topic_.now)) return;
+  for (const auto& [name, group] : groups_) Touch(name)->OnRoundProved();
+}
+
+void Coordinator::On(const BindingsReported& reported) {
+  if (Group* group = Touch(reported.group)) group->On(reported);
+}
+
+void Coordinator::On(const SettingsChanged& changed) {
+  const Settings before = std::exchange(topic_.settings, changed.settings);
+  // The members may have learned either timeout from an earlier coordinator.
+  const MonoTime longer = leads_since_ + changed.settings.timeout;
+  if (topic_.now < topic_.settling.at() && topic_.settling.at() < longer) {
+    topic_.settling = ProvedMoment(longer);
+  }
+  for (const auto& [name, group] : groups_) Touch(name)->OnSettingsChanged(before);
+}
+
+Group* Coordinator::Touch(const std::string& name) {
+  const auto found = groups_.find(name);
+  if (found == groups_.end()) return nullptr;
+  return touched_[name] = &found->second;
+}
+
+bool Coordinator::MakeRoom() {
+  if (groups_.size() < kGroupsMax) return true;
+  const auto found = std::find_if(groups_.begin(), groups_.end(),
+                                  [](const auto& entry) { return entry.second.MayBeForgotten(); });
+  if (found == groups_.end()) return false;
+  touched_.erase(found->first);
+  groups_.erase(found);
+  return true;
+}
 
 }  // namespace quorum::lead

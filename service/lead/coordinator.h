@@ -12,12 +12,14 @@
 #pragma once
 
 #include <cstdint>
-#include <memory>
+#include <map>
 #include <string>
 
 #include "service/base/time.h"
 #include "service/lead/effects.h"
 #include "service/lead/events.h"
+#include "service/lead/group.h"
+#include "service/lead/group_state.h"
 #include "service/lead/owners.h"
 #include "service/lead/values.h"
 
@@ -29,7 +31,6 @@ class Coordinator {
   // partition that nobody claims is free one timeout after that moment. So keep the coordinator for
   // the whole epoch, also without members: it is small then, and wants no wake-up.
   Coordinator(uint32_t partition_count, const Settings& settings, MonoTime leads_since);
-  ~Coordinator();
 
   Coordinator(const Coordinator&) = delete;
   Coordinator& operator=(const Coordinator&) = delete;
@@ -44,11 +45,30 @@ class Coordinator {
   Owners Describe(const std::string& group) const;
   // Changes whenever Describe(group) does, and sometimes without that.
   uint64_t VersionOf(const std::string& group) const;
+  // The same for all groups, and for Count.
+  uint64_t version() const { return topic_.version; }
   Census Count() const;
 
  private:
-  class Groups;
-  std::unique_ptr<Groups> groups_;
+  // Each passes its event to the groups that it concerns.
+  void On(const Join& join);
+  // The other events of a stream.
+  template <typename OfStream>
+  void On(const OfStream& event);
+  void On(const RoundEnded& ended);
+  void On(const BindingsReported& reported);
+  void On(const TimePassed&) {}
+  void On(const SettingsChanged& changed);
+  // Returns null if there is no such group.
+  Group* Touch(const std::string& name);
+  bool MakeRoom();
+
+  const uint32_t partition_count_;
+  const MonoTime leads_since_;
+  TopicState topic_;
+  std::map<std::string, Group> groups_;
+  // The groups that the present step must finish.
+  std::map<std::string, Group*> touched_;
 };
 
 }  // namespace quorum::lead

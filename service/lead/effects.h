@@ -12,6 +12,7 @@
 #include <variant>
 #include <vector>
 
+#include "service/base/grant.h"
 #include "service/base/ids.h"
 #include "service/base/time.h"
 #include "service/lead/values.h"
@@ -33,7 +34,7 @@ struct Standby {
 struct Granted {
   struct Partition {
     Holding holding;
-    Producer producer;
+    BoundProducer producer;
     Offset data_end;
   };
   std::vector<Partition> partitions;
@@ -74,8 +75,6 @@ struct EndStream {
     // kMembersMax and kGroupsMax.
     kTooManyMembers,
     kTooManyGroups,
-    kLeadershipEnded,
-    kTopicDeleted,
   };
   StreamId stream = 0;
   Reason reason = Reason::kLeft;
@@ -90,30 +89,21 @@ struct ProveLeadership {
   MonoTime deadline;
 };
 
-// Asks the leader of each partition for the newest binding of the name `group`. The answer must be
-// linearizable: committed, and no older than this effect.
-struct AskBindings {
-  std::string group;
-  uint64_t call = 0;
-  std::vector<uint32_t> partitions;
-  MonoTime deadline;
-};
-
-// Binds the name `group` in each partition, if its newest binding there is `replaces`.
-struct Bind {
+// Goes to the leader of each partition, and is about the producer name `group`.
+struct BindingsCall {
   struct Entry {
     uint32_t partition = 0;
-    uint64_t instance = 0;
-    // Absent: the name must not be bound.
-    std::optional<Producer> replaces;
+    // Absent: only ask who is bound. The answer must be committed, and no older than this effect.
+    std::optional<GrantWish> wish = std::nullopt;
   };
   std::string group;
   uint64_t call = 0;
+  // No partition twice.
   std::vector<Entry> entries;
   MonoTime deadline;
 };
 
-using Effect = std::variant<Send, EndStream, ProveLeadership, AskBindings, Bind>;
+using Effect = std::variant<Send, EndStream, ProveLeadership, BindingsCall>;
 using Effects = std::vector<Effect>;
 
 }  // namespace quorum::lead

@@ -9,12 +9,11 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <string>
 #include <variant>
 #include <vector>
 
-#include "service/base/ids.h"
+#include "service/base/grant.h"
 #include "service/lead/values.h"
 
 namespace quorum::lead {
@@ -71,30 +70,12 @@ struct RoundEnded {
   bool proved = false;
 };
 
-// Answers AskBindings. An answer may come in parts, such as one for each node, so that a slow node
+// Answers BindingsCall. An answer may come in parts, such as one for each node, so that a slow node
 // delays only its own partitions. Each partition of the call must be in exactly one part.
-struct BindingsTold {
+struct BindingsReported {
   struct Entry {
     uint32_t partition = 0;
-    // False: no leader has answered in time.
-    bool answered = false;
-    // Absent if the name is not bound.
-    std::optional<Binding> binding = std::nullopt;
-  };
-  std::string group;
-  uint64_t call = 0;
-  std::vector<Entry> entries;
-};
-
-// Answers Bind, and may come in parts too.
-struct BindEnded {
-  struct Entry {
-    uint32_t partition = 0;
-    // The binding that this call has made, if it is committed. Absent after a failed condition,
-    // any other refusal, and an unknown outcome.
-    std::optional<Binding> committed = std::nullopt;
-    // With `committed`: the offset after the last record of a client below the binding.
-    Offset data_end = {};
+    BindingReport report;
   };
   std::string group;
   uint64_t call = 0;
@@ -110,13 +91,7 @@ struct SettingsChanged {
   Settings settings;
 };
 
-// Both end all streams. The coordinator then has no further effect, except that it refuses each
-// Join, and may be destroyed.
-struct LeadershipEnded {};
-struct TopicDeleted {};
-
-using Event =
-    std::variant<Join, Heartbeat, Ready, Release, Leave, StreamGone, RoundEnded, BindingsTold,
-                 BindEnded, TimePassed, SettingsChanged, LeadershipEnded, TopicDeleted>;
+using Event = std::variant<Join, Heartbeat, Ready, Release, Leave, StreamGone, RoundEnded,
+                           BindingsReported, TimePassed, SettingsChanged>;
 
 }  // namespace quorum::lead

@@ -11,7 +11,7 @@ namespace {
 constexpr Duration kSlowestCall = std::chrono::seconds(8);
 
 // A call may take a fifth of the timeout, so that a claim survives a leader that is gone. Each
-// failure doubles that, because a Bind that ends late gives no grant.
+// failure doubles that, because a binding that ends late gives no grant.
 Duration LimitOfCall(Duration timeout, int failures) {
   return std::min(timeout / 5 * (1 << failures), std::max(timeout / 5 * 4, kSlowestCall));
 }
@@ -22,8 +22,8 @@ Group::Group(std::string name, uint32_t partition_count, TopicState* topic)
     : name_(std::move(name)), topic_(topic), slots_(partition_count) {}
 
 Holding Group::HoldingOf(uint32_t partition) const {
-  const Binding& binding = slots_[partition].binding.value();
-  return Holding{partition, binding.token, binding.leader_epoch};
+  const OwnershipGrant& grant = slots_[partition].binding.value().grant.value();
+  return Holding{partition, grant.token, grant.leader_epoch};
 }
 
 void Group::OnRoundProved() {
@@ -65,7 +65,9 @@ void Group::Finish() {
       }
     }
   }
-  FlushCalls();
+  // A question is cheap to repeat, and the next one may go to a leader that lives.
+  FlushCall(&ask_, /*patience=*/4);
+  FlushCall(&bind_, /*patience=*/1);
 }
 
 MonoTime Group::wake_at() const {
@@ -111,23 +113,15 @@ void Group::Flush(Member* member) {
   if (outbox.alive.has_value()) send(*outbox.alive);
 }
 
-void Group::FlushCalls() {
-  const auto complete = [&](auto* call, int failures) {
-    call->group = name_;
-    call->deadline = now() + LimitOfCall(timeout(), failures);
-    topic_->effects.emplace_back(std::exchange(*call, {}));
-  };
+void Group::FlushCall(BindingsCall* call, int patience) {
+  if (call->entries.empty()) return;
   int failures = 0;
-  for (const uint32_t partition : ask_.partitions) {
-    failures = std::max(failures, slots_[partition].failures);
-  }
-  // A question is cheap to repeat, and the next one may go to a leader that lives.
-  if (!ask_.partitions.empty()) complete(&ask_, failures / 4);
-  failures = 0;
-  for (const Bind::Entry& entry : bind_.entries) {
+  for (const BindingsCall::Entry& entry : call->entries) {
     failures = std::max(failures, slots_[entry.partition].failures);
   }
-  if (!bind_.entries.empty()) complete(&bind_, failures);
+  call->group = name_;
+  call->deadline = now() + LimitOfCall(timeout(), failures / patience);
+  topic_->effects.emplace_back(std::exchange(*call, {}));
 }
 
 void Group::Describe(Owners* owners) const {

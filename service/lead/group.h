@@ -14,6 +14,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -40,8 +41,7 @@ class Group {
   void On(Member* member, const Release& release);
   void On(Member* member, const Leave& leave);
   void On(Member* member, const StreamGone& gone);
-  void On(const BindingsTold& told);
-  void On(const BindEnded& ended);
+  void On(const BindingsReported& reported);
   void OnRoundProved();
   // The members have been told `before`.
   void OnSettingsChanged(const Settings& before);
@@ -71,7 +71,8 @@ class Group {
   // Marks the member, so that Finish sends what the caller adds.
   Outbox& OutboxOf(Member* member);
   void Flush(Member* member);
-  void FlushCalls();
+  // Each `patience` failures of an entry double the time that the call may take.
+  void FlushCall(BindingsCall* call, int patience);
 
   // group_members.cc
   // Returns null if the join is refused.
@@ -101,6 +102,10 @@ class Group {
   // The owner has not released it, and may still act.
   void Take(uint32_t partition);
   void SetReader(uint32_t partition, Member* reader);
+  // Adds the partition to the call of the present step.
+  void Request(BindingsCall* call, uint32_t partition, std::optional<GrantWish> wish);
+  void OnLookedUp(uint32_t partition, const BindingReport& report);
+  void OnBindingEnded(uint32_t partition, const BindingReport& report);
   void PauseAfterFailure(uint32_t partition);
   void CheckHoldings();
 
@@ -131,8 +136,8 @@ class Group {
   // Of the present step.
   std::vector<uint32_t> marked_;
   std::map<std::string, Member*> marked_members_;
-  AskBindings ask_;
-  Bind bind_;
+  BindingsCall ask_;
+  BindingsCall bind_;
 };
 
 }  // namespace quorum::lead

@@ -103,11 +103,12 @@ void Group::JudgeClaims(Member* member) {
       continue;
     }
     if (Planted(Plant::kClaimIsBelievedUnchecked) && slot.claimable) {
-      slot.binding = Binding{slot.binding.value_or(Binding()).producer, member->instance,
-                             claim.holding.token, claim.holding.leader_epoch};
+      slot.binding = NameHolder{
+          slot.binding.value_or(NameHolder()).producer,
+          OwnershipGrant{claim.holding.token, claim.holding.leader_epoch, member->instance}};
     }
-    if (slot.claimable && slot.owner == nullptr && slot.binding.has_value() &&
-        slot.binding->instance == member->instance && HoldingOf(partition) == claim.holding) {
+    if (slot.claimable && slot.owner == nullptr && slot.IsBoundFor(member->instance) &&
+        HoldingOf(partition) == claim.holding) {
       Own(partition, member);
       member->planned = false;
       if (claim.released) Free(partition);

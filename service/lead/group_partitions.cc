@@ -13,13 +13,6 @@ namespace {
 constexpr Duration kFirstPause = std::chrono::milliseconds(10);
 constexpr int kFailuresMax = 16;
 
-// All partitions of one step share one call of each kind.
-template <typename Call>
-uint64_t NumberOf(Call* call, TopicState* topic) {
-  if (call->call == 0) call->call = ++topic->last_call;
-  return call->call;
-}
-
 // The member that should read the partition. A target that has begun to read goes on until its
 // grant, also if the owner is gone.
 Member* ReaderFor(const Slot& slot) {
@@ -56,9 +49,7 @@ void Group::AdvanceFree(uint32_t partition) {
   Slot& slot = slots_[partition];
   if (!slot.known) {
     if (empty() || slot.call != 0 || !HasWaited(partition)) return;
-    slot.call = NumberOf(&ask_, topic_);
-    ask_.partitions.push_back(partition);
-    return;
+    return Request(&ask_, partition, std::nullopt);
   }
   if (slot.reserved || slot.target == nullptr) return;
   if (!slot.target->stream.has_value()) return PlanNow();
@@ -69,16 +60,21 @@ void Group::AdvanceFree(uint32_t partition) {
   if (!HasTurn(partition)) return;
   slot.phase = Slot::Phase::kBinding;
   slot.claimable = false;
-  slot.call = NumberOf(&bind_, topic_);
-  Bind::Entry entry{partition, slot.target->instance, std::nullopt};
-  if (slot.binding.has_value()) entry.replaces = slot.binding->producer;
-  bind_.entries.push_back(entry);
+  GrantWish wish{std::nullopt, slot.target->instance};
+  if (slot.binding.has_value()) wish.replaces = slot.binding->producer;
+  Request(&bind_, partition, wish);
+}
+
+void Group::Request(BindingsCall* call, uint32_t partition, std::optional<GrantWish> wish) {
+  if (call->entries.empty()) call->call = ++topic_->last_call;
+  slots_[partition].call = call->call;
+  call->entries.push_back({partition, wish});
 }
 
 void Group::GrantOrFree(uint32_t partition) {
   Slot& slot = slots_[partition];
   Member* member = slot.target;
-  if (member == nullptr || !member->greeted || member->instance != slot.binding->instance) {
+  if (member == nullptr || !member->greeted || !slot.IsBoundFor(member->instance)) {
     // Nobody has got this binding, so the next one need not wait.
     slot.phase = Slot::Phase::kFree;
     marked_.push_back(partition);
@@ -185,55 +181,55 @@ void Group::PauseAfterFailure(uint32_t partition) {
 void Group::CheckHoldings() {
   check_at_ = now() + timeout();
   for (uint32_t partition = 0; partition < slots_.size(); ++partition) {
+    const Slot& slot = slots_[partition];
+    if (slot.owner != nullptr && slot.call == 0) Request(&ask_, partition, std::nullopt);
+  }
+}
+
+void Group::On(const BindingsReported& reported) {
+  for (const auto& [partition, report] : reported.entries) {
+    CHECK_LT(partition, slots_.size());
     Slot& slot = slots_[partition];
-    if (slot.owner == nullptr || slot.call != 0) continue;
-    slot.call = NumberOf(&ask_, topic_);
-    ask_.partitions.push_back(partition);
-  }
-}
-
-void Group::On(const BindingsTold& told) {
-  for (const BindingsTold::Entry& entry : told.entries) {
-    CHECK_LT(entry.partition, slots_.size());
-    Slot& slot = slots_[entry.partition];
-    if (slot.call != told.call) continue;
+    if (slot.call != reported.call) continue;
     slot.call = 0;
-    if (slot.known && (!entry.answered || slot.binding == entry.binding)) continue;
-    marked_.push_back(entry.partition);
-    if (!entry.answered) {
-      PauseAfterFailure(entry.partition);
-      continue;
-    }
-    if (slot.owner != nullptr) Take(entry.partition);
-    // A newer coordinator may have made this binding. Only a new round can rule that out.
-    if (!(slot.binding == entry.binding)) slot.turn = ProvedMoment(slot.turn.at());
-    slot.known = true;
-    slot.binding = entry.binding;
-    if (slot.reserved && !slot.binding.has_value()) {
-      slot.reserved = false;
-      PlanSoon();
-    }
-    review_at_ = now();
-  }
-}
-
-void Group::On(const BindEnded& ended) {
-  for (const BindEnded::Entry& entry : ended.entries) {
-    CHECK_LT(entry.partition, slots_.size());
-    Slot& slot = slots_[entry.partition];
-    if (slot.call != ended.call) continue;
-    slot.call = 0;
-    marked_.push_back(entry.partition);
-    if (entry.committed.has_value()) {
-      slot.phase = Slot::Phase::kBound;
-      slot.binding = entry.committed;
-      slot.data_end = entry.data_end;
-      slot.turn = ProvedMoment(now());
+    if (slot.phase == Slot::Phase::kBinding) {
+      OnBindingEnded(partition, report);
     } else {
-      slot.phase = Slot::Phase::kFree;
-      slot.known = false;
-      PauseAfterFailure(entry.partition);
+      OnLookedUp(partition, report);
     }
+  }
+}
+
+void Group::OnLookedUp(uint32_t partition, const BindingReport& report) {
+  Slot& slot = slots_[partition];
+  const bool answered = report.outcome == BindingReport::Outcome::kFound;
+  if (slot.known && (!answered || slot.binding == report.holder)) return;
+  marked_.push_back(partition);
+  if (!answered) return PauseAfterFailure(partition);
+  if (slot.owner != nullptr) Take(partition);
+  // A newer coordinator may have made this binding. Only a new round can rule that out.
+  if (!(slot.binding == report.holder)) slot.turn = ProvedMoment(slot.turn.at());
+  slot.known = true;
+  slot.binding = report.holder;
+  if (slot.reserved && !slot.binding.has_value()) {
+    slot.reserved = false;
+    PlanSoon();
+  }
+  review_at_ = now();
+}
+
+void Group::OnBindingEnded(uint32_t partition, const BindingReport& report) {
+  Slot& slot = slots_[partition];
+  marked_.push_back(partition);
+  if (report.outcome == BindingReport::Outcome::kBound) {
+    slot.phase = Slot::Phase::kBound;
+    slot.binding = report.holder;
+    slot.data_end = report.data_end;
+    slot.turn = ProvedMoment(now());
+  } else {
+    slot.phase = Slot::Phase::kFree;
+    slot.known = false;
+    PauseAfterFailure(partition);
   }
 }
 

@@ -15,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "service/base/grant.h"
 #include "service/base/time.h"
 #include "service/lead/effects.h"
 #include "service/lead/proofs.h"
@@ -83,7 +84,7 @@ struct Member {
 struct Slot {
   enum class Phase {
     kFree,
-    // A Bind is out.
+    // A binding is requested.
     kBinding,
     // The binding is committed, and the grant waits for a round.
     kBound,
@@ -93,9 +94,10 @@ struct Slot {
   };
   Phase phase = Phase::kFree;
 
-  // False before the first answer of the partition's leader, and after a Bind that has failed.
+  // False before the first answer of the partition's leader, and after a binding that has failed.
   bool known = false;
-  std::optional<Binding> binding;
+  // The newest committed binding of the group's name. Absent if the name is not bound.
+  std::optional<NameHolder> binding;
   Offset data_end;
   // The call whose answer counts; 0 if there is none.
   uint64_t call = 0;
@@ -120,6 +122,12 @@ struct Slot {
   ProvedMoment turn;
   // In kFree the end of the pause after a failed call, in kOwned that of the wait for Ready.
   MonoTime waits_until = MonoTime::min();
+
+  // Whether the binding is a grant for this instance.
+  bool IsBoundFor(uint64_t instance) const {
+    return binding.has_value() && binding->grant.has_value() &&
+           binding->grant->instance == instance;
+  }
 };
 
 // Shared by the groups of a topic.

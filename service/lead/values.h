@@ -46,30 +46,4 @@ struct Holding {
   }
 };
 
-// The producer to which a binding ties the name of a group.
-struct Producer {
-  int64_t id = 0;
-  int32_t epoch = 0;
-
-  friend bool operator==(const Producer& a, const Producer& b) {
-    return a.id == b.id && a.epoch == b.epoch;
-  }
-};
-
-// The newest committed binding of a group's name in one partition.
-struct Binding {
-  Producer producer;
-  // The instance that it was made for. 0 if no claim can hold: InitProducer has made the binding,
-  // or a recovery from a lost majority has come after it. The fields below then mean nothing.
-  uint64_t instance = 0;
-  // The offset of its record, and the epoch in which that was appended.
-  Offset token = {};
-  Epoch leader_epoch = {};
-
-  friend bool operator==(const Binding& a, const Binding& b) {
-    return a.producer == b.producer && a.instance == b.instance && a.token == b.token &&
-           a.leader_epoch == b.leader_epoch;
-  }
-};
-
 }  // namespace quorum::lead

@@ -1,7 +1,5 @@
 #include "service/rpc/call_deadline.h"
 
-#include <grpc/support/time.h>
-
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
@@ -29,12 +27,8 @@ void EncodeDuration(Duration duration, google::protobuf::Duration* message) {
 }
 
 Duration TimeLeft(const ServerCall& context) {
-  const gpr_timespec deadline = context.deadline();
-  const gpr_timespec infinity = gpr_inf_future(deadline.clock_type);
-  if (gpr_time_cmp(deadline, infinity) == 0) return Duration::max();
-  const gpr_timespec left = gpr_time_sub(deadline, gpr_now(deadline.clock_type));
-  if (left.tv_sec >= kSecondsMax) return Duration::max();
-  const Duration whole(left.tv_sec * kNanosPerSecond + left.tv_nsec);
+  const Duration whole = context.remaining();
+  if (whole == Duration::max()) return whole;
   const Duration kept = std::min<Duration>(whole / 20, std::chrono::milliseconds(100));
   return std::max(whole - kept, Duration::zero());
 }

@@ -102,4 +102,13 @@ class Founding {
   bool named_by_leader_ ABSL_GUARDED_BY(mutex_) = false;
 };
 
+// A forwarded call names the founding of its sender in this header, because the address of a dead
+// node may lead to another cluster with the same id.
+inline constexpr char kFoundingHeader[] = "quorum-founding";
+
+// The value of that header. Empty if `founding` is null, or does not know its voters yet.
+inline std::string FoundingTextOf(const Founding* founding) {
+  return founding == nullptr || founding->id() == 0 ? "" : std::to_string(founding->id());
+}
+
 }  // namespace quorum::transport

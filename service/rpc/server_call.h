@@ -13,7 +13,6 @@
 
 #pragma once
 
-#include <grpc/support/time.h>
 #include <grpcpp/support/byte_buffer.h>
 #include <grpcpp/support/status.h>
 
@@ -24,6 +23,7 @@
 #include <utility>
 
 #include "absl/strings/string_view.h"
+#include "service/base/time.h"
 #include "service/base/tls/names.h"
 
 namespace quorum::transport {
@@ -52,7 +52,8 @@ class ServerCall {
  public:
   virtual ~ServerCall() = default;
 
-  virtual gpr_timespec deadline() const = 0;
+  // The time until the caller's deadline; Duration::max() if it has none.
+  virtual Duration remaining() const = 0;
   // The first value of a header of the request. It lives as long as the call.
   virtual std::optional<absl::string_view> Header(absl::string_view key) const = 0;
   // How often the request has this header.

@@ -63,6 +63,7 @@ constexpr KnownPlant kKnownPlants[] = {
     {"FenceIsACounter", 10},
     {"SlowSyncsCountAsSilence", 27},
     {"ForwarderRepeatsUnknown", 30},
+    {"RefusalHidesUnknown", 1},
     {"EmptyLogVotesAsEpochZero", 4},
     {"StartRisesBeforeCommit", 1},
     {"MinorityImageIsAdopted", 1},

@@ -17,7 +17,8 @@ _RPC = [
     "service/access/", "service/rpc/", "quorum/v1/",
 ]
 _RUNTIME = _RPC + ["service/transport/runtime/"]
-_TRANSPORT = _RUNTIME + ["service/transport/entrance/"]
+_ENTRANCE = _RPC + ["service/transport/entrance/"]
+_TRANSPORT = _RUNTIME + _ENTRANCE
 
 # Layer -> prefixes of the includes of ours that it may see (docs/internals/architecture.md,
 # "Layers").
@@ -43,9 +44,9 @@ LAYERS = {
         "service/access/",
     ],
     "service/rpc/": _RPC,
-    "service/frontend/": _TRANSPORT + ["service/frontend/", "service/lead/"],
+    "service/frontend/": _ENTRANCE + ["service/frontend/", "service/lead/"],
     "service/transport/runtime/": _RUNTIME,
-    "service/transport/entrance/": _TRANSPORT,
+    "service/transport/entrance/": _ENTRANCE,
     "service/transport/gate/": _TRANSPORT + ["service/transport/gate/"],
     "service/transport/peers/": _TRANSPORT + ["service/transport/peers/"],
     "service/transport/listener/": _TRANSPORT + ["service/transport/listener/"],

@@ -12,7 +12,6 @@
 #include "service/frontend/admin/describe_quorum.h"
 #include "service/frontend/routing/partition_read.h"
 #include "service/rpc/call_error.h"
-#include "service/transport/runtime/run_after.h"
 
 namespace quorum::transport {
 namespace {
@@ -75,7 +74,7 @@ class VoterWait : public std::enable_shared_from_this<VoterWait> {
                    {});
     }
     const Duration pause = std::exchange(pause_, std::min(2 * pause_, kPauseMax));
-    RunAfter(pause, [self = shared_from_this()] { self->Ask(); });
+    parts_.scheduler.RunAfter(pause, [self = shared_from_this()] { self->Ask(); });
   }
 
   // Marks `result` as committed if it is. Returns an error if it never will be.

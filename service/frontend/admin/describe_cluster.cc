@@ -65,16 +65,16 @@ void ServeDescribeCluster(
   const bool elsewhere = hint.leader.has_value() && hint.leader->id != parts.self.self.id;
   const Duration left =
       std::min<Duration>(call.options.deadline - parts.clock.Now(), kForwardTimeout);
-  const std::shared_ptr<grpc::Channel> channel =
+  const std::shared_ptr<PeerChannel> channel =
       call.options.may_forward && elsewhere
-          ? parts.channels.Get(hint.leader->id, ChannelUse::kForward)
+          ? parts.peers.Find(hint.leader->id, ChannelUse::kForward)
           : nullptr;
   if (channel == nullptr || left <= Duration::zero()) {
     DescribeHere(parts, call.response);
     return call.Finish(grpc::Status::OK);
   }
   ForwardCall<v1::DescribeClusterResponse>(
-      parts, call.options.caller.get(), channel, v1::DescribeClusterRequest(),
+      parts, call.options.caller.get(), *channel, v1::DescribeClusterRequest(),
       parts.clock.Now() + left,
       [call](const grpc::Status& status, v1::DescribeClusterResponse theirs) {
         if (status.ok()) {

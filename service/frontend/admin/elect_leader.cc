@@ -1,25 +1,26 @@
 // ElectLeader makes the leader of one partition hand its leadership over to a wanted node, and
 // waits until a new leader is known. To ask twice is harmless, because nothing happens if the
 // wanted node leads already.
+#include <algorithm>
 #include <chrono>
-#include <functional>
 #include <memory>
 #include <utility>
 #include <variant>
 
+#include "absl/base/thread_annotations.h"
 #include "absl/strings/str_cat.h"
 #include "quorum/v1/admin.pb.h"
+#include "service/base/mutex.h"
 #include "service/frontend/admin/handlers.h"
 #include "service/frontend/admin/partition_change.h"
 #include "service/frontend/routing/partition_lookup.h"
 #include "service/rpc/call_error.h"
-#include "service/transport/runtime/run_after.h"
 
 namespace quorum::transport {
 namespace {
 
-// How often this node's replica is asked for the new leader.
-constexpr Duration kPause = std::chrono::milliseconds(20);
+// A cancelled call is not announced, so the wait for a new leader asks for that this often.
+constexpr Duration kElectionCancelCheck = std::chrono::milliseconds(500);
 
 class ElectLeader : public PartitionChange<v1::ElectLeaderRequest, v1::ElectLeaderResponse> {
  public:
@@ -41,20 +42,11 @@ class ElectLeader : public PartitionChange<v1::ElectLeaderRequest, v1::ElectLead
   }
 
   void TryHere() override {
-    Describe([this, self = shared_from_this()](const shard::PartitionDescription& own) {
-      if (own.role == raft::RoleKind::kLeader) return HandOver(own);
-      Ended(AttemptResult::kElsewhere);
-    });
-  }
-
-  // Asks this node's own replica.
-  void Describe(std::function<void(const shard::PartitionDescription&)> done) {
     shard::DescribeCall call;
     call.partition = partition().id;
-    call.done = [this, self = shared_from_this(),
-                 done = std::move(done)](const shard::PartitionDescription& own) {
-      if (own.error == raft::RaftError::kNone) Note(own.hint);
-      done(own);
+    call.done = [this, self = shared_from_this()](const shard::PartitionDescription& own) {
+      Note(own.hint);
+      own.role == raft::RoleKind::kLeader ? HandOver(own) : Ended(AttemptResult::kElsewhere);
     };
     PostOrRefuse(std::move(call));
   }
@@ -88,26 +80,59 @@ class ElectLeader : public PartitionChange<v1::ElectLeaderRequest, v1::ElectLead
 
   // Waits until a node leads in a later epoch than `resigned`.
   void AwaitSuccessor(Epoch resigned) {
-    if (options().cancelled() || parts_.clock.Now() + kPause >= options().deadline) {
-      return Refuse(CallError(v1::ERROR_REASON_REQUEST_TIMED_OUT, "no new leader is known yet"));
+    const auto subscriber = std::make_shared<const shard::Subscriber>(
+        [this, self = shared_from_this(), resigned](const shard::ReplicaStatus& own) {
+          OnStatus(own, resigned);
+        });
+    {
+      MutexLock lock(&mutex_);
+      subscriber_ = subscriber;
+      WatchDeadline();
     }
-    RunAfter(kPause, [this, self = shared_from_this(), resigned] {
-      Describe([this, resigned](const shard::PartitionDescription& own) {
-        // The hint outlives a replica that leaves the partition.
-        const shard::LeaderHint hint = parts_.hints.Find(partition().id);
-        if (hint.leader.has_value() && hint.epoch > resigned) return Settle(hint);
-        if (own.role == raft::RoleKind::kLeader && !own.hands_over) {
-          return Refuse(CallError(v1::ERROR_REASON_REQUEST_TIMED_OUT,
-                                  absl::StrCat("node ", Wanted().value(),
-                                               " has not caught up in time, so the leader stays: "
-                                               "ask again, or name another voter")));
+    const shard::SubscribeCall call{partition().id, subscriber};
+    if (!parts_.shards.ForPartition(call.partition).Post(call) && EndWait()) {
+      Refuse(Throttled("this node has too much to do"));
+    }
+  }
+
+  void OnStatus(const shard::ReplicaStatus& own, Epoch resigned) {
+    const bool succeeded = own.hint.leader.has_value() && own.hint.epoch > resigned;
+    const bool stays = own.role == raft::RoleKind::kLeader && !own.hands_over;
+    const bool gone = own.error != raft::RaftError::kNone;
+    if (!(succeeded || stays || gone) || !EndWait()) return;
+    Note(own.hint);
+    if (succeeded) return Settle(own.hint);
+    if (gone) return Ended(AttemptResult::kElsewhere);
+    Refuse(CallError(v1::ERROR_REASON_REQUEST_TIMED_OUT,
+                     absl::StrCat("node ", Wanted().value(),
+                                  " has not caught up in time, so the leader stays: ask again, or "
+                                  "name another voter")));
+  }
+
+  // The lock keeps the call open while its options are used.
+  void WatchDeadline() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+    const Duration wait =
+        std::clamp(options().deadline - parts_.clock.Now(), Duration::zero(), kElectionCancelCheck);
+    parts_.scheduler.RunAfter(wait, [this, self = shared_from_this()] {
+      {
+        MutexLock lock(&mutex_);
+        if (subscriber_ == nullptr) return;
+        if (!options().cancelled() && parts_.clock.Now() < options().deadline) {
+          return WatchDeadline();
         }
-        AwaitSuccessor(resigned);
-      });
+        subscriber_.reset();
+      }
+      Refuse(CallError(v1::ERROR_REASON_REQUEST_TIMED_OUT, "no new leader is known yet"));
     });
   }
 
-  void TryAt(NodeId target, const std::shared_ptr<grpc::Channel>& channel) override {
+  // Returns false if the wait has ended before.
+  bool EndWait() {
+    MutexLock lock(&mutex_);
+    return std::exchange(subscriber_, nullptr) != nullptr;
+  }
+
+  void TryAt(NodeId target, const std::shared_ptr<PeerChannel>& channel) override {
     entry_.forwarder->Add(
         target, channel, entry_.topic,
         [this](v1::ElectLeaderRequest::Topic* topic) {
@@ -132,6 +157,10 @@ class ElectLeader : public PartitionChange<v1::ElectLeaderRequest, v1::ElectLead
     if (hint.epoch > Epoch(0)) entry_.outcome.set_leader_epoch(hint.epoch.value());
     PartitionChange::Refuse(error);
   }
+
+  Mutex mutex_;
+  // Set during AwaitSuccessor.
+  std::shared_ptr<const shard::Subscriber> subscriber_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace

@@ -72,7 +72,7 @@ class Refill : public RoutedCall {
     const auto found = LookUp(parts_, request_.topic(), request_.partition());
     if (std::holds_alternative<CallError>(found)) return found;
     if (node() != parts_.self.self.id) {
-      if (!parts_.channels.addresses().Find(node()).has_value()) {
+      if (!parts_.addresses.Find(node()).has_value()) {
         return InvalidField("node_id", "is required, and must name a node of the cluster");
       }
       if (!options().may_forward) {
@@ -94,9 +94,9 @@ class Refill : public RoutedCall {
     End(Throttled("this node has too much to do").ToGrpc());
   }
 
-  void TryAt(NodeId /*target*/, const std::shared_ptr<grpc::Channel>& channel) override {
+  void TryAt(NodeId /*target*/, const std::shared_ptr<PeerChannel>& channel) override {
     ForwardCall<v1::RefillReplicaResponse>(
-        parts_, options().caller.get(), channel, request_, options().deadline,
+        parts_, options().caller.get(), *channel, request_, options().deadline,
         [this, self = shared_from_this()](const grpc::Status& status,
                                           const v1::RefillReplicaResponse&) {
           if (LeaveWrongPort(RpcStatusOf(status))) return Ended(AttemptResult::kNotSent);

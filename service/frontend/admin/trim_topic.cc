@@ -101,7 +101,7 @@ class PartitionTrim : public PartitionChange<v1::TrimTopicRequest, v1::TrimTopic
     Ended(result);
   }
 
-  void TryAt(NodeId target, const std::shared_ptr<grpc::Channel>& channel) override {
+  void TryAt(NodeId target, const std::shared_ptr<PeerChannel>& channel) override {
     entry_.forwarder->Add(
         target, channel, entry_.topic,
         [this](v1::TrimTopicRequest::Topic* topic) {

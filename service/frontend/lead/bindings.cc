@@ -1,8 +1,5 @@
 #include "service/frontend/lead/bindings.h"
 
-#include <grpcpp/client_context.h>
-
-#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <memory>
@@ -22,7 +19,7 @@
 #include "service/frontend/routing/topic_ids.h"
 #include "service/frontend/write/append_result.h"
 #include "service/rpc/entry_countdown.h"
-#include "service/transport/runtime/run_after.h"
+#include "service/rpc/scheduler.h"
 
 namespace quorum::transport {
 namespace {
@@ -161,7 +158,7 @@ class RoutedBinding : public RoutedCall {
     Ended(transport::ResultOf(as_append));
   }
 
-  void TryAt(NodeId node, const std::shared_ptr<grpc::Channel>& channel) override {
+  void TryAt(NodeId node, const std::shared_ptr<PeerChannel>& channel) override {
     target_->forwarder->Add(
         node, channel, target_->topic,
         [this](v1::ExchangeBindingsRequest::Topic* topic) {
@@ -208,51 +205,42 @@ class RoutedBinding : public RoutedCall {
   Epoch leader_epoch_;
 };
 
-// Passes on the answers of one call in few parts. Until the last one, the call counts as
-// outstanding, so the node does not destroy what the entries use.
+// Passes on the answers of one call in few parts. It keeps `hold` until the last one, so that the
+// node does not destroy what the entries use.
 class BindingGatherer : public std::enable_shared_from_this<BindingGatherer> {
  public:
-  BindingGatherer(OutstandingCalls& calls, size_t entries,
+  BindingGatherer(Scheduler& scheduler, std::shared_ptr<void> hold, size_t entries,
                   std::function<void(std::vector<BindingAnswer>)> take)
-      : calls_(calls), take_(std::move(take)), unanswered_(entries), untaken_(entries) {}
-
-  // False if the node stops.
-  bool Begin() { return calls_.Add(mark_); }
+      : scheduler_(scheduler),
+        take_(std::move(take)),
+        hold_(std::move(hold)),
+        unanswered_(entries) {}
 
   void Add(BindingAnswer answer) {
-    bool last = false;
-    {
-      MutexLock lock(&mutex_);
-      answers_.push_back(std::move(answer));
-      last = --unanswered_ == 0;
-      if (!last && answers_.size() > 1) return;
+    MutexLock lock(&mutex_);
+    answers_.push_back(std::move(answer));
+    if (--unanswered_ == 0) {
+      take_(std::exchange(answers_, {}));
+      hold_ = nullptr;
+    } else if (answers_.size() == 1) {
+      scheduler_.RunAfter(kGatherTime, [self = shared_from_this()] { self->Flush(); });
     }
-    if (last) return Flush();
-    RunAfter(kGatherTime, [self = shared_from_this()] { self->Flush(); });
   }
 
  private:
   void Flush() {
-    std::vector<BindingAnswer> answers;
-    {
-      MutexLock lock(&mutex_);
-      answers.swap(answers_);
-    }
-    const size_t count = answers.size();
-    if (count == 0) return;
-    take_(std::move(answers));
-    if (untaken_.fetch_sub(count) == count) calls_.Remove(mark_);
+    MutexLock lock(&mutex_);
+    if (!answers_.empty()) take_(std::exchange(answers_, {}));
   }
 
   static constexpr Duration kGatherTime = std::chrono::milliseconds(5);
 
-  OutstandingCalls& calls_;
-  const std::shared_ptr<grpc::ClientContext> mark_ = std::make_shared<grpc::ClientContext>();
+  Scheduler& scheduler_;
   const std::function<void(std::vector<BindingAnswer>)> take_;
   Mutex mutex_;
+  std::shared_ptr<void> hold_ ABSL_GUARDED_BY(mutex_);
   std::vector<BindingAnswer> answers_ ABSL_GUARDED_BY(mutex_);
   size_t unanswered_ ABSL_GUARDED_BY(mutex_);
-  std::atomic<size_t> untaken_;
 };
 
 bool IsProducerName(const std::string& name) {
@@ -298,8 +286,8 @@ void ExchangeBindings(ClientParts& parts, BindingsCall call,
                       std::function<void(std::vector<BindingAnswer>)> take) {
   CHECK(IsProducerName(call.name)) << call.name.size();
   if (call.entries.empty()) return;
-  const auto gatherer = std::make_shared<BindingGatherer>(parts.calls, call.entries.size(), take);
-  if (!gatherer->Begin()) {
+  std::shared_ptr<void> hold = parts.peers.Hold();
+  if (hold == nullptr) {
     const google::rpc::Status error =
         CallError(v1::ERROR_REASON_SHUTTING_DOWN, "this node is shutting down").Refused().ToRpc();
     std::vector<BindingAnswer> answers;
@@ -309,6 +297,8 @@ void ExchangeBindings(ClientParts& parts, BindingsCall call,
     }
     return take(std::move(answers));
   }
+  const auto gatherer = std::make_shared<BindingGatherer>(parts.scheduler, std::move(hold),
+                                                          call.entries.size(), std::move(take));
   CallOptions options;
   options.deadline = call.deadline;
   options.cancelled = [&parts] { return parts.shutting_down.load(); };

@@ -19,16 +19,13 @@
 #include "service/base/time.h"
 #include "service/frontend/routing/client_parts.h"
 #include "service/frontend/routing/client_service.h"
+#include "service/lead/effects.h"
 #include "service/rpc/call_error.h"
 
 namespace quorum::transport {
 
 struct BindingsCall {
-  struct Entry {
-    uint32_t partition = 0;
-    // Absent: only ask who is bound.
-    std::optional<GrantWish> wish;
-  };
+  using Entry = lead::BindingsCall::Entry;
   std::string topic;
   TopicId topic_id;
   // 1 to kProducerNameMax bytes.
@@ -48,10 +45,10 @@ struct BindingAnswer {
 };
 
 // Each entry gets exactly one answer. `take` runs once or several times, so that a partition
-// without a leader does not delay the others. It runs on any thread, perhaps on two at a time or
-// before this returns, and must return at once. A wish of unknown outcome is not repeated.
+// without a leader does not delay the others. It runs on any thread, perhaps before this returns,
+// and must return at once. A wish of unknown outcome is not repeated.
 //
-// `parts.calls.CancelAndWait()` waits for the last answer. After it, all entries are refused.
+// The node's shutdown waits for the last answer (Peers::Hold). After it, all entries are refused.
 void ExchangeBindings(ClientParts& parts, BindingsCall call,
                       std::function<void(std::vector<BindingAnswer>)> take);
 

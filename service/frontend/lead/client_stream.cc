@@ -85,7 +85,7 @@ void ClientStream::OnClientGone() {
   const bool closed =
       !is_relayed_ && !was_cut && !server_call().IsInterrupted() && !server_call().IsStopping();
   grpc::Status status = grpc::Status::OK;
-  if (reader_.has_value() && !has_joined_ && !server_call().IsCancelled()) {
+  if (is_member() && !has_joined_ && !server_call().IsCancelled()) {
     status = InvalidField("join", "is required: the stream was closed without a message").ToGrpc();
   }
   Post([this, status, closed] {
@@ -112,13 +112,14 @@ void ClientStream::OnDone() {}
 void ClientStream::Take(const v1::LeadRequest& request) {
   if (over_) return;
   if (request.has_closed()) return Abort(grpc::Status::OK, Upstream::Cause::kClosedByMember);
+  awaits_upstream_ = true;
   // A copy, because the call may end the stream.
   const auto pass = upstream_->pass;
-  pass(request, [self = shared_from_this()] { self->ReadNext(); });
+  pass(request);
 }
 
-void ClientStream::ReadNext() {
-  if (!over_) server_call().Read(&wire_);
+void ClientStream::Resume() {
+  if (std::exchange(awaits_upstream_, false) && !over_) server_call().Read(&wire_);
 }
 
 void ClientStream::Attach(Upstream upstream) {
@@ -130,14 +131,14 @@ void ClientStream::Acknowledge() { Queue(Serialized(v1::LeadResponse())); }
 
 void ClientStream::Send(grpc::ByteBuffer message) {
   if (over_) return;
-  if (!reader_.has_value()) {
+  if (!is_member()) {
     queue_.clear();
     queue_bytes_ = 0;
   } else if (queue_bytes_ > kLeadQueueBytesMax) {
     return Fail(StreamNotRead());
-  } else if (!std::exchange(reads_, true)) {
+  } else if (!std::exchange(has_sent_, true)) {
     // Until `joined`, the search may still change the upstream.
-    ReadNext();
+    server_call().Read(&wire_);
   }
   Queue(std::move(message));
 }
@@ -186,7 +187,7 @@ void ClientStream::Finish(const grpc::Status& status) {
 void ClientStream::KeepTimes() {
   if (finished_) return;
   const MonoTime now = clock_.Now();
-  const bool is_pressed = writing_since_.has_value() && (reader_.has_value() || over_);
+  const bool is_pressed = writing_since_.has_value() && (is_member() || over_);
   const MonoTime write_due = is_pressed ? *writing_since_ + kLeadWriteWaitMax : kNever;
   if (now >= write_due) return Fail(StreamNotRead());
   if (now >= join_due_) {

@@ -38,8 +38,8 @@ inline constexpr Duration kJoinWaitMax = std::chrono::seconds(10);
 struct Upstream {
   using Cause = lead::StreamGone::Cause;
 
-  // Takes a message of a member after its `join`, and calls `next` when it has room for another.
-  std::function<void(const v1::LeadRequest&, const std::function<void()>& next)> pass;
+  // Takes a message of a member after its `join`. The next one waits for ClientStream::Resume.
+  std::function<void(const v1::LeadRequest&)> pass;
   // The stream is over, and End was not called.
   std::function<void(Cause)> drop;
 };
@@ -63,11 +63,14 @@ class ClientStream final : public Reactor, public std::enable_shared_from_this<C
   // Tells a relaying node that this node coordinates, before the first real message.
   void Acknowledge();
   void Send(grpc::ByteBuffer message);
+  // The upstream has room for the member's next message.
+  void Resume();
   // Ends the stream after its queued messages. The upstream is not called again.
   void End(const grpc::Status& status);
   // Ends the stream at once, and tells the upstream that this proves nothing about the member.
   void Fail(const CallError& error) { Abort(error.ToGrpc(), Upstream::Cause::kInterrupted); }
 
+  bool is_member() const { return reader_.has_value(); }
   // Thread: any.
   bool is_over() const { return over_; }
 
@@ -84,7 +87,6 @@ class ClientStream final : public Reactor, public std::enable_shared_from_this<C
   std::optional<CallError> CheckKind(const v1::LeadRequest& request) const;
 
   void Take(const v1::LeadRequest& request);
-  void ReadNext();
   void Queue(grpc::ByteBuffer message);
   void WriteNext();
   void Abort(const grpc::Status& status, Upstream::Cause cause);
@@ -108,7 +110,9 @@ class ClientStream final : public Reactor, public std::enable_shared_from_this<C
 
   std::optional<Upstream> upstream_;
   MonoTime join_due_ = kNever;
-  bool reads_ = false;
+  bool has_sent_ = false;
+  // The upstream has the member's last message, and no read is outstanding.
+  bool awaits_upstream_ = false;
   std::deque<grpc::ByteBuffer> queue_;
   size_t queue_bytes_ = 0;
   std::optional<MonoTime> writing_since_;

@@ -12,14 +12,13 @@
 #include "service/frontend/lead/bindings.h"
 #include "service/frontend/lead/lead_relay.h"
 #include "service/frontend/lead/lead_requests.h"
-#include "service/frontend/routing/current_catalog.h"
 #include "service/frontend/routing/forward_call.h"
 #include "service/frontend/routing/partition_lookup.h"
 #include "service/frontend/routing/routed_call.h"
 #include "service/frontend/routing/start_error.h"
 #include "service/frontend/routing/topic_ids.h"
 #include "service/rpc/messages.h"
-#include "service/transport/runtime/peer_channels.h"
+#include "service/rpc/peer_calls.h"
 
 namespace quorum::transport {
 namespace {
@@ -111,9 +110,9 @@ class OwnersQuestion final : public CoordinatorSearch {
     done_(grpc::Status::OK, std::move(response));
   }
 
-  void TryAt(NodeId /*target*/, const std::shared_ptr<grpc::Channel>& channel) override {
+  void TryAt(NodeId /*target*/, const std::shared_ptr<PeerChannel>& channel) override {
     ForwardCall<v1::DescribeOwnersResponse>(
-        parts_, options().caller.get(), channel, request_,
+        parts_, options().caller.get(), *channel, request_,
         std::min(options().deadline, parts_.clock.Now() + kOwnersAttemptMax),
         [this, self = shared_from_this()](const grpc::Status& status,
                                           v1::DescribeOwnersResponse response) {
@@ -128,14 +127,23 @@ class OwnersQuestion final : public CoordinatorSearch {
   const OwnersDone done_;
 };
 
+// The search may outlive the call of a stream, so its options must not refer to that.
+CallOptions OptionsOfStream(ClientParts& parts, CallOptions options,
+                            const std::shared_ptr<ClientStream>& stream) {
+  options.deadline = std::min(options.deadline, parts.clock.Now() + kStreamSearchMax);
+  options.context = nullptr;
+  options.cancelled = [&parts, stream] { return stream->is_over() || parts.shutting_down.load(); };
+  return options;
+}
+
 // `Request` is the `join` of a member, or the request of a watcher.
 template <typename Request>
 class StreamSearch final : public CoordinatorSearch {
  public:
   StreamSearch(ClientParts& parts, std::shared_ptr<LeadDrivers> drivers, const Request& request,
                const CallOptions& options, std::shared_ptr<ClientStream> stream)
-      : CoordinatorSearch(parts, std::move(drivers), options, request.topic(), TopicIdIn(request),
-                          kChannelUse),
+      : CoordinatorSearch(parts, std::move(drivers), OptionsOfStream(parts, options, stream),
+                          request.topic(), TopicIdIn(request), kChannelUse),
         request_(request),
         stream_(std::move(stream)) {}
 
@@ -172,11 +180,11 @@ class StreamSearch final : public CoordinatorSearch {
     }
   }
 
-  void TryAt(NodeId /*target*/, const std::shared_ptr<grpc::Channel>& channel) override {
+  void TryAt(NodeId /*target*/, const std::shared_ptr<PeerChannel>& channel) override {
     Post([this, channel] { Relay(channel); });
   }
 
-  void Relay(const std::shared_ptr<grpc::Channel>& channel) {
+  void Relay(const std::shared_ptr<PeerChannel>& channel) {
     if (stream_->is_over()) return;
     Request forwarded = request_;
     forwarded.set_forwarded_by(parts_.self.self.id.value());
@@ -187,9 +195,11 @@ class StreamSearch final : public CoordinatorSearch {
       const bool has_reason = status.ok() || ErrorInfoOf(RpcStatusOf(status)).has_value();
       stream_->End(has_reason ? status : CoordinatorLost().ToGrpc());
     };
-    std::make_shared<LeadRelay>(parts_.calls, drivers_->thread(), stream_, on_end)
-        ->Start({channel, kIsMember, Serialized(FirstMessage(std::move(forwarded))),
-                 PrincipalOf(options().caller.get()), FoundingTextOf(parts_)});
+    const auto first = FirstMessage(std::move(forwarded));
+    const std::string path = PathOf<std::decay_t<decltype(first)>>();
+    RelayStream(drivers_->thread(), stream_,
+                channel->NewStream(path, PrincipalOf(options().caller.get())), Serialized(first),
+                on_end);
   }
 
   void Answer() override {
@@ -203,45 +213,26 @@ class StreamSearch final : public CoordinatorSearch {
   const std::shared_ptr<ClientStream> stream_;
 };
 
-// Starts a search of this type, when this node's catalog can judge the topic id of the request.
-template <typename Search, typename Request, typename Client>
-void StartSearch(ClientParts& parts, const std::shared_ptr<LeadDrivers>& drivers,
-                 const Request& request, const CallOptions& options, Client client) {
-  SettleTopicIds(parts, options, IsAheadOfCatalog(parts, request.topic(), TopicIdIn(request)),
-                 [&parts, drivers, request, client](const CallOptions& settled) {
-                   std::make_shared<Search>(parts, drivers, request, settled, client)->Start();
-                 });
-}
-
-// The search may outlive the call of a stream, so its options must not refer to that.
-CallOptions OptionsOfStream(ClientParts& parts, CallOptions options,
-                            const std::shared_ptr<ClientStream>& stream) {
-  options.deadline = std::min(options.deadline, parts.clock.Now() + kStreamSearchMax);
-  options.context = nullptr;
-  options.cancelled = [&parts, stream] { return stream->is_over() || parts.shutting_down.load(); };
-  return options;
-}
-
 }  // namespace
 
 void ConnectMember(ClientParts& parts, const std::shared_ptr<LeadDrivers>& drivers,
                    const v1::LeadRequest::Join& join, const CallOptions& options,
                    const std::shared_ptr<ClientStream>& stream) {
-  StartSearch<StreamSearch<v1::LeadRequest::Join>>(parts, drivers, join,
-                                                   OptionsOfStream(parts, options, stream), stream);
+  std::make_shared<StreamSearch<v1::LeadRequest::Join>>(parts, drivers, join, options, stream)
+      ->Start();
 }
 
 void ConnectWatcher(ClientParts& parts, const std::shared_ptr<LeadDrivers>& drivers,
                     const v1::WatchOwnersRequest& request, const CallOptions& options,
                     const std::shared_ptr<ClientStream>& stream) {
-  StartSearch<StreamSearch<v1::WatchOwnersRequest>>(
-      parts, drivers, request, OptionsOfStream(parts, options, stream), stream);
+  std::make_shared<StreamSearch<v1::WatchOwnersRequest>>(parts, drivers, request, options, stream)
+      ->Start();
 }
 
 void AskForOwners(ClientParts& parts, const std::shared_ptr<LeadDrivers>& drivers,
                   const v1::DescribeOwnersRequest& request, const CallOptions& options,
                   OwnersDone done) {
-  StartSearch<OwnersQuestion>(parts, drivers, request, options, std::move(done));
+  std::make_shared<OwnersQuestion>(parts, drivers, request, options, std::move(done))->Start();
 }
 
 }  // namespace quorum::transport

@@ -2,17 +2,20 @@
 // 0. It feeds it with the messages of members and with the time, and carries out its effects. It
 // also serves the topic's watchers.
 //
-// Lifecycle: owned by LeadDrivers, which drops it after its end. Thread: the lead thread.
+// The shard reports the end of the leadership, and the driver then ends all streams. That report
+// only saves the members time. A stuck shard sends none, but it proves no ReadIndex either, so the
+// coordinator extends no lease.
+//
+// Lifecycle: owned by LeadDrivers. Thread: the lead thread.
 
 #pragma once
 
-#include <grpcpp/support/status.h>
-
+#include <atomic>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
-#include <optional>
 #include <string>
 
 #include "quorum/v1/lead.pb.h"
@@ -21,39 +24,55 @@
 #include "service/base/time.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/frontend/lead/client_stream.h"
-#include "service/frontend/lead/lead_bindings.h"
 #include "service/frontend/lead/lead_responses.h"
 #include "service/frontend/lead/lead_thread.h"
 #include "service/frontend/routing/client_parts.h"
 #include "service/lead/coordinator.h"
-#include "service/rpc/lead_stats.h"
 #include "service/shard/api/client_calls.h"
 
 namespace quorum::transport {
 
+// One step of a coordinator, before its effects are carried out.
+struct LeadStep {
+  TopicId topic;
+  Epoch epoch;
+  // Expires when the driver ends.
+  std::weak_ptr<const lead::Coordinator> coordinator;
+  const lead::Event& event;
+  const lead::Effects& effects;
+};
+using LeadObserver = std::function<void(const LeadStep&)>;
+
+// Shared by the drivers of a node.
+struct LeadParts {
+  ClientParts& client;
+  const std::shared_ptr<LeadThread> thread;
+  // For the oracles of the simulator. May be empty.
+  const LeadObserver observer;
+  // As in LeadStats. Any thread may read them.
+  std::atomic<uint64_t> groups{0}, members{0}, owned{0}, unowned{0}, grants{0};
+};
+
 class LeadDriver : public std::enable_shared_from_this<LeadDriver> {
  public:
   // `own` describes this node's replica of partition 0, which leads.
-  LeadDriver(ClientParts& parts, std::shared_ptr<LeadThread> thread,
-             const controller::TopicView& topic, const shard::PartitionDescription& own);
+  LeadDriver(LeadParts& parts, const controller::TopicView& topic,
+             const shard::PartitionDescription& own);
+  // Returns false if the shard has no room for the subscription. The driver must not be used then.
+  [[nodiscard]] bool Subscribe();
 
   // The driver must not have ended, and the stream must not be over. `request` is a `join`.
   void Join(const v1::LeadRequest& request, const std::shared_ptr<ClientStream>& stream);
   void Watch(const std::string& group, const std::shared_ptr<ClientStream>& stream);
   v1::Owners Describe(const std::string& group) const;
 
-  // Follows the catalog and the hints about the leader, which costs little.
-  void Review();
-  // Asks the replica whether it still leads. No hint tells of a leader that has merely resigned.
-  void CheckLeadership();
+  // Applies the topic's settings and its deletion.
+  void FollowCatalog();
   // Ends all streams, because another node may coordinate now.
-  void Resign() { End(lead::LeadershipEnded{}, CoordinatorChanged(topic_)); }
+  void Resign();
 
-  // Adds the gauges, and the grants since the last call.
-  void Count(LeadStats* stats);
   Epoch epoch() const { return epoch_; }
-  bool has_ended() const { return farewell_.has_value(); }
-  bool has_streams() const { return !members_.empty() || !watched_.empty(); }
+  bool has_ended() const { return coordinator_ == nullptr; }
 
  private:
   struct Member {
@@ -72,22 +91,28 @@ class LeadDriver : public std::enable_shared_from_this<LeadDriver> {
   void Do(const lead::Send& send);
   void Do(const lead::EndStream& end);
   void Do(const lead::ProveLeadership& prove);
-  void Do(const lead::AskBindings& ask) { CarryOut(parts_, topic_, ask, Taker()); }
-  void Do(const lead::Bind& bind) { CarryOut(parts_, topic_, bind, Taker()); }
-  // Returns a function that hands events of other threads to Step.
-  TakeLeadEvent Taker();
+  void Do(const lead::BindingsCall& call);
+  // Returns a function for any thread, which passes its argument to `handle` on the lead thread,
+  // unless the driver has ended by then.
+  template <typename Value>
+  std::function<void(Value)> Posting(void (LeadDriver::*handle)(Value));
+  void OnStatus(shard::ReplicaStatus status);
+  void OnRoundEnded(lead::RoundEnded ended);
   void OnAlarm();
-  // Sends the owners to the watchers of each group that has changed.
+  // Updates the metrics, and sends the owners to the watchers of each group that has changed.
   void Publish();
+  void Count(const lead::Census& census);
   void Show(const std::string& group, Watched* watched) const;
-  void End(lead::Event last, const CallError& error);
+  void End(const CallError& error);
 
+  LeadParts& lead_;
   ClientParts& parts_;
-  const std::shared_ptr<LeadThread> thread_;
   const LedTopic topic_;
   const Epoch epoch_;
   LeadSettings settings_;
-  lead::Coordinator coordinator_;
+  // Both are null after the end.
+  std::shared_ptr<lead::Coordinator> coordinator_;
+  std::shared_ptr<const shard::Subscriber> subscriber_;
   LeadAlarm alarm_;
 
   lead::StreamId last_stream_ = 0;
@@ -98,9 +123,8 @@ class LeadDriver : public std::enable_shared_from_this<LeadDriver> {
   // An effect can cause an event, which must wait for the other effects of its step. The first
   // event is the one in work.
   std::deque<lead::Event> events_;
-  uint64_t grants_ = 0;
-  // The status of all streams after the end.
-  std::optional<grpc::Status> farewell_;
+  // This driver's share of the metrics.
+  lead::Census counted_;
 };
 
 }  // namespace quorum::transport

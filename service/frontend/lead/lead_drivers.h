@@ -5,17 +5,14 @@
 
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 
-#include "absl/base/thread_annotations.h"
 #include "service/base/ids.h"
-#include "service/base/mutex.h"
-#include "service/base/time.h"
 #include "service/frontend/lead/lead_driver.h"
 #include "service/frontend/lead/lead_thread.h"
 #include "service/frontend/routing/client_parts.h"
-#include "service/rpc/lead_stats.h"
 #include "service/shard/api/client_calls.h"
 
 namespace quorum::transport {
@@ -23,28 +20,26 @@ namespace quorum::transport {
 class LeadDrivers : public std::enable_shared_from_this<LeadDrivers> {
  public:
   // `parts` must live until the thread is stopped.
-  LeadDrivers(ClientParts& parts, std::shared_ptr<LeadThread> thread);
+  LeadDrivers(ClientParts& parts, LeadObserver observer);
 
   // Returns the driver of a topic, whose partition 0 `own` describes. Returns null if this node
   // cannot coordinate the topic now.
   std::shared_ptr<LeadDriver> For(const shard::PartitionDescription& own);
 
-  // Thread: any. The figures are up to 200 ms old, and lack `streams`.
-  LeadStats stats() const;
-  const std::shared_ptr<LeadThread>& thread() const { return thread_; }
+  // Thread: any.
+  const LeadParts& parts() const { return parts_; }
+  const std::shared_ptr<LeadThread>& thread() const { return parts_.thread; }
 
  private:
-  void Review();
+  // Makes the next change of the catalog call OnCatalogChanged.
+  void WatchCatalog();
+  void OnCatalogChanged();
 
-  ClientParts& parts_;
-  const std::shared_ptr<LeadThread> thread_;
-  LeadAlarm alarm_;
-  // At most one for each partition that this node leads.
+  LeadParts parts_;
+  // At most one for each topic. An ended one stays until the catalog changes.
   std::map<TopicId, std::shared_ptr<LeadDriver>> drivers_;
-  MonoTime check_at_;
-
-  mutable Mutex mutex_;
-  LeadStats stats_ ABSL_GUARDED_BY(mutex_);
+  // Null while nothing waits for the catalog.
+  std::shared_ptr<const std::function<void()>> catalog_waiter_;
 };
 
 }  // namespace quorum::transport

@@ -125,21 +125,12 @@ grpc::Status StatusOfEnd(lead::EndStream::Reason reason, const std::string& memb
                                             " members, which is the limit: stop one first"),
                                lead::kMembersMax);
     case Reason::kTooManyGroups:
-      return GroupLimitReached(
-          absl::StrCat("the topic ", topic.name, " has ", lead::kGroupsMax,
-                       " groups, which is the limit: join one of them, or use another topic"),
-          lead::kGroupsMax);
-    case Reason::kLeadershipEnded:
-    case Reason::kTopicDeleted:
       break;
   }
-  return CoordinatorChanged(topic).ToGrpc();
-}
-
-CallError CoordinatorChanged(const LedTopic& topic) {
-  return CallError(v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
-                   absl::StrCat("the coordinator of the topic ", topic.name,
-                                " changes, because its partition 0 gets a new leader: call again"));
+  return GroupLimitReached(
+      absl::StrCat("the topic ", topic.name, " has ", lead::kGroupsMax,
+                   " groups, which is the limit: join one of them, or use another topic"),
+      lead::kGroupsMax);
 }
 
 }  // namespace quorum::transport

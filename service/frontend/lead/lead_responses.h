@@ -31,7 +31,4 @@ v1::Owners EncodeOwners(const lead::Owners& owners, const LedTopic& topic, NodeI
 grpc::Status StatusOfEnd(lead::EndStream::Reason reason, const std::string& member,
                          const LedTopic& topic);
 
-// The end of all streams of a node that no longer leads partition 0.
-CallError CoordinatorChanged(const LedTopic& topic);
-
 }  // namespace quorum::transport

@@ -5,11 +5,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "service/frontend/lead/client_stream.h"
 #include "service/frontend/lead/coordinator_search.h"
-#include "service/frontend/lead/lead_drivers.h"
 #include "service/frontend/lead/lead_requests.h"
-#include "service/frontend/lead/lead_thread.h"
 
 namespace quorum::transport {
 namespace {
@@ -20,11 +17,11 @@ constexpr size_t kLeadStreamBytes = 32 << 10;
 
 }  // namespace
 
-LeadService::LeadService(ClientParts& parts, const ConnectionAges* ages)
+LeadService::LeadService(ClientParts& parts, const ConnectionAges* ages, LeadObserver observer)
     : ClientService("quorum.v1.LeadService", parts),
       ages_(ages),
       streams_max_(parts.limits.memory_max / kLeadStreamBytes),
-      drivers_(std::make_shared<LeadDrivers>(parts, std::make_shared<LeadThread>())) {
+      drivers_(std::make_shared<LeadDrivers>(parts, std::move(observer))) {
   AddRequestStream<v1::LeadRequest>(
       "Lead", [this](ServerCall& call, const RequestReader& reader) { ServeLead(call, reader); });
   AddUnary("DescribeOwners", this, &LeadService::ServeDescribeOwners);
@@ -39,9 +36,8 @@ LeadService::~LeadService() { Stop(); }
 void LeadService::Stop() { drivers_->thread()->Stop(); }
 
 LeadStats LeadService::stats() const {
-  LeadStats stats = drivers_->stats();
-  stats.streams = streams_;
-  return stats;
+  const LeadParts& lead = drivers_->parts();
+  return {streams_, lead.groups, lead.members, lead.owned, lead.unowned, lead.grants};
 }
 
 std::shared_ptr<ClientStream> LeadService::Open(ServerCall& call, size_t limit) {

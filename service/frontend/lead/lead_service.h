@@ -1,7 +1,7 @@
 // LeadService (proto/quorum/v1/lead.proto). The way of a member's stream:
 //
 //   ClientStream --> LeadDriver --> lead::Coordinator      on the leader of partition 0
-//   ClientStream --> LeadRelay  --> the stream above       on every other node
+//   ClientStream --> a relay    --> the stream above       on every other node
 //
 // coordinator_search.h chooses between the two. All of them live on one LeadThread.
 //
@@ -14,6 +14,8 @@
 #include <memory>
 
 #include "quorum/v1/lead.pb.h"
+#include "service/frontend/lead/client_stream.h"
+#include "service/frontend/lead/lead_drivers.h"
 #include "service/frontend/routing/client_parts.h"
 #include "service/frontend/routing/client_service.h"
 #include "service/rpc/connection_ages.h"
@@ -21,19 +23,17 @@
 
 namespace quorum::transport {
 
-class ClientStream;
-class LeadDrivers;
-
 class LeadService final : public ClientService {
  public:
   // `ages` is null on a node without TLS. Both must outlive the gRPC server.
-  LeadService(ClientParts& parts, const ConnectionAges* ages);
+  LeadService(ClientParts& parts, const ConnectionAges* ages, LeadObserver observer = nullptr);
   // Calls Stop.
   ~LeadService() override;
 
   // Ends the coordinators. The gRPC server must have ended, and the calls to other nodes too.
   void Stop();
 
+  // The gauges of the groups are up to 50 ms old.
   LeadStats stats() const;
 
  private:

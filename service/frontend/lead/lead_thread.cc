@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <chrono>
 
-#include "service/transport/runtime/run_after.h"
-
 namespace quorum::transport {
 namespace {
 
@@ -19,7 +17,8 @@ void LeadThread::Post(std::function<void()> work) {
 }
 
 void LeadThread::PostAfter(Duration wait, std::function<void()> work) {
-  RunAfter(wait, [self = shared_from_this(), work = std::move(work)] { self->Post(work); });
+  scheduler_.RunAfter(wait,
+                      [self = shared_from_this(), work = std::move(work)] { self->Post(work); });
 }
 
 void LeadThread::Stop() {

@@ -13,12 +13,15 @@
 #include "absl/base/thread_annotations.h"
 #include "service/base/mutex.h"
 #include "service/base/time.h"
-#include "service/transport/runtime/workers.h"
+#include "service/rpc/scheduler.h"
 
 namespace quorum::transport {
 
 class LeadThread : public std::enable_shared_from_this<LeadThread> {
  public:
+  explicit LeadThread(Scheduler& scheduler)
+      : scheduler_(scheduler), thread_(scheduler.StartWorkers(1)) {}
+
   // Work runs in the order of the calls. Each stream, relay and call has at most a few pieces
   // queued.
   void Post(std::function<void()> work);
@@ -28,8 +31,9 @@ class LeadThread : public std::enable_shared_from_this<LeadThread> {
   void Stop();
 
  private:
+  Scheduler& scheduler_;
   Mutex mutex_;
-  std::unique_ptr<Workers> thread_ ABSL_GUARDED_BY(mutex_) = std::make_unique<Workers>(1);
+  std::unique_ptr<Workers> thread_ ABSL_GUARDED_BY(mutex_);
 };
 
 // Calls a function on the lead thread, at a given time or earlier. Thread: the lead thread.

@@ -3,27 +3,26 @@
 
 #include "service/frontend/read/answer_watch.h"
 
+#include <algorithm>
+#include <chrono>
 #include <utility>
 
-#include "service/transport/runtime/run_after.h"
-
 namespace quorum::transport {
+namespace {
+
+// A timer cannot be cancelled, so this is how long one outlives its stream.
+constexpr Duration kWatchTimerMax = std::chrono::minutes(1);
+
+}  // namespace
 
 uint64_t AnswerWatch::Expect(MonoTime due, std::function<void()> on_silence) {
-  uint64_t ticket = 0;
-  Duration wait = Duration::zero();
-  {
-    MutexLock lock(&mutex_);
-    ticket = ++ticket_;
-    if (stopped_) return ticket;
+  MutexLock lock(&mutex_);
+  if (!stopped_) {
     on_silence_.swap(on_silence);
     due_ = due;
-    if (due >= timer_at_) return ticket;
-    timer_at_ = due;
-    wait = due - clock_.Now();
+    if (due < timer_at_) SetTimer();
   }
-  SetTimer(due, wait);
-  return ticket;
+  return ++ticket_;
 }
 
 bool AnswerWatch::Claim(uint64_t ticket) {
@@ -40,30 +39,24 @@ void AnswerWatch::Stop() {
   unused.swap(on_silence_);
 }
 
-void AnswerWatch::SetTimer(MonoTime at, Duration wait) {
-  RunAfter(wait, [weak = weak_from_this(), at] {
+void AnswerWatch::SetTimer() {
+  const MonoTime now = clock_.Now();
+  timer_at_ = std::clamp(due_, now, now + kWatchTimerMax);
+  scheduler_.RunAfter(timer_at_ - now, [weak = weak_from_this(), at = timer_at_] {
     if (const std::shared_ptr<AnswerWatch> self = weak.lock()) self->OnTimer(at);
   });
 }
 
 void AnswerWatch::OnTimer(MonoTime at) {
   std::function<void()> on_silence;
-  MonoTime due = kNever;
-  Duration wait = Duration::zero();
   {
     MutexLock lock(&mutex_);
     if (at != timer_at_) return;
     timer_at_ = kNever;
     if (on_silence_ == nullptr || due_ == kNever) return;
-    due = due_;
-    wait = due - clock_.Now();
-    if (wait > Duration::zero()) {
-      timer_at_ = due;
-    } else {
-      on_silence.swap(on_silence_);
-    }
+    if (clock_.Now() < due_) return SetTimer();
+    on_silence.swap(on_silence_);
   }
-  if (on_silence == nullptr) return SetTimer(due, wait);
   on_silence();
 }
 

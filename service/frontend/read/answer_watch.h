@@ -1,5 +1,5 @@
-// AnswerWatch notices that an answer does not come, from a shard whose disk hangs or from a node
-// that is cut off. Either the answer or the watch goes on with the work, never both.
+// AnswerWatch decides the race between an answer and its timeout. Either the answer or the watch
+// goes on with the work, never both.
 //
 //   const uint64_t ticket = watch->Expect(due, [] { TryElsewhere(); });
 //   Ask([watch, ticket](Answer answer) { if (watch->Claim(ticket)) Use(answer); });
@@ -18,25 +18,27 @@
 #include "absl/base/thread_annotations.h"
 #include "service/base/mutex.h"
 #include "service/base/time.h"
+#include "service/rpc/scheduler.h"
 
 namespace quorum::transport {
 
 class AnswerWatch : public std::enable_shared_from_this<AnswerWatch> {
  public:
-  explicit AnswerWatch(const Clock& clock) : clock_(clock) {}
+  AnswerWatch(const Clock& clock, Scheduler& scheduler) : clock_(clock), scheduler_(scheduler) {}
 
   // Runs `on_silence` at `due`, unless the returned ticket is claimed before. One answer at a time
-  // can be expected.
+  // can be expected. kNever costs no timer.
   uint64_t Expect(MonoTime due, std::function<void()> on_silence);
   // Returns false if the answer is too late, or if the watch was stopped.
   bool Claim(uint64_t ticket);
   void Stop();
 
  private:
-  void SetTimer(MonoTime at, Duration wait);
+  void SetTimer() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void OnTimer(MonoTime at);
 
   const Clock& clock_;
+  Scheduler& scheduler_;
   Mutex mutex_;
   uint64_t ticket_ ABSL_GUARDED_BY(mutex_) = 0;
   MonoTime due_ ABSL_GUARDED_BY(mutex_) = kNever;

@@ -4,27 +4,102 @@
 #include <chrono>
 #include <cstddef>
 #include <optional>
+#include <utility>
+#include <variant>
 
 #include "absl/strings/str_cat.h"
+#include "service/frontend/routing/leader_watermark.h"
+#include "service/frontend/routing/partition_lookup.h"
+#include "service/frontend/routing/routed_call.h"
+#include "service/frontend/routing/topic_ids.h"
+#include "service/rpc/call_deadline.h"
 
 namespace quorum::transport {
+namespace {
 
-size_t MessageBytes(const ClientParts& parts) {
+constexpr char kStalledKey[] = "stalled";
+
+struct StallWords {
+  const char* name;
+  const char* text;
+};
+
+StallWords WordsOfStall(shard::Stall stall) {
+  switch (stall) {
+    case shard::Stall::kNone:
+    case shard::Stall::kNoLeader:
+      break;
+    case shard::Stall::kDiskFull:
+      return {"disk_full", "its disk is full"};
+    case shard::Stall::kDiskStuck:
+      return {"disk_stuck", "its disk does not answer"};
+    case shard::Stall::kBehind:
+      return {"behind", "it is far behind the leader"};
+  }
+  return {"no_leader", "it reaches no leader of the partition"};
+}
+
+}  // namespace
+
+google::rpc::ErrorInfo StallInfo(shard::Stall stall) {
+  google::rpc::ErrorInfo info;
+  info.set_domain(kErrorDomain);
+  info.set_reason(ReasonName(stall == shard::Stall::kNoLeader
+                                 ? v1::ERROR_REASON_LEADER_NOT_AVAILABLE
+                                 : v1::ERROR_REASON_REPLICA_BEHIND));
+  (*info.mutable_metadata())[kStalledKey] = WordsOfStall(stall).name;
+  return info;
+}
+
+CallError StallError(shard::Stall stall) {
+  const StallWords words = WordsOfStall(stall);
+  return CallError(v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
+                   absl::StrCat("the node may lack new records, because ", words.text,
+                                ": go on at another node, or ask for its own copy with stale_ok"))
+      .With(kStalledKey, words.name)
+      .WithRetryAfter(std::chrono::milliseconds(100));
+}
+
+bool IsStallError(const google::rpc::Status& status) {
+  return MetadataText(status, kStalledKey).has_value();
+}
+
+size_t MessageBytesMax(const ClientParts& parts) {
   const size_t share = parts.memory.ShareOf(MemoryUse::kRecords);
   const size_t held = std::min(share, parts.memory.Held(MemoryUse::kRecords));
   return std::min(parts.limits.tail_bytes_max, (share - held) / 8);
 }
 
-shard::ReadCall AwaitNews(PartitionId partition, const shard::PartitionDescription& seen,
-                          const OffsetAndEpoch& position, MonoTime deadline) {
-  shard::ReadCall call;
-  call.partition = partition;
-  call.from = Offset(kOffsetLimit.value() - 1);
-  call.deadline = deadline;
-  call.seen_high_watermark = seen.exposed;
-  call.seen_epoch = seen.hint.epoch;
-  call.position = position;
-  return call;
+Duration RelaySilenceMax(size_t last_bytes) {
+  // The time of one byte at 1 Mbit/s.
+  constexpr Duration kSlowByteTime = std::chrono::microseconds(8);
+  return std::chrono::milliseconds(2'500) + static_cast<int64_t>(last_bytes) * kSlowByteTime;
+}
+
+Duration ProgressIntervalOf(const v1::TailRequest& request) {
+  const Duration usual = TailStart().progress_interval;
+  if (!request.has_progress_interval()) return usual;
+  return DecodeDuration(request.progress_interval()).value_or(usual);
+}
+
+void LocateReader(ClientParts& parts, const CallOptions& options, const std::string& topic,
+                  const TailStart& start,
+                  std::function<void(const grpc::Status&, const TailStart&)> done) {
+  auto locate = [&parts, topic, start = start,
+                 done = std::move(done)](const CallOptions& resolved) mutable {
+    if (resolved.cancelled()) return done(RoutedCall::Cancelled().ToGrpc(), start);
+    const auto found = WithTopicId(parts, resolved, topic, start.topic_id,
+                                   LookUp(parts, topic, start.partition.index));
+    if (const auto* error = std::get_if<CallError>(&found)) return done(error->ToGrpc(), start);
+    start.partition = std::get<FoundPartition>(found).id;
+    if (!start.linearizable) return done(grpc::Status::OK, start);
+    AskLeaderWatermark(parts, resolved, topic, start.partition,
+                       [start, done](const grpc::Status& status, Offset watermark) mutable {
+                         start.min_offset = std::max(start.min_offset, watermark);
+                         done(status, start);
+                       });
+  };
+  ResolveTopic(parts, options, topic, start.topic_id, std::move(locate));
 }
 
 std::optional<CallError> PositionError(const shard::ReadResult& read,

@@ -6,29 +6,47 @@
 
 #include <chrono>
 #include <cstddef>
+#include <functional>
 #include <optional>
+#include <string>
 
 #include "service/base/ids.h"
+#include "service/frontend/read/tail_plan.h"
+#include "service/frontend/routing/call_options.h"
 #include "service/frontend/routing/client_parts.h"
 #include "service/rpc/call_error.h"
 #include "service/shard/api/client_calls.h"
 
 namespace quorum::transport {
 
-// How long a read waits in the shard at most. A read cannot be cancelled, so this is also how long
-// it holds a call in memory whose client has gone.
-inline constexpr Duration kReadMax = std::chrono::seconds(2);
+// How long a Read waits for a replica that does not advance, before it asks another one.
+inline constexpr Duration kPageWaitMax = std::chrono::seconds(2);
+// How often a relay wants to hear from the other node.
+inline constexpr Duration kRelayHeartbeat = std::chrono::seconds(1);
+
+// How long a relay waits for its next message, which may be as large as the last one on a slow
+// link.
+Duration RelaySilenceMax(size_t last_bytes);
+// For a request that CheckTail has accepted.
+Duration ProgressIntervalOf(const v1::TailRequest& request);
 
 // The bytes of records for one message. The less memory is left for readers, the smaller are the
 // messages. Each read returns at least one batch, so a reader makes progress even if this is 0.
-size_t MessageBytes(const ClientParts& parts);
+size_t MessageBytesMax(const ClientParts& parts);
 
-// Returns a call, without its `done`, that is answered when the replica has exposed more than
-// `seen` says. The call returns no records. It counts as a reader, so the leader sends its
-// watermark without delay. It checks the reader's `position`, because the log may never reach the
-// offset that a reader of lost records waits for.
-shard::ReadCall AwaitNews(PartitionId partition, const shard::PartitionDescription& seen,
-                          const OffsetAndEpoch& position, MonoTime deadline);
+// Finds the partition of a reader, and raises `min_offset` to the leader's watermark if the reader
+// is linearizable. The topic id is fixed first, so that watermark and records belong to the same
+// topic. After `options.cancelled` has returned true, `parts` is not used.
+void LocateReader(ClientParts& parts, const CallOptions& options, const std::string& topic,
+                  const TailStart& start,
+                  std::function<void(const grpc::Status&, const TailStart&)> done);
+
+// The field `stalled` of a progress message.
+google::rpc::ErrorInfo StallInfo(shard::Stall stall);
+// The error that ends a stalled stream. Its reason is LEADER_NOT_AVAILABLE for every cause, because
+// the clients of all releases answer that reason by trying another node.
+CallError StallError(shard::Stall stall);
+bool IsStallError(const google::rpc::Status& status);
 
 // The error for a read whose replica has refused `position`; absent if it has not.
 std::optional<CallError> PositionError(const shard::ReadResult& read,

@@ -66,6 +66,43 @@ grpc::ByteBuffer EncodeTailMessage(const v1::TailResponse& message) {
   return rope.Finish();
 }
 
+std::string FlatBytes(const grpc::ByteBuffer& message) {
+  std::vector<grpc::Slice> slices;
+  std::string bytes;
+  if (!message.Dump(&slices).ok()) return bytes;
+  bytes.reserve(message.Length());
+  for (const grpc::Slice& slice : slices) {
+    bytes.append(reinterpret_cast<const char*>(slice.begin()), slice.size());
+  }
+  return bytes;
+}
+
+v1::TailResponse OutlineOf(absl::string_view message) {
+  using Response = v1::TailResponse;
+  // The large field of all three kinds of messages.
+  constexpr uint32_t kBulk = Response::Records::kBatchesFieldNumber;
+  static_assert(kBulk == Response::TextRecords::kRecordsFieldNumber &&
+                kBulk == Response::SnapshotPiece::kDataFieldNumber);
+  std::string bytes;
+  wire::Reader reader(message);
+  for (wire::Field field; reader.Next(&field);) {
+    std::string rest;
+    if (field.number == Response::kRecordsFieldNumber ||
+        field.number == Response::kTextRecordsFieldNumber ||
+        field.number == Response::kSnapshotPieceFieldNumber) {
+      wire::Reader inner(field.content);
+      for (wire::Field part; inner.Next(&part);) {
+        if (part.number != kBulk) CopyField(part, &rest);
+      }
+      field.content = rest;
+    }
+    CopyField(field, &bytes);
+  }
+  Response outline;
+  if (!reader.ok() || !outline.ParseFromString(bytes)) outline.Clear();
+  return outline;
+}
+
 void AddTailEntry(const v1::TailManyResponse::Entry& entry, const grpc::ByteBuffer* response,
                   std::vector<grpc::Slice>* message) {
   const std::string head = entry.SerializeAsString();

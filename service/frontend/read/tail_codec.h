@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/string_view.h"
 #include "quorum/v1/log.pb.h"
 #include "service/frontend/read/image_cursor.h"
 #include "service/frontend/read/tail_plan.h"
@@ -21,6 +22,11 @@ grpc::ByteBuffer EncodeTailRecords(const TailRecords& records,
                                    std::optional<Offset> high_watermark);
 grpc::ByteBuffer EncodeImagePage(ImagePage page, std::string resume_token);
 grpc::ByteBuffer EncodeTailMessage(const v1::TailResponse& message);
+
+std::string FlatBytes(const grpc::ByteBuffer& message);
+// Parses an encoded v1::TailResponse without its batches, text records or snapshot data. The result
+// is empty if the message is malformed.
+v1::TailResponse OutlineOf(absl::string_view message);
 
 // Adds an entry to the bytes of a v1::TailManyResponse. `response` is the encoded field of that
 // name, which is not copied; null if `entry` is whole.

@@ -1,139 +1,162 @@
 #include "service/frontend/read/tail_feeds.h"
 
 #include <algorithm>
-#include <deque>
-#include <functional>
 #include <utility>
 
 #include "service/base/check.h"
-#include "service/frontend/read/shared_read.h"
-#include "service/transport/runtime/run_after.h"
-#include "service/transport/runtime/workers.h"
+#include "service/frontend/routing/partition_lookup.h"
 
 namespace quorum::transport {
 namespace {
 
 // After so many tails, the other work of the workers gets its turn.
 constexpr size_t kTailsInOneGo = 16;
+constexpr Duration kProbePause = std::chrono::seconds(1);
+// Probes are counted instead of time, so that a process that was frozen does not blame its shards.
+constexpr int kUnansweredProbesMax = 3;
 
 struct Delivery {
-  explicit Delivery(shard::ReadResult result) : read(std::move(result)) {}
-
   SharedRead read;
-  std::deque<std::function<void(SharedRead&)>> tails;
+  std::map<uint64_t, TailFeeds::Done> waiters;
 };
 
 void Deliver(Workers& workers, const std::shared_ptr<Delivery>& delivery) {
-  for (size_t i = 0; i < kTailsInOneGo && !delivery->tails.empty(); ++i) {
-    delivery->tails.front()(delivery->read);
-    delivery->tails.pop_front();
+  std::map<uint64_t, TailFeeds::Done>& waiters = delivery->waiters;
+  for (size_t i = 0; i < kTailsInOneGo && !waiters.empty(); ++i) {
+    waiters.extract(waiters.begin()).mapped()(delivery->read);
   }
-  if (!delivery->tails.empty()) workers.Post([&workers, delivery] { Deliver(workers, delivery); });
+  if (!waiters.empty()) workers.Post([&workers, delivery] { Deliver(workers, delivery); });
+}
+
+shard::ReadResult FailedRead(raft::RaftError error) {
+  shard::ReadResult result;
+  result.error = error;
+  return result;
 }
 
 }  // namespace
 
-void TailFeeds::Join(PartitionId partition) {
+TailFeeds::TailFeeds(ClientParts& parts, size_t messages_per_second)
+    : parts_(parts),
+      message_cost_(Duration(std::chrono::seconds(1)) / static_cast<int64_t>(messages_per_second)) {
+}
+
+uint64_t TailFeeds::Join(PartitionId partition) {
+  shard::ShardApi* const shard = &parts_.shards.ForPartition(partition);
+  const auto is_its = [shard](const ShardWatch& watch) { return watch.shard == shard; };
   MutexLock lock(&mutex_);
-  ++feeds_[partition].tails;
+  if (watches_.empty()) ProbeLater();
+  if (std::none_of(watches_.begin(), watches_.end(), is_its)) {
+    watches_.push_back({shard, std::make_shared<std::atomic<int>>(0)});
+  }
+  feeds_[partition].tails[++last_tail_] = {};
+  return last_tail_;
 }
 
-void TailFeeds::Leave(PartitionId partition) {
-  // Destroyed after the lock is released, because its reads own tails.
-  std::map<PartitionId, Feed>::node_type unused;
+void TailFeeds::Leave(PartitionId partition, uint64_t tail) {
   MutexLock lock(&mutex_);
-  Feed* const feed = Find(partition);
-  CHECK(feed != nullptr);
-  if (--feed->tails == 0) unused = feeds_.extract(partition);
+  const auto feed = feeds_.find(partition);
+  CHECK(feed != feeds_.end());
+  Withdraw(tail, &feed->second);
+  feed->second.tails.erase(tail);
+  if (feed->second.tails.empty()) feeds_.erase(feed);
 }
 
-TailFeeds::Feed* TailFeeds::Find(PartitionId partition) {
-  const auto found = feeds_.find(partition);
-  return found == feeds_.end() ? nullptr : &found->second;
+void TailFeeds::Withdraw(uint64_t tail, Feed* feed) {
+  const std::shared_ptr<Group> group = feed->tails.at(tail).lock();
+  if (group != nullptr && group->waiters.erase(tail) > 0 && group->waiters.empty()) {
+    feed->groups.erase(group->question);
+  }
 }
 
-void TailFeeds::Read(shard::ReadCall call, TailWaiter waiter) {
-  const PartitionId partition = call.partition;
-  Work work;
+// A tail stays in its group while it sends a heartbeat, so that the shard needs no new call.
+void TailFeeds::Wait(uint64_t tail, const shard::ReadCall& call, Done done) {
+  const Question question{call.from, call.continues, call.position, call.seen->Version()};
+  std::weak_ptr<Group> added;
   {
     MutexLock lock(&mutex_);
-    Feed* const feed = Find(partition);
+    const auto found = feeds_.find(call.partition);
     // The tail has ended on another thread.
-    if (feed == nullptr) return;
-    feed->reads.Add(std::move(call), std::move(waiter), parts_.clock.Now());
-    work = TakeWork(partition, feed);
-  }
-  Do(work);
-}
-
-void TailFeeds::OnTimer(PartitionId partition, MonoTime at) {
-  Work work;
-  {
-    MutexLock lock(&mutex_);
-    Feed* const feed = Find(partition);
-    if (feed == nullptr || feed->timer_at != at) return;
-    feed->timer_at = kNever;
-    feed->reads.Release(parts_.clock.Now());
-    work = TakeWork(partition, feed);
-  }
-  Do(work);
-}
-
-// This is the thread of the shard.
-void TailFeeds::OnAnswer(const shard::ReadCall& call, shard::ReadResult result) {
-  WaitingReads::Answered answered;
-  Work work;
-  {
-    MutexLock lock(&mutex_);
-    Feed* const feed = Find(call.partition);
-    if (feed == nullptr) return;
-    const MonoTime now = parts_.clock.Now();
-    answered = feed->reads.Answer(call, result, now);
-    if (answered.messages > 0) {
-      feed->reads.PauseUntil(pacer_.Spend({call.partition, feed->tails, answered.messages}, now));
+    if (found == feeds_.end() || found->second.tails.count(tail) == 0) return;
+    Feed& feed = found->second;
+    std::shared_ptr<Group>& group = feed.groups[question];
+    if (group == nullptr) added = group = std::make_shared<Group>(Group{question, call});
+    if (feed.tails[tail].lock() != group) Withdraw(tail, &feed);
+    feed.tails[tail] = group;
+    group->waiters[tail] = std::move(done);
+    if (added.expired()) return;
+    if (const MonoTime now = parts_.clock.Now(); now < feed.paused_until) {
+      return parts_.scheduler.RunAfter(feed.paused_until - now, [weak = weak_from_this(), added] {
+        if (const std::shared_ptr<TailFeeds> self = weak.lock()) self->Post(added);
+      });
     }
-    work = TakeWork(call.partition, feed);
   }
-  Do(work);
-  const auto delivery = std::make_shared<Delivery>(std::move(result));
-  for (TailWaiter& waiter : answered.waiters) {
-    if (waiter.watch->Claim(waiter.ticket)) delivery->tails.push_back(std::move(waiter.done));
+  Post(added);
+}
+
+void TailFeeds::Post(const std::weak_ptr<Group>& weak) {
+  const std::shared_ptr<Group> group = weak.lock();
+  if (group == nullptr) return;
+  shard::ReadCall call = group->call;
+  call.owner = group;
+  call.done = [feeds = weak_from_this(), weak](shard::ReadResult result) {
+    if (const std::shared_ptr<TailFeeds> self = feeds.lock()) self->Answer(weak, std::move(result));
+  };
+  if (parts_.shards.ForPartition(group->call.partition).Post(std::move(call))) return;
+  Answer(weak, FailedRead(raft::RaftError::kThrottled));
+}
+
+// This is usually the thread of the shard, which has no time to encode records.
+void TailFeeds::Answer(const std::weak_ptr<Group>& weak, shard::ReadResult result) {
+  const bool has_batches = !result.batches.empty();
+  const auto delivery = std::make_shared<Delivery>(Delivery{{std::move(result)}, {}});
+  {
+    MutexLock lock(&mutex_);
+    const std::shared_ptr<Group> group = weak.lock();
+    if (group == nullptr || group->waiters.empty()) return;
+    delivery->waiters.swap(group->waiters);
+    Feed& feed = feeds_.at(group->call.partition);
+    feed.groups.erase(group->question);
+    if (has_batches && feed.tails.size() > kFewTails) {
+      const MonoTime now = parts_.clock.Now();
+      const Duration cost = message_cost_ * static_cast<int64_t>(delivery->waiters.size());
+      paid_at_ = std::min(std::max(paid_at_, now) + cost, now + kBurst + kPauseMax);
+      feed.paused_until = paid_at_ - kBurst;
+    }
   }
-  if (delivery->tails.empty()) return;
   Workers& workers = parts_.workers;
-  if (delivery->read.result().batches.empty()) return Deliver(workers, delivery);
+  if (!has_batches) return Deliver(workers, delivery);
   workers.Post([&workers, delivery] { Deliver(workers, delivery); });
 }
 
-TailFeeds::Work TailFeeds::TakeWork(PartitionId partition, Feed* feed) {
-  Work work{partition, feed->reads.TakeCalls()};
-  if (feed->reads.next_release() < feed->timer_at) {
-    feed->timer_at = feed->reads.next_release();
-    work.timer_at = feed->timer_at;
-  }
-  return work;
+void TailFeeds::ProbeLater() {
+  parts_.scheduler.RunAfter(kProbePause, [weak = weak_from_this()] {
+    if (const std::shared_ptr<TailFeeds> self = weak.lock()) self->Probe();
+  });
 }
 
-void TailFeeds::Do(const Work& work) {
-  if (work.timer_at != kNever) {
-    RunAfter(std::max(Duration::zero(), work.timer_at - parts_.clock.Now()),
-             [weak = weak_from_this(), partition = work.partition, at = work.timer_at] {
-               if (const std::shared_ptr<TailFeeds> self = weak.lock())
-                 self->OnTimer(partition, at);
-             });
-  }
-  for (const shard::ReadCall& call : work.calls) {
-    shard::ReadCall posted = call;
-    posted.done = [weak = weak_from_this(), call](shard::ReadResult result) {
-      if (const std::shared_ptr<TailFeeds> self = weak.lock()) {
-        self->OnAnswer(call, std::move(result));
+void TailFeeds::Probe() {
+  std::vector<std::weak_ptr<Group>> failed;
+  {
+    MutexLock lock(&mutex_);
+    if (feeds_.empty()) return watches_.clear();
+    ProbeLater();
+    const bool serves = !RefuseCall(parts_, "").has_value();
+    for (const ShardWatch& watch : watches_) {
+      const bool stuck = ++*watch.unanswered > kUnansweredProbesMax;
+      // No topic has the id 0, so the shard answers without a look at any replica.
+      shard::ReadCall probe;
+      probe.from = kOffsetLimit;
+      probe.done = [unanswered = watch.unanswered](const shard::ReadResult&) { *unanswered = 0; };
+      (void)watch.shard->Post(std::move(probe));
+      if (serves && !stuck) continue;
+      for (const auto& [partition, feed] : feeds_) {
+        if (&parts_.shards.ForPartition(partition) != watch.shard) continue;
+        for (const auto& [question, group] : feed.groups) failed.emplace_back(group);
       }
-    };
-    if (parts_.shards.ForPartition(work.partition).Post(std::move(posted))) continue;
-    shard::ReadResult refused;
-    refused.error = raft::RaftError::kThrottled;
-    OnAnswer(call, std::move(refused));
+    }
   }
+  for (const auto& group : failed) Answer(group, FailedRead(raft::RaftError::kRequestTimedOut));
 }
 
 }  // namespace quorum::transport

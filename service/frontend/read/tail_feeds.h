@@ -1,27 +1,34 @@
-// TailFeeds reads for all tails of a node that are at the end of their logs. It joins their reads
-// (waiting_reads.h), keeps them within the node's budget (tail_pacer.h), and gives each answer to
-// its tails one after the other, so that they share its encoding (shared_read.h).
+// TailFeeds holds the tails of a node that wait for news of their replicas
+// (docs/adr/0030-tails-share-reads-and-a-budget.md). A waiting tail costs no work.
 //
-// A tail that is behind, or that still writes a message, has no read here. So it waits for nobody,
-// and nobody waits for it.
+//   * Tails that wait at the same position share one call, which the shard keeps until it has news.
+//     They get its answer one after the other, so that they share its encoding too.
+//   * A message costs much more than a record in it. So a partition with many tails pauses after a
+//     message while the node is over its budget, and the next message has more records.
+//   * A stuck shard sends no news. So each shard is probed once a second while tails wait.
 //
-// Lifecycle: owned by shared_ptr. Timers and answers that come after the last Leave of their
-// partition do nothing, so `parts` must live only until then. Thread: any. No lock is held while a
-// shard or a tail is called.
+// A tail that is behind, or that still writes a message, does not wait here. So it holds up nobody.
+//
+// Lifecycle: owned by shared_ptr. Timers and answers that come after the last Leave do nothing, so
+// `parts` must live only until then. Thread: any. No lock is held while a tail is called.
 
 #pragma once
 
+#include <atomic>
+#include <chrono>
 #include <cstddef>
+#include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
+#include <tuple>
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
 #include "service/base/ids.h"
 #include "service/base/mutex.h"
 #include "service/base/time.h"
-#include "service/frontend/read/tail_pacer.h"
-#include "service/frontend/read/waiting_reads.h"
+#include "service/frontend/read/reader.h"
 #include "service/frontend/routing/client_parts.h"
 #include "service/shard/api/client_calls.h"
 
@@ -29,42 +36,65 @@ namespace quorum::transport {
 
 class TailFeeds : public std::enable_shared_from_this<TailFeeds> {
  public:
-  TailFeeds(ClientParts& parts, size_t messages_per_second)
-      : parts_(parts), pacer_(messages_per_second) {}
+  // A partition with at most so many tails never pauses, and is not counted. Its messages are
+  // bounded by its appends.
+  static constexpr size_t kFewTails = 8;
+  // Nobody pauses until the node is so far above its budget.
+  static constexpr Duration kBurst = std::chrono::milliseconds(200);
+  // With the time to send to a thousand tails, a reader is a quarter of a second behind at most.
+  static constexpr Duration kPauseMax = std::chrono::milliseconds(150);
 
-  // A tail joins once, before its first read, and leaves when it has ended.
-  void Join(PartitionId partition);
-  void Leave(PartitionId partition);
+  using Done = std::function<void(SharedRead&)>;
 
-  // Answers `call`, which has no `done`, as the shard would, but possibly after a pause. If the
-  // shard takes no calls, the answer is kThrottled. Records are given on a thread of the workers.
-  void Read(shard::ReadCall call, TailWaiter waiter);
+  TailFeeds(ClientParts& parts, size_t messages_per_second);
+
+  // A tail joins before its first wait, and leaves when it has ended. Join returns its number.
+  uint64_t Join(PartitionId partition);
+  void Leave(PartitionId partition, uint64_t tail);
+
+  // Replaces the tail's last wait. `call` has `seen`, and no `done`. The error of the answer is
+  // kThrottled if the shard takes no calls, and kRequestTimedOut if it is stuck or if this node no
+  // longer serves clients. Records are given on a thread of the workers.
+  void Wait(uint64_t tail, const shard::ReadCall& call, Done done);
 
  private:
-  struct Feed {
-    size_t tails = 0;
-    WaitingReads reads;
-    // The time of the timer that counts. A later one may be left over, and finds nothing to do.
-    MonoTime timer_at = kNever;
+  // The fields of a call that decide its answer, except for the size.
+  using Question =
+      std::tuple<Offset, bool, OffsetAndEpoch, decltype(shard::ReplicaStatus().Version())>;
+  // Owns the call in the shard.
+  struct Group {
+    Question question;
+    shard::ReadCall call;
+    // By tail. Empty after the answer.
+    std::map<uint64_t, Done> waiters = {};
   };
-  // The work that a change of a feed leaves for the time after the lock.
-  struct Work {
-    PartitionId partition;
-    std::vector<shard::ReadCall> calls;
-    MonoTime timer_at = kNever;
+  struct Feed {
+    std::map<uint64_t, std::weak_ptr<Group>> tails;
+    std::map<Question, std::shared_ptr<Group>> groups;
+    MonoTime paused_until = MonoTime::min();
+  };
+  struct ShardWatch {
+    shard::ShardApi* shard;
+    // The probes that were sent since the last answer.
+    std::shared_ptr<std::atomic<int>> unanswered;
   };
 
-  Feed* Find(PartitionId partition) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  static Work TakeWork(PartitionId partition, Feed* feed);
-  void Do(const Work& work) ABSL_LOCKS_EXCLUDED(mutex_);
-  void OnAnswer(const shard::ReadCall& call, shard::ReadResult result);
-  void OnTimer(PartitionId partition, MonoTime at);
+  static void Withdraw(uint64_t tail, Feed* feed);
+  void Post(const std::weak_ptr<Group>& weak);
+  void Answer(const std::weak_ptr<Group>& weak, shard::ReadResult result);
+  void ProbeLater() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void Probe();
 
   ClientParts& parts_;
+  const Duration message_cost_;
   Mutex mutex_;
-  TailPacer pacer_ ABSL_GUARDED_BY(mutex_);
+  uint64_t last_tail_ ABSL_GUARDED_BY(mutex_) = 0;
+  // The time at which the budget has paid for all messages so far.
+  MonoTime paid_at_ ABSL_GUARDED_BY(mutex_) = MonoTime::min();
   // The partitions that have tails.
   std::map<PartitionId, Feed> feeds_ ABSL_GUARDED_BY(mutex_);
+  // Empty while no probe is planned.
+  std::vector<ShardWatch> watches_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace quorum::transport

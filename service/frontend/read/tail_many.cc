@@ -30,15 +30,12 @@
 #include "service/rpc/call_deadline.h"
 #include "service/rpc/call_error.h"
 #include "service/rpc/messages.h"
-#include "service/transport/runtime/run_after.h"
 
 namespace quorum::transport {
 namespace {
 
 // How often the stream looks at its rights, its turns and its heartbeat. No heartbeat is shorter.
 constexpr Duration kManyTick = std::chrono::milliseconds(100);
-// The heartbeat of a tail that has asked for none.
-constexpr Duration kNoHeartbeat = std::chrono::hours(24 * 365);
 // The memory of an open tail without its messages.
 constexpr size_t kOpenTailBytes = 4 << 10;
 // Tails begin in turns too, so that thousands of them do not fill the mailbox of a shard.
@@ -51,14 +48,14 @@ constexpr size_t kEntryMemory = 700;
 constexpr size_t kEchoedTopicBytesMax = 255;
 // A message with a single entry may be larger.
 constexpr size_t kManyMessageBytesMax = size_t{1} << 20;
-// A relay cannot drop records and read them again, so its tail ends if so much waits for the
-// client.
+// A relay does not drop the records of a stream of its own, so its tail ends if so much waits for
+// the client.
 constexpr size_t kQueuedBytesMax = 4 * TailTurns::kWindowBytes;
 
 class ManyTails final : public Reactor, public std::enable_shared_from_this<ManyTails> {
  public:
-  ManyTails(ClientParts& parts, TailFeeds& feeds, ServerCall& call, const RequestReader& reader)
-      : Reactor(call), parts_(parts), feeds_(feeds), reader_(reader) {}
+  ManyTails(ReadParts& shared, ServerCall& call, const RequestReader& reader)
+      : Reactor(call), shared_(shared), parts_(shared.parts), reader_(reader) {}
 
   void Start();
   void OnReadDone(bool ok) override;
@@ -106,8 +103,8 @@ class ManyTails final : public Reactor, public std::enable_shared_from_this<Many
   void WriteProgress() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Write(grpc::ByteBuffer message) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
+  ReadParts& shared_;
   ClientParts& parts_;
-  TailFeeds& feeds_;
   const RequestReader reader_;
 
   // Only the poller uses these.
@@ -171,7 +168,7 @@ void ManyTails::Start() {
     WriteProgress();
   }
   GoOn();
-  RunAfter(kManyTick, [self = self_] { self->Tick(); });
+  parts_.scheduler.RunAfter(kManyTick, [self = self_] { self->Tick(); });
 }
 
 void ManyTails::OnReadDone(bool ok) {
@@ -233,7 +230,7 @@ std::optional<CallError> ManyTails::Add(v1::TailManyRequest::Add* add) {
   if (!request.has_progress_interval()) {
     EncodeDuration(kNoHeartbeat, request.mutable_progress_interval());
   }
-  slot->tail = std::make_shared<PartitionTail>(parts_, feeds_, std::move(request), options, slot);
+  slot->tail = std::make_shared<PartitionTail>(shared_, std::move(request), options, slot);
   by_topic_[slot->head.topic()].emplace(slot->number, slot);
   ++parts_.many_tails;
   AwaitTurn(*slot, kOpeningBytes, [tail = slot->tail] { tail->Open(); });
@@ -295,7 +292,7 @@ void ManyTails::Tick() {
   }
   if (const auto error = RefuseCall(parts_, "")) return Finish(error->ToGrpc());
   EndDeniedTails();
-  RunAfter(kManyTick, [self = self_] { self->Tick(); });
+  parts_.scheduler.RunAfter(kManyTick, [self = self_] { self->Tick(); });
 }
 
 void ManyTails::EndDeniedTails() {
@@ -460,9 +457,8 @@ void ManyTails::Write(grpc::ByteBuffer message) {
 
 }  // namespace
 
-void ServeTailMany(ClientParts& parts, TailFeeds& feeds, ServerCall& call,
-                   const RequestReader& reader) {
-  std::make_shared<ManyTails>(parts, feeds, call, reader)->Start();
+void ServeTailMany(ReadParts& shared, ServerCall& call, const RequestReader& reader) {
+  std::make_shared<ManyTails>(shared, call, reader)->Start();
 }
 
 }  // namespace quorum::transport

@@ -6,15 +6,12 @@
 
 #pragma once
 
-#include "service/frontend/read/tail_feeds.h"
-#include "service/frontend/routing/client_parts.h"
+#include "service/frontend/read/partition_tail.h"
 #include "service/rpc/server_call.h"
 #include "service/transport/entrance/request_reader.h"
 
 namespace quorum::transport {
 
-// `parts` and `feeds` must outlive the server.
-void ServeTailMany(ClientParts& parts, TailFeeds& feeds, ServerCall& call,
-                   const RequestReader& reader);
+void ServeTailMany(ReadParts& shared, ServerCall& call, const RequestReader& reader);
 
 }  // namespace quorum::transport

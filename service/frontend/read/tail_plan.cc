@@ -6,7 +6,6 @@
 
 #include "service/base/log/record_check.h"
 #include "service/frontend/read/message_room.h"
-#include "service/frontend/read/stall_error.h"
 #include "service/rpc/call_deadline.h"
 
 namespace quorum::transport {
@@ -117,20 +116,28 @@ std::optional<TailStart> CheckTail(const v1::TailRequest& request,
   if (request.has_topic_id()) start.topic_id = TopicId(request.topic_id());
   start.last_epoch = Epoch(request.last_epoch());
   start.min_offset = Offset(request.min_offset());
+  start.partition.index = request.partition();
   start.as_text = request.as_text();
+  start.linearizable = request.linearizable();
+  start.stale_ok = request.stale_ok();
+  start.no_forward = request.no_forward();
+  start.forwarded = request.has_forwarded_by();
   if (request.has_max_records()) start.records_max = request.max_records();
   start.until_high_watermark = request.has_until_high_watermark();
   if (request.has_end_offset()) start.end = Offset(request.end_offset());
   return start;
 }
 
-bool TailPlan::Begin(const shard::PartitionDescription& replica) {
+Offset CommittedEnd(const shard::ReplicaStatus& replica) {
+  return std::max({replica.high_watermark.value_or(Offset(0)), replica.exposed, replica.image.end});
+}
+
+bool TailPlan::Begin(const shard::ReplicaStatus& replica) {
   const bool needs_watermark =
       start_.from == TailStart::From::kLatest || start_.until_high_watermark;
   if (needs_watermark && !replica.high_watermark.has_value()) return false;
   if (replica.exposed < start_.min_offset) return false;
-  const Offset committed =
-      std::max({replica.high_watermark.value_or(Offset(0)), replica.exposed, replica.image.end});
+  const Offset committed = CommittedEnd(replica);
   phase_ = Phase::kLog;
   switch (start_.from) {
     case TailStart::From::kOffset:
@@ -180,14 +187,13 @@ bool TailPlan::MustWaitAfter(const shard::ReadResult& read) const {
   return std::max(next_, read.next) >= read.exposed;
 }
 
-v1::TailResponse::Reset TailPlan::Reset(PartitionId partition, const ImageId& image, Epoch epoch) {
+v1::TailResponse::Reset TailPlan::Reset(const ImageId& image, Epoch epoch) {
   last_epoch_ = epoch;
-  told_caught_up_ = false;
   skips_older_ = false;
   // A whole log has an empty image at 0. A reader that comes from the image of another replica gets
   // it as a snapshot, because it must discard its state.
   if (image.kind != ImageKind::kEmpty || image.end == Offset(0)) {
-    cursor_.emplace(ImagePlace{partition, image});
+    cursor_.emplace(ImagePlace{start_.partition, image});
     phase_ = Phase::kImage;
     has_offset_ = false;
     return AnnounceImage(image);
@@ -300,38 +306,9 @@ void TailPlan::Resume(v1::TailRequest* request) const {
   }
 }
 
-bool TailPlan::IsCaughtUp(const shard::ReadResult& read) const {
-  if (phase_ != Phase::kLog || read.loading || next_ < start_.min_offset) return false;
-  return read.high_watermark.has_value() && next_ >= *read.high_watermark;
-}
-
-bool TailPlan::HasEpochNews(const shard::ReadResult& read) const {
-  return told_epoch_ != read.hint.epoch;
-}
-
-bool TailPlan::HasCaughtUp(const shard::ReadResult& read) const {
-  return IsCaughtUp(read) && !told_caught_up_;
-}
-
-v1::TailResponse::Progress TailPlan::MakeProgress(const shard::ReadResult& read) const {
-  v1::TailResponse::Progress progress;
-  if (read.high_watermark.has_value()) progress.set_high_watermark(read.high_watermark->value());
-  if (read.hint.epoch > Epoch(0)) progress.set_leader_epoch(read.hint.epoch.value());
-  progress.set_caught_up(IsCaughtUp(read));
-  if (has_offset_) progress.set_next_offset(next_.value());
-  if (read.as_of.has_value()) EncodeDuration(*read.as_of, progress.mutable_as_of());
-  if (read.currency.stall != shard::Stall::kNone) {
-    *progress.mutable_stalled() = StallInfo(read.currency.stall);
-  } else if (!read.hint.leader.has_value()) {
-    progress.mutable_stalled()->set_domain(kErrorDomain);
-    progress.mutable_stalled()->set_reason(ReasonName(v1::ERROR_REASON_LEADER_NOT_AVAILABLE));
-  }
-  return progress;
-}
-
-void TailPlan::NoteProgress(const v1::TailResponse::Progress& progress) {
-  told_epoch_ = Epoch(progress.leader_epoch());
-  told_caught_up_ = progress.caught_up();
+bool TailPlan::IsCaughtUp(const shard::ReplicaStatus& replica) const {
+  if (phase_ != Phase::kLog || replica.loading || next_ < start_.min_offset) return false;
+  return replica.high_watermark.has_value() && next_ >= *replica.high_watermark;
 }
 
 }  // namespace quorum::transport

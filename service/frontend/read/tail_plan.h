@@ -1,23 +1,17 @@
-// TailPlan holds the position of one Tail stream, and decides what the stream sends next.
+// TailPlan holds the position of one reader (reader.h), and selects its records.
 //
 // A replica is read in whole batches, but a stream may begin and end anywhere. So the plan skips
 // and cuts batches: the client gets exactly the records that it asked for, each of them once.
 //
-// The stream also sends progress messages, from which a client learns the high watermark, the
-// leader's epoch, and whether it has caught up, that is, has read up to the high watermark. They
-// are sent at the beginning, when the epoch changes, when the stream has caught up, and from time
-// to time while no records come.
-//
 // A reader that needs records which are gone is reset. It then gets the whole image, if there is
-// one, and the log from the end of the image. A Read is planned as a stream of a single message.
-//
-// This class uses no gRPC and no shard, so that unit tests can call it directly.
+// one, and the log from the end of the image.
 //
 // Thread: one at a time.
 
 #pragma once
 
-#include <algorithm>
+#include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -33,8 +27,21 @@
 
 namespace quorum::transport {
 
+// The interval of a tail that wants no heartbeat.
+inline constexpr Duration kNoHeartbeat = std::chrono::hours(24 * 365);
+
+// The limits of a Read, which ends after one message with records and never waits for new ones.
+struct PageLimits {
+  size_t bytes_max = SIZE_MAX;
+  // For the wait for `min_offset`.
+  MonoTime deadline = kNever;
+  bool may_forward = false;
+};
+
 // The beginning and end of a Tail, from a request that CheckTail has accepted.
 struct TailStart {
+  // The topic is set by LocateReader.
+  PartitionId partition;
   enum class From { kOffset, kEarliest, kLatest, kTime, kToken };
   From from = From::kEarliest;
   // Valid with kOffset. With kTime: the result of the search.
@@ -56,7 +63,16 @@ struct TailStart {
   Duration progress_interval = std::chrono::seconds(5);
   // Records take more room in a message as text.
   bool as_text = false;
+  // These four are as in the request. `forwarded` stands for its `forwarded_by`.
+  bool linearizable = false;
+  bool stale_ok = false;
+  bool no_forward = false;
+  bool forwarded = false;
+  std::optional<PageLimits> page;
 };
+
+// The end of the records that the replica knows to be committed.
+Offset CommittedEnd(const shard::ReplicaStatus& replica);
 
 // Checks a request. If a field is missing or out of range, sets `error` and returns nothing.
 std::optional<TailStart> CheckTail(const v1::TailRequest& request, std::optional<CallError>* error);
@@ -94,13 +110,12 @@ class TailPlan {
 
   explicit TailPlan(const TailStart& start) : start_(start), last_epoch_(start.last_epoch) {}
 
-  // Both must be called before Begin.
-  void RaiseMinOffset(Offset offset) { start_.min_offset = std::max(start_.min_offset, offset); }
+  // Must be called before Begin.
   void NoteSearch(Offset found) { start_.offset = found; }
 
   // Sets the first and the last offset of the stream. Returns false if one of them depends on the
   // high watermark and the replica does not know it yet, or if it has not reached `min_offset`.
-  bool Begin(const shard::PartitionDescription& replica);
+  bool Begin(const shard::ReplicaStatus& replica);
 
   const TailStart& start() const { return start_; }
   Phase phase() const { return phase_; }
@@ -108,6 +123,8 @@ class TailPlan {
   bool continues() const { return continues_; }
   // The offset from which to read next.
   Offset next() const { return next_; }
+  // False inside an image, and while only the start in the request describes the position.
+  bool has_offset() const { return has_offset_; }
   // The epoch that belongs to the offset or the token of the stream; 0 if it is not known.
   Epoch last_epoch() const { return last_epoch_; }
   // See ReadCall::position. Valid before Begin, and in kLog.
@@ -118,6 +135,8 @@ class TailPlan {
   }
   // Whether all records that the client asked for have been taken.
   bool ended() const;
+  // Whether the stream has read up to the high watermark.
+  bool IsCaughtUp(const shard::ReplicaStatus& replica) const;
 
   // Whether the stream will have to wait for the replica, because `read` has nothing more to send.
   bool MustWaitAfter(const shard::ReadResult& read) const;
@@ -138,7 +157,7 @@ class TailPlan {
   void NeedReset() { phase_ = Phase::kResetDue; }
   // Moves the position into `image`, or behind it if its records were deleted. Returns the message
   // that says so. `epoch` belongs to the end of the image.
-  v1::TailResponse::Reset Reset(PartitionId partition, const ImageId& image, Epoch epoch);
+  v1::TailResponse::Reset Reset(const ImageId& image, Epoch epoch);
   // Takes NeedReset back and returns true if the reader is inside `adopted`. Its replica then has
   // no other image to offer, and will load this one again.
   bool StayIn(const ImageId& adopted);
@@ -149,25 +168,8 @@ class TailPlan {
   // Empty outside of an image.
   std::string ResumeToken() const;
 
-  // Whether the stream must send progress before any records. That is the case at the beginning and
-  // after a change of the leader's epoch.
-  bool HasEpochNews(const shard::ReadResult& read) const;
-  // Whether the stream has caught up and the client does not know it yet.
-  bool HasCaughtUp(const shard::ReadResult& read) const;
-  v1::TailResponse::Progress MakeProgress(const shard::ReadResult& read) const;
-  // Remembers what the client learns from a progress message that is sent now.
-  void NoteProgress(const v1::TailResponse::Progress& progress);
-  // Must be called when records are sent. If they do not reach the high watermark, the client is no
-  // longer caught up, and must be told when it is again.
-  void NoteRecords(const shard::ReadResult& read) {
-    told_caught_up_ = told_caught_up_ && IsCaughtUp(read);
-  }
-
-  Duration progress_interval() const { return start_.progress_interval; }
-
  private:
   void EnterLog(Offset offset);
-  bool IsCaughtUp(const shard::ReadResult& read) const;
   int64_t RecordsLeft() const { return start_.records_max.value_or(INT64_MAX) - records_sent_; }
 
   TailStart start_;
@@ -175,7 +177,6 @@ class TailPlan {
   Phase phase_ = Phase::kNew;
   // Present while the reader has a part of an image.
   std::optional<ImageCursor> cursor_;
-  // False while only the start in the client's request describes the position.
   bool has_offset_ = false;
   bool continues_ = false;
   // True while batches before TailStart::timestamp_ms are left out.
@@ -184,9 +185,6 @@ class TailPlan {
   // Exclusive. Empty if the stream does not end at an offset.
   std::optional<Offset> end_;
   int64_t records_sent_ = 0;
-  // The epoch in the last progress message; empty before the first one.
-  std::optional<Epoch> told_epoch_;
-  bool told_caught_up_ = false;
 };
 
 }  // namespace quorum::transport

@@ -1,326 +1,219 @@
 #include "service/frontend/read/tail_relay.h"
 
-#include <grpcpp/generic/generic_stub.h>
-#include <grpcpp/impl/codegen/proto_utils.h>
-
-#include <atomic>
 #include <chrono>
 #include <utility>
 
-#include "service/base/check.h"
-#include "service/frontend/read/stall_error.h"
-#include "service/frontend/read/tail_plan.h"
-#include "service/frontend/routing/topic_ids.h"
+#include "service/base/plant.h"
+#include "service/frontend/read/reading.h"
+#include "service/frontend/read/tail_codec.h"
 #include "service/rpc/call_deadline.h"
-#include "service/rpc/call_error.h"
-#include "service/rpc/messages.h"
-#include "service/transport/runtime/poller.h"
-#include "service/transport/runtime/principal_header.h"
 
 namespace quorum::transport {
 namespace {
 
-constexpr Duration kRelayHeartbeat = std::chrono::seconds(1);
-constexpr Duration kRelaySilenceMax = std::chrono::milliseconds(2'500);
-// Doubles after each silent attempt, so that a node that is merely slow is reached too.
-constexpr Duration kRelayFirstWait = std::chrono::milliseconds(1'500);
-// How long the search goes on after the last answer of any node, and after the first stall.
-constexpr Duration kSearchUnanswered = std::chrono::seconds(2);
-constexpr Duration kSearchStalled = std::chrono::seconds(1);
-// No progress message is larger.
-constexpr size_t kProgressBytesMax = 512;
-// The time of one byte on a line of 1 Mbit/s.
-constexpr Duration kSlowByteTime = std::chrono::microseconds(8);
+// While the client is busy with one message, so many small ones of the link may wait for it.
+constexpr size_t kRelayQueueMax = 8;
+constexpr size_t kRelayQueuedBytesMax = 8 << 10;
+// How long a tail stays on its own stream after it has overflowed, and after a link has refused it.
+constexpr Duration kOverflowPause = std::chrono::seconds(1);
+constexpr Duration kRefusalPause = std::chrono::seconds(30);
 
-Duration ProgressIntervalOf(const v1::TailRequest& request) {
-  const Duration usual = TailStart().progress_interval;
-  if (!request.has_progress_interval()) return usual;
-  return DecodeDuration(request.progress_interval()).value_or(usual);
-}
-
-// Returns an empty message instead of a large one.
-v1::TailResponse ParseIfSmall(const grpc::ByteBuffer& message) {
-  v1::TailResponse parsed;
-  if (message.Length() > kProgressBytesMax) return parsed;
-  grpc::ByteBuffer bytes = message;
-  if (!grpc::SerializationTraits<v1::TailResponse>::Deserialize(&bytes, &parsed).ok()) {
-    parsed.Clear();
+// Makes `request` ask for the messages behind `message`.
+void ResumeBehind(const v1::TailResponse& message, v1::TailRequest* request) {
+  if (!message.resume_token().empty()) {
+    request->set_resume_token(message.resume_token());
+    // Only the reset names the epoch of a snapshot.
+    if (!message.has_reset()) return;
+  } else if (message.records().has_next_offset()) {
+    request->set_offset(message.records().next_offset());
+  } else if (message.text_records().has_next_offset()) {
+    request->set_offset(message.text_records().next_offset());
+  } else if (message.has_snapshot_end()) {
+    request->set_offset(message.snapshot_end().next_offset());
+  } else if (message.has_reset()) {
+    request->set_offset(message.reset().start_offset());
+  } else if (message.progress().has_next_offset() && !request->has_timestamp_ms()) {
+    // Until its first record, a tail with a start time still skips older batches.
+    request->set_offset(message.progress().next_offset());
+  } else {
+    return;
   }
-  return parsed;
+  request->clear_last_epoch();
+  if (message.has_last_epoch()) request->set_last_epoch(message.last_epoch());
 }
 
 }  // namespace
 
-grpc::Status WithRest(const CallError& error, const v1::TailRequest& rest) {
-  google::rpc::Status status = error.ToRpc();
-  CHECK(status.add_details()->PackFrom(rest));
-  return StatusOf(status);
-}
-
-std::optional<v1::TailRequest> RestIn(const grpc::Status& status) {
-  const google::rpc::Status details = RpcStatusOf(status);
-  for (const auto& detail : details.details()) {
-    v1::TailRequest rest;
-    if (!detail.Is<v1::TailRequest>() || !detail.UnpackTo(&rest)) continue;
-    rest.clear_forwarded_by();
-    return rest;
-  }
-  return std::nullopt;
-}
-
-// One stream to one node. It lives until its status has come.
-//
-// The next read begins when this node's client has taken the last message. The status is asked for
-// exactly once: after the read that fails, or by Cancel if no read is pending. `released_` says
-// whether that has happened.
-class TailRelay::Call {
- public:
-  Call(std::shared_ptr<TailRelay> relay, const v1::TailRequest& request)
-      : relay_(std::move(relay)), request_(Serialized(request)) {}
-
-  void Start(const std::shared_ptr<Call>& self, const std::shared_ptr<grpc::Channel>& channel) {
-    self_ = self;
-    NamePrincipal(PrincipalOf(relay_->options().caller.get()), &context_);
-    context_.AddMetadata(kFoundingHeader, FoundingTextOf(relay_->parts_));
-    // Sends the headers together with the request, so StartCall has no event of its own.
-    context_.set_initial_metadata_corked(true);
-    stream_ = grpc::GenericStub(channel).PrepareCall(&context_, "/quorum.v1.LogService/Tail",
-                                                     Poller::Near().queue());
-    stream_->StartCall(nullptr);
-    stream_->Write(request_, grpc::WriteOptions().set_last_message(), sent_.tag());
-  }
-
-  void Next() {
-    {
-      MutexLock lock(&mutex_);
-      if (released_) return;
-      reading_ = true;
-    }
-    stream_->Read(&message_, read_.tag());
-  }
-
-  void Cancel() {
-    context_.TryCancel();
-    bool release = false;
-    {
-      MutexLock lock(&mutex_);
-      release = !reading_ && !released_;
-      released_ = released_ || release;
-    }
-    if (release) AskForStatus();
-  }
-
-  // A read is pending, and asks for the status when it fails.
-  void EndSilence() {
-    silent_ = true;
-    context_.TryCancel();
-  }
-
- private:
-  void AskForStatus() { stream_->Finish(&status_, finished_.tag()); }
-  void OnSent(bool /*ok*/) { stream_->Read(&message_, read_.tag()); }
-
-  void OnRead(bool ok) {
-    bool release = false;
-    {
-      MutexLock lock(&mutex_);
-      reading_ = false;
-      begun_ = begun_ || ok;
-      release = !ok && !released_;
-      released_ = released_ || release;
-    }
-    if (ok) relay_->OnCallMessage(message_);
-    if (release) AskForStatus();
-  }
-
-  void OnFinished(bool /*ok*/) {
-    bool begun = false;
-    {
-      MutexLock lock(&mutex_);
-      begun = begun_;
-    }
-    const std::shared_ptr<Call> self = std::move(self_);
-    relay_->OnCallDone(status_, begun, silent_.load());
-  }
-
-  const std::shared_ptr<TailRelay> relay_;
-  const grpc::ByteBuffer request_;
-  std::shared_ptr<Call> self_;
-  grpc::ClientContext context_;
-  // Lies in memory that belongs to `context_`.
-  std::unique_ptr<grpc::GenericClientAsyncReaderWriter> stream_;
-  grpc::ByteBuffer message_;
-  grpc::Status status_;
-  MemberEvent<Call, &Call::OnSent> sent_{this};
-  MemberEvent<Call, &Call::OnRead> read_{this};
-  MemberEvent<Call, &Call::OnFinished> finished_{this};
-  std::atomic<bool> silent_{false};
-  Mutex mutex_;
-  bool reading_ ABSL_GUARDED_BY(mutex_) = true;
-  bool begun_ ABSL_GUARDED_BY(mutex_) = false;
-  bool released_ ABSL_GUARDED_BY(mutex_) = false;
-};
-
-TailRelay::TailRelay(ClientParts& parts, std::shared_ptr<const Caller> caller,
-                     v1::TailRequest request, shard::Stall stall, OnMessage on_message,
-                     OnEnd on_end)
-    : RoutedCall(
-          parts,
-          CallOptions{true, false, parts.clock.Now() + parts.limits.wait_max,
-                      [this] { return IsCancelled() || parts_.clock.Now() >= search_until_; },
-                      /*catalog_current=*/false, kNever, /*context=*/nullptr, std::move(caller)},
-          {/*may_wait=*/true, /*may_repeat=*/true, /*any_replica=*/true, ChannelUse::kTails}),
-      request_(std::move(request)),
-      progress_interval_(ProgressIntervalOf(request_)),
-      watch_(std::make_shared<AnswerWatch>(parts.clock)),
-      on_message_(std::move(on_message)),
+TailRelay::TailRelay(ClientParts& parts, RelayLinks& links, std::shared_ptr<const Caller> caller,
+                     v1::TailRequest request, std::shared_ptr<TailOutlet> outlet, OnEnd on_end)
+    : parts_(parts),
+      links_(links),
+      caller_(std::move(caller)),
+      outlet_(std::move(outlet)),
       on_end_(std::move(on_end)),
-      search_until_(parts.clock.Now() + kSearchUnanswered),
-      first_wait_(kRelayFirstWait) {
-  if (stall != shard::Stall::kNone) {
-    stalled_ = StallError(stall).ToGrpc();
-    search_until_ = parts.clock.Now() + kSearchStalled;
-  }
-  if (progress_interval_ > kRelayHeartbeat) {
-    EncodeDuration(kRelayHeartbeat, request_.mutable_progress_interval());
-  }
-  request_.set_forwarded_by(parts_.self.self.id.value());
-  request_.set_cluster_id(parts_.self.cluster_id);
+      progress_interval_(ProgressIntervalOf(request)),
+      request_(std::move(request)) {
+  request_.set_forwarded_by(parts.self.self.id.value());
+  request_.set_cluster_id(parts.self.cluster_id);
+  // A tail of a TailMany has no heartbeat by default.
+  EncodeDuration(progress_interval_, request_.mutable_progress_interval());
+  // Only the other node knows where these tails end, so they cannot be resumed from here.
+  if (request_.has_max_records() || request_.has_until_high_watermark()) joins_after_ = kNever;
 }
 
-std::variant<FoundPartition, CallError> TailRelay::Find() const {
-  auto found = WithTopicId(parts_, options(), request_.topic(), TopicIdIn(request_),
-                           LookUp(parts_, request_.topic(), request_.partition()));
-  const auto* place = std::get_if<FoundPartition>(&found);
-  had_others_ = had_others_ || (place != nullptr && !IsOnlyHere(*place));
-  return found;
-}
-
-bool TailRelay::IsOnlyHere(const FoundPartition& place) const {
-  return place.replicas.size() == 1 && place.replicas.front() == parts_.self.self.id;
-}
-
-// The relay exists because this node's replica cannot serve the stream, so another node must. But
-// if the partition has moved to this node alone in the meantime, its replica gets the stream back.
-void TailRelay::TryHere() {
-  if (!had_others_ || !IsOnlyHere(partition())) return Ended(AttemptResult::kElsewhere);
-  status_ = WithRest(CallError(v1::ERROR_REASON_NOT_LEADER, "the partition has moved"), request_);
-  Ended(AttemptResult::kDone);
-}
-
-void TailRelay::TryAt(NodeId /*target*/, const std::shared_ptr<grpc::Channel>& channel) {
-  const auto call =
-      std::make_shared<Call>(std::static_pointer_cast<TailRelay>(shared_from_this()), request_);
+void TailRelay::OnSent() {
+  const auto go_on = [self = shared_from_this()] {
+    {
+      MutexLock lock(&self->mutex_);
+      self->client_waits_ = true;
+    }
+    self->GoOn();
+  };
+  bool needs_turn = false;
   {
     MutexLock lock(&mutex_);
-    if (cancelled_) return;
-    call_ = call;
+    needs_turn = is_behind_ && link_ == nullptr;
   }
-  Watch(call, parts_.clock.Now() + first_wait_);
-  call->Start(call, channel);
+  needs_turn ? outlet_->AwaitTurn(go_on) : go_on();
 }
 
-void TailRelay::Watch(const std::shared_ptr<Call>& call, MonoTime due) {
-  ticket_ = watch_->Expect(due, [weak = std::weak_ptr<Call>(call)] {
-    if (const std::shared_ptr<Call> silent = weak.lock()) silent->EndSilence();
-  });
-}
-
-void TailRelay::OnCallMessage(const grpc::ByteBuffer& message) {
-  // A message that has come too late is still passed on, so that the next read ends the call.
-  (void)watch_->Claim(ticket_);
-  bool cancelled = false;
+void TailRelay::GoOn(shard::Stall stall) {
+  std::shared_ptr<const TailMessage> message;
+  std::optional<grpc::Status> end;
+  std::shared_ptr<RelayCall> call;
   {
     MutexLock lock(&mutex_);
-    cancelled = cancelled_;
+    if (cancelled_ || !client_waits_) return;
+    if (!queue_.empty()) {
+      message = std::move(queue_.front());
+      queue_.pop_front();
+    } else if (end_.has_value()) {
+      end = end_;
+    } else if (call_ == nullptr && link_ == nullptr) {
+      call = call_ = NewCall(stall);
+      reading_ = true;
+    } else if (call_ != nullptr && !std::exchange(reading_, true)) {
+      call_->Next(silence_max_.has_value() ? parts_.clock.Now() + *silence_max_ : kNever);
+    }
+    client_waits_ = message == nullptr && !end.has_value();
   }
-  // The first Cancel has found this read pending, and so has left the hold in place.
-  if (cancelled) return Cancel();
-  v1::TailResponse small = ParseIfSmall(message);
+  if (message != nullptr) outlet_->Send(std::move(message));
+  if (end.has_value()) on_end_(*end);
+  if (call != nullptr) call->Start();
+}
+
+std::shared_ptr<RelayCall> TailRelay::NewCall(shard::Stall stall) {
+  const std::shared_ptr<TailRelay> self = shared_from_this();
+  const uint64_t source = source_;
+  return std::make_shared<RelayCall>(
+      parts_, caller_, request_, stall, /*resumes=*/source > 0,
+      RelayCall::Hooks{
+          [self, source](const grpc::ByteBuffer& message, NodeId node, PeerChannel& channel) {
+            self->OnOwnMessage(source, message, node, channel);
+          },
+          [self, source](const grpc::Status& status) { self->OnSourceEnd(source, status); }});
+}
+
+void TailRelay::OnOwnMessage(uint64_t source, const grpc::ByteBuffer& message, NodeId node,
+                             PeerChannel& channel) {
+  v1::TailResponse outline = OutlineOf(FlatBytes(message));
+  const bool is_current = outline.progress().caught_up() && !outline.progress().has_stalled();
+  {
+    MutexLock lock(&mutex_);
+    if (source != source_) return;
+    reading_ = false;
+    const bool joins = is_current && parts_.clock.Now() >= joins_after_;
+    // The interval of the heartbeats begins again on the link, so the client gets this one.
+    if (joins && progress_interval_ < kNoHeartbeat) kept_progress_.clear();
+    Keep(message, std::move(outline));
+    if (joins) JoinLink(node, channel);
+  }
+  GoOn();
+}
+
+void TailRelay::JoinLink(NodeId node, PeerChannel& channel) {
+  if (Planted(Plant::kRelayResumesLate) && request_.has_offset()) {
+    request_.set_offset(request_.offset() + 1);
+  }
+  const std::shared_ptr<TailRelay> self = shared_from_this();
+  const uint64_t source = source_ + 1;
+  std::shared_ptr<void> link =
+      links_.Add(node, channel, PrincipalOf(caller_.get()), request_,
+                 {[self, source](absl::string_view bytes) { self->OnLinkMessage(source, bytes); },
+                  [self, source](const grpc::Status& end) { self->OnSourceEnd(source, end); }});
+  if (link == nullptr) return;
+  LeaveSource();
+  link_ = std::move(link);
+  link_has_begun_ = false;
+}
+
+void TailRelay::OnLinkMessage(uint64_t source, absl::string_view message) {
+  v1::TailResponse outline = OutlineOf(message);
+  const bool has_room = outline.has_progress() || outlet_->TakesRecords();
+  {
+    MutexLock lock(&mutex_);
+    if (source != source_) return;
+    link_has_begun_ = true;
+    const bool may_wait = queue_.size() < kRelayQueueMax && message.size() <= kRelayQueuedBytesMax;
+    if (has_room && (may_wait || (client_waits_ && queue_.empty()))) {
+      const grpc::Slice copy(message.data(), message.size());
+      Keep(grpc::ByteBuffer(&copy, 1), std::move(outline));
+    } else {
+      LeaveSource();
+      joins_after_ = parts_.clock.Now() + kOverflowPause;
+    }
+  }
+  GoOn();
+}
+
+void TailRelay::OnSourceEnd(uint64_t source, const grpc::Status& status) {
+  {
+    MutexLock lock(&mutex_);
+    if (source != source_) return;
+    if (link_ == nullptr || link_has_begun_) {
+      end_ = status;
+    } else {
+      // The link is full, the replica takes no new readers, or the node's release lacks TailMany.
+      const bool is_older = status.error_code() == grpc::StatusCode::UNIMPLEMENTED;
+      joins_after_ = is_older ? kNever : parts_.clock.Now() + kRefusalPause;
+    }
+    LeaveSource();
+  }
+  GoOn();
+}
+
+void TailRelay::Keep(const grpc::ByteBuffer& message, v1::TailResponse outline) {
+  ResumeBehind(outline, &request_);
+  bool expects_bulk = outline.has_reset();
   std::string progress;
-  expects_bulk_ = small.has_reset();
-  silence_max_ = kRelaySilenceMax + static_cast<int64_t>(message.Length()) * kSlowByteTime;
-  if (small.has_progress()) {
-    const v1::TailResponse::Progress& told = small.progress();
-    expects_bulk_ = !told.caught_up() && !told.has_stalled();
-    small.mutable_progress()->clear_as_of();
-    progress = small.SerializeAsString();
+  if (outline.has_progress()) {
+    expects_bulk = !outline.progress().caught_up() && !outline.progress().has_stalled();
+    outline.mutable_progress()->clear_as_of();
+    progress = outline.SerializeAsString();
   }
-  if (small.has_reset() || small.has_progress()) is_behind_ = expects_bulk_;
+  if (outline.has_reset() || outline.has_progress()) is_behind_ = expects_bulk;
+  silence_max_ = expects_bulk ? std::nullopt : std::optional(RelaySilenceMax(message.Length()));
   const MonoTime now = parts_.clock.Now();
   // Half a heartbeat early, because the next chance may be too late for the client.
-  const bool due = now - passed_at_ + kRelayHeartbeat / 2 >= progress_interval_ ||
+  const bool due = now - kept_at_ + kRelayHeartbeat / 2 >= progress_interval_ ||
                    progress_interval_ <= kRelayHeartbeat;
-  if (!progress.empty() && progress == passed_progress_ && !due) return Next();
-  passed_at_ = now;
-  passed_progress_ = std::move(progress);
-  on_message_(message);
+  if (!progress.empty() && progress == kept_progress_ && !due) return;
+  kept_at_ = now;
+  kept_progress_ = std::move(progress);
+  queue_.push_back(std::make_shared<TailMessage>(parts_.memory, message));
 }
 
-void TailRelay::OnCallDone(const grpc::Status& status, bool begun, bool silent) {
-  (void)watch_->Claim(ticket_);
-  {
-    MutexLock lock(&mutex_);
-    call_.reset();
-    if (cancelled_) return;
-  }
-  status_ = silent && !status.ok() ? StallError(shard::Stall::kNoLeader).ToGrpc() : status;
-  if (begun || status.ok()) return Ended(AttemptResult::kDone);
-  if (silent) {
-    first_wait_ *= 2;
-    return Ended(AttemptResult::kUnknown);
-  }
-  // The client has not got anything yet, so another replica can take over. It also does if this one
-  // had too many readers (THROTTLED). A lost connection is recognized by its status: UNAVAILABLE
-  // without a reason of ours.
-  const google::rpc::Status error = RpcStatusOf(status);
-  const bool lost =
-      !ErrorInfoOf(error).has_value() && status.error_code() == grpc::StatusCode::UNAVAILABLE;
-  if (!lost && stalled_.ok()) {
-    if (IsStallError(error)) stalled_ = status;
-    search_until_ = parts_.clock.Now() + (stalled_.ok() ? kSearchUnanswered : kSearchStalled);
-  }
-  Ended(ResultOf(error, !lost && !HasReason(error, v1::ERROR_REASON_THROTTLED)));
-}
-
-void TailRelay::Refuse(const CallError& error) {
-  if (!stalled_.ok()) return on_end_(stalled_);
-  if (!status_.ok()) return on_end_(status_);
-  // RoutedCall takes the end of the search for a cancellation.
-  if (error.reason() != v1::ERROR_REASON_SHUTTING_DOWN || IsCancelled()) {
-    return on_end_(error.ToGrpc());
-  }
-  on_end_(CallError(v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
-                    "this node reaches no replica of the partition: ask again, or ask another node")
-              .ToGrpc());
-}
-
-bool TailRelay::IsCancelled() const {
-  MutexLock lock(&mutex_);
-  return cancelled_ || parts_.shutting_down.load();
-}
-
-void TailRelay::Next() {
-  std::shared_ptr<Call> call;
-  {
-    MutexLock lock(&mutex_);
-    call = call_;
-  }
-  // Without a call the stream has ended, and `on_end_` has been called.
-  if (call == nullptr) return;
-  if (!expects_bulk_) Watch(call, parts_.clock.Now() + silence_max_);
-  call->Next();
+void TailRelay::LeaveSource() {
+  ++source_;
+  if (call_ != nullptr) std::exchange(call_, nullptr)->Cancel();
+  link_.reset();
 }
 
 void TailRelay::Cancel() {
-  watch_->Stop();
-  std::shared_ptr<Call> call;
-  {
-    MutexLock lock(&mutex_);
-    cancelled_ = true;
-    call = call_;
-  }
-  if (call != nullptr) call->Cancel();
+  MutexLock lock(&mutex_);
+  cancelled_ = true;
+  LeaveSource();
+  queue_.clear();
 }
 
 }  // namespace quorum::transport

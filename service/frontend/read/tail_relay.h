@@ -1,109 +1,108 @@
-// TailRelay serves a Tail on a node that has no usable replica of the partition: it opens a Tail to
-// another node and passes its messages on to the client.
+// TailRelay serves a tail on a node that has no usable replica of the partition: it passes the
+// messages of another node on to the client.
 //
-// It tries the replicas one after the other until one of them sends a message. From then on it
-// stays with that replica: if that replica's stream ends, the client's stream ends with the same
-// status. There is one exception, because partitions move. A node whose replica is deleted under a
-// relayed stream ends it with the request for the rest (WithRest), and the stream begins again with
-// that request.
+// The problem: a stream of its own for each tail costs both nodes memory and heartbeats. But tails
+// that share a TailMany also share its flow control, so one slow client would stop all of them.
 //
-// The other node may be cut off or hang. So the relay asks it for a heartbeat each second, and ends
-// if that stays away. The client gets only the heartbeats that have news or that it has asked for.
-// The search for a replica is short if no node answers or if a replica is stalled, because the
-// client may know a node that is better off.
+// The idea: a tail with a backlog has its own stream (relay_call.h), which is read at the client's
+// pace. Once it has caught up, it moves to the shared one (relay_links.h). If its client falls
+// behind there, the relay drops the surplus, and opens a stream of its own again. Each move resumes
+// behind the last message that the relay has kept, so the client notices none.
 //
-// Back-pressure: the next message is read only when Next is called, so one message at a time is in
-// memory.
+// If the other node ends the tail, the client's stream ends with the same status. There is one
+// exception, because partitions move: a node whose replica is deleted ends the tail with the
+// request for the rest (WithRest), and the owner of the relay begins again with that request.
 //
-// Lifecycle: Start, then Next after each message, until on_end has run. Thread: any, one call at a
-// time; Cancel at any time.
+// Lifecycle: Start, then OnSent after each message, until on_end has run or Cancel. Thread: any.
 
 #pragma once
 
-#include <grpcpp/client_context.h>
 #include <grpcpp/support/byte_buffer.h>
 
+#include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 
 #include "absl/base/thread_annotations.h"
+#include "absl/strings/string_view.h"
 #include "quorum/v1/log.pb.h"
 #include "service/base/mutex.h"
-#include "service/frontend/read/answer_watch.h"
+#include "service/frontend/read/relay_call.h"
+#include "service/frontend/read/relay_links.h"
+#include "service/frontend/read/tail_outlet.h"
 #include "service/frontend/routing/client_parts.h"
-#include "service/frontend/routing/routed_call.h"
 
 namespace quorum::transport {
 
-// Returns the error with the request for the rest of the stream as a detail.
-grpc::Status WithRest(const CallError& error, const v1::TailRequest& rest);
-// Returns the request that WithRest has added, as a client would send it; nothing if there is none.
-std::optional<v1::TailRequest> RestIn(const grpc::Status& status);
-
-class TailRelay : public RoutedCall {
+class TailRelay : public std::enable_shared_from_this<TailRelay> {
  public:
-  using OnMessage = std::function<void(grpc::ByteBuffer)>;
-  // Gets the status for the client: that of the other node, or an error if no node could be asked.
-  // The status has a rest (RestIn) if the stream can go on.
+  // Runs after the client has taken the last message.
   using OnEnd = std::function<void(const grpc::Status&)>;
 
-  // `caller` and `request` are the client's, and `stall` that of this node's replica.
-  TailRelay(ClientParts& parts, std::shared_ptr<const Caller> caller, v1::TailRequest request,
-            shard::Stall stall, OnMessage on_message, OnEnd on_end);
+  // `caller` and `request` are the client's.
+  TailRelay(ClientParts& parts, RelayLinks& links, std::shared_ptr<const Caller> caller,
+            v1::TailRequest request, std::shared_ptr<TailOutlet> outlet, OnEnd on_end);
 
-  void Next();
+  // `stall` is that of this node's replica.
+  void Start(shard::Stall stall) { GoOn(stall); }
+  void OnSent();
   void Cancel();
-  // The other node has a backlog or a snapshot for this stream, so Next brings records at once.
-  bool is_behind() const { return is_behind_; }
 
  private:
-  class Call;
+  // Does the next thing for a client that waits: sends, ends, reads, or opens a stream.
+  void GoOn(shard::Stall stall = shard::Stall::kNone) ABSL_LOCKS_EXCLUDED(mutex_);
+  std::shared_ptr<RelayCall> NewCall(shard::Stall stall) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void OnOwnMessage(uint64_t source, const grpc::ByteBuffer& message, NodeId node,
+                    PeerChannel& channel);
+  void JoinLink(NodeId node, PeerChannel& channel) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void OnLinkMessage(uint64_t source, absl::string_view message);
+  void OnSourceEnd(uint64_t source, const grpc::Status& status);
+  // Moves the position behind the message, and queues it unless it is a heartbeat that the client
+  // has not asked for.
+  void Keep(const grpc::ByteBuffer& message, v1::TailResponse outline)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // Leaves the own stream or the link. Their late messages are ignored.
+  void LeaveSource() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
-  std::variant<FoundPartition, CallError> Find() const override;
-  void TryHere() override;
-  void TryAt(NodeId target, const std::shared_ptr<grpc::Channel>& channel) override;
-  void Answer() override { on_end_(status_); }
-  void Refuse(const CallError& error) override;
-
-  // Cancels the call if its next message has not come at `due`.
-  void Watch(const std::shared_ptr<Call>& call, MonoTime due);
-  void OnCallMessage(const grpc::ByteBuffer& message);
-  // The other node's stream has ended. `begun` is true if it has sent at least one message.
-  // `silent` is true if Watch has ended it.
-  void OnCallDone(const grpc::Status& status, bool begun, bool silent);
-  bool IsCancelled() const;
-  bool IsOnlyHere(const FoundPartition& place) const;
-
-  v1::TailRequest request_;
+  ClientParts& parts_;
+  RelayLinks& links_;
+  const std::shared_ptr<const Caller> caller_;
+  const std::shared_ptr<TailOutlet> outlet_;
+  const OnEnd on_end_;
   // The interval that the client has asked for.
   const Duration progress_interval_;
-  const std::shared_ptr<AnswerWatch> watch_;
-  const OnMessage on_message_;
-  const OnEnd on_end_;
-  // Whether the catalog has named a replica on another node since the start.
-  mutable bool had_others_ = false;
-  // The error of the first stalled replica; OK if there was none.
-  grpc::Status stalled_;
-  // No further attempt begins after this time.
-  MonoTime search_until_;
-  // How long the next attempt may take to bring its first message.
-  Duration first_wait_;
-  uint64_t ticket_ = 0;
-  // How long the next message may take. It may be as large as the last one, on a slow line.
-  Duration silence_max_ = Duration::zero();
-  // The next message begins a backlog or a snapshot. It is not watched, so that a stream gets at
-  // least one message of any size through.
-  bool expects_bulk_ = false;
-  bool is_behind_ = false;
-  // When the last message was passed on, and its content without `as_of` if it was a progress.
-  MonoTime passed_at_;
-  std::string passed_progress_;
 
-  mutable Mutex mutex_;
-  std::shared_ptr<Call> call_ ABSL_GUARDED_BY(mutex_);
+  Mutex mutex_;
+  // Asks for the rest of the stream, behind the last message that was kept.
+  v1::TailRequest request_ ABSL_GUARDED_BY(mutex_);
+  // At most one of these two is set. `source_` counts their changes.
+  std::shared_ptr<RelayCall> call_ ABSL_GUARDED_BY(mutex_);
+  std::shared_ptr<void> link_ ABSL_GUARDED_BY(mutex_);
+  uint64_t source_ ABSL_GUARDED_BY(mutex_) = 0;
+  // `call_` is asked for a message.
+  bool reading_ ABSL_GUARDED_BY(mutex_) = false;
+  // The link has brought a message of this tail.
+  bool link_has_begun_ ABSL_GUARDED_BY(mutex_) = false;
+  // The tail stays on its own stream until then.
+  MonoTime joins_after_ ABSL_GUARDED_BY(mutex_) = MonoTime::min();
+
+  // Bounded by kRelayQueueMax.
+  std::deque<std::shared_ptr<const TailMessage>> queue_ ABSL_GUARDED_BY(mutex_);
+  std::optional<grpc::Status> end_ ABSL_GUARDED_BY(mutex_);
+  // The client has taken all that it was sent. False after the end.
+  bool client_waits_ ABSL_GUARDED_BY(mutex_) = true;
   bool cancelled_ ABSL_GUARDED_BY(mutex_) = false;
+  // The other node has a backlog or a snapshot for this tail, so a read brings records at once.
+  bool is_behind_ ABSL_GUARDED_BY(mutex_) = false;
+  // How long the next message may take. Absent if it begins a backlog or a snapshot, so that a
+  // stream gets at least one message of any size through.
+  std::optional<Duration> silence_max_ ABSL_GUARDED_BY(mutex_);
+  // When the last message was queued, and its content without `as_of` if it was a progress.
+  MonoTime kept_at_ ABSL_GUARDED_BY(mutex_);
+  std::string kept_progress_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace quorum::transport

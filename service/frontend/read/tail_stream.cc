@@ -1,67 +1,60 @@
 #include "service/frontend/read/tail_stream.h"
 
+#include <atomic>
+#include <memory>
 #include <utility>
 
+#include "service/base/mutex.h"
+#include "service/rpc/server_call.h"
+
 namespace quorum::transport {
+namespace {
 
-void TailStream::Start(ClientParts& parts, TailFeeds& feeds, const v1::TailRequest& request,
-                       const CallOptions& options) {
-  const auto stream = std::make_shared<TailStream>(*options.context);
-  const auto tail = std::make_shared<PartitionTail>(parts, feeds, request, options, stream);
-  stream->tail_ = tail;
-  tail->Open();
-}
+class TailStream final : public Reactor, public TailOutlet {
+ public:
+  explicit TailStream(ServerCall& call) : Reactor(call) {}
 
-void TailStream::Send(std::shared_ptr<const TailMessage> message) {
-  {
-    MutexLock lock(&mutex_);
-    if (ended_) return;
-    writing_ = true;
-  }
-  message_ = std::move(message);
-  grpc::ByteBuffer bytes = message_->bytes;
-  server_call().Write(&bytes);
-}
-
-void TailStream::OnWriteDone(bool ok) {
-  // Another thread may end the stream as soon as `writing_` is false.
-  const std::shared_ptr<PartitionTail> tail = tail_;
-  message_.reset();
-  std::optional<grpc::Status> status;
-  {
-    MutexLock lock(&mutex_);
-    writing_ = false;
-    status = status_;
-    if (status.has_value()) ended_ = true;
-  }
-  if (status.has_value()) return server_call().Finish(*status);
-  if (!ok) return OnCancel();
-  tail->OnSent();
-}
-
-void TailStream::OnCancel() {
-  End(grpc::Status(grpc::StatusCode::CANCELLED, "the reader has gone"));
-}
-
-void TailStream::OnDone() { std::exchange(tail_, nullptr)->Close(); }
-
-// gRPC must not get the status before the message that is being written has been taken.
-void TailStream::End(const grpc::Status& status) {
-  {
-    MutexLock lock(&mutex_);
-    if (ended_ || status_.has_value()) return;
-    if (writing_) {
-      status_ = status;
-      return;
+  void OnWriteDone(bool ok) override {
+    {
+      MutexLock lock(&mutex_);
+      message_.reset();
     }
-    ended_ = true;
+    if (!ok) return OnCancel();
+    if (!HasEnded()) tail->OnSent();
   }
-  server_call().Finish(status);
-}
+  void OnCancel() override { End({grpc::StatusCode::CANCELLED, "the reader has gone"}); }
+  void OnDone() override { std::exchange(tail, nullptr)->Close(); }
 
-bool TailStream::HasEnded() {
-  MutexLock lock(&mutex_);
-  return ended_ || status_.has_value();
+  void Send(std::shared_ptr<const TailMessage> message) override {
+    MutexLock lock(&mutex_);
+    if (HasEnded()) return;
+    grpc::ByteBuffer bytes = message->bytes;
+    message_ = std::move(message);
+    server_call().Write(&bytes);
+  }
+  void End(const grpc::Status& status) override {
+    MutexLock lock(&mutex_);
+    if (!ended_.exchange(true)) server_call().Finish(status);
+  }
+  bool HasEnded() override { return ended_.load(); }
+
+  // The tail and the stream own each other until OnDone. Only the poller uses this.
+  std::shared_ptr<PartitionTail> tail;
+
+ private:
+  // Held while an operation of the call begins, so that none begins after its end.
+  Mutex mutex_;
+  std::atomic<bool> ended_{false};
+  // The message that is being written.
+  std::shared_ptr<const TailMessage> message_ ABSL_GUARDED_BY(mutex_);
+};
+
+}  // namespace
+
+void ServeTail(ReadParts& shared, const v1::TailRequest& request, const CallOptions& options) {
+  const auto stream = std::make_shared<TailStream>(*options.context);
+  stream->tail = std::make_shared<PartitionTail>(shared, request, options, stream);
+  stream->tail->Open();
 }
 
 }  // namespace quorum::transport

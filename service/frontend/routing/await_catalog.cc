@@ -7,7 +7,7 @@
 
 #include "absl/base/thread_annotations.h"
 #include "service/base/mutex.h"
-#include "service/transport/runtime/run_after.h"
+#include "service/frontend/routing/leader_watermark.h"
 
 namespace quorum::transport {
 namespace {
@@ -15,12 +15,16 @@ namespace {
 // A cancelled call is not announced, so a wait asks for that this often.
 constexpr Duration kCancelCheckPause = std::chrono::milliseconds(100);
 
+// A catalog without a quorum must not use up the time of the other entries of a call.
+constexpr Duration kCurrentWaitMax = std::chrono::seconds(3);
+
 // Ends by the catalog, by the deadline or by a cancellation, whichever comes first. Its timer owns
 // it, and may outlive the call and the node.
 class GoalWait : public std::enable_shared_from_this<GoalWait> {
  public:
-  GoalWait(const Clock& clock, const CallOptions& options, std::function<void(bool)> done)
-      : clock_(clock),
+  GoalWait(const ClientParts& parts, const CallOptions& options, std::function<void(bool)> done)
+      : clock_(parts.clock),
+        scheduler_(parts.scheduler),
         deadline_(options.deadline),
         cancelled_(options.cancelled),
         done_(std::move(done)) {}
@@ -29,7 +33,8 @@ class GoalWait : public std::enable_shared_from_this<GoalWait> {
     // The timer takes the call off the thread of the controller.
     reached_ = std::make_shared<std::function<void()>>([weak = weak_from_this()] {
       const std::shared_ptr<GoalWait> self = weak.lock();
-      if (self != nullptr) RunAfter(Duration::zero(), [self] { self->Look(/*reached=*/true); });
+      if (self == nullptr) return;
+      self->scheduler_.RunAfter(Duration::zero(), [self] { self->Look(/*reached=*/true); });
     });
     catalog.Await(goal, reached_);
     Look(/*reached=*/false);
@@ -55,11 +60,12 @@ class GoalWait : public std::enable_shared_from_this<GoalWait> {
       }
     }
     if (done != nullptr) return done(reached);
-    RunAfter(std::min(left, kCancelCheckPause),
-             [self = shared_from_this()] { self->Look(/*reached=*/false); });
+    scheduler_.RunAfter(std::min(left, kCancelCheckPause),
+                        [self = shared_from_this()] { self->Look(/*reached=*/false); });
   }
 
   const Clock& clock_;
+  Scheduler& scheduler_;
   const MonoTime deadline_;
   std::shared_ptr<std::function<void()>> reached_;
   Mutex mutex_;
@@ -75,7 +81,7 @@ void AwaitGoal(ClientParts& parts, const CallOptions& options, controller::Catal
   // Checked first, because `parts` may be destroyed soon after a call was cancelled.
   if (options.cancelled()) return done(false);
   if (parts.catalog.Position() >= goal.position) return done(true);
-  std::make_shared<GoalWait>(parts.clock, options, std::move(done))->Start(parts.catalog, goal);
+  std::make_shared<GoalWait>(parts, options, std::move(done))->Start(parts.catalog, goal);
 }
 
 void AwaitCatalog(ClientParts& parts, const CallOptions& options, std::function<bool()> known,
@@ -89,6 +95,25 @@ void AwaitCatalog(ClientParts& parts, const CallOptions& options, std::function<
               if (!reached) return run();
               AwaitCatalog(parts, options, known, run);
             });
+}
+
+void AwaitCurrentCatalog(ClientParts& parts, CallOptions options,
+                         std::function<void(const CallOptions&)> run) {
+  options.resolved = true;
+  if (options.forwarded) return run(options);
+  CallOptions shorter = options;
+  shorter.deadline = std::min(options.deadline, parts.clock.Now() + kCurrentWaitMax);
+  // The timer takes the call off the thread of a shard, on which the leader may have answered.
+  const auto done = [&scheduler = parts.scheduler, options, run = std::move(run)](bool current) {
+    CallOptions resolved = options;
+    resolved.catalog_current = current;
+    scheduler.RunAfter(Duration::zero(), [run, resolved] { run(resolved); });
+  };
+  AskLeaderWatermark(parts, shorter, "__metadata", kMetadataPartition,
+                     [&parts, shorter, done](const grpc::Status& status, Offset end) {
+                       if (!status.ok()) return done(false);
+                       AwaitGoal(parts, shorter, {end}, done);
+                     });
 }
 
 }  // namespace quorum::transport

@@ -29,4 +29,10 @@ void AwaitGoal(ClientParts& parts, const CallOptions& options, controller::Catal
 void AwaitCatalog(ClientParts& parts, const CallOptions& options, std::function<bool()> known,
                   std::function<void()> run);
 
+// Waits until this node's catalog has every change that is committed now. Then calls `run` with
+// `options`, in which `catalog_current` says whether that has succeeded. A forwarded call does not
+// wait, because the node that forwarded it tries again.
+void AwaitCurrentCatalog(ClientParts& parts, CallOptions options,
+                         std::function<void(const CallOptions&)> run);
+
 }  // namespace quorum::transport

@@ -8,7 +8,6 @@
 #include "service/base/mutex.h"
 #include "service/rpc/messages.h"
 #include "service/transport/entrance/memory_budget.h"
-#include "service/transport/runtime/run_after.h"
 
 namespace quorum::transport {
 namespace {
@@ -38,10 +37,11 @@ class BudgetedCall final : public Reactor, public std::enable_shared_from_this<B
     if (waiting == 0) return;
     waiting_ = waiting;
     MakeRoom();
-    RunAfter(2 * kFirstRequestGrace, [self = self_] {
+    parts_.scheduler.RunAfter(2 * kFirstRequestGrace, [self = self_] {
       if (!self->AwaitsMemory()) return;
       self->MakeRoom();
-      RunAfter(kMemoryWaitMax - 2 * kFirstRequestGrace, [self] { self->EndWait(); });
+      self->parts_.scheduler.RunAfter(kMemoryWaitMax - 2 * kFirstRequestGrace,
+                                      [self] { self->EndWait(); });
     });
   }
 
@@ -181,7 +181,7 @@ class BudgetedCall final : public Reactor, public std::enable_shared_from_this<B
 
   // One timer serves all requests of a stream, because setting one has a price.
   void Watch(Duration wait) {
-    RunAfter(wait, [weak = weak_from_this()] {
+    parts_.scheduler.RunAfter(wait, [weak = weak_from_this()] {
       if (const std::shared_ptr<BudgetedCall> self = weak.lock()) self->OnTimer();
     });
   }

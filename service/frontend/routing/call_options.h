@@ -19,6 +19,7 @@
 #include "service/frontend/routing/partition_lookup.h"
 #include "service/rpc/call_deadline.h"
 #include "service/rpc/call_error.h"
+#include "service/rpc/founding.h"
 #include "service/rpc/server_call.h"
 #include "service/transport/entrance/caller.h"
 
@@ -44,21 +45,13 @@ struct CallOptions {
   // The principal for whom the call is forwarded. Null on a node without TLS, and for a call that
   // the node makes with its own rights.
   std::shared_ptr<const Caller> caller = nullptr;
+  // The call has had its one wait for a current catalog, or needs none (topic_ids.h).
+  bool resolved = false;
 };
 
 // Returns the end of a wait that begins now, and that the request's time-out does not limit.
 inline MonoTime LongestWait(const ClientParts& parts, const CallOptions& options) {
   return std::min(options.caller_deadline, parts.clock.Now() + parts.limits.wait_max);
-}
-
-// A forwarded call names the founding of its sender (founding.h) in this header, because the
-// address of a dead node may lead to another cluster with the same id.
-inline constexpr char kFoundingHeader[] = "quorum-founding";
-
-// The value of that header. Empty while this node does not know its founding.
-inline std::string FoundingTextOf(const ClientParts& parts) {
-  const uint64_t id = parts.self.founding == nullptr ? 0 : parts.self.founding->id();
-  return id == 0 ? "" : absl::StrCat(id);
 }
 
 // Whether the type of request has a field `timeout`.
@@ -82,7 +75,7 @@ std::optional<CallError> ReadOptions(const ClientParts& parts, ServerCall& conte
                                      const Request& request, CallOptions* options) {
   if (std::optional<CallError> error = RefuseCall(parts, request.cluster_id())) return error;
   if (const auto theirs = context.Header(kFoundingHeader); theirs.has_value() && !theirs->empty()) {
-    const std::string own = FoundingTextOf(parts);
+    const std::string own = FoundingTextOf(parts.self.founding);
     if (!own.empty() && own != *theirs) return OtherCluster(parts.self.cluster_id);
   }
   const MonoTime now = parts.clock.Now();

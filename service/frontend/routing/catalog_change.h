@@ -103,29 +103,27 @@ class CatalogChange : public RoutedCall {
     });
   }
 
-  void TryAt(NodeId target, const std::shared_ptr<grpc::Channel>& channel) override {
+  void TryAt(NodeId target, const std::shared_ptr<PeerChannel>& channel) override {
     if (!Understands(target)) {
       const std::optional<ReplicaKey> leader = parts_.hints.Find(kMetadataPartition).leader;
       const bool certain = parts_.catalog.CaughtUp() && leader.has_value() &&
                            leader == KeyOfNode(parts_.catalog, target);
       return certain ? Refuse(OlderController(target)) : Ended(AttemptResult::kNotSent);
     }
-    const auto context = std::make_shared<grpc::ClientContext>();
     ForwardCall<Response>(
-        parts_, options().caller.get(), channel, request_, options().deadline,
-        [this, self = shared_from_this(), context](const grpc::Status& status, Response response) {
-          OnForwarded(*context, status, std::move(response));
+        parts_, options().caller.get(), *channel, request_, options().deadline,
+        [this, self = shared_from_this()](const grpc::Status& status, Response response) {
+          OnForwarded(status, std::move(response));
         },
-        context);
+        &trailers_);
   }
 
-  void OnForwarded(const grpc::ClientContext& context, const grpc::Status& status,
-                   Response response) {
+  void OnForwarded(const grpc::Status& status, Response response) {
     status_ = status;
     response_ = std::move(response);
     if (status.ok()) {
       if (!steps_.visible || steps_.validate_only) return Ended(AttemptResult::kDone);
-      return AwaitShown(parts_, options(), context,
+      return AwaitShown(parts_, options(), trailers_,
                         [this, self = shared_from_this()] { Ended(AttemptResult::kDone); });
     }
     const google::rpc::Status error = RpcStatusOf(status);
@@ -142,6 +140,7 @@ class CatalogChange : public RoutedCall {
   const Request request_;
   const ChangeSteps<Response> steps_;
   Response response_;
+  Trailers trailers_;
 };
 
 template <typename Request, typename Response>

@@ -1,4 +1,5 @@
-// ClientParts: the objects and limits that all services for clients share.
+// ClientParts: the objects and limits that all services for clients share. Time, threads and
+// connections reach the handlers only through it, so that the simulator can run them.
 //
 // Thread: see each part.
 
@@ -7,19 +8,19 @@
 #include <atomic>
 #include <chrono>
 #include <cstddef>
+#include <memory>
 #include <string>
 
 #include "service/base/time.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/frontend/routing/producer_ids.h"
+#include "service/rpc/address_book.h"
 #include "service/rpc/leader_hints.h"
+#include "service/rpc/peer_calls.h"
 #include "service/rpc/receiver.h"
+#include "service/rpc/scheduler.h"
 #include "service/shard/api/shard_api.h"
 #include "service/transport/entrance/memory_budget.h"
-#include "service/transport/runtime/outstanding_calls.h"
-#include "service/transport/runtime/peer_channels.h"
-#include "service/transport/runtime/run_after.h"
-#include "service/transport/runtime/workers.h"
 
 namespace quorum::transport {
 
@@ -45,10 +46,10 @@ struct ClientParts {
   const controller::CatalogView& catalog;
   controller::ControllerApi& controller;
   LeaderHints& hints;
-  PeerChannels& channels;
-  // The calls that this node has forwarded and that are not answered yet.
-  OutstandingCalls& calls;
+  AddressBook& addresses;
+  Peers& peers;
   const Clock& clock;
+  Scheduler& scheduler;
   ClientLimits limits;
   MemoryBudget memory{limits.memory_max};
   // Producer ids that the controller has allocated to this process and that no client has yet.
@@ -58,7 +59,9 @@ struct ClientParts {
   // Set when the node begins to shut down: new calls are refused, waiting ones give up.
   std::atomic<bool> shutting_down{false};
   // Declared last, so that it is destroyed first: its queued work uses the parts above.
-  Workers workers{};
+  // Two threads, so that one long piece of work does not hold up all others.
+  const std::unique_ptr<Workers> worker_pool = scheduler.StartWorkers(2);
+  Workers& workers = *worker_pool;
 };
 
 }  // namespace quorum::transport

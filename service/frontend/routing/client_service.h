@@ -62,6 +62,17 @@ class ClientService : public Service {
     });
   }
 
+  template <typename Request, typename Response, typename Serve>
+  void AddCall(const char* name, Serve serve) {
+    AddUnary<Request, Response>(
+        name, [this, serve](const ServedCall<Request, Response>& served, size_t parsed_bytes) {
+          ClientCall<Request, Response> call{served, parts_, {}};
+          const std::optional<CallError> error =
+              this->Enter(served.context, served.request, parsed_bytes, &call.options);
+          error.has_value() ? served.Fail(*error) : serve(call);
+        });
+  }
+
   // For a method with a stream of responses. The handler makes a reactor.
   template <typename Request, typename Serve>
   void AddStream(const char* name, Serve serve) {
@@ -80,17 +91,6 @@ class ClientService : public Service {
  private:
   // Smaller requests are not charged, because gRPC holds about as much for each open call.
   static constexpr size_t kFreeBytesMax = 64 << 10;
-
-  template <typename Request, typename Response, typename Serve>
-  void AddCall(const char* name, Serve serve) {
-    AddUnary<Request, Response>(
-        name, [this, serve](const ServedCall<Request, Response>& served, size_t parsed_bytes) {
-          ClientCall<Request, Response> call{served, parts_, {}};
-          const std::optional<CallError> error =
-              this->Enter(served.context, served.request, parsed_bytes, &call.options);
-          error.has_value() ? served.Fail(*error) : serve(call);
-        });
-  }
 
   template <typename Request>
   std::optional<CallError> Enter(ServerCall& context, const Request& request, size_t parsed_bytes,

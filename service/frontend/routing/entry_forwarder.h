@@ -21,7 +21,6 @@
 #pragma once
 
 #include <google/rpc/status.pb.h>
-#include <grpcpp/channel.h>
 
 #include <algorithm>
 #include <chrono>
@@ -39,7 +38,6 @@
 #include "service/frontend/routing/client_parts.h"
 #include "service/frontend/routing/forward_call.h"
 #include "service/rpc/call_error.h"
-#include "service/transport/runtime/run_after.h"
 
 namespace quorum::transport {
 
@@ -65,7 +63,7 @@ class EntryForwarder : public std::enable_shared_from_this<EntryForwarder<Reques
 
   // `channel` leads to `target` and is connected. `add` adds one partition to the message; it runs
   // before this returns.
-  void Add(NodeId target, const std::shared_ptr<grpc::Channel>& channel, const std::string& topic,
+  void Add(NodeId target, const std::shared_ptr<PeerChannel>& channel, const std::string& topic,
            const std::function<void(Topic*)>& add, Done done) {
     {
       MutexLock lock(&mutex_);
@@ -76,7 +74,7 @@ class EntryForwarder : public std::enable_shared_from_this<EntryForwarder<Reques
       entries.done.push_back(std::move(done));
       if (std::exchange(flush_is_due_, true)) return;
     }
-    RunAfter(kGatherTime, [self = this->shared_from_this()] { self->Flush(); });
+    parts_.scheduler.RunAfter(kGatherTime, [self = this->shared_from_this()] { self->Flush(); });
   }
 
   // Sends the entries that were added. No entry is sent before the first call.
@@ -99,7 +97,7 @@ class EntryForwarder : public std::enable_shared_from_this<EntryForwarder<Reques
   // By name, so that no forwarded call has more topics than the client's call.
   using Topics = std::map<std::string, TopicGroup>;
   struct Group {
-    std::shared_ptr<grpc::Channel> channel;
+    std::shared_ptr<PeerChannel> channel;
     Topics topics;
   };
 
@@ -111,7 +109,7 @@ class EntryForwarder : public std::enable_shared_from_this<EntryForwarder<Reques
       topic->set_topic(name);
     }
     const auto topics = std::make_shared<Topics>(std::move(group.topics));
-    ForwardCall<Response>(parts_, caller_.get(), group.channel, std::move(request),
+    ForwardCall<Response>(parts_, caller_.get(), *group.channel, std::move(request),
                           std::min(deadline_, parts_.clock.Now() + hop_max_),
                           [self = this->shared_from_this(), topics](const grpc::Status& status,
                                                                     const Response& response) {

@@ -55,7 +55,7 @@ class WatermarkQuestion : public RoutedCall {
   }
 
   // The node asks with its own rights, because most clients may not describe the catalog.
-  void TryAt(NodeId /*target*/, const std::shared_ptr<grpc::Channel>& channel) override {
+  void TryAt(NodeId /*target*/, const std::shared_ptr<PeerChannel>& channel) override {
     v1::ListOffsetsRequest request;
     request.set_linearizable(true);
     v1::ListOffsetsRequest::Topic* topic = request.add_topics();
@@ -63,7 +63,7 @@ class WatermarkQuestion : public RoutedCall {
     topic->set_topic_id(id_.topic.value());
     topic->add_partitions(id_.index);
     ForwardCall<v1::ListOffsetsResponse>(
-        parts_, /*caller=*/nullptr, channel, std::move(request), AttemptDeadline(),
+        parts_, /*caller=*/nullptr, *channel, std::move(request), AttemptDeadline(),
         [this, self = shared_from_this()](const grpc::Status& status,
                                           const v1::ListOffsetsResponse& response) {
           OnForwarded(status, response);

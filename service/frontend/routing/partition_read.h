@@ -116,7 +116,7 @@ class PartitionRead : public RoutedCall {
                {partition().id, shared_.request.timestamp_ms(), own.image.end, own.exposed, done});
   }
 
-  void TryAt(NodeId target, const std::shared_ptr<grpc::Channel>& channel) override {
+  void TryAt(NodeId target, const std::shared_ptr<PeerChannel>& channel) override {
     shared_.forwarder->Add(
         target, channel, topic_,
         [this](typename Request::Topic* topic) {
@@ -245,7 +245,14 @@ void ReadPartitions(ClientParts& parts, const typename Traits::Request& request,
                     std::function<void()> done) {
   AwaitTopics(parts, request, options,
               [&parts, &request, options, response, done = std::move(done)] {
-                ReadKnownPartitions<Traits>(parts, request, options, response, done);
+                const auto read = [&parts, &request, response, done](const CallOptions& resolved) {
+                  ReadKnownPartitions<Traits>(parts, request, resolved, response, done);
+                };
+                if constexpr (Traits::kForCursors) {
+                  ResolveTopics(parts, options, request, read);
+                } else {
+                  read(options);
+                }
               });
 }
 

@@ -41,9 +41,18 @@ void RoutedCall::Begin() {
   // A stream, or a call that has waited, may be older than the verdict.
   if (const auto stray = RefuseAsStray(parts_.self.founding)) return Refuse(*stray);
   std::variant<FoundPartition, CallError> found = Find();
-  if (const auto* error = std::get_if<CallError>(&found)) return Refuse(*error);
+  if (const auto* error = std::get_if<CallError>(&found)) {
+    const bool maybe_behind = error->reason() == v1::ERROR_REASON_LEADER_NOT_AVAILABLE;
+    if (!maybe_behind || options_.resolved || !parts_.catalog.CaughtUp()) return Refuse(*error);
+    return AwaitCurrentCatalog(parts_, options_,
+                               [self = shared_from_this()](const CallOptions& resolved) {
+                                 self->options_.resolved = true;
+                                 self->options_.catalog_current = resolved.catalog_current;
+                                 self->Begin();
+                               });
+  }
   partition_ = std::get<FoundPartition>(std::move(found));
-  if (options_.may_forward) avoided_ = parts_.channels.SilentNodes();
+  if (options_.may_forward) avoided_ = parts_.addresses.SilentNodes(parts_.clock.Now());
   std::vector<NodeId> replicas = partition_.replicas;
   for (const NodeId node : avoided_) {
     replicas.erase(std::remove(replicas.begin(), replicas.end(), node), replicas.end());
@@ -68,7 +77,7 @@ void RoutedCall::Do(const CallRoute::Next& next) {
     case CallRoute::Step::kForward:
       return Forward(next.target);
     case CallRoute::Step::kWait:
-      return RunAfter(next.wait, [self = shared_from_this()] { self->Begin(); });
+      return parts_.scheduler.RunAfter(next.wait, [self = shared_from_this()] { self->Begin(); });
     case CallRoute::Step::kAnswer:
       return Answer();
     case CallRoute::Step::kGiveUp:
@@ -79,22 +88,20 @@ void RoutedCall::Do(const CallRoute::Next& next) {
 void RoutedCall::Forward(NodeId target) {
   target_ = target;
   if (confirmed_ == target) confirmed_.reset();
-  answers_before_ = parts_.channels.addresses().Answers(target);
-  way_ = parts_.channels.Find(target, channel_use_);
-  const std::shared_ptr<grpc::Channel> channel = way_ == nullptr ? nullptr : way_->channel;
+  answers_before_ = parts_.addresses.Answers(target);
+  way_ = parts_.peers.Find(target, channel_use_);
+  const std::shared_ptr<PeerChannel> channel = way_;
   // A request that is given to a broken connection fails in the same way as one that was lost after
   // it was sent, and then nobody knows whether it was executed. So nothing is sent until the
   // connection is ready.
-  if (channel == nullptr || channel->GetState(/*try_to_connect=*/true) != GRPC_CHANNEL_READY) {
-    return Ended(AttemptResult::kNotSent);
-  }
+  if (channel == nullptr || !channel->IsReady()) return Ended(AttemptResult::kNotSent);
   TryAt(target, channel);
 }
 
 // Often runs on the thread of a shard. The next attempt encodes or copies the whole request, which
 // would take too long there, so the workers do it.
 void RoutedCall::Ended(AttemptResult result) {
-  if (way_ != nullptr && result == AttemptResult::kDone) parts_.channels.NoteHeard(target_);
+  if (way_ != nullptr && result == AttemptResult::kDone) parts_.addresses.NoteHeard(target_);
   const CallRoute::Next next = route_->After(result, Leader(), parts_.clock.Now());
   if (next.step == CallRoute::Step::kHere || next.step == CallRoute::Step::kForward) {
     parts_.workers.Post([self = shared_from_this(), next] { self->Do(next); });
@@ -129,13 +136,15 @@ bool RoutedCall::LeaveWrongPort(const google::rpc::Status& status) {
   const bool misled = HasReason(status, v1::ERROR_REASON_WRONG_PORT) ||
                       HasReason(status, v1::ERROR_REASON_INCONSISTENT_CLUSTER_ID);
   if (way_ == nullptr || !misled) return false;
-  parts_.channels.addresses().Failed(target_, way_->address, answers_before_);
+  parts_.addresses.Failed(target_, way_->address(), answers_before_);
   return true;
 }
 
 AttemptResult RoutedCall::ResultOf(const google::rpc::Status& status, bool proven) {
   if (LeaveWrongPort(status)) return AttemptResult::kNotSent;
-  if (way_ != nullptr && IsUnanswered(status)) parts_.channels.NoteSilent(target_, answers_before_);
+  if (way_ != nullptr && IsUnanswered(status)) {
+    parts_.addresses.NoteSilent(target_, answers_before_, parts_.clock.Now());
+  }
   if (!proven) return AttemptResult::kUnknown;
   const std::optional<shard::LeaderHint> hint = HintIn(parts_, status);
   if (hint.has_value()) Note(*hint);

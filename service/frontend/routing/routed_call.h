@@ -13,7 +13,7 @@
 //   };
 //   std::make_shared<Question>(...)->Start();
 //
-// A call avoids the nodes that this node remembers as silent (peer_channels.h), also if a hint
+// A call avoids the nodes that this node remembers as silent (address_book.h), also if a hint
 // names one as the leader. It asks the other replicas instead. If one of them names that leader
 // too, the call goes there, because the node may have been merely slow.
 //
@@ -24,7 +24,6 @@
 #pragma once
 
 #include <google/rpc/status.pb.h>
-#include <grpcpp/channel.h>
 
 #include <cstdint>
 #include <memory>
@@ -37,10 +36,9 @@
 #include "service/frontend/routing/client_parts.h"
 #include "service/frontend/routing/partition_lookup.h"
 #include "service/rpc/call_error.h"
+#include "service/rpc/peer_calls.h"
 #include "service/shard/api/client_calls.h"
 #include "service/transport/entrance/methods.h"
-#include "service/transport/runtime/peer_channels.h"
-#include "service/transport/runtime/unary_client.h"
 
 namespace quorum::transport {
 
@@ -61,6 +59,9 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall> {
   // Must be called once. The client may be answered before this returns.
   void Start();
 
+  // The error for a call whose client has gone, or whose node stops.
+  static CallError Cancelled();
+
  protected:
   // The part of RouteRules that depends on the kind of call. `may_repeat` comes from MayRepeat.
   struct Rules {
@@ -74,11 +75,12 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall> {
 
   // Returns the partition whose leader must execute the call, or an error if there is no such
   // partition. Called again after each wait, because the topic may have been deleted meanwhile. The
-  // error LEADER_NOT_AVAILABLE means that this node has not read the whole catalog yet.
+  // error LEADER_NOT_AVAILABLE means that this node's catalog may be behind. The call waits for
+  // it then (topic_ids.h).
   virtual std::variant<FoundPartition, CallError> Find() const = 0;
   virtual void TryHere() = 0;
   // `channel` leads to `target` and is connected.
-  virtual void TryAt(NodeId target, const std::shared_ptr<grpc::Channel>& channel) = 0;
+  virtual void TryAt(NodeId target, const std::shared_ptr<PeerChannel>& channel) = 0;
   // Exactly one of these two is called, at the end. Answer tells the client how the last attempt
   // ended. Refuse tells it that no node was found that could execute the call; an earlier attempt
   // that ended as kUnknown may have been executed nevertheless.
@@ -106,9 +108,6 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall> {
   // much to do now may have time later.
   AttemptResult ResultOfRepeatable(const google::rpc::Status& status);
 
-  // The error for a call whose client has gone, or whose node stops.
-  static CallError Cancelled();
-
   const FoundPartition& partition() const { return partition_; }
   const CallOptions& options() const { return options_; }
 
@@ -125,7 +124,7 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall> {
   // The error if no node was found in time that could execute the call.
   CallError GivenUp() const;
 
-  const CallOptions options_;
+  CallOptions options_;
   const RouteRules rules_;
   const ChannelUse channel_use_;
   FoundPartition partition_;
@@ -137,7 +136,7 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall> {
   // The last attempt that was forwarded: its node, its way, and the node's answers before it.
   // `way_` is null during an attempt on this node.
   NodeId target_;
-  std::shared_ptr<PeerRoute> way_;
+  std::shared_ptr<PeerChannel> way_;
   uint64_t answers_before_ = 0;
 };
 

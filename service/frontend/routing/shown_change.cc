@@ -7,9 +7,7 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/string_view.h"
 #include "service/frontend/routing/await_catalog.h"
-#include "service/frontend/routing/current_catalog.h"
 
 namespace quorum::transport {
 namespace {
@@ -23,15 +21,13 @@ void TellCatalogPosition(const ClientParts& parts, const CallOptions& options) {
   options.context->AddTrailer(kCatalogPositionKey, absl::StrCat(parts.catalog.Position().value()));
 }
 
-void AwaitShown(ClientParts& parts, const CallOptions& options,
-                const grpc::ClientContext& forwarded, std::function<void()> done) {
+void AwaitShown(ClientParts& parts, const CallOptions& options, const Trailers& trailers,
+                std::function<void()> done) {
   CallOptions shorter = options;
   shorter.deadline = std::min(options.deadline, parts.clock.Now() + kShownWaitMax);
-  const auto& metadata = forwarded.GetServerTrailingMetadata();
-  const auto told = metadata.find(kCatalogPositionKey);
+  const auto told = trailers.find(kCatalogPositionKey);
   int64_t position = 0;
-  if (told != metadata.end() &&
-      absl::SimpleAtoi(absl::string_view(told->second.data(), told->second.size()), &position)) {
+  if (told != trailers.end() && absl::SimpleAtoi(told->second, &position)) {
     AwaitGoal(parts, shorter, {Offset(position)}, [done = std::move(done)](bool) { done(); });
     return;
   }

@@ -9,8 +9,6 @@
 
 #pragma once
 
-#include <grpcpp/client_context.h>
-
 #include <functional>
 
 #include "service/frontend/routing/call_options.h"
@@ -24,9 +22,9 @@ inline constexpr char kCatalogPositionKey[] = "quorum-catalog-position";
 // On the controller, after a change and before its call is finished.
 void TellCatalogPosition(const ClientParts& parts, const CallOptions& options);
 
-// On the node that has forwarded a change with `forwarded`, after the answer. Calls `done` when
+// On the node that has forwarded a change, with the trailers of the answer. Calls `done` when
 // this node's catalog shows the change. Waits a second at most, because the copy may lag.
-void AwaitShown(ClientParts& parts, const CallOptions& options,
-                const grpc::ClientContext& forwarded, std::function<void()> done);
+void AwaitShown(ClientParts& parts, const CallOptions& options, const Trailers& trailers,
+                std::function<void()> done);
 
 }  // namespace quorum::transport

@@ -42,6 +42,16 @@ bool IsAheadOfCatalog(const ClientParts& parts, const std::string& topic,
   return view != nullptr && view->id < *wanted;
 }
 
+void ResolveTopic(ClientParts& parts, const CallOptions& options, const std::string& topic,
+                  std::optional<TopicId> wanted, std::function<void(const CallOptions&)> run) {
+  const auto known = [&parts, topic] { return parts.catalog.FindTopic(topic) != nullptr; };
+  AwaitCatalog(parts, options, known, [&parts, options, topic, wanted, run = std::move(run)] {
+    // Checked first, because `parts` may be destroyed soon after a call was cancelled.
+    if (options.cancelled() || !IsAheadOfCatalog(parts, topic, wanted)) return run(options);
+    AwaitCurrentCatalog(parts, options, run);
+  });
+}
+
 std::optional<CallError> CheckTopicId(const CallOptions& options,
                                       const controller::TopicView& topic,
                                       std::optional<TopicId> wanted) {

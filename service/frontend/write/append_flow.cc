@@ -7,6 +7,7 @@
 
 #include <utility>
 
+#include "service/base/plant.h"
 #include "service/frontend/routing/topic_ids.h"
 #include "service/frontend/write/append_result.h"
 #include "service/rpc/call_error.h"
@@ -68,7 +69,7 @@ void AppendFlow::OnAppended(const shard::AppendResult& result) {
   Ended(AttemptResult::kDone);
 }
 
-void AppendFlow::TryAt(NodeId target, const std::shared_ptr<grpc::Channel>& channel) {
+void AppendFlow::TryAt(NodeId target, const std::shared_ptr<PeerChannel>& channel) {
   // A single append is forwarded as a batch too, but has no other entries to wait for.
   const bool alone = forwarder_ == nullptr;
   const auto forwarder = alone ? std::make_shared<AppendForwarder>(parts_, options()) : forwarder_;
@@ -116,6 +117,7 @@ void AppendFlow::FailAppend(const google::rpc::Status& error, bool refused, Atte
 }
 
 void AppendFlow::Answer() {
+  if (Planted(Plant::kRefusalHidesUnknown)) unknown_.reset();
   done_(outcome_.has_refused() && unknown_.has_value() ? *unknown_ : outcome_);
 }
 

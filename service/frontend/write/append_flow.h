@@ -53,7 +53,7 @@ class AppendFlow : public RoutedCall {
 
   std::variant<FoundPartition, CallError> Find() const override;
   void TryHere() override;
-  void TryAt(NodeId target, const std::shared_ptr<grpc::Channel>& channel) override;
+  void TryAt(NodeId target, const std::shared_ptr<PeerChannel>& channel) override;
   void Answer() override;
   void Refuse(const CallError& error) override;
 

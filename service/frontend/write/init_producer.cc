@@ -7,7 +7,6 @@
 #include "absl/strings/str_cat.h"
 #include "service/base/log/control_record.h"
 #include "service/frontend/routing/catalog_change.h"
-#include "service/frontend/routing/current_catalog.h"
 #include "service/frontend/routing/forward_call.h"
 #include "service/frontend/routing/partition_lookup.h"
 #include "service/frontend/routing/routed_call.h"
@@ -92,9 +91,9 @@ class NamedInit : public RoutedCall {
     Ended(transport::ResultOf(as_append));
   }
 
-  void TryAt(NodeId /*target*/, const std::shared_ptr<grpc::Channel>& channel) override {
+  void TryAt(NodeId /*target*/, const std::shared_ptr<PeerChannel>& channel) override {
     ForwardCall<v1::InitProducerResponse>(
-        parts_, options().caller.get(), channel, request_, options().deadline,
+        parts_, options().caller.get(), *channel, request_, options().deadline,
         [this, self = shared_from_this()](const grpc::Status& status,
                                           v1::InitProducerResponse response) {
           status_ = status;
@@ -153,10 +152,7 @@ void InitProducer(ClientParts& parts, const v1::InitProducerRequest& request,
   } else if (request.name().empty()) {
     InitAnonymous(parts, request, options, std::move(done));
   } else {
-    SettleTopicIds(parts, options, IsAheadOfCatalog(parts, request.topic(), TopicIdIn(request)),
-                   [&parts, request, done = std::move(done)](const CallOptions& settled) {
-                     std::make_shared<NamedInit>(parts, request, settled, done)->Start();
-                   });
+    std::make_shared<NamedInit>(parts, request, options, std::move(done))->Start();
   }
 }
 

@@ -7,11 +7,10 @@
 #include <utility>
 #include <variant>
 
+#include "service/frontend/routing/forward_call.h"
 #include "service/frontend/routing/routed_call.h"
 #include "service/frontend/routing/start_error.h"
 #include "service/frontend/routing/topic_ids.h"
-#include "service/rpc/call_deadline.h"
-#include "service/transport/runtime/unary_client.h"
 
 namespace quorum::transport {
 
@@ -113,24 +112,19 @@ class PieceUpload : public RoutedCall {
     Post(std::move(call));
   }
 
-  void TryAt(NodeId /*target*/, const std::shared_ptr<grpc::Channel>& channel) override {
+  void TryAt(NodeId /*target*/, const std::shared_ptr<PeerChannel>& channel) override {
     v1::UploadSnapshotRequest request = piece_;
-    v1::UploadSnapshotRequest::Header& forwarded = *request.mutable_header();
-    forwarded.set_forwarded_by(parts_.self.self.id.value());
-    forwarded.set_cluster_id(parts_.self.cluster_id);
-    forwarded.set_topic_id(partition().id.topic.value());
-    const Duration left = std::max<Duration>(options().deadline - parts_.clock.Now(), Duration(1));
-    EncodeDuration(left, forwarded.mutable_timeout());
-    StartUnary<v1::UploadSnapshotResponse>(
-        parts_.calls, channel, std::move(request), left + kHopSlack,
+    request.mutable_header()->set_topic_id(partition().id.topic.value());
+    const Duration timeout = MarkForwarded(parts_, options().deadline, request.mutable_header());
+    CallUnary<v1::UploadSnapshotResponse>(
+        *channel, PrincipalOf(options().caller.get()), request, timeout,
         [this, self = shared_from_this()](const grpc::Status& status,
                                           v1::UploadSnapshotResponse response) {
           status_ = status;
           response_ = std::move(response);
           if (status.ok()) return Ended(AttemptResult::kDone);
           Ended(ResultOfRepeatable(RpcStatusOf(status)));
-        },
-        std::make_shared<grpc::ClientContext>(), PrincipalOf(options().caller.get()));
+        });
   }
 
   void Answer() override { done_(status_, response_); }

@@ -13,11 +13,8 @@
 #include "service/base/digest.h"
 #include "service/base/mutex.h"
 #include "service/frontend/routing/call_options.h"
-#include "service/frontend/routing/current_catalog.h"
-#include "service/frontend/routing/topic_ids.h"
 #include "service/frontend/write/upload_piece.h"
 #include "service/rpc/messages.h"
-#include "service/transport/runtime/run_after.h"
 
 namespace quorum::transport {
 
@@ -73,7 +70,11 @@ class UploadStream final : public Reactor, public std::enable_shared_from_this<U
  public:
   UploadStream(ClientParts& parts, RestoreChecks& checks, ServerCall& context,
                const RequestReader& reader)
-      : Reactor(context), parts_(parts), checks_(checks), reader_(reader) {}
+      : Reactor(context),
+        parts_(parts),
+        scheduler_(parts.scheduler),
+        checks_(checks),
+        reader_(reader) {}
 
   void Start() {
     self_ = shared_from_this();
@@ -136,7 +137,7 @@ class UploadStream final : public Reactor, public std::enable_shared_from_this<U
     EndWait(since, CallError(v1::ERROR_REASON_REQUEST_TIMED_OUT,
                              "the next message of the upload did not come in time: repeat the "
                              "upload, which goes on where it has stopped"));
-    RunAfter(kWatchPause, [self = shared_from_this()] { self->Watch(); });
+    scheduler_.RunAfter(kWatchPause, [self = shared_from_this()] { self->Watch(); });
   }
 
   std::optional<CallError> CheckMessage() const {
@@ -201,18 +202,15 @@ class UploadStream final : public Reactor, public std::enable_shared_from_this<U
     CallOptions options;
     const std::optional<CallError> error = ReadOptions(parts_, server_call(), *header_, &options);
     if (error.has_value()) return Fail(*error);
-    const auto piece = std::make_shared<v1::UploadSnapshotRequest>();
-    *piece->mutable_header() = *header_;
-    piece->mutable_header()->set_position(position);
-    piece->set_data(std::move(data));
+    v1::UploadSnapshotRequest piece;
+    *piece.mutable_header() = *header_;
+    piece.mutable_header()->set_position(position);
+    piece.set_data(std::move(data));
     const PieceDone done = [self = shared_from_this()](const grpc::Status& status,
                                                        const v1::UploadSnapshotResponse& response) {
       self->parts_.workers.Post([self, status, response] { self->OnStored(status, response); });
     };
-    SettleTopicIds(parts_, options, IsAheadOfCatalog(parts_, header_->topic(), TopicIdIn(*header_)),
-                   [this, piece, done](const CallOptions& settled) {
-                     UploadPiece(parts_, checks_, settled, std::move(*piece), done);
-                   });
+    UploadPiece(parts_, checks_, options, std::move(piece), done);
   }
 
   void OnStored(const grpc::Status& status, const v1::UploadSnapshotResponse& response) {
@@ -235,6 +233,7 @@ class UploadStream final : public Reactor, public std::enable_shared_from_this<U
   }
 
   ClientParts& parts_;
+  Scheduler& scheduler_;
   RestoreChecks& checks_;
   const RequestReader reader_;
   // The last answer of the leader.

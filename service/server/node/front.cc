@@ -29,7 +29,8 @@
 #include "service/transport/peers/observer_service.h"
 #include "service/transport/peers/voter_service.h"
 #include "service/transport/runtime/call_meter.h"
-#include "service/transport/runtime/outstanding_calls.h"
+#include "service/transport/runtime/grpc_peers.h"
+#include "service/transport/runtime/poller_scheduler.h"
 #include "storage/directory/worker_thread.h"
 
 namespace quorum::server {
@@ -73,8 +74,17 @@ std::vector<std::string> MethodPaths() {
 // share outlive the services.
 struct Front::Impl {
   Impl(const ServeConfig& config, const Parts& parts)
-      : client_parts{ReceiverOf(parts), parts.shards, parts.catalog, parts.controller, parts.hints,
-                     parts.channels,    forwarded,    parts.clock,   LimitsOf(config)},
+      : peers(parts.channels, &parts.founding),
+        client_parts{ReceiverOf(parts),
+                     parts.shards,
+                     parts.catalog,
+                     parts.controller,
+                     parts.hints,
+                     parts.channels.addresses(),
+                     peers,
+                     parts.clock,
+                     transport::PollerScheduler(),
+                     LimitsOf(config)},
         voter_service(ReceiverOf(parts), parts.shards, parts.channels.addresses(),
                       config.memory_max),
         observer_service(ReceiverOf(parts), parts.node.incarnation,
@@ -150,7 +160,7 @@ struct Front::Impl {
   }
 
   transport::ErrorCounts errors;
-  transport::OutstandingCalls forwarded;
+  transport::GrpcPeers peers;
   transport::ClientParts client_parts;
   transport::VoterService voter_service;
   transport::ObserverService observer_service;
@@ -223,7 +233,7 @@ void Front::Shutdown(Duration grace) {
     // period is over.
     const storage::WorkerThread cancel("front-stop", [&] {
       answered.WaitUntil(clock.Now() + grace, clock);
-      impl_->forwarded.CancelAndWait();
+      impl_->peers.Shutdown();
     });
     {
       // Both ports share the grace period.

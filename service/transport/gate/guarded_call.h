@@ -63,7 +63,7 @@ class GuardedCall final : public ServerCall, private Reactor {
   // Interrupts the stream if it has lost its right, and lets it go on if its debt is paid.
   void Review();
 
-  gpr_timespec deadline() const override { return call_.deadline(); }
+  Duration remaining() const override { return call_.remaining(); }
   std::optional<absl::string_view> Header(absl::string_view key) const override {
     return call_.Header(key);
   }

@@ -9,7 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "grpc/reflection/v1/reflection.pb.h"
 #include "grpc/reflection/v1alpha/reflection.pb.h"
-#include "service/transport/runtime/workers.h"
+#include "service/rpc/scheduler.h"
 
 namespace quorum::transport {
 namespace {

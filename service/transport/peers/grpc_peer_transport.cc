@@ -128,14 +128,10 @@ void GrpcPeerTransport::ExplainRefusal(NodeId node, const shard::PeerDone& done)
     if (found != fetched_at_.end()) peer = found->second;
   }
   // Represents the probe among the outstanding calls, so that Shutdown waits for it.
-  const auto probe = std::make_shared<grpc::ClientContext>();
-  if (!calls_.Add(probe)) {
-    done(raft::PeerFailure::kUnknown);
-    return;
-  }
-  ProbeRefusal(peer, [this, probe, done](bool refused) {
+  const std::shared_ptr<void> probe = calls_.Add([] {});
+  if (probe == nullptr) return done(raft::PeerFailure::kUnknown);
+  ProbeRefusal(peer, [probe, done](bool refused) {
     done(refused ? raft::PeerFailure::kRefused : raft::PeerFailure::kUnknown);
-    calls_.Remove(probe);
   });
 }
 

@@ -138,7 +138,7 @@ void ObserverService::Fetch(const ServedCall<v1::FetchRequest, grpc::ByteBuffer>
   absl::StatusOr<shard::LaneRequest> decoded = Decode(call.request, self_);
   if (!decoded.ok()) return call.Finish(RefusalOf(decoded.status(), self_));
   PostToLane(parts_.shards, *std::move(decoded), self_, call.answer, [this, call](auto answer) {
-    workers_.Run(CountEntries(*answer), [this, call, answer] {
+    workers_->Run(CountEntries(*answer), [this, call, answer] {
       *call.response =
           EncodeFetchAnswer(answer->responder, std::get<shard::FetchAnswer>(answer->body),
                             LeaderAddresses(parts_.addresses, *answer));
@@ -153,7 +153,7 @@ void ObserverService::FetchSnapshot(
   if (!decoded.ok()) return call.Finish(RefusalOf(decoded.status(), self_));
 
   PostToLane(parts_.shards, *std::move(decoded), self_, call.answer, [this, call](auto answer) {
-    slow_workers_.Post([call, answer] {
+    slow_workers_->Post([call, answer] {
       Encode(answer->responder, std::get<shard::SnapshotAnswer>(answer->body), call.request,
              call.response);
       call.Finish(grpc::Status::OK);
@@ -174,7 +174,7 @@ void ObserverService::Metadata(const ServedCall<v1::MetadataRequest, v1::Metadat
   if (hint.epoch > Epoch(0)) call.response->set_controller_epoch(hint.epoch.value());
   EncodeBrokers(parts_.catalog, call.response);
   // One topic may have thousands of partitions. Not `workers_`, for which Fetches wait.
-  slow_workers_.Post([this, call] {
+  slow_workers_->Post([this, call] {
     if (!EncodeMetadataTopics(parts_.catalog, parts_.hints, call.context.caller().get(),
                               call.request, call.response)) {
       return call.Fail(InvalidField("topics", "too many for one answer: name fewer"));

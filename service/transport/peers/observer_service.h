@@ -9,6 +9,7 @@
 #include <grpcpp/support/byte_buffer.h>
 
 #include <cstddef>
+#include <memory>
 
 #include "quorum/v1/observer.pb.h"
 #include "service/base/time.h"
@@ -20,7 +21,7 @@
 #include "service/transport/peers/dial_back.h"
 #include "service/transport/peers/envelope_codec.h"
 #include "service/transport/peers/voter_margin.h"
-#include "service/transport/runtime/workers.h"
+#include "service/transport/runtime/poller_scheduler.h"
 
 namespace quorum::transport {
 
@@ -53,9 +54,9 @@ class ObserverService : public Service {
   const Incarnation incarnation_;
   const Parts parts_;
   DialBackServer dial_backs_{self_.cluster_id, parts_.addresses};
-  Workers workers_{1};
+  const std::unique_ptr<Workers> workers_ = PollerScheduler().StartWorkers(1);
   // Copies the pieces of snapshots and lists topics, so that no shard, poller or Fetch waits.
-  Workers slow_workers_{1};
+  const std::unique_ptr<Workers> slow_workers_ = PollerScheduler().StartWorkers(1);
 };
 
 }  // namespace quorum::transport

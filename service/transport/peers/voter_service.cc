@@ -24,7 +24,7 @@ void VoterService::Serve(const ServedCall<Request, Response>& call) {
   const shard::PeerIdentity& from = decoded->envelope.from;
   addresses_.Learn({from.key, from.incarnation.value_or(Incarnation(0)), decoded->sender_address});
   PostToLane(shards_, *std::move(decoded), self_, call.answer, [this, call](auto answer) {
-    workers_.Run(std::get<shard::HeaderAnswer>(answer->body).entries.size(), [this, call, answer] {
+    workers_->Run(std::get<shard::HeaderAnswer>(answer->body).entries.size(), [this, call, answer] {
       Encode(answer->responder, std::get<shard::HeaderAnswer>(answer->body), call.response);
       if constexpr (kGrants<Response>) {
         const std::optional<int64_t> time_ms = answer->wall_time_ms;

@@ -7,13 +7,14 @@
 #pragma once
 
 #include <cstddef>
+#include <memory>
 
 #include "quorum/v1/voter.pb.h"
 #include "service/rpc/address_book.h"
 #include "service/shard/api/shard_api.h"
 #include "service/transport/entrance/service.h"
 #include "service/transport/peers/envelope_codec.h"
-#include "service/transport/runtime/workers.h"
+#include "service/transport/runtime/poller_scheduler.h"
 
 namespace quorum::transport {
 
@@ -33,7 +34,7 @@ class VoterService : public Service {
   const Receiver self_;
   shard::ShardDirectory& shards_;
   AddressBook& addresses_;
-  Workers workers_{1};
+  const std::unique_ptr<Workers> workers_ = PollerScheduler().StartWorkers(1);
 };
 
 }  // namespace quorum::transport

@@ -2,9 +2,13 @@
 
 #include <grpc/slice.h>
 #include <grpc/support/alloc.h>
+#include <grpc/support/time.h>
 
+#include <algorithm>
 #include <array>
+#include <chrono>
 #include <cstddef>
+#include <cstdint>
 
 #include "absl/strings/str_replace.h"
 #include "service/base/check.h"
@@ -94,6 +98,16 @@ void CoreCall::ReadOrigin(Port port, const tls::PeerNames& peer_names) {
 
 void CoreCall::Stop() {
   if (!stopping_.exchange(true) && reactor_ != nullptr) reactor_->OnStop();
+}
+
+Duration CoreCall::remaining() const {
+  // Duration holds at most 292 years.
+  constexpr int64_t kEndlessSeconds = int64_t{1} << 32;
+  const gpr_timespec deadline = details_.deadline;
+  if (gpr_time_cmp(deadline, gpr_inf_future(deadline.clock_type)) == 0) return Duration::max();
+  const gpr_timespec left = gpr_time_sub(deadline, gpr_now(deadline.clock_type));
+  if (left.tv_sec >= kEndlessSeconds) return Duration::max();
+  return std::chrono::seconds(std::max<int64_t>(left.tv_sec, -1)) + Duration(left.tv_nsec);
 }
 
 std::optional<absl::string_view> CoreCall::Header(absl::string_view key) const {

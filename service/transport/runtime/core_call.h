@@ -46,7 +46,7 @@ class CoreCall final : public ServerCall {
   // Close ends it.
   CallMeter::Timer& timer() { return timer_; }
 
-  gpr_timespec deadline() const override { return details_.deadline; }
+  Duration remaining() const override;
   std::optional<absl::string_view> Header(absl::string_view key) const override;
   size_t HeaderCount(absl::string_view key) const override;
   const CallOrigin& origin() const override { return origin_; }

@@ -2,15 +2,14 @@
 // objects of this node. So before it destroys these objects, the node cancels the calls and waits
 // until the last completion has run.
 //
-// Thread: any. No lock is held while gRPC or a completion is called.
+// Thread: any. No lock is held while a call is cancelled.
 
 #pragma once
 
-#include <grpcpp/client_context.h>
-
+#include <functional>
+#include <list>
 #include <memory>
-#include <set>
-#include <vector>
+#include <utility>
 
 #include "absl/base/thread_annotations.h"
 #include "service/base/mutex.h"
@@ -24,39 +23,41 @@ class OutstandingCalls {
   OutstandingCalls& operator=(const OutstandingCalls&) = delete;
   ~OutstandingCalls() { CancelAndWait(); }
 
-  // Returns false after CancelAndWait has begun. Then the call must not be made.
-  [[nodiscard]] bool Add(const std::shared_ptr<grpc::ClientContext>& context) {
+  // The call is outstanding until the result is destroyed, and `cancel` may run a little later.
+  // Returns null after CancelAndWait has begun. Then the call must not be made.
+  [[nodiscard]] std::shared_ptr<void> Add(std::function<void()> cancel) {
     MutexLock lock(&mutex_);
-    if (closed_) return false;
-    contexts_.insert(context);
-    return true;
-  }
-
-  // Must be called after the completion of the call has run.
-  void Remove(const std::shared_ptr<grpc::ClientContext>& context) {
-    MutexLock lock(&mutex_);
-    contexts_.erase(context);
-    if (contexts_.empty()) empty_.NotifyAll();
+    if (closed_) return nullptr;
+    const auto entry = cancels_.insert(cancels_.end(), std::move(cancel));
+    return {this, [entry](OutstandingCalls* calls) { calls->Remove(entry); }};
   }
 
   // Prevents further calls, and returns when none is left. Must not be called by a completion.
   void CancelAndWait() {
-    std::vector<std::shared_ptr<grpc::ClientContext>> contexts;
+    Cancels cancels;
     {
       MutexLock lock(&mutex_);
       closed_ = true;
-      contexts.assign(contexts_.begin(), contexts_.end());
+      cancels = cancels_;
     }
-    for (const auto& context : contexts) context->TryCancel();
+    for (const std::function<void()>& cancel : cancels) cancel();
     MutexLock lock(&mutex_);
-    while (!contexts_.empty()) empty_.Wait(&mutex_);
+    while (!cancels_.empty()) empty_.Wait(&mutex_);
   }
 
  private:
+  using Cancels = std::list<std::function<void()>>;
+
+  void Remove(Cancels::iterator entry) {
+    MutexLock lock(&mutex_);
+    cancels_.erase(entry);
+    if (cancels_.empty()) empty_.NotifyAll();
+  }
+
   Mutex mutex_;
   CondVar empty_;
   bool closed_ ABSL_GUARDED_BY(mutex_) = false;
-  std::set<std::shared_ptr<grpc::ClientContext>> contexts_ ABSL_GUARDED_BY(mutex_);
+  Cancels cancels_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace quorum::transport

@@ -5,7 +5,6 @@
 
 #include <chrono>
 #include <optional>
-#include <vector>
 
 #include "service/base/check.h"
 #include "service/rpc/wire_limits.h"
@@ -19,9 +18,6 @@ constexpr Duration kFailedSuccessorLife = std::chrono::milliseconds(500);
 // A successor that still connects gets the time of a connection, and this much for its look-up.
 // The time is limited, because the name server may never answer.
 constexpr Duration kLookUpTime = std::chrono::milliseconds(500);
-// After this time a keepalive ping has closed the connection to a node that is still silent.
-constexpr Duration kSilenceMemory = std::chrono::milliseconds(2 * kPeerKeepaliveMs);
-
 // The time for one attempt to connect. A node that lacks processor time answers handshakes late. If
 // its peers gave up and began again each second, it would do nothing but useless handshakes.
 std::chrono::milliseconds ConnectTime() {
@@ -175,33 +171,7 @@ void PeerChannels::OnDone(NodeId node, PeerRoute& route, const grpc::Status& sta
       << "node " << node << " cannot be reached at " << route.address << ", " << failures
       << " calls in a row: " << status.error_message();
   addresses_.Failed(node, route.address, answers_before);
-  NoteSilent(node, answers_before);
-}
-
-void PeerChannels::NoteSilent(NodeId node, uint64_t answers_before) {
-  if (addresses_.Answers(node) != answers_before) return;
-  MutexLock lock(&mutex_);
-  silent_[node] = {clock_.Now() + kSilenceMemory, answers_before};
-}
-
-void PeerChannels::NoteHeard(NodeId node) {
-  MutexLock lock(&mutex_);
-  silent_.erase(node);
-}
-
-std::vector<NodeId> PeerChannels::SilentNodes() {
-  std::vector<NodeId> nodes;
-  MutexLock lock(&mutex_);
-  for (auto next = silent_.begin(); next != silent_.end();) {
-    const auto& [node, silence] = *next;
-    if (clock_.Now() >= silence.until || addresses_.Answers(node) != silence.answers_before) {
-      next = silent_.erase(next);
-    } else {
-      nodes.push_back(node);
-      ++next;
-    }
-  }
-  return nodes;
+  addresses_.NoteSilent(node, answers_before, clock_.Now());
 }
 
 void PeerChannels::OnMisrouted(NodeId node, const PeerRoute& route, uint64_t answers_before) {

@@ -1,5 +1,4 @@
-// PeerChannels: this node's connections to the other nodes. There is one connection for each kind
-// of use, so that the messages of an election never wait behind megabytes of records.
+// PeerChannels: this node's connections to the other nodes. There is one for each ChannelUse.
 //
 // gRPC repeats a failed look-up of a host name after ever longer pauses, up to two minutes, and no
 // argument changes that. A node that returns at a new IP address would stay out of reach for so
@@ -9,10 +8,6 @@
 //
 // A channel keeps the certificates with which it was made. New ones replace it only while it is not
 // connected, so that a wrong rotation cuts no connection that works.
-//
-// A frozen machine closes no connection, so its channels stay ready until a keepalive ping fails.
-// Only a call without an answer shows that earlier. Such a node is remembered as *silent*, so that
-// the next call need not lose its own time there.
 //
 // Example:
 //   const std::shared_ptr<PeerRoute> route = channels.Find(node, ChannelUse::kControl);
@@ -34,7 +29,6 @@
 #include <optional>
 #include <string>
 #include <utility>
-#include <vector>
 
 #include "absl/base/thread_annotations.h"
 #include "service/base/ids.h"
@@ -42,22 +36,10 @@
 #include "service/base/system_clock.h"
 #include "service/base/time.h"
 #include "service/rpc/address_book.h"
+#include "service/rpc/peer_calls.h"
 #include "service/transport/runtime/stream_pool.h"
 
 namespace quorum::transport {
-
-enum class ChannelUse {
-  // Vote, BeginQuorumEpoch, EndQuorumEpoch, RegisterBroker: small and urgent.
-  kControl,
-  // Fetch.
-  kFetch,
-  // FetchSnapshot: large, and never urgent.
-  kSnapshot,
-  // Calls of clients that this node forwards.
-  kForward,
-  // Relayed tails. One TailMany can use all streams of a connection, and other calls would wait.
-  kTails,
-};
 
 // A connection to one address of a node.
 struct PeerRoute {
@@ -95,13 +77,6 @@ class PeerChannels {
   // `answers_before` is addresses().Answers(node) before the call.
   void OnDone(NodeId node, PeerRoute& route, const grpc::Status& status, uint64_t answers_before);
 
-  // A call has ended without an answer of the node. OnDone calls this too.
-  void NoteSilent(NodeId node, uint64_t answers_before);
-  // The node has answered a call that AddressBook::Answers does not count.
-  void NoteHeard(NodeId node);
-  // Returns the nodes that have lately left a call unanswered, and have answered none since.
-  std::vector<NodeId> SilentNodes();
-
   // Must be called if another node answered at this address. The connection is closed, so that gRPC
   // resolves the host name again.
   void OnMisrouted(NodeId node, const PeerRoute& route, uint64_t answers_before);
@@ -115,10 +90,6 @@ class PeerChannels {
     MonoTime made_at;
     // The route has these certificates or newer ones (PeerFilesVersion).
     uint64_t files_version = 0;
-  };
-  struct Silence {
-    MonoTime until;
-    uint64_t answers_before = 0;
   };
   // By address. There may be several, because AddressBook tries the addresses of a node in turn.
   using Routes = std::map<std::string, Slot>;
@@ -138,8 +109,6 @@ class PeerChannels {
   Mutex mutex_;
   // One entry per node and use: bounded by the address book.
   std::map<Key, Routes> routes_ ABSL_GUARDED_BY(mutex_);
-  // Bounded by the address book.
-  std::map<NodeId, Silence> silent_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace quorum::transport

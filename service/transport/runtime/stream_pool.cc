@@ -1,15 +1,107 @@
 #include "service/transport/runtime/stream_pool.h"
 
 #include <atomic>
+#include <chrono>
+#include <optional>
 #include <utility>
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
 #include "service/base/mutex.h"
+#include "service/transport/runtime/grpc_stream.h"
+#include "service/transport/runtime/poller.h"
 #include "service/transport/runtime/principal_header.h"
 #include "service/transport/runtime/unary_client.h"
 
 namespace quorum::transport {
+namespace {
+
+// A stream that carries one call after the other. A time-out ends it.
+class PooledStream : public std::enable_shared_from_this<PooledStream> {
+ public:
+  explicit PooledStream(std::shared_ptr<GrpcStream> stream) : stream_(std::move(stream)) {}
+
+  GrpcStream& stream() { return *stream_; }
+
+  bool Start() {
+    const auto self = shared_from_this();
+    return stream_->Start(
+        {[self](const grpc::ByteBuffer& answer) { self->End(grpc::Status::OK, answer); },
+         [self](const grpc::Status& status) { self->OnEnd(status); }});
+  }
+
+  // No other call may be outstanding. Returns false, and does nothing, if the stream has ended.
+  bool Call(const grpc::ByteBuffer& request, Duration timeout, StreamPool::Done done) {
+    {
+      MutexLock lock(&mutex_);
+      if (ended_) return false;
+      done_ = std::move(done);
+      deadline_ = Steady::now() + timeout;
+      Watch();
+    }
+    // OnEnd may have answered the call meanwhile.
+    return (!timed_out_ && stream_->WriteAndRead(&request)) || TakeDone() == nullptr;
+  }
+
+ private:
+  using Steady = std::chrono::steady_clock;
+
+  StreamPool::Done TakeDone() {
+    MutexLock lock(&mutex_);
+    return std::exchange(done_, nullptr);
+  }
+
+  void End(const grpc::Status& status, const grpc::ByteBuffer& answer) {
+    const StreamPool::Done done = TakeDone();
+    if (done == nullptr) return;
+    if (peer_.empty()) peer_ = stream_->context().peer();
+    done(status, answer, peer_);
+  }
+
+  void OnEnd(grpc::Status status) {
+    {
+      MutexLock lock(&mutex_);
+      ended_ = true;
+    }
+    if (timed_out_) status = {grpc::StatusCode::DEADLINE_EXCEEDED, "Deadline Exceeded"};
+    if (status.ok()) status = {grpc::StatusCode::INTERNAL, "the stream gave no answer"};
+    End(status, grpc::ByteBuffer());
+  }
+
+  // One timer serves many calls, because setting one has a price.
+  void Watch() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+    if (timer_.has_value() && *timer_ <= deadline_) return;
+    timer_ = deadline_;
+    Poller::Near().RunAfter(deadline_ - Steady::now(), [weak = weak_from_this(), at = deadline_] {
+      if (const std::shared_ptr<PooledStream> self = weak.lock()) self->OnTimer(at);
+    });
+  }
+
+  void OnTimer(Steady::time_point at) {
+    {
+      MutexLock lock(&mutex_);
+      if (timer_ != at) return;
+      timer_.reset();
+      if (done_ == nullptr) return;
+      if (at < deadline_) return Watch();
+      timed_out_ = true;
+    }
+    stream_->Cancel();
+  }
+
+  const std::shared_ptr<GrpcStream> stream_;
+  std::string peer_;
+  std::atomic<bool> timed_out_{false};
+  Mutex mutex_;
+  bool ended_ ABSL_GUARDED_BY(mutex_) = false;
+  // Empty while no call is outstanding.
+  StreamPool::Done done_ ABSL_GUARDED_BY(mutex_);
+  Steady::time_point deadline_ ABSL_GUARDED_BY(mutex_);
+  // The time of the next timer.
+  std::optional<Steady::time_point> timer_ ABSL_GUARDED_BY(mutex_);
+};
+
+}  // namespace
 
 class StreamPool::Pool : public std::enable_shared_from_this<Pool> {
  public:
@@ -17,7 +109,7 @@ class StreamPool::Pool : public std::enable_shared_from_this<Pool> {
     OutstandingCalls& calls;
     grpc::ByteBuffer request;
     Duration timeout;
-    PooledStream::Done done;
+    Done done;
   };
 
   Pool(std::shared_ptr<grpc::Channel> channel, std::string path)
@@ -29,13 +121,12 @@ class StreamPool::Pool : public std::enable_shared_from_this<Pool> {
     while (const std::shared_ptr<PooledStream> idle = TakeIdle()) {
       if (StartOn(idle, call)) return;
     }
-    const auto context = std::make_shared<grpc::ClientContext>();
-    if (!call->calls.Add(context)) return call->done(ShuttingDownStatus(), {}, "");
-    NamePrincipal({}, context.get());
-    PooledStream::Open(
-        channel_, path_ + "Stream", context,
-        [&calls = call->calls, context] { calls.Remove(context); },
-        [this, &call](const std::shared_ptr<PooledStream>& stream) { StartOn(stream, call); });
+    const auto opened = std::make_shared<PooledStream>(
+        std::make_shared<GrpcStream>(call->calls, channel_, path_ + "Stream"));
+    NamePrincipal({}, &opened->stream().context());
+    if (!opened->Start() || !StartOn(opened, call)) return call->done(ShuttingDownStatus(), {}, "");
+    // After the first call, so that it gets the status if the stream fails at once.
+    opened->stream().WatchEnd();
   }
 
   // If `for_good`, no stream becomes idle any more.
@@ -46,7 +137,7 @@ class StreamPool::Pool : public std::enable_shared_from_this<Pool> {
       closed_ = closed_ || for_good;
       ended.swap(idle_);
     }
-    for (const std::shared_ptr<PooledStream>& stream : ended) stream->Cancel();
+    for (const std::shared_ptr<PooledStream>& idle : ended) idle->stream().Cancel();
   }
 
  private:
@@ -71,10 +162,9 @@ class StreamPool::Pool : public std::enable_shared_from_this<Pool> {
     const auto context = std::make_shared<grpc::ClientContext>();
     StartUnaryBytes(
         call->calls, channel_, path_, call->request, call->timeout,
-        [self = shared_from_this(), call, context](const grpc::Status& status,
-                                                   const grpc::ByteBuffer& answer) {
-          if (!status.ok()) self->lacks_streams_ = false;
-          call->done(status, answer, context->peer());
+        [self = shared_from_this(), call, context](const PeerAnswer& answer) {
+          if (!answer.status.ok()) self->lacks_streams_ = false;
+          call->done(answer.status, answer.message, context->peer());
         },
         context);
   }
@@ -92,7 +182,7 @@ class StreamPool::Pool : public std::enable_shared_from_this<Pool> {
       MutexLock lock(&mutex_);
       if (!closed_) return idle_.push_back(stream);
     }
-    stream->Cancel();
+    stream->stream().Cancel();
   }
 
   const std::shared_ptr<grpc::Channel> channel_;
@@ -110,7 +200,7 @@ StreamPool::StreamPool(std::shared_ptr<grpc::Channel> channel, std::string path)
 StreamPool::~StreamPool() { pool_->EndIdle(/*for_good=*/true); }
 
 void StreamPool::Call(OutstandingCalls& calls, const grpc::ByteBuffer& request, Duration timeout,
-                      PooledStream::Done done) {
+                      Done done) {
   pool_->Start(std::make_shared<Pool::Call>(Pool::Call{calls, request, timeout, std::move(done)}));
 }
 

@@ -9,18 +9,23 @@
 
 #include <grpcpp/channel.h>
 #include <grpcpp/support/byte_buffer.h>
+#include <grpcpp/support/status.h>
 
+#include <functional>
 #include <memory>
 #include <string>
 
 #include "service/base/time.h"
 #include "service/transport/runtime/outstanding_calls.h"
-#include "service/transport/runtime/pooled_stream.h"
 
 namespace quorum::transport {
 
 class StreamPool {
  public:
+  // `peer` is as grpc::ClientContext::peer().
+  using Done = std::function<void(const grpc::Status& status, const grpc::ByteBuffer& answer,
+                                  const std::string& peer)>;
+
   // `path` is that of the unary method. The stream's method has "Stream" after it.
   StreamPool(std::shared_ptr<grpc::Channel> channel, std::string path);
   // Ends the idle streams. The others end after their call.
@@ -29,8 +34,7 @@ class StreamPool {
   StreamPool& operator=(const StreamPool&) = delete;
 
   // `calls` must outlive the stream, which counts as an outstanding call while it is open.
-  void Call(OutstandingCalls& calls, const grpc::ByteBuffer& request, Duration timeout,
-            PooledStream::Done done);
+  void Call(OutstandingCalls& calls, const grpc::ByteBuffer& request, Duration timeout, Done done);
 
  private:
   class Pool;

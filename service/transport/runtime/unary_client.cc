@@ -10,29 +10,23 @@ namespace quorum::transport {
 namespace {
 
 struct StartedCall final : Event {
-  StartedCall(OutstandingCalls& all, std::shared_ptr<grpc::ClientContext> own,
-              UnaryDone<grpc::ByteBuffer> then)
-      : calls(all), context(std::move(own)), done(std::move(then)) {}
-
   void OnEvent(bool /*ok*/) override {
-    done(status, response);
-    done = nullptr;
-    calls.Remove(context);
+    for (const auto& [key, value] : context->GetServerTrailingMetadata()) {
+      answer.trailers.emplace(std::string(key.data(), key.size()),
+                              std::string(value.data(), value.size()));
+    }
+    done(std::move(answer));
     delete this;
   }
 
-  OutstandingCalls& calls;
-  const std::shared_ptr<grpc::ClientContext> context;
-  UnaryDone<grpc::ByteBuffer> done;
-  grpc::ByteBuffer response;
-  grpc::Status status;
+  std::shared_ptr<grpc::ClientContext> context;
+  // Destroyed after `done`, whose captures may use objects of the node.
+  std::shared_ptr<void> outstanding;
+  std::function<void(PeerAnswer)> done;
+  PeerAnswer answer;
 };
 
 }  // namespace
-
-grpc::Status ShuttingDownStatus() {
-  return {grpc::StatusCode::CANCELLED, "this node is shutting down"};
-}
 
 grpc::Status NoAddressStatus() {
   return {grpc::StatusCode::UNAVAILABLE, "the node's address is not known"};
@@ -40,19 +34,23 @@ grpc::Status NoAddressStatus() {
 
 void StartUnaryBytes(OutstandingCalls& calls, const std::shared_ptr<grpc::Channel>& channel,
                      const std::string& path, const grpc::ByteBuffer& request, Duration timeout,
-                     UnaryDone<grpc::ByteBuffer> done,
+                     std::function<void(PeerAnswer)> done,
                      const std::shared_ptr<grpc::ClientContext>& context,
                      absl::string_view principal) {
-  if (channel == nullptr) return done(NoAddressStatus(), {});
+  if (channel == nullptr) return done({NoAddressStatus()});
   NamePrincipal(principal, context.get());
   context->set_deadline(gpr_time_from_nanos(timeout.count(), GPR_TIMESPAN));
-  if (!calls.Add(context)) return done(ShuttingDownStatus(), {});
-  auto* started = new StartedCall(calls, context, std::move(done));
+  std::shared_ptr<void> outstanding = calls.Add([context] { context->TryCancel(); });
+  if (outstanding == nullptr) return done({ShuttingDownStatus()});
+  auto* started = new StartedCall;
+  started->context = context;
+  started->outstanding = std::move(outstanding);
+  started->done = std::move(done);
   // The reader lies in memory that belongs to the context.
   const auto reader = grpc::GenericStub(channel).PrepareUnaryCall(context.get(), path, request,
                                                                   Poller::Near().queue());
   reader->StartCall();
-  reader->Finish(&started->response, &started->status, started->tag());
+  reader->Finish(&started->answer.message, &started->answer.status, started->tag());
 }
 
 }  // namespace quorum::transport

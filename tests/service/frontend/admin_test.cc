@@ -300,23 +300,26 @@ TEST_F(AdminTest, AQuorumIsDescribedByItsLeaderWithObservers) {
 TEST_F(AdminTest, AnElectionIsHeldAtTheLeaderAndAwaited) {
   std::atomic<bool> resigned{false};
   two_.shards.on_call = [&](shard::ShardCall call) {
-    std::visit(Overloaded{
-                   [&](shard::DescribeCall& describe) {
-                     shard::PartitionDescription answer = LeaderOf(describe.partition, 2);
-                     if (resigned.load()) {
-                       answer.role = raft::RoleKind::kFollower;
-                       answer.hint = {KeyOf(1), Epoch(5)};
-                     }
-                     describe.done(answer);
-                   },
-                   [&](shard::ResignCall& resign) {
-                     EXPECT_EQ(resign.preferred, KeyOf(1));
-                     resigned.store(true);
-                     resign.done(raft::RaftError::kNone, {});
-                   },
-                   [](auto& /*other*/) { ADD_FAILURE() << "another call"; },
-               },
-               call);
+    std::visit(
+        Overloaded{
+            [&](shard::DescribeCall& describe) { describe.done(LeaderOf(describe.partition, 2)); },
+            [&](shard::SubscribeCall& subscribe) {
+              EXPECT_TRUE(resigned.load());
+              const auto report = subscribe.subscriber.lock();
+              shard::ReplicaStatus status;
+              status.hint.epoch = Epoch(5);
+              (*report)(status);
+              status.hint.leader = KeyOf(1);
+              (*report)(status);
+            },
+            [&](shard::ResignCall& resign) {
+              EXPECT_EQ(resign.preferred, KeyOf(1));
+              resigned.store(true);
+              resign.done(raft::RaftError::kNone, {});
+            },
+            [](auto& /*other*/) { ADD_FAILURE() << "another call"; },
+        },
+        call);
   };
   one_.shards.on_call = [](shard::ShardCall call) {
     auto& describe = std::get<shard::DescribeCall>(call);
@@ -361,6 +364,9 @@ TEST_F(AdminTest, AHandOverThatIsGivenUpEndsTheElection) {
   one_.shards.on_call = [](shard::ShardCall call) {
     if (auto* describe = std::get_if<shard::DescribeCall>(&call)) {
       return describe->done(LeaderOf(describe->partition, 1));
+    }
+    if (auto* subscribe = std::get_if<shard::SubscribeCall>(&call)) {
+      return (*subscribe->subscriber.lock())(LeaderOf(subscribe->partition, 1));
     }
     std::get<shard::ResignCall>(call).done(raft::RaftError::kNone, {});
   };

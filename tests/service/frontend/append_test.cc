@@ -354,7 +354,7 @@ TEST_F(AppendTest, ALostConnectionIsUnknownAndNothingIsRepeated) {
   });
   ASSERT_TRUE(arrived.Wait());
   // Node 1 loses its connection to node 2, and cannot know whether node 2 commits the append.
-  one_.calls.CancelAndWait();
+  one_.peers.Shutdown();
   ASSERT_TRUE(answered.Wait());
   ExpectUnknown(status);
   EXPECT_EQ(appends.load(), 1);

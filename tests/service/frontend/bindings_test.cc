@@ -199,19 +199,15 @@ TEST_F(SilentLeaderTest, ACallAvoidsTheNodeThatLeftAFetchUnanswered) {
 
 TEST_F(SilentLeaderTest, ACallGoesToASilentNodeThatAnotherReplicaStillFollows) {
   TimeOutAFetch();
-  ASSERT_EQ(one_.channels.SilentNodes(), std::vector<NodeId>{NodeId(2)});
+  ASSERT_EQ(one_.addresses.SilentNodes(one_.clock.Now()), std::vector<NodeId>{NodeId(2)});
   EXPECT_EQ(Ask(), plain_);
-  EXPECT_TRUE(one_.channels.SilentNodes().empty());
+  EXPECT_TRUE(one_.addresses.SilentNodes(one_.clock.Now()).empty());
 }
 
 TEST_F(SilentLeaderTest, ACallIsNotExecutedByAnotherClusterWithTheSameId) {
   ASSERT_EQ(Ask(), plain_);
-  Founding own;
-  Founding other;
-  own.Learn(VoterSet({{KeyOf(1), "h:1"}}));
-  other.Learn(VoterSet({{KeyOf(2), "h:1"}}));
-  one_.parts.self.founding = &own;
-  two_.parts.self.founding = &other;
+  one_.founding.Learn(VoterSet({{KeyOf(1), "h:1"}}));
+  two_.founding.Learn(VoterSet({{KeyOf(2), "h:1"}}));
   ElectOne();
   EXPECT_EQ(Ask(), granted_);
   EXPECT_EQ(asked_two_.load(), 1);
@@ -222,10 +218,10 @@ TEST_F(SilentLeaderTest, ACallIsNotExecutedByAnotherClusterWithTheSameId) {
 TEST_F(SilentLeaderTest, AnyAnswerEndsTheSilence) {
   TimeOutAFetch();
   one_.addresses.Answered(KeyOf(2), two_.Address());
-  EXPECT_TRUE(one_.channels.SilentNodes().empty());
+  EXPECT_TRUE(one_.addresses.SilentNodes(one_.clock.Now()).empty());
   // This call began before that answer.
-  one_.channels.NoteSilent(NodeId(2), 0);
-  EXPECT_TRUE(one_.channels.SilentNodes().empty());
+  one_.addresses.NoteSilent(NodeId(2), 0, one_.clock.Now());
+  EXPECT_TRUE(one_.addresses.SilentNodes(one_.clock.Now()).empty());
 }
 
 TEST_F(BindingsTest, RefusalsNameTheirReason) {
@@ -243,7 +239,7 @@ TEST_F(BindingsTest, RefusalsNameTheirReason) {
   expect(answers.at(3), v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION);
   expect(Exchange({{0, GrantWish{}}}, TopicId(Orders(0).topic.value() - 1)).at(0),
          v1::ERROR_REASON_TOPIC_REPLACED);
-  one_.calls.CancelAndWait();
+  one_.peers.Shutdown();
   expect(Exchange({{0, GrantWish{}}}).at(0), v1::ERROR_REASON_SHUTTING_DOWN);
 }
 

@@ -9,14 +9,15 @@ namespace quorum::transport {
 
 ClientNode::ClientNode(int32_t node, const ClientLimits& limits)
     : id(node),
-      parts{Receiver{"c-1", KeyOf(node), 16},
+      parts{Receiver{"c-1", KeyOf(node), 16, &founding},
             shards,
             catalog,
             controller,
             hints,
-            channels,
-            calls,
+            addresses,
+            peers,
             clock,
+            PollerScheduler(),
             limits} {
   catalog.Add(1, "__metadata", 1, {1, 2});
   catalog.Add(2, "orders", 3, {1, 2});
@@ -45,7 +46,7 @@ std::string ClientNode::Address() const { return absl::StrCat("127.0.0.1:", serv
 void ClientNode::Stop() {
   if (server_ == nullptr) return;
   parts.shutting_down.store(true);
-  calls.CancelAndWait();
+  peers.Shutdown();
   server_->Shutdown(Duration::zero());
   server_.reset();
 }

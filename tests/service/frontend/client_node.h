@@ -12,6 +12,7 @@
 #include "quorum/v1/admin.grpc.pb.h"
 #include "quorum/v1/log.grpc.pb.h"
 #include "service/base/log/record_batch.h"
+#include "service/base/system_clock.h"
 #include "service/base/time.h"
 #include "service/frontend/admin/admin_service.h"
 #include "service/frontend/lead/bindings.h"
@@ -20,19 +21,16 @@
 #include "service/rpc/address_book.h"
 #include "service/rpc/leader_hints.h"
 #include "service/transport/listener/grpc_server.h"
-#include "service/transport/runtime/outstanding_calls.h"
+#include "service/transport/runtime/grpc_peers.h"
 #include "service/transport/runtime/peer_channels.h"
+#include "service/transport/runtime/poller_scheduler.h"
 #include "tests/service/transport/common/fakes.h"
 
 namespace quorum::transport {
 
-// The clock of gRPC, by which the deadlines of calls pass too.
-class GrpcClock : public Clock {
+// Real time, with a fixed wall time.
+class GrpcClock : public SystemClock {
  public:
-  MonoTime Now() const override {
-    const gpr_timespec now = gpr_now(GPR_CLOCK_MONOTONIC);
-    return MonoTime(Duration(now.tv_sec * 1'000'000'000 + now.tv_nsec));
-  }
   int64_t WallTimeMs() const override { return 1'700'000'000'000; }
 };
 
@@ -57,7 +55,8 @@ class ClientNode {
   LeaderHints hints;
   AddressBook addresses;
   PeerChannels channels{addresses};
-  OutstandingCalls calls;
+  Founding founding;
+  GrpcPeers peers{channels, &founding};
   GrpcClock clock;
   ClientParts parts;
 

@@ -63,6 +63,7 @@ class FakeLog {
 
  private:
   void Read(shard::ReadCall read) {
+    if (read.partition != Orders(0)) return read.done({});
     shard::ReadResult result;
     result.next = read.from;
     result.exposed = description_.exposed;
@@ -78,11 +79,11 @@ class FakeLog {
         result.next = batch.next_offset();
       }
     }
-    const bool news = read.seen_epoch != result.hint.epoch;
-    if (!result.batches.empty() && !news) --reads_left;
+    // The records of a tail's first read are dropped for its first progress.
+    if (!result.batches.empty() && std::exchange(has_read_, true)) --reads_left;
     if (result.error == raft::RaftError::kUnknownTopicOrPartition)
       description_.error = result.error;
-    if (result.batches.empty() && !result.below_log_start && !news &&
+    if (result.batches.empty() && !result.below_log_start && read.seen.has_value() &&
         result.error == raft::RaftError::kNone) {
       held.push_back(std::move(read));
       return;
@@ -92,6 +93,7 @@ class FakeLog {
 
   std::vector<RecordBatch> batches_;
   shard::PartitionDescription description_;
+  bool has_read_ = false;
 };
 
 class ReadTest : public testing::Test {

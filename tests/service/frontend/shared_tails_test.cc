@@ -1,349 +1,266 @@
-// Many PartitionTails at the end of one log. The test plays the shard, the clock and the clients,
-// so that it decides who is answered and who takes a message.
+// Tails at the end of their logs: what wakes them, what they share, and who pauses.
 
-#include <grpcpp/impl/codegen/proto_utils.h>
 #include <gtest/gtest.h>
 
-#include <atomic>
 #include <chrono>
 #include <cstdint>
-#include <deque>
-#include <memory>
-#include <utility>
-#include <variant>
 #include <vector>
 
-#include "quorum/v1/log.pb.h"
-#include "service/base/check.h"
-#include "service/base/mutex.h"
-#include "service/frontend/read/partition_tail.h"
 #include "service/frontend/read/tail_feeds.h"
-#include "service/rpc/call_error.h"
 #include "tests/service/frontend/client_node.h"
+#include "tests/service/frontend/tail_world.h"
 #include "tests/service/transport/common/random_messages.h"
 
 namespace quorum::transport {
 namespace {
 
-// Carries values from the threads of the node to the test.
-template <typename Value>
-class Arrivals {
- public:
-  void Put(Value value) {
-    MutexLock lock(&mutex_);
-    values_.push_back(std::move(value));
-    changed_.NotifyAll();
-  }
-  Value Take() {
-    MutexLock lock(&mutex_);
-    while (values_.empty()) CHECK(changed_.WaitFor(&mutex_, std::chrono::seconds(30)));
-    Value value = std::move(values_.front());
-    values_.pop_front();
-    return value;
-  }
-  size_t size() {
-    MutexLock lock(&mutex_);
-    return values_.size();
-  }
-
- private:
-  Mutex mutex_;
-  CondVar changed_;
-  std::deque<Value> values_;
-};
-
-struct HeldOutlet : TailOutlet {
-  void Send(std::shared_ptr<const TailMessage> message) override { sent.Put(std::move(message)); }
-  void End(const grpc::Status& status) override {
-    if (!ended.exchange(true)) ends.Put(status);
-  }
-  bool HasEnded() override { return ended; }
-
-  Arrivals<std::shared_ptr<const TailMessage>> sent;
-  Arrivals<grpc::Status> ends;
-  std::atomic<bool> ended{false};
-};
-
-struct SteppedClock : Clock {
-  MonoTime Now() const override { return MonoTime(std::chrono::milliseconds(ms.load())); }
-  int64_t WallTimeMs() const override { return 0; }
-
-  std::atomic<int64_t> ms{1'000'000};
-};
-
 class SharedTailsTest : public testing::Test {
  protected:
-  struct Reader {
-    std::shared_ptr<HeldOutlet> outlet = std::make_shared<HeldOutlet>();
-    std::shared_ptr<PartitionTail> tail;
-  };
   using Offsets = std::vector<int64_t>;
+  using Ms = std::chrono::milliseconds;
 
-  SharedTailsTest() {
-    node_.shards.on_call = [this](shard::ShardCall call) {
-      if (auto* read = std::get_if<shard::ReadCall>(&call)) return reads_.Put(std::move(*read));
-      std::get<shard::DescribeCall>(call).done(Standing<shard::PartitionDescription>());
-    };
+  std::vector<TailClient*> Open(size_t count, uint32_t partition = 0) {
+    std::vector<TailClient*> clients;
+    while (clients.size() < count) clients.push_back(&world_.Tail(2, TailAt(0, partition)));
+    return clients;
   }
 
-  ~SharedTailsTest() override {
-    for (Reader& reader : readers_) {
-      reader.outlet->End(grpc::Status::CANCELLED);
-      reader.tail->Close();
-      while (reader.outlet->sent.size() > 0) (void)reader.outlet->sent.Take();
-    }
+  void Append(uint32_t partition = 0) {
+    log_.Append(partition);
+    world_.Run();
   }
 
-  template <typename Result>
-  Result Standing() const {
-    Result result;
-    result.exposed = Offset(end_);
-    result.high_watermark = result.exposed;
-    result.hint = {KeyOf(1), Epoch(3)};
-    return result;
+  // The budget is 2,500 messages a second, so a burst has 500.
+  std::vector<TailClient*> ExceedTheBudget() {
+    const std::vector<TailClient*> crowd = Open(300);
+    Append();
+    Append();
+    return crowd;
   }
 
-  // Answers the next read. The log has batches of two records.
-  void Answer() {
-    const shard::ReadCall call = reads_.Take();
-    auto result = Standing<shard::ReadResult>();
-    result.next = call.from;
-    for (int64_t base = call.from.value() / 2 * 2; base < end_; base += 2) {
-      result.batches.push_back(MakeBatch(Orders(0), Offset(base), 1'000));
-      result.next = Offset(base + 2);
-    }
-    call.done(std::move(result));
-  }
-
-  // Opens a tail, which has sent its first progress and asked for records.
-  Reader& Open(v1::TailRequest request = {}) {
-    request.set_topic("orders");
-    request.set_partition(0);
-    if (!request.has_offset()) request.set_offset(end_);
-    Reader& reader = readers_.emplace_back();
-    std::deque<shard::ReadCall> others;
-    while (reads_.size() > 0) others.push_back(reads_.Take());
-    CallOptions options;
-    options.deadline = kNever;
-    reader.tail = std::make_shared<PartitionTail>(parts_, *feeds_, request, options, reader.outlet);
-    reader.tail->Open();
-    Answer();
-    EXPECT_TRUE(Parse(*reader.outlet->sent.Take()).has_progress());
-    for (shard::ReadCall& call : others) reads_.Put(std::move(call));
-    reader.tail->OnSent();
-    return reader;
-  }
-
-  void OpenMany(int count) {
-    for (int i = 0; i < count; ++i) Open();
-  }
-
-  static v1::TailResponse Parse(const TailMessage& message) {
-    grpc::ByteBuffer bytes = message.bytes;
-    v1::TailResponse parsed;
-    EXPECT_TRUE(grpc::SerializationTraits<v1::TailResponse>::Deserialize(&bytes, &parsed).ok());
-    return parsed;
-  }
-
-  static Offsets OffsetsIn(const TailMessage& message) {
-    const v1::TailResponse parsed = Parse(message);
-    Offsets offsets;
-    for (const v1::RecordBatch& batch : parsed.records().batches()) {
-      for (const v1::Record& record : batch.records()) {
-        offsets.push_back(batch.base_offset() + record.offset_delta());
-      }
-    }
-    for (const v1::TextRecord& record : parsed.text_records().records()) {
-      offsets.push_back(record.offset());
-    }
-    return offsets;
-  }
-
-  // The readers from `first` on take their next message, which must be one and the same.
-  Offsets AllTake(size_t first = 0) {
-    std::shared_ptr<const TailMessage> shared;
-    for (size_t i = first; i < readers_.size(); ++i) {
-      const auto message = readers_[i].outlet->sent.Take();
-      if (shared == nullptr) shared = message;
-      EXPECT_EQ(message, shared) << "reader " << i;
-      readers_[i].tail->OnSent();
-    }
-    return OffsetsIn(*shared);
-  }
-
-  ClientNode node_{1};
-  SteppedClock clock_;
-  ClientParts parts_{node_.parts.self, node_.shards, node_.catalog, node_.controller, node_.hints,
-                     node_.channels,   node_.calls,  clock_,        ClientLimits()};
-  // A message costs 10 ms, so a burst has 20.
-  const std::shared_ptr<TailFeeds> feeds_ = std::make_shared<TailFeeds>(parts_, 100);
-  Arrivals<shard::ReadCall> reads_;
-  std::deque<Reader> readers_;
-  int64_t end_ = 10;
+  TailWorld world_;
+  ParkingShard& log_ = world_.log;
 };
 
+TEST_F(SharedTailsTest, IdleTailsCostOneProbeASecond) {
+  TailClient& client = world_.Many(2);
+  for (uint32_t id = 0; id < 1'000; ++id) client.Add(id, TailAt(0, id % 20));
+  world_.Run(Ms(10'000));
+  EXPECT_EQ(log_.parked(), 20u);
+  log_.calls = log_.probes = world_.timers = 0;
+  world_.Run(Ms(100'000));
+  EXPECT_EQ(log_.calls, 0u);
+  EXPECT_EQ(log_.probes, 100u);
+  EXPECT_EQ(world_.timers, 100u + 1'000u) << "the probes, and the ticks of the stream";
+  Append(7);
+  EXPECT_EQ(client.tail(987).offsets, (Offsets{0, 1}));
+}
+
+TEST_F(SharedTailsTest, AHeartbeatLeavesTheCallInTheShard) {
+  TailClient& client = *Open(1)[0];
+  Append();
+  log_.calls = 0;
+  world_.Run(Ms(50'000));
+  EXPECT_EQ(client.tail().progress.size(), 11u);
+  EXPECT_EQ(log_.calls, 10u) << "one read for the `as_of` of each heartbeat";
+  EXPECT_EQ(log_.parked(), 1u);
+}
+
+TEST_F(SharedTailsTest, ProgressIsSentAtTheBeginningOnCatchingUpAndAtEachEpoch) {
+  Append();
+  const auto& progress = Open(1)[0]->tail().progress;
+  ASSERT_EQ(progress.size(), 2u);
+  EXPECT_FALSE(progress[0].caught_up());
+  EXPECT_EQ(progress[0].next_offset(), 0);
+  EXPECT_TRUE(progress[1].caught_up());
+  Append();
+  EXPECT_EQ(progress.size(), 2u) << "these records reach the watermark";
+  log_.Change(0, [](shard::ReplicaStatus& status) { status.hint = {std::nullopt, Epoch(4)}; });
+  world_.Run();
+  ASSERT_EQ(progress.size(), 3u);
+  EXPECT_EQ(progress[2].leader_epoch(), 4);
+  EXPECT_EQ(progress[2].stalled().reason(), "LEADER_NOT_AVAILABLE");
+}
+
+// Table.Sync waits until its tail has reached the end of the log, which may be a fence.
+TEST_F(SharedTailsTest, ThePositionBehindAControlRecordIsToldAtOnce) {
+  TailClient& local = world_.Many(2);
+  TailClient& relayed = world_.Many(1);
+  for (TailClient* client : {&local, &relayed}) client->Add(1, TailAt(0));
+  world_.Run();
+  log_.AppendControl(0);
+  world_.Run();
+  for (TailClient* client : {&local, &relayed}) {
+    ASSERT_EQ(client->tail(1).progress.size(), 2u);
+    EXPECT_EQ(client->tail(1).progress[1].next_offset(), 1);
+    EXPECT_TRUE(client->tail(1).progress[1].caught_up());
+  }
+}
+
+TEST_F(SharedTailsTest, ALoadingReplicaWakesItsTails) {
+  log_.Change(0, [](shard::ReplicaStatus& status) { status.loading = true; });
+  v1::TailRequest request = TailAt(0);
+  request.set_no_forward(true);
+  TailClient& client = world_.Tail(2, request);
+  EXPECT_EQ(client.tail().progress.at(0).stalled().reason(), "REPLICA_BEHIND");
+  log_.calls = 0;
+  world_.Run(Ms(4'000));
+  EXPECT_EQ(log_.calls, 0u);
+  log_.Change(0, [](shard::ReplicaStatus& status) { status.loading = false; });
+  Append();
+  EXPECT_EQ(client.tail().offsets, (Offsets{0, 1}));
+}
+
+TEST_F(SharedTailsTest, AStuckShardEndsItsTails) {
+  TailClient& client = world_.Many(2);
+  v1::TailRequest request = TailAt(0);
+  request.set_no_forward(true);
+  client.Add(1, request);
+  world_.Run(Ms(10'000));
+  log_.is_stuck = true;
+  world_.Run(Ms(3'000));
+  EXPECT_EQ(client.tail(1).end, "");
+  world_.Run(Ms(1'000));
+  EXPECT_EQ(client.tail(1).end, "LEADER_NOT_AVAILABLE:disk_stuck");
+}
+
+TEST_F(SharedTailsTest, AShutdownEndsAWaitingTail) {
+  TailClient& client = *Open(1)[0];
+  world_.parts(2).shutting_down = true;
+  world_.Run(Ms(1'000));
+  EXPECT_EQ(client.tail().end, "SHUTTING_DOWN");
+}
+
 TEST_F(SharedTailsTest, OneReadAndOneMessageServeAll_AndCountOnce) {
-  OpenMany(50);
-  ASSERT_EQ(reads_.size(), 1u);
-  end_ = 14;
-  Answer();
-  std::vector<std::shared_ptr<const TailMessage>> messages;
-  for (Reader& reader : readers_) messages.push_back(reader.outlet->sent.Take());
-  for (const auto& message : messages) EXPECT_EQ(message, messages[0]);
-  EXPECT_EQ(OffsetsIn(*messages[0]), (Offsets{10, 11, 12, 13}));
-  EXPECT_EQ(parts_.memory.Held(MemoryUse::kRecords), messages[0]->bytes.Length());
+  const std::vector<TailClient*> clients = Open(50);
+  EXPECT_EQ(log_.parked(), 1u);
+  for (TailClient* client : clients) client->Pause();
+  Append();
+  log_.Append(0, 50'000);
+  world_.Run();
+  const size_t held = world_.parts(2).memory.Held(MemoryUse::kRecords);
+  EXPECT_GT(held, 100'000u);
+  EXPECT_LT(held, 101'000u);
+  for (TailClient* client : clients) client->Resume();
+  world_.Run();
+  for (TailClient* client : clients) EXPECT_EQ(client->tail().offsets, OffsetRange(0, 4));
 }
 
 TEST_F(SharedTailsTest, EachTailGetsWhatItsOptionsAskFor) {
-  std::vector<v1::TailRequest> requests(7);
-  requests[0].set_max_records(3);
-  requests[2].set_end_offset(11);
+  std::vector<v1::TailRequest> requests(5, TailAt(0));
+  requests[0].set_max_records(1);
+  requests[2].set_end_offset(1);
   requests[3].set_as_text(true);
-  requests[4].set_as_text(true);
-  requests[5].set_max_records(5);
-  requests[6].set_max_records(4);
-  for (const v1::TailRequest& request : requests) Open(request);
-  ASSERT_EQ(reads_.size(), 1u);
-  end_ = 14;
-  Answer();
-  std::vector<std::shared_ptr<const TailMessage>> got;
-  for (Reader& reader : readers_) got.push_back(reader.outlet->sent.Take());
-  EXPECT_EQ(OffsetsIn(*got[0]), (Offsets{10, 11, 12}));
-  EXPECT_EQ(OffsetsIn(*got[2]), Offsets{10});
-  for (const size_t i : {1u, 3u, 6u}) EXPECT_EQ(OffsetsIn(*got[i]), (Offsets{10, 11, 12, 13}));
-  EXPECT_TRUE(Parse(*got[1]).has_records());
-  EXPECT_TRUE(Parse(*got[3]).has_text_records());
-  EXPECT_EQ(got[4], got[3]);
-  EXPECT_EQ(got[5], got[1]);
-
-  // The shared records count against the limit of a tail.
-  readers_[5].tail->OnSent();
-  end_ = 16;
-  Answer();
-  EXPECT_EQ(OffsetsIn(*readers_[5].outlet->sent.Take()), Offsets{14});
-  readers_[5].tail->OnSent();
-  EXPECT_TRUE(readers_[5].outlet->ends.Take().ok());
-}
-
-TEST_F(SharedTailsTest, AFewTailsReadAgainAtOnce) {
-  OpenMany(TailPacer::kFewTails);
-  for (int i = 0; i < 20; ++i) {
-    ASSERT_EQ(reads_.size(), 1u);
-    end_ += 2;
-    Answer();
-    EXPECT_EQ(AllTake(), (Offsets{end_ - 2, end_ - 1}));
+  requests[4].set_max_records(3);
+  std::vector<TailClient*> clients;
+  for (const v1::TailRequest& request : requests) clients.push_back(&world_.Tail(2, request));
+  EXPECT_EQ(log_.parked(), 1u);
+  Append();
+  Append();
+  const int64_t ends[] = {1, 4, 1, 4, 3};
+  for (size_t i = 0; i < clients.size(); ++i) {
+    EXPECT_EQ(clients[i]->tail().offsets, OffsetRange(0, ends[i])) << i;
+    EXPECT_EQ(clients[i]->tail().end, ends[i] < 4 ? "OK" : "") << i;
   }
 }
 
 TEST_F(SharedTailsTest, ACrowdPauses_ButNotATailThatCatchesUp_WhichThenFallsInStep) {
-  OpenMany(25);
-  end_ = 12;
-  Answer();
-  EXPECT_EQ(AllTake(), (Offsets{10, 11}));
-  EXPECT_EQ(reads_.size(), 0u);
+  TailClient& first = *ExceedTheBudget()[0];
+  Append();
+  EXPECT_EQ(first.tail().offsets, OffsetRange(0, 4));
+  TailClient& late = world_.Tail(2, TailAt(1));
+  EXPECT_EQ(late.tail().offsets, OffsetRange(1, 6));
+  Append();
+  world_.Run(Ms(39));
+  EXPECT_EQ(first.tail().offsets, OffsetRange(0, 4)) << "100 messages above the burst take 40 ms";
+  world_.Run(Ms(1));
+  EXPECT_EQ(first.tail().offsets, OffsetRange(0, 8));
+  EXPECT_EQ(late.tail().offsets, OffsetRange(1, 8));
+  world_.Run(TailFeeds::kPauseMax);
+  EXPECT_EQ(log_.parked(), 1u);
+}
 
-  end_ = 14;
-  v1::TailRequest behind;
-  behind.set_offset(11);
-  Reader& late = Open(behind);
-  ASSERT_EQ(reads_.size(), 1u);
-  Answer();
-  EXPECT_EQ(OffsetsIn(*late.outlet->sent.Take()), (Offsets{11, 12, 13}));
-  late.tail->OnSent();
-  EXPECT_TRUE(Parse(*late.outlet->sent.Take()).progress().caught_up());
-  late.tail->OnSent();
-  EXPECT_EQ(reads_.size(), 0u);
-
-  end_ = 16;
-  clock_.ms += 50;
-  Answer();
-  Answer();
-  for (Reader& reader : readers_) {
-    const Offsets wanted = &reader == &late ? Offsets{14, 15} : Offsets{12, 13, 14, 15};
-    EXPECT_EQ(OffsetsIn(*reader.outlet->sent.Take()), wanted);
-    reader.tail->OnSent();
+TEST_F(SharedTailsTest, NoPauseIsLongerThanItsLimit) {
+  TailClient& client = world_.Many(2);
+  for (uint32_t id = 0; id < 2'000; ++id) client.Add(id, TailAt(0));
+  world_.Run();
+  for (int64_t end = 2; end <= 20; end += 2) {
+    Append();
+    world_.Run(TailFeeds::kPauseMax);
+    ASSERT_EQ(client.tail(1'999).offsets, OffsetRange(0, end));
   }
-  end_ = 18;
-  clock_.ms += 260;
-  Answer();
-  EXPECT_EQ(AllTake(), (Offsets{16, 17}));
+}
+
+TEST_F(SharedTailsTest, TheWatchersOfOnePartitionDoNotSlowTheFewTailsOfOthers) {
+  std::vector<TailClient*> few;
+  for (uint32_t partition = 1; partition < 20; ++partition) {
+    few.push_back(Open(TailFeeds::kFewTails, partition)[0]);
+  }
+  ExceedTheBudget();
+  for (int round = 0; round < 10; ++round) {
+    for (uint32_t partition = 1; partition < 20; ++partition) Append(partition);
+  }
+  for (TailClient* client : few) EXPECT_EQ(client->tail().offsets, OffsetRange(0, 20));
 }
 
 TEST_F(SharedTailsTest, AStalledReaderHoldsUpNobody_AndMissesNothing) {
-  OpenMany(3);
-  for (int i = 0; i < 3; ++i) {
-    end_ += 2;
-    Answer();
-    EXPECT_EQ(AllTake(1), (Offsets{end_ - 2, end_ - 1}));
-  }
-  Reader& stalled = readers_[0];
-  ASSERT_EQ(stalled.outlet->sent.size(), 1u);
-  EXPECT_EQ(OffsetsIn(*stalled.outlet->sent.Take()), (Offsets{10, 11}));
-  const shard::ReadCall of_the_others = reads_.Take();
-  EXPECT_EQ(of_the_others.from, Offset(16));
-  stalled.tail->OnSent();
-  Answer();
-  EXPECT_EQ(OffsetsIn(*stalled.outlet->sent.Take()), (Offsets{12, 13, 14, 15}));
+  const std::vector<TailClient*> clients = Open(2);
+  clients[0]->Pause();
+  for (int i = 0; i < 5; ++i) Append();
+  EXPECT_EQ(clients[0]->tail().offsets, OffsetRange(0, 2));
+  EXPECT_EQ(clients[1]->tail().offsets, OffsetRange(0, 10));
+  clients[0]->Resume();
+  world_.Run();
+  EXPECT_EQ(clients[0]->tail().offsets, OffsetRange(0, 10));
 }
 
-TEST_F(SharedTailsTest, TheOthersGoOnWhenTheTailThatAskedFirstHasGone) {
-  OpenMany(3);
-  const Reader first = std::move(readers_.front());
-  readers_.pop_front();
-  first.outlet->End(grpc::Status::CANCELLED);
-  first.tail->Close();
-  end_ = 12;
-  Answer();
-  EXPECT_EQ(AllTake(), (Offsets{10, 11}));
-  EXPECT_EQ(first.outlet->sent.size(), 0u);
+TEST_F(SharedTailsTest, TheCallStaysInTheShardUntilItsLastTailHasGone) {
+  const std::vector<TailClient*> clients = Open(2);
+  clients[0]->stream().Cancel();
+  world_.Run();
+  Append();
+  EXPECT_EQ(clients[1]->tail().offsets, (Offsets{0, 1}));
+  clients[1]->stream().Cancel();
+  world_.Run(Ms(5'000));
+  EXPECT_EQ(log_.parked(), 0u);
+  EXPECT_EQ(log_.probes, 0u);
 }
 
 TEST_F(SharedTailsTest, AllLearnOfANewEpochBeforeItsRecords) {
-  OpenMany(3);
-  end_ = 12;
-  auto result = Standing<shard::ReadResult>();
-  result.hint.epoch = Epoch(4);
-  result.batches.push_back(MakeBatch(Orders(0), Offset(10), 10));
-  reads_.Take().done(result);
-  for (Reader& reader : readers_) {
-    const v1::TailResponse message = Parse(*reader.outlet->sent.Take());
-    EXPECT_EQ(message.progress().leader_epoch(), 4);
-    EXPECT_EQ(message.progress().next_offset(), 10);
+  const std::vector<TailClient*> clients = Open(3);
+  log_.Append(0);
+  log_.Change(0, [](shard::ReplicaStatus& status) { status.hint.epoch = Epoch(4); });
+  log_.Append(0);
+  world_.Run();
+  for (TailClient* client : clients) {
+    EXPECT_EQ(client->tail().progress.at(1).leader_epoch(), 4);
+    EXPECT_EQ(client->tail().progress.at(1).next_offset(), 2);
+    EXPECT_EQ(client->tail().offsets, OffsetRange(0, 4));
   }
 }
 
 TEST_F(SharedTailsTest, AMalformedRecordEndsAll) {
-  OpenMany(3);
-  end_ = 12;
-  auto result = Standing<shard::ReadResult>();
-  result.batches.push_back(MakeUnreadableBatch(Orders(0), Offset(10)));
-  reads_.Take().done(result);
-  for (Reader& reader : readers_) {
-    EXPECT_EQ(reader.outlet->ends.Take().error_code(), grpc::StatusCode::DATA_LOSS);
-  }
+  const std::vector<TailClient*> clients = Open(3);
+  log_.Add(0, MakeUnreadableBatch(Orders(0), Offset(0)));
+  world_.Run();
+  for (TailClient* client : clients) EXPECT_EQ(client->tail().end, "RECORD_UNREADABLE");
 }
 
 TEST_F(SharedTailsTest, ADeletedTopicEndsAll) {
-  OpenMany(20);
-  node_.catalog.Remove("orders");
-  shard::ReadResult result;
-  result.error = raft::RaftError::kUnknownTopicOrPartition;
-  reads_.Take().done(result);
-  for (Reader& reader : readers_) {
-    EXPECT_EQ(reader.outlet->ends.Take().error_code(), grpc::StatusCode::NOT_FOUND);
-  }
+  const std::vector<TailClient*> clients = Open(20);
+  world_.catalog(2).Remove("orders");
+  log_.Change(0, [](shard::ReplicaStatus& status) {
+    status.error = raft::RaftError::kUnknownTopicOrPartition;
+  });
+  world_.Run();
+  for (TailClient* client : clients) EXPECT_EQ(client->tail().end, "UNKNOWN_TOPIC_OR_PARTITION");
 }
 
 TEST_F(SharedTailsTest, AFullMailboxEndsAllThatWaited) {
-  OpenMany(25);
-  end_ = 12;
-  Answer();
-  (void)AllTake();
-  node_.shards.on_call = nullptr;
-  clock_.ms += 50;
-  for (Reader& reader : readers_) {
-    EXPECT_TRUE(HasReason(RpcStatusOf(reader.outlet->ends.Take()), v1::ERROR_REASON_THROTTLED));
-  }
+  const std::vector<TailClient*> crowd = ExceedTheBudget();
+  world_.shards(2).on_call = nullptr;
+  world_.Run(TailFeeds::kPauseMax);
+  for (TailClient* client : crowd) EXPECT_EQ(client->tail().end, "THROTTLED");
 }
 
 }  // namespace

@@ -81,7 +81,7 @@ struct FakeReplica {
   }
 
   void On(shard::ReadCall& call) {
-    const bool waits = call.seen_epoch.has_value() && call.from >= Offset(exposed.load());
+    const bool waits = call.seen.has_value() && call.from >= Offset(exposed.load());
     if (waits && exposed < grows_to) exposed += 2;
     auto read = Standing<shard::ReadResult>();
     read.below_log_start = call.from < image.end;

@@ -155,26 +155,6 @@ TEST_F(StalledTailTest, ANodeWithoutAReplicaPassesTheStallOn) {
   EXPECT_EQ(Tail(), "LEADER_NOT_AVAILABLE:no_leader");
 }
 
-TEST_F(StalledTailTest, ARelayEndsWhenTheOtherNodeFallsSilent) {
-  follower_.absent = true;
-  leader_.exposed = 2;
-  leader_.hangs_at_end = true;
-  EXPECT_EQ(Tail(), "0 1 LEADER_NOT_AVAILABLE:no_leader");
-}
-
-TEST_F(StalledTailTest, AnIdleRelayKeepsTheIntervalOfItsClient) {
-  follower_.absent = true;
-  leader_.exposed = 0;
-  request_.mutable_progress_interval()->set_seconds(4);
-  const MonoTime began = one_.clock.Now();
-  int heartbeats = 0;
-  const auto count = [&](const v1::TailResponse& message) {
-    if (message.has_progress() && ++heartbeats == 2) leader_.exposed = 4;
-  };
-  EXPECT_EQ(Tail(count), "0 1 2 3 OK");
-  EXPECT_GT(one_.clock.Now() - began, std::chrono::seconds(3));
-}
-
 TEST_F(StalledTailTest, AWaitForMinOffsetLeavesToo) {
   follower_.stall = shard::Stall::kBehind;
   request_.set_min_offset(3);

@@ -1,4 +1,4 @@
-// TailPlan: which records a Tail sends, how it cuts batches, and when it sends progress.
+// TailPlan: which records a Tail sends, and how it cuts batches.
 
 #include "service/frontend/read/tail_plan.h"
 
@@ -230,35 +230,6 @@ TEST(TailPlanTest, NoGapAndNoRepeat) {
     }
     EXPECT_EQ(got, expected);
   }
-}
-
-TEST(TailPlanTest, ProgressIsSentAtTheBeginningAtEachEpochAndOnCatchingUp) {
-  TailPlan plan = BeginAt(0);
-  EXPECT_TRUE(plan.HasEpochNews(Read({}, 2)));
-  v1::TailResponse::Progress progress = plan.MakeProgress(Read({}, 2));
-  EXPECT_FALSE(progress.caught_up());
-  EXPECT_EQ(progress.next_offset(), 0);
-  plan.NoteProgress(progress);
-  EXPECT_FALSE(plan.HasEpochNews(Read({}, 2)));
-  (void)plan.Take(Read({MakeRecords(0, 2)}, 2));
-  plan.NoteRecords(Read({}, 2));
-  EXPECT_TRUE(plan.HasCaughtUp(Read({}, 2)));
-  progress = plan.MakeProgress(Read({}, 2));
-  EXPECT_TRUE(progress.caught_up());
-  plan.NoteProgress(progress);
-  EXPECT_FALSE(plan.HasCaughtUp(Read({}, 2)));
-  // These records reach the watermark, so the reader stays caught up and need not be told again.
-  (void)plan.Take(Read({MakeRecords(2, 2)}, 4));
-  plan.NoteRecords(Read({}, 4));
-  EXPECT_FALSE(plan.HasCaughtUp(Read({}, 4)));
-  (void)plan.Take(Read({MakeRecords(4, 2)}, 8));
-  plan.NoteRecords(Read({}, 8));
-  EXPECT_FALSE(plan.HasCaughtUp(Read({}, 8)));
-  (void)plan.Take(Read({MakeRecords(6, 2)}, 8));
-  plan.NoteRecords(Read({}, 8));
-  EXPECT_TRUE(plan.HasCaughtUp(Read({}, 8)));
-  EXPECT_TRUE(plan.HasEpochNews(Read({}, 2, 2)));
-  EXPECT_EQ(progress.stalled().reason(), "LEADER_NOT_AVAILABLE");
 }
 
 struct Malformed {

@@ -306,17 +306,6 @@ TEST(MembersTest, LimitsRefuseOnlyTheNewcomer) {
   EXPECT_TRUE(stage.Start("a", "more").joined);
 }
 
-TEST(MembersTest, ADeletedTopicEndsAllStreamsAndRefusesJoins) {
-  Stage stage(2);
-  const Actor& a = *stage.StartMany(1)[0];
-  const Actor& other = stage.Start("a", "other");
-  stage.Do(TopicDeleted{});
-  EXPECT_EQ(a.ended, Reason::kTopicDeleted);
-  EXPECT_EQ(other.ended, Reason::kTopicDeleted);
-  EXPECT_EQ(stage.Start("b").ended, Reason::kTopicDeleted);
-  EXPECT_EQ(stage.coordinator().wake_at(), kNever);
-}
-
 TEST(MembersTest, TheDescriptionShowsMembersHoldingsAndGroups) {
   Stage stage(3, Settings{seconds(10), milliseconds(300), true});
   const Coordinator& coordinator = stage.coordinator();

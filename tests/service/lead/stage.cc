@@ -15,7 +15,10 @@ Stage::Stage(uint32_t partitions, const Settings& settings)
 }
 
 void Stage::Elect() {
-  if (coordinator_ != nullptr) Do(LeadershipEnded{});
+  for (Actor& actor : actors_) {
+    actor.joined = false;
+    actor.beats_at = kNever;
+  }
   held_.clear();
   coordinator_ = std::make_unique<Coordinator>(partitions_, settings_, now_);
 }
@@ -91,7 +94,7 @@ void Stage::Resume() {
       events_.emplace_back(RoundEnded{prove->round, !rounds_fail});
     } else {
       holds_binds = false;
-      Perform(std::get<Bind>(effect));
+      Perform(std::get<BindingsCall>(effect));
     }
   }
   Drain();
@@ -158,45 +161,40 @@ void Stage::Perform(const ProveLeadership& prove) {
   }
 }
 
-void Stage::Perform(const AskBindings& ask) {
-  ++asks;
-  BindingsTold told{ask.group, ask.call, {}};
-  for (const uint32_t partition : ask.partitions) {
-    told.entries.push_back({partition, leaderless.count(partition) == 0});
-    const auto found = bindings_.find({ask.group, partition});
-    if (told.entries.back().answered && found != bindings_.end()) {
-      told.entries.back().binding = found->second;
-    }
-  }
-  events_.emplace_back(told);
-}
-
-void Stage::Perform(const Bind& bind) {
-  if (holds_binds) {
-    held_.emplace_back(bind);
+void Stage::Perform(const BindingsCall& call) {
+  const bool binds = call.entries.front().wish.has_value();
+  if (binds && holds_binds) {
+    held_.emplace_back(call);
     return;
   }
-  const bool lost = answers_to_lose > 0;
+  if (!binds) ++asks;
+  const bool lost = binds && answers_to_lose > 0;
   if (lost) --answers_to_lose;
-  BindEnded ended{bind.group, bind.call, {}};
-  for (const Bind::Entry& entry : bind.entries) {
-    ended.entries.push_back({entry.partition});
-    const auto found = bindings_.find({bind.group, entry.partition});
-    std::optional<Producer> present;
-    if (found != bindings_.end()) present = found->second.producer;
-    if (leaderless.count(entry.partition) > 0 || !(present == entry.replaces)) continue;
-    const Binding binding = Write(bind.group, entry.partition, entry.instance);
-    if (!lost) ended.entries.back().committed = binding;
+  BindingsReported reported{call.group, call.call, {}};
+  for (const BindingsCall::Entry& entry : call.entries) {
+    BindingReport report = Execute(call.group, entry);
+    if (lost) report = {BindingReport::Outcome::kUnknown, std::nullopt, {}};
+    reported.entries.push_back({entry.partition, report});
   }
-  events_.emplace_back(ended);
+  events_.emplace_back(reported);
 }
 
-Binding Stage::Write(const std::string& group, uint32_t partition, uint64_t instance) {
-  Binding& binding = bindings_[{group, partition}];
-  binding = Binding{{7, binding.producer.epoch + 1}, instance, Offset(++writes), Epoch(1)};
-  return binding;
+BindingReport Stage::Execute(const std::string& group, const BindingsCall::Entry& entry) {
+  if (leaderless.count(entry.partition) > 0) return {};
+  std::optional<NameHolder>& holder = bindings_[{group, entry.partition}];
+  const auto present = holder.has_value() ? std::optional(holder->producer) : std::nullopt;
+  if (!entry.wish.has_value() || present != entry.wish->replaces) {
+    return {BindingReport::Outcome::kFound, holder, {}};
+  }
+  holder = NameHolder{{7, present.value_or(BoundProducer()).epoch + 1},
+                      OwnershipGrant{Offset(++writes), Epoch(1), entry.wish->instance}};
+  return {BindingReport::Outcome::kBound, holder, {}};
 }
 
-void Stage::InitProducer(uint32_t partition) { Write("lead", partition, 0); }
+void Stage::InitProducer(uint32_t partition) {
+  std::optional<NameHolder>& holder = bindings_[{"lead", partition}];
+  holder = NameHolder{{7, holder.value_or(NameHolder()).producer.epoch + 1}, std::nullopt};
+  ++writes;
+}
 
 }  // namespace quorum::lead

@@ -67,12 +67,14 @@ class Stage {
   void InitProducer(uint32_t partition);
 
   Coordinator& coordinator() { return *coordinator_; }
-  const Binding& BindingOf(uint32_t partition) { return bindings_.at({"lead", partition}); }
+  OwnershipGrant BindingOf(uint32_t partition) {
+    return bindings_.at({"lead", partition}).value().grant.value();
+  }
 
   bool holds_rounds = false;
   bool holds_binds = false;
   bool rounds_fail = false;
-  // So many of the next Binds are committed, but their answers are lost.
+  // So many of the next calls with wishes are committed, but their answers are lost.
   int answers_to_lose = 0;
   std::set<uint32_t> leaderless;
 
@@ -87,9 +89,8 @@ class Stage {
   void Perform(const Send& send);
   void Perform(const EndStream& end);
   void Perform(const ProveLeadership& prove);
-  void Perform(const AskBindings& ask);
-  void Perform(const Bind& bind);
-  Binding Write(const std::string& group, uint32_t partition, uint64_t instance);
+  void Perform(const BindingsCall& call);
+  BindingReport Execute(const std::string& group, const BindingsCall::Entry& entry);
 
   const uint32_t partitions_;
   const Settings settings_;
@@ -98,7 +99,7 @@ class Stage {
   std::deque<Actor> actors_;
   std::map<StreamId, Actor*> streams_;
   StreamId last_stream_ = 0;
-  std::map<std::pair<std::string, uint32_t>, Binding> bindings_;
+  std::map<std::pair<std::string, uint32_t>, std::optional<NameHolder>> bindings_;
   std::deque<Event> events_;
   Effects held_;
 };

@@ -34,9 +34,10 @@ ClusterNode::ClusterNode(int32_t node, const std::vector<int32_t>& voters,
              catalog_,
              controller_,
              hints_,
-             channels_,
-             calls_,
+             addresses_,
+             peers_,
              clock_,
+             PollerScheduler(),
              ClientLimits{}},
       voter_service_(parts_.self, *this, addresses_) {
   catalog_.Add(2, "orders", 1, voters, policy);
@@ -111,13 +112,13 @@ void ClusterNode::Pump() {
   (void)shard_->RunOnce();
   disk_.CompleteWrites(SIZE_MAX);
   disk_.CompleteReads(SIZE_MAX);
-  RunAfter(kRound, [this] { Pump(); });
+  PollerScheduler().RunAfter(kRound, [this] { Pump(); });
 }
 
 void ClusterNode::Stop() {
   if (server_ == nullptr) return;
   parts_.shutting_down.store(true);
-  calls_.CancelAndWait();
+  peers_.Shutdown();
   transport_.Shutdown();
   server_->Shutdown(Duration::zero());
   server_.reset();

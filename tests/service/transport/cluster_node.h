@@ -74,7 +74,7 @@ class ClusterNode : public shard::ShardDirectory {
   AddressBook addresses_;
   PeerChannels channels_{addresses_};
   GrpcPeerTransport transport_{channels_};
-  OutstandingCalls calls_;
+  GrpcPeers peers_{channels_};
   GrpcClock clock_;
   storage::MemoryDisk disk_{&clock_};
   PeerPulse pulse_;

@@ -1,9 +1,9 @@
 #include "tests/sim/clients/lead_member.h"
 
 #include <algorithm>
-#include <variant>
 
 #include "absl/strings/str_cat.h"
+#include "service/rpc/call_error.h"
 
 namespace quorum::sim {
 namespace {
@@ -13,7 +13,31 @@ constexpr uint64_t kMemberPayloads = kProducerPayloads + (uint64_t{1} << 62);
 // How often a member appends to one of its partitions when it sends a heartbeat.
 constexpr uint64_t kMemberAppendPpm = 150'000;
 
+// For v1::Holding and the entry of a grant.
+template <typename Message>
+lead::Holding HoldingIn(const Message& message) {
+  return {message.partition(), Offset(message.token()), Epoch(message.leader_epoch())};
+}
+
+void WriteHolding(const lead::Holding& holding, v1::Holding* message) {
+  message->set_partition(holding.partition);
+  message->set_token(holding.token.value());
+  message->set_leader_epoch(holding.leader_epoch.value());
+}
+
 }  // namespace
+
+SimNode* AnyLeaderOf(const std::vector<std::unique_ptr<SimNode>>& nodes, PartitionId partition,
+                     Prng& prng) {
+  std::vector<SimNode*> leaders;
+  for (const auto& node : nodes) {
+    const raft::Replica* replica = node->Find(partition);
+    if (replica != nullptr && replica->role() == raft::RoleKind::kLeader) {
+      leaders.push_back(node.get());
+    }
+  }
+  return leaders.empty() ? nullptr : leaders[prng.Below(leaders.size())];
+}
 
 LeadMember::LeadMember(Surroundings* around, Identity identity, Prng prng)
     : around_(*around),
@@ -21,7 +45,10 @@ LeadMember::LeadMember(Surroundings* around, Identity identity, Prng prng)
       identity_(std::move(identity)),
       timeout_(world_.options.lead.settings.timeout),
       prng_(prng),
-      clock_(&world_.queue) {
+      clock_(&world_.queue),
+      link_(&world_, &around->coordinators,
+            {[this](lead::StreamId id, const v1::LeadResponse& message) { OnMessage(id, message); },
+             [this](lead::StreamId id, const grpc::Status& status) { OnEnd(id, status); }}) {
   clock_.SetRate(prng_.Between(910'000, 1'090'000));
   lies_ = prng_.Chance(world_.options.lead.liar_ppm);
   answers_ = !prng_.Chance(world_.options.lead.stubborn_ppm);
@@ -38,32 +65,39 @@ void LeadMember::Exit(bool noticed) {
   alive_ = false;
   owns_.clear();
   for (lead::StreamId* stream : {&stream_, &attempt_}) {
-    if (*stream != 0) around_.desks.Close(std::exchange(*stream, 0), noticed);
+    if (*stream != 0) link_.Close(std::exchange(*stream, 0), noticed);
   }
 }
 
 void LeadMember::Leave() {
   around_.oracle.EndRest("a member leaves");
   leaving_ = true;
-  if (stream_ != 0) around_.desks.Send(stream_, lead::Leave{stream_});
+  v1::LeadRequest request;
+  request.mutable_leave();
+  if (stream_ != 0) link_.Send(stream_, request);
 }
 
-void LeadMember::Pause(Duration length) { paused_until_ = Now() + length; }
+void LeadMember::Pause(Duration length) {
+  paused_until_ = std::max(paused_until_, Now() + length);
+  link_.DeafenUntil(paused_until_);
+}
 
 void LeadMember::LoseLinks(Duration length) {
   const uint64_t direction = prng_.Below(4);
-  if (direction != 0) mute_until_ = Now() + length;
-  if (direction != 1) deaf_until_ = Now() + length;
+  if (direction != 0) link_.MuteUntil(Now() + length);
+  if (direction != 1) link_.DeafenUntil(Now() + length);
 }
 
 void LeadMember::Interrupt() {
-  if (stream_ != 0) around_.desks.Interrupt(stream_);
+  // The node refuses a message without a kind.
+  if (stream_ != 0) link_.Send(stream_, v1::LeadRequest());
 }
 
 void LeadMember::Heal() {
   healed_ = answers_ = true;
   lies_ = false;
-  paused_until_ = mute_until_ = deaf_until_ = WorldTime::zero();
+  paused_until_ = WorldTime::zero();
+  link_.Heal();
   AnswerSoon();
 }
 
@@ -88,7 +122,14 @@ void LeadMember::Tick() {
 }
 
 void LeadMember::Join() {
-  lead::Join join{0, identity_.group, identity_.id, identity_.instance, "", Holdings()};
+  v1::LeadRequest request;
+  v1::LeadRequest::Join& join = *request.mutable_join();
+  join.set_topic(identity_.topic_name);
+  join.set_topic_id(identity_.topic.value());
+  join.set_name(identity_.group);
+  join.set_member(identity_.id);
+  join.set_instance(identity_.instance);
+  for (const lead::Holding& holding : Holdings()) WriteHolding(holding, join.add_claims());
   const controller::Topic* topic = world_.catalog.catalog().FindTopic(identity_.topic);
   for (uint32_t index = 0; lies_ && topic != nullptr && index < topic->partition_count; ++index) {
     if (owns_.count(index) > 0 || prng_.Chance(300'000)) continue;
@@ -97,18 +138,20 @@ void LeadMember::Join() {
     if (!grants.empty()) {
       claim = prng_.Chance(700'000) ? grants.back() : grants[prng_.Below(grants.size())];
     }
-    join.claims.push_back(claim);
+    WriteHolding(claim, join.add_claims());
     world_.statistics.Add(Counter::kFalseClaims);
   }
   const lead::StreamId given_up = attempt_;
-  attempt_ = around_.desks.Open(this, identity_.topic, std::move(join));
+  attempt_ = link_.Open(around_.nodes[prng_.Below(around_.nodes.size())]->id(), std::move(request));
   attempt_at_ = clock_.Now();
   patient_until_ = attempt_at_ + timeout_ / 3;
-  if (given_up != 0) around_.desks.Close(given_up, true);
+  if (given_up != 0) link_.Close(given_up, true);
 }
 
 void LeadMember::Beat() {
-  around_.desks.Send(stream_, lead::Heartbeat{stream_, beats_.size()});
+  v1::LeadRequest request;
+  request.mutable_heartbeat()->set_number(beats_.size());
+  link_.Send(stream_, request);
   beats_.push_back(clock_.Now());
 }
 
@@ -119,20 +162,36 @@ void LeadMember::Renew(MonoTime sent_at) {
   around_.on_belief(*this);
 }
 
-void LeadMember::OnMessage(lead::StreamId stream, const lead::Message& message) {
-  if ((stream == attempt_) != std::holds_alternative<lead::Joined>(message)) {
+void LeadMember::OnMessage(lead::StreamId stream, const v1::LeadResponse& message) {
+  if ((stream == attempt_) != message.has_joined()) {
     return world_.failure.Report("lead", "joined is not the first message of its stream");
   }
-  std::visit([this](const auto& kind) { On(kind); }, message);
+  if (message.has_joined()) On(message.joined());
+  if (message.has_standby()) On(message.standby());
+  if (message.has_grant()) On(message.grant());
+  if (message.has_alive()) Renew(beats_.at(message.alive().number()));
+  for (const v1::Holding& holding : message.revoke().partitions()) {
+    if (Owned* owned = Find(holding)) owned->revoked = true;
+  }
+  for (const v1::Holding& holding : message.lost().partitions()) {
+    if (Find(holding) != nullptr) owns_.erase(holding.partition());
+  }
+  if (message.has_standby() || message.has_revoke()) AnswerSoon();
 }
 
-void LeadMember::OnEnd(lead::StreamId stream, Ending ending) {
+LeadMember::Owned* LeadMember::Find(const v1::Holding& holding) {
+  const auto owned = owns_.find(holding.partition());
+  return owned != owns_.end() && owned->second.grant == HoldingIn(holding) ? &owned->second
+                                                                           : nullptr;
+}
+
+void LeadMember::OnEnd(lead::StreamId stream, const grpc::Status& status) {
   (stream == attempt_ ? attempt_ : stream_) = 0;
-  if (ending == lead::EndStream::Reason::kReplaced) {
+  if (transport::HasReason(transport::RpcStatusOf(status), v1::ERROR_REASON_MEMBER_REPLACED)) {
     world_.statistics.Add(Counter::kMembersReplaced);
     return Exit(true);
   }
-  if (ending == lead::EndStream::Reason::kLeft) {
+  if (status.ok()) {
     world_.statistics.Add(Counter::kMembersLeft);
     if (!leaving_ || !owns_.empty()) {
       world_.failure.Report("lead", identity_.id, " is dismissed before it has handed over");
@@ -143,11 +202,12 @@ void LeadMember::OnEnd(lead::StreamId stream, Ending ending) {
   if (attempt_ == 0) patient_until_ = clock_.Now();
 }
 
-void LeadMember::On(const lead::Joined& joined) {
-  if (stream_ != 0) around_.desks.Close(stream_, true);
+void LeadMember::On(const v1::LeadResponse::Joined& joined) {
+  if (stream_ != 0) link_.Close(stream_, true);
   stream_ = std::exchange(attempt_, 0);
   std::map<uint32_t, Owned> claimed = std::exchange(owns_, {});
-  for (const lead::Holding& claim : joined.claims) {
+  for (const v1::Holding& confirmed : joined.claims()) {
+    const lead::Holding claim = HoldingIn(confirmed);
     auto kept = claimed.extract(claim.partition);
     if (!kept.empty() && kept.mapped().grant == claim) {
       // The coordinator repeats a revoke that still stands.
@@ -164,20 +224,19 @@ void LeadMember::On(const lead::Joined& joined) {
   if (leaving_) Leave();
 }
 
-void LeadMember::On(const lead::Standby& standby) {
-  for (const uint32_t partition : standby.add) {
+void LeadMember::On(const v1::LeadResponse::Standby& standby) {
+  for (const uint32_t partition : standby.add()) {
     if (reads_.insert(partition).second) to_read_.insert(partition);
   }
-  for (const uint32_t partition : standby.remove) {
+  for (const uint32_t partition : standby.remove()) {
     reads_.erase(partition);
     to_read_.erase(partition);
   }
-  AnswerSoon();
 }
 
-void LeadMember::On(const lead::Granted& grant) {
-  for (const lead::Granted::Partition& granted : grant.partitions) {
-    const lead::Holding& holding = granted.holding;
+void LeadMember::On(const v1::LeadResponse::Grant& grant) {
+  for (const auto& granted : grant.partitions()) {
+    const lead::Holding holding = HoldingIn(granted);
     const std::pair token(holding.leader_epoch, holding.token);
     if (std::exchange(newest_[holding.partition], token) >= token) {
       world_.failure.Report("L2", "the token of partition ", holding.partition, " does not rise");
@@ -186,27 +245,10 @@ void LeadMember::On(const lead::Granted& grant) {
       world_.statistics.Add(Counter::kWarmGrants);
     }
     owns_.insert_or_assign(holding.partition,
-                           Owned{holding, {granted.producer.id, granted.producer.epoch, 0}});
+                           Owned{holding, {granted.producer_id(), granted.producer_epoch(), 0}});
   }
   around_.on_belief(*this);
 }
-
-void LeadMember::On(const lead::Revoke& revoke) {
-  for (const lead::Holding& holding : revoke.partitions) {
-    const auto owned = owns_.find(holding.partition);
-    if (owned != owns_.end() && owned->second.grant == holding) owned->second.revoked = true;
-  }
-  AnswerSoon();
-}
-
-void LeadMember::On(const lead::Lost& lost) {
-  for (const lead::Holding& holding : lost.partitions) {
-    const auto owned = owns_.find(holding.partition);
-    if (owned != owns_.end() && owned->second.grant == holding) owns_.erase(owned);
-  }
-}
-
-void LeadMember::On(const lead::Alive& alive) { Renew(beats_.at(alive.number)); }
 
 void LeadMember::AnswerSoon() {
   if (!answers_) return;
@@ -214,7 +256,9 @@ void LeadMember::AnswerSoon() {
     if (!alive_) return;
     if (Now() < paused_until_) return AnswerSoon();
     if (stream_ != 0 && !to_read_.empty()) {
-      around_.desks.Send(stream_, lead::Ready{stream_, {to_read_.begin(), to_read_.end()}});
+      v1::LeadRequest request;
+      request.mutable_ready()->mutable_partitions()->Add(to_read_.begin(), to_read_.end());
+      link_.Send(stream_, request);
       to_read_.clear();
     }
     for (const lead::Holding& grant : Holdings()) {
@@ -226,7 +270,9 @@ void LeadMember::AnswerSoon() {
 }
 
 void LeadMember::Release(const lead::Holding& grant) {
-  if (stream_ != 0) around_.desks.Send(stream_, lead::Release{stream_, {grant}});
+  v1::LeadRequest request;
+  WriteHolding(grant, request.mutable_release()->add_partitions());
+  if (stream_ != 0) link_.Send(stream_, request);
 }
 
 void LeadMember::Append(Owned& owned) {

@@ -19,22 +19,27 @@
 
 #include "service/base/log/record_batch.h"
 #include "service/base/prng.h"
+#include "tests/sim/clients/lead_link.h"
 #include "tests/sim/clients/open_calls.h"
+#include "tests/sim/oracles/oracle_coordinators.h"
 #include "tests/sim/oracles/oracle_lead.h"
-#include "tests/sim/world/lead_desks.h"
 #include "tests/sim/world/sim_clock.h"
 #include "tests/sim/world/world.h"
 
 namespace quorum::sim {
 
-class LeadMember : private LeadClient {
+// A random one of the nodes that believe that they lead the partition; null if there is none.
+SimNode* AnyLeaderOf(const std::vector<std::unique_ptr<SimNode>>& nodes, PartitionId partition,
+                     Prng& prng);
+
+class LeadMember {
  public:
   // Shared by all members.
   struct Surroundings {
     World& world;
     const std::vector<std::unique_ptr<SimNode>>& nodes;
     LeadOracle& oracle;
-    LeadDesks& desks;
+    CoordinatorOracle& coordinators;
     OpenCalls& appends;
     // Runs when a member may have begun to believe that it owns a partition.
     std::function<void(const LeadMember&)> on_belief;
@@ -42,6 +47,7 @@ class LeadMember : private LeadClient {
   };
   struct Identity {
     TopicId topic;
+    std::string topic_name;
     std::string group;
     std::string id;
     uint64_t instance = 0;
@@ -56,7 +62,7 @@ class LeadMember : private LeadClient {
   void Pause(Duration length);
   // Stalls one direction of its connections, or both.
   void LoseLinks(Duration length);
-  // The node ends its stream.
+  // Makes the node end its stream, as it would at the maximum age of a connection.
   void Interrupt();
   // It runs, is reached, tells the truth and answers from now on. It makes no new batch.
   void Heal();
@@ -81,16 +87,13 @@ class LeadMember : private LeadClient {
     bool sending = false;
   };
 
-  bool Speaks() const override { return Now() >= mute_until_; }
-  bool Hears() const override { return Now() >= deaf_until_ && Now() >= paused_until_; }
-  void OnMessage(lead::StreamId stream, const lead::Message& message) override;
-  void OnEnd(lead::StreamId stream, Ending ending) override;
-  void On(const lead::Joined& joined);
-  void On(const lead::Standby& standby);
-  void On(const lead::Granted& grant);
-  void On(const lead::Revoke& revoke);
-  void On(const lead::Lost& lost);
-  void On(const lead::Alive& alive);
+  void OnMessage(lead::StreamId stream, const v1::LeadResponse& message);
+  void OnEnd(lead::StreamId stream, const grpc::Status& status);
+  void On(const v1::LeadResponse::Joined& joined);
+  void On(const v1::LeadResponse::Standby& standby);
+  void On(const v1::LeadResponse::Grant& grant);
+  // Returns null unless the member has this grant.
+  Owned* Find(const v1::Holding& holding);
 
   WorldTime Now() const { return world_.queue.now(); }
   LeadPlace PlaceOf(uint32_t partition) const;
@@ -110,14 +113,13 @@ class LeadMember : private LeadClient {
   const Duration timeout_;
   Prng prng_;
   SimClock clock_;
+  LeadLink link_;
   bool alive_ = true;
   bool healed_ = false;
   bool lies_ = false;
   bool answers_ = true;
   bool leaving_ = false;
   WorldTime paused_until_ = WorldTime::zero();
-  WorldTime mute_until_ = WorldTime::zero();
-  WorldTime deaf_until_ = WorldTime::zero();
 
   // The stream on which it has joined, and the one on which it waits for that; 0 if there is none.
   lead::StreamId stream_ = 0;

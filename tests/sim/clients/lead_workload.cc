@@ -2,7 +2,10 @@
 
 #include <algorithm>
 #include <chrono>
+#include <functional>
 #include <set>
+#include <utility>
+#include <variant>
 
 #include "absl/strings/str_cat.h"
 
@@ -15,11 +18,16 @@ LeadWorkload::LeadWorkload(World* world, const std::vector<std::unique_ptr<SimNo
       options_(world->options.lead),
       prng_(prng),
       oracle_(world),
-      desks_(world, nodes, &oracle_, prng_.Fork("desks")),
+      coordinators_(world, &oracle_),
       calls_(world),
-      around_{world_, nodes_, oracle_,
-              desks_, calls_, [this](const LeadMember& member) { CheckBelief(member); }} {
+      around_{world_,        nodes_, oracle_,
+              coordinators_, calls_, [this](const LeadMember& member) { CheckBelief(member); }} {
   world_.statistics.Add(Counter::kMemberSeeds);
+  for (const auto& node : nodes_) {
+    SimNode& at = *node;
+    at.WatchCoordinators([this, &at](const auto& step) { coordinators_.OnStep(at, step); });
+    at.WatchCalls([this, &at](shard::ShardCall& call) { OnShardCall(at, call); });
+  }
   for (int i = 0; i < options_.members; ++i) {
     const bool late = options_.fault_every > Duration::zero() && prng_.Chance(300'000);
     const Duration delay =
@@ -31,9 +39,15 @@ LeadWorkload::LeadWorkload(World* world, const std::vector<std::unique_ptr<SimNo
   DisturbSometimes();
 }
 
+size_t LeadWorkload::pending() const {
+  // Each node may coordinate. It has a subscription, a ReadIndex, and a question and a binding for
+  // each group and partition. It may have given up an earlier one of each.
+  const auto places = static_cast<size_t>(options_.groups * world_.options.topics.partitions);
+  return calls_.size() + nodes_.size() * 2 * (2 + 2 * places);
+}
+
 void LeadWorkload::Heal() {
   healed_at_ = world_.queue.now();
-  desks_.Heal();
   for (LeadMember* member : Living()) member->Heal();
 }
 
@@ -45,7 +59,10 @@ void LeadWorkload::OnRecovered(PartitionId partition) {
 std::optional<TopicId> LeadWorkload::OldestTopic() const {
   const auto first = world_.catalog.partitions().upper_bound(kMetadataPartition);
   if (first == world_.catalog.partitions().end()) return std::nullopt;
-  return first->first.topic;
+  // A topic that a recovery has found again may lack its settings.
+  const controller::Topic* topic = world_.catalog.catalog().FindTopic(first->first.topic);
+  const std::chrono::milliseconds timeout(topic == nullptr ? 0 : topic->policy.lead.timeout_ms);
+  return timeout == options_.settings.timeout ? std::optional(topic->id) : std::nullopt;
 }
 
 std::vector<LeadMember*> LeadWorkload::Living() {
@@ -77,7 +94,8 @@ void LeadWorkload::Supervise() {
 
 void LeadWorkload::Start(const Copy& copy, TopicId topic) {
   oracle_.EndRest("a member starts");
-  const LeadMember::Identity identity{topic, copy.group, copy.id, members_.size() + 1};
+  const std::string& name = world_.catalog.catalog().FindTopic(topic)->name;
+  const LeadMember::Identity identity{topic, name, copy.group, copy.id, members_.size() + 1};
   LeadMember& member = members_.emplace_back(&around_, identity, prng_.Fork("member"));
   if (healed_at_.has_value()) member.Heal();
 }
@@ -145,6 +163,37 @@ void LeadWorkload::CallInitProducer(const LeadMember& member) {
       [](const auto*) {});
 }
 
+void LeadWorkload::OnShardCall(SimNode& node, shard::ShardCall& call) {
+  auto* bind = std::get_if<shard::BindIfCall>(&call);
+  if (bind == nullptr) return;
+  if (healed_at_.has_value() || !prng_.Chance(options_.late_bind_ppm)) {
+    return coordinators_.Watch(bind);
+  }
+  // A harmless call takes its place, because a shard that refuses the post must never answer.
+  call = shard::DescribeCall{bind->partition,
+                             [this, &node, late = *bind](const auto&) { Delay(node, late); }};
+}
+
+void LeadWorkload::Delay(SimNode& node, shard::BindIfCall call) {
+  call.done = [first = std::make_shared<decltype(call.done)>(call.done)](const auto& result) {
+    if (*first) std::exchange(*first, nullptr)(result);
+  };
+  const Duration left = std::max(call.deadline - node.clock().Now(), Duration::zero());
+  world_.queue.After(left, [&node, life = node.life(), done = call.done] {
+    shard::BindingResult unknown;
+    unknown.report.outcome = BindingReport::Outcome::kUnknown;
+    if (node.life() == life) done(unknown);
+  });
+  const Duration delay = prng_.Between(Duration::zero(), 2 * options_.settings.timeout);
+  coordinators_.Disturb(world_.queue.now() + delay);
+  coordinators_.Watch(&call);
+  world_.queue.After(delay, [&node, life = node.life(), call, left]() mutable {
+    // The timeout of a forwarded call is relative, so the receiver cannot see how late it is.
+    call.deadline = node.clock().Now() + left;
+    if (node.life() == life) node.Post(call.partition, call);
+  });
+}
+
 std::string LeadWorkload::WhatIsAstir(TopicId topic, std::vector<LeadOracle::Held>* holdings) {
   std::set<lead::StreamId> streams;
   std::set<std::string> groups;
@@ -154,7 +203,7 @@ std::string LeadWorkload::WhatIsAstir(TopicId topic, std::vector<LeadOracle::Hel
     streams.insert(*stream);
     groups.insert(member->identity().group);
   }
-  const lead::Coordinator* coordinator = desks_.SoleCoordinator(topic, streams);
+  const auto coordinator = coordinators_.SoleCoordinator(topic, streams);
   if (coordinator == nullptr || groups.empty()) return "the members share no coordinator";
   if (coordinator->Count().members != streams.size()) return "a dead member is still counted";
   for (const std::string& group : groups) {
@@ -201,6 +250,7 @@ void LeadWorkload::CheckRest(TopicId topic) {
   std::vector<LeadOracle::Held> holdings;
   astir_ = WhatIsAstir(topic, &holdings);
   if (astir_.empty()) {
+    coordinators_.OnRest();
     return oracle_.BeginRest(std::move(holdings), [this] {
       const std::vector<LeadMember*> living = Living();
       return !std::all_of(living.begin(), living.end(),
@@ -213,11 +263,12 @@ void LeadWorkload::CheckRest(TopicId topic) {
   // one.
   const Duration limit = timeout * (options_.settings.leases() ? 11 : 6) / 5 +
                          std::chrono::milliseconds(200) + 10 * options_.round_trip;
-  if (now <= std::max({*healed_at_, moved_at_, desks_.disturbed_at()}) + limit) return;
+  if (now <= std::max({*healed_at_, moved_at_, coordinators_.DisturbedAt()}) + limit) return;
   world_.failure.Report("L3", "no rest within ", limit.count() / 1'000'000, " ms: ", astir_);
 }
 
 std::string LeadWorkload::WhatIsMissing() const {
+  if (!OldestTopic().has_value()) return "";
   const std::optional<WorldTime> since = oracle_.rests_since();
   if (!since.has_value()) return "no rest: " + astir_;
   const WorldTime end = std::max(*since, healed_at_.value()) + options_.settings.timeout * 6 / 5;

@@ -22,8 +22,8 @@
 #include "service/base/prng.h"
 #include "tests/sim/clients/lead_member.h"
 #include "tests/sim/clients/open_calls.h"
+#include "tests/sim/oracles/oracle_coordinators.h"
 #include "tests/sim/oracles/oracle_lead.h"
-#include "tests/sim/world/lead_desks.h"
 #include "tests/sim/world/world.h"
 
 namespace quorum::sim {
@@ -38,8 +38,8 @@ class LeadWorkload {
   // Empty if the groups have been at rest for longer than a timeout since Heal.
   std::string WhatIsMissing() const;
   void Finish() { oracle_.Finish(); }
-  // The calls that wait in a shard.
-  size_t pending() const { return desks_.pending() + calls_.size(); }
+  // The most calls that members and coordinators may have waiting in a shard.
+  size_t pending() const;
 
  private:
   // One copy of the program, across its processes.
@@ -49,7 +49,7 @@ class LeadWorkload {
     WorldTime starts_at = WorldTime::zero();
   };
 
-  // Absent if there is no topic.
+  // Absent if there is no topic, or if it lacks the settings of the run.
   std::optional<TopicId> OldestTopic() const;
   std::vector<LeadMember*> Living();
   void Supervise();
@@ -57,6 +57,9 @@ class LeadWorkload {
   void DisturbSometimes();
   void Disturb(LeadMember& member);
   void CallInitProducer(const LeadMember& member);
+  void OnShardCall(SimNode& node, shard::ShardCall& call);
+  // The binding reaches the shard up to two timeouts late, when its caller may have given up.
+  void Delay(SimNode& node, shard::BindIfCall call);
 
   // Empty if the groups could be at rest. Then `holdings` has all their grants.
   std::string WhatIsAstir(TopicId topic, std::vector<LeadOracle::Held>* holdings);
@@ -70,7 +73,7 @@ class LeadWorkload {
   const LeadOptions& options_;
   Prng prng_;
   LeadOracle oracle_;
-  LeadDesks desks_;
+  CoordinatorOracle coordinators_;
   OpenCalls calls_;
   LeadMember::Surroundings around_;
   std::vector<Copy> copies_;

@@ -31,6 +31,12 @@ topics::TopicConfig DrawTopicConfig(CleanupPolicy::Kind kind, const World& world
     // Only time makes such a topic fold.
     if (prng.Chance(500'000)) policy.segment_bytes = CleanupPolicy().segment_bytes;
   }
+  if (options.lead.members > 0) {
+    const lead::Settings& settings = options.lead.settings;
+    constexpr std::chrono::milliseconds kMs(1);
+    policy.lead = {static_cast<uint32_t>(settings.timeout / kMs),
+                   static_cast<uint32_t>(settings.grace / kMs), settings.standbys ? 1u : 0u};
+  }
   return topics::FormatTopicConfig(policy);
 }
 

@@ -121,7 +121,7 @@ Workload::Workload(World* world, const std::vector<std::unique_ptr<SimNode>>* no
     : world_(*world),
       nodes_(*nodes),
       prng_(prng),
-      routed_(world, nodes, Prng(world->options.seed).Fork("routed appends")) {}
+      routed_(world, Prng(world->options.seed).Fork("routed appends")) {}
 
 size_t Workload::calls_max() const {
   const auto probes = std::count_if(appends_.begin(), appends_.end(),
@@ -162,7 +162,7 @@ PartitionId Workload::PartitionToRead() {
 
 SimNode& Workload::ChooseNode(PartitionId partition) {
   const auto known = leaders_.find(partition);
-  if (known != leaders_.end() && prng_.Chance(850'000)) {
+  if (known != leaders_.end() && prng_.Chance(world_.options.workload.routed ? 400'000 : 850'000)) {
     return *nodes_[static_cast<size_t>(known->second.value() - 1)];
   }
   return *nodes_[prng_.Below(nodes_.size())];
@@ -197,6 +197,7 @@ void Workload::SendAppend(int client, PartitionId partition, SimNode& node) {
     return;
   }
   const WorkloadOptions& workload = world_.options.workload;
+  if (workload.routed && client != kProbe) return SendRouted(client, partition, node.id());
   const int records = static_cast<int>(prng_.Between(1, workload.records_max));
   const auto size = static_cast<size_t>(prng_.Between(8, workload.payload_bytes_max));
   const uint64_t attempt = ++last_attempt_;
@@ -214,18 +215,26 @@ void Workload::SendAppend(int client, PartitionId partition, SimNode& node) {
   call.done = [this, attempt](const shard::AppendResult& result) { OnAppendDone(attempt, result); };
   world_.clients.OnAppendSent(attempt, partition, records, conditions);
   appends_.emplace(attempt, Append{client, node.id(), partition, records});
-  if (workload.routed && client != kProbe) {
-    const Duration timeout =
-        call.deadline == kNever ? workload.deadline_max : call.deadline - node.clock().Now();
-    routed_.Send(
-        node, std::move(call), timeout,
-        [this, attempt](const shard::AppendResult& result) { OnAppendDone(attempt, result); });
-    return;
-  }
   if (node.Post(partition, std::move(call))) return;
   shard::AppendResult refused;
   refused.error = raft::RaftError::kThrottled;
   OnAppendDone(attempt, refused);
+}
+
+void Workload::SendRouted(int client, PartitionId partition, NodeId node) {
+  const WorkloadOptions& workload = world_.options.workload;
+  const int records = static_cast<int>(prng_.Between(1, workload.records_max));
+  const auto size = static_cast<size_t>(prng_.Between(8, workload.payload_bytes_max));
+  const uint64_t attempt = ++last_attempt_;
+  const AppendClient::Append append{
+      client, partition,
+      MakeRecords(EncodePayload(attempt, size), records, world_.options.snapshots.keys, prng_),
+      DrawConditions(partition), prng_.Between(Duration(1), workload.deadline_max)};
+  world_.clients.OnAppendSent(attempt, partition, records, append.conditions);
+  appends_.emplace(attempt, Append{client, node, partition, records});
+  routed_.Send(node, append, [this, attempt](const shard::AppendResult& result) {
+    if (appends_.count(attempt) > 0) OnAppendDone(attempt, result);
+  });
 }
 
 void Workload::OnAppendDone(uint64_t attempt, const shard::AppendResult& result) {
@@ -254,10 +263,10 @@ void Workload::OnAppendDone(uint64_t attempt, const shard::AppendResult& result)
 
 void Workload::Probe(PartitionId partition, SimNode& node) { SendAppend(kProbe, partition, node); }
 
-void Workload::OnStopped(NodeId node) {
+void Workload::Lose(const std::function<bool(const Append&)>& is_lost) {
   std::vector<uint64_t> lost;
   for (const auto& [attempt, append] : appends_) {
-    if (append.node == node) lost.push_back(attempt);
+    if (is_lost(append)) lost.push_back(attempt);
   }
   for (const uint64_t attempt : lost) {
     world_.clients.OnAppendLost(attempt);
@@ -266,6 +275,17 @@ void Workload::OnStopped(NodeId node) {
     leaders_.erase(append.partition);
     if (append.client != kProbe) ThinkThenAppend(append.client);
   }
+}
+
+void Workload::OnRecovered(PartitionId partition) {
+  if (!world_.options.workload.routed) return;
+  Lose([partition](const Append& open) {
+    return open.partition == partition && open.client != kProbe;
+  });
+}
+
+void Workload::OnStopped(NodeId node) {
+  Lose([node](const Append& open) { return open.node == node; });
   for (size_t i = 0; i < readers_.size(); ++i) {
     Reader& reader = readers_[i];
     if (reader.node->id() != node || reader.asked == 0) continue;

@@ -17,7 +17,7 @@
 #include "service/base/ids.h"
 #include "service/base/prng.h"
 #include "service/shard/api/client_calls.h"
-#include "tests/sim/world/routed_appends.h"
+#include "tests/sim/clients/append_client.h"
 #include "tests/sim/world/sim_node.h"
 #include "tests/sim/world/world.h"
 
@@ -34,6 +34,8 @@ class Workload {
   void Probe(PartitionId partition, SimNode& node);
   // The process of the node has ended, so its calls will never be answered.
   void OnStopped(NodeId node);
+  // A recovery may have lost the records of answers that are still on their way.
+  void OnRecovered(PartitionId partition);
   // The number of appends and reads that wait for an answer.
   size_t pending() const { return appends_.size() + reading_; }
   // The highest number of appends and of waiting reads that may be open at the same time.
@@ -58,6 +60,9 @@ class Workload {
 
   void ThinkThenAppend(int client);
   void SendAppend(int client, PartitionId partition, SimNode& node);
+  void SendRouted(int client, PartitionId partition, NodeId node);
+  // Gives up the open appends for which `is_lost` returns true.
+  void Lose(const std::function<bool(const Append&)>& is_lost);
   AppendConditions DrawConditions(PartitionId partition);
   void OnAppendDone(uint64_t attempt, const shard::AppendResult& result);
   SimNode& ChooseNode(PartitionId partition);
@@ -80,7 +85,7 @@ class Workload {
   std::map<PartitionId, NodeId> leaders_;
   // The last end and the last epoch of each log that the clients have seen.
   std::map<PartitionId, AppendConditions> known_;
-  RoutedAppends routed_;
+  AppendClient routed_;
   std::vector<Reader> readers_;
   size_t reading_ = 0;
 };

@@ -26,16 +26,22 @@ uint64_t DecodePayload(const std::string& payload) {
   return absl::SimpleHexAtoi(payload.substr(0, kDigits), &attempt) ? attempt : 0;
 }
 
-BatchDraft MakeDraft(const std::string& payload, int64_t records, uint64_t keys, int64_t now_ms,
-                     Prng& prng) {
-  RecordsBuilder builder;
+std::vector<RecordFields> MakeRecords(const std::string& payload, int64_t records, uint64_t keys,
+                                      Prng& prng) {
+  std::vector<RecordFields> made;
   for (int64_t i = 0; i < records; ++i) {
-    RecordFields record;
+    RecordFields& record = made.emplace_back();
     // High keys are rare, so that their records outlive several folds.
     record.key = absl::StrCat(prng.Below(1 + prng.Below(keys)));
     if (i == 0 || prng.Chance(600'000)) record.value = payload;
-    builder.Add(record);
   }
+  return made;
+}
+
+BatchDraft MakeDraft(const std::string& payload, int64_t records, uint64_t keys, int64_t now_ms,
+                     Prng& prng) {
+  RecordsBuilder builder;
+  for (const RecordFields& record : MakeRecords(payload, records, keys, prng)) builder.Add(record);
   return builder.Finish(now_ms);
 }
 
@@ -207,7 +213,8 @@ void ClientOracle::CheckShown(const Shown& shown) {
 
 void ClientOracle::Account(PartitionId partition, const RecordBatch& batch) {
   // The ProducerOracle checks the batches of producers.
-  if (batch.control() || batch.producer().has_value()) return;
+  const bool stamped = batch.producer().has_value();
+  if (batch.control() || (stamped && !IsOneShot(*batch.producer()))) return;
   const auto records = DecodeRecords(batch);
   if (!records.ok()) {
     failure_.Report("I18", ToText(partition), " the records at ", batch.base_offset().value(),
@@ -222,8 +229,11 @@ void ClientOracle::Account(PartitionId partition, const RecordBatch& batch) {
     return;
   }
   Attempt& attempt = found->second;
-  ++attempt.found;
-  if (attempt.outcome == Outcome::kCommitted && attempt.base_offset != batch.base_offset()) {
+  // A partition that has forgotten a producer takes its batch again. The ProducerOracle checks
+  // that.
+  attempt.found = stamped ? 1 : attempt.found + 1;
+  if (!stamped && attempt.outcome == Outcome::kCommitted &&
+      attempt.base_offset != batch.base_offset()) {
     failure_.Report("I18", ToText(partition), " append ", id, " was acknowledged at ",
                     attempt.base_offset.value(), " and lies at ", batch.base_offset().value());
   }

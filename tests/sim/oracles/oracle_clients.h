@@ -29,7 +29,9 @@
 #include <vector>
 
 #include "service/base/ids.h"
+#include "service/base/log/control_record.h"
 #include "service/base/log/record_batch.h"
+#include "service/base/log/record_codec.h"
 #include "service/base/prng.h"
 #include "service/shard/api/client_calls.h"
 #include "tests/sim/clients/conditions.h"
@@ -47,8 +49,17 @@ uint64_t DecodePayload(const std::string& payload);
 
 // The records of an append, with random ones of `keys` keys. Some are tombstones, but the first one
 // always has the payload.
+std::vector<RecordFields> MakeRecords(const std::string& payload, int64_t records, uint64_t keys,
+                                      Prng& prng);
 BatchDraft MakeDraft(const std::string& payload, int64_t records, uint64_t keys, int64_t now_ms,
                      Prng& prng);
+
+// The producer ids with which AppendClient stamps single appends begin here. The controller never
+// reaches them.
+inline constexpr int64_t kOneShotIds = kNamedProducerIds / 2;
+inline bool IsOneShot(const ProducerStamp& stamp) {
+  return stamp.id >= kOneShotIds && stamp.id < kOneShotIds + 1'000;
+}
 
 class ClientOracle {
  public:

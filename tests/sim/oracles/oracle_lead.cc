@@ -138,12 +138,6 @@ void LeadOracle::OnMessage(TopicId topic, const lead::Join& join, const lead::Me
   }
 }
 
-void LeadOracle::OnBind(TopicId topic, const lead::Bind& bind) {
-  for (const lead::Bind::Entry& entry : bind.entries) {
-    OnMove({{topic, entry.partition}, bind.group}, "binds");
-  }
-}
-
 void LeadOracle::OnMade(uint64_t payload, const LeadPlace& place, const lead::Holding& grant) {
   made_.emplace(payload, std::pair(place, grant));
 }

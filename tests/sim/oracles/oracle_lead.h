@@ -43,7 +43,7 @@ class LeadOracle {
   void OnBound(const LeadPlace& place, const GrantWish& wish, const OwnershipGrant& grant);
   // A coordinator sends the message to the member that has joined with `join`.
   void OnMessage(TopicId topic, const lead::Join& join, const lead::Message& message);
-  void OnBind(TopicId topic, const lead::Bind& bind);
+  void OnBind(const LeadPlace& place) { OnMove(place, "binds"); }
   // A member has made a batch under this grant.
   void OnMade(uint64_t payload, const LeadPlace& place, const lead::Holding& grant);
   void OnRecovered(PartitionId partition);

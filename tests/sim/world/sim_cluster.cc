@@ -26,8 +26,9 @@ SimCluster::SimCluster(const SimOptions& options, Statistics* statistics, std::o
       prng_(Prng(options.seed).Fork("cluster")),
       network_(&queue_, options_.network, prng_.Fork("network"),
                Prng(options.seed).Fork("misrouted"), &tracer_, statistics, &sessions_),
-      world_{options_, queue_,    tracer_,  *statistics,      failure_,   catalog_, network_,
-             oracle_,  sessions_, clients_, producer_oracle_, snapshots_, voters_} {
+      calls_(&options_, &queue_, &network_, &tracer_, statistics),
+      world_{options_, queue_,  tracer_,   *statistics, failure_,         catalog_,   network_,
+             calls_,   oracle_, sessions_, clients_,    producer_oracle_, snapshots_, voters_} {
   MakeNodes();
   workload_ = std::make_unique<Workload>(&world_, &nodes_, prng_.Fork("workload"));
   topics_ = std::make_unique<Topics>(&world_, &nodes_, prng_.Fork("topics"));
@@ -125,6 +126,7 @@ void SimCluster::OnRecovered(const RecoveryPlan& plan) {
     clients_.OnRecovered(partition, from);
     producer_oracle_.OnRecovered(partition, from);
     snapshots_.OnRecovered(partition, from);
+    workload_->OnRecovered(partition);
     producers_->OnRecovered(partition);
     tables_->OnRecovered(partition, from);
     if (lead_workload_ != nullptr) lead_workload_->OnRecovered(partition);

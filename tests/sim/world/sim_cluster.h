@@ -140,6 +140,7 @@ class SimCluster {
   VoterOracle voters_;
   Prng prng_;
   SimNetwork network_;
+  SimCalls calls_;
   World world_;
   std::vector<std::unique_ptr<SimNode>> nodes_;
   std::unique_ptr<Workload> workload_;

@@ -84,8 +84,11 @@ bool SimNetwork::Route(Message* message) {
 
 NodeId SimNetwork::DestinationOf(const Message& message) const {
   if (message.detour.has_value()) return *message.detour;
-  if (message.address.empty()) return message.to.id;
-  const auto found = listeners_.find(message.address);
+  return message.address.empty() ? message.to.id : NodeAt(message.address);
+}
+
+NodeId SimNetwork::NodeAt(const std::string& address) const {
+  const auto found = listeners_.find(address);
   return found == listeners_.end() ? NodeId(0) : found->second;
 }
 
@@ -378,6 +381,7 @@ void SimNetwork::ResetOne() {
   if (from == to) return;
   tracer_.Note(from, absl::StrCat("its connection to node ", to.value(), " breaks"));
   Break(from, to);
+  if (on_reset_) on_reset_(from, to);
   if (!connections_.Chance(500'000)) return;
   refused_until_[{from, to}] =
       queue_.now() + connections_.Between(Duration::zero(), options_.refused_max);

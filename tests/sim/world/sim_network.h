@@ -107,6 +107,16 @@ class SimNetwork {
   void Cut(NodeId from, NodeId to) { ++cuts_[{from, to}]; }
   void Mend(NodeId from, NodeId to);
   bool IsCut(NodeId from, NodeId to) const;
+  // Whether `to` refuses new connections of `from`, although its process lives.
+  bool Refuses(NodeId from, NodeId to) const;
+  // The node that listens at the address; 0 if there is none.
+  NodeId NodeAt(const std::string& address) const;
+  // The rates of the faults. Heal sets them to zero.
+  const NetworkOptions& options() const { return options_; }
+  // Sets the function that runs when a connection between two living processes breaks.
+  void WatchResets(std::function<void(NodeId from, NodeId to)> on_reset) {
+    on_reset_ = std::move(on_reset);
+  }
   // Ends all faults of the network: cuts, losses, duplicates, slow messages, thin lines and broken
   // connections.
   void Heal();
@@ -155,7 +165,6 @@ class SimNetwork {
     std::function<void(Outcome)> done;
   };
 
-  bool Refuses(NodeId from, NodeId to) const;
   Duration DrawDelay();
   // Puts the answer on the line to the node. Returns how long it takes until its last byte is
   // there.
@@ -197,6 +206,7 @@ class SimNetwork {
   Tracer& tracer_;
   Statistics& statistics_;
   NetworkObserver& observer_;
+  std::function<void(NodeId, NodeId)> on_reset_;
   std::map<NodeId, NetworkHost*> hosts_;
   std::map<std::string, NodeId> listeners_;
   std::map<std::pair<NodeId, NodeId>, int> cuts_;

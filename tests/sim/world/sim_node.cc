@@ -37,7 +37,7 @@ SimNode::SimNode(World* world, NodeId id, int shards, Prng prng)
   Housekeep();
 }
 
-SimNode::~SimNode() = default;
+SimNode::~SimNode() { CancelCalls(/*power_cut=*/false); }
 
 size_t SimNode::SlotOf(PartitionId partition) const {
   return SlotOf(shard::LaneOf(partition, world_.options.lanes));
@@ -126,9 +126,37 @@ void SimNode::Start() {
   }
   has_old_catalog_ = world_.oracle.IsLeftBehind(key_, kMetadataPartition);
   OpenAddresses(store);
+  hints_.emplace();
   OpenShards(store);
   if (!forgetful_) world_.voters.OnStarted(Identity());
   OpenController(store);
+  world_.calls.OnStarted(id_, [this]() -> CallListener& { return Frontend(); });
+}
+
+SimFrontend& SimNode::Frontend() {
+  if (frontend_ != nullptr) return *frontend_;
+  const auto post = [this](PartitionId partition, shard::ShardCall call) {
+    for (const auto& watch : call_watchers_) watch(call);
+    return Post(partition, std::move(call));
+  };
+  const SimFrontend::Parts parts{{kClusterId, key_, world_.options.lanes},
+                                 post,
+                                 controller_->view(),
+                                 *controller_,
+                                 *hints_,
+                                 *addresses_,
+                                 clock_,
+                                 paused_until_,
+                                 on_lead_step_};
+  frontend_ = std::make_unique<SimFrontend>(
+      &world_, parts,
+      Prng(world_.options.seed).Fork(absl::StrCat("frontend ", id_.value(), " ", life_)));
+  return *frontend_;
+}
+
+void SimNode::CancelCalls(bool power_cut) {
+  world_.calls.OnEnded(id_, power_cut);
+  if (frontend_ != nullptr) frontend_->End();
 }
 
 // Does the same as the server: it takes the first addresses from the voters that founded the
@@ -169,6 +197,7 @@ void SimNode::Receive(const shard::PeerIdentity& from, const ReplicaKey& to, Par
 
 void SimNode::End(const storage::CrashOutcome& outcome, bool power_cut) {
   CHECK(up());
+  CancelCalls(power_cut);
   ++life_;
   slots_.clear();
   after_next_submit_ = nullptr;
@@ -180,6 +209,7 @@ void SimNode::End(const storage::CrashOutcome& outcome, bool power_cut) {
   // The controller ends after the shards, the disk and the network, because these may still
   // complete its calls.
   controller_.reset();
+  frontend_.reset();
   loops_.clear();
   stalled_until_ = WorldTime::zero();
   leads_catalog_ = false;
@@ -221,6 +251,7 @@ void SimNode::ShutDown(Duration limit, std::function<void()> stopped) {
     if (life != life_) return;
     if (handed_over) world_.statistics.Add(Counter::kHandOvers);
     world_.tracer.Note(id_, handed_over ? "stops, handed over" : "stops");
+    if (frontend_ != nullptr && !paused()) frontend_->Stop();
     storage::CrashOutcome outcome;
     outcome.synced = disk_.PendingWriteSets();
     outcome.written = outcome.synced;
@@ -390,6 +421,7 @@ MonoTime SimNode::RunShard(size_t index) {
 
 void SimNode::RunAllSoon() {
   for (size_t i = 0; i < loops_.size(); ++i) ScheduleRun(i, WorldTime::zero());
+  if (frontend_ != nullptr) frontend_->scheduler().Wake();
 }
 
 shard::ShardApi* SimNode::ShardOf(Lane lane) { return up() ? slots_[SlotOf(lane)].get() : nullptr; }

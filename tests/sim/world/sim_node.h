@@ -1,4 +1,4 @@
-// SimNode: one node of the simulated cluster. Its shards and its controller are those of the
+// SimNode: one node of the simulated cluster. Its shards, controller and frontend are those of the
 // product, connected in the same way as in service/server. Everything around them is simulated: the
 // clock, the disk, the network, and the threads.
 //
@@ -30,6 +30,7 @@
 #include "service/controller/api/controller_link.h"
 #include "service/controller/node_controller.h"
 #include "service/rpc/address_book.h"
+#include "service/rpc/leader_hints.h"
 #include "service/shard/api/peer_transport.h"
 #include "service/shard/api/shard_api.h"
 #include "service/shard/api/shard_config.h"
@@ -37,6 +38,7 @@
 #include "storage/api/log_writer.h"
 #include "tests/sim/disk/memory_disk.h"
 #include "tests/sim/world/sim_clock.h"
+#include "tests/sim/world/sim_frontend.h"
 #include "tests/sim/world/sim_images.h"
 #include "tests/sim/world/sim_network.h"
 #include "tests/sim/world/world.h"
@@ -135,6 +137,12 @@ class SimNode : public NetworkHost,
   // leader has appended a voter set or has resigned.
   using OnLeaderStep = std::function<void(PartitionId, const raft::TraceEvent&)>;
   void WatchLeaders(OnLeaderStep on_step) { on_leader_step_ = std::move(on_step); }
+  // Adds a function that sees each call that the frontend posts to a shard. It may wrap `done`.
+  void WatchCalls(std::function<void(shard::ShardCall&)> watch) {
+    call_watchers_.push_back(std::move(watch));
+  }
+  // Sets the function that sees each step of a coordinator of Lead.
+  void WatchCoordinators(transport::LeadObserver on_step) { on_lead_step_ = std::move(on_step); }
   // Gives the next process the newest program. Returns false if the node has it already.
   bool UpdateProgram() { return std::exchange(old_program_, false); }
 
@@ -208,6 +216,10 @@ class SimNode : public NetworkHost,
   void OpenAddresses(const storage::RecoveredStore& store);
   bool HasMissedRecovery(PartitionId partition) const;
   void OpenShards(const storage::RecoveredStore& store);
+  // Makes the frontend of this process, unless it has one.
+  SimFrontend& Frontend();
+  // Cancels the calls to and from this process.
+  void CancelCalls(bool power_cut);
   // Ends the process. `outcome` says which of its open writes survive on the disk.
   void End(const storage::CrashOutcome& outcome, bool power_cut);
   // Starts and ends the process so many times, as a supervisor does with a process that is refused.
@@ -263,6 +275,8 @@ class SimNode : public NetworkHost,
   void OnAlarm(PartitionId partition, shard::Alarm alarm, const std::string& text) override;
   void OnScrubbed(size_t, Duration) override { ++scrub_reads_; }
 
+  // Null until a call arrives. Destroyed last, because completions hold its handlers.
+  std::unique_ptr<SimFrontend> frontend_;
   World& world_;
   const NodeId id_;
   const size_t shard_count_;
@@ -275,11 +289,14 @@ class SimNode : public NetworkHost,
   SimImages images_{&world_, &key_, &disk_};
   OnProgress on_progress_;
   OnLeaderStep on_leader_step_;
+  transport::LeadObserver on_lead_step_;
   // The program supports only the format level `old_level` of the options.
   bool old_program_ = world_.options.snapshots.begins_old;
   std::string address_;
   int moves_ = 0;
   std::unique_ptr<transport::AddressBook> addresses_;
+  std::optional<transport::LeaderHints> hints_;
+  std::vector<std::function<void(shard::ShardCall&)>> call_watchers_;
   // Rises with each start and each end of a process. An event that was scheduled for an earlier
   // process recognises by it that it is too late.
   uint64_t life_ = 0;

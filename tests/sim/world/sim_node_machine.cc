@@ -117,8 +117,10 @@ void SimNode::Send(shard::LaneRequest request, Duration timeout, shard::PeerDone
   }
   world_.network.Call(id_, std::move(request), timeout,
                       [this, done = std::move(done)](shard::PeerResult result) {
-                        if (result.response.has_value())
+                        if (result.response.has_value()) {
                           world_.voters.OnHeard(id_, result.response->responder.key);
+                          addresses_->NoteHeard(result.response->responder.key.id);
+                        }
                         done(std::move(result));
                       });
 }
@@ -171,6 +173,8 @@ void SimNode::OnAlarm(PartitionId partition, shard::Alarm alarm, const std::stri
 
 void SimNode::OnTrace(PartitionId partition, const raft::TraceEvent& event) {
   world_.tracer.Trace(id_, partition, event);
+  if (event.kind == raft::TraceKind::kTransition)
+    hints_->Note(partition, {event.leader, event.epoch});
   if (forgetful_) return;
   world_.oracle.OnTrace(process(), partition, event);
   const bool resigns = event.kind == raft::TraceKind::kTransition &&

@@ -127,7 +127,7 @@ struct WorkloadOptions {
   Duration deadline_max = Duration::zero();
   // Whether clients ask linearizable questions.
   bool linearizable = false;
-  // Whether clients send appends to any node, which forwards them to the leader (routed_appends.h).
+  // Whether clients send appends to any node, which forwards them to the leader (append_client.h).
   bool routed = false;
 };
 

@@ -15,6 +15,7 @@
 #include "tests/sim/oracles/oracle_voters.h"
 #include "tests/sim/world/event_queue.h"
 #include "tests/sim/world/failure.h"
+#include "tests/sim/world/sim_calls.h"
 #include "tests/sim/world/sim_network.h"
 #include "tests/sim/world/sim_options.h"
 #include "tests/sim/world/statistics.h"
@@ -30,6 +31,7 @@ struct World {
   Failure& failure;
   CatalogOracle& catalog;
   SimNetwork& network;
+  SimCalls& calls;
   Oracle& oracle;
   SessionOracle& sessions;
   ClientOracle& clients;

@@ -51,7 +51,7 @@ class ArrivedCall : public ServerCall {
  public:
   explicit ArrivedCall(const std::string& token) : bearer_("Bearer " + token) {}
 
-  gpr_timespec deadline() const override { return gpr_inf_future(GPR_CLOCK_MONOTONIC); }
+  Duration remaining() const override { return Duration::max(); }
   std::optional<absl::string_view> Header(absl::string_view key) const override {
     return HeaderCount(key) == 0 ? std::nullopt : std::optional<absl::string_view>(bearer_);
   }

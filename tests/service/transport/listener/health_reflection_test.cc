@@ -126,7 +126,7 @@ TEST_F(HealthReflectionTest, AWatcherGetsEachChange) {
 // Stands for gRPC's side of one Watch.
 class WatchStream : public ServerCall {
  public:
-  gpr_timespec deadline() const override { return gpr_inf_future(GPR_CLOCK_MONOTONIC); }
+  Duration remaining() const override { return Duration::max(); }
   std::optional<absl::string_view> Header(absl::string_view) const override { return {}; }
   size_t HeaderCount(absl::string_view) const override { return 0; }
   const CallOrigin& origin() const override { return from; }

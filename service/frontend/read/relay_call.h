@@ -1,0 +1,90 @@
+// RelayCall is a Tail of its own from this node to a replica on another node.
+//
+// It tries the replicas one after the other until one of them sends a message, and stays with that
+// one. The search is short if no node answers or if a replica is stalled, because the client may
+// know a node that is better off. The other node may be cut off or hang, so the call asks it for a
+// heartbeat each second, and ends if that stays away.
+//
+// Lifecycle: Start, then Next after each message, until on_end has run. Thread: any, one call at a
+// time; Cancel at any time. Only Start may run a hook before it returns.
+
+#pragma once
+
+#include <grpcpp/support/byte_buffer.h>
+
+#include <chrono>
+#include <functional>
+#include <memory>
+#include <optional>
+
+#include "absl/base/thread_annotations.h"
+#include "quorum/v1/log.pb.h"
+#include "service/base/mutex.h"
+#include "service/frontend/read/answer_watch.h"
+#include "service/frontend/routing/client_parts.h"
+#include "service/frontend/routing/routed_call.h"
+#include "service/rpc/peer_calls.h"
+
+namespace quorum::transport {
+
+// Returns the error with the request for the rest of the stream as a detail.
+grpc::Status WithRest(const CallError& error, const v1::TailRequest& rest);
+// Returns the request that WithRest has added, as a client would send it; nothing if there is none.
+std::optional<v1::TailRequest> RestIn(const grpc::Status& status);
+
+class RelayCall : public RoutedCall {
+ public:
+  struct Hooks {
+    // Gets the node that serves the call, and the way to it.
+    std::function<void(const grpc::ByteBuffer&, NodeId, PeerChannel&)> on_message;
+    // Gets the status for the client: that of the other node, or an error if no node could be
+    // asked. The status has a rest (RestIn) if the stream can go on.
+    std::function<void(const grpc::Status&)> on_end;
+  };
+
+  // `stall` is that of this node's replica. `resumes` is true if another node has served the stream
+  // before.
+  RelayCall(ClientParts& parts, std::shared_ptr<const Caller> caller, v1::TailRequest request,
+            shard::Stall stall, bool resumes, Hooks hooks);
+
+  // Reads the next message, and ends the call if it has not come at `due`.
+  void Next(MonoTime due);
+  void Cancel();
+
+ private:
+  std::variant<FoundPartition, CallError> Find() const override;
+  void TryHere() override;
+  void TryAt(NodeId target, const std::shared_ptr<PeerChannel>& channel) override;
+  void Answer() override { hooks_.on_end(status_); }
+  void Refuse(const CallError& error) override;
+
+  // Returns false if the call was cancelled.
+  bool NoteAnswer();
+  void OnStreamEnd(const grpc::Status& status);
+  bool IsCancelled() const;
+  bool IsOnlyHere(const FoundPartition& place) const;
+
+  v1::TailRequest request_;
+  const Hooks hooks_;
+  const std::shared_ptr<AnswerWatch> watch_;
+  // Whether the catalog has named a replica on another node since the start.
+  mutable bool had_others_;
+  // The error of the first stalled replica; OK if there was none.
+  grpc::Status stalled_;
+  // No further attempt begins after this time.
+  MonoTime search_until_;
+  // How long the next attempt may take to bring its first message.
+  Duration first_wait_;
+  // Whether the present attempt has brought a message.
+  bool begun_ = false;
+
+  mutable Mutex mutex_;
+  std::shared_ptr<PeerStream> stream_ ABSL_GUARDED_BY(mutex_);
+  // Of the pending read; 0 if there is none.
+  uint64_t ticket_ ABSL_GUARDED_BY(mutex_) = 0;
+  // The watch has cancelled the present attempt.
+  bool silent_ ABSL_GUARDED_BY(mutex_) = false;
+  bool cancelled_ ABSL_GUARDED_BY(mutex_) = false;
+};
+
+}  // namespace quorum::transport

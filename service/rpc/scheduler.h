@@ -1,0 +1,62 @@
+// Scheduler gives the handlers their timers and their worker threads, so that the simulator can run
+// the same handlers on one thread.
+//
+// Thread: any.
+
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <utility>
+
+#include "service/base/time.h"
+
+namespace quorum::transport {
+
+// A few threads for work whose length depends on a request, such as cutting batches or encoding
+// long answers. A shard completes calls on its own thread. Long work there would delay the votes
+// and commits of all partitions of the shard. So a completion hands such work to these threads.
+//
+//   call.done = [this](shard::ReadResult read) {
+//     workers.Post([this, read = Share(std::move(read))] { Encode(*read); });
+//   };
+//
+// With several threads, work may run in any order. A stream keeps its order because it posts one
+// piece at a time.
+class Workers {
+ public:
+  // First runs all queued work. Only that work may still call Post or Run then.
+  virtual ~Workers() = default;
+
+  virtual void Post(std::function<void()> work) = 0;
+
+  // Runs `work`, which handles `entries` entries of an answer: on the calling thread if they are
+  // few, because a change of threads would take longer than the work, and on a worker otherwise.
+  void Run(size_t entries, std::function<void()> work) {
+    entries > kEntriesHereMax ? Post(std::move(work)) : work();
+  }
+
+ private:
+  // An answer with this many entries is encoded in about 10 us.
+  static constexpr size_t kEntriesHereMax = 32;
+};
+
+// Outlives all its timers, which may outlive the services that have set them.
+class Scheduler {
+ public:
+  virtual ~Scheduler() = default;
+
+  // Runs `run` once, when `wait` has passed. It runs on a poller: on the calling one, if that is
+  // one.
+  virtual void RunAfter(Duration wait, std::function<void()> run) = 0;
+  virtual std::unique_ptr<Workers> StartWorkers(size_t threads) = 0;
+};
+
+// Makes a value that is expensive to copy usable in a std::function, which must be copyable.
+template <typename Value>
+std::shared_ptr<Value> Share(Value value) {
+  return std::make_shared<Value>(std::move(value));
+}
+
+}  // namespace quorum::transport

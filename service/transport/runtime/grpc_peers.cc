@@ -1,0 +1,52 @@
+#include "service/transport/runtime/grpc_peers.h"
+
+#include <utility>
+
+#include "service/transport/runtime/grpc_stream.h"
+#include "service/transport/runtime/principal_header.h"
+#include "service/transport/runtime/unary_client.h"
+
+namespace quorum::transport {
+
+class GrpcPeers::Channel final : public PeerChannel {
+ public:
+  Channel(GrpcPeers& peers, std::shared_ptr<PeerRoute> route)
+      : peers_(peers), route_(std::move(route)) {}
+
+  const std::string& address() const override { return route_->address; }
+
+  bool IsReady() override {
+    return route_->channel->GetState(/*try_to_connect=*/true) == GRPC_CHANNEL_READY;
+  }
+
+  void Call(const std::string& path, absl::string_view principal, const grpc::ByteBuffer& request,
+            Duration timeout, std::function<void(PeerAnswer)> done) override {
+    const auto context = std::make_shared<grpc::ClientContext>();
+    context->AddMetadata(kFoundingHeader, FoundingTextOf(peers_.founding_));
+    StartUnaryBytes(peers_.calls_, route_->channel, path, request, timeout, std::move(done),
+                    context, principal);
+  }
+
+  std::shared_ptr<PeerStream> NewStream(const std::string& path,
+                                        absl::string_view principal) override {
+    auto stream = std::make_shared<GrpcStream>(peers_.calls_, route_->channel, path);
+    stream->context().AddMetadata(kFoundingHeader, FoundingTextOf(peers_.founding_));
+    NamePrincipal(principal, &stream->context());
+    return stream;
+  }
+
+ private:
+  GrpcPeers& peers_;
+  const std::shared_ptr<PeerRoute> route_;
+};
+
+std::shared_ptr<PeerChannel> GrpcPeers::Find(NodeId node, ChannelUse use) {
+  std::shared_ptr<PeerRoute> route = channels_.Find(node, use);
+  return route == nullptr ? nullptr : std::make_shared<Channel>(*this, std::move(route));
+}
+
+std::shared_ptr<void> GrpcPeers::Hold() {
+  return calls_.Add([] {});
+}
+
+}  // namespace quorum::transport

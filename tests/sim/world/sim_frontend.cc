@@ -1,0 +1,126 @@
+#include "tests/sim/world/sim_frontend.h"
+
+#include <map>
+#include <utility>
+#include <vector>
+
+#include "service/base/check.h"
+#include "service/frontend/lead/bindings.h"
+#include "service/frontend/lead/lead_service.h"
+#include "service/frontend/log_service.h"
+#include "service/frontend/routing/client_parts.h"
+#include "service/shard/api/shard_api.h"
+#include "service/transport/entrance/service.h"
+
+namespace quorum::sim {
+namespace {
+
+// The shards and the other nodes, as the handlers of one process reach them.
+class FrontendSeams final : public shard::ShardDirectory, public transport::Peers {
+ public:
+  FrontendSeams(SimCalls* calls, SimScheduler* scheduler, SimFrontend::Parts parts)
+      : calls_(*calls), scheduler_(*scheduler), parts_(std::move(parts)) {}
+
+  // From now on, nothing leaves the frontend.
+  void Close() { closed_ = true; }
+
+  void OnLeadStep(const transport::LeadStep& step) const {
+    if (!closed_ && parts_.on_lead_step) parts_.on_lead_step(step);
+  }
+
+  shard::ShardApi& ForPartition(PartitionId partition) override {
+    return shards_.try_emplace(partition, this, partition).first->second;
+  }
+  shard::ShardApi& ForLane(Lane /*lane*/) override {
+    LOG(FATAL) << "A handler of clients knows no lanes.";
+  }
+
+  std::shared_ptr<transport::PeerChannel> Find(NodeId node,
+                                               transport::ChannelUse /*use*/) override {
+    return calls_.Connect(parts_.self.self.id, &scheduler_, parts_.addresses, node);
+  }
+  std::shared_ptr<void> Hold() override { return closed_ ? nullptr : std::make_shared<int>(); }
+
+ private:
+  class ShardOfPartition final : public shard::ShardApi {
+   public:
+    ShardOfPartition(FrontendSeams* seams, PartitionId partition)
+        : seams_(*seams), partition_(partition) {}
+
+    bool Post(shard::LaneRequest /*request*/, shard::PeerReply /*reply*/) override {
+      LOG(FATAL) << "A handler of clients sends no requests of peers.";
+    }
+    bool Post(shard::ShardCall call) override {
+      return !seams_.closed_ && seams_.parts_.post(partition_, std::move(call));
+    }
+
+   private:
+    FrontendSeams& seams_;
+    const PartitionId partition_;
+  };
+
+  SimCalls& calls_;
+  SimScheduler& scheduler_;
+  const SimFrontend::Parts parts_;
+  std::map<PartitionId, ShardOfPartition> shards_;
+  bool closed_ = false;
+};
+
+transport::ClientLimits FrontendLimits(const SimOptions& options) {
+  transport::ClientLimits limits;
+  limits.tail_bytes_max = options.fetch_bytes_max;
+  return limits;
+}
+
+}  // namespace
+
+// The counterpart of Front in service/server/node.
+struct SimFrontend::Services {
+  Services(World* world, SimScheduler* scheduler, const Parts& from)
+      : seams(&world->calls, scheduler, from),
+        parts{
+            from.self,      seams, from.catalog, from.controller, from.hints,
+            from.addresses, seams, from.clock,   *scheduler,      FrontendLimits(world->options)} {}
+
+  FrontendSeams seams;
+  transport::ClientParts parts;
+  transport::LogService log_service{parts};
+  transport::BindingService binding_service{parts};
+  transport::LeadService lead_service{parts, /*ages=*/nullptr,
+                                      [this](const auto& step) { seams.OnLeadStep(step); }};
+  const std::vector<const transport::Service*> all{&log_service, &binding_service, &lead_service};
+};
+
+SimFrontend::SimFrontend(World* world, const Parts& parts, Prng prng)
+    : world_(*world),
+      id_(parts.self.self.id),
+      scheduler_(std::make_shared<SimScheduler>(&world->queue, &parts.clock, &parts.paused_until,
+                                                world->options.round_cost, prng)),
+      services_(std::make_unique<Services>(world, scheduler_.get(), parts)) {}
+
+SimFrontend::~SimFrontend() = default;
+
+void SimFrontend::Serve(const std::string& path, transport::ServerCall& call) {
+  for (const transport::Service* service : services_->all) {
+    const auto handler = service->handlers().find(path);
+    if (handler != service->handlers().end()) return handler->second(call);
+  }
+  LOG(FATAL) << "No simulated service has " << path;
+}
+
+void SimFrontend::Stop() {
+  services_->parts.shutting_down = true;
+  scheduler_->Drain();
+  world_.calls.OnStopping(id_);
+  scheduler_->Drain();
+}
+
+void SimFrontend::End() {
+  services_->parts.shutting_down = true;
+  services_->seams.Close();
+  scheduler_->Drain();
+  scheduler_->Stop();
+  world_.calls.Drop(id_);
+}
+
+}  // namespace quorum::sim
