@@ -1,6 +1,6 @@
 package quorum_test
 
-// Tests with a real node. tests/integration/go_client_cases.py has those with a cluster.
+// Tests with a real node. tests/integration/clients/go_client_cases.py has those with a cluster.
 
 import (
 	"bytes"

@@ -1,5 +1,5 @@
 // The token file, and the client's answers to a node that refuses its credentials. Real TLS is in
-// tests/integration/secure_quorumctl_test.py.
+// tests/integration/security/secure_quorumctl_test.py.
 
 #include "client/credentials.h"
 

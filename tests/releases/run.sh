@@ -1,8 +1,8 @@
 #!/bin/bash
 # run.sh SCRIPT [ARGUMENT...]: runs a Python program of this folder, with the modules of
-# tests/integration in its path.
+# tests/integration/harness in its path.
 set -euo pipefail
 here="$(dirname "$(realpath "${BASH_SOURCE[0]}")")"
 script="$1"
 shift
-PYTHONPATH="${here}/../integration" exec python3 -B "${here}/${script}" "$@"
+PYTHONPATH="${here}/../integration/harness" exec python3 -B "${here}/${script}" "$@"

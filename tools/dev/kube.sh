@@ -136,7 +136,7 @@ derive_from_image() {
 
 use helm python
 if ((${#stories[@]} + ${#command[@]} == 0)); then
-  count env PYTHONPATH=tests/integration python3 -B tests/kube/chart_test.py
+  count env PYTHONPATH=tests/integration/harness python3 -B tests/kube/chart_test.py
 fi
 
 reason="$(obstacle)"

@@ -42,5 +42,5 @@ tools="$(tools/install/npm_tools.sh)"
 grpcurl="$(toolchain grpcurl)/bin/grpcurl"
 # Otherwise Go asks git for the present commit, which fails if the clone belongs to another user.
 export GOFLAGS="-buildvcs=false"
-exec python3 -B tests/integration/polyglot_test.py "${bin}/service/server/quorumd" \
+exec tests/integration/run.sh clients/polyglot_test.py "${bin}/service/server/quorumd" \
   "${grpcurl}" "${tools}/node_modules/.bin/buf" "${bin}/client/quorumctl/quorumctl"

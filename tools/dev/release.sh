@@ -80,6 +80,6 @@ fi
 tools/release/pack.py "--from=${from}" "--out=${scratch}"
 publish
 if "${check}"; then
-  python3 -B tests/integration/artefacts_test.py "--dist=${out}" "--debian=${debian}"
-  python3 -B tests/integration/clone_test.py
+  tests/integration/run.sh packaging/artefacts_test.py "--dist=${out}" "--debian=${debian}"
+  tests/integration/run.sh packaging/clone_test.py
 fi

@@ -100,8 +100,8 @@ integration() {
 # Packs the programs that were built, and installs and runs the files.
 artefacts() {
   needs_namespaces
-  counted python3 -B tests/integration/packaging_test.py "${QUORUMD}" "${QUORUMCTL}"
-  counted python3 -B tests/integration/artefacts_test.py "--quorumd=${QUORUMD}" \
+  counted tests/integration/run.sh packaging/packaging_test.py "${QUORUMD}" "${QUORUMCTL}"
+  counted tests/integration/run.sh packaging/artefacts_test.py "--quorumd=${QUORUMD}" \
     "--quorumctl=${QUORUMCTL}"
 }
 
@@ -109,37 +109,37 @@ artefacts() {
 command_line() {
   local grpcurl passed failed
   grpcurl="$(toolchain grpcurl)/bin/grpcurl" || return
-  tests/integration/command_line_test.sh "${grpcurl}" "${stage_folder}/command_line"
+  tests/integration/manual/command_line_test.sh "${grpcurl}" "${stage_folder}/command_line"
   read -r passed failed <"${stage_folder}/command_line" || return
   add_counts "${passed}" $((passed > 0 ? failed : 1))
-  counted python3 -B tests/integration/dev_up_test.py
-  counted python3 -B tests/integration/toolchain_test.py
+  counted tests/integration/run.sh packaging/dev_up_test.py
+  counted tests/integration/run.sh packaging/toolchain_test.py
 }
 
 checkers() {
   tools/install/npm_tools.sh >/dev/null || return
   use lint python
-  counted python3 -B tests/integration/checkers_test.py
+  counted tests/integration/run.sh packaging/checkers_test.py
 }
 
 # Builds the C++ client in another workspace, with Debian's Bazel and gRPC, as a user would.
 user_workspace() {
   install_packages bazel-bootstrap bazel-platforms bazel-rules-java bazel-rules-proto bazel-skylib \
     g++ pkg-config "${CLIENT_PACKAGES[@]}" || return
-  counted python3 -B tests/integration/bazel_workspace_test.py "${QUORUMD}"
+  counted tests/integration/run.sh clients/bazel_workspace_test.py "${QUORUMD}"
 }
 
 # Tests the alerts and the dashboard, with promtool and with a real Prometheus.
 monitoring() {
   tools/install/prometheus.sh >/dev/null || return
-  counted python3 -B tests/integration/alarms_test.py
-  counted python3 -B tests/integration/monitoring_test.py "${QUORUMD}"
+  counted tests/integration/run.sh packaging/alarms_test.py
+  counted tests/integration/run.sh packaging/monitoring_test.py "${QUORUMD}"
 }
 
 # Drives the page of quorumctl console with headless Chromium.
 console() {
   command -v chromium >/dev/null || install_packages chromium || return
-  counted python3 -B tests/integration/console_test.py "${QUORUMD}" "${QUORUMCTL}"
+  counted tests/integration/run.sh clients/console_test.py "${QUORUMD}" "${QUORUMCTL}"
 }
 
 computing_stages() {

@@ -63,7 +63,7 @@ def _sides(options: argparse.Namespace) -> list[Programs]:
     if not options.bin:
         options.bin = Path("bazel-bin")
         _output("tools/dev/build.sh", "//tests/bench:quorum_bench", "//service/server:quorumd",
-                "//tests/integration:libstuck_sync.so", "//client/quorumctl")
+                "//tests/integration/harness:libstuck_sync.so", "//client/quorumctl")
     # These runs have clients of their own.
     unused = set(options.runs) <= {"lead", "clients"}
     generator = options.generator or (Path(GENERATOR) if unused else

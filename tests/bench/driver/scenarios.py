@@ -34,7 +34,7 @@ def idle(session: Session) -> None:
 def busy(session: Session) -> None:
     """The followers sync most of the time, and have no Fetch at the leader then. The load runs for
     a random time, so that the kills hit every phase of a sync."""
-    library = session.options.bin / "tests/integration/libstuck_sync.so"
+    library = session.options.bin / "tests/integration/harness/libstuck_sync.so"
     if not library.exists():
         raise Failure(f"there is no {library}")
     with tempfile.NamedTemporaryFile(dir=session.place.folder) as delay:

@@ -1,5 +1,5 @@
 // The verbs that bring a cluster to a declared state, in situations that real nodes show only by
-// chance. tests/integration/unattended_test.py has the usual ones.
+// chance. tests/integration/clients/unattended_test.py has the usual ones.
 
 #include <gmock/gmock.h>
 #include <google/protobuf/text_format.h>

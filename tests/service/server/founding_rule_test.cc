@@ -1,5 +1,5 @@
-// The founding rule, and how the answer of a witness is read. tests/integration/founder_test.py has
-// the real processes.
+// The founding rule, and how the answer of a witness is read.
+// tests/integration/cluster/founder_test.py has the real processes.
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // The table of methods against the schemas, and the count before parsing against protobuf's own
-// count after it. tests/integration/entrance_test.py checks that each method has a handler.
+// count after it. tests/integration/log/entrance_test.py checks that each method has a handler.
 
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/descriptor.pb.h>

@@ -1,0 +1,168 @@
+// The parts of the C++ library's Lead that the fault suite cannot reach through its driver, and the
+// example scheduler, on one real node.
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <atomic>
+#include <csignal>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "client/admin.h"
+#include "client/consumer.h"
+#include "client/lead.h"
+#include "client/producer.h"
+#include "client/quorum_client.h"
+#include "client/waiter.h"
+#include "tests/integration/harness/cluster.h"
+#include "tests/integration/harness/process.h"
+
+namespace quorum::integration {
+namespace {
+
+using client::LeadOptions;
+using client::Member;
+using client::Shard;
+using client::Waiter;
+
+class MemberTest : public testing::Test {
+ protected:
+  static ClusterOptions OneNode() {
+    ClusterOptions options;
+    options.founders = 1;
+    return options;
+  }
+
+  void SetUp() override {
+    ASSERT_TRUE(cluster_.Start());
+    ASSERT_TRUE(cluster_.CreateTopic("jobs", /*partitions=*/2, /*replicas=*/1));
+    client::ClientOptions options;
+    options.bootstrap = {cluster_.node(1).address()};
+    client_.emplace(options);
+    producer_.emplace(*client_);
+  }
+
+  void Put(uint32_t partition, const std::string& key, const std::string& value = "x") {
+    EXPECT_TRUE(std::holds_alternative<client::Committed>(
+        producer_->AppendAndWait({{"jobs", partition}, {client::RecordOf(key, value)}})));
+  }
+
+  // How often each key is in the log.
+  std::map<std::string, int> CountKeys() {
+    client::Consumer consumer(*client_);
+    std::map<std::string, int> counts;
+    for (const uint32_t partition : {0U, 1U}) {
+      client::TailSpec spec{{"jobs", partition}};
+      spec.until_high_watermark = true;
+      consumer.Add(spec);
+    }
+    for (int ends = 0; ends < 2;) {
+      const client::TailEvent event = consumer.Next(kWaitMax).value().event;
+      if (std::holds_alternative<client::TailEnd>(event)) ++ends;
+      if (const auto* records = std::get_if<client::TailRecords>(&event)) {
+        for (const client::TailRecord& one : records->records) ++counts[one.record.key()];
+      }
+    }
+    return counts;
+  }
+
+  Cluster cluster_{OneNode()};
+  std::optional<client::QuorumClient> client_;
+  std::optional<client::Producer> producer_;
+};
+
+TEST_F(MemberTest, WithoutFollow_TheTableChangesOnlyByOwnAppends) {
+  Waiter<std::vector<std::string>> keys;
+  Member member(*client_, "jobs", {}, [&](Shard& shard) {
+    if (shard.grant().partition.index != 0) return;
+    Put(0, "foreign");
+    shard.Put("own", "x");
+    std::vector<std::string> shown;
+    for (const auto& [key, row] : shard.table().rows) shown.push_back(key);
+    keys.Give(shown);
+  });
+  EXPECT_THAT(keys.Take(), testing::ElementsAre("own"));
+}
+
+TEST_F(MemberTest, BusyShard_DelaysNoOtherTable_AndMissesNoRecord) {
+  LeadOptions options;
+  options.follow = true;
+  Waiter<bool> began, other_saw;
+  Waiter<size_t> changes;
+  Member member(*client_, "jobs", options, [&](Shard& shard) {
+    if (shard.grant().partition.index == 1) {
+      while (shard.Find("last") == nullptr && shard.state() == Shard::State::kOwned) {
+        shard.AwaitChanges();
+      }
+      return other_saw.Give(shard.Find("last") != nullptr);
+    }
+    began.Give(true);
+    EXPECT_TRUE(other_saw.Take());
+    shard.Put("own", "x");
+    EXPECT_EQ(shard.table().rows.size(), 17U);
+    changes.Give(shard.AwaitChanges().size());
+  });
+  began.Take();
+  for (int i = 0; i < 16; ++i) Put(0, absl::StrCat("large", i), std::string(500'000, 'x'));
+  Put(1, "last");
+  EXPECT_EQ(changes.Take(), 17U);
+}
+
+TEST_F(MemberTest, FullTable_EndsTheMemberOrOnlyItsShard) {
+  Put(1, "large", std::string(2000, 'x'));
+  LeadOptions options;
+  options.table_bytes_max = 1000;
+  const std::optional<client::Error> error =
+      Member(*client_, "jobs", options, [](Shard&) {}).Wait();
+  ASSERT_TRUE(error.has_value());
+  EXPECT_EQ(error->code, google::rpc::RESOURCE_EXHAUSTED);
+
+  std::atomic<int> failures{0};
+  std::atomic<int> starts{0};
+  options.restart_on_error = true;
+  options.on_error = [&failures](uint32_t partition, const client::Error&) {
+    EXPECT_EQ(partition, 1U);
+    ++failures;
+  };
+  Member member(*client_, "jobs", options, [&starts](Shard& shard) {
+    EXPECT_EQ(shard.grant().partition.index, 0U);
+    ++starts;
+  });
+  ASSERT_TRUE(Await("three failures beside a running shard",
+                    [&]() -> std::string { return failures >= 3 && starts > 0 ? "" : "fewer"; }));
+  member.Leave();
+  EXPECT_FALSE(member.Wait().has_value());
+}
+
+TEST_F(MemberTest, ExampleScheduler_DecidesEachJobOnce) {
+  const std::string log = absl::StrCat(MakeScratchFolder("scheduler"), "/log");
+  const std::string program = ProgramPath("client/examples/cpp/scheduler");
+  Process a({program, cluster_.node(1).address(), "a"}, log);
+  Process b({program, cluster_.node(1).address(), "b"}, log);
+  ASSERT_TRUE(Await("a shard for each copy", [&]() -> std::string {
+    const auto owners = client::Admin(*client_).DescribeOwners("jobs");
+    if (!owners.ok() || owners.value().members_size() != 2) return "a copy is missing";
+    return owners.value().members(0).partitions_size() == 1 ? "" : "not shared";
+  }));
+  for (uint32_t job = 0; job < 60; ++job) {
+    if (job == 30) a.Signal(SIGKILL);
+    Put(job % 2, absl::StrCat("job-", job));
+  }
+  ASSERT_TRUE(Await("a decision for each job", [&]() -> std::string {
+    return CountKeys().size() == 120 ? "" : ReadFile(log);
+  }));
+  b.Signal(SIGTERM);
+  int code = -1;
+  ASSERT_TRUE(b.AwaitExit(&code));
+  EXPECT_EQ(code, 0) << ReadFile(log);
+  EXPECT_THAT(CountKeys(), testing::Each(testing::Pair(testing::_, 1)));
+}
+
+}  // namespace
+}  // namespace quorum::integration

@@ -1,0 +1,162 @@
+"""Installs a lock of one small package from a channel on this machine, and gives the installer a
+missing network, a changed package, a full disk and a wrong platform."""
+
+import errno
+import functools
+import hashlib
+import http.server
+import io
+import json
+import os
+import shutil
+import subprocess
+import sys
+import tarfile
+import tempfile
+import threading
+import unittest
+from pathlib import Path
+from unittest import mock
+
+import case_report
+from local_cluster import free_port
+
+ROOT = Path(__file__).resolve().parents[3]
+PACKAGE = "linux-64/greet-1.0-0.tar.bz2"
+sys.path.insert(0, str(ROOT / "tools/install"))
+
+import locks  # noqa: E402
+import toolchain as installer  # noqa: E402
+
+
+def package():
+    index = {"name": "greet", "version": "1.0", "build": "0", "build_number": 0, "depends": [],
+             "subdir": "linux-64"}
+    files = {"info/index.json": json.dumps(index), "info/files": "bin/greet\n",
+             "info/licenses/COPYING": "free", "bin/greet": "#!/bin/sh\necho hello\n"}
+    stream = io.BytesIO()
+    with tarfile.open(fileobj=stream, mode="w:bz2") as archive:
+        for name, text in files.items():
+            info = tarfile.TarInfo(name)
+            info.size, info.mode = len(text), 0o755
+            archive.addfile(info, io.BytesIO(text.encode()))
+    return stream.getvalue()
+
+
+class QuietHandler(http.server.SimpleHTTPRequestHandler):
+    def log_message(self, *unused):
+        pass
+
+
+class InstallTest(unittest.TestCase):
+    def setUp(self):
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.clone = self.folder / "clone"
+        shutil.copytree(ROOT / "tools", self.clone / "tools", symlinks=True)
+        shutil.copytree(locks.FOLDER, self.clone / "third_party/toolchain")
+        shutil.copy(ROOT / "dev", self.clone)
+        self.served = self.folder / "channel/conda-forge" / PACKAGE
+        self.served.parent.mkdir(parents=True)
+        self.served.write_bytes(data := package())
+        self.lock = self.clone / "third_party/toolchain/grpcurl.lock"
+        self.lock.write_text(f"{PACKAGE} {len(data)} {hashlib.sha256(data).hexdigest()}\n")
+        handler = functools.partial(QuietHandler, directory=self.folder / "channel")
+        server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler))
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        self.addCleanup(server.shutdown)
+        self.environment = dict(os.environ, XDG_CACHE_HOME=str(self.folder / "cache"),
+                                CONDA_CHANNEL_ALIAS=f"http://127.0.0.1:{server.server_port}",
+                                no_proxy="127.0.0.1")
+
+    def dev(self, *words, code=0):
+        done = subprocess.run([self.clone / "dev", *words], env=self.environment,
+                              capture_output=True, text=True, check=False)
+        self.assertEqual(done.returncode, code, done.stderr)
+        return done
+
+    def assert_installs(self):
+        prefix = Path(self.dev("toolchain", "grpcurl").stdout.strip())
+        self.assertEqual(subprocess.check_output([prefix / "bin/greet"]), b"hello\n")
+        self.assertEqual((prefix / "licenses/greet/COPYING").read_text(), "free")
+        return prefix
+
+    def test_a_lock_is_installed_once_and_bash_finds_the_same_folder(self):
+        prefix = self.assert_installs()
+        self.served.unlink()
+        found = subprocess.check_output(
+            ["bash", "-c", f"source {self.clone}/tools/dev/common.bash; toolchain grpcurl"],
+            env=self.environment, text=True)
+        self.assertEqual(found, f"{prefix}\n")
+
+    def test_without_micromamba_it_is_installed_by_rattler(self):
+        programs = self.folder / "programs"
+        programs.mkdir()
+        for name in ("bash", "dirname", "uname"):
+            (programs / name).symlink_to(shutil.which(name))
+        (programs / "python3").symlink_to(sys.executable)
+        self.environment["QUORUM_SYSTEM_PATH"] = str(programs)
+        self.assert_installs()
+        self.assertTrue(list(self.folder.glob("cache/quorum-tools/py-rattler-*")))
+
+    def test_a_changed_package_is_refused_and_the_next_run_goes_on(self):
+        right = self.served.read_bytes()
+        self.served.write_bytes(right + b"\0")
+        self.assertIn("does not have the SHA-256", self.dev("toolchain", "grpcurl", code=2).stderr)
+        self.served.write_bytes(right)
+        self.assert_installs()
+
+    def test_a_vanished_build_names_the_command_that_helps(self):
+        self.served.unlink()
+        said = self.dev("grpcurl", "--version", code=2).stderr
+        self.assertIn("no longer has greet-1.0-0.tar.bz2", said)
+        self.assertIn("./dev toolchain --same-versions grpcurl", said)
+
+    def test_a_missing_network_ends_each_verb_with_advice(self):
+        self.environment["CONDA_CHANNEL_ALIAS"] = f"http://127.0.0.1:{free_port()}"
+        self.environment["QUORUM_CLUSTER_DIR"] = str(self.folder / "cluster")
+        for words in (["up", f"--base-port={free_port()}"], ["test"], ["build"]):
+            self.assertIn("The first run needs the network", self.dev(*words, code=2).stderr)
+
+    def test_a_disk_that_is_too_small_is_found_before_the_download(self):
+        self.lock.write_text(f"{PACKAGE} {10**16} 00\n")
+        self.assertIn("point XDG_CACHE_HOME at a larger disk",
+                      self.dev("toolchain", "grpcurl", code=2).stderr)
+
+    def test_a_disk_that_fills_meanwhile_gets_the_same_advice(self):
+        full = OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+        with mock.patch.object(locks, "TOOLS", self.folder), \
+                mock.patch.object(installer, "TOOLS", self.folder), \
+                mock.patch.object(installer, "download", side_effect=full), \
+                mock.patch.dict(os.environ, self.environment), \
+                self.assertRaisesRegex(locks.ToolchainError, "Free some space"):
+            installer.install("grpcurl")
+
+    def test_a_damaged_lock_and_an_unknown_name_are_named(self):
+        self.lock.write_text("<<<<<<< HEAD\n")
+        self.assertIn("line 1 of", self.dev("toolchain", "grpcurl", code=2).stderr)
+        self.assertIn("there is no environment gcc", self.dev("toolchain", "gcc", code=2).stderr)
+
+
+class LockTest(unittest.TestCase):
+    def test_other_platforms_are_sent_to_the_container(self):
+        installer.check_platform("Linux", "x86_64", ("glibc", "2.28"))
+        for platform, named in [(("Darwin", "arm64", ("", "")), "Darwin on arm64"),
+                                (("Linux", "aarch64", ("glibc", "2.36")), "aarch64"),
+                                (("Linux", "x86_64", ("glibc", "2.17")), "with glibc 2.17"),
+                                (("Linux", "x86_64", ("", "")), "without glibc")]:
+            with self.assertRaisesRegex(locks.ToolchainError, f"{named}.*Dockerfile"):
+                installer.check_platform(*platform)
+
+    def test_each_lock_has_the_wanted_versions(self):
+        for environment, wanted in locks.wanted().items():
+            locked = dict(one.same_version.split(" ==") for one in locks.read(environment))
+            for name, version in wanted.items():
+                self.assertTrue(f"{locked[name]}.".startswith(version.removesuffix("*")), name)
+
+    def test_bazelversion_names_the_locked_bazel(self):
+        version = (ROOT / ".bazelversion").read_text().strip()
+        self.assertIn(f"bazel =={version}", [one.same_version for one in locks.read("bazel")])
+
+
+if __name__ == "__main__":
+    case_report.main()

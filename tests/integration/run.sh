@@ -1,0 +1,6 @@
+#!/bin/bash
+# run.sh SCRIPT [ARGUMENT...]: runs a Python test of this folder, such as log/backup_test.py, with
+# the modules of harness/ in its path.
+set -euo pipefail
+here="$(dirname "$(realpath "${BASH_SOURCE[0]}")")"
+PYTHONPATH="${here}/harness" exec python3 -B "${here}/$1" "${@:2}"
