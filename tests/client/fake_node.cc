@@ -148,9 +148,14 @@ class FakeNode::Admin : public v1::AdminService::Service {
   FakeNode& node_;
 };
 
-class FakeNode::Lead : public v1::LeadService::Service {
+class FakeNode::Coordinator : public v1::LeadService::Service {
  public:
-  explicit Lead(FakeNode& node) : node_(node) {}
+  explicit Coordinator(FakeNode& node) : node_(node) {}
+
+  grpc::Status Lead(grpc::ServerContext* context, LeadStream stream) override {
+    v1::LeadRequest first;
+    return stream->Read(&first) ? node_.lead.Run(context, first, stream) : grpc::Status::CANCELLED;
+  }
 
   grpc::Status WatchOwners(grpc::ServerContext* context, const v1::WatchOwnersRequest* request,
                            grpc::ServerWriter<v1::WatchOwnersResponse>* writer) override {
@@ -164,7 +169,7 @@ class FakeNode::Lead : public v1::LeadService::Service {
 FakeNode::FakeNode()
     : log_(std::make_unique<Log>(*this)),
       admin_(std::make_unique<Admin>(*this)),
-      lead_(std::make_unique<Lead>(*this)) {
+      lead_(std::make_unique<Coordinator>(*this)) {
   SetAnswer(probe, ClusterOf());
   init_producer.Always(
       [id = std::make_shared<std::atomic<int64_t>>(100)](

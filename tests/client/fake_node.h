@@ -1,5 +1,5 @@
 // FakeNode: a gRPC server on 127.0.0.1 whose answers a test scripts. It serves LogService,
-// AdminService and WatchOwners. A call without a script gets UNIMPLEMENTED, without our ErrorInfo.
+// AdminService and LeadService. A call without a script gets UNIMPLEMENTED, without our ErrorInfo.
 // InitProducer needs no script: it gives each caller a new id. Neither do probes: all nodes show
 // one cluster.
 //
@@ -86,6 +86,7 @@ class Script {
 };
 
 using TailWriter = grpc::ServerWriter<v1::TailResponse>*;
+using LeadStream = grpc::ServerReaderWriter<v1::LeadResponse, v1::LeadRequest>*;
 using TailManyStream = grpc::ServerReaderWriter<v1::TailManyResponse, v1::TailManyRequest>*;
 
 class FakeNode {
@@ -107,6 +108,8 @@ class FakeNode {
   Script<v1::TailRequest, TailWriter> tail;
   // Gets each request of TailMany. A status other than OK ends the stream.
   Script<v1::TailManyRequest, TailManyStream> tail_many;
+  // Gets the first message of each stream.
+  Script<v1::LeadRequest, LeadStream> lead;
   Script<v1::WatchOwnersRequest, grpc::ServerWriter<v1::WatchOwnersResponse>*> watch_owners;
   Script<v1::ReadRequest, v1::ReadResponse*> read;
   // Gets the first message of each upload.
@@ -136,11 +139,11 @@ class FakeNode {
  private:
   class Log;
   class Admin;
-  class Lead;
+  class Coordinator;
 
   const std::unique_ptr<Log> log_;
   const std::unique_ptr<Admin> admin_;
-  const std::unique_ptr<Lead> lead_;
+  const std::unique_ptr<Coordinator> lead_;
   std::unique_ptr<grpc::Server> server_;
   std::string address_;
 };
