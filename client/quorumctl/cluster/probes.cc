@@ -9,11 +9,13 @@
 #include <algorithm>
 #include <chrono>
 #include <list>
+#include <map>
 #include <memory>
 #include <utility>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/numbers.h"
+#include "client/cluster_identity.h"
 #include "client/grpc_time.h"
 #include "client/quorumctl/cli/node_views.h"
 #include "grpc/health/v1/health.grpc.pb.h"
@@ -54,20 +56,37 @@ std::shared_ptr<grpc::Channel> FreshChannel(const std::string& address, Credenti
   return MakeChannel(address, credentials, arguments);
 }
 
+// A node that cannot tell, or that denies the call, passes. Otherwise a rolling restart that
+// replaces a disk or enables ACLs would wait for its own nodes.
+bool LeadsToOtherCluster(const std::shared_ptr<grpc::Channel>& channel,
+                         const ClusterDescription& cluster) {
+  grpc::ClientContext context;
+  context.set_deadline(TimeSpan(std::chrono::seconds(kProbeSeconds)));
+  v1::DescribeClusterRequest request;
+  request.set_no_forward(true);
+  ClusterDescription answer;
+  ClusterIdentity identity;
+  identity.Note(cluster);
+  return v1::AdminService::NewStub(channel)->DescribeCluster(&context, request, &answer).ok() &&
+         identity.Compare(answer) == ClusterIdentity::Match::kOther;
+}
+
 }  // namespace
 
 Neighbourhood AskNeighbours(const ClusterDescription& cluster, int32_t self,
                             const ClientOptions& options) {
   grpc::CompletionQueue queue;
   std::list<HealthQuestion> questions;
+  std::map<int32_t, std::shared_ptr<grpc::Channel>> channels;
   Neighbourhood around;
   Neighbours& neighbours = around.states;
   for (const ClusterDescription::Node& node : cluster.nodes()) {
     if (node.node_id() == self || node.drained()) continue;
     neighbours[node.node_id()] = node.endpoints().empty() ? Neighbour::kDown : Neighbour::kStays;
     if (node.endpoints().empty()) continue;
-    const auto stub =
-        Health::NewStub(FreshChannel(AddressOf(node, options.direct), options.credentials.get()));
+    channels[node.node_id()] =
+        FreshChannel(AddressOf(node, options.direct), options.credentials.get());
+    const auto stub = Health::NewStub(channels[node.node_id()]);
     for (const auto& [stage, name] : {std::pair(Neighbour::kStays, "no-stop-authorized"),
                                       std::pair(Neighbour::kWantsToStop, "no-stop-wanted"),
                                       std::pair(Neighbour::kStops, "no-stop-begun")}) {
@@ -93,6 +112,11 @@ Neighbourhood AskNeighbours(const ClusterDescription& cluster, int32_t self,
       around.unauthorized.insert(question.node);
     }
   }
+  for (const auto& [node, channel] : channels) {
+    Neighbour& state = neighbours[node];
+    if (state != Neighbour::kDown && LeadsToOtherCluster(channel, cluster))
+      state = Neighbour::kDown;
+  }
   return around;
 }
 
@@ -108,8 +132,10 @@ Noticed SetStopNotice(const std::string& http, const std::string& stage) {
   return NobodyRunsAt({http}) ? Noticed::kRefused : Noticed::kSilent;
 }
 
-Noticed CallStopNotice(const std::string& address, int32_t node, const std::string& stage,
-                       const ClientOptions& options) {
+Noticed CallStopNotice(const ClusterDescription& cluster, const std::string& address, int32_t node,
+                       const std::string& stage, const ClientOptions& options) {
+  const auto channel = FreshChannel(address, options.credentials.get());
+  if (LeadsToOtherCluster(channel, cluster)) return Noticed::kSilent;
   v1::SetStopNoticeRequest request;
   request.set_node_id(node);
   auto parsed = v1::SetStopNoticeRequest::STAGE_UNSPECIFIED;
@@ -118,7 +144,7 @@ Noticed CallStopNotice(const std::string& address, int32_t node, const std::stri
   grpc::ClientContext context;
   context.set_deadline(TimeSpan(std::chrono::seconds(kProbeSeconds)));
   v1::SetStopNoticeResponse response;
-  const auto stub = v1::AdminService::NewStub(FreshChannel(address, options.credentials.get()));
+  const auto stub = v1::AdminService::NewStub(channel);
   const grpc::StatusCode code = stub->SetStopNotice(&context, request, &response).error_code();
   if (code == grpc::StatusCode::OK) return Noticed::kYes;
   if (code == grpc::StatusCode::PERMISSION_DENIED) return Noticed::kDenied;

@@ -1,5 +1,8 @@
-// Probes: questions to single addresses, for which the client library is the wrong tool, because it
-// turns to another node after a failure.
+// Probes: calls to single addresses. The client library is the wrong tool for them, because it
+// fails over to another node.
+//
+// An advertised address may lead to another cluster, for example behind a tunnel. Its node counts
+// as down and gets no stop notice.
 //
 // Thread: the main thread.
 
@@ -16,7 +19,7 @@ namespace quorum::client::quorumctl {
 
 // Asks all nodes at the same time for their stop notices (service/server/health/stop_notice.h).
 // Leaves out `self` and the drained nodes. With `direct` it uses the peer ports, because the caller
-// is then usually a node, which has no grant on a client port.
+// is then usually a node, which has no role on a client port.
 Neighbourhood AskNeighbours(const ClusterDescription& cluster, int32_t self,
                             const ClientOptions& options);
 
@@ -24,7 +27,7 @@ Neighbourhood AskNeighbours(const ClusterDescription& cluster, int32_t self,
 enum class Noticed { kYes, kUnsupported, kDenied, kRefused, kSilent };
 Noticed SetStopNotice(const std::string& http, const std::string& stage);
 // The same with the call SetStopNotice, which a secured node authorizes.
-Noticed CallStopNotice(const std::string& address, int32_t node, const std::string& stage,
-                       const ClientOptions& options);
+Noticed CallStopNotice(const ClusterDescription& cluster, const std::string& address, int32_t node,
+                       const std::string& stage, const ClientOptions& options);
 
 }  // namespace quorum::client::quorumctl
