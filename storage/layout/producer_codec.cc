@@ -1,144 +1,96 @@
 #include "storage/layout/producer_codec.h"
 
 #include <cstdint>
-#include <limits>
+#include <optional>
 
+#include "quorum/storage/v1/storage.pb.h"
 #include "service/base/log/snapshot_codec.h"
-#include "service/base/wire.h"
 
 namespace quorum::storage {
 namespace {
 
-// Reads a number in [0, max]. False if the field holds no such number.
-template <typename T>
-bool TakeNumber(const wire::Field& field, T max, T* number) {
-  if (field.type != wire::Type::kVarint || field.value > static_cast<uint64_t>(max)) return false;
-  *number = static_cast<T>(field.value);
-  return true;
-}
+bool IsOffset(int64_t offset) { return offset >= 0 && offset <= kOffsetLimit.value(); }
 
-bool TakeOffset(const wire::Field& field, Offset* offset) {
-  int64_t value = 0;
-  if (!TakeNumber(field, kOffsetLimit.value(), &value)) return false;
-  *offset = Offset(value);
-  return true;
-}
+bool IsSequence(int64_t sequence) { return sequence >= 0 && sequence <= kSequenceLimit; }
 
-constexpr int32_t kEpochMax = std::numeric_limits<int32_t>::max();
-constexpr int64_t kNumberMax = std::numeric_limits<int64_t>::max();
-
-std::string EncodeBatch(const ProducerBatch& batch) {
-  std::string out;
-  wire::AddSignedVarint(1, batch.epoch, &out);
-  wire::AddSignedVarint(2, batch.base_sequence, &out);
-  wire::AddVarint(3, batch.record_count, &out);
-  wire::AddSignedVarint(4, batch.base_offset.value(), &out);
-  return out;
-}
-
-bool TakeBatchField(const wire::Field& field, ProducerBatch* batch) {
-  switch (field.number) {
-    case 1:
-      return TakeNumber(field, kEpochMax, &batch->epoch);
-    case 2:
-      return TakeNumber(field, kSequenceLimit, &batch->base_sequence);
-    case 3:
-      return TakeNumber(field, std::numeric_limits<uint32_t>::max(), &batch->record_count);
-    case 4:
-      return TakeOffset(field, &batch->base_offset);
-    default:
-      return false;
+std::optional<ProducerState> ProducerOf(const v1::ProducerState& message) {
+  if (message.epoch() < 0 || !IsSequence(message.next_sequence()) ||
+      message.name().size() > kProducerNameMax || !IsOffset(message.last_offset()) ||
+      message.last_timestamp_ms() < 0) {
+    return std::nullopt;
   }
+  ProducerState producer;
+  producer.epoch = message.epoch();
+  producer.next_sequence = message.next_sequence();
+  producer.name = message.name();
+  producer.last_offset = Offset(message.last_offset());
+  producer.last_timestamp_ms = message.last_timestamp_ms();
+  for (const v1::ProducerBatch& batch : message.batches()) {
+    if (batch.epoch() < 0 || !IsSequence(batch.base_sequence()) || batch.record_count() == 0 ||
+        !IsOffset(batch.base_offset()) || producer.batches.size() == kProducerBatchesMax) {
+      return std::nullopt;
+    }
+    producer.batches.push_back(
+        {batch.epoch(), batch.base_sequence(), batch.record_count(), Offset(batch.base_offset())});
+  }
+  if (message.has_grant()) {
+    producer.grant = DecodeGrant(message.grant());
+    if (!producer.grant.has_value() || producer.name.empty()) return std::nullopt;
+  }
+  return producer;
 }
 
-bool DecodeBatch(const wire::Field& batch_field, ProducerBatch* batch) {
-  if (batch_field.type != wire::Type::kLengthDelimited) return false;
-  wire::Reader reader(batch_field.content);
-  wire::Field field;
-  while (reader.Next(&field)) {
-    if (!TakeBatchField(field, batch)) return false;
+std::optional<ProducerSummary> SummaryOf(const v1::ProducerSummary& message) {
+  if (!IsOffset(message.offset()) || !IsOffset(message.data_end()) || message.timestamp_ms() < 0 ||
+      message.log_bytes() > uint64_t{INT64_MAX} ||
+      (message.has_log_bytes() && !message.has_digest())) {
+    return std::nullopt;
   }
-  return reader.ok() && batch->record_count >= 1;
-}
-
-bool TakeProducerField(const wire::Field& field, ProducerState* producer) {
-  switch (field.number) {
-    case 1:
-      return TakeNumber(field, kEpochMax, &producer->epoch);
-    case 2:
-      return TakeNumber(field, kSequenceLimit, &producer->next_sequence);
-    case 3:
-      producer->name = std::string(field.content);
-      return field.type == wire::Type::kLengthDelimited && field.content.size() <= kProducerNameMax;
-    case 4:
-      return TakeOffset(field, &producer->last_offset);
-    case 5:
-      return TakeNumber(field, kNumberMax, &producer->last_timestamp_ms);
-    case 6:
-      return DecodeBatch(field, &producer->batches.emplace_back()) &&
-             producer->batches.size() <= kProducerBatchesMax;
-    case 7:
-      producer->grant = DecodeGrant(field.content);
-      return producer->grant.has_value() && !producer->name.empty();
-    default:
-      return false;
-  }
-}
-
-bool TakeSummaryField(const wire::Field& field, ProducerSummary* summary) {
-  switch (field.number) {
-    case 1:
-      return TakeOffset(field, &summary->offset);
-    case 2:
-      return TakeOffset(field, &summary->data_end);
-    case 3:
-      return TakeNumber(field, kNumberMax, &summary->timestamp_ms);
-    case 4:
-      summary->digest = field.value;
-      return field.type == wire::Type::kFixed64;
-    case 5:
-      return summary->digest.has_value() &&
-             TakeNumber(field, uint64_t{kNumberMax}, &summary->bytes);
-    default:
-      return false;
-  }
+  ProducerSummary summary{Offset(message.offset()), Offset(message.data_end()),
+                          message.timestamp_ms(), std::nullopt, message.log_bytes()};
+  if (message.has_digest()) summary.digest = message.digest();
+  return summary;
 }
 
 }  // namespace
 
 std::string EncodeProducer(ValuePlace place, const ProducerState& producer) {
-  std::string payload;
-  wire::AddSignedVarint(1, producer.epoch, &payload);
-  wire::AddSignedVarint(2, producer.next_sequence, &payload);
-  if (!producer.name.empty()) wire::AddBytes(3, producer.name, &payload);
-  wire::AddSignedVarint(4, producer.last_offset.value(), &payload);
-  wire::AddSignedVarint(5, producer.last_timestamp_ms, &payload);
+  v1::ProducerState message;
+  message.set_epoch(producer.epoch);
+  message.set_next_sequence(producer.next_sequence);
+  message.set_name(producer.name);
+  message.set_last_offset(producer.last_offset.value());
+  message.set_last_timestamp_ms(producer.last_timestamp_ms);
   for (const ProducerBatch& batch : producer.batches) {
-    wire::AddBytes(6, EncodeBatch(batch), &payload);
+    v1::ProducerBatch* stored = message.add_batches();
+    stored->set_epoch(batch.epoch);
+    stored->set_base_sequence(batch.base_sequence);
+    stored->set_record_count(batch.record_count);
+    stored->set_base_offset(batch.base_offset.value());
   }
-  if (producer.grant.has_value()) wire::AddBytes(7, EncodeGrant(*producer.grant), &payload);
-  return SealValue(place, payload);
+  if (producer.grant.has_value()) message.set_grant(EncodeGrant(*producer.grant));
+  return SealValue(place, message.SerializeAsString());
 }
 
 absl::StatusOr<ProducerState> DecodeProducer(ValuePlace place, absl::string_view value) {
-  return DecodeFields<ProducerState>(place, value, TakeProducerField);
+  return DecodeMessage(place, value, ProducerOf);
 }
 
 std::string EncodeProducerSummary(ValuePlace place, const ProducerSummary& summary) {
-  std::string payload;
-  wire::AddSignedVarint(1, summary.offset.value(), &payload);
-  wire::AddSignedVarint(2, summary.data_end.value(), &payload);
-  wire::AddSignedVarint(3, summary.timestamp_ms, &payload);
+  v1::ProducerSummary message;
+  message.set_offset(summary.offset.value());
+  message.set_data_end(summary.data_end.value());
+  message.set_timestamp_ms(summary.timestamp_ms);
   // A program of format level 0 refuses these fields. No log has a digest at that level.
   if (summary.digest.has_value()) {
-    wire::AddFixed64(4, *summary.digest, &payload);
-    wire::AddVarint(5, summary.bytes, &payload);
+    message.set_digest(*summary.digest);
+    message.set_log_bytes(summary.bytes);
   }
-  return SealValue(place, payload);
+  return SealValue(place, message.SerializeAsString());
 }
 
 absl::StatusOr<ProducerSummary> DecodeProducerSummary(ValuePlace place, absl::string_view value) {
-  return DecodeFields<ProducerSummary>(place, value, TakeSummaryField);
+  return DecodeMessage(place, value, SummaryOf);
 }
 
 }  // namespace quorum::storage

@@ -1,6 +1,5 @@
-// The values of the column family `producers`, wrapped and encoded by hand like every other value
-// (value_codec.h). Decode functions return DATA_LOSS for damage and UNIMPLEMENTED for an unknown
-// version.
+// The values of the column family `producers`, wrapped like every other value (value_codec.h).
+// Decode functions return DATA_LOSS for damage and UNIMPLEMENTED for an unknown version.
 //
 // Thread: pure functions.
 

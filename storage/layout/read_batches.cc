@@ -23,10 +23,8 @@ void SeekToHolder(PartitionId partition, Offset from, Cursor* cursor) {
 // A read that has found nothing may lie above the log end, or below the start.
 absl::Status CheckNotTrimmed(const Image& image, const ReadRequest& request) {
   const std::string key = ReplicaKeyOf(request.partition, ReplicaField::kLogStart);
-  std::string value;
-  const absl::Status found = image.Get(ColumnFamily::kDefault, key, &value);
-  if (!found.ok()) return absl::IsNotFound(found) ? absl::OkStatus() : found;
-  const absl::StatusOr<LogStart> start = DecodeReplicaStart({ColumnFamily::kDefault, key}, value);
+  const auto start = ReadValue(image, {ColumnFamily::kDefault, key}, DecodeReplicaStart);
+  if (absl::IsNotFound(start.status())) return absl::OkStatus();
   if (!start.ok() || request.from >= start->point().offset) return start.status();
   return absl::DataLossError(absl::StrCat("Offset ", request.from.value(),
                                           " lies below the log start ",

@@ -35,13 +35,10 @@ std::string Name(PartitionId partition) {
 template <typename T, typename Decode>
 std::optional<FatalError> ReadRecord(const Image& image, absl::string_view key, Decode decode,
                                      T* result) {
-  std::string value;
-  const absl::Status found = image.Get(ColumnFamily::kDefault, key, &value);
-  if (absl::IsNotFound(found)) {
+  auto decoded = ReadValue(image, {ColumnFamily::kDefault, key}, decode);
+  if (absl::IsNotFound(decoded.status())) {
     return DamageError(kCorrupt, absl::StrCat("The node record ", key.substr(1), " is missing."));
   }
-  if (!found.ok()) return ErrorOfStatus(found);
-  auto decoded = decode(ValuePlace{ColumnFamily::kDefault, key}, value);
   if (!decoded.ok()) return ErrorOfStatus(decoded.status());
   *result = *std::move(decoded);
   return std::nullopt;
@@ -49,14 +46,9 @@ std::optional<FatalError> ReadRecord(const Image& image, absl::string_view key, 
 
 // Only a founder has the record, and only if its program knew format level 2.
 std::optional<FatalError> ReadFoundingLevel(const Image& image, uint32_t* result) {
-  *result = 0;
-  std::string value;
-  if (absl::IsNotFound(image.Get(ColumnFamily::kDefault, kFoundingLevelKey, &value))) {
-    return std::nullopt;
-  }
-  int64_t level = 0;
-  if (auto error = ReadRecord(image, kFoundingLevelKey, DecodeNumber, &level)) return error;
-  *result = static_cast<uint32_t>(level);
+  const auto level = ReadValue(image, {ColumnFamily::kDefault, kFoundingLevelKey}, DecodeNumber);
+  if (!level.ok() && !absl::IsNotFound(level.status())) return ErrorOfStatus(level.status());
+  *result = static_cast<uint32_t>(level.value_or(0));
   return std::nullopt;
 }
 

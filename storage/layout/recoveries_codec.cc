@@ -1,11 +1,10 @@
 #include "storage/layout/recoveries_codec.h"
 
-#include <cstdint>
-#include <string>
 #include <utility>
 
-#include "service/base/log/field_sequence.h"
-#include "service/base/log/voter_codec.h"
+#include "quorum/storage/v1/storage.pb.h"
+#include "service/base/check.h"
+#include "service/base/cluster/key_message.h"
 #include "storage/layout/key_codec.h"
 #include "storage/layout/value_codec.h"
 
@@ -14,50 +13,42 @@ namespace {
 
 constexpr ValuePlace kPlace{ColumnFamily::kDefault, kRecoveriesKey};
 
-std::string EncodePartition(const ReportedPartition& partition) {
-  std::string out;
-  wire::AddUnlessZero(1, partition.partition.topic.value(), &out);
-  wire::AddUnlessZero(2, partition.partition.index, &out);
-  wire::AddUnlessZero(3, partition.recovered_in.value(), &out);
-  for (const ReplicaKey& key : partition.voters) wire::AddBytes(4, EncodeVoterKey(key), &out);
-  return out;
-}
-
-std::optional<ReportedPartition> DecodePartition(absl::string_view bytes) {
-  wire::FieldSequence fields(bytes);
-  ReportedPartition partition;
-  partition.partition.topic = TopicId(fields.Number<uint64_t>(1));
-  partition.partition.index = fields.Number<uint32_t>(2);
-  partition.recovered_in = Epoch(fields.Number(3, kEpochLimit.value() - 1));
-  while (const auto key = fields.Message(4, DecodeVoterKey)) partition.voters.push_back(*key);
-  if (!fields.Finished()) return std::nullopt;
-  return partition;
+std::optional<RecoveryReport> ReportOf(const v1::Recoveries& message) {
+  RecoveryReport report;
+  if (!LoadKeys(message.lost(), &report.lost)) return std::nullopt;
+  for (const v1::Recoveries::Partition& stored : message.partitions()) {
+    ReportedPartition& partition = report.partitions.emplace_back();
+    partition.partition = PartitionId{TopicId(stored.topic_id()), stored.index()};
+    partition.recovered_in = Epoch(stored.epoch());
+    if (stored.epoch() < 0 || partition.recovered_in >= kEpochLimit) return std::nullopt;
+    if (!LoadKeys(stored.old_voters(), &partition.voters)) return std::nullopt;
+  }
+  return report;
 }
 
 }  // namespace
 
 void EncodeRecoveries(const RecoveryReport& recoveries, OperationSink* sink) {
-  std::string payload;
-  for (const ReplicaKey& lost : recoveries.lost) wire::AddBytes(1, EncodeVoterKey(lost), &payload);
+  v1::Recoveries message;
+  for (const ReplicaKey& lost : recoveries.lost) StoreKey(lost, message.add_lost());
   for (const ReportedPartition& partition : recoveries.partitions) {
-    wire::AddBytes(2, EncodePartition(partition), &payload);
+    v1::Recoveries::Partition* stored = message.add_partitions();
+    stored->set_topic_id(partition.partition.topic.value());
+    stored->set_index(partition.partition.index);
+    stored->set_epoch(partition.recovered_in.value());
+    for (const ReplicaKey& key : partition.voters) StoreKey(key, stored->add_old_voters());
   }
-  sink->Put(kPlace.family, kPlace.key, SealValue(kPlace, payload));
+  CHECK(ReportOf(message).has_value());
+  sink->Put(kPlace.family, kPlace.key, SealValue(kPlace, message.SerializeAsString()));
 }
 
 std::optional<FatalError> ReadRecoveries(const Image& image, RecoveryReport* recoveries) {
-  std::string value;
-  const absl::Status found = image.Get(kPlace.family, kPlace.key, &value);
-  if (absl::IsNotFound(found)) return std::nullopt;
-  if (!found.ok()) return ErrorOfStatus(found);
-  const absl::StatusOr<std::string> payload = OpenValue(kPlace, value);
-  if (!payload.ok()) return ErrorOfStatus(payload.status());
-  wire::FieldSequence fields(*payload);
-  while (const auto lost = fields.Message(1, DecodeVoterKey)) recoveries->lost.push_back(*lost);
-  while (auto partition = fields.Message(2, DecodePartition)) {
-    recoveries->partitions.push_back(*std::move(partition));
-  }
-  if (!fields.Finished()) return ErrorOfStatus(Malformed(kPlace));
+  auto read = ReadValue(image, kPlace, [](ValuePlace place, absl::string_view value) {
+    return DecodeMessage(place, value, ReportOf);
+  });
+  if (absl::IsNotFound(read.status())) return std::nullopt;
+  if (!read.ok()) return ErrorOfStatus(read.status());
+  *recoveries = *std::move(read);
   return std::nullopt;
 }
 

@@ -6,14 +6,17 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "quorum/storage/v1/storage.pb.h"
+#include "service/base/check.h"
+#include "service/base/cluster/key_message.h"
 #include "service/base/log/field_sequence.h"
-#include "service/base/log/voter_codec.h"
 #include "service/base/wire.h"
 #include "storage/layout/key_codec.h"
 
 namespace quorum::storage {
 namespace {
 
+// By hand, because the generated class would omit the zeros.
 std::string EncodeStart(const PastStart& start) {
   std::string out;
   wire::AddVarint(1, start.id.number.value(), &out);
@@ -27,53 +30,41 @@ std::string EncodeStart(const HeardStart& start) {
   return EncodeStart(PastStart{start.id, start.write, false});
 }
 
-// False if the encoder above cannot have written it.
-bool DecodeStart(const wire::Field& outer, PastStart* start) {
-  if (outer.type != wire::Type::kLengthDelimited) return false;
-  wire::Reader reader(outer.content);
-  wire::Field field;
-  while (reader.Next(&field)) {
-    if (field.number == 2 && field.type == wire::Type::kFixed64) {
-      start->id.nonce = field.value;
-      continue;
-    }
-    if (field.type != wire::Type::kVarint) return false;
-    if (field.number == 1) {
-      start->id.number = Incarnation(field.value);
-    } else if (field.number == 3) {
-      start->last_write = field.value;
-    } else if (field.number == 4) {
-      start->registered = field.value != 0;
-    } else {
-      return false;
-    }
-  }
-  return reader.ok();
-}
-
-bool TakeOwnField(const wire::Field& field, OwnStarts* own) {
-  return field.number == 1 && DecodeStart(field, &own->chain.past.emplace_back());
-}
-
-bool TakeDirectoryField(const wire::Field& field, DirectoryStarts* starts) {
+std::optional<PastStart> ParseStart(absl::string_view bytes) {
+  wire::FieldSequence fields(bytes);
   PastStart start;
-  if (!DecodeStart(field, &start)) return false;
-  switch (field.number) {
-    case 1:
-      starts->registered = HeardStart{start.id, start.last_write};
-      return true;
-    case 2:
-      starts->newer = HeardStart{start.id, start.last_write};
-      return true;
-    case 3:
-      starts->newer_follows = start.id;
-      return true;
-    case 4:
-      starts->refused.push_back(start.id);
-      return true;
-    default:
-      return false;
+  start.id.number = Incarnation(fields.Number<uint64_t>(1));
+  start.id.nonce = fields.Fixed64(2).value_or(0);
+  start.last_write = fields.Number<uint64_t>(3);
+  start.registered = fields.Number<bool>(4);
+  if (!fields.Finished()) return std::nullopt;
+  return start;
+}
+
+std::optional<OwnStarts> ParseOwnStarts(absl::string_view bytes) {
+  wire::FieldSequence fields(bytes);
+  std::vector<PastStart> starts = fields.Messages(1, ParseStart);
+  if (!fields.Finished()) return std::nullopt;
+  if (starts.empty()) return OwnStarts();
+  const PastStart present = starts.back();
+  if (present.id.number == Incarnation(0)) return std::nullopt;
+  starts.pop_back();
+  return OwnStarts{StartChain{std::move(starts), present.id}, present.registered};
+}
+
+std::optional<DirectoryStarts> ParseDirectoryStarts(absl::string_view bytes) {
+  wire::FieldSequence fields(bytes);
+  DirectoryStarts starts;
+  if (const auto start = fields.Message(1, ParseStart)) {
+    starts.registered = HeardStart{start->id, start->last_write};
   }
+  if (const auto start = fields.Message(2, ParseStart)) {
+    starts.newer = HeardStart{start->id, start->last_write};
+  }
+  if (const auto start = fields.Message(3, ParseStart)) starts.newer_follows = start->id;
+  while (const auto start = fields.Message(4, ParseStart)) starts.refused.push_back(start->id);
+  if (!fields.Finished()) return std::nullopt;
+  return starts;
 }
 
 std::string DirectoryStartsKey(const DirectoryId& directory) {
@@ -100,24 +91,28 @@ std::optional<FatalError> ReadOthersStarts(const Image& image, StoredStarts* res
 
 constexpr ValuePlace kRefusedByPlace{ColumnFamily::kDefault, kRefusedByKey};
 
+std::optional<std::set<ReplicaKey>> RefusersOf(const v1::RefusedBy& message) {
+  std::vector<ReplicaKey> voters;
+  if (!LoadKeys(message.voters(), &voters)) return std::nullopt;
+  return std::set<ReplicaKey>(voters.begin(), voters.end());
+}
+
 void EncodeRefusedBy(const std::set<ReplicaKey>& voters, OperationSink* sink) {
   const ValuePlace place = kRefusedByPlace;
   if (voters.empty()) return sink->Delete(place.family, place.key);
-  std::string payload;
-  for (const ReplicaKey& voter : voters) wire::AddBytes(1, EncodeVoterKey(voter), &payload);
-  sink->Put(place.family, place.key, SealValue(place, payload));
+  v1::RefusedBy message;
+  for (const ReplicaKey& voter : voters) StoreKey(voter, message.add_voters());
+  CHECK(RefusersOf(message).has_value());
+  sink->Put(place.family, place.key, SealValue(place, message.SerializeAsString()));
 }
 
 std::optional<FatalError> ReadRefusedBy(const Image& image, std::set<ReplicaKey>* voters) {
-  std::string value;
-  const absl::Status found = image.Get(kRefusedByPlace.family, kRefusedByPlace.key, &value);
-  if (absl::IsNotFound(found)) return std::nullopt;
-  if (!found.ok()) return ErrorOfStatus(found);
-  const absl::StatusOr<std::string> payload = OpenValue(kRefusedByPlace, value);
-  if (!payload.ok()) return ErrorOfStatus(payload.status());
-  wire::FieldSequence fields(*payload);
-  while (const auto voter = fields.Message(1, DecodeVoterKey)) voters->insert(*voter);
-  if (!fields.Finished()) return ErrorOfStatus(Malformed(kRefusedByPlace));
+  auto read = ReadValue(image, kRefusedByPlace, [](ValuePlace place, absl::string_view value) {
+    return DecodeMessage(place, value, RefusersOf);
+  });
+  if (absl::IsNotFound(read.status())) return std::nullopt;
+  if (!read.ok()) return ErrorOfStatus(read.status());
+  *voters = *std::move(read);
   return std::nullopt;
 }
 
@@ -134,13 +129,7 @@ std::string EncodeOwnStarts(ValuePlace place, const OwnStarts& own) {
 }
 
 absl::StatusOr<OwnStarts> DecodeOwnStarts(ValuePlace place, absl::string_view value) {
-  absl::StatusOr<OwnStarts> own = DecodeFields<OwnStarts>(place, value, TakeOwnField);
-  if (!own.ok() || own->chain.past.empty()) return own;
-  own->chain.present = own->chain.past.back().id;
-  if (own->chain.present.number == Incarnation(0)) return Malformed(place);
-  own->registered = own->chain.past.back().registered;
-  own->chain.past.pop_back();
-  return own;
+  return DecodeValue<OwnStarts>(place, value, ParseOwnStarts);
 }
 
 std::string EncodeDirectoryStarts(ValuePlace place, const DirectoryStarts& starts) {
@@ -159,7 +148,7 @@ std::string EncodeDirectoryStarts(ValuePlace place, const DirectoryStarts& start
 }
 
 absl::StatusOr<DirectoryStarts> DecodeDirectoryStarts(ValuePlace place, absl::string_view value) {
-  return DecodeFields<DirectoryStarts>(place, value, TakeDirectoryField);
+  return DecodeValue<DirectoryStarts>(place, value, ParseDirectoryStarts);
 }
 
 void EncodeOwnStarts(const OwnStarts& own, OperationSink* sink) {
@@ -182,9 +171,8 @@ std::optional<FatalError> ReadStarts(const Image& image, uint32_t format_level,
                                      Incarnation incarnation, StoredStarts* result) {
   if (auto error = ReadOthersStarts(image, result)) return error;
   if (auto error = ReadRefusedBy(image, &result->refused_by)) return error;
-  std::string value;
-  const absl::Status found = image.Get(ColumnFamily::kDefault, kStartChainKey, &value);
-  if (absl::IsNotFound(found)) {
+  auto own = ReadValue(image, {ColumnFamily::kDefault, kStartChainKey}, DecodeOwnStarts);
+  if (absl::IsNotFound(own.status())) {
     // Each program that raises the level or knows the starts of others also writes the chain.
     if (format_level > 0 || !result->others.empty()) {
       return DamageError(kCorrupt, "The node record chain is missing.");
@@ -195,8 +183,6 @@ std::optional<FatalError> ReadStarts(const Image& image, uint32_t format_level,
     result->own_registered = incarnation > Incarnation(0);
     return std::nullopt;
   }
-  if (!found.ok()) return ErrorOfStatus(found);
-  absl::StatusOr<OwnStarts> own = DecodeOwnStarts({ColumnFamily::kDefault, kStartChainKey}, value);
   if (!own.ok()) return ErrorOfStatus(own.status());
   result->own = std::move(own->chain);
   result->own_registered = own->registered;

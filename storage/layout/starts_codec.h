@@ -1,6 +1,6 @@
-// The values about starts of data directories (service/base/cluster/known_starts.h), wrapped and
-// encoded by hand like every other value (value_codec.h). Decode functions return DATA_LOSS for
-// damage and UNIMPLEMENTED for an unknown version.
+// The values about starts of data directories (service/base/cluster/known_starts.h), wrapped like
+// every other value (value_codec.h). Decode functions return DATA_LOSS for damage and UNIMPLEMENTED
+// for an unknown version.
 //
 // Thread: pure functions.
 

@@ -9,7 +9,9 @@
 #include "service/base/crc32c.h"
 #include "service/base/format_level.h"
 #include "service/base/little_endian.h"
+#include "service/base/log/field_sequence.h"
 #include "service/base/log/snapshot_codec.h"
+#include "service/base/wire.h"
 
 namespace quorum::storage {
 namespace {
@@ -45,23 +47,15 @@ std::string EncodeReplicaKey(const ReplicaKey& key) {
   return out;
 }
 
-// The decoders of payload parts return false if no encoder here can have written the bytes.
-bool DecodeReplicaKey(absl::string_view bytes, ReplicaKey* key) {
-  wire::Reader reader(bytes);
-  wire::Field field;
-  while (reader.Next(&field)) {
-    if (field.number == 1 && field.type == wire::Type::kVarint) {
-      if (field.value > INT32_MAX) return false;
-      key->id = NodeId(static_cast<int32_t>(field.value));
-    } else if (field.number == 2 && field.type == wire::Type::kFixed64) {
-      key->directory.high = field.value;
-    } else if (field.number == 3 && field.type == wire::Type::kFixed64) {
-      key->directory.low = field.value;
-    } else {
-      return false;
-    }
-  }
-  return reader.ok() && !key->directory.IsZero();
+// The Parse functions return nothing if no encoder here can have written the bytes.
+std::optional<ReplicaKey> ParseStoredKey(absl::string_view bytes) {
+  wire::FieldSequence fields(bytes);
+  ReplicaKey key;
+  key.id = NodeId(fields.Number<int32_t>(1));
+  key.directory.high = fields.Fixed64(2).value_or(0);
+  key.directory.low = fields.Fixed64(3).value_or(0);
+  if (!fields.Finished() || key.directory.IsZero()) return std::nullopt;
+  return key;
 }
 
 std::string EncodeVoterList(const VoterSet& voters) {
@@ -72,161 +66,82 @@ std::string EncodeVoterList(const VoterSet& voters) {
     wire::AddBytes(2, voter.endpoint, &entry);
     wire::AddBytes(1, entry, &out);
   }
-  if (voters.plan_version() > Offset(0)) {
-    wire::AddSignedVarint(2, voters.plan_version().value(), &out);
-  }
+  wire::AddUnlessZero(2, voters.plan_version().value(), &out);
   return out;
 }
 
-bool DecodeVoter(absl::string_view bytes, Voter* voter) {
-  wire::Reader reader(bytes);
-  wire::Field field;
-  bool has_key = false;
-  while (reader.Next(&field)) {
-    if (field.type != wire::Type::kLengthDelimited) return false;
-    if (field.number == 1) {
-      has_key = DecodeReplicaKey(field.content, &voter->key);
-      if (!has_key) return false;
-    } else if (field.number == 2) {
-      voter->endpoint = std::string(field.content);
-    } else {
-      return false;
-    }
-  }
-  return reader.ok() && has_key;
+std::optional<Voter> ParseVoter(absl::string_view bytes) {
+  wire::FieldSequence fields(bytes);
+  const std::optional<ReplicaKey> key = fields.Message(1, ParseStoredKey);
+  const absl::string_view endpoint = fields.Bytes(2).value_or("");
+  if (!fields.Finished() || !key.has_value()) return std::nullopt;
+  return Voter{*key, std::string(endpoint)};
 }
 
-bool DecodeVoterList(absl::string_view bytes, VoterSet* voters) {
-  wire::Reader reader(bytes);
-  wire::Field field;
-  std::vector<Voter> list;
-  Offset version;
-  while (reader.Next(&field)) {
-    if (field.number == 2 && field.type == wire::Type::kVarint) {
-      if (field.value >= static_cast<uint64_t>(kOffsetLimit.value())) return false;
-      version = Offset(static_cast<int64_t>(field.value));
-      continue;
-    }
-    if (field.number != 1 || field.type != wire::Type::kLengthDelimited) return false;
-    Voter voter;
-    if (!DecodeVoter(field.content, &voter)) return false;
-    list.push_back(std::move(voter));
-  }
-  if (!reader.ok() || !VoterSet::IsValid(list)) return false;
-  *voters = VoterSet(std::move(list)).WithPlanVersion(version);
-  return true;
+std::optional<VoterSet> ParseVoterList(absl::string_view bytes) {
+  wire::FieldSequence fields(bytes);
+  std::vector<Voter> voters = fields.Messages(1, ParseVoter);
+  const Offset version = fields.TakeOffset(2);
+  if (!fields.Finished() || !VoterSet::IsValid(voters)) return std::nullopt;
+  return VoterSet(std::move(voters)).WithPlanVersion(version);
 }
 
-bool DecodeElectionField(const wire::Field& field, ElectionState* election,
-                         std::optional<Epoch>* voted_epoch) {
-  if (field.type == wire::Type::kVarint) {
-    const Epoch epoch(static_cast<int64_t>(field.value));
-    if (field.number == 1) {
-      election->epoch = epoch;
-    } else if (field.number == 4) {
-      *voted_epoch = epoch;
-    } else if (field.number == 7 && field.value == 1) {
-      election->superseded = true;
-    } else {
-      return false;
-    }
-    return true;
-  }
-  ReplicaKey key;
-  if (field.type != wire::Type::kLengthDelimited || !DecodeReplicaKey(field.content, &key)) {
-    return false;
-  }
-  if (field.number == 2) {
-    election->leader = key;
-  } else if (field.number == 3) {
-    election->voted = key;
-  } else {
-    return false;
-  }
-  return true;
+std::optional<int64_t> ParseNumber(absl::string_view bytes) {
+  wire::FieldSequence fields(bytes);
+  const std::optional<uint64_t> number = fields.Varint(1, INT64_MAX);
+  if (!fields.Finished() || !number.has_value()) return std::nullopt;
+  return wire::ToSigned(*number);
 }
 
-bool IsEpoch(Epoch epoch) { return epoch >= Epoch(0) && epoch < kEpochLimit; }
-
-// `epoch` is the first of the two fields, and `reader` stands before the second one.
-bool DecodePromise(const wire::Field& epoch, wire::Reader* reader, ElectionState* election) {
-  wire::Field offset;
-  if (!reader->Next(&offset) || offset.number != 6) return false;
-  if (epoch.type != wire::Type::kVarint || offset.type != wire::Type::kVarint) return false;
-  const OffsetAndEpoch end{Offset(static_cast<int64_t>(offset.value)),
-                           Epoch(static_cast<int64_t>(epoch.value))};
-  election->promised_end = end;
-  return IsEpoch(end.epoch) && end.offset >= Offset(0) && end.offset <= kOffsetLimit;
-}
-
-bool DecodeStartPayload(absl::string_view bytes, LogStart* start) {
-  wire::Reader reader(bytes);
-  wire::Field field;
-  if (!reader.Next(&field) || field.number != 1 || field.type != wire::Type::kVarint) return false;
-  const Offset offset(static_cast<int64_t>(field.value));
-  if (reader.Next(&field)) {
-    if (field.number != 2 || field.type != wire::Type::kLengthDelimited) return false;
-    absl::StatusOr<LogStart> decoded = DecodeLogStart(field.content);
-    if (!decoded.ok() || reader.Next(&field)) return false;
-    *start = *std::move(decoded);
-  }
-  return reader.ok() && start->point().offset == offset;
-}
-
-bool DecodeElectionPayload(absl::string_view bytes, ElectionState* election) {
-  wire::Reader reader(bytes);
-  wire::Field field;
-  std::optional<Epoch> voted_epoch;
-  while (reader.Next(&field)) {
-    const bool sound = field.number == 5 ? DecodePromise(field, &reader, election)
-                                         : DecodeElectionField(field, election, &voted_epoch);
-    if (!sound) return false;
-  }
-  if (!reader.ok() || !IsEpoch(election->epoch)) return false;
+std::optional<ElectionState> ParseElection(absl::string_view bytes) {
+  wire::FieldSequence fields(bytes);
+  ElectionState election;
+  election.epoch = fields.TakeEpoch(1);
+  election.leader = fields.Message(2, ParseStoredKey);
+  election.voted = fields.Message(3, ParseStoredKey);
   // A vote always belongs to the epoch of the state. Anything else is damage.
-  if (!election->voted.has_value()) return !voted_epoch.has_value();
-  return voted_epoch == election->epoch;
-}
-
-bool TakeBirthField(const wire::Field& field, BirthRecord* birth) {
-  if (field.number == 1 && field.type == wire::Type::kVarint) {
-    birth->tombstone = field.value != 0;
-    return true;
+  const auto epoch = static_cast<uint64_t>(election.epoch.value());
+  if (election.voted.has_value() && fields.Varint(4) != epoch) return std::nullopt;
+  if (const auto promised = fields.Varint(5, uint64_t{kEpochLimit.value() - 1})) {
+    const std::optional<uint64_t> offset = fields.Varint(6, uint64_t{kOffsetLimit.value()});
+    if (!offset.has_value()) return std::nullopt;
+    election.promised_end =
+        OffsetAndEpoch{Offset(wire::ToSigned(*offset)), Epoch(wire::ToSigned(*promised))};
   }
-  if (field.number != 2 || field.type != wire::Type::kLengthDelimited) return false;
-  return DecodeVoterList(field.content, &birth->initial_voters.emplace());
+  election.superseded = fields.Number<bool>(7);
+  if (!fields.Finished()) return std::nullopt;
+  return election;
 }
 
-bool DecodeIdentityPayload(absl::string_view bytes, NodeIdentity* identity) {
-  wire::Reader reader(bytes);
-  wire::Field field;
-  while (reader.Next(&field)) {
-    if (field.number == 1 && field.type == wire::Type::kLengthDelimited) {
-      identity->cluster_id = std::string(field.content);
-    } else if (field.number == 2 && field.type == wire::Type::kVarint) {
-      if (field.value > INT32_MAX) return false;
-      identity->node = NodeId(static_cast<int32_t>(field.value));
-    } else if (field.number == 3 && field.type == wire::Type::kFixed64) {
-      identity->directory.high = field.value;
-    } else if (field.number == 4 && field.type == wire::Type::kFixed64) {
-      identity->directory.low = field.value;
-    } else if (field.number == 5 && field.type == wire::Type::kVarint) {
-      identity->lanes = static_cast<uint32_t>(field.value);
-    } else {
-      return false;
-    }
-  }
-  return reader.ok() && !identity->directory.IsZero() && identity->lanes >= 1;
+std::optional<BirthRecord> ParseBirth(absl::string_view bytes) {
+  wire::FieldSequence fields(bytes);
+  BirthRecord birth;
+  birth.tombstone = fields.Number<bool>(1);
+  birth.initial_voters = fields.Message(2, ParseVoterList);
+  if (!fields.Finished()) return std::nullopt;
+  return birth;
 }
 
-// Unwraps a value, and decodes its payload with `decode`.
-template <typename T, typename Decode>
-absl::StatusOr<T> DecodeWith(ValuePlace place, absl::string_view value, Decode decode) {
-  absl::StatusOr<std::string> payload = OpenValue(place, value);
-  if (!payload.ok()) return payload.status();
-  T result;
-  if (!decode(*payload, &result)) return Malformed(place);
-  return result;
+std::optional<NodeIdentity> ParseIdentity(absl::string_view bytes) {
+  wire::FieldSequence fields(bytes);
+  NodeIdentity identity;
+  identity.cluster_id = std::string(fields.Bytes(1).value_or(""));
+  identity.node = NodeId(fields.Number<int32_t>(2));
+  identity.directory.high = fields.Fixed64(3).value_or(0);
+  identity.directory.low = fields.Fixed64(4).value_or(0);
+  identity.lanes = fields.Number<uint32_t>(5);
+  if (!fields.Finished() || identity.directory.IsZero() || identity.lanes < 1) return std::nullopt;
+  return identity;
+}
+
+std::optional<LogStart> ParseReplicaStart(absl::string_view bytes) {
+  wire::FieldSequence fields(bytes);
+  const std::optional<uint64_t> offset = fields.Varint(1);
+  const std::optional<absl::string_view> head = fields.Bytes(2);
+  absl::StatusOr<LogStart> start = head.has_value() ? DecodeLogStart(*head) : LogStart();
+  if (!fields.Finished() || !start.ok()) return std::nullopt;
+  if (offset != static_cast<uint64_t>(start->point().offset.value())) return std::nullopt;
+  return *std::move(start);
 }
 
 }  // namespace
@@ -259,15 +174,7 @@ std::string EncodeNumber(ValuePlace place, int64_t number) {
 }
 
 absl::StatusOr<int64_t> DecodeNumber(ValuePlace place, absl::string_view value) {
-  return DecodeWith<int64_t>(place, value, [](absl::string_view payload, int64_t* number) {
-    wire::Reader reader(payload);
-    wire::Field field;
-    if (!reader.Next(&field) || field.number != 1 || field.type != wire::Type::kVarint) {
-      return false;
-    }
-    *number = static_cast<int64_t>(field.value);
-    return *number >= 0 && !reader.Next(&field) && reader.ok();
-  });
+  return DecodeValue<int64_t>(place, value, ParseNumber);
 }
 
 std::string EncodeElection(ValuePlace place, const ElectionState& election) {
@@ -290,7 +197,7 @@ std::string EncodeElection(ValuePlace place, const ElectionState& election) {
 }
 
 absl::StatusOr<ElectionState> DecodeElection(ValuePlace place, absl::string_view value) {
-  return DecodeWith<ElectionState>(place, value, DecodeElectionPayload);
+  return DecodeValue<ElectionState>(place, value, ParseElection);
 }
 
 std::string EncodeVoters(ValuePlace place, const VoterSet& voters) {
@@ -298,7 +205,7 @@ std::string EncodeVoters(ValuePlace place, const VoterSet& voters) {
 }
 
 absl::StatusOr<VoterSet> DecodeVoters(ValuePlace place, absl::string_view value) {
-  return DecodeWith<VoterSet>(place, value, DecodeVoterList);
+  return DecodeValue<VoterSet>(place, value, ParseVoterList);
 }
 
 std::string EncodeBirth(ValuePlace place, const BirthRecord& birth) {
@@ -311,7 +218,7 @@ std::string EncodeBirth(ValuePlace place, const BirthRecord& birth) {
 }
 
 absl::StatusOr<BirthRecord> DecodeBirth(ValuePlace place, absl::string_view value) {
-  return DecodeFields<BirthRecord>(place, value, TakeBirthField);
+  return DecodeValue<BirthRecord>(place, value, ParseBirth);
 }
 
 std::string EncodeIdentity(ValuePlace place, const NodeIdentity& identity) {
@@ -325,7 +232,7 @@ std::string EncodeIdentity(ValuePlace place, const NodeIdentity& identity) {
 }
 
 absl::StatusOr<NodeIdentity> DecodeIdentity(ValuePlace place, absl::string_view value) {
-  return DecodeWith<NodeIdentity>(place, value, DecodeIdentityPayload);
+  return DecodeValue<NodeIdentity>(place, value, ParseIdentity);
 }
 
 std::string EncodeReplicaStart(ValuePlace place, const LogStart& start) {
@@ -338,7 +245,7 @@ std::string EncodeReplicaStart(ValuePlace place, const LogStart& start) {
 }
 
 absl::StatusOr<LogStart> DecodeReplicaStart(ValuePlace place, absl::string_view value) {
-  return DecodeWith<LogStart>(place, value, DecodeStartPayload);
+  return DecodeValue<LogStart>(place, value, ParseReplicaStart);
 }
 
 std::string EncodeFormatLevel(ValuePlace place, uint32_t level) {

@@ -6,9 +6,8 @@
 // flipped bit, and also a value under a wrong key. An unknown version is no damage: a newer program
 // has written the value, and this one refuses the directory without changing it.
 //
-// The messages are encoded by hand. The classes that protobuf generates would accept unknown
-// fields, and would leave out some of the zeros that are on disk. A test (storage_proto_test)
-// compares both encodings.
+// The values of this file are encoded by hand. They hold zeros that the generated classes would
+// omit, or strings that need not be UTF-8 (docs/adr/0060-generated-or-handwritten-codecs.md).
 //
 // Every Decode function returns DATA_LOSS for damage and UNIMPLEMENTED for an unknown version.
 //
@@ -19,6 +18,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
@@ -26,7 +26,6 @@
 #include "service/base/cluster/voter_set.h"
 #include "service/base/ids.h"
 #include "service/base/log/log_start.h"
-#include "service/base/wire.h"
 #include "storage/api/recovery.h"
 #include "storage/layout/image.h"
 
@@ -55,20 +54,37 @@ absl::StatusOr<std::string> OpenValue(ValuePlace place, absl::string_view value)
 // The error of a value whose payload no encoder can have written.
 absl::Status Malformed(ValuePlace place);
 
-// Unwraps a value, and passes each field of its payload to `take_field` together with the result.
-// `take_field` returns false if the field is malformed.
-template <typename T, typename TakeField>
-absl::StatusOr<T> DecodeFields(ValuePlace place, absl::string_view value, TakeField take_field) {
+// Unwraps a value, and decodes its payload with `parse`, which returns nothing if it is malformed.
+template <typename T, typename Parse>
+absl::StatusOr<T> DecodeValue(ValuePlace place, absl::string_view value, Parse parse) {
   const absl::StatusOr<std::string> payload = OpenValue(place, value);
   if (!payload.ok()) return payload.status();
-  T result;
-  wire::Reader reader(*payload);
-  wire::Field field;
-  while (reader.Next(&field)) {
-    if (!take_field(field, &result)) return Malformed(place);
-  }
-  if (!reader.ok()) return Malformed(place);
-  return result;
+  std::optional<T> result = parse(*payload);
+  if (!result.has_value()) return Malformed(place);
+  return *std::move(result);
+}
+
+// The same for a generated message, which `convert` checks. The generated parser accepts unknown
+// and repeated fields, and truncates numbers that exceed their type. So the payload must be exactly
+// the encoding of its known fields.
+template <typename T, typename Message>
+absl::StatusOr<T> DecodeMessage(ValuePlace place, absl::string_view value,
+                                std::optional<T> (*convert)(const Message&)) {
+  return DecodeValue<T>(place, value, [convert](const std::string& payload) -> std::optional<T> {
+    Message message;
+    if (!message.ParseFromString(payload)) return std::nullopt;
+    message.DiscardUnknownFields();
+    if (message.SerializeAsString() != payload) return std::nullopt;
+    return convert(message);
+  });
+}
+
+// Reads a value with one of the Decode functions. NOT_FOUND if the store has none at `place`.
+template <typename Decode>
+auto ReadValue(const Image& image, ValuePlace place, Decode decode) -> decltype(decode(place, "")) {
+  std::string value;
+  if (absl::Status found = image.Get(place.family, place.key, &value); !found.ok()) return found;
+  return decode(place, value);
 }
 
 // For offsets, epochs, the incarnation and the number of the last synced write.

@@ -36,7 +36,7 @@ LAYERS = {
     ],
     "storage/rocksdb/": [
         "service/base/", "storage/api/", "storage/layout/", "storage/directory/",
-        "storage/images/", "storage/rocksdb/", "quorum/storage/",
+        "storage/images/", "storage/rocksdb/",
     ],
     "service/shard/": ["service/base/", "service/raft/", "storage/api/", "service/shard/"],
     "service/controller/": [
@@ -81,7 +81,7 @@ LIBRARIES = {
     ],
     re.compile(r"^google/(protobuf|rpc)/|\.pb\.h$"): [
         "service/base/grpc_version/",
-        "storage/layout/", "storage/rocksdb/", "service/controller/",
+        "storage/layout/", "service/controller/",
         "service/rpc/", "service/frontend/", "service/transport/", "service/server/", "client/",
     ],
     re.compile(r"^rocksdb/"): ["storage/rocksdb/"],

@@ -1,7 +1,6 @@
 #include "service/base/log/control_record.h"
 
 #include <cstdint>
-#include <limits>
 #include <optional>
 #include <string>
 #include <utility>
@@ -13,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "service/base/check.h"
+#include "service/base/log/field_sequence.h"
 #include "service/base/log/point_codec.h"
 #include "service/base/log/voter_codec.h"
 #include "service/base/overloaded.h"
@@ -39,15 +39,15 @@ constexpr uint32_t kOldVotersField = 1;
 constexpr uint32_t kLostField = 2;
 constexpr uint32_t kPlanDigestField = 3;
 
+void AddKeys(uint32_t number, const std::vector<ReplicaKey>& keys, std::string* out) {
+  for (const ReplicaKey& key : keys) wire::AddBytes(number, EncodeVoterKey(key), out);
+}
+
 std::string EncodeLeaderChange(const LeaderChange& change) {
   std::string out;
   wire::AddBytes(kLeaderField, EncodeVoterKey(change.leader), &out);
-  for (const ReplicaKey& key : change.voters) {
-    wire::AddBytes(kVoterKeysField, EncodeVoterKey(key), &out);
-  }
-  for (const ReplicaKey& key : change.granting_voters) {
-    wire::AddBytes(kGrantingKeysField, EncodeVoterKey(key), &out);
-  }
+  AddKeys(kVoterKeysField, change.voters, &out);
+  AddKeys(kGrantingKeysField, change.granting_voters, &out);
   return out;
 }
 
@@ -69,10 +69,8 @@ std::string EncodeBinding(const ProducerBinding& binding) {
 
 std::string EncodeRecovery(const RecoveryRecord& recovery) {
   std::string out;
-  for (const ReplicaKey& key : recovery.old_voters) {
-    wire::AddBytes(kOldVotersField, EncodeVoterKey(key), &out);
-  }
-  for (const ReplicaKey& key : recovery.lost) wire::AddBytes(kLostField, EncodeVoterKey(key), &out);
+  AddKeys(kOldVotersField, recovery.old_voters, &out);
+  AddKeys(kLostField, recovery.lost, &out);
   wire::AddBytes(kPlanDigestField, recovery.plan.bytes(), &out);
   return out;
 }
@@ -101,29 +99,16 @@ std::string EncodeControlRecord(const ControlRecord& record) {
 }
 
 // The decoders below return nothing if the bytes are malformed, if a required part is missing, or
-// if a part that may occur once occurs twice. They skip unknown fields, because later versions may
-// add some.
+// if a part is repeated or misplaced. They skip the fields that a later version may add.
 
 std::optional<LeaderChange> DecodeLeaderChange(absl::string_view bytes) {
-  std::optional<ReplicaKey> leader;
-  LeaderChange change;
-  wire::Reader reader(bytes);
-  wire::Field field;
-  while (reader.Next(&field)) {
-    if (field.number > kGrantingKeysField) continue;
-    if (field.type != wire::Type::kLengthDelimited) return std::nullopt;
-    const std::optional<ReplicaKey> key = DecodeVoterKey(field.content);
-    if (!key.has_value()) return std::nullopt;
-    if (field.number == kLeaderField) {
-      if (leader.has_value()) return std::nullopt;
-      leader = key;
-    } else {
-      (field.number == kVoterKeysField ? change.voters : change.granting_voters).push_back(*key);
-    }
-  }
-  if (!reader.ok() || !leader.has_value()) return std::nullopt;
-  change.leader = *leader;
-  return change;
+  wire::FieldSequence fields(bytes);
+  const std::optional<ReplicaKey> leader = fields.Message(kLeaderField, DecodeVoterKey);
+  std::vector<ReplicaKey> voters = fields.Messages(kVoterKeysField, DecodeVoterKey);
+  std::vector<ReplicaKey> granting = fields.Messages(kGrantingKeysField, DecodeVoterKey);
+  fields.SkipAbove(kGrantingKeysField);
+  if (!fields.Finished() || !leader.has_value()) return std::nullopt;
+  return LeaderChange{*leader, std::move(voters), std::move(granting)};
 }
 
 std::optional<VotersRecord> DecodeVoters(absl::string_view bytes) {
@@ -132,91 +117,44 @@ std::optional<VotersRecord> DecodeVoters(absl::string_view bytes) {
   return VotersRecord{*std::move(voters)};
 }
 
-// Stores the value of a varint field in `number`. Returns false if the field has another type, has
-// occurred before, or is above `max`.
-bool TakeNumber(const wire::Field& field, uint64_t max, std::optional<uint64_t>* number) {
-  if (field.type != wire::Type::kVarint || number->has_value() || field.value > max) return false;
-  *number = field.value;
-  return true;
-}
-
 std::optional<ProducerBinding> DecodeBinding(absl::string_view bytes, bool grant) {
-  std::optional<std::string> name;
-  std::optional<uint64_t> id;
-  std::optional<uint64_t> epoch;
-  std::optional<uint64_t> instance;
-  wire::Reader reader(bytes);
-  wire::Field field;
-  while (reader.Next(&field)) {
-    if (field.number == kBindingNameField) {
-      if (name.has_value() || field.type != wire::Type::kLengthDelimited) return std::nullopt;
-      name = std::string(field.content);
-    } else if (field.number == kBindingIdField) {
-      if (!TakeNumber(field, std::numeric_limits<int64_t>::max(), &id)) return std::nullopt;
-    } else if (field.number == kBindingEpochField) {
-      if (!TakeNumber(field, std::numeric_limits<int32_t>::max(), &epoch)) return std::nullopt;
-    } else if (field.number == kBindingInstanceField && grant) {
-      if (!TakeNumber(field, std::numeric_limits<uint64_t>::max(), &instance)) return std::nullopt;
-    }
-  }
-  if (grant && !instance.has_value()) return std::nullopt;
-  const bool whole = reader.ok() && name.has_value() && id.has_value() && epoch.has_value();
-  if (!whole || !IsLegalName(*name) || *id < uint64_t{kNamedProducerIds}) return std::nullopt;
-  return ProducerBinding{*std::move(name), static_cast<int64_t>(*id), static_cast<int32_t>(*epoch),
-                         instance};
+  wire::FieldSequence fields(bytes);
+  const absl::string_view name = fields.Bytes(kBindingNameField).value_or("");
+  const auto id = fields.Number<int64_t>(kBindingIdField);
+  const std::optional<uint64_t> epoch = fields.Varint(kBindingEpochField, INT32_MAX);
+  const auto instance = grant ? fields.Varint(kBindingInstanceField) : std::nullopt;
+  fields.SkipAbove(grant ? kBindingInstanceField : kBindingEpochField);
+  if (!fields.Finished() || !epoch.has_value() || instance.has_value() != grant)
+    return std::nullopt;
+  if (!IsLegalName(name) || id < kNamedProducerIds) return std::nullopt;
+  return ProducerBinding{std::string(name), id, static_cast<int32_t>(*epoch), instance};
 }
 
 std::optional<RecoveryRecord> DecodeRecovery(absl::string_view bytes) {
-  RecoveryRecord recovery;
-  std::optional<Digest> plan;
-  wire::Reader reader(bytes);
-  wire::Field field;
-  while (reader.Next(&field)) {
-    if (field.number == kOldVotersField || field.number == kLostField) {
-      const std::optional<ReplicaKey> key = DecodeVoterKey(field.content);
-      if (!key.has_value()) return std::nullopt;
-      (field.number == kLostField ? recovery.lost : recovery.old_voters).push_back(*key);
-    } else if (field.number == kPlanDigestField) {
-      if (plan.has_value()) return std::nullopt;
-      plan = Digest::FromBytes(field.content);
-      if (!plan.has_value()) return std::nullopt;
-    }
-  }
-  if (!reader.ok() || !plan.has_value()) return std::nullopt;
-  recovery.plan = *plan;
-  return recovery;
-}
-
-std::optional<ControlRecord> DecodeOneOf(const wire::Field& field) {
-  switch (field.number) {
-    case kLeaderChangeField:
-      return DecodeLeaderChange(field.content);
-    case kVotersRecordField:
-      return DecodeVoters(field.content);
-    case kLogPointField:
-      return point_codec::DecodeLogPoint(field.content);
-    case kRecoveryField:
-      return DecodeRecovery(field.content);
-    default:
-      return DecodeBinding(field.content, field.number == kGrantField);
-  }
+  wire::FieldSequence fields(bytes);
+  std::vector<ReplicaKey> old_voters = fields.Messages(kOldVotersField, DecodeVoterKey);
+  std::vector<ReplicaKey> lost = fields.Messages(kLostField, DecodeVoterKey);
+  const std::optional<Digest> plan = fields.Message(kPlanDigestField, Digest::FromBytes);
+  fields.SkipAbove(kPlanDigestField);
+  if (!fields.Finished() || !plan.has_value()) return std::nullopt;
+  return RecoveryRecord{std::move(old_voters), std::move(lost), *plan};
 }
 
 std::optional<ControlRecord> DecodeControlRecord(absl::string_view bytes) {
+  wire::FieldSequence fields(bytes);
   std::optional<ControlRecord> record;
-  wire::Reader reader(bytes);
-  wire::Field field;
-  while (reader.Next(&field)) {
-    if (field.number != kLeaderChangeField && field.number != kVotersRecordField &&
-        field.number != kLogPointField && field.number != kProducerBindingField &&
-        field.number != kRecoveryField && field.number != kGrantField) {
-      continue;
-    }
-    if (record.has_value() || field.type != wire::Type::kLengthDelimited) return std::nullopt;
-    record = DecodeOneOf(field);
-    if (!record.has_value()) return std::nullopt;
-  }
-  if (!reader.ok()) return std::nullopt;
+  // A second kind is not taken, so it makes the record malformed.
+  const auto take = [&](uint32_t number, auto decode) {
+    if (!record.has_value()) record = fields.Message(number, decode);
+  };
+  take(kLeaderChangeField, DecodeLeaderChange);
+  take(kVotersRecordField, DecodeVoters);
+  take(kLogPointField, point_codec::DecodeLogPoint);
+  take(kProducerBindingField, [](absl::string_view kind) { return DecodeBinding(kind, false); });
+  take(kRecoveryField, DecodeRecovery);
+  take(kGrantField, [](absl::string_view kind) { return DecodeBinding(kind, true); });
+  fields.SkipAbove(kGrantField);
+  if (!fields.Finished()) return std::nullopt;
   return record;
 }
 

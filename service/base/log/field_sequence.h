@@ -6,16 +6,20 @@
 //   if (!fields.Finished()) return std::nullopt;
 //
 // A field that is unknown, misplaced, of another type or out of range is never taken. So one check
-// at the end finds all of these. Use the class for formats that change only with the format level.
+// at the end finds all of these. Where a layer may use protobuf, prefer the generated classes
+// (docs/adr/0060-generated-or-handwritten-codecs.md).
 //
 // Thread: a plain value, which points into its input.
 
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <limits>
 #include <optional>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "absl/strings/string_view.h"
 #include "service/base/ids.h"
@@ -38,6 +42,7 @@ class FieldSequence {
     return static_cast<T>(Varint(number, static_cast<uint64_t>(max)).value_or(0));
   }
   Offset TakeOffset(uint32_t number) { return Offset(Number(number, kOffsetLimit.value() - 1)); }
+  Epoch TakeEpoch(uint32_t number) { return Epoch(Number(number, kEpochLimit.value() - 1)); }
   std::optional<uint64_t> Fixed64(uint32_t number) {
     if (!At(number, Type::kFixed64)) return std::nullopt;
     return Advance().value;
@@ -54,6 +59,21 @@ class FieldSequence {
     auto message = decode(field_.content);
     if (message.has_value()) Advance();
     return message;
+  }
+  // The same for a repeated field. Takes at most `count_max` messages.
+  template <typename Decode>
+  auto Messages(uint32_t number, Decode decode, size_t count_max = SIZE_MAX) {
+    std::vector<typename decltype(Message(number, decode))::value_type> all;
+    while (all.size() < count_max) {
+      auto message = Message(number, decode);
+      if (!message.has_value()) break;
+      all.push_back(*std::move(message));
+    }
+    return all;
+  }
+  // Skips the fields that a later version has added after the field `last`.
+  void SkipAbove(uint32_t last) {
+    while (more_ && field_.number > last) Advance();
   }
 
   // Whether the input was well formed and all its fields were taken.

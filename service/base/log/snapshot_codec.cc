@@ -62,17 +62,6 @@ std::optional<ProducerBatch> DecodeBatch(absl::string_view bytes) {
   return batch;
 }
 
-// Takes at most `count_max` messages of a repeated field.
-template <typename Decode, typename T>
-void TakeAll(uint32_t number, Decode decode, size_t count_max, FieldSequence* fields,
-             std::vector<T>* all) {
-  while (all->size() < count_max) {
-    std::optional<T> message = fields->Message(number, decode);
-    if (!message.has_value()) return;
-    all->push_back(*std::move(message));
-  }
-}
-
 std::optional<ProducerState> DecodeProducer(absl::string_view bytes) {
   FieldSequence fields(bytes);
   ProducerState producer;
@@ -82,7 +71,7 @@ std::optional<ProducerState> DecodeProducer(absl::string_view bytes) {
   producer.name = std::string(fields.Bytes(4).value_or(""));
   producer.last_offset = fields.TakeOffset(5);
   producer.last_timestamp_ms = fields.Number<int64_t>(6);
-  TakeAll(7, DecodeBatch, kProducerBatchesMax, &fields, &producer.batches);
+  producer.batches = fields.Messages(7, DecodeBatch, kProducerBatchesMax);
   producer.grant = fields.Message(8, DecodeGrant);
   if (!fields.Finished() || producer.name.size() > kProducerNameMax) return std::nullopt;
   // The next binding of the name would repeat the id, and a binding must have a named id.
@@ -102,7 +91,7 @@ std::optional<PointState> ReadState(absl::string_view bytes) {
   FieldSequence fields(bytes);
   PointState state;
   state.summary.offset = fields.TakeOffset(1);
-  state.epoch = Epoch(fields.Number(2, kEpochLimit.value() - 1));
+  state.epoch = fields.TakeEpoch(2);
   state.summary.data_end = fields.TakeOffset(3);
   state.summary.timestamp_ms = fields.Number<int64_t>(4);
   state.summary.digest = fields.Fixed64(5);
@@ -113,8 +102,8 @@ std::optional<PointState> ReadState(absl::string_view bytes) {
   if (auto voters = fields.Message(10, DecodeVoterSet)) {
     state.voters.emplace(voters_offset, *std::move(voters));
   }
-  TakeAll(11, DecodeProducer, kProducersMax, &fields, &state.producers);
-  TakeAll(12, DecodeBatchEpoch, kProducersMax * kProducerBatchesMax, &fields, &state.batch_epochs);
+  state.producers = fields.Messages(11, DecodeProducer, kProducersMax);
+  state.batch_epochs = fields.Messages(12, DecodeBatchEpoch, kProducersMax * kProducerBatchesMax);
   state.offer = fields.Message(13, point_codec::DecodeOffer);
   state.adopted = fields.Message(14, point_codec::DecodeAdoption).value_or(Adoption{});
   while (const auto candidate = fields.Varint(15, INT64_MAX)) {
@@ -198,7 +187,7 @@ std::optional<OwnershipGrant> DecodeGrant(absl::string_view bytes) {
   FieldSequence fields(bytes);
   OwnershipGrant grant;
   grant.token = fields.TakeOffset(1);
-  grant.leader_epoch = Epoch(fields.Number(2, kEpochLimit.value() - 1));
+  grant.leader_epoch = fields.TakeEpoch(2);
   grant.instance = fields.Number<uint64_t>(3);
   if (!fields.Finished() || grant.leader_epoch < Epoch(1)) return std::nullopt;
   return grant;

@@ -1,7 +1,8 @@
 // The bytes of quorum.v1.ReplicaKey and quorum.v1.VotersRecord, for control records and snapshots.
 //
 // The encoders CHECK-fail on an illegal key or an empty set. The decoders accept any bytes. They
-// return nothing if a part is malformed, missing or repeated, and they skip unknown fields.
+// return nothing if a part is malformed, missing, repeated or misplaced. They skip the fields of a
+// later version.
 //
 // Thread: pure functions.
 

@@ -12,6 +12,7 @@
 #include "absl/strings/strip.h"
 #include "quorum/storage/v1/storage.pb.h"
 #include "service/base/cluster/founding_number.h"
+#include "service/base/cluster/key_message.h"
 #include "service/base/generation.h"
 #include "service/base/overloaded.h"
 #include "service/controller/catalog/access_records.h"
@@ -39,15 +40,9 @@ std::string PartitionKey(PartitionId partition) {
 
 std::string TopicKey(TopicId topic) { return absl::StrCat(kTopicPrefix, topic.value()); }
 
-void Fill(const ReplicaKey& key, ::quorum::v1::ReplicaKey* message) {
-  message->set_node_id(key.id.value());
-  message->set_directory_id(key.directory.ToBytes());
-}
-
 std::string Fill(const Broker& broker, wire::CatalogRecord* record) {
   wire::BrokerRegistration* message = record->mutable_broker_registration();
-  message->set_node_id(broker.key.id.value());
-  message->set_directory_id(broker.key.directory.ToBytes());
+  StoreKey(broker.key, message);
   message->set_incarnation(broker.incarnation.value());
   for (const ListenerEndpoint& endpoint : broker.endpoints) {
     ::quorum::v1::Endpoint* added = message->add_endpoints();
@@ -80,8 +75,7 @@ void Fill(const PastStart& start, wire::StoredStart* message) {
 
 std::string Fill(const Directory& directory, wire::CatalogRecord* record) {
   wire::DirectoryRecord* message = record->mutable_directory();
-  message->set_directory_id(directory.id.ToBytes());
-  message->set_node_id(directory.node.value());
+  StoreKey(ReplicaKey{directory.node, directory.id}, message);
   for (const PastStart& start : directory.accepted.past) Fill(start, message->add_starts());
   if (directory.has_registered()) {
     Fill(PastStart{directory.accepted.present}, message->add_starts());
@@ -133,7 +127,7 @@ std::string Fill(const PartitionPlan& plan, wire::CatalogRecord* record) {
   wire::PartitionRecord* message = record->mutable_partition();
   message->set_topic_id(plan.id.topic.value());
   message->set_index(plan.id.index);
-  for (const ReplicaKey& key : plan.assignment) Fill(key, message->add_assignment());
+  for (const ReplicaKey& key : plan.assignment) StoreKey(key, message->add_assignment());
   message->set_state(plan.life == PartitionLife::kCreating ? wire::PartitionRecord::STATE_CREATING
                                                            : wire::PartitionRecord::STATE_CREATED);
   message->set_created_at(plan.created_at.value());
@@ -142,7 +136,7 @@ std::string Fill(const PartitionPlan& plan, wire::CatalogRecord* record) {
     message->set_origin_epoch(plan.origin->epoch.value());
   }
   message->set_plan_version(plan.version.value());
-  for (const ReplicaKey& key : plan.leaving) Fill(key, message->add_leaving());
+  for (const ReplicaKey& key : plan.leaving) StoreKey(key, message->add_leaving());
   message->set_move(static_cast<wire::PartitionRecord::Move>(plan.reason));
   message->set_pinned(plan.pinned);
   message->set_recovered_epoch(plan.recovered_in.value());
@@ -195,17 +189,13 @@ std::string Fill(const AccessFounded&, wire::CatalogRecord* record) {
   return "access-founded";
 }
 
-absl::StatusOr<ReplicaKey> ReadKey(int32_t node, const std::string& directory) {
-  const std::optional<DirectoryId> read = DirectoryId::FromBytes(directory);
-  if (node < 1 || !read.has_value()) {
-    return absl::DataLossError("it names a replica with an invalid node id or directory id");
-  }
-  return ReplicaKey{NodeId(node), *read};
+absl::Status InvalidKey() {
+  return absl::DataLossError("it names a replica with an invalid node id or directory id");
 }
 
 absl::StatusOr<CatalogRecord> Read(const wire::BrokerRegistration& message) {
-  absl::StatusOr<ReplicaKey> key = ReadKey(message.node_id(), message.directory_id());
-  if (!key.ok()) return key.status();
+  const std::optional<ReplicaKey> key = LoadKey(message);
+  if (!key.has_value()) return InvalidKey();
   Broker broker;
   broker.key = *key;
   broker.incarnation = Incarnation(message.incarnation());
@@ -223,8 +213,8 @@ PastStart Read(const wire::StoredStart& message) {
 }
 
 absl::StatusOr<CatalogRecord> Read(const wire::DirectoryRecord& message) {
-  absl::StatusOr<ReplicaKey> key = ReadKey(message.node_id(), message.directory_id());
-  if (!key.ok()) return key.status();
+  const std::optional<ReplicaKey> key = LoadKey(message);
+  if (!key.has_value()) return InvalidKey();
   Directory directory{key->directory, key->id, {}, {}};
   for (const wire::StoredStart& start : message.starts()) {
     directory.accepted.past.push_back(Read(start));
@@ -298,11 +288,7 @@ absl::Status ReadMove(const wire::PartitionRecord& message, PartitionPlan* plan)
     return absl::UnimplementedError("it has a reason for a move of a newer version");
   }
   if (message.plan_version() < 0) return absl::DataLossError("it has a negative plan version");
-  for (const ::quorum::v1::ReplicaKey& leaving : message.leaving()) {
-    absl::StatusOr<ReplicaKey> key = ReadKey(leaving.node_id(), leaving.directory_id());
-    if (!key.ok()) return key.status();
-    plan->leaving.push_back(*key);
-  }
+  if (!LoadKeys(message.leaving(), &plan->leaving)) return InvalidKey();
   plan->version = Offset(message.plan_version());
   plan->reason = static_cast<MoveReason>(message.move());
   plan->pinned = message.pinned();
@@ -312,11 +298,7 @@ absl::Status ReadMove(const wire::PartitionRecord& message, PartitionPlan* plan)
 absl::StatusOr<CatalogRecord> Read(const wire::PartitionRecord& message) {
   PartitionPlan plan;
   plan.id = PartitionId{TopicId(message.topic_id()), message.index()};
-  for (const ::quorum::v1::ReplicaKey& assigned : message.assignment()) {
-    absl::StatusOr<ReplicaKey> key = ReadKey(assigned.node_id(), assigned.directory_id());
-    if (!key.ok()) return key.status();
-    plan.assignment.push_back(*key);
-  }
+  if (!LoadKeys(message.assignment(), &plan.assignment)) return InvalidKey();
   switch (message.state()) {
     case wire::PartitionRecord::STATE_CREATING:
       plan.life = PartitionLife::kCreating;

@@ -1,4 +1,4 @@
-// The values that are encoded by hand are the messages of storage.proto, in both directions.
+// The stored values are the messages of storage.proto, in both directions.
 
 #include <gtest/gtest.h>
 
