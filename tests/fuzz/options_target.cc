@@ -16,7 +16,6 @@
 #include "absl/strings/string_view.h"
 #include "absl/time/time.h"
 #include "service/base/check.h"
-#include "service/base/log/record_check.h"
 #include "service/base/text/byte_source.h"
 #include "service/base/text/quantities.h"
 #include "service/base/text/shown.h"
@@ -94,7 +93,6 @@ std::string Unescaped(absl::string_view escaped) {
 }
 
 Rewritten RewriteShown(absl::string_view input) {
-  CHECK_EQ(text::IsUtf8(input), IsUtf8(input));
   CHECK(text::IsPrintableUtf8(text::Shown(input)));
   const std::string escaped = text::Escaped(input);
   CHECK(text::IsUtf8(escaped) && escaped.find_first_of("\n\r\x1b") == std::string::npos);

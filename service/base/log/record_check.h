@@ -36,7 +36,4 @@ bool IsRecord(absl::string_view bytes, uint64_t offset_delta);
 // 30 ns for each record.
 bool IsReadable(const RecordBatch& batch);
 
-// Returns true if protobuf accepts the text as a string.
-bool IsUtf8(absl::string_view text);
-
 }  // namespace quorum

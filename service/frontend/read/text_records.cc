@@ -4,7 +4,7 @@
 
 #include <utility>
 
-#include "service/base/log/record_check.h"
+#include "service/base/text/shown.h"
 #include "service/frontend/read/tail_codec.h"
 
 namespace quorum::transport {
@@ -14,7 +14,7 @@ namespace {
 template <typename Plain, typename Text>
 void GiveValue(Plain* plain, Text* text) {
   if (!plain->has_value()) return;
-  if (IsUtf8(plain->value())) {
+  if (text::IsUtf8(plain->value())) {
     text->set_value(std::move(*plain->mutable_value()));
   } else {
     text->set_binary_value(std::move(*plain->mutable_value()));
@@ -25,7 +25,7 @@ void GiveValue(Plain* plain, Text* text) {
 
 v1::TextRecord TextRecordOf(const v1::RecordBatch& batch, v1::Record record) {
   v1::TextRecord text;
-  if (record.has_key() && IsUtf8(record.key())) {
+  if (record.has_key() && text::IsUtf8(record.key())) {
     text.set_key(std::move(*record.mutable_key()));
   } else if (record.has_key()) {
     text.set_binary_key(std::move(*record.mutable_key()));

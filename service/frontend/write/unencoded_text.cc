@@ -6,8 +6,8 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "service/base/log/record_check.h"
 #include "service/base/text/base64_names.h"
+#include "service/base/text/shown.h"
 
 namespace quorum::transport {
 namespace {
@@ -29,7 +29,7 @@ bool IsShortBinary(const std::string& bytes) {
 }
 
 bool IsPlainText(const std::string& bytes) {
-  return IsUtf8(bytes) && std::all_of(bytes.begin(), bytes.end(), [](char c) {
+  return text::IsUtf8(bytes) && std::all_of(bytes.begin(), bytes.end(), [](char c) {
            const auto byte = static_cast<unsigned char>(c);
            return byte >= 0x20 || absl::ascii_isspace(byte);
          });
@@ -51,7 +51,9 @@ bool SaysBase64(const ServerCall& context) { return context.Header("quorum-bytes
 
 }  // namespace
 
-bool LooksUnencoded(absl::string_view bytes) { return !IsUtf8(bytes) && text::EncodeNames(bytes); }
+bool LooksUnencoded(absl::string_view bytes) {
+  return !text::IsUtf8(bytes) && text::EncodeNames(bytes);
+}
 
 std::optional<UnencodedText> FindUnencodedText(
     const google::protobuf::RepeatedPtrField<v1::Record>& records) {

@@ -3,7 +3,7 @@
 #include <cstdint>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/log/record_check.h"
+#include "service/base/text/shown.h"
 #include "service/base/wire.h"
 #include "service/transport/entrance/wire_reader.h"
 
@@ -59,7 +59,7 @@ bool TakeBytesOrText(const WireField& field, BytesOrText numbers,
   const bool text = field.IsDelimited(numbers.text);
   if (!text && !field.IsDelimited(numbers.bytes)) return true;
   into->emplace(field.content.data(), field.content.size());
-  return !text || IsUtf8(field.content);
+  return !text || text::IsUtf8(field.content);
 }
 
 bool DecodeWireHeader(absl::string_view wire, const RecordSchema& schema, RecordHeader* header) {
@@ -67,7 +67,7 @@ bool DecodeWireHeader(absl::string_view wire, const RecordSchema& schema, Record
   for (WireField field; reader.Next(&field);) {
     if (!TakeBytesOrText(field, schema.header_value, &header->value)) return false;
     if (!field.IsDelimited(schema.header_name)) continue;
-    if (!IsUtf8(field.content)) return false;
+    if (!text::IsUtf8(field.content)) return false;
     header->name.assign(field.content.data(), field.content.size());
   }
   return !reader.malformed();

@@ -16,37 +16,6 @@ namespace {
 
 constexpr PartitionId kPartition{TopicId(7), 3};
 
-TEST(RecordCheck, Utf8_FollowsTheStandard) {
-  for (const std::string& text : {
-           std::string(),
-           std::string("plain\0text", 10),
-           std::string("\xc2\x80"),
-           std::string("\xdf\xbf"),
-           std::string("\xe0\xa0\x80"),
-           std::string("\xed\x9f\xbf"),
-           std::string("\xef\xbf\xbf"),
-           std::string("\xf0\x90\x80\x80"),
-           std::string("\xf4\x8f\xbf\xbf"),
-       }) {
-    EXPECT_TRUE(IsUtf8(text)) << testing::PrintToString(text);
-  }
-  for (const std::string& text : {
-           "\x80",              // A continuation without a beginning.
-           "\xc1\xbf",          // Overlong.
-           "\xe0\x9f\xbf",      // Overlong.
-           "\xf0\x8f\xbf\xbf",  // Overlong.
-           "\xed\xa0\x80",      // A surrogate.
-           "\xf4\x90\x80\x80",  // Above U+10FFFF.
-           "\xf5\x80\x80\x80",
-           "\xff",
-           "a\xc2",  // Cut short.
-           "\xe1\x80",
-           "\xc2z",
-       }) {
-    EXPECT_FALSE(IsUtf8(text)) << testing::PrintToString(text);
-  }
-}
-
 TEST(RecordCheck, ABatchWithAMalformedRecord_ParsesButIsNotReadable) {
   RecordsBuilder builder;
   builder.Add(RecordFields{});

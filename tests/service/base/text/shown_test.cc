@@ -26,12 +26,33 @@ TEST(Shown, LongText_IsCutBetweenCharacters) {
 }
 
 TEST(IsUtf8, RefusesEachKindOfMalformedSequence) {
-  for (const char* good : {"", "\x1b", "\xc2\x80", "\xe0\xa0\x80", "\xf4\x8f\xbf\xbf"}) {
-    EXPECT_TRUE(IsUtf8(good)) << Escaped(good);
+  for (const std::string& text : {
+           std::string(),
+           std::string("plain\0text", 10),
+           std::string("\xc2\x80"),
+           std::string("\xdf\xbf"),
+           std::string("\xe0\xa0\x80"),
+           std::string("\xed\x9f\xbf"),
+           std::string("\xef\xbf\xbf"),
+           std::string("\xf0\x90\x80\x80"),
+           std::string("\xf4\x8f\xbf\xbf"),
+       }) {
+    EXPECT_TRUE(IsUtf8(text)) << testing::PrintToString(text);
   }
-  for (const char* bad : {"\x80", "\xc1\xbf", "\xc3", "\xc3(", "\xe0\x9f\xbf", "\xed\xa0\x80",
-                          "\xf0\x8f\xbf\xbf", "\xf4\x90\x80\x80", "\xff"}) {
-    EXPECT_FALSE(IsUtf8(bad)) << Escaped(bad);
+  for (const std::string& text : {
+           "\x80",              // A continuation without a beginning.
+           "\xc1\xbf",          // Overlong.
+           "\xe0\x9f\xbf",      // Overlong.
+           "\xf0\x8f\xbf\xbf",  // Overlong.
+           "\xed\xa0\x80",      // A surrogate.
+           "\xf4\x90\x80\x80",  // Above U+10FFFF.
+           "\xf5\x80\x80\x80",
+           "\xff",
+           "a\xc2",  // Cut short.
+           "\xe1\x80",
+           "\xc2z",
+       }) {
+    EXPECT_FALSE(IsUtf8(text)) << testing::PrintToString(text);
   }
 }
 
