@@ -9,13 +9,8 @@
 #pragma once
 
 #include <array>
-#include <deque>
-#include <functional>
-#include <memory>
 #include <string>
 
-#include "absl/base/thread_annotations.h"
-#include "service/base/mutex.h"
 #include "storage/api/log_writer.h"
 #include "storage/directory/image_folder.h"
 #include "storage/directory/worker_thread.h"
@@ -39,31 +34,12 @@ class ImageThreads {
   ImageFolder& folder() { return folder_; }
 
  private:
-  // One lane.
-  class Tasks {
-   public:
-    explicit Tasks(const std::string& name);
-    // A task that comes after Stop never runs.
-    void Post(std::function<void()> task);
-    // Runs the waiting tasks and ends the thread.
-    void Stop();
-
-   private:
-    // Waits for a task. Null if the thread must end.
-    std::function<void()> Take();
-
-    Mutex mutex_;
-    CondVar changed_;
-    // Bounded by ImageKeeper::kReadsMax, and by the calls that the shards have out.
-    std::deque<std::function<void()>> queue_ ABSL_GUARDED_BY(mutex_);
-    bool stopping_ ABSL_GUARDED_BY(mutex_) = false;
-    std::unique_ptr<WorkerThread> thread_;
-  };
-
   ImageFolder folder_;
   ImageKeeper keeper_;
-  // In the order of ImageLane.
-  std::array<Tasks, 3> lanes_{{Tasks("image-folds"), Tasks("image-reads"), Tasks("image-changes")}};
+  // In the order of ImageLane. The queues are bounded by ImageKeeper::kReadsMax, and by the calls
+  // that the shards have out.
+  std::array<TaskQueue, 3> lanes_{
+      {TaskQueue("image-folds"), TaskQueue("image-reads"), TaskQueue("image-changes")}};
 };
 
 }  // namespace quorum::storage

@@ -4,14 +4,10 @@
 
 #pragma once
 
+#include <atomic>
 #include <cstddef>
-#include <deque>
 #include <functional>
-#include <memory>
-#include <vector>
 
-#include "absl/base/thread_annotations.h"
-#include "service/base/mutex.h"
 #include "storage/api/log_reader.h"
 #include "storage/directory/worker_thread.h"
 #include "storage/layout/image.h"
@@ -24,28 +20,17 @@ class LogReaderThreads : public LogReader {
   static constexpr size_t kQueueMax = 16'384;
 
   // `image` outlives the reader. `threads` >= 1.
-  LogReaderThreads(const Image* image, int threads);
+  LogReaderThreads(const Image* image, int threads)
+      : image_(*image), reads_("log-reader", threads) {}
   // Answers the queued reads with CANCELLED.
   ~LogReaderThreads() override;
 
   void Read(const ReadRequest& request, std::function<void(ReadResult)> done) override;
 
  private:
-  struct Queued {
-    ReadRequest request;
-    std::function<void(ReadResult)> done;
-  };
-
-  void Run();
-  // Waits for a read. False if the thread must end.
-  bool Take(Queued* queued) ABSL_LOCKS_EXCLUDED(mutex_);
-
   const Image& image_;
-  Mutex mutex_;
-  CondVar changed_;
-  std::deque<Queued> queue_ ABSL_GUARDED_BY(mutex_);
-  bool stopping_ ABSL_GUARDED_BY(mutex_) = false;
-  std::vector<std::unique_ptr<WorkerThread>> threads_;
+  std::atomic<bool> closing_{false};
+  TaskQueue reads_;
 };
 
 }  // namespace quorum::storage
