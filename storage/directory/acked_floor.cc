@@ -40,49 +40,31 @@ std::string EncodeSlot(DirectoryId directory, uint64_t number) {
   return slot;
 }
 
-// Writes all of `bytes` at `position`; false with errno otherwise.
-bool WriteAll(int descriptor, absl::string_view bytes, size_t position) {
-  while (!bytes.empty()) {
-    const ssize_t written =
-        pwrite(descriptor, bytes.data(), bytes.size(), static_cast<off_t>(position));
-    if (written < 0 && errno == EINTR) continue;
-    if (written <= 0) return false;
-    bytes.remove_prefix(static_cast<size_t>(written));
-    position += static_cast<size_t>(written);
-  }
-  return true;
-}
-
 }  // namespace
 
 std::optional<FatalError> AckedFloor::Create(const std::string& path, DirectoryId directory) {
-  const int descriptor = open(path.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-  if (descriptor < 0) return ErrnoError("Cannot make", path);
+  const OpenFile file(path, O_RDWR | O_CREAT | O_EXCL);
+  if (file.descriptor < 0) return ErrnoError("Cannot make", path);
   const std::string slot = EncodeSlot(directory, 0);
-  std::optional<FatalError> error;
-  if (!WriteAll(descriptor, slot + slot, 0) || fsync(descriptor) != 0) {
-    error = ErrnoError("Cannot write", path);
-  }
-  close(descriptor);
-  return error;
+  if (WriteAll(file.descriptor, slot + slot, 0) && fsync(file.descriptor) == 0) return std::nullopt;
+  return ErrnoError("Cannot write", path);
 }
 
 std::optional<FatalError> AckedFloor::Fence(const std::string& path, const std::string& why) {
-  const int descriptor = open(path.c_str(), O_RDWR | O_CLOEXEC);
-  if (descriptor < 0) return ErrnoError("Cannot open", path);
+  const OpenFile file(path, O_RDWR);
+  if (file.descriptor < 0) return ErrnoError("Cannot open", path);
   const absl::string_view text = absl::string_view(why).substr(0, kFenceTextMax);
   std::string fence;
   AddLittleEndian(kFenceMagic, 4, &fence);
   AddLittleEndian(text.size(), 4, &fence);
   AddLittleEndian(Crc32c(text), 4, &fence);
   fence.append(text.data(), text.size());
-  std::optional<FatalError> error;
-  if (!WriteAll(descriptor, fence, kFencePlace) ||
-      !WriteAll(descriptor, fence, kSlotSize + kFencePlace) || fdatasync(descriptor) != 0) {
-    error = ErrnoError("Cannot write", path);
+  if (!WriteAll(file.descriptor, fence, kFencePlace) ||
+      !WriteAll(file.descriptor, fence, kSlotSize + kFencePlace) ||
+      fdatasync(file.descriptor) != 0) {
+    return ErrnoError("Cannot write", path);
   }
-  close(descriptor);
-  return error;
+  return std::nullopt;
 }
 
 std::optional<FatalError> AckedFloor::Open(const std::string& path,

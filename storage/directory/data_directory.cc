@@ -45,6 +45,25 @@ FatalError ErrnoError(const std::string& action, const std::string& path) {
   return DamageError(kIoError, absl::StrCat(action, " ", path, ": ", std::strerror(code), "."));
 }
 
+OpenFile::OpenFile(const std::string& path, int flags)
+    : descriptor(open(path.c_str(), flags | O_CLOEXEC, 0600)) {}
+
+OpenFile::~OpenFile() {
+  if (descriptor >= 0) close(descriptor);
+}
+
+bool WriteAll(int descriptor, absl::string_view bytes, size_t position) {
+  while (!bytes.empty()) {
+    const ssize_t written =
+        pwrite(descriptor, bytes.data(), bytes.size(), static_cast<off_t>(position));
+    if (written < 0 && errno == EINTR) continue;
+    if (written <= 0) return false;
+    bytes.remove_prefix(static_cast<size_t>(written));
+    position += static_cast<size_t>(written);
+  }
+  return true;
+}
+
 bool FileExists(const std::string& path) {
   struct stat info;
   return stat(path.c_str(), &info) == 0;
@@ -54,16 +73,11 @@ std::optional<FatalError> ReplaceFile(const std::string& directory, const std::s
                                       const std::string& content) {
   const std::string path = absl::StrCat(directory, "/", name);
   const std::string unfinished = path + ".new";
-  const int descriptor = open(unfinished.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-  if (descriptor < 0) return ErrnoError("Cannot open", unfinished);
-  // A write to a file is short only if the disk is full.
-  errno = ENOSPC;
-  const bool written =
-      write(descriptor, content.data(), content.size()) == static_cast<ssize_t>(content.size());
-  std::optional<FatalError> error;
-  if (!written || fsync(descriptor) != 0) error = ErrnoError("Cannot write", unfinished);
-  close(descriptor);
-  if (error.has_value()) return error;
+  const OpenFile file(unfinished, O_WRONLY | O_CREAT | O_TRUNC);
+  if (file.descriptor < 0) return ErrnoError("Cannot open", unfinished);
+  if (!WriteAll(file.descriptor, content, 0) || fsync(file.descriptor) != 0) {
+    return ErrnoError("Cannot write", unfinished);
+  }
   if (rename(unfinished.c_str(), path.c_str()) != 0) return ErrnoError("Cannot rename", unfinished);
   return SyncDirectory(directory);
 }
@@ -120,13 +134,10 @@ std::optional<FatalError> MakeDirectory(const std::string& directory) {
 }
 
 std::optional<FatalError> SyncDirectory(const std::string& directory) {
-  const int descriptor = open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (descriptor < 0) return ErrnoError("Cannot open", directory);
-  const bool synced = fsync(descriptor) == 0;
-  std::optional<FatalError> error;
-  if (!synced) error = ErrnoError("Cannot sync", directory);
-  close(descriptor);
-  return error;
+  const OpenFile file(directory, O_RDONLY | O_DIRECTORY);
+  if (file.descriptor < 0) return ErrnoError("Cannot open", directory);
+  if (fsync(file.descriptor) != 0) return ErrnoError("Cannot sync", directory);
+  return std::nullopt;
 }
 
 std::optional<FatalError> SyncParentOf(const std::string& directory) {

@@ -14,12 +14,14 @@
 
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "absl/strings/string_view.h"
 #include "storage/layout/store_error.h"
 
 namespace quorum::storage {
@@ -96,6 +98,20 @@ uint64_t SizeOfFiles(const std::string& folder, const std::string& suffix);
 
 // IO_ERROR with `action`, `path` and the text of `errno`.
 FatalError ErrnoError(const std::string& action, const std::string& path);
+
+// A file that is open while the object lives. It is created with mode 0600 if `flags` say so.
+struct OpenFile {
+  OpenFile(const std::string& path, int flags);
+  ~OpenFile();
+  OpenFile(const OpenFile&) = delete;
+  OpenFile& operator=(const OpenFile&) = delete;
+
+  // Negative after a failure; `errno` has the reason.
+  const int descriptor;
+};
+
+// Writes all of `bytes` at `position`; false with errno otherwise.
+bool WriteAll(int descriptor, absl::string_view bytes, size_t position);
 
 // An exclusive lock on a data directory. It keeps out other processes, and also a second user
 // within this process. The lock ends with the object or with the process, even if the process is

@@ -44,16 +44,15 @@ void DiskReserve::Restore() {
 }
 
 bool DiskReserve::Allocate(uint64_t bytes) {
-  const int descriptor = open(path_.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-  if (descriptor < 0) return false;
-  const int failed = fallocate(descriptor, FALLOC_FL_KEEP_SIZE, 0, static_cast<off_t>(bytes));
+  const OpenFile file(path_, O_RDWR | O_CREAT);
+  if (file.descriptor < 0) return false;
+  const int failed = fallocate(file.descriptor, FALLOC_FL_KEEP_SIZE, 0, static_cast<off_t>(bytes));
   if (failed != 0 && (errno == EOPNOTSUPP || errno == ENOSYS)) {
     unsupported_ = true;
     LOG(WARNING) << "The file system of " << directory_
                  << " cannot reserve disk space for the next start. If the disk is full, the node "
                     "cannot start before somebody frees space.";
   }
-  close(descriptor);
   return failed == 0;
 }
 

@@ -35,18 +35,6 @@ absl::Status Failure(absl::string_view action, const std::string& path, bool rea
   return absl::UnavailableError(text);
 }
 
-struct OpenFile {
-  OpenFile(const std::string& path, int flags)
-      : descriptor(open(path.c_str(), flags | O_CLOEXEC, 0600)) {}
-  ~OpenFile() {
-    if (descriptor >= 0) close(descriptor);
-  }
-  OpenFile(const OpenFile&) = delete;
-  OpenFile& operator=(const OpenFile&) = delete;
-
-  const int descriptor;
-};
-
 }  // namespace
 
 ImageFolder::ImageFolder(const std::string& directory)
@@ -96,13 +84,7 @@ absl::Status ImageFolder::Write(const std::string& name, uint64_t position,
   const std::string path = PathOf(name);
   const OpenFile file(path, position == 0 ? O_WRONLY | O_CREAT : O_WRONLY);
   if (file.descriptor < 0) return Failure("Cannot open", path);
-  for (size_t done = 0; done < bytes.size();) {
-    const ssize_t count = pwrite(file.descriptor, &bytes[done], bytes.size() - done,
-                                 static_cast<off_t>(position + done));
-    if (count < 0 && errno == EINTR) continue;
-    if (count <= 0) return Failure("Cannot write", path);
-    done += static_cast<size_t>(count);
-  }
+  if (!WriteAll(file.descriptor, bytes, position)) return Failure("Cannot write", path);
   // The bytes reach the disk before the file is closed. Linux may forget an error of a later
   // write-back while nobody has the file open. Also, few bytes then wait in front of a log's sync.
   constexpr unsigned kWriteAndWait =
