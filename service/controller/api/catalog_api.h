@@ -65,6 +65,10 @@ struct TopicView {
 struct NodeEndpoint {
   std::string listener;
   std::string address;
+
+  friend bool operator==(const NodeEndpoint& a, const NodeEndpoint& b) {
+    return a.listener == b.listener && a.address == b.address;
+  }
 };
 
 // The process that registered last under a node id.

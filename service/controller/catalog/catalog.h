@@ -30,24 +30,16 @@
 #include "service/base/cluster/process_start.h"
 #include "service/base/format_level.h"
 #include "service/base/ids.h"
+#include "service/controller/api/catalog_api.h"
 #include "service/controller/api/move_reason.h"
 
 namespace quorum::controller {
-
-struct ListenerEndpoint {
-  std::string listener;
-  std::string address;
-
-  friend bool operator==(const ListenerEndpoint& a, const ListenerEndpoint& b) {
-    return a.listener == b.listener && a.address == b.address;
-  }
-};
 
 // A process that has registered (KIP-631).
 struct Broker {
   ReplicaKey key;
   Incarnation incarnation;
-  std::vector<ListenerEndpoint> endpoints;
+  std::vector<NodeEndpoint> endpoints;
   std::string software_version;
   // The highest format level that the process supports.
   uint32_t format_level = 0;

@@ -44,7 +44,7 @@ std::string Fill(const Broker& broker, wire::CatalogRecord* record) {
   wire::BrokerRegistration* message = record->mutable_broker_registration();
   StoreKey(broker.key, message);
   message->set_incarnation(broker.incarnation.value());
-  for (const ListenerEndpoint& endpoint : broker.endpoints) {
+  for (const NodeEndpoint& endpoint : broker.endpoints) {
     ::quorum::v1::Endpoint* added = message->add_endpoints();
     added->set_listener(endpoint.listener);
     added->set_address(endpoint.address);
@@ -200,7 +200,7 @@ absl::StatusOr<CatalogRecord> Read(const wire::BrokerRegistration& message) {
   broker.key = *key;
   broker.incarnation = Incarnation(message.incarnation());
   for (const ::quorum::v1::Endpoint& endpoint : message.endpoints()) {
-    broker.endpoints.push_back(ListenerEndpoint{endpoint.listener(), endpoint.address()});
+    broker.endpoints.push_back(NodeEndpoint{endpoint.listener(), endpoint.address()});
   }
   broker.software_version = message.software_version();
   broker.format_level = message.format_level();

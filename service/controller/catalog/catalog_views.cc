@@ -33,9 +33,7 @@ NodeView MakeNodeView(const Catalog& catalog, const Broker& broker) {
   NodeView view;
   view.key = broker.key;
   view.incarnation = broker.incarnation;
-  for (const ListenerEndpoint& endpoint : broker.endpoints) {
-    view.endpoints.push_back(NodeEndpoint{endpoint.listener, endpoint.address});
-  }
+  view.endpoints = broker.endpoints;
   view.software_version = broker.software_version;
   view.format_level = broker.format_level;
   view.rack = broker.rack;

@@ -23,9 +23,7 @@ Broker MakeBroker(const BrokerRegistration& registration) {
   Broker broker;
   broker.key = registration.key;
   broker.incarnation = registration.incarnation;
-  for (const NodeEndpoint& endpoint : registration.endpoints) {
-    broker.endpoints.push_back(ListenerEndpoint{endpoint.listener, endpoint.address});
-  }
+  broker.endpoints = registration.endpoints;
   broker.software_version = registration.software_version;
   broker.rack = registration.rack;
   return broker;

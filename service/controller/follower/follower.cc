@@ -32,17 +32,6 @@ void NoteFolds(const RecordBatch& control, DeadRecords* dead) {
   }
 }
 
-bool SameEndpoints(const std::vector<ListenerEndpoint>& stored,
-                   const std::vector<NodeEndpoint>& own) {
-  if (stored.size() != own.size()) return false;
-  for (size_t i = 0; i < own.size(); ++i) {
-    if (stored[i].listener != own[i].listener || stored[i].address != own[i].address) {
-      return false;
-    }
-  }
-  return true;
-}
-
 }  // namespace
 
 // Applies the records of a batch, and adds their topics to `changed`.
@@ -380,9 +369,8 @@ bool CatalogFollower::IsRegistered() const {
   const Broker* broker = catalog_.FindBroker(config_.self.id);
   const Directory* directory = catalog_.FindDirectory(config_.self.directory);
   return broker != nullptr && broker->key == config_.self &&
-         broker->incarnation == config_.incarnation &&
-         SameEndpoints(broker->endpoints, config_.endpoints) && directory != nullptr &&
-         !directory->retired.has_value() &&
+         broker->incarnation == config_.incarnation && broker->endpoints == config_.endpoints &&
+         directory != nullptr && !directory->retired.has_value() &&
          directory->accepted.present == loop_.seams.starts.own().present;
 }
 
