@@ -69,15 +69,6 @@ std::optional<VoterSet> VoterSet::Remove(const ReplicaKey& key) const {
   return VoterSet(std::move(voters));
 }
 
-std::optional<VoterSet> VoterSet::Update(const Voter& voter) const {
-  if (!Contains(voter.key)) return std::nullopt;
-  std::vector<Voter> voters = voters_;
-  for (Voter& present : voters) {
-    if (present.key == voter.key) present = voter;
-  }
-  return VoterSet(std::move(voters));
-}
-
 bool VoterSet::HasOverlappingMajority(const VoterSet& other) const {
   if (empty() || other.empty()) return false;
   return CountMissing(*this, other) + CountMissing(other, *this) <= 1;

@@ -61,8 +61,6 @@ class VoterSet {
   std::optional<VoterSet> Add(const Voter& voter) const;
   // Returns the set without `key`; empty if `key` is not a member, or is the last one.
   std::optional<VoterSet> Remove(const ReplicaKey& key) const;
-  // Returns the set with the new entry for the same key; empty if that key is not a member.
-  std::optional<VoterSet> Update(const Voter& voter) const;
 
   // Returns true if at most one key was added or removed between the two sets. Then each majority
   // of this set has a member in common with each majority of `other`. Larger changes are refused,
@@ -72,7 +70,7 @@ class VoterSet {
   std::optional<ReplicaKey> FindDifference(const VoterSet& other) const;
 
   // The version of the plan that a leader has followed when it wrote this set; 0 for the first set
-  // of a partition. Add, Remove and Update return sets of version 0.
+  // of a partition. Add and Remove return sets of version 0.
   Offset plan_version() const { return plan_version_; }
   VoterSet WithPlanVersion(Offset version) const;
 

@@ -98,7 +98,6 @@ class FollowerSession {
   // The incarnation of the leader's process. Absent until an answer has named it.
   const std::optional<Incarnation>& leader_incarnation() const { return leader_incarnation_; }
   bool open() const { return session_id_ != 0; }
-  size_t entry_count() const { return entries_.size(); }
   // True if the session makes no claim, has nothing to send, and waits for no answer. It can be
   // removed then.
   bool idle() const { return entries_.empty() && to_withdraw_.empty() && in_flight_ == 0; }

@@ -105,16 +105,8 @@ TEST(C151_VoterSet, Remove_LastVoter_GivesNone) {
   EXPECT_EQ(Set({1}).Remove(Key(1)), std::nullopt);
 }
 
-TEST(C151_VoterSet, Update_Member_ReplacesItsEndpoint) {
-  const VoterSet set({At(1, "a:1"), At(2, "b:2")});
-  EXPECT_EQ(set.Update(At(2, "c:3")), VoterSet({At(1, "a:1"), At(2, "c:3")}));
-  // Equality must compare endpoints, or the check above would prove nothing.
-  EXPECT_NE(set.Update(At(2, "c:3")), set);
-}
-
-TEST(C151_VoterSet, Update_Missing_GivesNone) {
-  EXPECT_EQ(Set({1, 2}).Update(At(3)), std::nullopt);
-  EXPECT_EQ(Set({1, 2}).Update(Voter{Key(2, 9), ""}), std::nullopt);
+TEST(C151_VoterSet, Equality_OtherEndpoint_IsFalse) {
+  EXPECT_NE(VoterSet({At(1, "a:1"), At(2, "b:2")}), VoterSet({At(1, "a:1"), At(2, "c:3")}));
 }
 
 TEST(C151_VoterSet, Overlap_NoOrOneChange_IsTrue) {
