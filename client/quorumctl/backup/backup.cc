@@ -113,7 +113,7 @@ std::optional<std::vector<std::string>> OwnFilesOf(const std::string& folder) {
 std::optional<Error> RemovePartial(const std::string& folder, const Session& session) {
   const std::optional<std::vector<std::string>> files = OwnFilesOf(folder);
   if (!files.has_value()) {
-    session.Warn(folder + " stays, because it may hold other files than those of a backup");
+    session.Warn(folder + " is kept, because it may hold files that are not part of a backup");
     return std::nullopt;
   }
   for (const std::string& file : *files) {
@@ -143,11 +143,11 @@ std::optional<Error> Prune(const BackupCommand& command, const File& folder, con
     const std::string path = PathInSeries(command, *name);
     const Result<Manifest> manifest = ReadManifest(path);
     if (!manifest.ok() || !Supersedes(newest.value(), manifest.value())) {
-      session.Warn(path + " stays, because it is no complete backup of this cluster");
+      session.Warn(path + " is kept, because it is not a complete backup of this cluster");
     } else if (kept < *command.keep) {
       ++kept;
     } else if (!OwnFilesOf(path).has_value()) {
-      session.Warn(path + " stays, because it holds other files than those of a backup");
+      session.Warn(path + " is kept, because it holds files that are not part of a backup");
     } else {
       if (auto error = RenameBackup(folder, path, path + kPartialSuffix)) return error;
       if (auto error = RemovePartial(path + kPartialSuffix, session)) return error;

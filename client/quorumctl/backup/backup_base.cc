@@ -74,12 +74,12 @@ class BaseSurvey {
     last_ = ComparableOf(entry.records.back());
     has_record_below_ = has_record_below_ || range.first < beginning_.offset;
     if (kind() != v1::SNAPSHOT_KIND_COMPACTED) return;
-    // The bytes of a fold depend only on its records, so they can be built again.
+    // The bytes of a compacted snapshot depend only on its records, so they can be built again.
     for (const RecordView& record : entry.records) {
       // A record that is left out changes the digest, which is all that matters here.
-      if (record.offset < beginning_.offset) fold_.Add(record).IgnoreError();
+      if (record.offset < beginning_.offset) compacted_.Add(record).IgnoreError();
     }
-    below_.Add(fold_.Take());
+    below_.Add(compacted_.Take());
   }
 
   // Whether the base begins with the snapshot of the log, or like the log with none. Call it once,
@@ -89,7 +89,7 @@ class BaseSurvey {
     // A topic gets a restored snapshot only when it is created.
     if (kind() == v1::SNAPSHOT_KIND_RESTORED) return true;
     if (kind() != v1::SNAPSHOT_KIND_COMPACTED && has_record_below_) return false;
-    below_.Add(fold_.Finish());
+    below_.Add(compacted_.Finish());
     return below_.Finish().bytes() == beginning_.snapshot->sha256();
   }
 
@@ -107,14 +107,14 @@ class BaseSurvey {
   std::optional<ComparableRecord> last_;
   bool has_application_ = false;
   bool has_record_below_ = false;
-  RecordImageBuilder fold_;
+  RecordImageBuilder compacted_;
   // Of the bytes that a snapshot with the content of the base would have.
   Sha256 below_;
 };
 
 void TellWholeCopy(const std::string& subject, const std::string& why, const Session& session) {
   session.ClearProgress();
-  session.streams.err << subject << " is copied whole: " << MessageLine(why) << "\n";
+  session.streams.err << subject << " is copied in full: " << MessageLine(why) << "\n";
 }
 
 // Takes one partition from the base.

@@ -2,8 +2,8 @@
 // the cluster again (docs/adr/0023-backups-with-a-base.md).
 //
 // Equal ids and offsets do not prove that the base and the log have the same history. A recovery
-// gives offsets out again, and a cluster that an older release has founded again repeats all ids.
-// So the content decides:
+// gives offsets out again, and a cluster that an older release has bootstrapped again repeats all
+// ids. So the content decides:
 //
 //   1. If the log begins with a snapshot, the base must begin with the same one.
 //   2. The last record of the base must be in the log, with the same offset, epoch, time and bytes.

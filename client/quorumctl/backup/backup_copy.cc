@@ -59,7 +59,7 @@ Result<BackupTopic> PlanTopic(const std::string& name, const Session& session) {
         google::rpc::ABORTED,
         absl::StrCat(
             "the offsets of ", name,
-            " do not fit its description; it was just replaced, or a node runs an older program"));
+            " do not fit its description; it was just replaced, or a node runs an older version"));
   }
   return plan;
 }
@@ -133,7 +133,7 @@ class RecordsWriter {
   RecordsWriter(File& file, BackupPartition& partition)
       : file_(file), partition_(partition), copied_(partition.copied) {}
 
-  // Keeps the bytes of an earlier run if they are sound.
+  // Keeps the bytes of an earlier run if their checksum matches.
   std::optional<Error> Open() {
     const bool empty = copied_.bytes == 0 && partition_.earlier.empty();
     if (empty || file_.size() < copied_.bytes) return Clear();
@@ -149,8 +149,8 @@ class RecordsWriter {
   std::optional<Error> Clear() {
     if (++beginnings_ > kBeginningsMax) {
       return ClientError(google::rpc::ABORTED,
-                         "a partition forgets records faster than they are copied; raise its "
-                         "retention or its segment.bytes");
+                         "cleanup removes records faster than they are copied; raise the topic's "
+                         "retention or segment.bytes");
     }
     copied_ = {};
     partition_.earlier.clear();
@@ -334,7 +334,7 @@ class BackupRun {
 
 ExitCode CopyTopics(const Backup& command, const Session& session) {
   const std::string what = absl::StrCat("backup to ", command.folder);
-  const std::string elsewhere = command.advice.value_or("name a new folder with --to");
+  const std::string elsewhere = command.advice.value_or("name a new directory with --to");
   std::optional<BackupBase> base;
   if (command.base.has_value()) {
     Result<BackupBase> opened = BackupBase::Open(*command.base);
@@ -373,7 +373,7 @@ ExitCode CopyTopics(const Backup& command, const Session& session) {
     return session.GiveUp(what, *error,
                           gone || command.advice.has_value()
                               ? elsewhere
-                              : "remove the cause; the same command then continues the backup");
+                              : "remove the cause; the same command then resumes the backup");
   }
   for (const BackupTopic& topic : manifest.value().topics) TellTopic("saved", topic, session);
   return ExitCode::kDone;

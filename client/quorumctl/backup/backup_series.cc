@@ -42,7 +42,7 @@ uint64_t FoundingOf(const Manifest& manifest) {
   return manifest.topics.front().id / static_cast<uint64_t>(kIdsPerFounding);
 }
 
-// Returns the newest folder of each founding.
+// Returns the newest folder of each cluster bootstrap.
 std::vector<std::string> NewestOfEachFounding(const std::string& folder, const Series& series) {
   std::set<uint64_t> foundings;
   std::vector<std::string> newest;
@@ -111,10 +111,11 @@ std::string ChooseBackup(const std::string& folder, const Session& session) {
   // After all volumes were lost, the newest backup may be that of the new, empty cluster.
   const std::vector<std::string> choices = NewestOfEachFounding(folder, series.value());
   if (choices.size() > 1) {
-    session.streams.err << MessageLine(absl::StrCat(
-                               "the cluster was founded again between these backups, so name one: ",
-                               absl::StrJoin(choices, ", ")))
-                        << "\n";
+    session.streams.err
+        << MessageLine(absl::StrCat(
+               "the cluster was bootstrapped again between these backups, so name one: ",
+               absl::StrJoin(choices, ", ")))
+        << "\n";
     return folder;
   }
   std::string newest = (std::filesystem::path(folder) / series.value().dated.back()).string();

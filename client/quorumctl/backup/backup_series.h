@@ -38,8 +38,8 @@ std::string NextBackupName(const Series& series, int64_t now_ms);
 bool IsBackupFileName(const std::string& name);
 
 // True if `newer` makes `older` dispensable: both are complete, hold all topics, and are of the
-// same founding of a cluster. A cluster that was founded again must not push out the last backups
-// of its predecessor.
+// same bootstrap of a cluster. A cluster that was bootstrapped again must not push out the last
+// backups of its predecessor.
 bool Supersedes(const Manifest& newer, const Manifest& older);
 
 // The newest backup if `folder` is a series, which standard error is told. Otherwise `folder`.

@@ -25,7 +25,7 @@ namespace quorum::client::quorumctl {
 namespace {
 
 constexpr char kBadBackupAdvice[] =
-    "check the name of the folder, finish the backup if it was interrupted, or use another copy";
+    "check the name of the directory, finish the backup if it was interrupted, or use another copy";
 
 constexpr char kRestoreHelp[] = R"(Create topics from a backup.
 
@@ -84,14 +84,14 @@ struct Destination {
   std::vector<uint32_t> waiting = {};
 };
 
-// A topic of the backup whose files are sound.
+// A topic of the backup whose files are intact.
 struct CheckedTopic {
   const BackupTopic& backup;
   // Of all files of each partition together, which is the digest of its restored image.
   std::vector<Digest> digests = {};
 };
 
-// Explains each partition that is not sound, and returns nothing if there is one.
+// Explains each partition that is corrupt, and returns nothing if there is one.
 std::optional<CheckedTopic> CheckTopic(const std::string& folder, const BackupTopic& topic,
                                        const Session& session) {
   CheckedTopic checked{topic};
@@ -220,12 +220,12 @@ ExitCode RestoreTopic(const Restore& command, const CheckedTopic& checked, const
       return session.Fail(CallKind::kChange, what, error, "quorumctl status");
     }
     session.Explain(absl::StrCat(what, ": refused, the topic was not changed"), WhyLine(error),
-                    "choose another name with --as, or delete the present records with --replace");
+                    "choose another name with --as, or delete the existing topic with --replace");
     return ExitCode::kRefused;
   }
   if (const auto error = Fill(command, checked, destination.value(), session)) {
     session.Explain(absl::StrCat(what, ": the topic exists, but may lack records"), *error,
-                    "remove the cause; the same command then continues the restore");
+                    "remove the cause; the same command then resumes the restore");
     return ExitCode::kUnknown;
   }
   restored.id = destination.value().topic_id;
@@ -290,9 +290,9 @@ ExitCode Restore::Run(Session& session) {
   // All files are checked first, so that a damaged backup never replaces a topic.
   std::vector<CheckedTopic> checked;
   for (const BackupTopic* topic : topics) {
-    std::optional<CheckedTopic> sound = CheckTopic(folder, *topic, session);
-    if (!sound.has_value()) return ExitCode::kFailed;
-    checked.push_back(*std::move(sound));
+    std::optional<CheckedTopic> intact = CheckTopic(folder, *topic, session);
+    if (!intact.has_value()) return ExitCode::kFailed;
+    checked.push_back(*std::move(intact));
   }
   for (const CheckedTopic& topic : checked) {
     const ExitCode code = RestoreTopic(*this, topic, session);

@@ -110,7 +110,7 @@ ExitCode ContextVerb::Run(Session& session) {
   const std::string what = lists ? "list contexts" : "change context " + name;
   const std::string path = ContextsPath();
   if (path.empty()) {
-    session.Explain(what + ": failed", "there is no folder for the file of contexts",
+    session.Explain(what + ": failed", "there is no directory for the contexts file",
                     "set XDG_CONFIG_HOME or HOME");
     return ExitCode::kFailed;
   }
@@ -120,7 +120,7 @@ ExitCode ContextVerb::Run(Session& session) {
     Result<File> opened = LockFolder(folder);
     if (!opened.ok()) {
       return session.GiveUp(what, opened.error(),
-                            "try again, or name another folder in XDG_CONFIG_HOME");
+                            "try again, or name another directory in XDG_CONFIG_HOME");
     }
     lock.emplace(std::move(opened.value()));
   }
@@ -149,7 +149,7 @@ ExitCode ContextVerb::Run(Session& session) {
       ContextsJson(*contexts).dump(2, ' ', false, Json::error_handler_t::replace) + "\n";
   if (const auto error =
           ReplaceFile(target.empty() ? path : target.string(), text, File::Mode::kWritePrivate)) {
-    return session.GiveUp(what, *error, "name another folder in XDG_CONFIG_HOME");
+    return session.GiveUp(what, *error, "name another directory in XDG_CONFIG_HOME");
   }
   session.Tell({{"name", name}, {"current", contexts->current}}, *done);
   return ExitCode::kDone;
@@ -162,7 +162,8 @@ Examples:
   quorumctl context use prod
 
 The file is $XDG_CONFIG_HOME/quorum/contexts.json, by default in ~/.config. It holds paths, never
-secrets. The current context is ignored if --bootstrap or QUORUM_BOOTSTRAP is set.)");
+secrets. The current context is ignored if --bootstrap or QUORUM_BOOTSTRAP is set.)",
+                              "set use delete list");
 
 constexpr char kContextSetHelp[] = R"(Create or replace a context.
 

@@ -26,7 +26,8 @@ enum class ExitCode : int {
   kRefused = 5,
   // The append or the change may have been done.
   kUnknown = 6,
-  // The caller is not authenticated, or lacks a grant. The append or the change was not done.
+  // The caller is not authenticated, or the ACL denies the call. The append or the change was not
+  // done.
   kDenied = 7,
   // For status: a partition has no leader. For doctor: it has found a problem.
   kUnhealthy = 10,

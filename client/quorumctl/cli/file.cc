@@ -51,7 +51,7 @@ Result<File> File::Open(const std::string& path, Mode mode) {
   if (mode != Mode::kFolder && !S_ISREG(facts.st_mode)) {
     return Cannot("open", path, "it is not a regular file");
   }
-  // The file may be left from an older program. Some file systems have no modes, so a failure is
+  // The file may be left from an older version. Some file systems have no modes, so a failure is
   // ignored.
   if (hidden && (facts.st_mode & kAccessOfOthers) != 0) fchmod(file.descriptor_, 0600);
   file.size_ = static_cast<uint64_t>(facts.st_size);
@@ -78,13 +78,13 @@ std::optional<Error> File::Append(absl::string_view bytes) {
 }
 
 std::optional<Error> File::Truncate(uint64_t size) {
-  if (ftruncate(descriptor_, static_cast<off_t>(size)) != 0) return Cannot("shorten", path_);
+  if (ftruncate(descriptor_, static_cast<off_t>(size)) != 0) return Cannot("truncate", path_);
   size_ = size;
   return std::nullopt;
 }
 
 std::optional<Error> File::Sync() const {
-  if (fsync(descriptor_) != 0) return Cannot("sync", path_);
+  if (fsync(descriptor_) != 0) return Cannot("fsync", path_);
   return std::nullopt;
 }
 
@@ -138,7 +138,7 @@ std::optional<Error> MakeFolder(const std::string& path) {
     if (mkdir(made.c_str(), 0700) == 0) {
       if (auto error = SyncParent(made)) return error;
     } else if (errno != EEXIST) {
-      return Cannot("make the folder", made.string());
+      return Cannot("create the directory", made.string());
     }
   }
   return std::nullopt;

@@ -33,7 +33,7 @@ struct Handshake {
   bool turned_away = false;
 };
 
-// The handshake goes on after a bad certificate, so that it can be shown.
+// The handshake continues after a bad certificate, so that it can be shown.
 tls::Owned<SSL_CTX, SSL_CTX_free> ContextOf(const tls::TlsFiles& files) {
   tls::Owned<SSL_CTX, SSL_CTX_free> context(SSL_CTX_new(TLS_client_method()));
   SSL_CTX_set_alpn_protos(context.get(), kHttp2Name.data(), kHttp2Name.size());
@@ -76,7 +76,7 @@ Handshake ShakeHands(const std::string& address, std::string name, const tls::Tl
   if (X509* const certificate = SSL_get0_peer_certificate(ssl.get())) {
     seen.certificate = PemOf(*certificate);
     seen.verdict = SSL_get_verify_result(ssl.get());
-    // With TLS 1.3 the server judges the client after the client's handshake is over.
+    // With TLS 1.3 the server verifies the client after the client's handshake is over.
     char byte = 0;
     if (result == 1 && as_client) result = SSL_read(ssl.get(), &byte, 1);
     seen.turned_away = result <= 0 && SSL_get_error(ssl.get(), result) != SSL_ERROR_WANT_READ;
@@ -99,7 +99,7 @@ HandshakeFault FaultOfChain(const std::string& address, long verdict, const tls:
   const std::string known =
       files.authorities.empty() ? "the system's CAs" : files.PathOf(tls::kAuthoritiesFile);
   return {absl::StrCat(subject, " is from an unknown CA: it fails against ", known, detail),
-          "name a folder with the cluster's ca.crt in --tls-dir"};
+          "name a directory with the cluster's ca.crt in --tls-dir"};
 }
 
 std::optional<HandshakeFault> FaultAt(const std::string& address, Credentials* credentials) {
@@ -133,7 +133,7 @@ std::optional<HandshakeFault> FaultAt(const std::string& address, Credentials* c
     return HandshakeFault{address +
                               " ends the handshake, probably because it requires a client "
                               "certificate",
-                          "name a folder with tls.crt and tls.key in --tls-dir"};
+                          "name a directory with tls.crt and tls.key in --tls-dir"};
   }
   return HandshakeFault{
       absl::StrCat(address, " refuses the client certificate ", files.PathOf(tls::kCertificateFile),

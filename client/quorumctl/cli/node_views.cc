@@ -83,7 +83,7 @@ void AwaitNodes(const ClusterDescription& cluster, int64_t position, const Sessi
   session.Warn(absl::StrCat("the change is committed, but ",
                             waiting.size() == 1 ? "node " : "nodes ",
                             absl::StrJoin(waiting, ", ", id),
-                            " did not show it within 2 s, and may still use the old access"));
+                            " did not show it within 2 s, and may still enforce the old ACL"));
 }
 
 void WarnOfExpiringCertificates(const ClusterDescription& cluster, const Session& session) {

@@ -15,15 +15,15 @@ namespace quorum::client::quorumctl {
 // The node's address for clients, or with `peer` that for other nodes. Empty if it has none.
 std::string AddressOf(const ClusterDescription::Node& node, bool peer);
 
-// Waits up to 2 s until each live node has applied the catalog below `position`, and warns of those
-// that have not. With --direct it does nothing.
+// Waits up to 2 s until each live node has applied the metadata log below `position`, and warns of
+// those that have not. With --direct it does nothing.
 void AwaitNodes(const ClusterDescription& cluster, int64_t position, const Session& session);
 
 // Warns if the caller or a live node has a certificate in the last fifth of its lifetime. With
 // --direct it asks only one node, and without TLS none.
 void WarnOfExpiringCertificates(const ClusterDescription& cluster, const Session& session);
 
-// Warns if the caller's grants may hide topics from a list, for a verb that means all topics.
+// Warns if the caller's ACL entries may hide topics from a list, for a verb that means all topics.
 void WarnOfHiddenTopics(const Session& session);
 
 }  // namespace quorum::client::quorumctl

@@ -74,7 +74,7 @@ std::string GrantWords(const v1::AccessGrant& grant) {
 std::string DenialAdvice(const Error& error, const Need& need, bool has_token) {
   if (error.origin != Error::Origin::kServer) {
     return "this may be the peer port, which takes only a node's certificate; name the client port "
-           "in --bootstrap, or a node's folder in --tls-dir";
+           "in --bootstrap, or a node's directory in --tls-dir";
   }
   if (error.code == google::rpc::UNAUTHENTICATED) {
     return has_token
@@ -96,7 +96,7 @@ std::string DenialAdvice(const Error& error, const Need& need, bool has_token) {
     grant.set_topic(DetailOf(error, "topic"));
     if (grant.topic().empty()) grant.set_topic(need.topic.empty() ? "TOPIC" : need.topic);
   }
-  // No grant can name a topic of the system.
+  // No ACL entry can name an internal topic.
   if (absl::StartsWith(grant.topic(), "__")) {
     grant.set_role(v1::ACCESS_ROLE_ADMIN);
     grant.clear_topic();

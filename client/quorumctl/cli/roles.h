@@ -1,4 +1,4 @@
-// Roles: the words for roles and grants, and the advice after a denial.
+// Roles: the text of roles and ACL entries, and the advice after a denial.
 //
 // Thread: pure functions.
 
@@ -19,7 +19,7 @@ std::string RoleName(v1::AccessRole role);
 // Takes "read" and "ACCESS_ROLE_READ", in any case.
 std::optional<v1::AccessRole> ParseRole(const std::string& text);
 
-// Empty if a cluster would take the grant, whose role must be valid.
+// Empty if a cluster would accept the entry, whose role must be valid.
 std::string FindGrantFault(const v1::AccessGrant& grant);
 
 // The word, quoted if a shell needs that.
@@ -28,7 +28,7 @@ std::string ShellWord(const std::string& word);
 // The arguments of `access grant`, quoted for a shell: "cn:shop write 'orders-*'".
 std::string GrantWords(const v1::AccessGrant& grant);
 
-// The grant that a whole verb needs, as far as its command line tells.
+// The ACL entry that a whole verb needs, as far as its command line tells.
 struct Need {
   v1::AccessRole role = v1::ACCESS_ROLE_UNSPECIFIED;
   std::string topic = {};

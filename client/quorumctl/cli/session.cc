@@ -25,7 +25,7 @@ std::string Verdict(ExitCode code) {
     case ExitCode::kNotFound:
       return "not found, nothing was changed";
     case ExitCode::kUnreachable:
-      return "no answer in time";
+      return "timed out";
     case ExitCode::kDone:
     case ExitCode::kFailed:
     case ExitCode::kUsage:
@@ -61,26 +61,27 @@ std::string Advice(const Error& error, ExitCode code, const std::string& look) {
     case v1::ERROR_REASON_OFFSET_OUT_OF_RANGE:
       return absl::StrCat("name an offset that the log has, or read with --from=earliest: ", look);
     case v1::ERROR_REASON_TOPIC_REPLACED:
-      return "discard the offsets and the state that came from the old topic, and begin again";
+      return "discard the offsets and the state that came from the old topic, and start over";
     case v1::ERROR_REASON_RECORDS_LOST:
-      return "discard the offsets and the state that came from this partition, and begin again";
+      return "discard the offsets and the state that came from this partition, and start over";
     case v1::ERROR_REASON_RESTORING:
       return "wait for quorumctl restore, or run it again if it was interrupted";
     case v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW:
-      return "install the new program on all nodes, then run quorumctl cluster upgrade";
+      return "upgrade quorumd on all nodes, then run quorumctl cluster upgrade";
     case v1::ERROR_REASON_WRONG_CLEANUP_POLICY:
       return "see the topic's cleanup.policy with quorumctl topic describe";
     case v1::ERROR_REASON_OFFSET_MISMATCH:
       return absl::StrCat("read the new records, then use the new end as --expected-offset: ",
                           look);
     case v1::ERROR_REASON_PRODUCER_FENCED:
-      return absl::StrCat("another producer of that name has taken over; see what it did: ", look);
+      return absl::StrCat("a newer producer of that name has fenced this one; see what it did: ",
+                          look);
     case v1::ERROR_REASON_MEMBER_REPLACED:
       return absl::StrCat("give each running copy its own --member; see the others: ", look);
     case v1::ERROR_REASON_TOPIC_ALREADY_EXISTS:
       return absl::StrCat("see the existing topic: ", look);
     case v1::ERROR_REASON_NOT_ENOUGH_NODES:
-      return "ask for fewer --replicas, or see which nodes are live: quorumctl cluster describe";
+      return "lower --replicas, or see which nodes are live: quorumctl cluster describe";
     case v1::ERROR_REASON_UNKNOWN_NODE:
     case v1::ERROR_REASON_NODE_UNFIT:
       return "see the nodes and their states: quorumctl cluster describe";
@@ -139,7 +140,7 @@ CallOptions Session::Call() const {
   call.timeout = timeout;
   if (streams.err_is_terminal) {
     call.on_retry = [&err = streams.err](const RetryNotice& notice) {
-      err << kClearLine << "trying again: " << MessageLine(notice.error.ToString()) << std::flush;
+      err << kClearLine << "retrying: " << MessageLine(notice.error.ToString()) << std::flush;
     };
   }
   return call;
@@ -179,7 +180,7 @@ void Session::Report(const std::string& what, const Error& error, ExitCode code,
                      const std::string& look, std::string advice) const {
   const std::string verdict = absl::StrCat(what, ": ", Verdict(code));
   if (advice.empty()) advice = Advice(error, code, look);
-  // A missing grant matters less than an attempt that may have been executed.
+  // A missing ACL entry matters less than an attempt that may have been executed.
   if (code == ExitCode::kUnknown) return Explain(verdict, WhyLine(error), advice);
   Explain(verdict, error, advice);
 }

@@ -57,7 +57,7 @@ struct Session {
   bool json = false;
   // Bare values, without titles or other columns.
   bool raw = false;
-  // How long --wait may take; empty if the user gave no time-out.
+  // How long --wait may take; empty if the user gave no timeout.
   std::optional<Duration> wait_limit = {};
   // The form of keys and values if `json` is set.
   JsonBytes json_bytes = JsonBytes::kBase64;
@@ -81,7 +81,7 @@ struct Session {
   absl::Status UseInput(const std::string& path,
                         const std::function<absl::Status(text::ByteSource&)>& use) const;
 
-  // The options for a call: the time-out, and progress if `err` is a terminal.
+  // The options for a call: the timeout, and progress if `err` is a terminal.
   CallOptions Call() const;
 
   // Erases the progress line.

@@ -30,7 +30,7 @@ class Waiting {
   CallOptions Call() const;
 
   // Tells the reason unless that was done recently, and pauses. Returns false, without a pause, if
-  // the time is over.
+  // the timeout has expired.
   [[nodiscard]] bool Pause(const std::string& why);
   // The same without a line.
   [[nodiscard]] bool Pause();

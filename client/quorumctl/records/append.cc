@@ -24,7 +24,7 @@ namespace {
 // No node takes a larger record.
 constexpr size_t kValueFileBytesMax = size_t{8} << 20;
 
-// How long the appends that are on their way may take after a signal.
+// How long the appends in flight may take after a signal.
 constexpr Duration kTimeAfterSignal = std::chrono::seconds(3);
 
 constexpr char kNothingCounted[] = "0 committed, 0 refused, 0 unknown\n";
@@ -219,7 +219,7 @@ ExitCode FailInput(const AppendCommand& command, Session& session, const absl::S
     advice = "convert the input, or add --keep-bytes if it is not text; nothing was sent";
   }
   session.Explain(absl::StrCat(AttemptOf(command),
-                               unread ? ": standard input cannot be read" : ": the input is wrong"),
+                               unread ? ": standard input cannot be read" : ": invalid input"),
                   std::string(status.message()), advice);
   return unread ? ExitCode::kFailed : ExitCode::kRefused;
 }

@@ -19,9 +19,9 @@ constexpr Duration kGatherTimeMax = std::chrono::milliseconds(250);
 constexpr size_t kUsualRecordBytesMax = (size_t{1} << 20) - 64;
 constexpr size_t kUsualBatchBytesMax = (size_t{4} << 20) - (size_t{16} << 10);
 
-// The most that a record adds to a batch beside its own bytes: tag, length and offset.
+// The most that a record adds to a batch in addition to its own bytes: tag, length and offset.
 constexpr size_t kRecordFrameBytes = 16;
-// About the memory of a record or a header beside its bytes.
+// About the memory of a record or a header in addition to its bytes.
 constexpr size_t kMessageMemory = 160;
 
 }  // namespace

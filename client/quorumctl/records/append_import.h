@@ -1,9 +1,9 @@
 // Import: appends the lines of an input, until the first one that fails.
 //
-// Many batches are on their way at a time. The producer keeps the later ones of a partition out of
+// Many batches are in flight at a time. The producer keeps the later ones of a partition out of
 // the log if one fails (ProducerOptions::stop_at_failure). It cannot do so across partitions. So
 // the import finds wrong lines itself, and sends a record that is probably too large only while
-// nothing else is on its way. Then the failure of a partition is the only usual cause of a gap.
+// nothing else is in flight. Then the failure of a partition is the only usual cause of a gap.
 //
 // Thread: the verb's.
 

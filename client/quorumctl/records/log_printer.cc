@@ -82,7 +82,7 @@ void LogPrinter::Print(const std::vector<TailRecord>& records) {
 
 void LogPrinter::Print(const TailReset& reset) {
   Note(absl::StrCat(reset.snapshot ? "a snapshot follows, which replaces all records below offset "
-                                   : "records were removed: the log goes on at offset ",
+                                   : "records were removed: the log continues at offset ",
                     reset.offset.value()));
   told_piece_ = false;
   if (!session_.json || !has_position_) return;

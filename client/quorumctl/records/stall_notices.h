@@ -1,4 +1,4 @@
-// StallNotices tells the user that a node cannot vouch for being current. Without that, the output
+// StallNotices tells the user that a node may be stale. Without that, the output
 // of a tail or a table would look like that of an idle log.
 //
 // Thread: Note runs on the client's thread. Tell must run on the thread of the verb, because a

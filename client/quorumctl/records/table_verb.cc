@@ -38,7 +38,7 @@ std::optional<Error> Load(Offset end, const Session& session, KeyedTable* table)
     const Duration left = moved + session.timeout - clock.Now();
     if (left <= Duration(0)) {
       return ClientError(google::rpc::DEADLINE_EXCEEDED,
-                         "the rest of the log did not come in time");
+                         "timed out while reading the rest of the log");
     }
     const Result<bool> polled = table->Poll(left);
     if (!polled.ok()) return polled.error();

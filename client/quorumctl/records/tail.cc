@@ -193,8 +193,8 @@ class TailRun {
       if (time_ms.has_value() && !entry.has_timestamp_offset()) {
         return Fail(command_.target.ToString(),
                     ClientError(google::rpc::UNIMPLEMENTED,
-                                "the node runs an older program, which cannot find the offset of "
-                                "--until; update all nodes"));
+                                "the node runs an older version, which cannot find the offset of "
+                                "--until; upgrade all nodes"));
       }
       const auto found = parts_.find(entry.partition());
       if (found == parts_.end()) continue;
@@ -389,7 +389,7 @@ class TailRun {
   ExitCode EndOfSilence() const {
     const std::string name = command_.target.ToString();
     session_.Explain(absl::StrCat("tail ", name, ": ended by --timeout"),
-                     "no record came in that time",
+                     "no record arrived in that time",
                      absl::StrCat("see where the log ends: quorumctl offsets ", name));
     return ExitCode::kUnreachable;
   }

@@ -51,7 +51,7 @@ class TopicApplication {
       const std::optional<Obstacle> obstacle = Round();
       if (!obstacle.has_value() || (obstacle->passes && waiting_.Pause(obstacle->why))) continue;
       session_.Explain(
-          absl::StrCat(kApplying, obstacle->passes ? ": the time is over" : ": refused",
+          absl::StrCat(kApplying, obstacle->passes ? ": timed out" : ": refused",
                        changed_ ? ", and only a part is done" : ", nothing was changed"),
           obstacle->error, obstacle->advice, obstacle->why);
       if (!changed_) return obstacle->code;

@@ -135,7 +135,7 @@ TEST_F(QuorumctlTest, Append_EndsTheInputAtALineThatIsNoRecord) {
   EXPECT_EQ(output.code, ExitCode::kRefused);
   EXPECT_EQ(
       output.err,
-      "quorumctl: append to orders:0: the input is wrong\n"
+      "quorumctl: append to orders:0: invalid input\n"
       "  why: line 2: it has no key, because the separator \":\" is missing\n"
       "  do:  correct that line, then append it and the lines after it; the lines before it are "
       "counted below\n"
@@ -298,7 +298,7 @@ TEST_F(QuorumctlTest, Append_AsANamedProducer) {
                                 {{"producer_epoch", "3"}}}));
   const Output output = Run({"append", "orders:0", "v", "--producer=controller"});
   EXPECT_EQ(output.code, ExitCode::kRefused);
-  EXPECT_THAT(output.err, HasSubstr("another producer of that name has taken over"));
+  EXPECT_THAT(output.err, HasSubstr("a newer producer of that name has fenced this one"));
   ASSERT_EQ(node_.init_producer.requests().size(), 1u);
   EXPECT_EQ(node_.init_producer.requests()[0].name(), "controller");
 }
@@ -340,7 +340,7 @@ TEST_F(QuorumctlTest, Append_NoNodeReachable) {
   const Output output = Run({"append", "orders:0", "v", "--timeout=300ms"});
   EXPECT_EQ(output.code, ExitCode::kUnreachable);
   EXPECT_EQ(output.err,
-            "quorumctl: append to orders:0: no answer in time\n"
+            "quorumctl: append to orders:0: timed out\n"
             "  why: UNAVAILABLE: no node could be reached at " +
                 node_.address() +
                 "\n  do:  nothing was sent; check --bootstrap, and that the nodes run\n"

@@ -171,7 +171,7 @@ TEST_F(TailRangeTest, Until_FailsAtANodeThatIgnoresTheTime) {
   SetAnswer(node_.list_offsets, answer);
   const Output output = Run({"tail", "orders:0", "--until=1s"});
   EXPECT_EQ(output.code, ExitCode::kFailed);
-  EXPECT_THAT(output.err, HasSubstr("older program"));
+  EXPECT_THAT(output.err, HasSubstr("older version"));
 }
 
 TEST_F(TailRangeTest, Topic_AppliesStartsAndEndsToEachPartition) {
@@ -192,7 +192,7 @@ TEST_F(TailRangeTest, Topic_NamesThePartitionInLinesAndNotes) {
   AddLog({5}, 6).earliest = 4;
   const Output output = Run({"tail", "orders", "--from=1", "--until-end"});
   EXPECT_EQ(output.out, "        1           5  -             v5\n");
-  EXPECT_EQ(output.err, "orders:1: records were removed: the log goes on at offset 4\n");
+  EXPECT_EQ(output.err, "orders:1: records were removed: the log continues at offset 4\n");
 }
 
 TEST_F(TailRangeTest, Topic_FollowsMorePartitionsThanHaveATurn) {

@@ -33,7 +33,7 @@ TEST_F(QuorumctlTest, Tail_FromBeyondTheEndReportsThatAndEndsAtTheTimeout) {
   EXPECT_EQ(output.err,
             "offset 99 is beyond the end of the log, which is 17\n"
             "quorumctl: tail orders:0: ended by --timeout\n"
-            "  why: no record came in that time\n"
+            "  why: no record arrived in that time\n"
             "  do:  see where the log ends: quorumctl offsets orders:0\n");
 }
 

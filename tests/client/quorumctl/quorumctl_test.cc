@@ -308,7 +308,7 @@ TEST_F(QuorumctlTest, QuorumDescribe_TopicShowsPartitionsWithoutLeader) {
             "orders:1        -      -      -               -        -  -       -          "
             "LEADER_NOT_AVAILABLE\n");
   EXPECT_EQ(output.err,
-            "quorumctl: describe quorum orders:1: no answer in time\n"
+            "quorumctl: describe quorum orders:1: timed out\n"
             "  why: LEADER_NOT_AVAILABLE: no leader\n"
             "  do:  wait longer with --timeout, or see which node is missing: "
             "quorumctl quorum describe orders:1 --stale-ok\n");
