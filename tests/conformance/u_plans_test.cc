@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -445,6 +446,48 @@ TEST_F(Plans, C235_ReplicaOfACancelledPlanIsReleasedOnlyAfterTheLeaderKnowsThat)
   EXPECT_FALSE(Plan(4).released);
   Tell(1, plan_);
   EXPECT_TRUE(Until([&] { return Plan(4).released; }, kSecond));
+}
+
+// Node 2 has the whole log, so it can become a voter before it has downloaded the uploaded image.
+class LastCopyOfImage : public Plans {
+ protected:
+  // `answer` changes each piece of the image that node 2 asks for.
+  void MoveToNode2(std::function<bool(const SnapshotEntry&, SnapshotPiece*)> answer) {
+    BeginWith(1, Kind::kSnapshot);
+    UploadCall upload;
+    upload.producer = Bind();
+    Fill(30);
+    Prepare({2});
+    ASSERT_TRUE(Until([&] { return End(2) == End(1); }));
+    TapPieces(std::move(answer));
+    upload.bytes = bytes_;
+    upload.image = ImageId{ImageKind::kUpload, Offset(25), bytes_.size(), DigestOf(bytes_)};
+    upload.deadline = cluster_->now() + 30 * kSecond;
+    ASSERT_TRUE(Await(Post<StartResult>(1, upload)).adopted);
+    for (const int32_t node : {1, 2}) Tell(node, plan_);
+    ASSERT_TRUE(Until([&] { return cluster_->LeaderOf(kLog) == 2; }));
+  }
+
+  const std::string bytes_ = std::string(1'000, 'x');
+};
+
+TEST_F(LastCopyOfImage, ItsHolderIsRemovedOnlyAfterTheLeaderHasDownloadedIt) {
+  ASSERT_NO_FATAL_FAILURE(MoveToNode2([](const SnapshotEntry&, SnapshotPiece*) { return false; }));
+  Wait(kMinute);
+  EXPECT_EQ(Voters(2), "12");
+  Untap();
+  ASSERT_TRUE(Finishes(kMinute));
+  EXPECT_EQ(ImageBytes(2), bytes_);
+}
+
+TEST_F(LastCopyOfImage, IfNobodyHasItTheMoveStillEnds) {
+  ASSERT_NO_FATAL_FAILURE(MoveToNode2([](const SnapshotEntry&, SnapshotPiece* piece) {
+    piece->error = SnapshotError::kSnapshotNotFound;
+    piece->bytes = {};
+    return true;
+  }));
+  EXPECT_FALSE(Finishes(5 * config_.raft.fetch_timeout)) << "node 1 may still be downloading it";
+  EXPECT_TRUE(Finishes(kMinute));
 }
 
 }  // namespace

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <string>
+#include <variant>
 
 #include "service/base/check.h"
 #include "service/controller/catalog/plans.h"
@@ -64,6 +65,12 @@ void MovingCluster::Append(PartitionId id) {
   ASSERT_TRUE(cluster().RunUntil([&] { return cluster().LeaderOf(id) != nullptr; }));
   EXPECT_EQ(cluster().Append(*cluster().LeaderOf(id), id, "value").outcome,
             shard::AppendResult::Outcome::kCommitted);
+}
+
+void MovingCluster::DropPlans(int id) {
+  node(id).on_call = [](shard::ShardCall& call) {
+    return !std::holds_alternative<shard::PlanCall>(call);
+  };
 }
 
 Nodes MovingCluster::Voters(PartitionId id) {

@@ -39,6 +39,8 @@ class MovingCluster : public testing::Test {
   ControllerResult Drain(int id, DrainRequest::Kind kind = DrainRequest::Kind::kMove);
   // Appends a record through the present leader, and expects its commit.
   void Append(PartitionId id);
+  // The shard of this node gets no further plans, so no move that it leads goes on.
+  void DropPlans(int id);
 
   // The voters by the leader's log, rising; empty without a leader.
   Nodes Voters(PartitionId id);

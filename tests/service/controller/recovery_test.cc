@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <optional>
@@ -17,6 +18,7 @@
 #include "service/base/cluster/recovery_files.h"
 #include "service/base/generation.h"
 #include "service/base/log/control_record.h"
+#include "service/base/log/producer.h"
 #include "service/controller/catalog/catalog_views.h"
 #include "storage/layout/lost_majority.h"
 #include "storage/layout/read_batches.h"
@@ -469,6 +471,68 @@ TEST_F(Recovery, Report_MalformedOrFromAStranger_ChangesNothing) {
   EXPECT_FALSE(catalog().IsLost(node(3).key()));
   EXPECT_EQ(Register(cluster(), sound).error, ControllerError::kNone);
   EXPECT_TRUE(catalog().IsLost(node(3).key()));
+}
+
+// The survivor has installed a snapshot, but has not fetched the record that adopts it.
+TEST_F(Recovery, SurvivorLacksTheAdoptionOfItsSnapshot_AdoptsItAgain) {
+  Start(3, 0, [](ControllerConfig* config) { config->fold_dead_min = 50; });
+  Stop({1});
+  Offset last;
+  for (int i = 0; i < 60; ++i) last = cluster().AllocateProducerIds(1).catalog_offset;
+  const auto is_trimmed = [&](int id) {
+    return node(id).FindStart(kMetadataPartition)->point().offset > last;
+  };
+  ASSERT_TRUE(cluster().RunUntil([&] { return is_trimmed(2) && is_trimmed(3); }, seconds(90)));
+  node(1).on_answer = [](shard::LaneResponse& response) {
+    if (auto* answer = std::get_if<shard::FetchAnswer>(&response.body)) {
+      for (shard::FetchAnswerEntry& entry : answer->entries) entry.batches.clear();
+    }
+  };
+  Restart({1});
+  ASSERT_TRUE(Await([&] { return is_trimmed(1); }));
+  cluster().RunFor(seconds(1));
+  const LogStart start = *node(1).FindStart(kMetadataPartition);
+  ASSERT_EQ(node(1).Find(kMetadataPartition)->log().end(), start.point().offset);
+  Stop({1, 2, 3});
+  Recover({1}, {2, 3});
+  cluster().RunFor(seconds(3));
+  const Offset end = node(1).Find(kMetadataPartition)->log().end();
+  const storage::ReadResult read = storage::ReadBatches(
+      node(1).disk().image(), {kMetadataPartition, start.point().offset, end, 1 << 20});
+  EXPECT_TRUE(std::any_of(read.value().begin(), read.value().end(), [&](const RecordBatch& batch) {
+    const auto point = HeaderOf(batch)->point;
+    return point != nullptr && point->adopt.has_value() && point->adopt->image == start.image;
+  }));
+}
+
+// Lost records have assigned the replica, so it may hold a copy that the recovery needs.
+TEST_F(Recovery, C213_PlanOfTheOldCatalog_DeletesNoReplicaBeforeItIsRenewed) {
+  Start(3, 2);
+  const PartitionId id = CreateOn({5});
+  const Offset version = catalog().FindPlan(id)->version;
+  cluster().RunFor(seconds(1));
+  Stop({1});
+  for (const int holder : {4, 5}) DropPlans(holder);
+  ASSERT_EQ(Alter(Entry(id, {4, 5})).error, ControllerError::kNone);
+  cluster().RunFor(seconds(2));
+  Stop({2, 3});
+  // Node 4 reads the recovered catalog up to the record of the recovery, and no further.
+  const auto known = [&]() -> const Catalog& { return node(4).controller().catalog(); };
+  node(4).on_answer = [&](shard::LaneResponse& response) {
+    auto* answer = std::get_if<shard::FetchAnswer>(&response.body);
+    if (answer == nullptr) return;
+    for (shard::FetchAnswerEntry& entry : answer->entries) {
+      if (entry.partition != kMetadataPartition || entry.batches.empty()) continue;
+      const bool stops = known().generation() > 0;
+      if (stops) entry.high_watermark = known().position();
+      entry.batches.erase(entry.batches.begin() + (stops ? 0 : 1), entry.batches.end());
+    }
+  };
+  Recover({1}, {2, 3});
+  ASSERT_TRUE(Await([&] { return known().generation() > 0 && node(4).controller().caught_up(); }));
+  ASSERT_EQ(known().FindPlan(id)->version, version);
+  node(4).on_call = nullptr;
+  EXPECT_FALSE(cluster().RunUntil([&] { return !node(4).HasReplica(id); }, seconds(10)));
 }
 
 }  // namespace

@@ -278,5 +278,61 @@ TEST(ShardFollowingTest, WatermarksOfManyIdleLogsAreStoredTogether) {
   EXPECT_EQ(shard.disk().PendingWriteSets(), 1u);
 }
 
+// The batches of kA come first in the answer, and evict those of kB before kB is truncated.
+TEST(ShardFollowingTest, ATruncationThatTheCacheHasConfirmedSurvivesAnEviction) {
+  ShardConfig config;
+  config.cache_bytes_max = 1'000;
+  ShardHarness shard(1, config);
+  shard.Follow({kA, kB});
+  SentRequest first = shard.AwaitFetch(Key(2));
+  const std::vector<RecordBatch> batches = {BatchAt(kB, 0, 1, 2), BatchAt(kB, 2, 1, 3)};
+  shard.Answer(&first, SessionAnswer(first, 1, {Fetched(kB, 2, 1, batches, 0)}));
+  shard.Sync();
+  SentRequest second = shard.AwaitFetch(Key(2));
+  FetchAnswerEntry cut = Fetched(kB, 2, 1);
+  cut.diverging = OffsetAndEpoch{Offset(2), Epoch(1)};
+  const FetchAnswerEntry large = Fetched(kA, 2, 1, {BatchAt(kA, 0, 1, 1, 2'000)}, 0);
+  shard.Answer(&second, SessionAnswer(second, 2, {large, cut}));
+  EXPECT_EQ(shard.Replica(kA).log().end(), Offset(1));
+  EXPECT_EQ(shard.Replica(kB).log().end(), Offset(2));
+  EXPECT_FALSE(shard.Replica(kB).quarantine().has_value());
+}
+
+// A session has at most two requests in flight.
+TEST(ShardFollowingTest, AFullDiskIsReportedAsSoonAsARequestCanLeave) {
+  ShardHarness shard;
+  shard.Follow({kA});
+  shard.Call(DiskRoomCall{DiskRoom::kLow});
+  shard.Call(DiskRoomCall{DiskRoom::kNone});
+  ASSERT_THAT(shard.sent(), SizeIs(2));
+  SentRequest first = std::move(shard.sent()[0]);
+  shard.Answer(&first, SessionAnswer(first, 1, {}));
+  ASSERT_THAT(shard.sent(), SizeIs(3));
+  EXPECT_EQ(shard.sent()[2].As<FetchBatch>()->session->disk_room, DiskRoom::kNone);
+}
+
+// A new leader that has committed nothing yet sends an observer no records, although an earlier
+// leader may have committed some.
+TEST(ShardFollowingTest, TheSilenceOfANewLeaderDoesNotConfirmALogOfAnOlderEpoch) {
+  ShardHarness shard;
+  shard.Follow({kA});
+  SentRequest fetch = shard.AwaitFetch(Key(2));
+  shard.Answer(&fetch, SessionAnswer(fetch, 1, {Fetched(kA, 2, 1, {BatchAt(kA, 0)}, 1)}));
+  shard.Sync();
+  shard.Advance(Ms(500));
+  BeginBatch begin;
+  begin.entries.push_back(BeginEntry{kA, Epoch(2)});
+  (void)shard.Request(3, begin);
+  shard.Sync();
+  fetch = shard.AwaitFetch(Key(3));
+  shard.Answer(&fetch, SessionAnswer(fetch, 1, {Fetched(kA, 3, 2)}));
+  for (uint64_t answer = 2; answer <= 3; ++answer) {
+    fetch = shard.AwaitFetch(Key(3));
+    shard.Answer(&fetch, SessionAnswer(fetch, answer, {}));
+  }
+  ASSERT_EQ(shard.Replica(kA).election().leader, Key(3));
+  EXPECT_GE(shard.ReadFrom(kA, 0, shard.now())->value().as_of.value(), Ms(500));
+}
+
 }  // namespace
 }  // namespace quorum::shard

@@ -164,6 +164,22 @@ TEST(ShardGatesTest, ARefusalThatWaitsForASyncIsPrecededByAWithdrawal) {
   EXPECT_TRUE(IsMarker(FetchedOf(**fetch, kA)));
 }
 
+// Here the Fetch itself ends the leadership.
+TEST(ShardGatesTest, AnObserverInAHigherEpochIsAnsweredOnlyAfterThatEpochIsSynced) {
+  ShardHarness shard;
+  shard.Lead(kA, VotersOf(3));
+  shard.Call(DiscoveryCall{kA, {Key(4)}});
+  const auto fetch = shard.Fetch(4, 1, 1, {FetchAt(kA, 5, 0, 0)});
+  ASSERT_EQ(shard.Replica(kA).election().epoch, Epoch(5));
+  ASSERT_TRUE(fetch->has_value());
+  EXPECT_TRUE(IsMarker(FetchedOf(**fetch, kA)));
+  const auto next = shard.Fetch(4, 1, 2, {});
+  EXPECT_FALSE(next->has_value());
+  shard.Sync();
+  ASSERT_TRUE(next->has_value());
+  EXPECT_EQ(FetchedOf(**next, kA)->header.epoch, Epoch(5));
+}
+
 TEST(ShardGatesTest, OnlyAWithdrawalLeavesTheFollowerBeforeTheSync) {
   ShardHarness shard;
   shard.Follow({kA, kB});
