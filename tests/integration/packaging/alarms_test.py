@@ -22,6 +22,10 @@ class AlarmsTest(unittest.TestCase):
         subprocess.run([promtool, "check", "rules", RULES], check=True)
         subprocess.run([promtool, "test", "rules", *CASES], check=True)
 
+    def test_a_restart_fires_no_alert_about_latency_or_disk_space(self) -> None:
+        case = Path(__file__).with_name("alarms_restart_test.yaml")
+        subprocess.run([program("promtool"), "test", "rules", case], check=True)
+
     def test_each_alarm_has_a_case(self) -> None:
         tested = [case["name"] for path in CASES
                   for case in yaml.safe_load(path.read_text())["tests"]]

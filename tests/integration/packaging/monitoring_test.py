@@ -33,7 +33,8 @@ from secure_cluster import DAY, Authority, SecureCluster, replace_file
 QUORUMD = os.path.abspath(sys.argv[1])
 WHOLE = sys.argv[2:] == ["--whole"]
 PARTITIONS = 4
-# These alarms are right to fire on a machine that is busy, or whose own disk is nearly full.
+# These alerts are right to fire on a machine that is busy, or whose own disk is nearly full. To
+# forbid them would bound real time, so alarms_restart_test.yaml checks them instead.
 OF_THE_MACHINE = {"QuorumDiskFilling", "QuorumDiskSlow", "QuorumDiskStalled", "QuorumAppendsSlow"}
 SLOW_SYNC_MS = 300
 
