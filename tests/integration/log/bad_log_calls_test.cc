@@ -1,4 +1,4 @@
-// Bad input for LogService.
+// Bad input for LogService, on real nodes. tests/service/frontend has further rows.
 
 #include <cstdint>
 #include <functional>
@@ -50,8 +50,6 @@ std::vector<BadCall> AppendNames() {
       OfAppend(
           "unknown topic", [](auto& r) { r.set_topic("nowhere"); }, not_found, unknown),
       OfAppend(
-          "topic \"../orders\"", [](auto& r) { r.set_topic("../orders"); }, not_found, unknown),
-      OfAppend(
           "topic with a NUL", [](auto& r) { r.set_topic(std::string("orders\0", 7)); }, not_found,
           unknown),
       OfAppend(
@@ -60,18 +58,8 @@ std::vector<BadCall> AppendNames() {
       OfAppend(
           "no topic", [](auto& r) { r.clear_topic(); }, invalid, "INVALID_REQUEST", "topic"),
       OfAppend(
-          "unknown partition 2", [](auto& r) { r.set_partition(2); }, not_found, unknown),
-      OfAppend(
-          "partition 2^32 - 1", [](auto& r) { r.set_partition(UINT32_MAX); }, not_found, unknown),
-      OfAppend(
           "no partition", [](auto& r) { r.clear_partition(); }, invalid, "INVALID_REQUEST",
           "partition"),
-      OfAppend(
-          "another cluster id", [](auto& r) { r.set_cluster_id("other"); },
-          StatusCode::FAILED_PRECONDITION, "INCONSISTENT_CLUSTER_ID"),
-      OfAppend(
-          "the catalog's own topic", [](auto& r) { r.set_topic("__metadata"); },
-          StatusCode::FAILED_PRECONDITION, "INTERNAL_TOPIC"),
   };
 }
 
@@ -89,13 +77,6 @@ std::vector<BadCall> AppendSizes() {
       OfAppend("a record of 1,000,000 bytes", value_of(1'000'000), StatusCode::OK, ""),
       OfAppend("a record of 1 MiB and its frame", value_of(1 << 20), invalid, "RECORD_TOO_LARGE",
                "records"),
-      OfAppend(
-          "a batch of 5 records of 1,000,000 bytes",
-          [](auto& r) {
-            for (int i = 0; i < 4; ++i) r.add_records();
-            for (auto& record : *r.mutable_records()) record.set_value(std::string(1'000'000, 'v'));
-          },
-          invalid, "RECORD_TOO_LARGE", "records"),
       OfAppend(
           "a batch of 100,001 records",
           [](auto& r) {
@@ -119,22 +100,53 @@ std::vector<BadCall> AppendNumbers() {
   };
   return {
       OfAppend("leader epoch -1", epoch(-1), invalid, "INVALID_REQUEST", "leader_epoch"),
-      OfAppend("leader epoch 0", epoch(0), invalid, "INVALID_REQUEST", "leader_epoch"),
-      OfAppend("leader epoch 2^62", epoch(kLimit), invalid, "INVALID_REQUEST", "leader_epoch"),
       OfAppend("leader epoch -2^63", epoch(kLowest), invalid, "INVALID_REQUEST", "leader_epoch"),
       OfAppend("leader epoch 2^62 - 1", epoch(kLimit - 1), fenced, "FENCED_LEADER_EPOCH"),
       OfAppend("leader epoch 2^32 + 1", epoch((int64_t{1} << 32) + 1), fenced,
                "FENCED_LEADER_EPOCH"),
       OfAppend("timeout -1 s", timeout(-1), invalid, "INVALID_REQUEST", "timeout"),
       OfAppend("timeout of ten thousand years", timeout(kLongestSeconds), StatusCode::OK, ""),
-      OfAppend("timeout beyond protobuf's range", timeout(kHighest), invalid, "INVALID_REQUEST",
-               "timeout"),
       OfAppend(
           "timestamp -2^63", [](auto& r) { r.mutable_records(0)->set_timestamp_ms(kLowest); },
           StatusCode::OK, ""),
       OfAppend(
           "timestamp 2^63 - 1", [](auto& r) { r.mutable_records(0)->set_timestamp_ms(kHighest); },
           StatusCode::OK, ""),
+  };
+}
+
+// Producers and conditions that are malformed, or that do not agree with the log.
+std::vector<BadCall> AppendProducers() {
+  const auto stamp = [](int64_t id, int32_t epoch, int64_t sequence) {
+    return [=](v1::AppendRequest& r) {
+      r.mutable_producer()->set_producer_id(id);
+      r.mutable_producer()->set_producer_epoch(epoch);
+      r.mutable_producer()->set_base_sequence(sequence);
+    };
+  };
+  const auto expected = [](int64_t offset) {
+    return [=](v1::AppendRequest& r) { r.set_expected_offset(offset); };
+  };
+  const StatusCode invalid = StatusCode::INVALID_ARGUMENT;
+  const StatusCode failed = StatusCode::FAILED_PRECONDITION;
+  const std::string id = "producer.producer_id";
+  const std::string epoch = "producer.producer_epoch";
+  const std::string sequence = "producer.base_sequence";
+  return {
+      OfAppend(
+          "an empty producer", [](auto& r) { r.mutable_producer(); }, invalid, "INVALID_REQUEST",
+          id),
+      OfAppend(
+          "a producer with an id only", [](auto& r) { r.mutable_producer()->set_producer_id(1); },
+          invalid, "INVALID_REQUEST", epoch),
+      OfAppend("sequence -1", stamp(1, 0, -1), invalid, "INVALID_REQUEST", sequence),
+      OfAppend("sequence 2^63 - 1", stamp(1, 0, kHighest), invalid, "INVALID_REQUEST", sequence),
+      OfAppend("an unknown producer", stamp(77, 0, 5), failed, "UNKNOWN_PRODUCER"),
+      OfAppend("the id of a name that nobody has bound", stamp(kHighest, 0, 0), failed,
+               "UNKNOWN_PRODUCER"),
+      OfAppend("expected offset -1", expected(-1), invalid, "INVALID_REQUEST", "expected_offset"),
+      OfAppend("expected offset far above the end", expected(kLimit), StatusCode::ABORTED,
+               "OFFSET_MISMATCH"),
   };
 }
 
@@ -239,16 +251,9 @@ std::vector<BadCall> TailStarts() {
           "unknown topic", [](auto& r) { r.set_topic("nowhere"); }, StatusCode::NOT_FOUND,
           "UNKNOWN_TOPIC_OR_PARTITION"),
       OfTail(
-          "unknown partition", [](auto& r) { r.set_partition(2); }, StatusCode::NOT_FOUND,
-          "UNKNOWN_TOPIC_OR_PARTITION"),
-      OfTail(
           "no partition", [](auto& r) { r.clear_partition(); }, invalid, reason, "partition"),
-      OfTail(
-          "another cluster id", [](auto& r) { r.set_cluster_id("other"); },
-          StatusCode::FAILED_PRECONDITION, "INCONSISTENT_CLUSTER_ID"),
       OfTail("offset -1", offset(-1), invalid, reason, "offset"),
       OfTail("offset -2^63", offset(kLowest), invalid, reason, "offset"),
-      OfTail("offset 2^62", offset(kLimit), invalid, reason, "offset"),
       OfTail("offset 2^63 - 1", offset(kHighest), invalid, reason, "offset"),
       // This offset is far behind the high watermark, so the stream ends at once.
       OfTail("offset 2^62 - 1, up to the watermark", offset(kLimit - 1), StatusCode::OK, ""),
@@ -274,12 +279,9 @@ std::vector<BadCall> TailEnds() {
       OfTail(
           "max_records 0", [](auto& r) { r.set_max_records(0); }, invalid, reason, "max_records"),
       OfTail(
-          "max_records -1", [](auto& r) { r.set_max_records(-1); }, invalid, reason, "max_records"),
-      OfTail(
           "until_high_watermark = false", [](auto& r) { r.set_until_high_watermark(false); },
           invalid, reason, "until_high_watermark"),
       OfTail("progress interval 0 s", interval(0, 0), invalid, reason, "progress_interval"),
-      OfTail("progress interval -1 s", interval(-1, 0), invalid, reason, "progress_interval"),
       OfTail("progress interval 99 ms", interval(0, 99'000'000), invalid, reason,
              "progress_interval"),
       OfTail("progress interval of mixed signs", interval(1, -1), invalid, reason,
@@ -333,8 +335,9 @@ std::vector<BadCall> Offsets() {
 }
 
 INSTANTIATE_TEST_SUITE_P(Rows, BadLogCallTest,
-                         AllRows<BadCall>({AppendNames(), AppendSizes(), AppendNumbers(), Batches(),
-                                           TailStarts(), TailEnds(), Offsets()}));
+                         AllRows<BadCall>({AppendNames(), AppendSizes(), AppendNumbers(),
+                                           AppendProducers(), Batches(), TailStarts(), TailEnds(),
+                                           Offsets()}));
 
 }  // namespace
 }  // namespace quorum::integration
