@@ -41,7 +41,7 @@ DEFINE_string(topic, "bench",
 DEFINE_uint32(partitions, 1, "load, idle, failover, gap, install: partitions of the topic.");
 DEFINE_string(client, "append",
               "load: append, idempotent, batch or producer (tests/bench/runs.h).");
-DEFINE_uint64(tails, 1000, "tails: number of streams.");
+DEFINE_uint64(tails, 1000, "tails, relayed: number of tails.");
 DEFINE_double(settle_seconds, 5, "idle, space, install, topics, voters: pause between two parts.");
 DEFINE_uint32(busy_ms, 0, "gap: the leader is killed under a load that has run for so long.");
 DEFINE_uint32(victim, 1, "failover: number of the node that is killed. The first node is 1.");
@@ -59,7 +59,8 @@ namespace quorum::bench {
 namespace {
 
 constexpr char kUsage[] =
-    "usage: quorum_bench (load | tails | catch-up | fsync | idle | failover | gap | compact | "
+    "usage: quorum_bench (load | tails | relayed | catch-up | fsync | idle | failover | gap | "
+    "compact | "
     "space | install | "
     "topics | start | voters | echo-server) [FLAGS]; see --help";
 
@@ -140,6 +141,7 @@ nlohmann::json Run(const std::string& verb, const Clock& clock) {
   if (verb == "tails") {
     return RunTails(clock, SystemFromFlags(), FLAGS_topic, FLAGS_partitions, FLAGS_tails);
   }
+  if (verb == "relayed") return RunRelayed(clock, SystemFromFlags(), LoadFromFlags(), FLAGS_tails);
   if (verb == "catch-up") return RunCatchUp(clock, SystemFromFlags(), FLAGS_updates);
   if (verb == "topics") return RunTopics(clock, SystemFromFlags(), FLAGS_topics, settle);
   if (verb == "start") return RunStart(clock, SystemFromFlags(), FLAGS_topics, FLAGS_nodes);

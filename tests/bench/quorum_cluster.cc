@@ -23,11 +23,11 @@ QuorumCluster::QuorumCluster(const Clock& clock, const std::vector<std::string>&
   }
 }
 
-void QuorumCluster::CreateTopic(const std::string& topic, uint32_t partitions) {
+void QuorumCluster::CreateTopic(const std::string& topic, uint32_t partitions, uint32_t replicas) {
   v1::CreateTopicRequest request;
   request.set_name(topic);
   request.set_partitions(partitions);
-  request.set_replicas(3);
+  request.set_replicas(replicas);
   grpc::Status status;
   size_t asked = 0;
   const bool is_created = Poll(clock_, kInterval, kStartTimeMax, [&] {

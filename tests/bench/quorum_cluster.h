@@ -23,9 +23,8 @@ class QuorumCluster {
   // `clock` must outlive the object.
   QuorumCluster(const Clock& clock, const std::vector<std::string>& addresses);
 
-  // Creates a topic with three replicas, unless it exists. Waits until enough nodes have
-  // registered.
-  void CreateTopic(const std::string& topic, uint32_t partitions);
+  // Creates a topic unless it exists. Waits until enough nodes have registered.
+  void CreateTopic(const std::string& topic, uint32_t partitions, uint32_t replicas = 3);
 
   // For each partition, the index of the node that leads it and has committed in its epoch; -1 if
   // none of `nodes` says that it does.

@@ -35,7 +35,7 @@ RUNS = {
     "syncs": runs.syncs, "idle": scenarios.idle, "busy": scenarios.busy,
     "compact": scenarios.compact, "space": scenarios.space, "install": scenarios.install,
     "catalog": scenarios.catalog, "voters": scenarios.voters, "secure": secure.secure,
-    "lead": lead.lead, "clients": clients.clients,
+    "relayed": scenarios.relayed, "lead": lead.lead, "clients": clients.clients,
 }
 # The runs that measure peers, with these peers.
 PEERS_OF = {"load": PEERS, "open": PEERS, "syncs": PEERS, "kills": ("etcd",), "lead": ("etcd",),

@@ -13,7 +13,7 @@ from processes import Run
 SYSTEMS = ("quorum", "etcd", "nats", "kafka", "floors")
 DEFAULT_RUNS = ("load", "open", "spread", "tails", "catchup", "kills", "many")
 OTHER_RUNS = ("syncs", "secure", "instructions", "idle", "busy", "compact", "space", "install",
-              "catalog", "voters", "lead", "clients")
+              "catalog", "voters", "relayed", "lead", "clients")
 CLIENTS = ("append", "producer", "batch", "idempotent")
 # The value of each flag without and with --quick.
 DEFAULTS = {"rounds": (3, 1), "seconds": (1.2, 1), "kafka_warmup": (40, 5), "kills": (0, 3),
@@ -115,7 +115,8 @@ def _add_runs(add: Callable[..., object]) -> None:
         help="kills of the leader (default 8, and 100 in busy); etcd gets half as many. In lead, "
         "kills of a member (default 5)")
     add("--many", type=_whole(1, 10_000), metavar="N",
-        help="partitions of many, idle shards of lead, and topics of catalog (default 10000)")
+        help="partitions of many, idle shards of lead, and topics of catalog; relayed has four "
+        "fifths as many tails (default 10000)")
     add("--settle", type=_seconds, metavar="S",
         help="scale of the pauses and of the idle times (default 10)")
     add("--starts", type=_whole(1, 999), metavar="N",

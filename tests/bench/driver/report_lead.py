@@ -10,6 +10,7 @@ AIM_ONE_SHARD_MS = 500
 AIM_MANY_SHARDS_MS = 1500
 AIM_PAUSE_MS = 100
 AIM_IDLE_PERCENT = 3
+AIM_TABLES_PERCENT = 1
 
 
 def _row(case: str, result: str, aim: str, met: bool) -> list[str]:
@@ -52,6 +53,11 @@ def _rows(runs: Sequence[Run]) -> Iterator[list[str]]:
                    run["written_bytes"] == 0 == run["moved"])
         yield _row(f"{case}: busiest node", f"{percent:.2f} % of a core", f"≤ {AIM_IDLE_PERCENT} %",
                    percent <= AIM_IDLE_PERCENT)
+    shares = {run.get("tables", True): run["cpu_share"] for run in of_kind(runs, "lead_idle")}
+    if len(shares) == 2:
+        added = 100 * (shares[True] - shares[False])
+        yield _row("the idle tables add", f"{added:.2f} % of a core", f"≤ {AIM_TABLES_PERCENT} %",
+                   added <= AIM_TABLES_PERCENT)
 
 
 def lines(runs: Sequence[Run]) -> list[str]:

@@ -9,6 +9,7 @@ from tables import number, of_kind, percentiles, spread, table
 AIM_COMPACT_MIB = 1024
 AIM_VOTERS_GAP_MS = 300
 AIM_START_PERCENT = 110
+AIM_RELAYED_PERCENT = 150
 
 
 def aim(what: str, value: float, limit: int, unit: str) -> str:
@@ -146,6 +147,16 @@ def voters_lines(runs: Sequence[Run]) -> Iterable[str]:
     yield aim("longest gap of all steps and rounds", longest, AIM_VOTERS_GAP_MS, " ms")
 
 
+def relayed_lines(runs: Sequence[Run]) -> Iterable[str]:
+    alone, beside = (statistics.median(run[phase]["p99_ms"] for run in runs)
+                     for phase in ("without", "with"))
+    yield (f"Another topic gets 100 appends a second. Their p99 is {alone:.1f} ms alone, and "
+           f"{beside:.1f} ms while one node relays {runs[0]['tails']:,} idle tails.")
+    yield ""
+    yield aim("tails that ended", sum(run["ended"] for run in runs), 0, "")
+    yield aim("p99 with the tails, of that alone", 100 * beside / alone, AIM_RELAYED_PERCENT, " %")
+
+
 # The name of each section, its title, and the function for its lines.
 SECTIONS = [
     ("idle", "Failover of many partitions", idle_lines),
@@ -155,4 +166,5 @@ SECTIONS = [
     ("install", "Appends while snapshots are installed", install_lines),
     ("catalog", "Start after many deleted topics", catalog_lines),
     ("voters", "Appends while voters change", voters_lines),
+    ("relayed", "Idle relayed tails", relayed_lines),
 ]

@@ -201,6 +201,15 @@ class ScenariosTest(unittest.TestCase):
         text = text_of([run])
         self.assertIn("| installing | 1.0     | 300   | 0      | 1.00   | 16.00  |", text)
 
+    def test_relayed_tails_must_stay_and_must_not_slow_appends(self):
+        def relayed(ended, p99):
+            run = {"run": "relayed", "round": 1, "tails": 8000, "ended": ended}
+            return text_of([run | {"without": {"p99_ms": 4}, "with": {"p99_ms": p99}}])
+
+        self.assertNotIn("MISSED", relayed(0, 6))
+        self.assertIn("MISSED: tails that ended", relayed(1, 6))
+        self.assertIn("MISSED: p99", relayed(0, 6.1))
+
     def test_starts_are_compared_in_pairs(self):
         times = [(10, 100), (99, 105), (99, 420), (10, 400), (10, 200), (99, 900)]
         runs = [dict(run="start", round=1, nodes=3, topics=n, ready_ms=ms) for n, ms in times]

@@ -5,7 +5,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from clusters import NODES, Quorum
+from clusters import NODES, OPEN_CALLS_MAX, Quorum
 from processes import Failure
 from runs import kill_leader
 from session import Session
@@ -29,6 +29,16 @@ def idle(session: Session) -> None:
             time.sleep(2)
         for _ in range(options.kills or 8):
             kill_leader(session, cluster, "idle", **topic)
+
+
+def relayed(session: Session) -> None:
+    """The appends go to three partitions, so that each node leads one."""
+    options = session.options
+    for _ in session.turns(["quorum"]):
+        with _quorum(session) as cluster:
+            session.note("relayed", "quorum", cluster.run(
+                "relayed", tails=options.many * 4 // 5, partitions=3, outstanding=OPEN_CALLS_MAX,
+                rate=100, seconds=options.settle))
 
 
 def busy(session: Session) -> None:
