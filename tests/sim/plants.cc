@@ -102,6 +102,8 @@ constexpr KnownPlant kKnownPlants[] = {
     {"RefillTrustsDamagedVoters", 1},
     {"RefusalExpires", 3},
     {"RestartForgetsRefusal", 3},
+    {"RelayResumesLate", 16},
+    {"ResetIsDropped", 16},
     {"GrantLeavesBeforeCommit", kFirstMemberSeed + 2},
     {"BindingIgnoresItsCondition", kFirstMemberSeed + 3},
     {"ClaimIsBelievedUnchecked", kFirstMemberSeed + 1},

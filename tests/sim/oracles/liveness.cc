@@ -301,6 +301,7 @@ Duration SimCluster::UpkeepTime() const {
 void SimCluster::CheckLiveness() {
   tracer_.Note(NodeId(0), "everything is healed");
   faults_->Heal();
+  if (tailers_ != nullptr) tailers_->Heal();
   if (lead_workload_ != nullptr) lead_workload_->Heal();
   movers_->Stop();
   operator_->Stop();
@@ -321,6 +322,12 @@ void SimCluster::CheckLiveness() {
   RunUntil(limit + UpkeepTime() + TransferTime() + options_.workload.deadline_max +
                options_.topics.deadline_max,
            "not up to date", [this] { return WhatMembersMiss(); });
+  if (tailers_ != nullptr) {
+    // The timeouts of a relay do not shrink with those of the seed.
+    RunUntil(limit + TransferTime() + std::chrono::seconds(15), "tails not at the end",
+             [this] { return tailers_->WhatIsMissing(); });
+    tailers_->Stop();
+  }
   if (lead_workload_ != nullptr) {
     // The workload has a tighter limit, which begins again whenever a call of a coordinator fails.
     // A lost binding may be awaited for 8 s.

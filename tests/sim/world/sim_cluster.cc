@@ -132,6 +132,7 @@ void SimCluster::OnRecovered(const RecoveryPlan& plan) {
     if (lead_workload_ != nullptr) lead_workload_->OnRecovered(partition);
     if (partition == kMetadataPartition) catalog_lost_from = from;
   }
+  if (tailers_ != nullptr) tailers_->OnRecovered();
   for (const auto& node : nodes_) oracle_.OnStopped(node->key(), node->disk().image());
   if (!catalog_lost_from.has_value()) return;
   catalog_.OnRecovered(*catalog_lost_from);
@@ -186,6 +187,11 @@ void SimCluster::Run() {
   movers_->Start();
   operator_->Start();
   applicants_->Start();
+  if (options_.workload.tails) {
+    tailers_ =
+        std::make_unique<Tailers>(&world_, nodes_.size(), Prng(options_.seed).Fork("tailers"));
+    tailers_->Start();
+  }
   if (options_.lead.members > 0) {
     lead_workload_ =
         std::make_unique<LeadWorkload>(&world_, &nodes_, Prng(options_.seed).Fork("troupe"));

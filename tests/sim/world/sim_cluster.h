@@ -26,6 +26,7 @@
 #include "tests/sim/clients/producers.h"
 #include "tests/sim/clients/start_movers.h"
 #include "tests/sim/clients/tables.h"
+#include "tests/sim/clients/tailers.h"
 #include "tests/sim/clients/topics.h"
 #include "tests/sim/clients/voter_movers.h"
 #include "tests/sim/clients/workload.h"
@@ -55,12 +56,13 @@ class SimCluster {
   // For a script that takes the place of Run (lost_majority.h).
   World& world() { return world_; }
   SimNode& node(int id) { return *nodes_.at(static_cast<size_t>(id - 1)); }
+  // Formats and starts all nodes. Some of them found the cluster, and the others join it.
+  void Found();
+  void RunFor(Duration length);
 
  private:
   const raft::Replica* FindReplica(NodeId node, PartitionId partition) const;
   void MakeNodes();
-  // Formats and starts all nodes. Some of them found the cluster, and the others join it.
-  void Found();
   // Waits without faults until the first topics exist, or until a limit.
   void StartCalmly();
   void CheckEverythingSometimes();
@@ -68,8 +70,6 @@ class SimCluster {
   void AddObservers(PartitionId partition, const PartitionFact& fact);
   // Tells the oracles and the clients which records the recovery has given up.
   void OnRecovered(const RecoveryPlan& plan);
-
-  void RunFor(Duration length);
 
   // --- liveness.cc ---
   void CheckLiveness();
@@ -151,6 +151,8 @@ class SimCluster {
   std::unique_ptr<StartMovers> movers_;
   std::unique_ptr<VoterMovers> operator_;
   std::unique_ptr<Applicants> applicants_;
+  // Null in a seed without tails.
+  std::unique_ptr<Tailers> tailers_;
   // Null in a seed without members.
   std::unique_ptr<LeadWorkload> lead_workload_;
   // The offset that each partition must commit up to. It is one above the end of the longest log

@@ -393,6 +393,14 @@ void DrawDiskFaults(Prng prng, SimOptions* options) {
   if (prng.Chance(120'000)) Enable(FaultKind::kDiskSetBack, prng, options);
 }
 
+// A directory that has forgotten something may serve any records, and a reader cannot tell which
+// node relays them.
+void DrawTails(Prng prng, SimOptions* options) {
+  options->workload.tails =
+      prng.Chance(140'000) && options->seed < kFirstMemberSeed && !options->beyond_tolerance &&
+      !options->Has(FaultKind::kForgottenLife) && !options->Has(FaultKind::kDiskSetBack);
+}
+
 void DrawGeneratedIds(Prng prng, SimOptions* options) {
   if (!prng.Chance(150'000) || options->beyond_tolerance) return;
   options->generated_ids = true;
@@ -408,59 +416,6 @@ void DrawLines(Prng prng, SimOptions* options) {
   const int64_t per_timeout = prng.Between(2'000, 40'000);
   options->network.bytes_per_second = static_cast<uint64_t>(
       per_timeout * Duration(std::chrono::seconds(1)) / options->raft.fetch_timeout);
-}
-
-// Members need faults of leaders, and few other things of a cluster. So most of their seeds have
-// few nodes and little upkeep. One seed in sixteen keeps its cluster as it was drawn.
-void MakeMostMemberSeedsCheap(Prng prng, SimOptions* options) {
-  if (prng.Below(16) == 0) return;
-  options->voter_nodes = std::min(options->voter_nodes, 3);
-  const bool needs_spare =
-      options->generated_ids || (options->voters.moves() && prng.Chance(500'000));
-  options->observer_nodes =
-      std::min(options->observer_nodes, std::max(3 - options->voter_nodes, needs_spare ? 1 : 0));
-  options->calm_start = true;
-  options->lanes = 1;
-  options->shards_max = 1;
-  options->round_items_max = std::max<size_t>(options->round_items_max, 10);
-  options->fetch_entries_max = 1000;
-  options->topics.partitions = std::min(options->topics.partitions, 3);
-  options->raft.fetch_max_wait = options->raft.fetch_timeout * 19 / 40;
-  options->voters.command_every *= 2;
-  options->snapshots.config.point_interval_min *= 2;
-  options->snapshots.metadata_segment_bytes *= 4;
-  options->snapshots.renewal_period *= 2;
-  options->safety_length =
-      std::min(options->safety_length, options->raft.election_timeout * prng.Between(20, 40));
-}
-
-void DrawMembers(Prng prng, SimOptions* options) {
-  const Duration election = options->raft.election_timeout;
-  LeadOptions& lead = options->lead;
-  lead.members = static_cast<int>(prng.Between(2, 4));
-  lead.groups = lead.members == 4 && prng.Chance(400'000) ? 2 : 1;
-  lead.round_trip = 4 * options->network.delay_max + options->disk.sync_max +
-                    2 * options->disk.worn_extra + 8 * options->round_cost;
-  const Duration timeout = std::max(election * prng.Between(4, 8), 8 * lead.round_trip);
-  lead.settings = {timeout, prng.Chance(400'000) ? timeout : timeout * 3 / 100,
-                   prng.Chance(400'000)};
-  if (prng.Chance(700'000)) lead.fault_every = timeout * prng.Between(2, 12) / 10;
-  if (prng.Chance(400'000)) lead.liar_ppm = 500'000;
-  if (prng.Chance(400'000)) lead.stubborn_ppm = 500'000;
-  if (prng.Chance(400'000)) lead.late_bind_ppm = 200'000;
-
-  options->topics.partitions = static_cast<int>(prng.Between(1, 4));
-  options->topics.late_partitions = 0;
-  if (prng.Chance(750'000)) options->topics.life_mean = Duration::zero();
-  options->workload.clients = 1;
-  options->workload.pipeline = 1;
-  options->workload.think_max = 4 * election;
-  options->producers.idempotent = 0;
-  options->producers.named_pairs = 0;
-  options->raft.parked_fetches_max = raft::Config().parked_fetches_max;
-  options->safety_length = std::min(options->safety_length, election * prng.Between(30, 60));
-  options->voters.kills_leader = false;
-  MakeMostMemberSeedsCheap(prng.Fork("cheap"), options);
 }
 
 void DrawBounds(Prng& prng, SimOptions* options) {
@@ -532,6 +487,7 @@ SimOptions DrawOptions(uint64_t seed) {
   DrawGeneratedIds(Prng(seed).Fork("generated ids 57948"), &options);
   DrawDiskFaults(Prng(seed).Fork("disk faults"), &options);
   DrawLines(Prng(seed).Fork("thin lines"), &options);
+  DrawTails(Prng(seed).Fork("tails 5643571"), &options);
   if (seed >= kFirstMemberSeed) DrawMembers(Prng(seed).Fork("members"), &options);
   return options;
 }
@@ -577,7 +533,8 @@ std::string Describe(const SimOptions& options) {
                   " replace=", ms(voters.replace_after), " move=", ms(voters.move_after),
                   " balance=", ms(voters.balance_after), " return=", ms(voters.leader_return_after),
                   " moves<=", voters.moves_max, " aimed_ppm=", voters.disturb_ppm,
-                  options.generated_ids ? " generated-ids" : "");
+                  options.generated_ids ? " generated-ids" : "",
+                  options.workload.tails ? " tails" : "");
   if (const LeadOptions& lead = options.lead; lead.members > 0) {
     absl::StrAppend(
         &text, " members=", lead.members, " groups=", lead.groups,

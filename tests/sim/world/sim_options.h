@@ -17,6 +17,7 @@
 #include <string>
 
 #include "service/base/peer_lines.h"
+#include "service/base/prng.h"
 #include "service/base/time.h"
 #include "service/lead/values.h"
 #include "service/raft/config.h"
@@ -129,6 +130,8 @@ struct WorkloadOptions {
   bool linearizable = false;
   // Whether clients send appends to any node, which forwards them to the leader (append_client.h).
   bool routed = false;
+  // Whether clients follow partitions through Tail and TailMany (tailers.h).
+  bool tails = false;
 };
 
 struct TopicOptions {
@@ -289,6 +292,8 @@ struct SimOptions {
 };
 
 SimOptions DrawOptions(uint64_t seed);
+// Its last step for a seed with members.
+void DrawMembers(Prng prng, SimOptions* options);
 
 // The options in one line, for the report of a failure.
 std::string Describe(const SimOptions& options);
