@@ -102,8 +102,8 @@ func (m *multiplexer) remove(f *feed) {
 	m.orders.post(func() { m.end(f, &Error{Code: codes.Canceled, cause: ErrClosed}) })
 }
 
-// hurry makes the reader reach an offset that is committed. An idle tail does not report records of
-// the system, but a new one does.
+// hurry makes the reader reach an offset that is committed. On a node of 0.2.0, an idle tail does
+// not report control records, but a new one does.
 func (m *multiplexer) hurry(f *feed, offset int64) {
 	m.orders.post(func() {
 		if f.lane != nil {
