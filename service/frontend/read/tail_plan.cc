@@ -13,6 +13,12 @@ namespace {
 
 constexpr Duration kProgressIntervalMin = std::chrono::milliseconds(100);
 
+std::optional<CallError> CheckRange(const char* field, int64_t value) {
+  static_assert(kOffsetLimit.value() == kEpochLimit.value());
+  if (value >= 0 && Offset(value) < kOffsetLimit) return std::nullopt;
+  return InvalidField(field, "must be in [0, 2^62)");
+}
+
 std::optional<CallError> CheckToken(const v1::TailRequest& request) {
   const std::optional<ImagePlace> place = DecodeResumeToken(request.resume_token());
   if (!place.has_value()) {
@@ -28,10 +34,7 @@ std::optional<CallError> CheckToken(const v1::TailRequest& request) {
 std::optional<CallError> CheckStart(const v1::TailRequest& request) {
   switch (request.start_case()) {
     case v1::TailRequest::kOffset:
-      if (request.offset() < 0 || Offset(request.offset()) >= kOffsetLimit) {
-        return InvalidField("offset", "must be in [0, 2^62)");
-      }
-      return std::nullopt;
+      return CheckRange("offset", request.offset());
     case v1::TailRequest::kEarliest:
       if (!request.earliest()) return InvalidField("earliest", "must be true");
       return std::nullopt;
@@ -51,9 +54,7 @@ std::optional<CallError> CheckStart(const v1::TailRequest& request) {
 }
 
 std::optional<CallError> CheckLastEpoch(const v1::TailRequest& request) {
-  if (request.last_epoch() < 0 || Epoch(request.last_epoch()) >= kEpochLimit) {
-    return InvalidField("last_epoch", "must be in [0, 2^62)");
-  }
+  if (auto error = CheckRange("last_epoch", request.last_epoch())) return error;
   if (request.last_epoch() > 0 && !request.has_offset() && !request.has_resume_token()) {
     return InvalidField("last_epoch", "needs the offset or the resume_token that it belongs to");
   }
@@ -67,14 +68,8 @@ std::optional<CallError> CheckEnd(const v1::TailRequest& request) {
   if (request.has_until_high_watermark() && !request.until_high_watermark()) {
     return InvalidField("until_high_watermark", "must be true");
   }
-  if (request.has_end_offset() &&
-      (request.end_offset() < 0 || Offset(request.end_offset()) >= kOffsetLimit)) {
-    return InvalidField("end_offset", "must be in [0, 2^62)");
-  }
-  if (request.min_offset() < 0 || Offset(request.min_offset()) >= kOffsetLimit) {
-    return InvalidField("min_offset", "must be in [0, 2^62)");
-  }
-  return std::nullopt;
+  if (auto error = CheckRange("end_offset", request.end_offset())) return error;
+  return CheckRange("min_offset", request.min_offset());
 }
 
 }  // namespace
