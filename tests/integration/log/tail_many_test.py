@@ -220,7 +220,6 @@ class TailManyTest(unittest.TestCase):
     def test_thousands_of_idle_tails_send_one_progress(self) -> None:
         self.create("wide", 3)
         reader = self.reader(self.holder_and_relay("wide")[0])
-        # Few are relayed, because on a busy machine some of many relays would always time out.
         tails = dict.fromkeys(range(2000), place("wide"))
         tails |= {partition: place("wide", partition) for partition in (1, 2)}
         reader.add(tails, progress_interval={"nanos": 100_000_000})
@@ -238,6 +237,23 @@ class TailManyTest(unittest.TestCase):
             self.append("wide", b"%d" % partition, partition)
         for n, tail in tails.items():
             reader.until(lambda n=n, tail=tail: reader.values(n) == [b"%d" % tail["partition"]])
+
+    def test_idle_relayed_tails_share_one_call(self) -> None:
+        self.create("far")
+        holder, relay = self.holder_and_relay("far")
+        reader = self.reader(relay)
+        reader.add(dict.fromkeys(range(500), place("far")))
+        reader.until(lambda: len(reader.caught_up) == 500)
+
+        def calls(method: str) -> float:
+            row = f'quorum_open_calls{{method="quorum.v1.LogService/{method}"}}'
+            return self.cluster.metrics(holder).get(row, 0)
+
+        self.await_open_tails(holder, 500)
+        wait_until("one call has all tails", lambda: (calls("Tail"), calls("TailMany")) == (0, 1))
+        self.append("far", b"new")
+        for tail in range(500):
+            reader.until(lambda tail=tail: reader.values(tail) == [b"new"])
 
     def test_a_stream_has_a_limit_of_tails(self) -> None:
         self.create("limit")
