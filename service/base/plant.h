@@ -158,6 +158,8 @@ enum class Plant {
   kAliveWithoutReadRound,
   // A member whose relay was lost gets only the grace time.
   kLostRelayCountsAsClose,
+  // A relay says `closed` also if its own node has ended the member's stream.
+  kRelayInventsClose,
   // A new coordinator gives away bound partitions before their owners could claim them.
   kNewCoordinatorDoesNotWait,
   // A replica with damaged voter sets is refilled by the rule for two voters.

@@ -88,6 +88,7 @@ constexpr NamedPlant kPlants[] = {
     {"ClaimIsBelievedUnchecked", Plant::kClaimIsBelievedUnchecked},
     {"AliveWithoutReadRound", Plant::kAliveWithoutReadRound},
     {"LostRelayCountsAsClose", Plant::kLostRelayCountsAsClose},
+    {"RelayInventsClose", Plant::kRelayInventsClose},
     {"NewCoordinatorDoesNotWait", Plant::kNewCoordinatorDoesNotWait},
     {"RefillTrustsDamagedVoters", Plant::kRefillTrustsDamagedVoters},
     {"RefusalExpires", Plant::kRefusalExpires},

@@ -109,6 +109,7 @@ constexpr KnownPlant kKnownPlants[] = {
     {"ClaimIsBelievedUnchecked", kFirstMemberSeed + 1},
     {"AliveWithoutReadRound", kFirstMemberSeed + 9},
     {"LostRelayCountsAsClose", kFirstMemberSeed + 6},
+    {"RelayInventsClose", kFirstMemberSeed + 1},
     {"NewCoordinatorDoesNotWait", kFirstMemberSeed + 16},
 };
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "quorum/v1/lead.pb.h"
+#include "service/base/plant.h"
 #include "service/rpc/messages.h"
 
 namespace quorum::transport {
@@ -43,6 +44,7 @@ void RelayStream(const std::shared_ptr<LeadThread>& thread,
   if (!peer->Start(std::move(hooks))) return ended(ShuttingDownStatus(), /*taken=*/false);
 
   const auto drop = [thread, peer, is_member = client->is_member()](Upstream::Cause cause) {
+    if (Planted(Plant::kRelayInventsClose)) cause = Upstream::Cause::kClosedByMember;
     if (!is_member || cause != Upstream::Cause::kClosedByMember) return peer->Cancel();
     v1::LeadRequest closed;
     closed.mutable_closed();

@@ -126,11 +126,7 @@ void CoordinatorOracle::On(Term& term, const lead::BindingsReported& reported) {
     const bool found = report.outcome == BindingReport::Outcome::kFound;
     const bool answered = found || report.outcome == BindingReport::Outcome::kBound;
     if (!answered || request.mapped().slow_at < Now()) Disturb(Now());
-    if (found && request.mapped().wish.has_value()) {
-      world_.statistics.Add(Counter::kBindingsOutrun);
-    } else if (found) {
-      term.told.emplace(reported.group, partition);
-    }
+    if (found && !request.mapped().wish.has_value()) term.told.emplace(reported.group, partition);
   }
 }
 
@@ -188,6 +184,8 @@ void CoordinatorOracle::Watch(shard::BindIfCall* call) {
       const OwnershipGrant grant = result.report.holder.value().grant.value();
       world_.queue.After(Duration::zero(),
                          [this, place, wish, grant] { oracle_.OnBound(place, wish, grant); });
+    } else if (result.report.outcome == BindingReport::Outcome::kFound) {
+      world_.statistics.Add(Counter::kBindingsOutrun);
     }
     done(result);
   };
