@@ -2,6 +2,7 @@
 
 #include <chrono>
 #include <cstddef>
+#include <memory>
 #include <utility>
 
 #include "absl/status/status.h"
@@ -27,8 +28,7 @@ KubeKeys::KubeKeys(KubeKeysConfig config, transport::GateState& gate)
   gate_.SetJwts(std::make_shared<const access::JwtVerifier>(
       access::KeySet(), access::JwtClaims{config_.issuer, config_.audience}));
   gate_.may_find_key = [this](const std::string& refusal) { return MayFind(refusal); };
-  thread_ =
-      std::make_unique<LoopThread>("kube-keys", &gate_.clock, &waker_, [this] { return Round(); });
+  thread_.Start("kube-keys");
 }
 
 std::string KubeKeys::fault() const {
@@ -38,7 +38,7 @@ std::string KubeKeys::fault() const {
 
 bool KubeKeys::MayFind(const std::string& refusal) {
   MutexLock lock(&mutex_);
-  if (wanted_.size() < kWantedKeysMax && wanted_.insert(refusal).second) waker_.Wake();
+  if (wanted_.size() < kWantedKeysMax && wanted_.insert(refusal).second) thread_.Wake();
   return absent_.count(refusal) == 0;
 }
 

@@ -11,7 +11,6 @@
 
 #pragma once
 
-#include <memory>
 #include <set>
 #include <string>
 
@@ -53,8 +52,7 @@ class KubeKeys {
   std::set<std::string> absent_ ABSL_GUARDED_BY(mutex_);
   std::string fault_ ABSL_GUARDED_BY(mutex_);
 
-  Waker waker_;
-  std::unique_ptr<LoopThread> thread_;
+  LoopThread thread_{&gate_.clock, [this] { return Round(); }};
 };
 
 }  // namespace quorum::server

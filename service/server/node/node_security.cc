@@ -228,8 +228,7 @@ void NodeSecurity::Start() {
             << " access=" << Name(config().access)
             << " peer_listen=" << config().peer_listen_address
             << " peer_advertised=" << config().peer_advertised_address;
-  thread_ =
-      std::make_unique<LoopThread>("credentials", &clock_, &waker_, [this] { return Round(); });
+  thread_.Start("credentials");
 }
 
 MonoTime NodeSecurity::Round() {

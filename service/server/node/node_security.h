@@ -107,8 +107,7 @@ class NodeSecurity {
   tls::Validities validities_ ABSL_GUARDED_BY(published_mutex_);
   std::vector<std::string> faults_ ABSL_GUARDED_BY(published_mutex_);
 
-  Waker waker_;
-  std::unique_ptr<LoopThread> thread_;
+  LoopThread thread_{&clock_, [this] { return Round(); }};
 };
 
 // For --check-config: the checks of NodeSecurity::Load, and that of --jwt-keys-file.

@@ -102,6 +102,7 @@ struct Server::Node {
   std::optional<FatalError> Listen();
   std::optional<FatalError> StartPages();
   void StartThreads();
+  MonoTime RunController();
   MonoTime KeepFiles();
   MonoTime KeepHouse();
   void TellGrowth();
@@ -148,8 +149,9 @@ struct Server::Node {
   std::optional<PeersFile> peers_file;
   std::unique_ptr<transport::GrpcPeerTransport> peers;
   std::unique_ptr<transport::GrpcControllerLink> link;
-  Waker controller_waker;
-  Waker discovery_waker;
+  // These two outlive the parts that wake them.
+  LoopThread controller_thread{&clock, [this] { return RunController(); }};
+  LoopThread discovery_thread{&clock, [this] { return discovery->Round(); }};
   // Outlives the shards, which hold callbacks of its calls.
   std::unique_ptr<controller::NodeController> controller;
   std::unique_ptr<ShardPool> shards;
@@ -174,16 +176,11 @@ struct Server::Node {
   // Used only by files_thread.
   MonoTime look_at_files_at;
 
-  Waker watchdog_waker;
-  Waker disk_space_waker;
-  Waker housekeeping_waker;
-  Waker files_waker;
-  std::unique_ptr<LoopThread> controller_thread;
-  std::unique_ptr<LoopThread> watchdog_thread;
-  std::unique_ptr<LoopThread> disk_space_thread;
-  std::unique_ptr<LoopThread> housekeeping_thread;
-  std::unique_ptr<LoopThread> discovery_thread;
-  std::unique_ptr<LoopThread> files_thread;
+  LoopThread watchdog_thread{&clock, [this] { return watchdog->Round(); }};
+  LoopThread disk_space_thread{&clock, [this] { return disk_space->Round(); }};
+  LoopThread housekeeping_thread{&clock, [this] { return KeepHouse(); }};
+  // This needs a thread of its own, because it blocks if the disk does not answer.
+  LoopThread files_thread{&clock, [this] { return KeepFiles(); }};
 };
 
 std::optional<FatalError> Server::Node::OpenStore() {
@@ -299,13 +296,13 @@ void Server::Node::MakeController() {
   controller = std::make_unique<controller::NodeController>(
       ControllerConfigOf(config, identity()),
       controller::ControllerSeams{clock, *shards, *peers, *link, *store_state.starts},
-      [this] { controller_waker.Wake(); });
+      [this] { controller_thread.Wake(); });
   discovery = std::make_unique<transport::Discovery>(
       identity().cluster_id, own_address(), config.bootstrap, config.seed,
       transport::Discovery::Parts{
           clock, addresses, founding,
           [this](std::vector<ReplicaKey> known) { Introduce(std::move(known)); },
-          [this] { discovery_waker.Wake(); },
+          [this] { discovery_thread.Wake(); },
           [this] {
             std::vector<ReplicaKey> keys;
             for (const auto& node : controller->view().Nodes()) keys.push_back(node.key);
@@ -372,22 +369,18 @@ std::optional<FatalError> Server::Node::StartPages() {
 
 void Server::Node::StartThreads() {
   shards->Start();
-  controller_thread = std::make_unique<LoopThread>("controller", &clock, &controller_waker, [this] {
-    const MonoTime next = controller->RunOnce();
-    caught_up = controller->caught_up() && controller->registered();
-    return next;
-  });
-  watchdog_thread = std::make_unique<LoopThread>("disk-watchdog", &clock, &watchdog_waker,
-                                                 [this] { return watchdog->Round(); });
-  disk_space_thread = std::make_unique<LoopThread>("disk-space", &clock, &disk_space_waker,
-                                                   [this] { return disk_space->Round(); });
-  housekeeping_thread = std::make_unique<LoopThread>("housekeeping", &clock, &housekeeping_waker,
-                                                     [this] { return KeepHouse(); });
-  discovery_thread = std::make_unique<LoopThread>("discovery", &clock, &discovery_waker,
-                                                  [this] { return discovery->Round(); });
-  // This needs a thread of its own, because it blocks if the disk does not answer.
-  files_thread =
-      std::make_unique<LoopThread>("files", &clock, &files_waker, [this] { return KeepFiles(); });
+  controller_thread.Start("controller");
+  watchdog_thread.Start("disk-watchdog");
+  disk_space_thread.Start("disk-space");
+  housekeeping_thread.Start("housekeeping");
+  discovery_thread.Start("discovery");
+  files_thread.Start("files");
+}
+
+MonoTime Server::Node::RunController() {
+  const MonoTime next = controller->RunOnce();
+  caught_up = controller->caught_up() && controller->registered();
+  return next;
 }
 
 MonoTime Server::Node::KeepFiles() {
@@ -428,8 +421,8 @@ void Server::Node::UpdateHealth() {
   HealthInputs inputs;
   const MonoTime now = clock.Now();
   inputs.oldest_round = shards->OldestRound(now);
-  if (controller_thread != nullptr) {
-    inputs.oldest_round = std::max(inputs.oldest_round, now - controller_thread->last_round());
+  if (controller_thread.started()) {
+    inputs.oldest_round = std::max(inputs.oldest_round, now - controller_thread.last_round());
   }
   inputs.caught_up = caught_up;
   inputs.has_met_cluster = HasMetCluster();
@@ -462,7 +455,7 @@ void Server::Node::LookForLeader() {
 }
 
 void Server::Node::HandOver(StopGuard* guard) {
-  if (controller_thread == nullptr) return;
+  if (!controller_thread.started()) return;
   const auto describe = [this] { return DescribeLed(*shards, controller->view()); };
   guard->WaitFor(describe);
   const Duration rest = std::min(kStopTimeMin, config.shutdown_timeout / 4);
@@ -558,7 +551,7 @@ void Server::Stop() {
   const Duration limit = std::max(node.config.shutdown_timeout, kStopTimeMin);
   StopGuard guard(node.clock, node.clock.Now() + limit, [&node] { node.GiveUpStop(); });
   // First, because UpdateHealth below must not run in two threads.
-  node.housekeeping_thread.reset();
+  node.housekeeping_thread.Stop();
   node.draining = true;
   node.UpdateHealth();
   // The page server checks only every two seconds whether it must end, so its end begins early, in
@@ -572,23 +565,23 @@ void Server::Stop() {
     node.front->Shutdown(kDrainGrace);
   }
   guard.WaitFor([] { return "answers of other nodes"; });
-  node.controller_thread.reset();
+  node.controller_thread.Stop();
   node.health_watch->Shutdown();
   node.link->Shutdown();
-  node.discovery_thread.reset();
+  node.discovery_thread.Stop();
   node.discovery->Shutdown();
   node.shards->Stop();
   node.peers->Shutdown();
   pages_stop.reset();
   guard.WaitFor([] { return "the disk"; });
-  node.disk_space_thread.reset();
-  if (node.files_thread != nullptr) {
-    node.files_thread.reset();
+  node.disk_space_thread.Stop();
+  if (node.files_thread.started()) {
+    node.files_thread.Stop();
     SaveStrayFile(node.config.data_dir, node.founding);
     node.peers_file->Save();
   }
   node.store.reset();
-  node.watchdog_thread.reset();
+  node.watchdog_thread.Stop();
 }
 
 }  // namespace quorum::server

@@ -10,7 +10,6 @@
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
 #include "service/base/prng.h"
-#include "service/server/process/inline_loop.h"
 #include "service/server/process/loop_thread.h"
 #include "service/shard/shard.h"
 
@@ -26,7 +25,7 @@ struct ShardPool::Runner {
             config,
             shard::ShardSeams{parts.clock, parts.writer, parts.reader, parts.transport, observer,
                               parts.starts, *pulse, *lines, parts.images},
-            [this] { loop.Wake(); }, meter),
+            [this] { loop.WakeInline(); }, meter),
         taker(CensusTaker::Parts{shard, observer, stats}, config.self, parts.facts_max) {}
 
   MonoTime Round() {
@@ -39,7 +38,7 @@ struct ShardPool::Runner {
   const Clock& clock;
   ShardStats stats;
   NodeObserver observer;
-  InlineLoop loop;
+  LoopThread loop;
   shard::Shard shard;
   CensusTaker taker;
 };
@@ -148,7 +147,7 @@ Census ShardPool::census() const {
 
 void ShardPool::AskForCensus(MonoTime event) {
   for (const auto& runner : runners_) {
-    if (runner->taker.AskFor(event)) runner->loop.Wake();
+    if (runner->taker.AskFor(event)) runner->loop.WakeInline();
   }
 }
 

@@ -1,18 +1,18 @@
-// LoopThread: a thread that runs the rounds of an event loop. Between two rounds it sleeps until
-// the next one is due, or until somebody wakes it because there is work.
+// LoopThread is an event loop with a thread of its own. Between two rounds it sleeps until the next
+// one is due, or until somebody wakes it.
 //
-//   Waker waker;
-//   Shard shard(config, seams, [&waker] { waker.Wake(); });
-//   LoopThread thread("shard-0", &clock, &waker, [&shard] { return shard.RunOnce(); });
-//   ...
-//   thread.Stop();
+// WakeInline lends a short round to the thread that brings the work
+// (service/base/turns/borrower.h). Only the holder of the *turn* runs a round, so the rounds need
+// no lock of their own.
 //
-// Thread: Waker::Wake and LoopThread::last_round from any; the rest from the owner's.
+// The loop's thread runs every round in which a timer is due, and all rounds for a while after a
+// long one. Thousands of elections therefore hold up the thread that reads from the network for one
+// round at most.
+//
+// Thread: Wake, WakeInline and last_round from any; the rest from the owner's.
 
 #pragma once
 
-#include <atomic>
-#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
@@ -46,30 +46,34 @@ class LoopThread {
  public:
   // The longest time between two rounds. It lets others notice a loop that stands still.
   static constexpr Duration kRoundPeriodMax = std::chrono::milliseconds(1000);
+  // A round that takes longer is not short.
+  static constexpr Duration kShortRoundMax = std::chrono::milliseconds(2);
 
-  // `round` does one round, and returns the latest time for the next one. The thread starts at
-  // once. `clock` and `waker` outlive it.
-  LoopThread(const std::string& name, const Clock* clock, Waker* waker,
-             std::function<MonoTime()> round);
+  // `round` does one round, and returns the latest time for the next one. `clock` outlives the
+  // loop.
+  LoopThread(const Clock* clock, std::function<MonoTime()> round);
   // Like Stop.
   ~LoopThread();
   LoopThread(const LoopThread&) = delete;
   LoopThread& operator=(const LoopThread&) = delete;
 
-  // Waits for the current round to end, and ends the thread. No round runs afterwards.
+  // No round runs before this.
+  void Start(const std::string& name);
+  // Waits for the current round to end. No round runs afterwards.
   void Stop();
+  bool started() const { return thread_ != nullptr; }
 
+  // Makes a round begin soon, on the loop's thread.
+  void Wake();
+  // The same, but on any thread. Only for rounds that never wait for a disk or for another thread.
+  void WakeInline();
   // The time at which the newest round began.
-  MonoTime last_round() const { return MonoTime(Duration(last_round_.load())); }
+  MonoTime last_round() const;
 
  private:
-  void Run();
+  class Turn;
 
-  const Clock& clock_;
-  Waker& waker_;
-  const std::function<MonoTime()> round_;
-  std::atomic<int64_t> last_round_;
-  std::atomic<bool> stopping_{false};
+  const std::shared_ptr<Turn> turn_;
   std::unique_ptr<storage::WorkerThread> thread_;
 };
 

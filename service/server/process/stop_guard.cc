@@ -17,7 +17,9 @@ StopGuard::StopGuard(const Clock& clock, MonoTime deadline, std::function<void()
     : clock_(clock),
       deadline_(deadline),
       end_(std::move(end)),
-      thread_("stop-guard", &clock, &waker_, [this] { return Round(); }) {}
+      thread_(&clock, [this] { return Round(); }) {
+  thread_.Start("stop-guard");
+}
 
 void StopGuard::WaitFor(Describe what) {
   {
@@ -25,7 +27,7 @@ void StopGuard::WaitFor(Describe what) {
     what_ = std::move(what);
     tell_at_ = clock_.Now() + kTellPeriod;
   }
-  waker_.Wake();
+  thread_.Wake();
 }
 
 MonoTime StopGuard::Round() {

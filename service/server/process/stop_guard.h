@@ -41,7 +41,6 @@ class StopGuard {
   Describe what_ ABSL_GUARDED_BY(mutex_);
   MonoTime tell_at_ ABSL_GUARDED_BY(mutex_) = kNever;
   bool ended_ ABSL_GUARDED_BY(mutex_) = false;
-  Waker waker_;
   LoopThread thread_;
 };
 

@@ -1,6 +1,5 @@
-// A InlineLoop lends short rounds, runs all others itself, and never runs two at a time.
-
-#include "service/server/process/inline_loop.h"
+// WakeInline: a LoopThread lends short rounds, runs all others itself, and never runs two at a
+// time.
 
 #include <gtest/gtest.h>
 
@@ -10,6 +9,7 @@
 #include <vector>
 
 #include "service/base/turns/borrower.h"
+#include "service/server/process/loop_thread.h"
 
 namespace quorum::server {
 namespace {
@@ -24,7 +24,7 @@ class SetClock : public Clock {
   std::atomic<int64_t> nanos_{0};
 };
 
-class InlineLoopTest : public testing::Test {
+class InlineRoundTest : public testing::Test {
  protected:
   MonoTime Round() {
     EXPECT_FALSE(in_round_.exchange(true));
@@ -40,7 +40,7 @@ class InlineLoopTest : public testing::Test {
     const int work = ++posted_;
     {
       Borrower borrower;
-      loop_.Wake();
+      loop_.WakeInline();
       if (run) borrower.Run();
     }
     while (done_ < work) std::this_thread::yield();
@@ -59,40 +59,40 @@ class InlineLoopTest : public testing::Test {
   std::atomic<int> posted_{0};
   std::atomic<int> done_{0};
   std::atomic<std::thread::id> ran_on_;
-  InlineLoop loop_{&clock_, [this] { return Round(); }};
+  LoopThread loop_{&clock_, [this] { return Round(); }};
 };
 
-TEST_F(InlineLoopTest, ShortRoundsRunOnTheThreadThatBringsTheWork) {
+TEST_F(InlineRoundTest, ShortRoundsRunOnTheThreadThatBringsTheWork) {
   StartAndBorrow();
   for (int i = 0; i < 100; ++i) EXPECT_TRUE(Borrows());
 }
 
-TEST_F(InlineLoopTest, ABorrowerThatIsBusyWakesTheLoop) {
+TEST_F(InlineRoundTest, ABorrowerThatIsBusyWakesTheLoop) {
   StartAndBorrow();
   EXPECT_FALSE(Borrows(/*run=*/false));
 }
 
-TEST_F(InlineLoopTest, AfterALongRoundNoneIsLentForAWhile) {
+TEST_F(InlineRoundTest, AfterALongRoundNoneIsLentForAWhile) {
   StartAndBorrow();
-  round_takes_ = 2 * InlineLoop::kShortRoundMax;
+  round_takes_ = 2 * LoopThread::kShortRoundMax;
   EXPECT_TRUE(Borrows());
   round_takes_ = Duration::zero();
   for (int i = 0; i < 100; ++i) EXPECT_FALSE(Borrows());
-  clock_.Pass(100 * InlineLoop::kShortRoundMax);
+  clock_.Pass(100 * LoopThread::kShortRoundMax);
   while (!Borrows()) std::this_thread::yield();
 }
 
-TEST_F(InlineLoopTest, ARoundThatIsDueIsNotLent) {
+TEST_F(InlineRoundTest, ARoundThatIsDueIsNotLent) {
   StartAndBorrow();
   clock_.Pass(std::chrono::seconds(2));
   EXPECT_FALSE(Borrows());
 }
 
-TEST_F(InlineLoopTest, NoRoundRunsBeforeTheStartOrAfterTheStop) {
+TEST_F(InlineRoundTest, NoRoundRunsBeforeTheStartOrAfterTheStop) {
   const auto offer = [this] {
     ++posted_;
     Borrower borrower;
-    loop_.Wake();
+    loop_.WakeInline();
     borrower.Run();
   };
   offer();
@@ -103,7 +103,7 @@ TEST_F(InlineLoopTest, NoRoundRunsBeforeTheStartOrAfterTheStop) {
   EXPECT_LT(done_, posted_);
 }
 
-TEST_F(InlineLoopTest, ManyThreadsLoseNoWorkAndTakeTurns) {
+TEST_F(InlineRoundTest, ManyThreadsLoseNoWorkAndTakeTurns) {
   loop_.Start("test");
   std::vector<std::thread> threads;
   threads.reserve(4);

@@ -36,39 +36,39 @@ TEST(WakerTest, ADeadlineInThePastReturnsAtOnce) {
 
 TEST(LoopThreadTest, RoundsFollowEachOtherWhileTheyAreDue) {
   const SystemClock clock;
-  Waker waker;
   Waker reached;
   std::atomic<int> rounds{0};
-  LoopThread thread("test", &clock, &waker, [&] {
+  LoopThread thread(&clock, [&] {
     if (++rounds == 100) reached.Wake();
     return clock.Now();
   });
+  thread.Start("test");
   EXPECT_TRUE(reached.WaitUntil(clock.Now() + kLong, clock));
 }
 
 TEST(LoopThreadTest, WorkEndsTheSleep) {
   const SystemClock clock;
-  Waker waker;
   Waker ran;
-  LoopThread thread("test", &clock, &waker, [&] {
+  LoopThread thread(&clock, [&] {
     ran.Wake();
     return kNever;
   });
+  thread.Start("test");
   // The first round comes by itself. Without Wake, the later ones would be a second apart.
   for (int i = 0; i < 50; ++i) {
     ASSERT_TRUE(ran.WaitUntil(clock.Now() + kLong, clock));
-    waker.Wake();
+    thread.Wake();
   }
 }
 
 TEST(LoopThreadTest, ARestingLoopStillShowsThatItRuns) {
   const SystemClock clock;
-  Waker waker;
   Waker ran;
-  LoopThread thread("test", &clock, &waker, [&] {
+  LoopThread thread(&clock, [&] {
     ran.Wake();
     return kNever;
   });
+  thread.Start("test");
   ASSERT_TRUE(ran.WaitUntil(clock.Now() + kLong, clock));
   const MonoTime first = thread.last_round();
   ASSERT_TRUE(ran.WaitUntil(clock.Now() + kLong, clock));
@@ -77,15 +77,15 @@ TEST(LoopThreadTest, ARestingLoopStillShowsThatItRuns) {
 
 TEST(LoopThreadTest, NoRoundRunsAfterStop) {
   const SystemClock clock;
-  Waker waker;
   std::atomic<int> rounds{0};
-  LoopThread thread("test", &clock, &waker, [&] {
+  LoopThread thread(&clock, [&] {
     ++rounds;
     return clock.Now();
   });
+  thread.Start("test");
   thread.Stop();
   const int stopped_at = rounds;
-  waker.Wake();
+  thread.Wake();
   EXPECT_EQ(rounds, stopped_at);
   thread.Stop();
 }
