@@ -7,7 +7,7 @@
 
 #include "service/base/check.h"
 #include "service/base/fatal_error.h"
-#include "service/server/process/file_limit.h"
+#include "service/server/process/limits.h"
 #include "storage/directory/read_only_store.h"
 #include "storage/rocksdb/rocks_engine.h"
 

@@ -12,7 +12,7 @@
 #include "service/server/node/server.h"
 #include "service/server/process/entropy.h"
 #include "service/server/process/exit.h"
-#include "service/server/process/file_limit.h"
+#include "service/server/process/limits.h"
 #include "service/server/process/log_output.h"
 #include "service/server/process/signals.h"
 #include "service/transport/listener/accept_guard.h"

@@ -25,9 +25,8 @@
 #include "service/server/cli/security_flags.h"
 #include "service/server/node/node_security.h"
 #include "service/server/process/address.h"
-#include "service/server/process/cpu_limit.h"
 #include "service/server/process/exit.h"
-#include "service/server/process/memory_limit.h"
+#include "service/server/process/limits.h"
 
 namespace quorum::server {
 namespace {

@@ -1,5 +1,3 @@
-#include "service/server/process/cpu_limit.h"
-
 #include <gtest/gtest.h>
 #include <sched.h>
 
@@ -8,6 +6,8 @@
 #include <filesystem>
 #include <fstream>
 #include <string>
+
+#include "service/server/process/limits.h"
 
 namespace quorum::server {
 namespace {

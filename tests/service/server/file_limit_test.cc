@@ -1,7 +1,7 @@
-#include "service/server/process/file_limit.h"
-
 #include <gtest/gtest.h>
 #include <sys/resource.h>
+
+#include "service/server/process/limits.h"
 
 namespace quorum::server {
 namespace {

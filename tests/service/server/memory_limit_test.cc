@@ -1,11 +1,11 @@
-#include "service/server/process/memory_limit.h"
-
 #include <gtest/gtest.h>
 
 #include <cstddef>
 #include <filesystem>
 #include <fstream>
 #include <string>
+
+#include "service/server/process/limits.h"
 
 namespace quorum::server {
 namespace {
