@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <iterator>
+#include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -11,18 +12,10 @@
 
 namespace quorum::server {
 
-bool LineLimit::Allow(MonoTime now) {
-  if (now - second_began_ >= std::chrono::seconds(1)) {
-    second_began_ = now;
-    lines_ = 0;
-    LOG_IF(INFO, left_out_ > 0) << left_out_ << " lines about " << subject_ << " were left out";
-    left_out_ = 0;
-  }
-  if (lines_ == kLinesPerSecond) {
-    ++left_out_;
-    return false;
-  }
-  ++lines_;
+bool NodeObserver::Allow(LogLimit& limit, const char* subject) {
+  const std::optional<uint64_t> left_out = limit.Admit(clock_.Now());
+  if (!left_out.has_value()) return false;
+  LOG_IF(INFO, *left_out > 0) << *left_out << " lines about " << subject << " were left out";
   return true;
 }
 

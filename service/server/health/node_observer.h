@@ -21,6 +21,7 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "service/base/ids.h"
+#include "service/base/log_limit.h"
 #include "service/base/time.h"
 #include "service/raft/trace.h"
 #include "service/raft/voter_plan.h"
@@ -31,24 +32,6 @@
 #include "service/shard/api/shard_config.h"
 
 namespace quorum::server {
-
-// Lets a limited number of lines through per second.
-class LineLimit {
- public:
-  static constexpr size_t kLinesPerSecond = 100;
-
-  explicit LineLimit(const char* subject) : subject_(subject) {}
-
-  // True if the line may be written. The first line of a new second is preceded by the number of
-  // lines about `subject` that were left out.
-  bool Allow(MonoTime now);
-
- private:
-  const char* const subject_;
-  MonoTime second_began_;
-  size_t lines_ = 0;
-  size_t left_out_ = 0;
-};
 
 class NodeObserver : public shard::ShardObserver {
  public:
@@ -109,10 +92,11 @@ class NodeObserver : public shard::ShardObserver {
   std::string Prefix(PartitionId partition) const;
   void EndQuarantine(PartitionId partition);
   // True if one more line about a partition may be written.
-  bool AllowLine() { return limit_.Allow(clock_.Now()); }
+  bool AllowLine() { return Allow(limit_, "partitions"); }
   // The same for lines about ignored messages of peers. Their limit is separate, so that many of
   // them do not hide a role change.
-  bool AllowRefusalLine() { return refusal_limit_.Allow(clock_.Now()); }
+  bool AllowRefusalLine() { return Allow(refusal_limit_, "ignored messages"); }
+  bool Allow(LogLimit& limit, const char* subject);
   void LogEvent(PartitionId partition, const raft::TraceEvent& event);
   void NoteRefusedClaim(PartitionId partition, const raft::TraceEvent& event);
   void LogRefusal(PartitionId partition, const raft::TraceEvent& event);
@@ -121,8 +105,8 @@ class NodeObserver : public shard::ShardObserver {
   ShardStats& stats_;
   const Clock& clock_;
   const Outputs outputs_;
-  LineLimit limit_{"partitions"};
-  LineLimit refusal_limit_{"ignored messages"};
+  LogLimit limit_;
+  LogLimit refusal_limit_;
   absl::flat_hash_map<PartitionId, Offset> high_watermarks_;
   Board<std::vector<QuarantinedReplica>> quarantined_;
   // The alarms that are up, by their index in kAlarms. Bounded by the replicas of the shard.

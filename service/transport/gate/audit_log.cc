@@ -219,7 +219,7 @@ void AuditLog::NoteRefusal(const AuditEntry& entry) {
   MutexLock lock(&mutex_);
   if (const auto open = windows_.find(key); open != windows_.end()) {
     ++open->second.unwritten;
-  } else if (TakeLine(now)) {
+  } else if (refusal_lines_.Admit(now).has_value()) {
     WriteRefusal(entry, 1);
     windows_.emplace(std::move(key), Window{entry, now + kRefusalWindow});
   } else {
@@ -232,23 +232,13 @@ void AuditLog::Flush() {
   MutexLock lock(&mutex_);
   for (auto next = windows_.begin(); next != windows_.end();) {
     Window& window = next->second;
-    if (now >= window.end && window.unwritten > 0 && TakeLine(now)) {
+    if (now >= window.end && window.unwritten > 0 && refusal_lines_.Admit(now).has_value()) {
       WriteRefusal(window.entry, std::exchange(window.unwritten, 0));
       window.end = now + kRefusalWindow;
     }
     if (now >= window.end) dropped_ += window.unwritten;
     next = now < window.end ? std::next(next) : windows_.erase(next);
   }
-}
-
-bool AuditLog::TakeLine(MonoTime now) {
-  if (now >= second_end_) {
-    second_end_ = now + std::chrono::seconds(1);
-    lines_left_ = kRefusalLinesPerSecond;
-  }
-  if (lines_left_ == 0) return false;
-  --lines_left_;
-  return true;
 }
 
 void AuditLog::WriteRefusal(const AuditEntry& entry, uint64_t count) {

@@ -25,6 +25,7 @@
 #include "absl/base/thread_annotations.h"
 #include "google/rpc/status.pb.h"
 #include "service/base/ids.h"
+#include "service/base/log_limit.h"
 #include "service/base/mutex.h"
 #include "service/base/time.h"
 
@@ -89,7 +90,6 @@ class AuditLog {
     uint64_t unwritten = 0;
   };
 
-  bool TakeLine(MonoTime now) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void WriteRefusal(const AuditEntry& entry, uint64_t count) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   const NodeId node_;
@@ -98,8 +98,7 @@ class AuditLog {
   Mutex mutex_;
   // Each window has begun with a line, so the limit of lines bounds them.
   std::map<std::string, Window> windows_ ABSL_GUARDED_BY(mutex_);
-  MonoTime second_end_ ABSL_GUARDED_BY(mutex_);
-  int lines_left_ ABSL_GUARDED_BY(mutex_) = 0;
+  LogLimit refusal_lines_{kRefusalLinesPerSecond};
   // The refusals that were above the limit, since the last line.
   uint64_t dropped_ ABSL_GUARDED_BY(mutex_) = 0;
 };

@@ -7,6 +7,7 @@
 #include <sstream>
 
 #include "absl/strings/str_cat.h"
+#include "service/base/log_limit.h"
 #include "service/server/process/exit.h"
 #include "tests/service/server/fake_clock.h"
 
@@ -209,12 +210,11 @@ TEST_F(NodeObserverTest, QuarantinedReplicasAreShownWhileTheyAreOpen) {
 TEST_F(NodeObserverTest, LinesOfOneSecondAreBounded) {
   const auto event = Transition(raft::RoleKind::kFollower, raft::RoleKind::kUnattached);
   std::string log = LogOf([&] {
-    for (size_t i = 0; i < LineLimit::kLinesPerSecond + 40; ++i) {
+    for (int i = 0; i < LogLimit::kLinesPerSecond + 40; ++i) {
       observer_->OnTrace(kPartition, event);
     }
   });
-  EXPECT_EQ(static_cast<size_t>(std::count(log.begin(), log.end(), '\n')),
-            LineLimit::kLinesPerSecond);
+  EXPECT_EQ(std::count(log.begin(), log.end(), '\n'), LogLimit::kLinesPerSecond);
   clock_.Advance(std::chrono::seconds(1));
   log = LogOf([&] { observer_->OnTrace(kPartition, event); });
   EXPECT_NE(log.find("40 lines about partitions were left out"), std::string::npos) << log;

@@ -1,4 +1,4 @@
-// LineLimit bounds the lines of the log that strangers can cause, such as failed handshakes.
+// LogLimit bounds the lines of the log that strangers can cause, such as failed handshakes.
 //
 // Thread: any.
 
@@ -13,11 +13,13 @@
 #include "service/base/mutex.h"
 #include "service/base/time.h"
 
-namespace quorum::server {
+namespace quorum {
 
-class LineLimit {
+class LogLimit {
  public:
   static constexpr int kLinesPerSecond = 100;
+
+  explicit LogLimit(int lines_per_second = kLinesPerSecond) : lines_per_second_(lines_per_second) {}
 
   // Returns nothing if the line must be left out, and otherwise how many were left out before it.
   std::optional<uint64_t> Admit(MonoTime now) {
@@ -26,7 +28,7 @@ class LineLimit {
       second_ends_at_ = now + std::chrono::seconds(1);
       admitted_ = 0;
     }
-    if (admitted_ == kLinesPerSecond) {
+    if (admitted_ == lines_per_second_) {
       ++left_out_;
       return std::nullopt;
     }
@@ -35,10 +37,11 @@ class LineLimit {
   }
 
  private:
+  const int lines_per_second_;
   Mutex mutex_;
   MonoTime second_ends_at_ ABSL_GUARDED_BY(mutex_) = MonoTime::min();
   int admitted_ ABSL_GUARDED_BY(mutex_) = 0;
   uint64_t left_out_ ABSL_GUARDED_BY(mutex_) = 0;
 };
 
-}  // namespace quorum::server
+}  // namespace quorum

@@ -1,15 +1,15 @@
-#include "service/server/process/line_limit.h"
+#include "service/base/log_limit.h"
 
 #include <gtest/gtest.h>
 
 #include <chrono>
 #include <optional>
 
-namespace quorum::server {
+namespace quorum {
 namespace {
 
-TEST(LineLimitTest, ASecondHasAHundredLinesAndTheNextLineCountsTheRest) {
-  LineLimit limit;
+TEST(LogLimitTest, ASecondHasAHundredLinesAndTheNextLineCountsTheRest) {
+  LogLimit limit;
   for (int i = 0; i < 100; ++i) EXPECT_EQ(limit.Admit(MonoTime()), 0u);
   for (int i = 0; i < 7; ++i) {
     EXPECT_EQ(limit.Admit(MonoTime(std::chrono::milliseconds(999))), std::nullopt);
@@ -19,4 +19,4 @@ TEST(LineLimitTest, ASecondHasAHundredLinesAndTheNextLineCountsTheRest) {
 }
 
 }  // namespace
-}  // namespace quorum::server
+}  // namespace quorum
