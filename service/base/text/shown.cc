@@ -100,6 +100,10 @@ bool IsUtf8(absl::string_view bytes) {
   return true;
 }
 
+std::string AsUtf8(absl::string_view bytes) {
+  return IsUtf8(bytes) ? std::string(bytes) : Escaped(bytes);
+}
+
 bool IsPrintableUtf8(absl::string_view bytes) {
   while (!bytes.empty()) {
     const Character first = FirstCharacter(bytes);

@@ -21,6 +21,9 @@ std::string Shown(absl::string_view bytes);
 // Whether the bytes are well-formed UTF-8, as protobuf demands of a string.
 bool IsUtf8(absl::string_view bytes);
 
+// Keeps UTF-8 as it is, and escapes any other text. For JSON, metrics and strings of protobuf.
+std::string AsUtf8(absl::string_view bytes);
+
 // Whether the bytes are UTF-8 without control characters and invisible characters, such as a byte
 // order mark or a no-break space. A plain blank is printable.
 bool IsPrintableUtf8(absl::string_view bytes);

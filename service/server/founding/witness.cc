@@ -79,9 +79,8 @@ Testimony ReadTestimony(const std::string& address, const std::string& metrics,
     return Silence(address, "its /metrics lacks quorum_has_met_cluster or quorum_node_info");
   }
   // The same spelling as in service/server/health/metrics.cc.
-  const std::string label =
-      absl::StrReplaceAll(text::IsUtf8(cluster_id) ? cluster_id : text::Escaped(cluster_id),
-                          {{"\\", "\\\\"}, {"\"", "\\\""}, {"\n", "\\n"}});
+  const std::string label = absl::StrReplaceAll(text::AsUtf8(cluster_id),
+                                                {{"\\", "\\\\"}, {"\"", "\\\""}, {"\n", "\\n"}});
   if (!absl::StartsWith(labels, absl::StrCat("cluster_id=\"", label, "\","))) {
     return Silence(address, "a node with another cluster id answers there");
   }

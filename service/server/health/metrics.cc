@@ -365,8 +365,7 @@ void AddState(const NodeStats& stats, Page* page) {
   page->Row(stats.dropped_connections);
   page->Gauge("quorum_node_info", "Always 1; the labels identify this node.");
   // Earlier releases took any bytes as a cluster id. Prometheus refuses a page that is not UTF-8.
-  const std::string& id = stats.cluster_id;
-  Labels labels = {{"cluster_id", text::IsUtf8(id) ? id : text::Escaped(id)},
+  Labels labels = {{"cluster_id", text::AsUtf8(stats.cluster_id)},
                    {"node_id", absl::StrCat(stats.self.id.value())},
                    {"directory_id", stats.self.directory.ToString()},
                    {"incarnation", absl::StrCat(stats.incarnation.value())},

@@ -19,9 +19,7 @@ using google::protobuf::util::TimeUtil;
 using NodeAnswer = v1::DescribeNodeResponse;
 
 // Paths and old cluster ids may be any bytes, and a client refuses a string that is not UTF-8.
-std::string ReportedText(absl::string_view bytes) {
-  return text::IsUtf8(bytes) ? std::string(bytes) : text::Escaped(bytes);
-}
+using text::AsUtf8;
 
 void ReportTimes(const Histogram::Counts& counts, v1::DurationHistogram* times) {
   for (size_t i = 0; i < Histogram::kBounds; ++i) {
@@ -78,14 +76,14 @@ void ReportWork(const NodeStats& stats, NodeAnswer* report) {
 void ReportCredentials(const CredentialStats& credentials, NodeAnswer* report) {
   report->set_credentials_stale(!credentials.faults.empty());
   for (const std::string& fault : credentials.faults) {
-    report->add_credential_faults(ReportedText(fault));
+    report->add_credential_faults(AsUtf8(fault));
   }
   for (const std::string& refusal : credentials.refusals) {
-    report->add_refused_credentials(ReportedText(refusal));
+    report->add_refused_credentials(AsUtf8(refusal));
   }
   for (const auto& [path, validity] : credentials.validities) {
     NodeAnswer::Certificate* certificate = report->add_certificates();
-    certificate->set_file(ReportedText(path));
+    certificate->set_file(AsUtf8(path));
     certificate->mutable_start_time()->set_seconds(validity.start_ms / 1000);
     certificate->mutable_expire_time()->set_seconds(validity.end_ms / 1000);
   }
@@ -95,7 +93,7 @@ void ReportCredentials(const CredentialStats& credentials, NodeAnswer* report) {
 
 v1::DescribeNodeResponse NodeReport(const NodeStats& stats) {
   NodeAnswer report;
-  report.set_cluster_id(ReportedText(stats.cluster_id));
+  report.set_cluster_id(AsUtf8(stats.cluster_id));
   report.set_node_id(stats.self.id.value());
   report.set_directory_id(stats.self.directory.ToString());
   report.set_incarnation(stats.incarnation.value());
@@ -104,7 +102,7 @@ v1::DescribeNodeResponse NodeReport(const NodeStats& stats) {
       TimeUtil::MillisecondsToTimestamp(std::llround(stats.started_at * 1000));
   if (!stats.ready) {
     for (const auto line : absl::StrSplit(stats.why_not_ready, '\n', absl::SkipEmpty())) {
-      report.add_not_ready_reasons(ReportedText(line));
+      report.add_not_ready_reasons(AsUtf8(line));
     }
     if (report.not_ready_reasons().empty()) report.add_not_ready_reasons("the node is starting");
   }
@@ -129,9 +127,9 @@ v1::DescribeNodeResponse::Details NodeDetails(const NodeStats& stats,
                                               const std::map<std::string, std::string>& flags,
                                               const std::vector<std::string>& warnings) {
   NodeAnswer::Details details;
-  for (const auto& [name, value] : flags) (*details.mutable_flags())[name] = ReportedText(value);
-  details.set_metrics(ReportedText(MetricsPage(stats)));
-  for (const std::string& line : warnings) details.add_warnings(ReportedText(line));
+  for (const auto& [name, value] : flags) (*details.mutable_flags())[name] = AsUtf8(value);
+  details.set_metrics(AsUtf8(MetricsPage(stats)));
+  for (const std::string& line : warnings) details.add_warnings(AsUtf8(line));
   return details;
 }
 

@@ -7,7 +7,6 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
@@ -34,17 +33,8 @@ bool TakeSecurityLine(absl::string_view line, SecurityFile* file) {
     file->admins.emplace_back(line);
     return !line.empty() && std::all_of(line.begin(), line.end(), absl::ascii_isprint);
   }
-  if (!absl::ConsumePrefix(&line, kAdminTokenKey) || line.size() != kSha256Digits ||
-      !std::all_of(line.begin(), line.end(), absl::ascii_isxdigit)) {
-    return false;
-  }
-  file->admin_token_sha256.clear();
-  for (; !line.empty(); line.remove_prefix(2)) {
-    int byte = 0;
-    if (!absl::SimpleHexAtoi(line.substr(0, 2), &byte)) return false;
-    file->admin_token_sha256 += static_cast<char>(byte);
-  }
-  return true;
+  return absl::ConsumePrefix(&line, kAdminTokenKey) && line.size() == kSha256Digits &&
+         absl::HexStringToBytes(line, &file->admin_token_sha256);
 }
 
 FatalError BadSecurityFile(absl::string_view fault) {

@@ -12,7 +12,7 @@ LastWarnings& LastWarnings::OfProcess() {
 }
 
 void LastWarnings::Note(absl::string_view message, absl::string_view line) {
-  for (const char* beginning : {"AUDIT ", "grpc: ", "protobuf: "}) {
+  for (const char* beginning : {"AUDIT ", "grpc: "}) {
     if (absl::StartsWith(message, beginning)) return;
   }
   MutexLock lock(&mutex_);

@@ -2,12 +2,11 @@
 
 #include <algorithm>
 #include <atomic>
-#include <ctime>
 #include <nlohmann/json.hpp>
 #include <utility>
 
-#include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
+#include "absl/time/time.h"
 #include "service/base/text/shown.h"
 
 namespace quorum::server {
@@ -17,17 +16,8 @@ std::atomic<bool> g_json{false};
 
 // RFC 3339, in UTC.
 std::string TimeOfLine(int64_t unix_ms) {
-  const std::time_t seconds = unix_ms / 1000;
-  std::tm parts{};
-  gmtime_r(&seconds, &parts);
-  char text[64];
-  const size_t size = std::strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%S", &parts);
-  return absl::StrCat(absl::string_view(text, size), ".",
-                      absl::Dec(unix_ms % 1000, absl::kZeroPad3), "Z");
-}
-
-std::string AsUtf8(absl::string_view bytes) {
-  return text::IsUtf8(bytes) ? std::string(bytes) : text::Escaped(bytes);
+  return absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", absl::FromUnixMillis(unix_ms),
+                          absl::UTCTimeZone());
 }
 
 }  // namespace
@@ -37,9 +27,9 @@ std::string JsonLine(const LogEvent& event) {
   Json line;
   line["time"] = TimeOfLine(event.unix_ms);
   line["level"] = std::string(event.level);
-  if (!event.source.empty()) line["source"] = AsUtf8(event.source);
-  if (!event.reason.empty()) line["reason"] = AsUtf8(event.reason);
-  line["message"] = AsUtf8(event.message);
+  if (!event.source.empty()) line["source"] = text::AsUtf8(event.source);
+  if (!event.reason.empty()) line["reason"] = text::AsUtf8(event.reason);
+  line["message"] = text::AsUtf8(event.message);
   absl::string_view rest = event.message;
   if (absl::ConsumePrefix(&rest, "AUDIT ")) {
     Json audit = Json::parse(rest.begin(), rest.end(), nullptr, /*allow_exceptions=*/false);

@@ -1,5 +1,6 @@
 #include "service/transport/runtime/call_server.h"
 
+#include <grpc/credentials.h>
 #include <grpc/grpc_security.h>
 
 #include <algorithm>
@@ -8,10 +9,6 @@
 
 #include "absl/container/flat_hash_set.h"
 #include "service/transport/runtime/core_call.h"
-
-#if __has_include(<grpc/credentials.h>)
-#include <grpc/credentials.h>
-#endif
 
 namespace quorum::transport {
 namespace {

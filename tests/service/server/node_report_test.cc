@@ -81,7 +81,7 @@ TEST_F(RecentSyncsTest, AQuietNodeKeepsItsLastSyncs) {
 
 TEST(LastWarningsTest, LeavesOutLinesThatMayQuoteACaller) {
   LastWarnings warnings;
-  for (const std::string message : {"AUDIT {}", "grpc: a header", "protobuf: a field", "ours"}) {
+  for (const std::string message : {"AUDIT {}", "grpc: a header", "ours"}) {
     warnings.Note(message, absl::StrCat("W ", message, "\n"));
   }
   EXPECT_EQ(warnings.Read(), std::vector<std::string>{"W ours"});
