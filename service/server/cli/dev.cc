@@ -7,11 +7,11 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "service/base/net/address.h"
 #include "service/server/cli/serve.h"
 #include "service/server/cli/temporary_directory.h"
 #include "service/server/cli/verbs.h"
 #include "service/server/node/server.h"
-#include "service/server/process/address.h"
 #include "service/server/process/entropy.h"
 #include "service/server/process/exit.h"
 #include "service/server/process/port_reservation.h"

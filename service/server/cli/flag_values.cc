@@ -9,9 +9,9 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
+#include "service/base/net/address.h"
 #include "service/base/text/quantities.h"
 #include "service/base/text/shown.h"
-#include "service/server/process/address.h"
 #include "service/server/process/exit.h"
 
 namespace quorum::server {

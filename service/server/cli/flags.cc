@@ -10,12 +10,12 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "service/base/net/address.h"
 #include "service/base/tls/peer_names.h"
 #include "service/server/cli/flag_values.h"
 #include "service/server/cli/flag_variables.h"
 #include "service/server/cli/initial_voters.h"
 #include "service/server/founding/mark.h"
-#include "service/server/process/address.h"
 
 namespace quorum::server {
 namespace {

@@ -9,9 +9,9 @@
 #include <string>
 #include <vector>
 
+#include "service/base/net/address.h"
 #include "service/server/founding/mark.h"
 #include "service/server/node/server_config.h"
-#include "service/server/process/address.h"
 
 namespace quorum::server {
 

@@ -9,8 +9,8 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "service/base/net/address.h"
 #include "service/base/text/shown.h"
-#include "service/server/process/address.h"
 
 namespace quorum::server {
 namespace {

@@ -9,11 +9,11 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "service/base/net/address.h"
 #include "service/base/tls/peer_names.h"
 #include "service/rpc/security_config.h"
 #include "service/server/cli/flag_values.h"
 #include "service/server/cli/flag_variables.h"
-#include "service/server/process/address.h"
 #include "service/server/process/exit.h"
 
 namespace quorum::server {

@@ -14,6 +14,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "service/base/net/address.h"
 #include "service/base/text/shown.h"
 #include "service/server/cli/admin_flags.h"
 #include "service/server/cli/dev.h"
@@ -24,7 +25,6 @@
 #include "service/server/cli/initial_voters.h"
 #include "service/server/cli/security_flags.h"
 #include "service/server/node/node_security.h"
-#include "service/server/process/address.h"
 #include "service/server/process/exit.h"
 #include "service/server/process/limits.h"
 

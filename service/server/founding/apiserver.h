@@ -9,8 +9,8 @@
 #include <string>
 
 #include "absl/status/statusor.h"
+#include "service/base/net/address.h"
 #include "service/server/founding/http_client.h"
-#include "service/server/process/address.h"
 
 namespace quorum::server {
 

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "service/server/process/address.h"
+#include "service/base/net/address.h"
 
 namespace quorum::server {
 

@@ -8,8 +8,8 @@
 
 #include "absl/status/status.h"
 #include "service/base/ids.h"
+#include "service/base/net/address.h"
 #include "service/server/founding/rule.h"
-#include "service/server/process/address.h"
 
 namespace quorum::server {
 

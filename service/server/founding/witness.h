@@ -7,8 +7,8 @@
 
 #include <string>
 
+#include "service/base/net/address.h"
 #include "service/server/founding/rule.h"
-#include "service/server/process/address.h"
 
 namespace quorum::server {
 

@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "service/server/process/address.h"
+#include "service/base/net/address.h"
 #include "service/server/process/exit.h"
 
 namespace quorum::server {

@@ -8,10 +8,10 @@
 #include "absl/strings/str_cat.h"
 #include "service/access/key_set.h"
 #include "service/base/check.h"
+#include "service/base/net/address.h"
 #include "service/base/system_clock.h"
 #include "service/base/text/shown.h"
 #include "service/server/node/security_file.h"
-#include "service/server/process/address.h"
 #include "service/server/process/exit.h"
 #include "service/transport/runtime/peer_dialer.h"
 

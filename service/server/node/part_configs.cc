@@ -3,9 +3,9 @@
 #include <cstddef>
 #include <vector>
 
+#include "service/base/net/address.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/server/node/first_admins.h"
-#include "service/server/process/address.h"
 #include "service/server/process/version.h"
 
 namespace quorum::server {

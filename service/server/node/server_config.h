@@ -14,11 +14,11 @@
 #include <vector>
 
 #include "service/base/ids.h"
+#include "service/base/net/address.h"
 #include "service/base/time.h"
 #include "service/raft/config.h"
 #include "service/rpc/security_config.h"
 #include "service/server/node/security_file.h"
-#include "service/server/process/address.h"
 #include "storage/directory/format.h"
 #include "storage/layout/dump.h"
 

@@ -9,7 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
-#include "service/server/process/address.h"
+#include "service/base/net/address.h"
 #include "service/server/process/exit.h"
 
 namespace quorum::server {

@@ -1,4 +1,4 @@
-#include "service/server/process/address.h"
+#include "service/base/net/address.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "service/server/process/address.h"
+#include "service/base/net/address.h"
 
 #include <arpa/inet.h>
 #include <netinet/in.h>
@@ -14,7 +14,7 @@
 #include "absl/strings/strip.h"
 #include "service/base/text/quantities.h"
 
-namespace quorum::server {
+namespace quorum {
 namespace {
 
 constexpr size_t kHostSizeMax = 253;
@@ -120,4 +120,4 @@ std::string AddressAdvice(const std::string& text, bool list) {
   return "write HOST:PORT, such as 127.0.0.1:7101 or [::1]:7101";
 }
 
-}  // namespace quorum::server
+}  // namespace quorum

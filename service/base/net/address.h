@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-namespace quorum::server {
+namespace quorum {
 
 // The catalog does not take a longer address.
 inline constexpr size_t kAddressSizeMax = 255;
@@ -48,4 +48,4 @@ std::optional<std::vector<std::string>> ParseAddresses(const std::string& text);
 // Says how to correct a malformed address, or a malformed list of them.
 std::string AddressAdvice(const std::string& text, bool list);
 
-}  // namespace quorum::server
+}  // namespace quorum
