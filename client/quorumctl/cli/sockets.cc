@@ -6,41 +6,25 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <cerrno>
 
-#include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
+#include "service/base/net/socket.h"
 
 namespace quorum::client::quorumctl {
 namespace {
 
 // Returns the socket, or the reason as a negative errno.
-int ConnectedSocket(const addrinfo& at) {
-  const int descriptor = socket(at.ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+int ConnectedSocket(const SocketAddress& at) {
+  const int descriptor = socket(at.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
   if (descriptor < 0) return -errno;
   const timeval limit = {kProbeSeconds, 0};
   setsockopt(descriptor, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit));
   setsockopt(descriptor, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
-  if (connect(descriptor, at.ai_addr, at.ai_addrlen) == 0) return descriptor;
+  if (connect(descriptor, &at.any, sizeof(at)) == 0) return descriptor;
   const int error = errno;
   close(descriptor);
   return -error;
-}
-
-// Returns 0, or the reason as an errno.
-int TryToConnect(const addrinfo& at) {
-  const int descriptor = ConnectedSocket(at);
-  if (descriptor < 0) return -descriptor;
-  close(descriptor);
-  return 0;
-}
-
-std::string NumericAddress(const addrinfo& at, const std::string& port) {
-  std::array<char, NI_MAXHOST> host = {};
-  getnameinfo(at.ai_addr, at.ai_addrlen, host.data(), host.size(), nullptr, 0, NI_NUMERICHOST);
-  return at.ai_family == AF_INET6 ? absl::StrCat("[", host.data(), "]:", port)
-                                  : absl::StrCat(host.data(), ":", port);
 }
 
 struct Knock {
@@ -51,21 +35,20 @@ struct Knock {
 // Tries to connect to every address of one HOST:PORT.
 Knock KnockAt(const std::string& address) {
   const auto [host, port] = HostAndPort(address);
-  addrinfo hints = {};
-  hints.ai_socktype = SOCK_STREAM;
-  addrinfo* found = nullptr;
-  if (const int failure = getaddrinfo(host.c_str(), port.c_str(), &hints, &found); failure != 0) {
-    return {{}, failure == EAI_NONAME || failure == EAI_NODATA};
-  }
+  const Resolution found = ResolveHost(host, port);
+  if (found.error != 0) return {{}, found.error == EAI_NONAME || found.error == EAI_NODATA};
   Knock knock;
-  for (const addrinfo* at = found; at != nullptr; at = at->ai_next) {
-    const int error = TryToConnect(*at);
-    if (error == 0) knock.open.push_back(NumericAddress(*at, port));
+  for (const SocketAddress& at : found.addresses) {
+    const int result = ConnectedSocket(at);
+    if (result >= 0) {
+      close(result);
+      knock.open.push_back(FromSocketAddress(at).ToString());
+    }
     // The last two are for an IPv6 address, such as that of localhost, on a machine without IPv6.
-    const bool nobody = error == ECONNREFUSED || error == EAFNOSUPPORT || error == EADDRNOTAVAIL;
+    const bool nobody =
+        result == -ECONNREFUSED || result == -EAFNOSUPPORT || result == -EADDRNOTAVAIL;
     if (!nobody) knock.nobody_runs = false;
   }
-  freeaddrinfo(found);
   return knock;
 }
 
@@ -79,16 +62,10 @@ std::pair<std::string, std::string> HostAndPort(absl::string_view address) {
 
 int ConnectTo(const std::string& address) {
   const auto [host, port] = HostAndPort(address);
-  addrinfo hints = {};
-  hints.ai_socktype = SOCK_STREAM;
-  addrinfo* found = nullptr;
-  if (getaddrinfo(host.c_str(), port.c_str(), &hints, &found) != 0) return -1;
-  int descriptor = -1;
-  for (const addrinfo* at = found; at != nullptr && descriptor < 0; at = at->ai_next) {
-    descriptor = ConnectedSocket(*at);
+  for (const SocketAddress& at : ResolveHost(host, port).addresses) {
+    if (const int descriptor = ConnectedSocket(at); descriptor >= 0) return descriptor;
   }
-  freeaddrinfo(found);
-  return std::max(descriptor, -1);
+  return -1;
 }
 
 bool NobodyRunsAt(const std::vector<std::string>& addresses) {

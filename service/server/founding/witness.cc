@@ -1,11 +1,8 @@
 #include "service/server/founding/witness.h"
 
 #include <netdb.h>
-#include <sys/socket.h>
 
-#include <array>
 #include <cstdint>
-#include <set>
 #include <utility>
 
 #include "absl/status/statusor.h"
@@ -15,6 +12,7 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
+#include "service/base/net/socket.h"
 #include "service/base/text/shown.h"
 #include "service/server/founding/http_client.h"
 
@@ -38,24 +36,6 @@ absl::string_view LabelOnwards(absl::string_view labels, absl::string_view name)
   const std::string start = absl::StrCat(name, "=\"");
   const size_t at = labels.rfind(start);
   return at == absl::string_view::npos ? "" : labels.substr(at + start.size());
-}
-
-absl::StatusOr<std::set<std::string>> ResolveAll(const std::string& host) {
-  addrinfo hints{};
-  hints.ai_socktype = SOCK_STREAM;
-  addrinfo* found = nullptr;
-  const int failure = getaddrinfo(host.c_str(), nullptr, &hints, &found);
-  if (failure != 0) return absl::UnavailableError(gai_strerror(failure));
-  std::set<std::string> hosts;
-  for (const addrinfo* entry = found; entry != nullptr; entry = entry->ai_next) {
-    std::array<char, NI_MAXHOST> number{};
-    if (getnameinfo(entry->ai_addr, entry->ai_addrlen, number.data(), number.size(), nullptr, 0,
-                    NI_NUMERICHOST) == 0) {
-      hosts.insert(number.data());
-    }
-  }
-  freeaddrinfo(found);
-  return hosts;
 }
 
 Testimony AskAt(const Address& server, const std::string& name, const std::string& cluster_id) {
@@ -90,13 +70,13 @@ Testimony ReadTestimony(const std::string& address, const std::string& metrics,
 
 Testimony AskWitness(const Address& address, const std::string& cluster_id) {
   const std::string name = address.ToString();
-  const absl::StatusOr<std::set<std::string>> hosts = ResolveAll(address.host);
-  if (!hosts.ok()) {
-    return Silence(name, absl::StrCat("its name has no address (", hosts.status().message(), ")"));
+  const Resolution found = ResolveHost(address.host, absl::StrCat(address.port));
+  if (found.error != 0) {
+    return Silence(name, absl::StrCat("its name has no address (", gai_strerror(found.error), ")"));
   }
   Testimony best = Silence(name, "its name has no address");
-  for (const std::string& host : *hosts) {
-    Testimony heard = AskAt({host, address.port}, name, cluster_id);
+  for (const SocketAddress& at : found.addresses) {
+    Testimony heard = AskAt(FromSocketAddress(at), name, cluster_id);
     if (heard.kind == Testimony::Kind::kMetCluster) return heard;
     if (best.kind == Testimony::Kind::kSilent) best = std::move(heard);
   }

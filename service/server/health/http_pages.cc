@@ -2,16 +2,15 @@
 
 #include <microhttpd.h>
 #include <netdb.h>
-#include <netinet/in.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "service/base/net/address.h"
+#include "service/base/net/socket.h"
 #include "service/server/process/exit.h"
 
 namespace quorum::server {
@@ -31,44 +30,22 @@ FatalError CannotBind(const char* reason, const std::string& address, const char
   return ConfigError(reason, absl::StrCat("Cannot bind --http-address ", address, ": ", why, "."));
 }
 
-// Returns a listening socket, or -1 with the reason in errno.
-int ListenAt(const addrinfo& at) {
-  const int listener = socket(at.ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-  if (listener < 0) return -1;
-  const int on = 1;
-  const int off = 0;
-  // [::] takes IPv4 connections too, as it does for --listen-address.
-  const bool listens = setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0 &&
-                       (at.ai_family != AF_INET6 ||
-                        setsockopt(listener, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof(off)) == 0) &&
-                       bind(listener, at.ai_addr, at.ai_addrlen) == 0 &&
-                       listen(listener, SOMAXCONN) == 0;
-  if (listens) return listener;
-  const int error = errno;
-  close(listener);
-  errno = error;
-  return -1;
-}
-
 // The socket is made here, because the library does not say why it cannot bind one.
 std::optional<FatalError> OpenPageListener(const std::string& address, int* listener) {
   const std::optional<Address> parsed = ParseAddress(address);
   if (!parsed.has_value()) return CannotBind(kBadConfig, address, "it is not HOST:PORT");
-  addrinfo hints{};
-  hints.ai_socktype = SOCK_STREAM;
-  addrinfo* found = nullptr;
-  const int failure =
-      getaddrinfo(parsed->host.c_str(), absl::StrCat(parsed->port).c_str(), &hints, &found);
-  if (failure != 0) return CannotBind(kBadConfig, address, gai_strerror(failure));
+  const Resolution found = ResolveHost(parsed->host, absl::StrCat(parsed->port));
+  if (found.error != 0) return CannotBind(kBadConfig, address, gai_strerror(found.error));
   // A name with addresses of both kinds, such as localhost, means its IPv4 address.
-  const addrinfo* chosen = found;
-  while (chosen != nullptr && chosen->ai_family != AF_INET) chosen = chosen->ai_next;
-  const bool is_ipv4 = chosen != nullptr;
-  *listener = ListenAt(is_ipv4 ? *chosen : *found);
-  const int error = errno;
-  freeaddrinfo(found);
+  const auto ipv4 =
+      std::find_if(found.addresses.begin(), found.addresses.end(),
+                   [](const SocketAddress& at) { return at.any.sa_family == AF_INET; });
+  const bool is_ipv4 = ipv4 != found.addresses.end();
+  SocketAddress chosen = is_ipv4 ? *ipv4 : found.addresses.front();
+  *listener = StartListening(BindSocket(&chosen));
+  const int error = -*listener;
   // On a machine without IPv6, [::] means all IPv4 addresses, as it does for --listen-address.
-  if (*listener < 0 && error == EAFNOSUPPORT && !is_ipv4 && parsed->IsWildcard()) {
+  if (error == EAFNOSUPPORT && !is_ipv4 && parsed->IsWildcard()) {
     return OpenPageListener(Address{"0.0.0.0", parsed->port}.ToString(), listener);
   }
   if (*listener >= 0) return std::nullopt;

@@ -1,6 +1,5 @@
 #include "service/transport/listener/acceptor.h"
 
-#include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
@@ -18,6 +17,7 @@
 #include <utility>
 
 #include "service/base/check.h"
+#include "service/base/net/socket.h"
 #include "service/rpc/wire_limits.h"
 #include "service/transport/listener/accept_guard.h"
 
@@ -40,18 +40,10 @@ void TuneSocket(int socket) {
 }
 
 std::string RemoteAddressOf(int socket) {
-  sockaddr_storage storage{};
-  socklen_t size = sizeof(storage);
-  auto* const address = reinterpret_cast<sockaddr*>(&storage);
-  std::array<char, NI_MAXHOST> host{};
-  std::array<char, NI_MAXSERV> port{};
-  if (getpeername(socket, address, &size) != 0 ||
-      getnameinfo(address, size, host.data(), host.size(), port.data(), port.size(),
-                  NI_NUMERICHOST | NI_NUMERICSERV) != 0) {
-    return "an unknown address";
-  }
-  const std::string name = host.data();
-  return (storage.ss_family == AF_INET6 ? "[" + name + "]" : name) + ":" + port.data();
+  SocketAddress address{};
+  socklen_t size = sizeof(address);
+  if (getpeername(socket, &address.any, &size) != 0) return "an unknown address";
+  return FromSocketAddress(address).ToString();
 }
 
 }  // namespace

@@ -4,24 +4,21 @@
 
 #include "service/transport/peers/refusal_probe.h"
 
-#include <arpa/inet.h>
-#include <netinet/in.h>
 #include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include <cerrno>
 #include <chrono>
-#include <cstdint>
-#include <cstring>
 #include <memory>
 #include <optional>
 #include <utility>
 
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/string_view.h"
 #include "absl/strings/strip.h"
+#include "service/base/net/address.h"
+#include "service/base/net/socket.h"
 #include "service/base/time.h"
 #include "service/transport/runtime/run_after.h"
 
@@ -32,41 +29,16 @@ namespace {
 constexpr Duration kFirstWait = std::chrono::milliseconds(1);
 constexpr Duration kLastWait = std::chrono::milliseconds(64);
 
-struct SocketAddress {
-  sockaddr_storage storage{};
-  socklen_t size = 0;
-};
-
 std::optional<SocketAddress> Parse(const std::string& peer) {
   // gRPC escapes the brackets of an IPv6 address as in a URI.
   const std::string plain =
       absl::StrReplaceAll(peer, {{"%5B", "["}, {"%5D", "]"}, {"%5b", "["}, {"%5d", "]"}});
   absl::string_view rest = plain;
-  const bool v4 = absl::ConsumePrefix(&rest, "ipv4:");
-  if (!v4 && !absl::ConsumePrefix(&rest, "ipv6:")) return std::nullopt;
-  const size_t colon = rest.rfind(':');
-  uint32_t port = 0;
-  if (colon == absl::string_view::npos || !absl::SimpleAtoi(rest.substr(colon + 1), &port) ||
-      port == 0 || port > UINT16_MAX) {
+  if (!absl::ConsumePrefix(&rest, "ipv4:") && !absl::ConsumePrefix(&rest, "ipv6:")) {
     return std::nullopt;
   }
-  absl::string_view host = rest.substr(0, colon);
-  SocketAddress address;
-  if (v4) {
-    auto* in = reinterpret_cast<sockaddr_in*>(&address.storage);
-    in->sin_family = AF_INET;
-    in->sin_port = htons(static_cast<uint16_t>(port));
-    address.size = sizeof(*in);
-    if (inet_pton(AF_INET, std::string(host).c_str(), &in->sin_addr) != 1) return std::nullopt;
-    return address;
-  }
-  if (!absl::ConsumePrefix(&host, "[") || !absl::ConsumeSuffix(&host, "]")) return std::nullopt;
-  auto* in = reinterpret_cast<sockaddr_in6*>(&address.storage);
-  in->sin6_family = AF_INET6;
-  in->sin6_port = htons(static_cast<uint16_t>(port));
-  address.size = sizeof(*in);
-  if (inet_pton(AF_INET6, std::string(host).c_str(), &in->sin6_addr) != 1) return std::nullopt;
-  return address;
+  const std::optional<Address> address = ParseAddress(std::string(rest));
+  return address.has_value() ? ToSocketAddress(*address) : std::nullopt;
 }
 
 struct Attempt {
@@ -103,7 +75,7 @@ bool IsIpPeer(const std::string& peer) { return Parse(peer).has_value(); }
 
 void ProbeRefusal(const std::string& peer, std::function<void(bool refused)> done) {
   const std::optional<SocketAddress> address = Parse(peer);
-  const int descriptor = address.has_value() ? socket(address->storage.ss_family,
+  const int descriptor = address.has_value() ? socket(address->any.sa_family,
                                                       SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0)
                                              : -1;
   if (descriptor < 0) {
@@ -111,8 +83,7 @@ void ProbeRefusal(const std::string& peer, std::function<void(bool refused)> don
     return;
   }
   const auto attempt = std::make_shared<Attempt>(descriptor, std::move(done));
-  const int result =
-      connect(descriptor, reinterpret_cast<const sockaddr*>(&address->storage), address->size);
+  const int result = connect(descriptor, &address->any, sizeof(*address));
   if (result == 0 || errno != EINPROGRESS) {
     attempt->done(result != 0 && errno == ECONNREFUSED);
     return;
