@@ -4,6 +4,8 @@
 #include <tuple>
 #include <utility>
 
+#include "service/base/cluster/majority.h"
+
 namespace quorum::client::quorumctl {
 namespace {
 
@@ -36,22 +38,22 @@ Result<std::vector<std::vector<std::string>>> Questions(const Admin& admin,
 StatusRow RowOf(const std::string& topic, PartitionQuorum quorum) {
   StatusRow row;
   row.partition = {topic, quorum.partition()};
-  const int voters = quorum.current_voters_size();
-  int sound = 0;
-  bool all_heard = quorum.has_log_end_offset() && voters > 0;
+  VoterCount count{static_cast<size_t>(quorum.current_voters_size()),
+                   static_cast<size_t>(quorum.target_replicas_size())};
+  bool all_heard = quorum.has_log_end_offset() && count.voters > 0;
   int64_t lag = 0;
   for (const auto& voter : quorum.current_voters()) {
-    sound += IsSound(voter) ? 1 : 0;
+    if (IsSound(voter)) ++count.sound;
     all_heard = all_heard && (IsSound(voter) || !WeaknessOf(voter.soundness()).empty());
     lag = std::max(lag, quorum.log_end_offset() - voter.log_end_offset());
   }
   if (all_heard) row.lag = lag;
   if (quorum.has_error() || !quorum.has_leader_id()) {
     row.state = StatusRow::State::kLeaderless;
-  } else if (sound < std::max(voters, quorum.target_replicas_size())) {
-    const int majority = voters / 2 + 1;
-    row.state =
-        sound > majority ? StatusRow::State::kShortOfVoters : StatusRow::State::kAtLastMajority;
+  } else if (count.IsAtLastMajority()) {
+    row.state = StatusRow::State::kAtLastMajority;
+  } else if (count.IsShortOfVoters()) {
+    row.state = StatusRow::State::kShortOfVoters;
   } else if (quorum.restoring()) {
     row.state = StatusRow::State::kRestoring;
   } else if (!quorum.alarm().empty()) {

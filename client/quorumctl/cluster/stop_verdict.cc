@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "service/base/cluster/majority.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -40,29 +41,25 @@ std::string AbsenceOf(int32_t node, int32_t self, const Neighbours& neighbours) 
 // No leader judges the voters, so each assigned node that runs counts.
 bool LeaderlessNeeds(int32_t self, const PartitionQuorum& quorum, const Neighbours& neighbours,
                      Excuses* excuses) {
-  const int majority = quorum.target_replicas_size() / 2 + 1;
+  VoterCount count{static_cast<size_t>(quorum.target_replicas_size())};
   bool assigned = false;
-  int running = 0;
-  int staying = 0;
+  size_t running = 0;
   for (const v1::ReplicaName& replica : quorum.target_replicas()) {
     const int32_t node = replica.node_id();
     assigned = assigned || node == self;
     if (node == self || StateOfNeighbour(neighbours, node) != Neighbour::kDown) ++running;
-    if (node == self) continue;
-    const std::string absence = AbsenceOf(node, self, neighbours);
-    if (absence.empty()) ++staying;
+    const std::string absence = node == self ? "" : AbsenceOf(node, self, neighbours);
+    if (absence.empty()) ++count.sound;
     if (!absence.empty()) excuses->emplace(node, absence);
   }
-  return assigned && running >= majority && staying < majority;
+  return assigned && running >= count.majority() && count.NeedsVoter(/*is_weak=*/false);
 }
 
-// The rule of the page /stoppable. A weak voter still votes, so it may stop beside other weak ones.
 bool LedNeeds(int32_t self, const PartitionQuorum& quorum, const Neighbours& neighbours,
               Excuses* excuses) {
   bool self_sound = false;
   bool self_weak = false;
-  int sound = 0;
-  int weak = 0;
+  VoterCount count{static_cast<size_t>(quorum.current_voters_size())};
   for (const auto& voter : quorum.current_voters()) {
     const std::string weakness = WeaknessOf(voter.soundness());
     if (voter.node_id() == self) {
@@ -72,15 +69,16 @@ bool LedNeeds(int32_t self, const PartitionQuorum& quorum, const Neighbours& nei
                !absence.empty()) {
       excuses->emplace(voter.node_id(), std::move(absence));
     } else if (IsSound(voter)) {
-      ++sound;
+      ++count.sound;
     } else {
-      if (!weakness.empty()) ++weak;
+      if (!weakness.empty()) ++count.weak;
       excuses->emplace(voter.node_id(),
                        weakness.empty() ? "has not caught up" : "is weak " + weakness);
     }
   }
-  const int majority = quorum.current_voters_size() / 2 + 1;
-  return self_sound ? sound < majority : self_weak && sound + weak < majority;
+  if (!self_sound && !self_weak) return false;
+  ++(self_sound ? count.sound : count.weak);
+  return count.NeedsVoter(/*is_weak=*/!self_sound);
 }
 
 bool AlwaysNeeds(int32_t self, const PartitionQuorum& quorum) {

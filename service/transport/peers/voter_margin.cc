@@ -1,43 +1,40 @@
 #include "service/transport/peers/voter_margin.h"
 
-#include <algorithm>
 #include <set>
 
+#include "service/base/cluster/majority.h"
 #include "service/rpc/soundness_codec.h"
 
 namespace quorum::transport {
 
 void VoterMargin::Count(const std::vector<std::pair<NodeId, raft::Soundness>>& voters,
                         const std::vector<ReplicaKey>& assignment) {
-  size_t sound = 0;
-  size_t present = 0;
+  VoterCount count{voters.size(), assignment.size()};
   for (const auto& [id, soundness] : voters) {
-    if (soundness == raft::Soundness::kSound) ++sound;
-    if (!raft::IsMissing(soundness)) ++present;
+    if (soundness == raft::Soundness::kSound) ++count.sound;
+    if (raft::IsWeak(soundness)) ++count.weak;
   }
-  const size_t majority = voters.size() / 2 + 1;
-  const size_t whole = std::max(voters.size(), assignment.size());
-  if (sound < whole) ++short_of_voters;
+  if (count.IsShortOfVoters()) ++short_of_voters;
+  if (count.IsAtLastMajority()) ++at_last_majority;
   for (const auto& [id, soundness] : voters) {
-    if (!raft::IsWeak(soundness) || sound < majority) continue;
+    if (!raft::IsWeak(soundness) || count.sound < count.majority()) continue;
     ++nodes[id].weak;
     nodes[id].weakness = soundness;
   }
-  if (sound > majority) return;
-  if (sound < whole) ++at_last_majority;
+  if (!count.NeedsVoter(/*is_weak=*/false)) return;
   std::set<NodeId> concerned;
   for (const auto& [id, soundness] : voters) concerned.insert(id);
   for (const ReplicaKey& key : assignment) concerned.insert(key.id);
   // A node that a small partition is leaving must not stop yet, because it may not come back.
   const bool moves = !assignment.empty() && concerned.size() > assignment.size();
-  const bool needs_sound = sound < whole || moves;
-  // A weak voter still votes, so without it the partition may lose its leader too.
-  const bool needs_weak = present <= majority && (present < whole || moves);
+  const bool misses_voter = count.sound + count.weak < count.whole();
+  const bool needs_sound = count.IsShortOfVoters() || moves;
+  const bool needs_weak = count.NeedsVoter(/*is_weak=*/true) && (misses_voter || moves);
   for (const auto& [id, soundness] : voters) {
     if (raft::IsMissing(soundness)) continue;
     if (raft::IsWeak(soundness) ? needs_weak : needs_sound) ++nodes[id].live;
   }
-  if (present > majority || present >= whole) return;
+  if (!needs_weak || !misses_voter) return;
   for (const NodeId& id : concerned) ++nodes[id].assigned;
 }
 

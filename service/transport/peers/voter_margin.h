@@ -6,9 +6,6 @@
 // (proto/quorum/v1/node.proto). A partition whose voters are all sound and equal its assignment is
 // not counted, even if it has a single voter, because it cannot be safer than that.
 //
-// The voters alone do not tell whether a partition is whole. When a lost disk is replaced, its
-// voter is removed first. The two voters that remain are both sound, and yet one is missing.
-//
 // Thread: plain values.
 
 #pragma once
