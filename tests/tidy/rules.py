@@ -24,6 +24,7 @@ _TRANSPORT = _RUNTIME + _ENTRANCE
 # "Layers").
 LAYERS = {
     "service/base/grpc_version/": ["service/base/"],
+    "service/base/json/": ["service/base/"],
     "service/base/": ["service/base/"],
     "service/access/": ["service/base/", "service/access/"],
     "service/lead/": ["service/base/", "service/lead/"],
@@ -87,7 +88,8 @@ LIBRARIES = {
     re.compile(r"^rocksdb/"): ["storage/rocksdb/"],
     re.compile(r"^(prometheus/|microhttpd)"): ["service/server/"],
     re.compile(r"^(CLI/|nlohmann/)"): [
-        "service/access/", "service/transport/gate/", "service/server/", "client/",
+        "service/base/json/", "service/access/", "service/transport/gate/", "service/server/",
+        "client/",
     ],
     re.compile(r"^gflags/"): ["service/server/", "client/"],
 }
