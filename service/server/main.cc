@@ -17,9 +17,11 @@
 #include "service/base/text/shown.h"
 #include "service/server/cli/command_line.h"
 #include "service/server/cli/dev.h"
+#include "service/server/cli/flag_values.h"
 #include "service/server/cli/flags.h"
 #include "service/server/cli/founder.h"
 #include "service/server/cli/serve.h"
+#include "service/server/cli/verb_configs.h"
 #include "service/server/cli/verbs.h"
 #include "service/server/process/exit.h"
 #include "service/server/process/version.h"
@@ -32,7 +34,7 @@ int CheckedOnly() {
   return kExitStopped;
 }
 
-int RunRecover(const std::vector<std::string>& words) {
+int RunRecover(const Flags& flags, const std::vector<std::string>& words) {
   const bool inspects = words.size() == 1 && words[0] == "inspect";
   const bool unfences = words.size() == 1 && words[0] == "unfence";
   if (!inspects && !unfences && (words.size() != 2 || words[0] != "apply")) {
@@ -41,30 +43,30 @@ int RunRecover(const std::vector<std::string>& words) {
                               "file; see quorumd --help."));
   }
   RecoverConfig config;
-  if (auto error = LoadRecoverConfig(&config)) return Report(*error);
-  if (CheckConfigOnly()) return CheckedOnly();
+  if (auto error = LoadRecoverConfig(flags, &config)) return Report(*error);
+  if (flags.check_config) return CheckedOnly();
   if (inspects) return RunInspect(config);
   if (unfences) return RunUnfence(config);
   config.plan_file = words[1];
   return RunApply(config);
 }
 
-int RunFormatOrFounder() {
+int RunFormatOrFounder(const Flags& flags) {
   FormatConfig config;
   std::optional<FounderConfig> founder;
-  if (auto error = LoadFormatConfig(&config)) return Report(*error);
-  if (auto error = LoadFounderConfig(&founder)) return Report(*error);
-  if (CheckConfigOnly()) return CheckedOnly();
+  if (auto error = LoadFormatConfig(flags, &config)) return Report(*error);
+  if (auto error = LoadFounderConfig(flags, &founder)) return Report(*error);
+  if (flags.check_config) return CheckedOnly();
   return founder.has_value() ? RunFounder(config, *founder) : RunFormat(config);
 }
 
-int Run(const CommandLine& line) {
+int Run(const CommandLine& line, const Flags& flags) {
   if (line.help) std::cout << HelpText();
   if (line.version) {
     std::cout << "quorumd " << kSoftwareVersion << " (commit " << BuildCommit() << ")\n";
   }
   if (line.help || line.version) return kExitStopped;
-  if (line.verb == "recover") return RunRecover(line.arguments);
+  if (line.verb == "recover") return RunRecover(flags, line.arguments);
   const bool wants_argument = line.verb == "dump";
   if (line.arguments.size() != (wants_argument ? 1 : 0)) {
     return Report(ConfigError(
@@ -75,24 +77,24 @@ int Run(const CommandLine& line) {
   std::optional<FatalError> error;
   if (line.verb == "serve") {
     ServeConfig config;
-    if ((error = LoadServeConfig(&config))) return Report(*error);
-    return CheckConfigOnly() ? CheckedOnly() : RunServe(config);
+    if ((error = LoadServeConfig(flags, &config))) return Report(*error);
+    return flags.check_config ? CheckedOnly() : RunServe(config);
   }
   if (line.verb == "dev") {
     ServeConfig config;
-    if ((error = LoadDevConfig(&config))) return Report(*error);
-    return CheckConfigOnly() ? CheckedOnly() : RunDev(config);
+    if ((error = LoadDevConfig(flags, &config))) return Report(*error);
+    return flags.check_config ? CheckedOnly() : RunDev(config);
   }
-  if (line.verb == "idle") return CheckConfigOnly() ? CheckedOnly() : RunIdle();
-  if (line.verb == "format") return RunFormatOrFounder();
+  if (line.verb == "idle") return flags.check_config ? CheckedOnly() : RunIdle();
+  if (line.verb == "format") return RunFormatOrFounder(flags);
   if (line.verb == "dump") {
     DumpConfig config;
-    if ((error = LoadDumpConfig(line.arguments.front(), &config))) return Report(*error);
+    if ((error = LoadDumpConfig(flags, line.arguments.front(), &config))) return Report(*error);
     return RunDump(config);
   }
   if (line.verb == "verify") {
     VerifyConfig config;
-    if ((error = LoadVerifyConfig(&config))) return Report(*error);
+    if ((error = LoadVerifyConfig(flags, &config))) return Report(*error);
     return RunVerify(config);
   }
   return Report(ConfigError(kUsage, absl::StrCat("There is no verb \"", text::Shown(line.verb),
@@ -100,11 +102,11 @@ int Run(const CommandLine& line) {
 }
 
 // A verb whose output was lost has failed, unless its reader has left.
-int RunWithCheckedOutput(const CommandLine& line) {
+int RunWithCheckedOutput(const CommandLine& line, const Flags& flags) {
   text::CheckedOutput output(STDOUT_FILENO);
   std::streambuf* const unchecked = std::cout.rdbuf(&output);
   if (isatty(STDOUT_FILENO) != 0) std::cout << std::unitbuf;
-  const int code = Run(line);
+  const int code = Run(line, flags);
   std::cout.rdbuf(unchecked);
   const absl::Status written = output.Finish();
   if (written.ok() || code != kExitStopped) return code;
@@ -137,10 +139,11 @@ int main(int argc, char** argv) {
   quorum::server::InstallAssertionExit();
   quorum::server::InstallCrashTrace();
   quorum::server::CommandLine line;
-  const auto error =
-      quorum::server::ParseCommandLine(std::vector<std::string>(argv + 1, argv + argc), &line);
-  if (quorum::server::WantsJsonLog()) quorum::server::InstallJsonLog();
+  quorum::server::Flags flags;
+  const auto error = quorum::server::ParseCommandLine(
+      std::vector<std::string>(argv + 1, argv + argc), &line, &flags);
+  if (flags.json_log) quorum::server::InstallJsonLog();
   if (error.has_value()) return quorum::server::Report(*error);
   for (const std::string& warning : line.warnings) LOG(WARNING) << warning;
-  return quorum::server::RunWithCheckedOutput(line);
+  return quorum::server::RunWithCheckedOutput(line, flags);
 }

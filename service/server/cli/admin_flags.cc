@@ -14,7 +14,6 @@
 #include "service/base/digest.h"
 #include "service/base/text/shown.h"
 #include "service/base/tls/tls_files.h"
-#include "service/server/cli/flag_variables.h"
 #include "service/server/cli/formatted_cluster.h"
 #include "service/server/node/first_admins.h"
 #include "service/server/node/security_file.h"
@@ -53,21 +52,21 @@ bool HaveSameAdmins(const SecurityFile& a, const SecurityFile& b) {
 
 }  // namespace
 
-std::optional<FatalError> LoadAdminFlags(FormatConfig* config) {
-  if (FLAGS_admin.empty() && FLAGS_admin_token_file.empty()) return std::nullopt;
-  if (FLAGS_join) {
+std::optional<FatalError> LoadAdminFlags(const Flags& flags, FormatConfig* config) {
+  if (flags.admin.empty() && flags.admin_token_file.empty()) return std::nullopt;
+  if (flags.join) {
     return ConfigError(kBadFlag,
                        "--admin and --admin-token-file are not for --join, because a cluster that "
                        "exists has its grants. Use `quorumctl access grant`.");
   }
   SecurityFile& file = config->security;
-  if (!FLAGS_admin.empty()) {
-    for (const absl::string_view admin : absl::StrSplit(FLAGS_admin, ',')) {
+  if (!flags.admin.empty()) {
+    for (const absl::string_view admin : absl::StrSplit(flags.admin, ',')) {
       file.admins.emplace_back(absl::StripAsciiWhitespace(admin));
     }
   }
-  if (!FLAGS_admin_token_file.empty()) {
-    auto error = HashAdminToken(FLAGS_admin_token_file, &file.admin_token_sha256);
+  if (!flags.admin_token_file.empty()) {
+    auto error = HashAdminToken(flags.admin_token_file, &file.admin_token_sha256);
     // Scripts repeat `format` at each start, also after the token's file was destroyed.
     if (error.has_value() && !FindFormattedCluster(config->data_dir).formatted) return error;
   }

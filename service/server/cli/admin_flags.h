@@ -8,12 +8,13 @@
 #include <optional>
 
 #include "service/base/fatal_error.h"
+#include "service/server/cli/flags.h"
 #include "service/server/node/server_config.h"
 
 namespace quorum::server {
 
 // Reads the two flags. BAD_FLAG for a wrong principal or token, and beside --join.
-std::optional<FatalError> LoadAdminFlags(FormatConfig* config);
+std::optional<FatalError> LoadAdminFlags(const Flags& flags, FormatConfig* config);
 
 // Runs before the formatting, because a formatted directory never takes administrators again, and
 // the process may end between the two steps. A directory that joins gets none.

@@ -51,10 +51,10 @@ std::optional<FatalError> AddFlagFile(const std::string& path, Readings* reading
 
 // Adds the flag at `index`. The next argument is its value if it needs one and has none.
 std::optional<FatalError> AddFlag(const std::vector<std::string>& arguments, size_t* index,
-                                  Readings* readings) {
+                                  const std::vector<Flag>& table, Readings* readings) {
   Setting setting = SplitSetting(arguments[*index]);
   const bool is_file = setting.name == "flagfile";
-  if (!setting.value.has_value() && (is_file || FlagNeedsValue(setting.name))) {
+  if (!setting.value.has_value() && (is_file || FlagNeedsValue(setting.name, table))) {
     if (*index + 1 == arguments.size()) {
       return ConfigError(kUsage, absl::StrCat(DashedName(setting.name), " needs a value."));
     }
@@ -66,7 +66,8 @@ std::optional<FatalError> AddFlag(const std::vector<std::string>& arguments, siz
   return std::nullopt;
 }
 
-std::optional<FatalError> SetFlags(const PlacedSettings& settings) {
+std::optional<FatalError> SetFlags(const PlacedSettings& settings, Flags* flags) {
+  const std::vector<Flag> table = AllFlags(flags);
   for (const PlacedSetting& setting : settings) {
     // The whole configuration stands in the files that the command line names.
     std::optional<FatalError> error =
@@ -74,7 +75,7 @@ std::optional<FatalError> SetFlags(const PlacedSettings& settings) {
             ? ConfigError(kUsage,
                           "A flag file cannot name another one. Give --flagfile several times on "
                           "the command line.")
-            : SetFlag(setting);
+            : SetFlag(setting, table, &flags->given);
     if (!error.has_value()) continue;
     error->message.insert(0, setting.Place());
     return error;
@@ -83,8 +84,9 @@ std::optional<FatalError> SetFlags(const PlacedSettings& settings) {
 }
 
 bool AreAccepted(const PlacedSettings& settings) {
-  const gflags::FlagSaver restores_the_flags;
-  return !SetFlags(settings).has_value();
+  const gflags::FlagSaver restores_the_flags_of_glog;
+  Flags trial;
+  return !SetFlags(settings, &trial).has_value();
 }
 
 std::string LastValue(const PlacedSettings& settings, const std::string& name) {
@@ -143,8 +145,9 @@ std::optional<FatalError> JudgeDoubts(const PlacedSettings& settings,
 }  // namespace
 
 std::optional<FatalError> ParseCommandLine(const std::vector<std::string>& arguments,
-                                           CommandLine* result) {
+                                           CommandLine* result, Flags* flags) {
   *result = CommandLine();
+  const std::vector<Flag> table = AllFlags(flags);
   Readings readings;
   bool verb_given = false;
   for (size_t index = 0; index < arguments.size(); ++index) {
@@ -153,7 +156,7 @@ std::optional<FatalError> ParseCommandLine(const std::vector<std::string>& argum
     result->version = argument == "--version";
     if (result->help || result->version) break;
     if (argument.size() > 1 && argument[0] == '-') {
-      if (auto error = AddFlag(arguments, &index, &readings)) return error;
+      if (auto error = AddFlag(arguments, &index, table, &readings)) return error;
     } else if (!std::exchange(verb_given, true)) {
       result->verb = absl::AsciiStrToLower(argument);
     } else {
@@ -164,9 +167,9 @@ std::optional<FatalError> ParseCommandLine(const std::vector<std::string>& argum
   }
   if (NeedsVerbatim(readings)) {
     result->warnings.push_back(VerbatimWarning(readings));
-    return SetFlags(readings.verbatim);
+    return SetFlags(readings.verbatim, flags);
   }
-  if (auto error = SetFlags(readings.settings)) return error;
+  if (auto error = SetFlags(readings.settings, flags)) return error;
   return JudgeDoubts(readings.settings, &result->warnings);
 }
 

@@ -1,6 +1,5 @@
-// The command line: one verb, its positional arguments, and flags. gflags' own parser ends the
-// process at an error; this one returns the error, so that each error leads to exit code 2 and one
-// line.
+// The command line: one verb, its positional arguments, and flags. The parser returns its
+// errors, so that each one leads to exit code 2 and one line.
 //
 //   quorumd VERB [ARGUMENT...] [--name=value | --name value | --name | --noname]...
 //
@@ -20,6 +19,7 @@
 #include <vector>
 
 #include "service/base/fatal_error.h"
+#include "service/server/cli/flags.h"
 
 namespace quorum::server {
 
@@ -34,8 +34,9 @@ struct CommandLine {
   std::vector<std::string> warnings;
 };
 
+// Sets the given flags in `flags`, up to the first error.
 // Returns USAGE for a malformed command line, BAD_FLAG for a value that a flag does not accept.
 std::optional<FatalError> ParseCommandLine(const std::vector<std::string>& arguments,
-                                           CommandLine* result);
+                                           CommandLine* result, Flags* flags);
 
 }  // namespace quorum::server

@@ -6,7 +6,9 @@
 #include <cstdint>
 
 #include "absl/status/statusor.h"
+#include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "service/base/net/address.h"
@@ -19,29 +21,45 @@ namespace {
 
 // Finds our own flags and those of the log library. The flags of gflags itself, such as --fromenv
 // and --helpfull, count as unknown: they would do nothing, because gflags does not do the parsing.
-std::optional<gflags::CommandLineFlagInfo> FindFlag(const std::string& name) {
+std::optional<Flag> FindFlag(const std::string& name, const std::vector<Flag>& table) {
+  for (const Flag& flag : table) {
+    if (flag.name == name) return flag;
+  }
   gflags::CommandLineFlagInfo info;
   if (!gflags::GetCommandLineFlagInfo(name.c_str(), &info) || info.name != name ||
       absl::StrContains(info.filename, "gflags")) {
     return std::nullopt;
   }
-  return info;
+  const auto set = [name](const std::string& text) -> std::optional<std::string> {
+    if (gflags::SetCommandLineOption(name.c_str(), text.c_str()).empty()) return std::nullopt;
+    return text;
+  };
+  return Flag{name, info.type, info.description, info.default_value, set};
 }
 
-bool IsBoolFlag(const std::string& name) {
-  const std::optional<gflags::CommandLineFlagInfo> flag = FindFlag(name);
+bool IsBoolFlag(const std::string& name, const std::vector<Flag>& table) {
+  const std::optional<Flag> flag = FindFlag(name, table);
   return flag.has_value() && flag->type == "bool";
 }
 
 // Fills in the value of --noname, and of a bare --name, if the flag is a bool.
-void CompleteBool(Setting* setting) {
+void CompleteBool(const std::vector<Flag>& table, Setting* setting) {
   if (setting->value.has_value()) return;
-  if (IsBoolFlag(setting->name)) {
+  if (IsBoolFlag(setting->name, table)) {
     setting->value = "true";
-  } else if (absl::StartsWith(setting->name, "no") && IsBoolFlag(setting->name.substr(2))) {
+  } else if (absl::StartsWith(setting->name, "no") && IsBoolFlag(setting->name.substr(2), table)) {
     setting->name = setting->name.substr(2);
     setting->value = "false";
   }
+}
+
+// Decimal, or hexadecimal after 0x.
+template <typename Number>
+bool ParseInteger(const std::string& text, Number* number) {
+  // Abseil would skip these blanks.
+  if (absl::StripTrailingAsciiWhitespace(text) != text) return false;
+  return absl::StartsWithIgnoreCase(text, "0x") ? absl::SimpleHexAtoi(text, number)
+                                                : absl::SimpleAtoi(text, number);
 }
 
 bool TakesDuration(const std::string& name) { return absl::EndsWith(name, "_ms"); }
@@ -62,13 +80,51 @@ absl::StatusOr<int64_t> NumberOf(const std::string& name, absl::string_view valu
   return text::ParseSize(value);
 }
 
-// gflags would end the value at a NUL.
-bool TrySet(const std::string& name, const std::string& value) {
-  return value.find('\0') == std::string::npos &&
-         !gflags::SetCommandLineOption(name.c_str(), value.c_str()).empty();
+}  // namespace
+
+Flag BoolFlag(const char* name, bool* field, const char* help) {
+  const auto set = [field](const std::string& text) -> std::optional<std::string> {
+    if (!absl::SimpleAtob(text, field)) return std::nullopt;
+    return *field ? "true" : "false";
+  };
+  return {name, "bool", help, *field ? "true" : "false", set};
 }
 
-}  // namespace
+Flag UnsignedFlag(const char* name, uint64_t* field, const char* help) {
+  const auto set = [field](const std::string& text) -> std::optional<std::string> {
+    uint64_t number = 0;
+    if (!ParseInteger(text, &number)) return std::nullopt;
+    *field = number;
+    return absl::StrCat(number);
+  };
+  return {name, "uint64", help, absl::StrCat(*field), set};
+}
+
+Flag TextFlag(const char* name, std::string* field, const char* help) {
+  return TextFlag(name, field, nullptr, help);
+}
+
+Flag TextFlag(const char* name, std::string* field, bool (*accepts)(const std::string&),
+              const char* help) {
+  const auto set = [field, accepts](const std::string& text) -> std::optional<std::string> {
+    if (accepts != nullptr && !accepts(text)) return std::nullopt;
+    return *field = text;
+  };
+  return {name, "string", help, *field, set};
+}
+
+Flag RangeFlag(const char* name, int64_t initial, std::function<void(int64_t)> store, int64_t low,
+               int64_t high, const char* help) {
+  const auto set = [store = std::move(store), low,
+                    high](const std::string& text) -> std::optional<std::string> {
+    int64_t number = 0;
+    if (!ParseInteger(text, &number) || number < low || number > high) return std::nullopt;
+    store(number);
+    return absl::StrCat(number);
+  };
+  return {name, "int64", absl::StrCat(help, " Range [", low, ", ", high, "]."),
+          absl::StrCat(initial), set};
+}
 
 std::string DashedName(const std::string& name) {
   std::string shown = text::Shown(name);
@@ -76,14 +132,15 @@ std::string DashedName(const std::string& name) {
   return absl::StrCat("--", shown);
 }
 
-bool FlagNeedsValue(const std::string& name) {
-  return FindFlag(name).has_value() && !IsBoolFlag(name);
+bool FlagNeedsValue(const std::string& name, const std::vector<Flag>& table) {
+  return FindFlag(name, table).has_value() && !IsBoolFlag(name, table);
 }
 
-std::optional<FatalError> SetFlag(Setting setting) {
-  CompleteBool(&setting);
+std::optional<FatalError> SetFlag(Setting setting, const std::vector<Flag>& table,
+                                  GivenFlags* given) {
+  CompleteBool(table, &setting);
   const std::string& name = setting.name;
-  const std::optional<gflags::CommandLineFlagInfo> flag = FindFlag(name);
+  const std::optional<Flag> flag = FindFlag(name, table);
   if (!flag.has_value()) {
     return ConfigError(
         kUsage, absl::StrCat("There is no flag ", DashedName(name), "; see quorumd --help."));
@@ -92,16 +149,22 @@ std::optional<FatalError> SetFlag(Setting setting) {
     return ConfigError(kUsage, absl::StrCat(DashedName(name), " needs a value."));
   }
   const std::string& value = *setting.value;
-  // gflags comes first, because it also takes hexadecimal numbers.
-  if (TrySet(name, value)) return std::nullopt;
-  std::string why = flag->description;
+  const auto try_set = [&](const std::string& text) {
+    // The system and gflags would end the value at a NUL.
+    const auto normal = absl::StrContains(text, '\0') ? std::nullopt : flag->set(text);
+    if (normal.has_value()) (*given)[name] = *normal;
+    return normal.has_value();
+  };
+  // A bare number comes first, because it may be hexadecimal.
+  if (try_set(value)) return std::nullopt;
+  std::string why = flag->help;
   if (flag->type == "int64" && (TakesDuration(name) || TakesSize(name))) {
     const absl::StatusOr<int64_t> number = NumberOf(name, value);
     if (!number.ok()) {
       return ConfigError(kBadFlag,
                          absl::StrCat(DashedName(name), ": ", number.status().message(), "."));
     }
-    if (TrySet(name, absl::StrCat(*number))) return std::nullopt;
+    if (try_set(absl::StrCat(*number))) return std::nullopt;
     why = absl::StrCat(*number, TakesSize(name) ? " bytes" : " ms", " is out of range. ", why);
   } else if (absl::EndsWith(name, "_address") || TakesAddressList(name)) {
     why = absl::StrCat(AddressAdvice(value, TakesAddressList(name)), ". ", why);
@@ -110,9 +173,16 @@ std::optional<FatalError> SetFlag(Setting setting) {
                                             text::Shown(value), "\": ", why));
 }
 
-std::string UnitHelp(const std::string& name) {
-  if (TakesDuration(name)) return " Takes units, as in 500ms, 2s or 1d.";
-  return TakesSize(name) ? " Takes units, as in 64MiB or 1GB." : "";
+std::string HelpOf(const Flag& flag) {
+  const char* units = TakesSize(flag.name) ? " Takes units, as in 64MiB or 1GB." : "";
+  if (TakesDuration(flag.name)) units = " Takes units, as in 500ms, 2s or 1d.";
+  return absl::StrCat("  ", DashedName(flag.name), " (", flag.type, ", default ",
+                      flag.initial.empty() ? "\"\"" : flag.initial, ")\n      ", flag.help, units,
+                      "\n");
+}
+
+void LogToStandardError() {
+  gflags::SetCommandLineOptionWithMode("logtostderr", "true", gflags::SET_FLAGS_DEFAULT);
 }
 
 }  // namespace quorum::server

@@ -1,43 +1,60 @@
-// The daemon's flags. flags.cc defines and validates all of them, and no other folder knows a flag.
-// After ParseCommandLine (command_line.h), one of the functions below turns them into the
-// configuration of a verb (verb_configs.cc). It also checks combinations: BAD_CONFIG for flags that
-// contradict each other, BAD_FLAG for a flag that is missing.
+// The daemon's flags. Each is one row in flags.cc, which names its field, its range and its help.
+// The field's initial value is the default. No other folder knows a flag.
 //
-// Thread: main's.
+// Thread: plain values.
 
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
-#include "service/base/fatal_error.h"
-#include "service/server/cli/founder.h"
+#include "service/base/cluster/voter_set.h"
+#include "service/base/net/address.h"
+#include "service/rpc/security_config.h"
+#include "service/server/cli/flag_values.h"
 #include "service/server/node/server_config.h"
+#include "storage/directory/format.h"
 
 namespace quorum::server {
 
-// `seed` is 0 if none was given.
-std::optional<FatalError> LoadServeConfig(ServeConfig* config);
-// As RunDev takes it.
-std::optional<FatalError> LoadDevConfig(ServeConfig* config);
-// The directory id is zero if none was given. With --founder, it is a request to join.
-std::optional<FatalError> LoadFormatConfig(FormatConfig* config);
-// After LoadFormatConfig. Leaves `config` empty unless --founder names this node.
-std::optional<FatalError> LoadFounderConfig(std::optional<FounderConfig>* config);
-// `subject` is the word after the verb: node, quorum-state or log.
-std::optional<FatalError> LoadDumpConfig(const std::string& subject, DumpConfig* config);
-std::optional<FatalError> LoadVerifyConfig(VerifyConfig* config);
-// Leaves `plan_file` alone.
-std::optional<FatalError> LoadRecoverConfig(RecoverConfig* config);
+// Each value is valid by itself. verb_configs.h checks their combinations.
+struct Flags {
+  bool IsGiven(const std::string& name) const { return given.count(name) > 0; }
 
-// True for --check-config: check the configuration, but do not run the verb.
-bool CheckConfigOnly();
+  // The other verbs take the data directory, the cluster and the node from here too.
+  ServeConfig serve;
+  transport::SecurityConfig security;
+  storage::FormatRequest request;
+  DumpConfig dump;
 
-// True for --log-format=json.
-bool WantsJsonLog();
+  // The flags that fill no field of a configuration directly, under their own names.
+  std::string initial_voters;
+  std::string admin;
+  std::string admin_token_file;
+  bool join = false;
+  bool unprintable_cluster_id = false;
+  std::optional<Voter> founder;
+  std::vector<std::string> found_with;
+  std::vector<std::string> also_ask;
+  std::string founding_mark;
+  std::optional<Address> kube_api;
+  std::string kube_account_dir = "/var/run/secrets/kubernetes.io/serviceaccount";
+  std::string peer_names;
+  std::optional<Address> jwt_kube_api;
+  std::string format = "text";
+  uint64_t accept_loss = 0;
+  bool json_log = false;
+  bool check_config = false;
 
-// Makes glog write to standard error, unless a flag of glog says otherwise.
-void LogToStandardError();
+  GivenFlags given;
+};
+
+// The rows, sorted by name. They point into `flags`.
+std::vector<Flag> AllFlags(Flags* flags);
+// Those of them that need --tls-dir.
+std::vector<Flag> TlsFlags(Flags* flags);
 
 // The verbs, and each of our flags with its default and its help.
 std::string HelpText();

@@ -1,9 +1,5 @@
 #include "service/server/cli/security_flags.h"
 
-#include <gflags/gflags.h>
-
-#include <chrono>
-#include <cstdint>
 #include <string>
 #include <utility>
 
@@ -13,7 +9,6 @@
 #include "service/base/tls/peer_names.h"
 #include "service/rpc/security_config.h"
 #include "service/server/cli/flag_values.h"
-#include "service/server/cli/flag_variables.h"
 #include "service/server/process/exit.h"
 
 namespace quorum::server {
@@ -21,49 +16,36 @@ namespace {
 
 using transport::AccessMode;
 using transport::SecurityConfig;
-using transport::TlsMode;
 
 // Such a flag suggests a protection that the node would not have.
-std::optional<FatalError> RefuseFlagsOfTls() {
-  if (!gflags::GetCommandLineFlagInfoOrDie("tls_dir").is_default) {
+std::optional<FatalError> RefuseFlagsOfTls(Flags flags) {
+  if (flags.IsGiven("tls_dir")) {
     return ConfigError(kBadFlag, "--tls-dir is empty. Leave it out to serve without TLS.");
   }
-  for (const char* flag :
-       {"peer_listen_address", "peer_advertised_address", "peer_names", "client_tls_dir",
-        "client_certificates", "jwt_keys_file", "jwt_kube_api", "jwt_issuer", "jwt_audience",
-        "access", "tls_mode", "connection_age_ms", "handshakes_per_second"}) {
-    if (gflags::GetCommandLineFlagInfoOrDie(flag).is_default) continue;
-    return ConfigError(kBadFlag, absl::StrCat(DashedName(flag), " needs --tls-dir."));
+  for (const Flag& flag : TlsFlags(&flags)) {
+    if (!flags.IsGiven(flag.name)) continue;
+    return ConfigError(kBadFlag, absl::StrCat(DashedName(flag.name), " needs --tls-dir."));
   }
   return std::nullopt;
 }
 
-TlsMode TlsModeOfFlag() {
-  for (const TlsMode mode : {TlsMode::kAccept, TlsMode::kDial, TlsMode::kPeers}) {
-    if (FLAGS_tls_mode == Name(mode)) return mode;
-  }
-  return TlsMode::kAll;
-}
-
-std::optional<FatalError> ReadJwtFlags(ServeConfig* config, SecurityConfig* security) {
-  const bool from_kube = !FLAGS_jwt_kube_api.empty();
-  if (from_kube && !FLAGS_jwt_keys_file.empty()) {
+std::optional<FatalError> ReadJwtFlags(const Flags& flags, ServeConfig* config,
+                                       SecurityConfig* security) {
+  const bool from_kube = flags.jwt_kube_api.has_value();
+  if (from_kube && !security->jwt_keys_file.empty()) {
     return ConfigError(kBadFlag, "--jwt-keys-file and --jwt-kube-api exclude each other.");
   }
-  const bool has_keys = from_kube || !FLAGS_jwt_keys_file.empty();
-  if (FLAGS_jwt_issuer.empty() == has_keys || FLAGS_jwt_audience.empty() == has_keys) {
+  const bool has_keys = from_kube || !security->jwt_keys_file.empty();
+  if (security->jwt_issuer.empty() == has_keys || security->jwt_audience.empty() == has_keys) {
     return ConfigError(kBadFlag,
                        absl::StrCat(from_kube ? "--jwt-kube-api" : "--jwt-keys-file",
                                     ", --jwt-issuer and --jwt-audience need each other."));
   }
   if (from_kube) {
-    config->kube_keys = {*ParseHttpsUrl(FLAGS_jwt_kube_api), FLAGS_kube_account_dir,
-                         FLAGS_jwt_issuer, FLAGS_jwt_audience};
-    return std::nullopt;
+    config->kube_keys = {*flags.jwt_kube_api, flags.kube_account_dir,
+                         std::exchange(security->jwt_issuer, ""),
+                         std::exchange(security->jwt_audience, "")};
   }
-  security->jwt_keys_file = FLAGS_jwt_keys_file;
-  security->jwt_issuer = FLAGS_jwt_issuer;
-  security->jwt_audience = FLAGS_jwt_audience;
   return std::nullopt;
 }
 
@@ -112,25 +94,13 @@ std::optional<FatalError> CheckPeerPort(const ServeConfig& config, const Securit
 
 }  // namespace
 
-std::optional<FatalError> ReadSecurityFlags(ServeConfig* config) {
-  config->security.reset();
-  config->kube_keys.reset();
-  if (FLAGS_tls_dir.empty()) return RefuseFlagsOfTls();
-  SecurityConfig security;
-  security.tls_dir = FLAGS_tls_dir;
-  security.client_tls_dir = FLAGS_client_tls_dir;
-  security.peer_listen_address = FLAGS_peer_listen_address;
-  const std::optional<Address> advertised = ParsePodAddress(FLAGS_peer_advertised_address);
-  security.peer_advertised_address = advertised.has_value() ? advertised->ToString() : "";
-  security.peer_names = FLAGS_peer_names.empty() ? tls::PeerNames::DefaultOf(config->cluster_id)
-                                                 : *tls::PeerNames::Parse(FLAGS_peer_names);
-  security.client_certificates_required = FLAGS_client_certificates == "required";
-  security.access = FLAGS_access == "audit" ? AccessMode::kAudit : AccessMode::kEnforce;
-  security.tls_mode = TlsModeOfFlag();
-  security.connection_age = std::chrono::milliseconds(FLAGS_connection_age_ms);
-  security.handshakes_per_second = static_cast<uint32_t>(FLAGS_handshakes_per_second);
+std::optional<FatalError> ReadSecurityFlags(const Flags& flags, ServeConfig* config) {
+  SecurityConfig security = flags.security;
+  if (security.tls_dir.empty()) return RefuseFlagsOfTls(flags);
+  security.peer_names = flags.peer_names.empty() ? tls::PeerNames::DefaultOf(config->cluster_id)
+                                                 : *tls::PeerNames::Parse(flags.peer_names);
   if (auto error = CheckPeerPort(*config, security)) return error;
-  if (auto error = ReadJwtFlags(config, &security)) return error;
+  if (auto error = ReadJwtFlags(flags, config, &security)) return error;
   if (auto error = CheckSecurityModes(security)) return error;
   config->security = std::move(security);
   return std::nullopt;

@@ -1,10 +1,8 @@
-// Turns the flags into the configuration of each verb (flags.h).
+#include "service/server/cli/verb_configs.h"
 
-#include <gflags/gflags.h>
 #include <glog/logging.h>
 
 #include <algorithm>
-#include <chrono>
 #include <cstdint>
 #include <map>
 #include <string>
@@ -19,8 +17,6 @@
 #include "service/server/cli/admin_flags.h"
 #include "service/server/cli/dev.h"
 #include "service/server/cli/flag_values.h"
-#include "service/server/cli/flag_variables.h"
-#include "service/server/cli/flags.h"
 #include "service/server/cli/formatted_cluster.h"
 #include "service/server/cli/initial_voters.h"
 #include "service/server/cli/security_flags.h"
@@ -35,73 +31,46 @@ std::optional<FatalError> Missing(const char* flag) {
   return ConfigError(kBadFlag, absl::StrCat(flag, " is required."));
 }
 
-bool IsGiven(const char* flag) { return !gflags::GetCommandLineFlagInfoOrDie(flag).is_default; }
-
 // BAD_FLAG if one of the flags is given. `why` follows its name.
-std::optional<FatalError> RefuseFlags(const std::vector<const char*>& flags, const char* why) {
-  for (const char* flag : flags) {
-    if (IsGiven(flag)) return ConfigError(kBadFlag, absl::StrCat(DashedName(flag), " ", why));
+std::optional<FatalError> RefuseFlags(const Flags& flags, const std::vector<const char*>& names,
+                                      const char* why) {
+  for (const char* flag : names) {
+    if (flags.IsGiven(flag)) return ConfigError(kBadFlag, absl::StrCat(DashedName(flag), " ", why));
   }
   return std::nullopt;
 }
 
-std::optional<FatalError> CheckIdentityFlags() {
-  if (FLAGS_data_dir.empty()) return Missing("--data-dir");
-  if (FLAGS_cluster_id.empty()) return Missing("--cluster-id");
+std::optional<FatalError> CheckIdentityFlags(const Flags& flags) {
+  if (flags.serve.data_dir.empty()) return Missing("--data-dir");
+  if (flags.serve.cluster_id.empty()) return Missing("--cluster-id");
   return std::nullopt;
 }
 
 // Peers cannot send an id that is not UTF-8, and a control character would reach terminals. Scripts
 // repeat `format` at each start, so a directory that has such an id already passes.
-std::optional<FatalError> CheckNewClusterId() {
-  if (text::IsPrintableUtf8(FLAGS_cluster_id) || (FLAGS_join && FLAGS_unprintable_cluster_id) ||
-      FindFormattedCluster(FLAGS_data_dir).formatted) {
+std::optional<FatalError> CheckNewClusterId(const Flags& flags) {
+  if (text::IsPrintableUtf8(flags.serve.cluster_id) ||
+      (flags.join && flags.unprintable_cluster_id) ||
+      FindFormattedCluster(flags.serve.data_dir).formatted) {
     return std::nullopt;
   }
-  return ConfigError(kBadFlag,
-                     absl::StrCat("--cluster-id does not take \"", text::Shown(FLAGS_cluster_id),
-                                  "\": a cluster id must be printable UTF-8."));
-}
-
-size_t ShardCount() {
-  if (FLAGS_shards > 0) return static_cast<size_t>(FLAGS_shards);
-  return std::max<size_t>(1, CpuLimit() / 2);
+  return ConfigError(
+      kBadFlag, absl::StrCat("--cluster-id does not take \"", text::Shown(flags.serve.cluster_id),
+                             "\": a cluster id must be printable UTF-8."));
 }
 
 // The least memory that is useful: room for a few of the largest messages.
 constexpr size_t kMemoryMaxLeast = size_t{64} << 20;
 
-size_t MemoryMax() {
-  if (FLAGS_memory_max > 0) return static_cast<size_t>(FLAGS_memory_max);
-  return std::max(kMemoryMaxLeast, MemoryLimit() / 8);
-}
-
 // Half of the free space is kept for votes, the catalog and deletions. Data that is on its way to
 // the disk must leave half of that, or it fills the disk after records are refused already.
-uint64_t DiskFreeNeeded() { return 4 * static_cast<uint64_t>(FLAGS_unsynced_bytes_max); }
-
-uint64_t DiskFreeMin() {
-  const auto bytes = static_cast<uint64_t>(FLAGS_disk_free_min_bytes);
-  return IsGiven("disk_free_min_bytes") ? bytes : std::max(bytes, DiskFreeNeeded());
-}
-
-raft::Config RaftConfig() {
-  raft::Config config;
-  config.election_timeout = std::chrono::milliseconds(FLAGS_election_timeout_ms);
-  config.fetch_timeout = std::chrono::milliseconds(FLAGS_fetch_timeout_ms);
-  config.election_backoff_max = std::chrono::milliseconds(FLAGS_election_backoff_max_ms);
-  config.request_timeout = std::chrono::milliseconds(FLAGS_request_timeout_ms);
-  config.retry_backoff = std::chrono::milliseconds(FLAGS_retry_backoff_ms);
-  config.fetch_max_wait = std::chrono::milliseconds(FLAGS_fetch_max_wait_ms);
-  config.watermark_delay = std::chrono::milliseconds(FLAGS_watermark_delay_ms);
-  return config;
-}
+uint64_t DiskFreeNeeded(const ServeConfig& config) { return 4 * config.shard.unsynced_bytes_max; }
 
 // All log lines leave the process through standard error (log_output.h), so that neither a stuck
 // disk nor a reader that has stopped can stop the node.
-std::optional<FatalError> CheckLogFlags() {
+std::optional<FatalError> CheckLogFlags(const Flags& flags) {
   // The default may be a directory that the environment names for other programs, so it is ignored.
-  if (FLAGS_log_dir.empty() || !IsGiven("log_dir")) {
+  if (FLAGS_log_dir.empty() || !flags.IsGiven("log_dir")) {
     return std::nullopt;
   }
   return ConfigError(kBadFlag,
@@ -110,8 +79,8 @@ std::optional<FatalError> CheckLogFlags() {
 }
 
 // Checks that concern several flags together.
-std::optional<FatalError> CheckServe(const ServeConfig& config) {
-  const std::string broken = raft::Validate(config.raft);
+std::optional<FatalError> CheckServe(const Flags& flags, const ServeConfig& config) {
+  const std::string broken = raft::Validate(config.shard.raft);
   if (!broken.empty()) return ConfigError(kBadConfig, broken);
   const std::optional<Address> advertised = ParseAddress(config.advertised_address);
   if (advertised.has_value() && advertised->IsWildcard()) {
@@ -119,16 +88,16 @@ std::optional<FatalError> CheckServe(const ServeConfig& config) {
                        absl::StrCat("Other nodes cannot reach ", config.advertised_address,
                                     ". Set --advertised-address to an address of this node."));
   }
-  if (config.record_bytes_max > config.batch_bytes_max) {
+  if (config.limits.record_bytes_max > config.limits.batch_bytes_max) {
     return ConfigError(
         kBadConfig,
         "--record-bytes-max is above --batch-bytes-max, but a record must fit into a batch.");
   }
-  if (config.memory_max < kMemoryMaxLeast) {
-    return ConfigError(kBadConfig, absl::StrCat("--memory-max is ", config.memory_max,
+  if (config.limits.memory_max < kMemoryMaxLeast) {
+    return ConfigError(kBadConfig, absl::StrCat("--memory-max is ", config.limits.memory_max,
                                                 "; at least ", kMemoryMaxLeast, " are needed."));
   }
-  if (config.disk_free_min < DiskFreeNeeded()) {
+  if (config.disk_free_min < DiskFreeNeeded(config)) {
     return ConfigError(
         kBadConfig,
         "--disk-free-min-bytes must be at least four times --unsynced-bytes-max. Otherwise data "
@@ -146,147 +115,118 @@ std::optional<FatalError> CheckServe(const ServeConfig& config) {
                        absl::StrCat("Other nodes cannot reach ", config.peer_address(),
                                     ". Set --peer-advertised-address to an address of this node."));
   }
-  return CheckConfigOnly() ? CheckSecurityFiles(config) : std::nullopt;
+  return flags.check_config ? CheckSecurityFiles(config) : std::nullopt;
 }
 
-storage::DumpFormat FormatFlag() {
-  return absl::EqualsIgnoreCase(FLAGS_format, "json") ? storage::DumpFormat::kJson
+storage::DumpFormat FormatFlag(const Flags& flags) {
+  return absl::EqualsIgnoreCase(flags.format, "json") ? storage::DumpFormat::kJson
                                                       : storage::DumpFormat::kText;
 }
 
-std::vector<Address> AddressesOfFlag(const std::string& list) {
-  const std::optional<std::vector<std::string>> texts = ParseAddresses(list);
+std::vector<Address> ParsedAddresses(const std::vector<std::string>& texts) {
   std::vector<Address> addresses;
-  for (const std::string& text : *texts) addresses.push_back(*ParseAddress(text));
+  addresses.reserve(texts.size());
+  for (const std::string& text : texts) addresses.push_back(*ParseAddress(text));
   return addresses;
 }
 
-// Leaves the advertised address empty if it is not given.
 // Ours, and those of libraries that were given. No flag holds a secret: some name files that do.
-std::map<std::string, std::string> FlagsAsText() {
-  std::vector<gflags::CommandLineFlagInfo> flags;
-  gflags::GetAllFlags(&flags);
+std::map<std::string, std::string> FlagsAsText(const Flags& flags) {
   std::map<std::string, std::string> values;
-  for (const gflags::CommandLineFlagInfo& flag : flags) {
-    if (flag.is_default && !absl::EndsWith(flag.filename, "service/server/cli/flags.cc")) continue;
-    values[absl::StrReplaceAll(flag.name, {{"_", "-"}})] = flag.current_value;
-  }
+  const auto add = [&values](const std::string& name, const std::string& value) {
+    values[absl::StrReplaceAll(name, {{"_", "-"}})] = value;
+  };
+  Flags defaults;
+  for (const Flag& flag : AllFlags(&defaults)) add(flag.name, flag.initial);
+  for (const auto& [name, value] : flags.given) add(name, value);
   return values;
 }
 
-void ReadServeFlags(ServeConfig* config) {
-  config->flags = FlagsAsText();
-  config->data_dir = FLAGS_data_dir;
-  config->cluster_id = FLAGS_cluster_id;
-  config->node = NodeId(static_cast<int32_t>(FLAGS_node_id));
-  config->listen_address = FLAGS_listen_address;
-  const std::optional<Address> advertised = ParsePodAddress(FLAGS_advertised_address);
-  config->advertised_address = advertised.has_value() ? advertised->ToString() : "";
-  config->bootstrap = ParseAddresses(FLAGS_bootstrap).value_or(std::vector<std::string>());
-  config->http_address = FLAGS_http_address;
-  config->metrics_partitions_max = static_cast<size_t>(FLAGS_metrics_partitions_max);
-  config->shards = ShardCount();
-  config->reader_threads = static_cast<size_t>(FLAGS_reader_threads);
-  config->raft = RaftConfig();
-  config->cache_bytes_max = static_cast<size_t>(FLAGS_cache_bytes);
-  config->unsynced_bytes_max = static_cast<size_t>(FLAGS_unsynced_bytes_max);
-  config->disk_free_min = DiskFreeMin();
-  config->memory_max = MemoryMax();
-  config->grow_windows = FLAGS_grow_windows;
-  config->snapshot_rate = static_cast<uint64_t>(FLAGS_snapshot_rate);
-  config->snapshot_memory = static_cast<size_t>(FLAGS_snapshot_memory);
-  config->fold_memory = static_cast<size_t>(FLAGS_fold_memory);
-  config->metadata_segment_bytes = static_cast<uint64_t>(FLAGS_metadata_segment_bytes);
-  config->rack = FLAGS_rack;
-  config->metadata_voters = static_cast<uint32_t>(FLAGS_metadata_voters);
-  config->move_after = std::chrono::milliseconds(FLAGS_move_after_ms);
-  config->balance_after = std::chrono::milliseconds(FLAGS_balance_after_ms);
-  config->leader_return_after = std::chrono::milliseconds(FLAGS_leader_return_after_ms);
-  config->moves_max = static_cast<size_t>(FLAGS_moves_max);
-  config->scrub_rate = static_cast<uint64_t>(FLAGS_scrub_rate);
-  config->scrub_period = std::chrono::milliseconds(FLAGS_scrub_period_ms);
-  config->fetch_bytes_max = static_cast<size_t>(FLAGS_fetch_bytes_max);
-  config->record_bytes_max = static_cast<size_t>(FLAGS_record_bytes_max);
-  config->batch_bytes_max = static_cast<size_t>(FLAGS_batch_bytes_max);
-  config->client_wait_max = std::chrono::milliseconds(FLAGS_client_wait_max_ms);
-  config->disk_stuck_exit_after = std::chrono::milliseconds(FLAGS_disk_stuck_exit_after_ms);
-  config->shutdown_timeout = std::chrono::milliseconds(FLAGS_shutdown_timeout_ms);
-  config->await_voters = FLAGS_await_voters;
-  config->replace_after = std::chrono::milliseconds(FLAGS_replace_after_ms);
-  config->trace_file = FLAGS_trace_file;
-  config->seed = FLAGS_seed;
+// Adds the defaults that depend on the machine or on other flags. Leaves the advertised address
+// empty if it is not given.
+ServeConfig ServeConfigOf(const Flags& flags) {
+  ServeConfig config = flags.serve;
+  config.flags = FlagsAsText(flags);
+  if (config.shards == 0) config.shards = std::max<size_t>(1, CpuLimit() / 2);
+  size_t& memory_max = config.limits.memory_max;
+  if (memory_max == 0) memory_max = std::max(kMemoryMaxLeast, MemoryLimit() / 8);
+  if (!flags.IsGiven("disk_free_min_bytes")) {
+    config.disk_free_min = std::max(config.disk_free_min, DiskFreeNeeded(config));
+  }
+  return config;
 }
 
 }  // namespace
 
-std::optional<FatalError> LoadServeConfig(ServeConfig* config) {
-  if (auto error = CheckIdentityFlags()) return error;
-  if (auto error = CheckLogFlags()) return error;
+std::optional<FatalError> LoadServeConfig(const Flags& flags, ServeConfig* config) {
+  if (auto error = CheckIdentityFlags(flags)) return error;
+  if (auto error = CheckLogFlags(flags)) return error;
   for (const std::string& address :
-       {FLAGS_listen_address, FLAGS_http_address, FLAGS_peer_listen_address}) {
+       {flags.serve.listen_address, flags.serve.http_address, flags.security.peer_listen_address}) {
     if (address.empty() || ParseAddress(address).has_value()) continue;
     return ConfigError(kBadFlag, absl::StrCat("The address ", address,
                                               " needs a port from 1 to 65535. Only dev takes 0."));
   }
-  ReadServeFlags(config);
+  *config = ServeConfigOf(flags);
   if (config->advertised_address.empty()) config->advertised_address = config->listen_address;
-  if (auto error = ReadSecurityFlags(config)) return error;
+  if (auto error = ReadSecurityFlags(flags, config)) return error;
   if (config->security.has_value() && config->peer_address().empty()) {
     config->security->peer_advertised_address = config->security->peer_listen_address;
   }
-  return CheckServe(*config);
+  return CheckServe(flags, *config);
 }
 
-std::optional<FatalError> LoadDevConfig(ServeConfig* config) {
-  if (auto error = CheckLogFlags()) return error;
+std::optional<FatalError> LoadDevConfig(Flags flags, ServeConfig* config) {
+  if (auto error = CheckLogFlags(flags)) return error;
   if (auto error =
-          RefuseFlags({"cluster_id", "node_id", "bootstrap", "join", "initial_voters", "founder",
+          RefuseFlags(flags,
+                      {"cluster_id", "node_id", "bootstrap", "join", "initial_voters", "founder",
                        "admin", "admin_token_file"},
                       "is not for dev, which is a cluster of its own. Use format and serve.")) {
     return error;
   }
   // A trial should fit on a small disk, and its log should not bury the instructions.
-  for (const auto& [flag, value] : {std::pair{"shards", "1"}, std::pair{"minloglevel", "1"},
+  const std::vector<Flag> table = AllFlags(&flags);
+  for (const auto& [name, value] : {std::pair{"shards", "1"}, std::pair{"minloglevel", "1"},
                                     std::pair{"unsynced_bytes_max", "16777216"}}) {
-    gflags::SetCommandLineOptionWithMode(flag, value, gflags::SET_FLAG_IF_DEFAULT);
+    if (flags.IsGiven(name)) continue;
+    if (auto error = SetFlag({name, value, 0, ""}, table, &flags.given)) return error;
   }
-  ReadServeFlags(config);
+  *config = ServeConfigOf(flags);
   config->cluster_id = kDevClusterId;
   config->node = NodeId(1);
   config->small_store = true;
-  if (!IsGiven("disk_free_min_bytes")) config->disk_free_min = 2 * DiskFreeNeeded();
-  if (auto error = ReadSecurityFlags(config)) return error;
-  return CheckServe(*config);
+  if (!flags.IsGiven("disk_free_min_bytes")) config->disk_free_min = 2 * DiskFreeNeeded(*config);
+  if (auto error = ReadSecurityFlags(flags, config)) return error;
+  return CheckServe(flags, *config);
 }
 
-std::optional<FatalError> LoadFormatConfig(FormatConfig* config) {
-  if (auto error = CheckIdentityFlags()) return error;
-  if (auto error = CheckNewClusterId()) return error;
-  if (FLAGS_join + !FLAGS_initial_voters.empty() + !FLAGS_founder.empty() != 1) {
+std::optional<FatalError> LoadFormatConfig(const Flags& flags, FormatConfig* config) {
+  if (auto error = CheckIdentityFlags(flags)) return error;
+  if (auto error = CheckNewClusterId(flags)) return error;
+  if (flags.join + !flags.initial_voters.empty() + flags.founder.has_value() != 1) {
     return ConfigError(
         kBadFlag,
         "format needs either --initial-voters, which founds a cluster, or --join, which "
         "joins one, or --founder, which finds out what is right.");
   }
-  config->data_dir = FLAGS_data_dir;
-  if (auto error = LoadAdminFlags(config)) return error;
-  storage::FormatRequest& request = config->request;
-  request.cluster_id = FLAGS_cluster_id;
-  request.node = NodeId(static_cast<int32_t>(FLAGS_node_id));
-  request.lanes = static_cast<uint32_t>(FLAGS_lanes);
-  request.directory_given = !FLAGS_directory_id.empty();
-  if (request.directory_given) request.directory = *DirectoryId::Parse(FLAGS_directory_id);
-  if (FLAGS_join) return std::nullopt;
-  if (FLAGS_node_id == 0) return Missing("--node-id");
-  if (!FLAGS_founder.empty()) {
-    return RefuseFlags({"directory_id"},
+  config->data_dir = flags.serve.data_dir;
+  if (auto error = LoadAdminFlags(flags, config)) return error;
+  storage::FormatRequest& request = config->request = flags.request;
+  request.cluster_id = flags.serve.cluster_id;
+  request.node = flags.serve.node;
+  request.directory_given = !request.directory.IsZero();
+  if (flags.join) return std::nullopt;
+  if (request.node == NodeId(0)) return Missing("--node-id");
+  if (flags.founder.has_value()) {
+    return RefuseFlags(flags, {"directory_id"},
                        "is not for --founder: each blank directory needs a new id.");
   }
   std::string why;
-  request.initial_voters = ParseInitialVoters(FLAGS_initial_voters, &why);
+  request.initial_voters = ParseInitialVoters(flags.initial_voters, &why);
   if (!request.initial_voters.has_value()) {
     return ConfigError(kBadFlag, absl::StrCat("--initial-voters does not take \"",
-                                              text::Shown(FLAGS_initial_voters), "\": ", why, "."));
+                                              text::Shown(flags.initial_voters), "\": ", why, "."));
   }
   const Voter* own = request.initial_voters->FindNode(request.node);
   if (own == nullptr) {
@@ -300,42 +240,42 @@ std::optional<FatalError> LoadFormatConfig(FormatConfig* config) {
   return std::nullopt;
 }
 
-std::optional<FatalError> LoadFounderConfig(std::optional<FounderConfig>* config) {
+std::optional<FatalError> LoadFounderConfig(const Flags& flags,
+                                            std::optional<FounderConfig>* config) {
   config->reset();
-  if (FLAGS_founder.empty()) {
-    return RefuseFlags({"found_with", "also_ask", "founding_mark", "kube_api"}, "needs --founder.");
+  if (!flags.founder.has_value()) {
+    return RefuseFlags(flags, {"found_with", "also_ask", "founding_mark", "kube_api"},
+                       "needs --founder.");
   }
-  if (FLAGS_founding_mark.empty() != FLAGS_kube_api.empty()) {
+  if (flags.founding_mark.empty() == flags.kube_api.has_value()) {
     return ConfigError(kBadFlag, "--founding-mark and --kube-api need each other.");
   }
-  const Voter founder = *ParseFounder(FLAGS_founder);
-  if (founder.key.id.value() != FLAGS_node_id) return std::nullopt;
+  const Voter& founder = *flags.founder;
+  if (founder.key.id != flags.serve.node) return std::nullopt;
   // A founder without witnesses founds at once, which is right only for a cluster of one node.
-  const std::vector<Address> bootstrap = AddressesOfFlag(FLAGS_bootstrap);
-  const bool has_others = std::any_of(bootstrap.begin(), bootstrap.end(), [&](const Address& node) {
-    return node.ToString() != founder.endpoint;
-  });
-  if (FLAGS_found_with.empty() && (has_others || IsGiven("found_with"))) {
+  const std::vector<std::string>& bootstrap = flags.serve.bootstrap;
+  const bool has_others =
+      std::any_of(bootstrap.begin(), bootstrap.end(),
+                  [&](const std::string& node) { return node != founder.endpoint; });
+  if (flags.found_with.empty() && (has_others || flags.IsGiven("found_with"))) {
     return ConfigError(kBadFlag,
                        "--found-with names no witness, so this node could found a second cluster "
                        "beside the others. Name their HTTP addresses, or use --join. A cluster of "
                        "one node needs neither --found-with nor --bootstrap.");
   }
-  *config = FounderConfig{founder.endpoint, AddressesOfFlag(FLAGS_found_with),
-                          AddressesOfFlag(FLAGS_also_ask), std::nullopt};
-  if (FLAGS_founding_mark.empty()) return std::nullopt;
-  (*config)->mark = {FLAGS_founding_mark, *ParseHttpsUrl(FLAGS_kube_api), FLAGS_kube_account_dir};
+  *config = FounderConfig{founder.endpoint, ParsedAddresses(flags.found_with),
+                          ParsedAddresses(flags.also_ask), std::nullopt};
+  if (flags.founding_mark.empty()) return std::nullopt;
+  (*config)->mark = {flags.founding_mark, *flags.kube_api, flags.kube_account_dir};
   return std::nullopt;
 }
 
-std::optional<FatalError> LoadDumpConfig(const std::string& subject, DumpConfig* config) {
-  if (FLAGS_data_dir.empty()) return Missing("--data-dir");
-  config->data_dir = FLAGS_data_dir;
-  config->format = FormatFlag();
-  config->partition = ParsePartition(FLAGS_partition);
-  config->from = Offset(FLAGS_from_offset);
-  config->batches_max = static_cast<uint64_t>(FLAGS_max_batches);
-  config->records = FLAGS_records;
+std::optional<FatalError> LoadDumpConfig(const Flags& flags, const std::string& subject,
+                                         DumpConfig* config) {
+  if (flags.serve.data_dir.empty()) return Missing("--data-dir");
+  *config = flags.dump;
+  config->data_dir = flags.serve.data_dir;
+  config->format = FormatFlag(flags);
   if (subject == "node") {
     config->subject = DumpSubject::kNode;
   } else if (subject == "quorum-state") {
@@ -350,17 +290,17 @@ std::optional<FatalError> LoadDumpConfig(const std::string& subject, DumpConfig*
   return std::nullopt;
 }
 
-std::optional<FatalError> LoadVerifyConfig(VerifyConfig* config) {
-  if (FLAGS_data_dir.empty()) return Missing("--data-dir");
-  config->data_dir = FLAGS_data_dir;
-  config->format = FormatFlag();
+std::optional<FatalError> LoadVerifyConfig(const Flags& flags, VerifyConfig* config) {
+  if (flags.serve.data_dir.empty()) return Missing("--data-dir");
+  config->data_dir = flags.serve.data_dir;
+  config->format = FormatFlag(flags);
   return std::nullopt;
 }
 
-std::optional<FatalError> LoadRecoverConfig(RecoverConfig* config) {
-  if (FLAGS_data_dir.empty()) return Missing("--data-dir");
-  config->data_dir = FLAGS_data_dir;
-  config->accept_loss = static_cast<uint64_t>(FLAGS_accept_loss);
+std::optional<FatalError> LoadRecoverConfig(const Flags& flags, RecoverConfig* config) {
+  if (flags.serve.data_dir.empty()) return Missing("--data-dir");
+  config->data_dir = flags.serve.data_dir;
+  config->accept_loss = flags.accept_loss;
   return std::nullopt;
 }
 

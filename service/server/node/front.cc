@@ -41,15 +41,6 @@ transport::Receiver ReceiverOf(const Front::Parts& parts) {
                              &parts.founding};
 }
 
-transport::ClientLimits LimitsOf(const ServeConfig& config) {
-  transport::ClientLimits limits;
-  limits.record_bytes_max = config.record_bytes_max;
-  limits.batch_bytes_max = config.batch_bytes_max;
-  limits.wait_max = config.client_wait_max;
-  limits.memory_max = config.memory_max;
-  return limits;
-}
-
 std::unique_ptr<transport::ConnectionAges> AgesOf(const Front::Parts& parts) {
   if (parts.security == nullptr) return nullptr;
   return std::make_unique<transport::ConnectionAges>(parts.clock,
@@ -84,13 +75,13 @@ struct Front::Impl {
                      peers,
                      parts.clock,
                      transport::PollerScheduler(),
-                     LimitsOf(config)},
+                     config.limits},
         voter_service(ReceiverOf(parts), parts.shards, parts.channels.addresses(),
-                      config.memory_max),
+                      config.limits.memory_max),
         observer_service(ReceiverOf(parts), parts.node.incarnation,
                          {parts.shards, parts.catalog, parts.controller, parts.hints, parts.clock,
                           parts.channels.addresses()},
-                         config.memory_max),
+                         config.limits.memory_max),
         node_service(parts.node.cluster_id, parts.node.node, parts.margins, parts.controller),
         binding_service(client_parts),
         log_service(client_parts, config.shards),
@@ -149,7 +140,7 @@ struct Front::Impl {
                                     bool with_details) const {
     AddStats(&stats);
     v1::DescribeNodeResponse report = NodeReport(stats);
-    report.set_rack(config.rack);
+    report.set_rack(config.controller.rack);
     if (with_details) {
       *report.mutable_details() =
           NodeDetails(stats, config.flags, LastWarnings::OfProcess().Read());
@@ -192,7 +183,7 @@ std::optional<FatalError> Front::Start(const ServeConfig& config, const Parts& p
   options.address = config.listen_address;
   options.errors = &impl->errors;
   options.calls = &impl->calls;
-  options.memory_max = transport::GrpcMemoryMax(config.memory_max, MemoryLimit());
+  options.memory_max = transport::GrpcMemoryMax(config.limits.memory_max, MemoryLimit());
   options.grow_windows = config.grow_windows;
   if (const NodeSecurity* security = parts.security) {
     transport::GrpcServerOptions peer = options;

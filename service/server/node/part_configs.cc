@@ -22,7 +22,7 @@ std::vector<controller::NodeEndpoint> EndpointsOf(const ServeConfig& config) {
 
 controller::ControllerConfig ControllerConfigOf(const ServeConfig& config,
                                                 const storage::NodeIdentity& node) {
-  controller::ControllerConfig made;
+  controller::ControllerConfig made = config.controller;
   made.cluster_id = node.cluster_id;
   made.self = node.key();
   made.first_admins = ReadFirstAdmins(config.data_dir);
@@ -31,16 +31,8 @@ controller::ControllerConfig ControllerConfigOf(const ServeConfig& config,
   static_assert(kAddressSizeMax <= controller::kEndpointTextMax);
   made.endpoints = EndpointsOf(config);
   made.software_version = kSoftwareVersion;
-  made.fetch_timeout = config.raft.fetch_timeout;
-  made.request_timeout = config.raft.request_timeout;
-  made.replace_after = config.replace_after;
-  made.metadata_segment_bytes = config.metadata_segment_bytes;
-  made.rack = config.rack;
-  made.metadata_voters = config.metadata_voters;
-  made.move_after = config.move_after;
-  made.balance_after = config.balance_after;
-  made.leader_return_after = config.leader_return_after;
-  made.moves_max = config.moves_max;
+  made.fetch_timeout = config.shard.raft.fetch_timeout;
+  made.request_timeout = config.shard.raft.request_timeout;
   return made;
 }
 

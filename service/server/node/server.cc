@@ -202,7 +202,7 @@ std::optional<FatalError> Server::Node::OpenStore() {
   // must never have the same nonce.
   options.start_nonce = DrawSeed();
   options.reader_threads = static_cast<int>(config.reader_threads);
-  options.images.fold_memory = config.fold_memory;
+  options.images = config.images;
   options.tuning = TuningOf(config);
   options.obtain_node_id = [this, pause](storage::NodeIdentity* node) {
     const auto unfit = security == nullptr ? std::nullopt : security->Bind(NodeId(0));
@@ -247,23 +247,15 @@ void Server::Node::MakeTransport() {
 }
 
 void Server::Node::MakeShards() {
-  shard::ShardConfig shard_config;
-  shard_config.raft = config.raft;
+  shard::ShardConfig shard_config = config.shard;
   shard_config.cluster_id = identity().cluster_id;
   shard_config.self = self();
   shard_config.incarnation = identity().incarnation;
   shard_config.lane_count = identity().lanes;
   shard_config.seed = config.seed;
-  shard_config.cache_bytes_max = config.cache_bytes_max;
-  shard_config.unsynced_bytes_max = config.unsynced_bytes_max;
-  shard_config.fetched_unsynced_bytes_max = config.unsynced_bytes_max;
-  shard_config.fetch_bytes_max = config.fetch_bytes_max;
+  shard_config.fetched_unsynced_bytes_max = config.shard.unsynced_bytes_max;
   shard_config.disk_room = RoomAtStart(config.data_dir, config.disk_free_min);
   shard_config.format_level = store_state.format_level;
-  shard_config.snapshots.rate = config.snapshot_rate;
-  shard_config.snapshots.memory = config.snapshot_memory;
-  shard_config.snapshots.scrub_period = config.scrub_period;
-  shard_config.snapshots.scrub_rate = config.scrub_rate;
   NodeObserver::Outputs outputs;
   // This uses the controller, which is made later. That is safe, because no shard runs before.
   outputs.topic_name = [this](TopicId id) { return NameTopic(id); };
@@ -275,7 +267,8 @@ void Server::Node::MakeShards() {
       ShardPool::Parts{clock, *store->writer(), *store->reader(), *store->images(), *peers,
                        *store_state.starts, std::move(outputs), config.metrics_partitions_max});
   watchdog = std::make_unique<DiskWatchdog>(
-      &clock, &syncs, DiskWatchdog::Limits{config.raft.fetch_timeout, config.disk_stuck_exit_after},
+      &clock, &syncs,
+      DiskWatchdog::Limits{config.shard.raft.fetch_timeout, config.disk_stuck_exit_after},
       DiskWatchdog::Actions{[this] {
                               return shards->PostAll(
                                   [] { return shard::ShardCall(shard::ResignAllCall()); });
@@ -465,7 +458,7 @@ void Server::Node::HandOver(StopGuard* guard) {
 
 void Server::Node::GiveUpStop() const {
   const Duration outstanding = syncs.Outstanding(clock.Now());
-  if (outstanding > config.raft.fetch_timeout) EndOfStuckDisk(outstanding);
+  if (outstanding > config.shard.raft.fetch_timeout) EndOfStuckDisk(outstanding);
   EndOfStop();
 }
 

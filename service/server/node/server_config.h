@@ -1,5 +1,5 @@
-// The configuration of each verb of the daemon, as plain values. flags.h makes them from the flags.
-// All code that gets these values knows no flags.
+// The configuration of each verb of the daemon, as plain values. verb_configs.h makes them from the
+// flags. All code that gets these values knows no flags.
 //
 // Thread: plain values, which do not change while the process runs.
 
@@ -16,10 +16,13 @@
 #include "service/base/ids.h"
 #include "service/base/net/address.h"
 #include "service/base/time.h"
-#include "service/raft/config.h"
+#include "service/controller/api/controller_config.h"
+#include "service/frontend/routing/client_parts.h"
 #include "service/rpc/security_config.h"
 #include "service/server/node/security_file.h"
+#include "service/shard/api/shard_config.h"
 #include "storage/directory/format.h"
+#include "storage/images/image_options.h"
 #include "storage/layout/dump.h"
 
 namespace quorum::server {
@@ -33,6 +36,11 @@ struct KubeKeysConfig {
 };
 
 struct ServeConfig {
+  ServeConfig() {
+    shard.snapshots.scrub_period = std::chrono::hours(24);
+    limits.memory_max = 0;
+  }
+
   // HOST:PORT at which other nodes reach this one.
   const std::string& peer_address() const {
     return security.has_value() ? security->peer_advertised_address : advertised_address;
@@ -43,7 +51,7 @@ struct ServeConfig {
   // 0: the id of the directory. If that has none, the cluster generates it.
   NodeId node;
   // HOST:PORT to which the gRPC server binds.
-  std::string listen_address;
+  std::string listen_address = "127.0.0.1:7101";
   // HOST:PORT at which clients and other nodes reach this one.
   std::string advertised_address;
   // False: only nodes are told that address, and clients keep the one that they have called.
@@ -58,51 +66,24 @@ struct ServeConfig {
   std::string http_address;
   // With more replicas, /metrics does not show single partitions.
   size_t metrics_partitions_max = 100;
-  size_t shards = 1;
+  // 0 until verb_configs.h has chosen a number for the machine, like `limits.memory_max`.
+  size_t shards = 0;
   size_t reader_threads = 2;
-  raft::Config raft;
-  // For the whole process; each shard gets its part.
-  size_t cache_bytes_max = 0;
-  size_t unsynced_bytes_max = 0;
-  // For all calls of clients together, in bytes of memory.
-  size_t memory_max = 0;
+
+  // The settings of the parts, without those that only the data directory knows. The limits of
+  // `shard` are for the whole process; each shard gets its share.
+  shard::ShardConfig shard;
+  controller::ControllerConfig controller;
+  transport::ClientLimits limits;
+  storage::ImageOptions images;
+
   // See GrpcServerOptions::grow_windows.
   bool grow_windows = false;
-  // For one Fetch.
-  size_t fetch_bytes_max = 0;
-  // For records that clients append.
-  size_t record_bytes_max = 0;
-  size_t batch_bytes_max = 0;
-  // For any call of a client.
-  Duration client_wait_max = std::chrono::milliseconds(30'000);
   // The free bytes that the disk should keep. With fewer, leadership moves to nodes with room.
-  uint64_t disk_free_min = 0;
+  uint64_t disk_free_min = uint64_t{512} << 20;
   // Smaller buffers of the database, which need a smaller reserve on the disk, and flush more
   // often.
   bool small_store = false;
-
-  // For the whole process: bytes a second, and bytes of memory, for snapshots that are loaded.
-  uint64_t snapshot_rate = uint64_t{64} << 20;
-  size_t snapshot_memory = size_t{16} << 20;
-  // Bytes of memory for the keys of folds.
-  size_t fold_memory = size_t{64} << 20;
-  // All data is read once in this time, with at most scrub_rate bytes a second. Zero: never.
-  Duration scrub_period = std::chrono::hours(24);
-  uint64_t scrub_rate = uint64_t{16} << 20;
-  // The `segment.bytes` of `__metadata`.
-  uint64_t metadata_segment_bytes = uint64_t{4} << 20;
-
-  // See controller::ControllerConfig.
-  std::string rack;
-  uint32_t metadata_voters = 3;
-  Duration move_after = std::chrono::minutes(30);
-  Duration balance_after = std::chrono::seconds(60);
-  Duration leader_return_after = std::chrono::seconds(60);
-  size_t moves_max = 500;
-
-  // See ControllerConfig.
-  Duration replace_after = std::chrono::milliseconds(60'000);
-
   // If a sync takes longer, the process ends.
   Duration disk_stuck_exit_after = std::chrono::milliseconds(60'000);
   Duration shutdown_timeout = std::chrono::milliseconds(10'000);
@@ -131,7 +112,7 @@ struct DumpConfig {
   // For the log it is required; for the quorum state, absent means all partitions.
   std::optional<PartitionId> partition;
   Offset from;
-  uint64_t batches_max = UINT64_MAX;
+  uint64_t batches_max = 1000;
   bool records = false;
 };
 

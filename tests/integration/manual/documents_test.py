@@ -234,9 +234,9 @@ class OperationsTest(unittest.TestCase):
 
     def test_flags_exist(self):
         text = read("service/server/cli/flags.cc")
-        flags = set(re.findall(r"(?:DEFINE_\w+|QUORUM_NUMBER_FLAG)\(\s*(\w+),", text))
+        flags = set(re.findall(r'Flag\(\s*"(\w+)",', text))
         flags.add("flagfile")
-        flags |= {f"no{flag}" for flag in re.findall(r"DEFINE_bool\(\s*(\w+),", text)}
+        flags |= {f"no{flag}" for flag in re.findall(r'BoolFlag\(\s*"(\w+)",', text)}
         for document in pages("docs/operations/") + ["docs/reference.md", "deploy/README.md"]:
             named = re.findall(r"`--([a-z-]+)", read(document))
             if document == "docs/reference.md":

@@ -2,7 +2,6 @@
 
 #include "service/server/cli/command_line.h"
 
-#include <gflags/gflags.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -14,6 +13,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/server/cli/flags.h"
+#include "service/server/cli/verb_configs.h"
 #include "service/server/cli/verbs.h"
 #include "storage/directory/data_directory.h"
 
@@ -27,13 +27,14 @@ class CommandLineTest : public testing::Test {
 
   // Loads the configuration of the verb from default flags. Returns the message of a refusal.
   std::string Load(const std::string& verb, const std::vector<std::string>& flags) {
-    const gflags::FlagSaver saver;
+    flags_ = Flags();
     std::vector<std::string> words = {verb, "--data-dir=" + data_, "--cluster-id=c", "--join"};
     words.insert(words.end(), flags.begin(), flags.end());
-    std::optional<FatalError> error = ParseCommandLine(words, &line_);
+    std::optional<FatalError> error = ParseCommandLine(words, &line_, &flags_);
     FormatConfig format;
     if (!error.has_value()) {
-      error = line_.verb == "format" ? LoadFormatConfig(&format) : LoadServeConfig(&serve_);
+      error = line_.verb == "format" ? LoadFormatConfig(flags_, &format)
+                                     : LoadServeConfig(flags_, &serve_);
     }
     return error.has_value() ? error->message : "";
   }
@@ -57,6 +58,7 @@ class CommandLineTest : public testing::Test {
   const std::string folder_ = testing::TempDir() + "/command_line";
   const std::string data_ = folder_ + "/data";
   CommandLine line_;
+  Flags flags_;
   ServeConfig serve_;
 };
 
@@ -65,12 +67,12 @@ TEST_F(CommandLineTest, BytesAndTimesTakeUnits) {
       Load("serve", {"--cache-bytes=32MiB", "--memory-max=1GB", "--scrub-rate=1Mi/s",
                      "--fetch-timeout-ms=3s", "--scrub-period-ms=1w", "--record-bytes-max=0x1000"}),
       "");
-  EXPECT_EQ(serve_.cache_bytes_max, size_t{32} << 20);
-  EXPECT_EQ(serve_.memory_max, 1'000'000'000U);
-  EXPECT_EQ(serve_.scrub_rate, 1U << 20);
-  EXPECT_EQ(serve_.raft.fetch_timeout, std::chrono::seconds(3));
-  EXPECT_EQ(serve_.scrub_period, std::chrono::hours(7 * 24));
-  EXPECT_EQ(serve_.record_bytes_max, 4096U);
+  EXPECT_EQ(serve_.shard.cache_bytes_max, size_t{32} << 20);
+  EXPECT_EQ(serve_.limits.memory_max, 1'000'000'000U);
+  EXPECT_EQ(serve_.shard.snapshots.scrub_rate, 1U << 20);
+  EXPECT_EQ(serve_.shard.raft.fetch_timeout, std::chrono::seconds(3));
+  EXPECT_EQ(serve_.shard.snapshots.scrub_period, std::chrono::hours(7 * 24));
+  EXPECT_EQ(serve_.limits.record_bytes_max, 4096U);
 }
 
 TEST_F(CommandLineTest, ARefusalNamesTheMistake) {
@@ -86,12 +88,12 @@ TEST_F(CommandLineTest, ARefusalNamesTheMistake) {
 }
 
 TEST_F(CommandLineTest, KeywordsIgnoreCaseAndListsIgnoreBlanks) {
-  const gflags::FlagSaver saver;
-  ASSERT_FALSE(ParseCommandLine({"Dump", "NODE", "Plan", "--format=JSON", "--data-dir=d"}, &line_));
+  ASSERT_FALSE(
+      ParseCommandLine({"Dump", "NODE", "Plan", "--format=JSON", "--data-dir=d"}, &line_, &flags_));
   EXPECT_EQ(line_.verb, "dump");
   EXPECT_THAT(line_.arguments, testing::ElementsAre("node", "Plan"));
   DumpConfig dump;
-  ASSERT_FALSE(LoadDumpConfig("node", &dump));
+  ASSERT_FALSE(LoadDumpConfig(flags_, "node", &dump));
   EXPECT_EQ(dump.format, storage::DumpFormat::kJson);
   const std::string id = "00000000-0000-0000-0000-00000000000";
   EXPECT_EQ(Load("format", {"--nojoin", "--node-id=1",
@@ -150,7 +152,7 @@ TEST_F(CommandLineTest, ADoubtfulValueStopsOnlyANewNode) {
   EXPECT_THAT(LoadFile("format", "\n--rack=$ZONE"), Has("line 2: The value $ZONE of --rack"));
   FormatAs(data_, "c");
   ASSERT_EQ(LoadFile("serve", "\n--rack=$ZONE"), "");
-  EXPECT_EQ(serve_.rack, "$ZONE");
+  EXPECT_EQ(serve_.controller.rack, "$ZONE");
   EXPECT_THAT(line_.warnings, testing::ElementsAre(Has("does not expand")));
 }
 

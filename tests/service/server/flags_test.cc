@@ -1,5 +1,4 @@
-// All flags: which values they accept and refuse, and which combinations. The parser and gflags are
-// the real ones; each test restores the flags.
+// All flags: which values they accept and refuse, and which combinations.
 
 #include "service/server/cli/flags.h"
 
@@ -8,6 +7,7 @@
 
 #include <cstdlib>
 #include <fstream>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -15,6 +15,7 @@
 #include "absl/strings/str_cat.h"
 #include "service/rpc/wire_limits.h"
 #include "service/server/cli/command_line.h"
+#include "service/server/cli/verb_configs.h"
 #include "service/server/process/exit.h"
 
 namespace quorum::server {
@@ -26,7 +27,7 @@ class FlagsTest : public testing::Test {
  protected:
   // The reason why the words are refused; empty if they are accepted.
   std::string Parse(const std::vector<std::string>& words) {
-    const auto error = ParseCommandLine(words, &line_);
+    const auto error = ParseCommandLine(words, &line_, &flags_);
     return error.has_value() ? error->reason : "";
   }
 
@@ -34,7 +35,7 @@ class FlagsTest : public testing::Test {
     words.insert(words.end(), {"--data-dir=d", "--cluster-id=c", "--node-id=1"});
     const std::string refused = Parse(words);
     if (!refused.empty()) return refused;
-    const auto error = LoadServeConfig(&serve_);
+    const auto error = LoadServeConfig(flags_, &serve_);
     if (!error.has_value()) return "";
     EXPECT_EQ(error->exit_code, kExitBadConfig);
     return error->reason;
@@ -44,7 +45,7 @@ class FlagsTest : public testing::Test {
     words.insert(words.end(), {"format", "--data-dir=d", "--cluster-id=c", "--node-id=1"});
     const std::string refused = Parse(words);
     if (!refused.empty()) return refused;
-    const auto error = LoadFormatConfig(&format_);
+    const auto error = LoadFormatConfig(flags_, &format_);
     return error.has_value() ? error->reason : "";
   }
 
@@ -54,9 +55,10 @@ class FlagsTest : public testing::Test {
     return path;
   }
 
-  // The first member, so that it is destroyed last.
+  // For the flags of glog.
   gflags::FlagSaver saver_;
   CommandLine line_;
+  Flags flags_;
   ServeConfig serve_;
   FormatConfig format_;
 };
@@ -73,21 +75,21 @@ TEST_F(FlagsTest, EachWayToWriteAFlagIsTheSame) {
   const std::vector<std::vector<std::string>> ways = {
       {"--node-id=7"}, {"--node_id=7"}, {"-node-id=7"}, {"--node-id", "7"}};
   for (const auto& way : ways) {
-    gflags::FlagSaver saver;
+    flags_ = Flags();
     ASSERT_EQ(Serve(way), "");
     // Serve adds another --node-id after this one, and the last one counts.
     EXPECT_EQ(serve_.node, NodeId(1));
     ASSERT_EQ(Parse(way), "");
-    ASSERT_FALSE(LoadServeConfig(&serve_).has_value());
+    ASSERT_FALSE(LoadServeConfig(flags_, &serve_).has_value());
     EXPECT_EQ(serve_.node, NodeId(7)) << way.front();
   }
 }
 
 TEST_F(FlagsTest, ABoolNeedsNoValue) {
   ASSERT_EQ(Parse({"--check-config"}), "");
-  EXPECT_TRUE(CheckConfigOnly());
+  EXPECT_TRUE(flags_.check_config);
   ASSERT_EQ(Parse({"--nocheck-config"}), "");
-  EXPECT_FALSE(CheckConfigOnly());
+  EXPECT_FALSE(flags_.check_config);
   EXPECT_EQ(Parse({"--check-config=perhaps"}), kBadFlag);
 }
 
@@ -122,7 +124,7 @@ TEST_F(FlagsTest, AFlagFileSetsFlags) {
   const std::string path =
       WriteFile("# The node.\n--data-dir=here\n\n  --node-id=4\n--cluster_id=one two\n");
   ASSERT_EQ(Parse({"--flagfile=" + path}), "");
-  ASSERT_FALSE(LoadServeConfig(&serve_).has_value());
+  ASSERT_FALSE(LoadServeConfig(flags_, &serve_).has_value());
   EXPECT_EQ(serve_.data_dir, "here");
   EXPECT_EQ(serve_.node, NodeId(4));
   EXPECT_EQ(serve_.cluster_id, "one two");
@@ -137,13 +139,13 @@ TEST_F(FlagsTest, AFlagFileIsJudgedLikeTheCommandLine) {
 
 TEST_F(FlagsTest, TheLastSettingCounts) {
   ASSERT_EQ(Serve({"--fetch-timeout-ms=3000", "--fetch-timeout-ms=4000"}), "");
-  EXPECT_EQ(serve_.raft.fetch_timeout, std::chrono::seconds(4));
+  EXPECT_EQ(serve_.shard.raft.fetch_timeout, std::chrono::seconds(4));
 }
 
 TEST_F(FlagsTest, IdentityIsRequired) {
-  EXPECT_TRUE(LoadServeConfig(&serve_).has_value());
+  EXPECT_TRUE(LoadServeConfig(flags_, &serve_).has_value());
   ASSERT_EQ(Parse({"--data-dir=d"}), "");
-  const auto error = LoadServeConfig(&serve_);
+  const auto error = LoadServeConfig(flags_, &serve_);
   ASSERT_TRUE(error.has_value());
   EXPECT_EQ(error->reason, kBadFlag);
   EXPECT_TRUE(absl::StrContains(error->message, "--cluster-id")) << error->message;
@@ -151,11 +153,11 @@ TEST_F(FlagsTest, IdentityIsRequired) {
 
 TEST_F(FlagsTest, OnlyAFounderNeedsANodeId) {
   ASSERT_EQ(Parse({"--data-dir=d", "--cluster-id=c", "--join"}), "");
-  EXPECT_FALSE(LoadServeConfig(&serve_).has_value());
-  EXPECT_FALSE(LoadFormatConfig(&format_).has_value());
+  EXPECT_FALSE(LoadServeConfig(flags_, &serve_).has_value());
+  EXPECT_FALSE(LoadFormatConfig(flags_, &format_).has_value());
   EXPECT_EQ(format_.request.node, NodeId(0));
   ASSERT_EQ(Parse({"--nojoin", absl::StrCat("--initial-voters=1@h:1:", kDirectory)}), "");
-  const auto error = LoadFormatConfig(&format_);
+  const auto error = LoadFormatConfig(flags_, &format_);
   ASSERT_TRUE(error.has_value());
   EXPECT_TRUE(absl::StrContains(error->message, "--node-id")) << error->message;
 }
@@ -176,9 +178,9 @@ TEST_F(FlagsTest, TimesThatContradictEachOtherAreRefused) {
 
 TEST_F(FlagsTest, TheWatermarkCanBeToldAtOnce) {
   ASSERT_EQ(Serve({}), "");
-  EXPECT_EQ(serve_.raft.watermark_delay, std::chrono::milliseconds(5));
+  EXPECT_EQ(serve_.shard.raft.watermark_delay, std::chrono::milliseconds(5));
   ASSERT_EQ(Serve({"--watermark-delay-ms=0"}), "");
-  EXPECT_EQ(serve_.raft.watermark_delay, std::chrono::milliseconds(0));
+  EXPECT_EQ(serve_.shard.raft.watermark_delay, std::chrono::milliseconds(0));
   EXPECT_EQ(Parse({"--watermark-delay-ms=-1"}), kBadFlag);
 }
 
@@ -214,9 +216,9 @@ TEST_F(FlagsTest, ARecordFitsIntoABatch) {
 
 TEST_F(FlagsTest, CallsOfClientsHaveAPartOfTheMemory) {
   ASSERT_EQ(Serve({}), "");
-  EXPECT_GE(serve_.memory_max, size_t{64} << 20);
+  EXPECT_GE(serve_.limits.memory_max, size_t{64} << 20);
   ASSERT_EQ(Serve({"--memory-max=100000000"}), "");
-  EXPECT_EQ(serve_.memory_max, 100'000'000u);
+  EXPECT_EQ(serve_.limits.memory_max, 100'000'000u);
   EXPECT_EQ(Serve({"--memory-max=67108863"}), kBadConfig);
 }
 
@@ -250,7 +252,7 @@ TEST_F(FlagsTest, VotersThatCannotBeReadAreExplained) {
   const std::string good = absl::StrCat("1@h:1:", kDirectory);
   const auto explanation = [this](const std::string& voters) {
     EXPECT_EQ(Format({"--initial-voters=" + voters}), kBadFlag) << voters;
-    return LoadFormatConfig(&format_)->message;
+    return LoadFormatConfig(flags_, &format_)->message;
   };
   for (const std::string& bad : {std::string("1@h:1"), absl::StrCat("0@h:1:", kDirectory),
                                  absl::StrCat("1@0.0.0.0:1:", kDirectory)}) {
@@ -269,23 +271,23 @@ TEST_F(FlagsTest, AJoinerNeedsNoDirectoryId) {
 
 TEST_F(FlagsTest, OnlyDevTakesPortZero) {
   ASSERT_EQ(Parse({"dev", "--listen-address=host:0", "--http-address=host:0"}), "");
-  EXPECT_FALSE(LoadDevConfig(&serve_).has_value());
+  EXPECT_FALSE(LoadDevConfig(flags_, &serve_).has_value());
   EXPECT_EQ(Serve({"--http-address=host:1"}), kBadFlag);
   EXPECT_EQ(Serve({"--listen-address=host:2", "--http-address=host:0"}), kBadFlag);
 }
 
 TEST_F(FlagsTest, GivenFlagsWinOverTheDefaultsOfDev) {
   ASSERT_EQ(Parse({"dev", "--shards=3", "--disk-free-min-bytes=1GiB"}), "");
-  ASSERT_FALSE(LoadDevConfig(&serve_).has_value());
+  ASSERT_FALSE(LoadDevConfig(flags_, &serve_).has_value());
   EXPECT_EQ(serve_.shards, 3u);
   EXPECT_EQ(serve_.disk_free_min, uint64_t{1} << 30);
 }
 
 TEST_F(FlagsTest, DevJoinsNoCluster) {
   for (const char* flag : {"--cluster-id=c", "--node-id=2", "--bootstrap=a:1", "--join"}) {
-    const gflags::FlagSaver restores_the_flags;
+    flags_ = Flags();
     ASSERT_EQ(Parse({"dev", flag}), "");
-    EXPECT_TRUE(LoadDevConfig(&serve_).has_value()) << flag;
+    EXPECT_TRUE(LoadDevConfig(flags_, &serve_).has_value()) << flag;
   }
 }
 
@@ -301,10 +303,10 @@ TEST_F(FlagsTest, OnlyTheFounderAppliesTheFoundingRule) {
                     "--kube-api=https://fd00::1:6443"}),
             "");
   EXPECT_FALSE(format_.request.initial_voters.has_value());
-  ASSERT_FALSE(LoadFounderConfig(&founder).has_value());
+  ASSERT_FALSE(LoadFounderConfig(flags_, &founder).has_value());
   EXPECT_FALSE(founder.has_value());
   ASSERT_EQ(Format({"--founder=1@a:7101"}), "");
-  ASSERT_FALSE(LoadFounderConfig(&founder).has_value());
+  ASSERT_FALSE(LoadFounderConfig(flags_, &founder).has_value());
   ASSERT_TRUE(founder.has_value());
   EXPECT_EQ(founder->address, "a:7101");
   EXPECT_EQ(founder->witnesses.size(), 2u);
@@ -321,21 +323,22 @@ TEST_F(FlagsTest, FlagsOfTheFoundingRuleAreNeverIgnored) {
                                              {"--founder=1@a:1", "--found-with="},
                                              {"--founder=1@a:1", "--bootstrap=a:1,b:1"},
                                              {"--join", "--found-with=a:1"}}) {
-    const gflags::FlagSaver restores_the_flags;
+    flags_ = Flags();
     std::optional<FounderConfig> founder;
-    EXPECT_TRUE(Format(words) == kBadFlag || LoadFounderConfig(&founder).has_value()) << words[1];
+    EXPECT_TRUE(Format(words) == kBadFlag || LoadFounderConfig(flags_, &founder).has_value())
+        << words[1];
   }
 }
 
 TEST_F(FlagsTest, DumpOfALogNeedsAPartition) {
   DumpConfig dump;
   ASSERT_EQ(Parse({"dump", "log", "--data-dir=d"}), "");
-  EXPECT_TRUE(LoadDumpConfig("log", &dump).has_value());
-  EXPECT_FALSE(LoadDumpConfig("node", &dump).has_value());
-  EXPECT_FALSE(LoadDumpConfig("quorum-state", &dump).has_value());
-  EXPECT_TRUE(LoadDumpConfig("snapshot", &dump).has_value());
+  EXPECT_TRUE(LoadDumpConfig(flags_, "log", &dump).has_value());
+  EXPECT_FALSE(LoadDumpConfig(flags_, "node", &dump).has_value());
+  EXPECT_FALSE(LoadDumpConfig(flags_, "quorum-state", &dump).has_value());
+  EXPECT_TRUE(LoadDumpConfig(flags_, "snapshot", &dump).has_value());
   ASSERT_EQ(Parse({"dump", "log", "--partition=17:3", "--from-offset=5"}), "");
-  ASSERT_FALSE(LoadDumpConfig("log", &dump).has_value());
+  ASSERT_FALSE(LoadDumpConfig(flags_, "log", &dump).has_value());
   EXPECT_EQ(dump.partition, (PartitionId{TopicId(17), 3}));
   EXPECT_EQ(dump.from, Offset(5));
 }
@@ -349,17 +352,15 @@ TEST_F(FlagsTest, HelpNamesEachFlagWithItsDefault) {
 
 // The help of every number states a range, and exactly this range must be accepted.
 TEST_F(FlagsTest, EachNumberIsCheckedAgainstTheRangeInItsHelp) {
-  std::vector<gflags::CommandLineFlagInfo> flags;
-  gflags::GetAllFlags(&flags);
+  Flags defaults;
   int checked = 0;
-  for (const auto& flag : flags) {
-    if (!absl::EndsWith(flag.filename, "service/server/cli/flags.cc") || flag.type != "int64")
-      continue;
+  for (const Flag& flag : AllFlags(&defaults)) {
+    if (flag.type != "int64") continue;
     long long low = 0;
     long long high = 0;
-    const size_t range = flag.description.find("Range [");
+    const size_t range = flag.help.find("Range [");
     ASSERT_NE(range, std::string::npos) << flag.name;
-    ASSERT_EQ(sscanf(flag.description.c_str() + range, "Range [%lld, %lld].", &low, &high), 2);
+    ASSERT_EQ(sscanf(flag.help.c_str() + range, "Range [%lld, %lld].", &low, &high), 2);
     for (const long long good : {low, high}) {
       EXPECT_EQ(Parse({absl::StrCat("--", flag.name, "=", good)}), "") << flag.name << good;
     }
@@ -371,6 +372,24 @@ TEST_F(FlagsTest, EachNumberIsCheckedAgainstTheRangeInItsHelp) {
     ++checked;
   }
   EXPECT_GT(checked, 15);
+}
+
+// The default comes from the field, and the range from the row.
+TEST_F(FlagsTest, EachFlagTakesItsOwnDefaultAndHasOneRow) {
+  Flags defaults;
+  std::set<std::string> names;
+  for (const Flag& flag : AllFlags(&defaults)) {
+    EXPECT_TRUE(names.insert(flag.name).second) << flag.name;
+    EXPECT_EQ(flag.set(flag.initial), flag.initial) << flag.name;
+  }
+}
+
+TEST_F(FlagsTest, BugReportsShowEachFlagInItsNormalForm) {
+  ASSERT_EQ(Serve({"--cache-bytes=2MiB", "--seed=0x10", "--grow-windows=YES"}), "");
+  EXPECT_EQ(serve_.flags.at("cache-bytes"), "2097152");
+  EXPECT_EQ(serve_.flags.at("seed"), "16");
+  EXPECT_EQ(serve_.flags.at("grow-windows"), "true");
+  EXPECT_EQ(serve_.flags.at("shards"), "0");
 }
 
 struct TextCase {
@@ -412,17 +431,17 @@ TEST_F(FlagsTest, ThePlacementOfReplicasHasRanges) {
   ASSERT_EQ(Serve({"--rack=eu-1a", "--metadata-voters=5", "--moves-max=7", "--move-after-ms=0",
                    "--balance-after-ms=2", "--leader-return-after-ms=3"}),
             "");
-  EXPECT_EQ(serve_.rack, "eu-1a");
-  EXPECT_EQ(serve_.metadata_voters, 5u);
-  EXPECT_EQ(serve_.moves_max, 7u);
-  EXPECT_EQ(serve_.move_after, Duration::zero());
-  EXPECT_EQ(serve_.balance_after, std::chrono::milliseconds(2));
-  EXPECT_EQ(serve_.leader_return_after, std::chrono::milliseconds(3));
+  EXPECT_EQ(serve_.controller.rack, "eu-1a");
+  EXPECT_EQ(serve_.controller.metadata_voters, 5u);
+  EXPECT_EQ(serve_.controller.moves_max, 7u);
+  EXPECT_EQ(serve_.controller.move_after, Duration::zero());
+  EXPECT_EQ(serve_.controller.balance_after, std::chrono::milliseconds(2));
+  EXPECT_EQ(serve_.controller.leader_return_after, std::chrono::milliseconds(3));
 }
 
 TEST_F(FlagsTest, TheBudgetsOfSnapshotsAndOfTheScrubHaveRanges) {
   ASSERT_EQ(Serve({}), "");
-  EXPECT_EQ(serve_.scrub_period, std::chrono::hours(24));
+  EXPECT_EQ(serve_.shard.snapshots.scrub_period, std::chrono::hours(24));
   for (const char* bad :
        {"--snapshot-rate=0", "--snapshot-memory=1048575", "--fold-memory=64KiB",
         "--scrub-period-ms=-1", "--scrub-rate=65535", "--metadata-segment-bytes=1023"}) {
@@ -431,10 +450,10 @@ TEST_F(FlagsTest, TheBudgetsOfSnapshotsAndOfTheScrubHaveRanges) {
   ASSERT_EQ(Serve({"--snapshot-memory=2000000", "--fold-memory=3000000", "--scrub-period-ms=0",
                    "--scrub-rate=70000"}),
             "");
-  EXPECT_EQ(serve_.snapshot_memory, 2'000'000u);
-  EXPECT_EQ(serve_.fold_memory, 3'000'000u);
-  EXPECT_EQ(serve_.scrub_period, Duration::zero());
-  EXPECT_EQ(serve_.scrub_rate, 70'000u);
+  EXPECT_EQ(serve_.shard.snapshots.memory, 2'000'000u);
+  EXPECT_EQ(serve_.images.fold_memory, 3'000'000u);
+  EXPECT_EQ(serve_.shard.snapshots.scrub_period, Duration::zero());
+  EXPECT_EQ(serve_.shard.snapshots.scrub_rate, 70'000u);
 }
 
 }  // namespace

@@ -1,0 +1,34 @@
+// Turns the flags into the configuration of each verb, and checks their combinations: BAD_CONFIG
+// for flags that contradict each other, BAD_FLAG for a flag that is missing.
+//
+// Thread: main's.
+
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "service/base/fatal_error.h"
+#include "service/server/cli/flags.h"
+#include "service/server/cli/founder.h"
+#include "service/server/node/server_config.h"
+
+namespace quorum::server {
+
+// `seed` is 0 if none was given.
+std::optional<FatalError> LoadServeConfig(const Flags& flags, ServeConfig* config);
+// As RunDev takes it.
+std::optional<FatalError> LoadDevConfig(Flags flags, ServeConfig* config);
+// The directory id is zero if none was given. With --founder, it is a request to join.
+std::optional<FatalError> LoadFormatConfig(const Flags& flags, FormatConfig* config);
+// After LoadFormatConfig. Leaves `config` empty unless --founder names this node.
+std::optional<FatalError> LoadFounderConfig(const Flags& flags,
+                                            std::optional<FounderConfig>* config);
+// `subject` is the word after the verb: node, quorum-state or log.
+std::optional<FatalError> LoadDumpConfig(const Flags& flags, const std::string& subject,
+                                         DumpConfig* config);
+std::optional<FatalError> LoadVerifyConfig(const Flags& flags, VerifyConfig* config);
+// Leaves `plan_file` alone.
+std::optional<FatalError> LoadRecoverConfig(const Flags& flags, RecoverConfig* config);
+
+}  // namespace quorum::server
