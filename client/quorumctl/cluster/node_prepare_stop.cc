@@ -18,7 +18,6 @@
 #include "client/quorumctl/cli/node_views.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/cli/waiting.h"
-#include "client/quorumctl/cluster/assignments.h"
 #include "client/quorumctl/cluster/probes.h"
 #include "client/quorumctl/cluster/status_rows.h"
 #include "client/quorumctl/cluster/stop_verdict.h"

@@ -4,6 +4,7 @@
 
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -55,6 +56,11 @@ bool IsSound(const v1::DescribeQuorumResponse::ReplicaState& voter);
 // The sorted rows of one topic, or of all topics including those of the system.
 Result<std::vector<StatusRow>> ReadRows(const Admin& admin, const std::optional<std::string>& topic,
                                         const CallOptions& call);
+
+// Only a leader describes its quorum, so this sets `target_replicas` in the rows without one from
+// the metadata log. That takes one call for each of their topics, up to `topics_max`.
+std::optional<Error> AddAssignments(const Admin& admin, const CallOptions& call, size_t topics_max,
+                                    std::vector<StatusRow>* rows);
 
 void AddRows(TopicQuorums topic, std::vector<StatusRow>* rows);
 

@@ -16,7 +16,7 @@ constexpr int kSurvivableReplicas = 3;
 constexpr size_t kNeedyNamedMax = 5;
 
 // Why other nodes cannot be relied on, by node id.
-using Excuses = std::map<int32_t, std::string>;
+using Absences = std::map<int32_t, std::string>;
 
 Neighbour StateOfNeighbour(const Neighbours& neighbours, int32_t node) {
   const auto found = neighbours.find(node);
@@ -40,7 +40,7 @@ std::string AbsenceOf(int32_t node, int32_t self, const Neighbours& neighbours) 
 
 // No leader judges the voters, so each assigned node that runs counts.
 bool LeaderlessNeeds(int32_t self, const PartitionQuorum& quorum, const Neighbours& neighbours,
-                     Excuses* excuses) {
+                     Absences* absences) {
   VoterCount count{static_cast<size_t>(quorum.target_replicas_size())};
   bool assigned = false;
   size_t running = 0;
@@ -50,13 +50,13 @@ bool LeaderlessNeeds(int32_t self, const PartitionQuorum& quorum, const Neighbou
     if (node == self || StateOfNeighbour(neighbours, node) != Neighbour::kDown) ++running;
     const std::string absence = node == self ? "" : AbsenceOf(node, self, neighbours);
     if (absence.empty()) ++count.sound;
-    if (!absence.empty()) excuses->emplace(node, absence);
+    if (!absence.empty()) absences->emplace(node, absence);
   }
   return assigned && running >= count.majority() && count.NeedsVoter(/*is_weak=*/false);
 }
 
 bool LedNeeds(int32_t self, const PartitionQuorum& quorum, const Neighbours& neighbours,
-              Excuses* excuses) {
+              Absences* absences) {
   bool self_sound = false;
   bool self_weak = false;
   VoterCount count{static_cast<size_t>(quorum.current_voters_size())};
@@ -67,13 +67,13 @@ bool LedNeeds(int32_t self, const PartitionQuorum& quorum, const Neighbours& nei
       self_weak = self_weak || !weakness.empty();
     } else if (std::string absence = AbsenceOf(voter.node_id(), self, neighbours);
                !absence.empty()) {
-      excuses->emplace(voter.node_id(), std::move(absence));
+      absences->emplace(voter.node_id(), std::move(absence));
     } else if (IsSound(voter)) {
       ++count.sound;
     } else {
       if (!weakness.empty()) ++count.weak;
-      excuses->emplace(voter.node_id(),
-                       weakness.empty() ? "has not caught up" : "is weak " + weakness);
+      absences->emplace(voter.node_id(),
+                        weakness.empty() ? "has not caught up" : "is degraded " + weakness);
     }
   }
   if (!self_sound && !self_weak) return false;
@@ -103,15 +103,15 @@ bool AllNodesStop(const ClusterDescription& cluster, const Neighbourhood& around
   return any;
 }
 
-std::string WhyNeeded(const std::vector<std::string>& partitions, const Excuses& excuses) {
+std::string WhyNeeded(const std::vector<std::string>& partitions, const Absences& absences) {
   const size_t named = std::min(partitions.size(), kNeedyNamedMax);
   std::string why = absl::StrJoin(partitions.begin(),
                                   partitions.begin() + static_cast<std::ptrdiff_t>(named), ", ");
   if (named < partitions.size()) absl::StrAppend(&why, " and ", partitions.size() - named, " more");
   absl::StrAppend(&why, " would lose the majority, because ");
-  if (excuses.empty()) return why + "a change of the voters is not finished";
-  return why + absl::StrJoin(excuses, " and ", [](std::string* out, const auto& excuse) {
-           absl::StrAppend(out, "node ", excuse.first, " ", excuse.second);
+  if (absences.empty()) return why + "a reassignment is in progress";
+  return why + absl::StrJoin(absences, " and ", [](std::string* out, const auto& absence) {
+           absl::StrAppend(out, "node ", absence.first, " ", absence.second);
          });
 }
 
@@ -125,28 +125,28 @@ StopVerdict JudgeStop(int32_t self, const ClusterDescription& cluster,
   }
   if (AllNodesStop(cluster, around)) return {{}, "all nodes are stopping"};
   StopVerdict verdict;
-  Excuses excuses;
+  Absences absences;
   size_t small = 0;
   for (const StatusRow& row : rows) {
     if (AlwaysNeeds(self, row.quorum)) {
       ++small;
       continue;
     }
-    Excuses own;
+    Absences own;
     const auto needs = row.state == StatusRow::State::kLeaderless ? LeaderlessNeeds : LedNeeds;
     if (!needs(self, row.quorum, neighbours, &own)) continue;
     verdict.partitions.push_back(row.partition.ToString());
-    excuses.merge(own);
+    absences.merge(own);
   }
   if (verdict.partitions.empty()) {
-    verdict.why = "no partition loses its majority by that";
+    verdict.why = "every partition keeps its majority";
     if (small > 0) absl::StrAppend(&verdict.why, ", except ", small, " with one or two replicas");
     return verdict;
   }
-  verdict.why = WhyNeeded(verdict.partitions, excuses);
+  verdict.why = WhyNeeded(verdict.partitions, absences);
   verdict.drain = self > kSurvivableReplicas &&
-                  std::any_of(excuses.upper_bound(self), excuses.end(), [&](const auto& excuse) {
-                    return StateOfNeighbour(neighbours, excuse.first) == Neighbour::kDown;
+                  std::any_of(absences.upper_bound(self), absences.end(), [&](const auto& absence) {
+                    return StateOfNeighbour(neighbours, absence.first) == Neighbour::kDown;
                   });
   return verdict;
 }

@@ -15,7 +15,6 @@
 #include "absl/strings/str_cat.h"
 #include "client/quorumctl/cli/roles.h"
 #include "client/quorumctl/cli/verb.h"
-#include "client/quorumctl/cluster/assignments.h"
 #include "client/quorumctl/cluster/moves.h"
 #include "client/quorumctl/cluster/status_rows.h"
 #include "client/quorumctl/console/server.h"

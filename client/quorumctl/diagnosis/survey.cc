@@ -11,7 +11,6 @@
 #include "client/calls.h"
 #include "client/quorumctl/cli/certificate_text.h"
 #include "client/quorumctl/cli/node_views.h"
-#include "client/quorumctl/cluster/assignments.h"
 #include "client/waiter.h"
 #include "service/base/system_clock.h"
 

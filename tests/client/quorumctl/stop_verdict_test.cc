@@ -117,7 +117,7 @@ TEST_F(StopVerdictTest, SmallPartitionsAndClusters_DoNotWait) {
 
 TEST_F(StopVerdictTest, ASmallPartitionThatMovesAway_IsWaitedFor) {
   Add({1}).quorum.mutable_target_replicas(0)->set_node_id(2);
-  EXPECT_THAT(Judge(1).why, testing::HasSubstr("a change of the voters is not finished"));
+  EXPECT_THAT(Judge(1).why, testing::HasSubstr("a reassignment is in progress"));
 }
 
 TEST_F(StopVerdictTest, WithoutALeader_OnlyAPossibleMajorityIsWaitedFor) {

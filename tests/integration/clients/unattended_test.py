@@ -190,7 +190,7 @@ class UnattendedTest(unittest.TestCase):
         kill(first)
         await_reason(hook, f"node {first} does not answer")
         start(first)
-        self.assertIn("no partition loses its majority", finish(hook))
+        self.assertIn("every partition keeps its majority", finish(hook))
         kill(second)
         refusal = ctl(prepare_stop(1) + " --timeout=10s", 1)
         self.assertRegex(refusal, f"a:0.* would lose the majority, because .*node {second} does")
