@@ -1,6 +1,5 @@
 #include "service/frontend/log_service.h"
 
-#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -15,7 +14,6 @@
 #include "service/frontend/read/range_read.h"
 #include "service/frontend/read/tail_many.h"
 #include "service/frontend/read/tail_stream.h"
-#include "service/frontend/routing/budgeted_call.h"
 #include "service/frontend/routing/call_options.h"
 #include "service/frontend/routing/partition_lookup.h"
 #include "service/frontend/routing/partition_read.h"
@@ -26,6 +24,8 @@
 #include "service/frontend/write/upload_stream.h"
 #include "service/frontend/write/wire_records.h"
 #include "service/rpc/entry_countdown.h"
+#include "service/rpc/messages.h"
+#include "service/transport/entrance/exchange.h"
 
 namespace quorum::transport {
 namespace {
@@ -84,8 +84,6 @@ std::vector<BatchEntry> MirrorEntries(const WithRecords<BatchRequest>& request,
   return entries;
 }
 
-using Answer = std::function<void(const grpc::Status&)>;
-
 template <typename Reply>
 void AddWarning(const WireRecords& records, Reply* reply) {
   const std::optional<std::string> warning = WarnOfUnencodedText(records.ParseIfShort());
@@ -93,26 +91,26 @@ void AddWarning(const WireRecords& records, Reply* reply) {
 }
 
 void ServeAppend(ClientParts& parts, const WithRecords<v1::AppendRequest>& request,
-                 const CallOptions& options, v1::AppendResponse* response, const Answer& answer) {
+                 const CallOptions& options, v1::AppendResponse* response, UnaryAnswer* answer) {
   if (WantsWarnings(*options.context)) AddWarning(request.records[0], response);
   auto done = [answer, response](const AppendOutcome& outcome) {
-    if (outcome.has_refused()) return answer(StatusOf(outcome.refused()));
-    if (!outcome.has_committed()) return answer(StatusOf(outcome.unknown()));
+    if (outcome.has_refused()) return answer->Finish(StatusOf(outcome.refused()));
+    if (!outcome.has_committed()) return answer->Finish(StatusOf(outcome.unknown()));
     EncodeCommitted(outcome.committed(), response);
-    answer(grpc::Status::OK);
+    answer->Finish(grpc::Status::OK);
   };
   AppendFlow::Run(parts, EntryOf(request.message, request.message, request.records[0]), options,
                   /*forwarder=*/nullptr, std::move(done));
 }
 
 void AppendEntries(ClientParts& parts, const WithRecords<BatchRequest>& request,
-                   const CallOptions& options, BatchResponse* response, const Answer& answer) {
+                   const CallOptions& options, BatchResponse* response, UnaryAnswer* answer) {
   const std::vector<BatchEntry> entries = MirrorEntries(request, response);
   const auto named = CountNames(request.message);
   const bool warns = WantsWarnings(*options.context);
   const auto forwarder = std::make_shared<AppendForwarder>(parts, options);
   const auto countdown = std::make_shared<EntryCountdown>([&parts, count = entries.size(), answer] {
-    parts.workers.Run(count, [answer] { answer(grpc::Status::OK); });
+    parts.workers.Run(count, [answer] { answer->Finish(grpc::Status::OK); });
   });
   for (const BatchEntry& entry : entries) {
     const auto names = named.find({entry.topic->topic(), entry.partition->partition()});
@@ -134,9 +132,9 @@ void AppendEntries(ClientParts& parts, const WithRecords<BatchRequest>& request,
 }
 
 void ServeAppendBatch(ClientParts& parts, const WithRecords<BatchRequest>& request,
-                      const CallOptions& options, BatchResponse* response, const Answer& answer) {
+                      const CallOptions& options, BatchResponse* response, UnaryAnswer* answer) {
   std::optional<CallError> error = CheckTopics(parts, request.message);
-  if (error.has_value()) return answer(error->Refused().ToGrpc());
+  if (error.has_value()) return answer->Finish(error->Refused().ToGrpc());
   ResolveTopics(parts, options, request.message,
                 [&parts, &request, response, answer](const CallOptions& resolved) {
                   AppendEntries(parts, request, resolved, response, answer);
@@ -164,51 +162,53 @@ constexpr size_t kTailMessagesPerShard = 2'500;
 
 template <typename Request, typename Response,
           void (*kServe)(ClientParts&, const WithRecords<Request>&, const CallOptions&, Response*,
-                         const Answer&)>
-class AppendCall final : public BudgetedRequest {
+                         UnaryAnswer*)>
+class AppendCall final : public Exchange {
  public:
-  static std::unique_ptr<BudgetedRequest> Make() { return std::make_unique<AppendCall>(); }
+  explicit AppendCall(ClientParts& parts) : parts_(parts) {}
+
+  static ExchangeMethod Method(ClientParts& parts, bool kept) {
+    // An AppendBatch may be larger, but most are smaller, above all single appends that another
+    // node has forwarded. If each one held room for the largest, a small node would take one at a
+    // time.
+    const size_t usual_max = parts.limits.batch_bytes_max + kRequestBesideRecords;
+    return {[&parts] { return std::make_unique<AppendCall>(parts); }, kept,
+            RequestBudget{parts.memory, parts.clock, parts.scheduler, parts.workers, usual_max}};
+  }
 
   std::optional<CallError> Parse(const RequestReader& reader, absl::string_view wire,
                                  size_t* parsed_bytes) override {
     return ParseAppend(reader, wire, &request_.message, &request_.records, parsed_bytes);
   }
 
-  void Serve(ClientParts& parts, ServerCall& call, const Answer& answer) override {
+  void Serve(ServerCall& call, size_t /*parsed_bytes*/, UnaryAnswer* answer) override {
     CallOptions options;
-    std::optional<CallError> error = ReadOptions(parts, call, request_.message, &options);
-    if (error.has_value()) return answer(error->Refused().ToGrpc());
-    kServe(parts, request_, options, &response_, answer);
+    std::optional<CallError> error = ReadOptions(parts_, call, request_.message, &options);
+    if (error.has_value()) return answer->Finish(error->Refused().ToGrpc());
+    kServe(parts_, request_, options, &response_, answer);
   }
 
-  google::protobuf::Message& response() override { return response_; }
+  grpc::ByteBuffer TakeResponse(const RequestReader& reader) override {
+    reader.Complete(&response_);
+    return Serialized(response_);
+  }
 
  private:
+  ClientParts& parts_;
   WithRecords<Request> request_;
   Response response_;
 };
 
 }  // namespace
 
-template <typename Request>
-void LogService::AddAppend(const char* name, std::unique_ptr<BudgetedRequest> (*make)(),
-                           bool kept) {
-  // An AppendBatch may be larger, but most are smaller, above all single appends that another node
-  // has forwarded. If each one held room for the largest, a small node would take one at a time.
-  const BudgetedMethod method{make, parts_.limits.batch_bytes_max + kRequestBesideRecords, kept};
-  AddRequestStream<Request>(name, [this, method](ServerCall& call, const RequestReader& reader) {
-    ServeBudgeted(parts_, call, reader, method);
-  });
-}
-
 LogService::LogService(ClientParts& parts, size_t shards)
     : ClientService("quorum.v1.LogService", parts),
       read_parts_(std::make_shared<ReadParts>(parts, shards * kTailMessagesPerShard)) {
   using Single = AppendCall<v1::AppendRequest, v1::AppendResponse, ServeAppend>;
   using Batch = AppendCall<BatchRequest, BatchResponse, ServeAppendBatch>;
-  AddAppend<v1::AppendRequest>("Append", Single::Make, /*kept=*/false);
-  AddAppend<BatchRequest>("AppendBatch", Batch::Make, /*kept=*/false);
-  AddAppend<BatchRequest>("AppendStream", Batch::Make, /*kept=*/true);
+  AddExchanges("Append", *v1::AppendRequest::descriptor(), Single::Method(parts, /*kept=*/false));
+  AddExchanges("AppendBatch", *BatchRequest::descriptor(), Batch::Method(parts, /*kept=*/false));
+  AddExchanges("AppendStream", *BatchRequest::descriptor(), Batch::Method(parts, /*kept=*/true));
   AddStream<v1::TailRequest>("Tail", [this](const auto& request, const CallOptions& options) {
     ServeTail(*read_parts_, request, options);
   });

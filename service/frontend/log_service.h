@@ -2,7 +2,7 @@
 // up in this node's catalog, and it is executed here or forwarded to another node.
 //
 // The requests of Append and AppendBatch are large, so they are read only when there is memory for
-// them (budgeted_call.h).
+// them (entrance/exchange.h).
 //
 // Thread: gRPC's; answers are sent from the shard threads, the workers' and gRPC's.
 
@@ -11,7 +11,6 @@
 #include <cstddef>
 #include <memory>
 
-#include "service/frontend/routing/budgeted_call.h"
 #include "service/frontend/routing/client_parts.h"
 #include "service/frontend/routing/client_service.h"
 #include "service/frontend/write/restore_checks.h"
@@ -26,10 +25,6 @@ class LogService : public ClientService {
   explicit LogService(ClientParts& parts, size_t shards = 1);
 
  private:
-  // Serves a unary method with records as a stream of one message each way.
-  template <typename Request>
-  void AddAppend(const char* name, std::unique_ptr<BudgetedRequest> (*make)(), bool kept);
-
   RestoreChecks restore_checks_{parts_.limits.memory_max / 8};
   const std::shared_ptr<ReadParts> read_parts_;
 };

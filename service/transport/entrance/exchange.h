@@ -1,6 +1,20 @@
 // An Exchange is one request with its answer. A unary call has one, and a kept stream has one after
 // the other. So one handler serves both.
 //
+//   arrives -> [waits for memory] -> request is read -> served -> answered
+//                                         ^                           |
+//                                         +------ a kept stream ------+
+//
+// A method with a budget reads a request only when the node has memory for it. Otherwise thousands
+// of large appends could use up the memory of the node before any code of ours could refuse one. A
+// request that gets no memory in time is refused with THROTTLED. It has not been read, so it was
+// certainly not executed.
+//
+// Such a stream holds memory while it waits for its next request, because the client may send that
+// at any time. So the node ends it when it is idle, and when other calls need the memory. Every
+// kept stream ends when the node stops. That status is a refusal too: a request that crosses it is
+// never executed.
+//
 // Thread: the functions run on a poller; UnaryAnswer::Finish on any thread.
 
 #pragma once
@@ -8,10 +22,18 @@
 #include <grpcpp/support/byte_buffer.h>
 #include <grpcpp/support/status.h>
 
+#include <cstddef>
 #include <functional>
 #include <memory>
+#include <optional>
 
+#include "absl/strings/string_view.h"
+#include "service/base/time.h"
+#include "service/rpc/call_error.h"
+#include "service/rpc/scheduler.h"
 #include "service/rpc/server_call.h"
+#include "service/transport/entrance/memory_budget.h"
+#include "service/transport/entrance/request_reader.h"
 
 namespace quorum::transport {
 
@@ -26,18 +48,33 @@ class UnaryAnswer {
 class Exchange {
  public:
   virtual ~Exchange() = default;
-  // `wire` is not valid if the caller has sent no request.
-  virtual void Serve(ServerCall& call, grpc::ByteBuffer* wire, UnaryAnswer* answer) = 0;
-  virtual grpc::ByteBuffer TakeResponse() = 0;
+  // As RequestReader::Parse. If the method has a budget, the object may refer to `wire`.
+  virtual std::optional<CallError> Parse(const RequestReader& reader, absl::string_view wire,
+                                         size_t* parsed_bytes) = 0;
+  virtual void Serve(ServerCall& call, size_t parsed_bytes, UnaryAnswer* answer) = 0;
+  virtual grpc::ByteBuffer TakeResponse(const RequestReader& reader) = 0;
 };
 
-using MakeExchange = std::function<std::unique_ptr<Exchange>()>;
+struct RequestBudget {
+  MemoryBudget& memory;
+  const Clock& clock;
+  Scheduler& scheduler;
+  Workers& workers;
+  // A request is read when there is memory for one of so many bytes. Once it has arrived, its real
+  // size is charged instead.
+  size_t usual_max;
+};
 
-// Reads one request and answers it.
-void ServeUnary(ServerCall& call, std::unique_ptr<Exchange> exchange);
-// Answers one request after the other, until one fails, the caller closes the stream, or the server
-// stops. `make` must outlive the call.
-void ServeKept(ServerCall& call, const MakeExchange& make);
+struct ExchangeMethod {
+  std::function<std::unique_ptr<Exchange>()> make;
+  // The call is a stream of requests. It ends when one fails, or when the caller closes it.
+  bool kept = false;
+  std::optional<RequestBudget> budget = std::nullopt;
+};
+
+// `method` must outlive the call.
+void ServeExchanges(ServerCall& call, const RequestReader& reader, const ExchangeMethod& method);
+
 // Reads one request, and leaves the rest of the call to `serve`. That is not called for a call
 // that has been cancelled.
 void ReadRequest(ServerCall& call, std::function<void(grpc::ByteBuffer* wire)> serve);

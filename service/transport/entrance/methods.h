@@ -18,7 +18,7 @@ namespace quorum::transport {
 struct RequestBudget {
   // The most bytes of one parsed request. A small --memory-max lowers this (request_parser.h).
   size_t parsed_bytes_max = 0;
-  // The request is not read before the node has memory for it (routing/budgeted_call.h).
+  // The request is not read before the node has memory for it (exchange.h).
   bool awaits_memory = false;
 };
 

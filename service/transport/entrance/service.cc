@@ -21,6 +21,15 @@ const RequestParser& Service::ReadsAtOnce(const RequestParser& parser) {
   return parser;
 }
 
+void Service::AddExchanges(const char* name, const google::protobuf::Descriptor& request,
+                           ExchangeMethod method) {
+  const RequestParser& parser = ParserFor(name, request);
+  if (!method.budget.has_value()) ReadsAtOnce(parser);
+  Register(parser, [&parser, &added = methods_.emplace_back(std::move(method))](ServerCall& call) {
+    ServeExchanges(call, RequestReader(parser, call.caller().get()), added);
+  });
+}
+
 void Service::Register(const RequestParser& parser, Handler handler) {
   const auto admitted = [serve = std::move(handler)](ServerCall& call) {
     if (call.origin().port == Port::kShared || call.caller() != nullptr) return serve(call);

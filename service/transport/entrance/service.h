@@ -96,10 +96,7 @@ class Service {
   // `serve(const ServedCall<Request, Response>&, size_t parsed_bytes)`.
   template <typename Request, typename Response, typename Serve>
   void AddUnary(const char* name, Serve serve) {
-    const RequestParser& parser = ReadsAtOnce(ParserFor(name, *Request::descriptor()));
-    Register(parser, [make = Exchanges<Request, Response>(parser, serve)](ServerCall& call) {
-      ServeUnary(call, make());
-    });
+    AddExchanges(name, *Request::descriptor(), {Exchanges<Request, Response>(serve)});
   }
 
   // The same for a member function of `self`.
@@ -113,10 +110,13 @@ class Service {
   template <typename Self, typename Request, typename Response>
   void AddKept(const char* name, Self* self,
                void (Self::*serve)(const ServedCall<Request, Response>&)) {
-    const RequestParser& parser = ReadsAtOnce(ParserFor(name, *Request::descriptor()));
-    Register(parser, [make = Exchanges<Request, Response>(parser, Bound(self, serve))](
-                         ServerCall& call) { ServeKept(call, make); });
+    AddExchanges(name, *Request::descriptor(),
+                 {Exchanges<Request, Response>(Bound(self, serve)), /*kept=*/true});
   }
+
+  // Both of the above, for a handler that parses its requests itself.
+  void AddExchanges(const char* name, const google::protobuf::Descriptor& request,
+                    ExchangeMethod method);
 
   // A method with one request and a stream of responses. `serve` is called as
   // `serve(ServerCall&, const Arrival<Request>&)`, and makes a reactor or ends the call.
@@ -158,41 +158,37 @@ class Service {
   template <typename Request, typename Response, typename Function>
   class ParsedExchange final : public Exchange {
    public:
-    ParsedExchange(const RequestParser& parser, const Function& serve)
-        : parser_(parser), serve_(serve) {}
+    explicit ParsedExchange(const Function& serve) : serve_(serve) {}
 
-    void Serve(ServerCall& call, grpc::ByteBuffer* wire, UnaryAnswer* answer) override {
-      reader_.emplace(parser_, call.caller().get());
-      const auto error = reader_->Parse(wire, &arrival_.request, &arrival_.parsed_bytes);
-      if (error.has_value()) return answer->Finish(error->ToGrpc());
-      serve_(ServedCall<Request, Response>{call, arrival_.request, &response_, answer},
-             arrival_.parsed_bytes);
+    std::optional<CallError> Parse(const RequestReader& reader, absl::string_view wire,
+                                   size_t* parsed_bytes) override {
+      return reader.Parse(wire, &request_, parsed_bytes);
     }
 
-    grpc::ByteBuffer TakeResponse() override {
+    void Serve(ServerCall& call, size_t parsed_bytes, UnaryAnswer* answer) override {
+      serve_(ServedCall<Request, Response>{call, request_, &response_, answer}, parsed_bytes);
+    }
+
+    grpc::ByteBuffer TakeResponse(const RequestReader& reader) override {
       if constexpr (std::is_same_v<Response, grpc::ByteBuffer>) {
         grpc::ByteBuffer taken;
         taken.Swap(&response_);
         return taken;
       } else {
-        reader_->Complete(&response_);
+        reader.Complete(&response_);
         return Serialized(response_);
       }
     }
 
    private:
-    const RequestParser& parser_;
     const Function& serve_;
-    std::optional<RequestReader> reader_;
-    Arrival<Request> arrival_;
+    Request request_;
     Response response_;
   };
 
   template <typename Request, typename Response, typename Serve>
-  static MakeExchange Exchanges(const RequestParser& parser, Serve serve) {
-    return [&parser, serve] {
-      return std::make_unique<ParsedExchange<Request, Response, Serve>>(parser, serve);
-    };
+  static auto Exchanges(Serve serve) {
+    return [serve] { return std::make_unique<ParsedExchange<Request, Response, Serve>>(serve); };
   }
 
   template <typename Self, typename Call>
@@ -208,6 +204,7 @@ class Service {
   const std::string name_;
   const size_t memory_max_;
   std::list<RequestParser> parsers_;
+  std::list<ExchangeMethod> methods_;
   Handlers handlers_;
 };
 

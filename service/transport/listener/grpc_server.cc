@@ -27,7 +27,7 @@ void Bound(const GrpcServerOptions& options, grpc::ChannelArguments* arguments) 
   // The entrance decompresses requests, with a limit (entrance/flat_message.cc).
   arguments->SetInt(GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0);
   // With this probe, gRPC lets the window of each stream grow to megabytes. Clients would fill it
-  // with messages that the server has not asked for yet (budgeted_call.h). A message that the
+  // with messages that the server has not asked for yet (exchange.h). A message that the
   // server reads gets a window of its own size anyway. Without the probe, a connection carries
   // 64 KiB of small messages in each round trip, and gRPC has no setting for that window alone.
   arguments->SetInt(GRPC_ARG_HTTP2_BDP_PROBE, options.grow_windows ? 1 : 0);
