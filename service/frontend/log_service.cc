@@ -173,7 +173,7 @@ class AppendCall final : public Exchange {
     // time.
     const size_t usual_max = parts.limits.batch_bytes_max + kRequestBesideRecords;
     return {[&parts] { return std::make_unique<AppendCall>(parts); }, kept,
-            RequestBudget{parts.memory, parts.clock, parts.scheduler, parts.workers, usual_max}};
+            ExchangeBudget{parts.memory, parts.clock, parts.scheduler, parts.workers, usual_max}};
   }
 
   std::optional<CallError> Parse(const RequestReader& reader, absl::string_view wire,
@@ -219,7 +219,7 @@ LogService::LogService(ClientParts& parts, size_t shards)
   AddCall<v1::ReadRequest, v1::ReadResponse>(
       "Read", [this](const auto& call) { ServeRead(*read_parts_, call); });
   Add("ListOffsets", ServeListOffsets);
-  Add("InitProducer", InitProducer);
+  Add("InitProducer", ServeInitProducer);
   AddRequestStream<v1::UploadSnapshotRequest>(
       "UploadSnapshot", [this](ServerCall& call, const RequestReader& reader) {
         ServeUpload(parts_, restore_checks_, call, reader);

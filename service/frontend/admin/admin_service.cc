@@ -140,44 +140,35 @@ auto TopicEncoder(const LeaderHints& hints) {
 void ServeCreateTopic(const ClientCall<v1::CreateTopicRequest, v1::CreateTopicResponse>& call) {
   controller::TopicCreation creation;
   if (const auto error = DecodeCreation(call.request, &creation)) return call.Fail(*error);
-  creation.deadline = call.options.deadline;
   ChangeSteps<v1::CreateTopicResponse> steps;
   steps.topic = call.request.name();
   if (!creation.config.empty() || !creation.origins.empty() || creation.replaces.has_value()) {
     steps.level = kLevelOfPoints;
   }
-  steps.ask = Asking(call.parts, &controller::ControllerApi::CreateTopic, creation);
   steps.encode = TopicEncoder<v1::CreateTopicResponse>(call.parts.hints);
-  steps.done = call.Reply();
-  ChangeCatalog(call.parts, call.request, call.options, std::move(steps));
+  ChangeCatalog(call, &controller::ControllerApi::CreateTopic, creation, std::move(steps));
 }
 
 void ServeDeleteTopic(const ClientCall<v1::DeleteTopicRequest, v1::DeleteTopicResponse>& call) {
   controller::TopicRemoval removal;
   removal.name = call.request.name();
   if (call.request.has_topic_id()) removal.id = TopicId(call.request.topic_id());
-  removal.deadline = call.options.deadline;
   ChangeSteps<v1::DeleteTopicResponse> steps;
   steps.topic = call.request.name();
-  steps.ask = Asking(call.parts, &controller::ControllerApi::DeleteTopic, removal);
   steps.encode = [](const controller::ControllerResult& result, v1::DeleteTopicResponse* made) {
     made->set_topic_id(result.deleted.value());
   };
-  steps.done = call.Reply();
-  ChangeCatalog(call.parts, call.request, call.options, std::move(steps));
+  ChangeCatalog(call, &controller::ControllerApi::DeleteTopic, removal, std::move(steps));
 }
 
 void ServeAlterTopic(const ClientCall<v1::AlterTopicRequest, v1::AlterTopicResponse>& call) {
   controller::TopicAlteration alteration;
   if (const auto error = DecodeAlteration(call.request, &alteration)) return call.Fail(*error);
-  alteration.deadline = call.options.deadline;
   ChangeSteps<v1::AlterTopicResponse> steps;
   steps.topic = call.request.name();
   steps.level = kLevelOfPoints;
-  steps.ask = Asking(call.parts, &controller::ControllerApi::AlterTopic, alteration);
   steps.encode = TopicEncoder<v1::AlterTopicResponse>(call.parts.hints);
-  steps.done = call.Reply();
-  ChangeCatalog(call.parts, call.request, call.options, std::move(steps));
+  ChangeCatalog(call, &controller::ControllerApi::AlterTopic, alteration, std::move(steps));
 }
 
 void ServeListTopics(const ClientCall<v1::ListTopicsRequest, v1::ListTopicsResponse>& call) {
@@ -219,17 +210,14 @@ void ServeUpgradeCluster(
   controller::ClusterUpgrade upgrade;
   if (request.has_format_level()) upgrade.level = request.format_level();
   for (const int32_t node : request.without_node_ids()) upgrade.without.emplace_back(node);
-  upgrade.deadline = call.options.deadline;
 
   ChangeSteps<v1::UpgradeClusterResponse> steps;
   steps.level = kLevelOfPoints;
-  steps.ask = Asking(call.parts, &controller::ControllerApi::UpgradeCluster, upgrade);
   steps.encode = [](const controller::ControllerResult& result, v1::UpgradeClusterResponse* made) {
     made->set_format_level(result.format_level);
     made->set_previous_format_level(result.previous_format_level);
   };
-  steps.done = call.Reply();
-  ChangeCatalog(call.parts, request, call.options, std::move(steps));
+  ChangeCatalog(call, &controller::ControllerApi::UpgradeCluster, upgrade, std::move(steps));
 }
 
 v1::DescribeCallerResponse DescribeCaller(const ClientParts& parts, const Caller* caller) {
@@ -265,7 +253,7 @@ AdminService::AdminService(ClientParts& parts) : ClientService("quorum.v1.AdminS
   Add("RefillReplica", ServeRefillReplica);
   Add("AlterAccess", ServeAlterAccess);
   Add("DescribeAccess", ServeDescribeAccess);
-  Add("AllocateProducerIds", AllocateProducerIds);
+  Add("AllocateProducerIds", ServeAllocateProducerIds);
   AddUnread<v1::DescribeCallerRequest>("DescribeCaller", [&parts](const ServerCall& call) {
     return DescribeCaller(parts, call.caller().get());
   });

@@ -99,7 +99,6 @@ void ServeAlterAccess(const ClientCall<v1::AlterAccessRequest, v1::AlterAccessRe
   if (auto error = DecodeChange(call.request, &alteration.change)) return call.Fail(*error);
   alteration.principal = call.options.caller->principal();
   alteration.validate_only = call.request.validate_only();
-  alteration.deadline = call.options.deadline;
   ChangeSteps<v1::AlterAccessResponse> steps;
   steps.validate_only = alteration.validate_only;
   steps.level = LevelOf(Feature::kAccess);
@@ -108,9 +107,8 @@ void ServeAlterAccess(const ClientCall<v1::AlterAccessRequest, v1::AlterAccessRe
     // The controller answers only after its own copy shows the change.
     if (changes) made->set_catalog_position(catalog.Position().value());
   };
-  steps.ask = Asking(call.parts, &controller::ControllerApi::AlterAccess, std::move(alteration));
-  steps.done = call.Reply();
-  ChangeCatalog(call.parts, call.request, call.options, std::move(steps));
+  ChangeCatalog(call, &controller::ControllerApi::AlterAccess, std::move(alteration),
+                std::move(steps));
 }
 
 }  // namespace quorum::transport

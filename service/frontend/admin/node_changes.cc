@@ -21,31 +21,24 @@ void ServeDrainNode(const ClientCall<v1::DrainNodeRequest, v1::DrainNodeResponse
   if (call.request.cancel() && call.request.reduce()) {
     return call.Fail(InvalidField("reduce", "cannot stand together with cancel"));
   }
-  controller::DrainRequest drain{NodeId(call.request.node_id()), Kind::kMove,
-                                 call.options.deadline};
+  controller::DrainRequest drain{NodeId(call.request.node_id()), Kind::kMove};
   if (call.request.reduce()) drain.kind = Kind::kMoveOrReduce;
   if (call.request.cancel()) drain.kind = Kind::kCancel;
 
   ChangeSteps<v1::DrainNodeResponse> steps;
   steps.level = kLevelOfVoterChanges;
-  steps.ask = Asking(call.parts, &controller::ControllerApi::DrainNode, drain);
   steps.encode = [](const controller::ControllerResult& result, v1::DrainNodeResponse* made) {
     made->set_replica_count(result.replicas_left);
   };
-  steps.done = call.Reply();
-  ChangeCatalog(call.parts, call.request, call.options, std::move(steps));
+  ChangeCatalog(call, &controller::ControllerApi::DrainNode, drain, std::move(steps));
 }
 
 void ServeRemoveNode(const ClientCall<v1::RemoveNodeRequest, v1::RemoveNodeResponse>& call) {
   if (call.request.node_id() < 1) return call.Fail(NoNodeId());
-  const controller::RemovalRequest removal{NodeId(call.request.node_id()), call.request.lost(),
-                                           call.options.deadline};
+  const controller::RemovalRequest removal{NodeId(call.request.node_id()), call.request.lost()};
   ChangeSteps<v1::RemoveNodeResponse> steps;
   steps.level = kLevelOfVoterChanges;
-  steps.ask = Asking(call.parts, &controller::ControllerApi::RemoveNode, removal);
-  steps.encode = [](const controller::ControllerResult&, v1::RemoveNodeResponse*) {};
-  steps.done = call.Reply();
-  ChangeCatalog(call.parts, call.request, call.options, std::move(steps));
+  ChangeCatalog(call, &controller::ControllerApi::RemoveNode, removal, std::move(steps));
 }
 
 }  // namespace quorum::transport

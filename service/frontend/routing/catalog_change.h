@@ -16,7 +16,7 @@
 #include <utility>
 #include <vector>
 
-#include "service/frontend/routing/client_parts.h"
+#include "service/frontend/routing/client_service.h"
 #include "service/frontend/routing/controller_error.h"
 #include "service/frontend/routing/forward_call.h"
 #include "service/frontend/routing/partition_lookup.h"
@@ -39,19 +39,11 @@ struct ChangeSteps {
   std::function<void(controller::ControllerDone)> ask;
   // False for a change that no client can see in the catalog, so that no call waits for it.
   bool visible = true;
-  // Fills the response after the change was made.
+  // Fills the response after the change was made. May be empty.
   std::function<void(const controller::ControllerResult&, Response*)> encode;
   // Runs once. The response is valid only if the status is OK.
   std::function<void(const grpc::Status&, Response)> done;
 };
-
-// Returns a ChangeSteps::ask that calls a function of ControllerApi with `change`.
-template <typename Function, typename Change>
-auto Asking(ClientParts& parts, Function function, Change change) {
-  return [&parts, function, change = std::move(change)](controller::ControllerDone done) {
-    (parts.controller.*function)(change, std::move(done));
-  };
-}
 
 template <typename Request, typename Response>
 class CatalogChange : public RoutedCall {
@@ -83,7 +75,7 @@ class CatalogChange : public RoutedCall {
     Note(result.hint);
     if (result.error == controller::ControllerError::kNone) {
       status_ = grpc::Status::OK;
-      steps_.encode(result, &response_);
+      if (steps_.encode) steps_.encode(result, &response_);
       if (steps_.visible) TellCatalogPosition(parts_, options());
       return Ended(AttemptResult::kDone);
     }
@@ -148,6 +140,19 @@ void ChangeCatalog(ClientParts& parts, const Request& request, const CallOptions
                    ChangeSteps<Response> steps) {
   std::make_shared<CatalogChange<Request, Response>>(parts, request, options, std::move(steps))
       ->Start();
+}
+
+// The usual case: `ask` of the controller makes `change`, and its outcome answers the call.
+template <typename Request, typename Response, typename Change>
+void ChangeCatalog(const ClientCall<Request, Response>& call,
+                   void (controller::ControllerApi::*ask)(Change, controller::ControllerDone),
+                   Change change, ChangeSteps<Response> steps) {
+  change.deadline = call.options.deadline;
+  steps.ask = [&api = call.parts.controller, ask, change = std::move(change)](auto done) {
+    (api.*ask)(change, std::move(done));
+  };
+  steps.done = call.Reply();
+  ChangeCatalog(call.parts, call.request, call.options, std::move(steps));
 }
 
 }  // namespace quorum::transport

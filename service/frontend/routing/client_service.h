@@ -53,15 +53,6 @@ class ClientService : public Service {
     AddCall<Request, Response>(name, serve);
   }
 
-  // For a handler that returns its response through a completion.
-  template <typename Request, typename Response>
-  void Add(const char* name, void (*serve)(ClientParts&, const Request&, const CallOptions&,
-                                           std::function<void(const grpc::Status&, Response)>)) {
-    AddCall<Request, Response>(name, [serve](const ClientCall<Request, Response>& call) {
-      serve(call.parts, call.request, call.options, call.Reply());
-    });
-  }
-
   template <typename Request, typename Response, typename Serve>
   void AddCall(const char* name, Serve serve) {
     AddUnary<Request, Response>(

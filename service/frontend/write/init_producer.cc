@@ -19,6 +19,8 @@
 namespace quorum::transport {
 namespace {
 
+using InitCall = ClientCall<v1::InitProducerRequest, v1::InitProducerResponse>;
+
 // How many ids a node asks for at once.
 constexpr uint32_t kBlockSize = 1'000;
 
@@ -50,11 +52,11 @@ std::optional<CallError> CheckRequest(const v1::InitProducerRequest& request) {
 // the second.
 class NamedInit : public RoutedCall {
  public:
-  NamedInit(ClientParts& parts, v1::InitProducerRequest request, const CallOptions& options,
-            InitProducerDone done)
-      : RoutedCall(parts, options, {/*may_wait=*/!options.forwarded}),
-        request_(std::move(request)),
-        done_(std::move(done)) {}
+  explicit NamedInit(const InitCall& call)
+      : RoutedCall(call.parts, call.options, {/*may_wait=*/!call.options.forwarded}),
+        request_(call.request),
+        response_(*call.response),
+        answer_(*call.answer) {}
 
  private:
   std::variant<FoundPartition, CallError> Find() const override {
@@ -104,66 +106,24 @@ class NamedInit : public RoutedCall {
         });
   }
 
-  void Answer() override { done_(status_, std::move(response_)); }
-  void Refuse(const CallError& error) override { done_(CallError(error).Refused().ToGrpc(), {}); }
+  void Answer() override { answer_.Finish(status_); }
+  void Refuse(const CallError& error) override {
+    answer_.Finish(CallError(error).Refused().ToGrpc());
+  }
 
-  const v1::InitProducerRequest request_;
-  const InitProducerDone done_;
-  v1::InitProducerResponse response_;
+  const v1::InitProducerRequest& request_;
+  v1::InitProducerResponse& response_;
+  UnaryAnswer& answer_;
 };
 
-void InitAnonymous(ClientParts& parts, const v1::InitProducerRequest& request,
-                   const CallOptions& options, InitProducerDone done) {
-  const std::optional<int64_t> id = parts.producer_ids.Take();
-  if (id.has_value()) {
-    done(grpc::Status::OK, Given(*id, 0));
-    return;
-  }
-  v1::AllocateProducerIdsRequest block;
-  block.set_count(kBlockSize);
-  block.set_no_forward(request.no_forward());
-  // The block belongs to the node, so the client needs no right to allocate one.
-  CallOptions own = options;
-  own.caller = nullptr;
-  AllocateProducerIds(
-      parts, block, own,
-      [&parts, done = std::move(done)](const grpc::Status& status,
-                                       const v1::AllocateProducerIdsResponse& given) {
-        if (!status.ok() || given.count() == 0) {
-          done(status.ok() ? CallError(v1::ERROR_REASON_INTERNAL,
-                                       "the controller has allocated no producer ids")
-                                 .ToGrpc()
-                           : status,
-               {});
-          return;
-        }
-        parts.producer_ids.Add(given.first_producer_id() + 1, given.count() - 1);
-        done(grpc::Status::OK, Given(given.first_producer_id(), 0));
-      });
-}
-
-}  // namespace
-
-void InitProducer(ClientParts& parts, const v1::InitProducerRequest& request,
-                  const CallOptions& options, InitProducerDone done) {
-  std::optional<CallError> error = CheckRequest(request);
-  if (error.has_value()) {
-    done(error->Refused().ToGrpc(), {});
-  } else if (request.name().empty()) {
-    InitAnonymous(parts, request, options, std::move(done));
-  } else {
-    std::make_shared<NamedInit>(parts, request, options, std::move(done))->Start();
-  }
-}
-
-void AllocateProducerIds(ClientParts& parts, const v1::AllocateProducerIdsRequest& request,
-                         const CallOptions& options, AllocateDone done) {
-  controller::ProducerIdAllocation allocation;
-  allocation.count = request.count();
-  allocation.deadline = options.deadline;
+void Allocate(ClientParts& parts, const v1::AllocateProducerIdsRequest& request,
+              const CallOptions& options, UnaryDone<v1::AllocateProducerIdsResponse> done) {
+  const controller::ProducerIdAllocation allocation{request.count(), options.deadline};
   ChangeSteps<v1::AllocateProducerIdsResponse> steps;
   steps.visible = false;
-  steps.ask = Asking(parts, &controller::ControllerApi::AllocateProducerIds, allocation);
+  steps.ask = [&parts, allocation](controller::ControllerDone then) {
+    parts.controller.AllocateProducerIds(allocation, std::move(then));
+  };
   steps.encode = [allocation](const controller::ControllerResult& result,
                               v1::AllocateProducerIdsResponse* given) {
     given->set_first_producer_id(result.first_producer_id);
@@ -171,6 +131,39 @@ void AllocateProducerIds(ClientParts& parts, const v1::AllocateProducerIdsReques
   };
   steps.done = std::move(done);
   ChangeCatalog(parts, request, options, std::move(steps));
+}
+
+void InitAnonymous(const InitCall& call) {
+  if (const std::optional<int64_t> id = call.parts.producer_ids.Take()) {
+    return call.Reply()(grpc::Status::OK, Given(*id, 0));
+  }
+  v1::AllocateProducerIdsRequest block;
+  block.set_count(kBlockSize);
+  block.set_no_forward(call.request.no_forward());
+  // The block belongs to the node, so the client needs no right to allocate one.
+  CallOptions own = call.options;
+  own.caller = nullptr;
+  Allocate(call.parts, block, own, [call](const grpc::Status& status, const auto& given) {
+    if (!status.ok()) return call.Finish(status);
+    if (given.count() == 0) {
+      return call.Fail(
+          CallError(v1::ERROR_REASON_INTERNAL, "the controller has allocated no producer ids"));
+    }
+    call.parts.producer_ids.Add(given.first_producer_id() + 1, given.count() - 1);
+    call.Reply()(grpc::Status::OK, Given(given.first_producer_id(), 0));
+  });
+}
+
+}  // namespace
+
+void ServeInitProducer(const InitCall& call) {
+  if (auto error = CheckRequest(call.request)) return call.Fail(error->Refused());
+  call.request.name().empty() ? InitAnonymous(call) : std::make_shared<NamedInit>(call)->Start();
+}
+
+void ServeAllocateProducerIds(
+    const ClientCall<v1::AllocateProducerIdsRequest, v1::AllocateProducerIdsResponse>& call) {
+  Allocate(call.parts, call.request, call.options, call.Reply());
 }
 
 }  // namespace quorum::transport

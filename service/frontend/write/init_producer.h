@@ -7,32 +7,21 @@
 // partition refuses appends with an older epoch, so an earlier process of the same client can no
 // longer append. The leader of the partition stores this, on this node or on another one.
 //
-// Thread: any. `done` runs exactly once, perhaps before the call returns.
+// Thread: any. A handler finishes its call exactly once, perhaps before it returns.
 
 #pragma once
 
-#include <grpcpp/support/status.h>
-
-#include <functional>
-
 #include "quorum/v1/admin.pb.h"
 #include "quorum/v1/log.pb.h"
-#include "service/frontend/routing/call_options.h"
-#include "service/frontend/routing/client_parts.h"
+#include "service/frontend/routing/client_service.h"
 
 namespace quorum::transport {
 
-// The response is valid only if the status is OK.
-using InitProducerDone = std::function<void(const grpc::Status&, v1::InitProducerResponse)>;
-
-void InitProducer(ClientParts& parts, const v1::InitProducerRequest& request,
-                  const CallOptions& options, InitProducerDone done);
-
-using AllocateDone = std::function<void(const grpc::Status&, v1::AllocateProducerIdsResponse)>;
+void ServeInitProducer(const ClientCall<v1::InitProducerRequest, v1::InitProducerResponse>& call);
 
 // Gets a block of ids from the controller. If the outcome of an attempt is unknown, it is repeated,
 // because a block that nobody uses does no harm.
-void AllocateProducerIds(ClientParts& parts, const v1::AllocateProducerIdsRequest& request,
-                         const CallOptions& options, AllocateDone done);
+void ServeAllocateProducerIds(
+    const ClientCall<v1::AllocateProducerIdsRequest, v1::AllocateProducerIdsResponse>& call);
 
 }  // namespace quorum::transport

@@ -296,7 +296,7 @@ class ExchangeLoop final : public Reactor,
   const RequestReader reader_;
   const ExchangeMethod& method_;
   // Null if requests are read at once.
-  const RequestBudget* const budget_;
+  const ExchangeBudget* const budget_;
   std::shared_ptr<ExchangeLoop> self_;
   MemoryBudget::Charge unread_;
   MemoryBudget::Charge charge_;

@@ -55,7 +55,7 @@ class Exchange {
   virtual grpc::ByteBuffer TakeResponse(const RequestReader& reader) = 0;
 };
 
-struct RequestBudget {
+struct ExchangeBudget {
   MemoryBudget& memory;
   const Clock& clock;
   Scheduler& scheduler;
@@ -69,7 +69,7 @@ struct ExchangeMethod {
   std::function<std::unique_ptr<Exchange>()> make;
   // The call is a stream of requests. It ends when one fails, or when the caller closes it.
   bool kept = false;
-  std::optional<RequestBudget> budget = std::nullopt;
+  std::optional<ExchangeBudget> budget = std::nullopt;
 };
 
 // `method` must outlive the call.

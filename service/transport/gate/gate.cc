@@ -8,7 +8,7 @@
 #include "service/base/mutex.h"
 #include "service/rpc/call_error.h"
 #include "service/transport/gate/call_authorizer.h"
-#include "service/transport/runtime/run_after.h"
+#include "service/transport/runtime/poller_scheduler.h"
 
 namespace quorum::transport {
 namespace {
@@ -36,7 +36,8 @@ class Gate::AuditTimer : public std::enable_shared_from_this<AuditTimer> {
     MutexLock lock(&mutex_);
     if (log_ == nullptr) return;
     log_->Flush();
-    RunAfter(std::chrono::seconds(1), [self = shared_from_this()] { self->Run(); });
+    PollerScheduler().RunAfter(std::chrono::seconds(1),
+                               [self = shared_from_this()] { self->Run(); });
   }
 
   void Stop() {

@@ -20,7 +20,7 @@
 #include "service/base/net/address.h"
 #include "service/base/net/socket.h"
 #include "service/base/time.h"
-#include "service/transport/runtime/run_after.h"
+#include "service/transport/runtime/poller_scheduler.h"
 
 namespace quorum::transport {
 namespace {
@@ -66,7 +66,8 @@ void Look(const std::shared_ptr<Attempt>& attempt) {
     attempt->done(false);
     return;
   }
-  RunAfter(std::exchange(attempt->wait, 2 * attempt->wait), [attempt] { Look(attempt); });
+  PollerScheduler().RunAfter(std::exchange(attempt->wait, 2 * attempt->wait),
+                             [attempt] { Look(attempt); });
 }
 
 }  // namespace

@@ -1,31 +1,8 @@
 #include "service/transport/runtime/call_meter.h"
 
-#include <iterator>
+#include "absl/status/status.h"
 
 namespace quorum::transport {
-namespace {
-
-constexpr const char* kCodeNames[] = {
-    "OK",
-    "CANCELLED",
-    "UNKNOWN",
-    "INVALID_ARGUMENT",
-    "DEADLINE_EXCEEDED",
-    "NOT_FOUND",
-    "ALREADY_EXISTS",
-    "PERMISSION_DENIED",
-    "RESOURCE_EXHAUSTED",
-    "FAILED_PRECONDITION",
-    "ABORTED",
-    "OUT_OF_RANGE",
-    "UNIMPLEMENTED",
-    "INTERNAL",
-    "UNAVAILABLE",
-    "DATA_LOSS",
-    "UNAUTHENTICATED",
-};
-
-}  // namespace
 
 CallMeter::CallMeter(const Clock& clock, const std::vector<std::string>& paths)
     : clock_(clock), rows_(paths.size() + 1) {
@@ -37,7 +14,6 @@ CallMeter::CallMeter(const Clock& clock, const std::vector<std::string>& paths)
 }
 
 std::vector<MethodReading> CallMeter::Read() const {
-  static_assert(std::size(kCodeNames) == kCodes);
   std::vector<MethodReading> readings;
   for (const Row& row : rows_) {
     MethodReading& reading = readings.emplace_back();
@@ -45,7 +21,10 @@ std::vector<MethodReading> CallMeter::Read() const {
     reading.open = row.open.load();
     for (size_t code = 0; code < kCodes; ++code) {
       const Histogram::Counts counts = row.by_code[code].counts();
-      if (counts.total() > 0) reading.by_code.emplace_back(kCodeNames[code], counts);
+      if (counts.total() == 0) continue;
+      // Abseil's codes are those of gRPC.
+      reading.by_code.emplace_back(absl::StatusCodeToString(static_cast<absl::StatusCode>(code)),
+                                   counts);
     }
   }
   return readings;

@@ -19,7 +19,7 @@
 #include "service/base/log/record_image.h"
 #include "service/frontend/read/image_cursor.h"
 #include "service/rpc/call_error.h"
-#include "service/transport/runtime/run_after.h"
+#include "service/transport/runtime/poller_scheduler.h"
 #include "tests/service/frontend/client_node.h"
 
 namespace quorum::transport {
@@ -91,7 +91,8 @@ struct FakeReplica {
       read.next = read.batches.back().next_offset();
     }
     if (!waits) return call.done(read);
-    RunAfter(std::chrono::milliseconds(5), [done = call.done, read] { done(read); });
+    PollerScheduler().RunAfter(std::chrono::milliseconds(5),
+                               [done = call.done, read] { done(read); });
   }
 
   void On(shard::ReadImageCall& call) {

@@ -14,7 +14,7 @@
 #include "quorum/v1/log.grpc.pb.h"
 #include "service/base/log/record_codec.h"
 #include "service/rpc/call_error.h"
-#include "service/transport/runtime/run_after.h"
+#include "service/transport/runtime/poller_scheduler.h"
 #include "tests/service/frontend/client_node.h"
 
 namespace quorum::transport {
@@ -51,7 +51,8 @@ struct StallingReplica {
       return call.done(read);
     }
     if (hangs_at_end) return;
-    RunAfter(std::chrono::milliseconds(5), [done = call.done, read] { done(read); });
+    PollerScheduler().RunAfter(std::chrono::milliseconds(5),
+                               [done = call.done, read] { done(read); });
   }
 
   template <typename Call>

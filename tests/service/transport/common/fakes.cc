@@ -1,6 +1,6 @@
 #include "tests/service/transport/common/fakes.h"
 
-#include "service/transport/runtime/run_after.h"
+#include "service/transport/runtime/poller_scheduler.h"
 
 namespace quorum::transport {
 
@@ -57,7 +57,7 @@ void FakeCatalog::Await(controller::CatalogGoal goal,
   ++waits;
   if (follows.load()) position = goal.position.value();
   if (!goal.or_caught_up && Position() < goal.position) return;
-  RunAfter(std::chrono::milliseconds(1), [done = std::move(done)] {
+  PollerScheduler().RunAfter(std::chrono::milliseconds(1), [done = std::move(done)] {
     if (const auto waiting = done.lock()) (*waiting)();
   });
 }
