@@ -135,7 +135,7 @@ _HASH_MAP = re.compile(
 _LEFTOVER = re.compile(r"\b(TODO|FIXME|XXX|HACK)\b(?!\(#\d+\))")
 _ORDERED = (
     "service/lead/", "service/raft/", "service/shard/", "service/controller/", "storage/",
-    "tests/sim/",
+    "service/frontend/", "tests/sim/",
 )
 
 
@@ -268,6 +268,21 @@ def pure_core(source):
             yield number, f"<{path}> does not belong into pure code"
 
 
+_REAL_WORLD = re.compile(
+    r"^(thread|future|unistd\.h|sys/|netinet/|grpc/|service/base/(system_clock\.h|net/)"
+    r"|grpcpp/(?!support/|impl/codegen/proto_utils\.h))|\.grpc\.pb\.h$"
+)
+
+
+def simulated_frontend(source):
+    """The simulator runs the frontend, so it has no socket, thread or real clock of its own."""
+    if not source.below("service/frontend/"):
+        return
+    for number, path in cpp_text.includes(source.text):
+        if _REAL_WORLD.search(path):
+            yield number, f"{path}: take time, threads and connections from ClientParts"
+
+
 def switch_default(source):
     if not source.below("service/lead/", "service/raft/", "service/shard/"):
         return
@@ -329,6 +344,7 @@ RULES = {
     "shard_parts": shard_parts,
     "lock_free": lock_free,
     "pure_core": pure_core,
+    "simulated_frontend": simulated_frontend,
     "switch_default": switch_default,
     "hash_order": hash_order,
     "plain_words": plain_words,

@@ -121,6 +121,11 @@ class RulesTest(unittest.TestCase):
     def test_pure_core(self):
         self.check("pure_core", "service/raft/a.cc", ["#include <thread>\n"], ["#include <map>\n"])
 
+    def test_simulated_frontend(self):
+        bad = ["#include <grpcpp/channel.h>\n", '#include "service/base/system_clock.h"\n']
+        good = ["#include <grpcpp/support/status.h>\n", '#include "service/base/time.h"\n']
+        self.check("simulated_frontend", "service/frontend/write/a.cc", bad, good)
+
     def test_switch_default(self):
         good = ["A() = default;", "// default: none", "kDefault:"]
         self.check("switch_default", "service/raft/a.cc", ["switch (x) {\n  default:\n}"], good)
