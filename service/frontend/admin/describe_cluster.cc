@@ -1,7 +1,6 @@
 // DescribeCluster describes the cluster as the controller sees it, because only the controller
 // knows which nodes are alive. If the call may not be forwarded, or if the controller does not
 // answer soon, it describes the cluster from this node's own catalog.
-#include <grpcpp/grpcpp.h>
 
 #include <algorithm>
 #include <chrono>

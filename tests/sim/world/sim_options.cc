@@ -517,10 +517,11 @@ std::string Describe(const SimOptions& options) {
       " cache=", options.cache_bytes_max, " fetch_bytes=", options.fetch_bytes_max,
       " mailbox=", options.mailbox_max, " parked_fetches=", options.raft.parked_fetches_max,
       " clients=", options.workload.clients, "x", options.workload.pipeline,
-      " producers=", options.producers.idempotent, "+", options.producers.named_pairs, "x",
-      options.producers.window, " conditional_ppm=", options.producers.conditional_ppm, "/",
-      options.producers.fenced_ppm, " deposed_ppm=", options.producers.deposed_ppm,
-      " expiry=", ms(options.producers.expiry), " safety=", ms(options.safety_length));
+      options.workload.routed ? " routed" : "", " producers=", options.producers.idempotent, "+",
+      options.producers.named_pairs, "x", options.producers.window,
+      " conditional_ppm=", options.producers.conditional_ppm, "/", options.producers.fenced_ppm,
+      " deposed_ppm=", options.producers.deposed_ppm, " expiry=", ms(options.producers.expiry),
+      " safety=", ms(options.safety_length));
   const SnapshotOptions& snapshots = options.snapshots;
   absl::StrAppend(
       &text, " segment=", snapshots.segment_bytes, " piece=", snapshots.config.piece_bytes_max,
