@@ -10,8 +10,7 @@
 //   intake.AddTo(server);          grpc_server_start
 //   intake.Take(listener, socket); ... grpc_server_shutdown_and_notify
 //
-// Thread: Take from one thread only, because gRPC 1.51 changes its TLS context there without a
-// lock.
+// Thread: Take from one thread only, because it calls ServerTls::files and remembers the result.
 
 #pragma once
 

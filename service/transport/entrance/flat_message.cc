@@ -1,6 +1,6 @@
-// gRPC 1.51 would decompress a message whole before it checks the size, so a request of 300 KB
-// could take 300 MB. The server therefore turns that off (listener/grpc_server.cc), and messages
-// are decompressed here, up to the limit.
+// gRPC can limit decompression too, but its error lacks the promise "refused", so a client could
+// not tell that its append is not stored. The server therefore turns that off
+// (listener/grpc_server.cc), and messages are decompressed here, up to the limit.
 
 #include <grpc/byte_buffer.h>
 #include <zlib.h>

@@ -116,7 +116,6 @@ class MemoryBudget {
   // Ends up to `count` idle streams, the oldest first.
   void EndIdle(size_t count);
 
-  size_t bytes_max() const { return bytes_max_; }
   size_t ShareOf(MemoryUse use) const;
   size_t Held(MemoryUse use) const;
 

@@ -1,8 +1,9 @@
 // AcceptGuard lets this process accept connections again after it has run out of file descriptors.
 //
-// The problem: accept4 fails with EMFILE when the process may not open another file. gRPC 1.51 then
-// stops listening permanently (CVE-2023-4785), while the process goes on and its health probes
-// succeed. libmicrohttpd stops accepting until one of its own connections ends.
+// The problem: accept4 fails with EMFILE when the process may not open another file. gRPC then
+// leaves the client waiting, and libmicrohttpd stops accepting until one of its own connections
+// ends. After some other errors, such as ENFILE, gRPC stops listening permanently, while the
+// process goes on and its health probes succeed.
 //
 // The idea: both libraries call accept4 and accept of libc by name, and the dynamic linker looks
 // for these names in the program first. So this program defines functions with these names. They

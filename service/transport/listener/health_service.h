@@ -1,6 +1,7 @@
-// HealthService implements grpc.health.v1.Health, because the implementation in Debian's gRPC
-// cannot be called through reflection. It holds one status for each name. The names are "" for the
-// process, "liveness", "startup", "readiness", and the full name of each service.
+// HealthService implements grpc.health.v1.Health, because gRPC's own implementation needs
+// a server of the C++ API, and would bypass the entrance. It holds one status for each name. The
+// names are "" for the process, "liveness", "startup", "readiness", and the full name of each
+// service.
 //
 // Thread: any. No lock is held while gRPC is called.
 

@@ -1,6 +1,6 @@
 // Server reflection, with which tools such as grpcurl ask a server for its services and messages.
-// It serves the versions v1 and v1alpha from the same code. Debian's library only has v1alpha, and
-// leaves out json_name, from which some tools print the names of fields.
+// It serves the versions v1 and v1alpha from the same code. gRPC's own service needs a server of
+// the C++ API, and would bypass the entrance.
 //
 // Thread: any; a descriptor pool is safe to read.
 
