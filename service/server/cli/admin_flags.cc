@@ -15,7 +15,6 @@
 #include "service/base/text/shown.h"
 #include "service/base/tls/tls_files.h"
 #include "service/server/cli/formatted_cluster.h"
-#include "service/server/node/first_admins.h"
 #include "service/server/node/security_file.h"
 #include "service/server/process/exit.h"
 #include "storage/directory/data_directory.h"

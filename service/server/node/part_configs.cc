@@ -5,7 +5,7 @@
 
 #include "service/base/net/address.h"
 #include "service/controller/api/catalog_api.h"
-#include "service/server/node/first_admins.h"
+#include "service/server/node/security_file.h"
 #include "service/server/process/version.h"
 
 namespace quorum::server {

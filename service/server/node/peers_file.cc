@@ -24,6 +24,7 @@ namespace {
 using KnownPeers = ::quorum::storage::v1::KnownPeers;
 
 constexpr char kName[] = "peers";
+constexpr char kStrayName[] = "stray";
 constexpr size_t kChecksumBytes = 4;
 
 bool Parse(absl::string_view bytes, KnownPeers* message) {
@@ -43,7 +44,16 @@ void Encode(const KnownAddress& known, KnownPeers::Address* message) {
 
 }  // namespace
 
+bool PeersFile::HasStrayFile() const {
+  return storage::FileExists(absl::StrCat(data_dir_, "/", kStrayName));
+}
+
 void PeersFile::Load() {
+  LoadPeers();
+  if (HasStrayFile()) founding_.MarkStray();
+}
+
+void PeersFile::LoadPeers() {
   const std::string path = absl::StrCat(data_dir_, "/", kName);
   if (!storage::FileExists(path)) return;
   std::ostringstream content;
@@ -65,6 +75,13 @@ void PeersFile::Load() {
 }
 
 void PeersFile::Save() {
+  if (founding_.stray() && !HasStrayFile()) {
+    const std::string text = absl::StrCat(transport::kStrayReason, "\n");
+    if (const auto error = storage::ReplaceFile(data_dir_, kStrayName, text)) {
+      LOG_FIRST_N(WARNING, 1)
+          << "the next start will serve clients until the other founding calls: " << error->message;
+    }
+  }
   KnownPeers message;
   message.set_directory_id(directory_.ToBytes());
   transport::EncodeFounders(founding_.founders(), message.mutable_founders());

@@ -8,6 +8,11 @@
 //
 // Other nodes can tell both again, so a missing or damaged file is no error.
 //
+// The file `stray` beside it says that the node was found to be a stray (service/rpc/founding.h). A
+// node that is alone elects itself at once. So without the file, each start would acknowledge
+// records until the other founding calls again. Only its existence counts, and an operator deletes
+// it if the other founding was the mistake.
+//
 // Thread: one at a time. Both methods block on the disk.
 
 #pragma once
@@ -31,12 +36,15 @@ class PeersFile {
         founding_(founding),
         addresses_(addresses) {}
 
-  // Passes the content of the file on to `founding` and `addresses`.
+  // Passes the content of the files on to `founding` and `addresses`.
   void Load();
-  // Writes their knowledge, unless the file holds it already. A failure is logged.
+  // Writes their knowledge, unless the files hold it already. A failure is logged.
   void Save();
 
  private:
+  bool HasStrayFile() const;
+  void LoadPeers();
+
   const std::string data_dir_;
   const DirectoryId directory_;
   transport::Founding& founding_;

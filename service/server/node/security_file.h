@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "service/access/entries.h"
 #include "service/base/fatal_error.h"
 
 namespace quorum::server {
@@ -32,5 +33,12 @@ std::optional<FatalError> LoadSecurityFile(const std::string& data_dir, Security
 
 // Replaces the file in one step, and syncs it.
 std::optional<FatalError> SaveSecurityFile(const std::string& data_dir, const SecurityFile& file);
+
+// The entries that a founder's controller writes (ControllerConfig::first_admins): a grant of
+// `admin` for each principal. A token is named `admin`, and gets such a grant too.
+access::Change FirstAdminsOf(const SecurityFile& file);
+
+// Logs a fault of the file, and then returns no administrators.
+access::Change ReadFirstAdmins(const std::string& data_dir);
 
 }  // namespace quorum::server

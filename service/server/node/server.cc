@@ -45,7 +45,6 @@
 #include "service/server/node/peers_file.h"
 #include "service/server/node/shard_pool.h"
 #include "service/server/node/stop_reasons.h"
-#include "service/server/node/stray_file.h"
 #include "service/server/node/topic_names.h"
 #include "service/server/process/entropy.h"
 #include "service/server/process/exit.h"
@@ -226,7 +225,6 @@ void Server::Node::MakeTransport() {
   }
   peers_file.emplace(config.data_dir, identity().directory, founding, addresses);
   peers_file->Load();
-  LoadStrayFile(config.data_dir, founding);
   peers = std::make_unique<transport::GrpcPeerTransport>(
       channels, &founding,
       transport::GrpcPeerTransport::Self{identity().cluster_id, own_address(),
@@ -377,7 +375,6 @@ MonoTime Server::Node::RunController() {
 }
 
 MonoTime Server::Node::KeepFiles() {
-  SaveStrayFile(config.data_dir, founding);
   peers_file->Save();
   if (clock.Now() >= look_at_files_at) {
     health_watch->NoteLostFiles(store->LostFiles());
@@ -570,7 +567,6 @@ void Server::Stop() {
   node.disk_space_thread.Stop();
   if (node.files_thread.started()) {
     node.files_thread.Stop();
-    SaveStrayFile(node.config.data_dir, node.founding);
     node.peers_file->Save();
   }
   node.store.reset();
