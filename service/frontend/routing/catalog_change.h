@@ -1,13 +1,15 @@
 // CatalogChange has the controller change the catalog, for example create a topic. The controller
 // is on this node or on another one. If another node made the change, the client is answered only
 // after this node's own copy of the catalog shows it, so that the client's next call to this node
-// finds the new topic (shown_change.h).
+// finds the new topic. For that, the controller names the position of its catalog. It travels in
+// the trailing metadata of the call, so that it needs no field in each kind of response.
 //
 // Lifecycle: ChangeCatalog makes one, which lives until `done` has run. Thread: as RoutedCall.
 
 #pragma once
 
 #include <algorithm>
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -16,15 +18,20 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "service/frontend/routing/await_catalog.h"
 #include "service/frontend/routing/client_service.h"
 #include "service/frontend/routing/controller_error.h"
 #include "service/frontend/routing/forward_call.h"
 #include "service/frontend/routing/partition_lookup.h"
 #include "service/frontend/routing/routed_call.h"
-#include "service/frontend/routing/shown_change.h"
 #include "service/rpc/call_error.h"
 
 namespace quorum::transport {
+
+// The value of this trailer is CatalogView::Position as a decimal number.
+inline constexpr char kCatalogPositionKey[] = "quorum-catalog-position";
 
 template <typename Response>
 struct ChangeSteps {
@@ -76,7 +83,10 @@ class CatalogChange : public RoutedCall {
     if (result.error == controller::ControllerError::kNone) {
       status_ = grpc::Status::OK;
       if (steps_.encode) steps_.encode(result, &response_);
-      if (steps_.visible) TellCatalogPosition(parts_, options());
+      if (steps_.visible && options().forwarded && options().context != nullptr) {
+        options().context->AddTrailer(kCatalogPositionKey,
+                                      absl::StrCat(parts_.catalog.Position().value()));
+      }
       return Ended(AttemptResult::kDone);
     }
     status_ = ErrorOf(result, steps_.topic).ToGrpc();
@@ -114,9 +124,7 @@ class CatalogChange : public RoutedCall {
     status_ = status;
     response_ = std::move(response);
     if (status.ok()) {
-      if (!steps_.visible || steps_.validate_only) return Ended(AttemptResult::kDone);
-      return AwaitShown(parts_, options(), trailers_,
-                        [this, self = shared_from_this()] { Ended(AttemptResult::kDone); });
+      return steps_.visible && !steps_.validate_only ? AwaitShown() : Ended(AttemptResult::kDone);
     }
     const google::rpc::Status error = RpcStatusOf(status);
     // The controller gives a reason with each change that it did not make. REQUEST_TIMED_OUT is the
@@ -124,6 +132,22 @@ class CatalogChange : public RoutedCall {
     const bool proven =
         ErrorInfoOf(error).has_value() && !HasReason(error, v1::ERROR_REASON_REQUEST_TIMED_OUT);
     Ended(ResultOf(error, proven));
+  }
+
+  // Waits a second at most, because this node's copy of the catalog may lag.
+  void AwaitShown() {
+    CallOptions shorter = options();
+    shorter.deadline =
+        std::min<MonoTime>(shorter.deadline, parts_.clock.Now() + std::chrono::seconds(1));
+    const auto done = [this, self = shared_from_this()](const auto&) {
+      this->Ended(AttemptResult::kDone);
+    };
+    int64_t position = 0;
+    if (absl::SimpleAtoi(trailers_[kCatalogPositionKey], &position)) {
+      return AwaitGoal(parts_, shorter, {Offset(position)}, done);
+    }
+    // A controller of an earlier release names no position, so it is asked for its high watermark.
+    AwaitCurrentCatalog(parts_, shorter, done);
   }
 
   void Answer() override { steps_.done(status_, std::move(response_)); }

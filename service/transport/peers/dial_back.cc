@@ -41,7 +41,7 @@ void DialBackClient::Ask(const ReplicaKey& voter, v1::DiscoverBrokersRequest req
   const std::shared_ptr<PeerRoute> route = channels_.Find(voter, ChannelUse::kControl);
   const uint64_t answers = channels_.addresses().Answers(voter.id);
   StartUnary<v1::DiscoverBrokersResponse>(
-      calls_, route == nullptr ? nullptr : route->channel, std::move(request), timeout,
+      calls_, ChannelOf(route), std::move(request), timeout,
       [this, voter, route, answers](const grpc::Status& status,
                                     const v1::DiscoverBrokersResponse& response) {
         if (route != nullptr) channels_.OnDone(voter.id, *route, status, answers);

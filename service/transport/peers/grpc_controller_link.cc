@@ -34,7 +34,8 @@ void GrpcControllerLink::AskController(
   }
   EncodeIdentity({leader, std::nullopt}, envelope->mutable_to());
   StartUnary<v1::RegisterBrokerResponse>(
-      calls_, parts_.channels.Get(leader, ChannelUse::kControl), std::move(request), timeout,
+      calls_, ChannelOf(parts_.channels.Find(leader, ChannelUse::kControl)), std::move(request),
+      timeout,
       [done = std::move(done)](const grpc::Status& status,
                                const v1::RegisterBrokerResponse& response) {
         if (status.ok()) {
@@ -55,7 +56,8 @@ void GrpcControllerLink::ConfirmCatalog(const ReplicaKey& leader, Duration timeo
   topic->set_topic("__metadata");
   topic->add_partitions(kMetadataPartition.index);
   StartUnary<v1::ListOffsetsResponse>(
-      calls_, parts_.channels.Get(leader, ChannelUse::kControl), std::move(request), timeout,
+      calls_, ChannelOf(parts_.channels.Find(leader, ChannelUse::kControl)), std::move(request),
+      timeout,
       [done = std::move(done)](const grpc::Status& status,
                                const v1::ListOffsetsResponse& response) {
         done(status.ok() ? ConfirmedOffset(response) : std::nullopt);
@@ -64,7 +66,8 @@ void GrpcControllerLink::ConfirmCatalog(const ReplicaKey& leader, Duration timeo
 
 void GrpcControllerLink::Report(const ReplicaKey& to, const controller::NodeReport& report,
                                 Duration timeout) {
-  StartUnary<v1::ReportPlansResponse>(calls_, parts_.channels.Get(to.id, ChannelUse::kControl),
+  StartUnary<v1::ReportPlansResponse>(calls_,
+                                      ChannelOf(parts_.channels.Find(to.id, ChannelUse::kControl)),
                                       EncodeNodeReport(self_.cluster_id, report), timeout,
                                       [](const grpc::Status&, const v1::ReportPlansResponse&) {});
 }

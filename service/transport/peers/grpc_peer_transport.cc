@@ -158,8 +158,7 @@ void GrpcPeerTransport::Send(shard::LaneRequest request, Duration timeout, shard
   const auto send = [&](auto message, const auto& response) {
     using Response = std::decay_t<decltype(response)>;
     StartUnary<Response>(
-        calls_, asked.route == nullptr ? nullptr : asked.route->channel, Signed(std::move(message)),
-        timeout,
+        calls_, ChannelOf(asked.route), Signed(std::move(message)), timeout,
         [this, asked, done = std::move(done)](const grpc::Status& status, const Response& answer) {
           done(ResultOf(asked, status, answer));
         });

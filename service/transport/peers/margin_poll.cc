@@ -38,7 +38,7 @@ void MarginPoll::AskOne(NodeId node, bool count_again) {
   auto context = std::make_shared<grpc::ClientContext>();
   context->set_wait_for_ready(true);
   StartUnary<v1::DescribeVoterMarginResponse>(
-      calls_, route == nullptr ? nullptr : route->channel, std::move(request), kPollTimeout,
+      calls_, ChannelOf(route), std::move(request), kPollTimeout,
       [this, node, route, answers](const grpc::Status& status,
                                    const v1::DescribeVoterMarginResponse& response) {
         // The address may belong to another node by now.

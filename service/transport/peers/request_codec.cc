@@ -7,6 +7,7 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
+#include "service/rpc/enum_table.h"
 #include "service/rpc/image_id_codec.h"
 #include "service/shard/api/shard_api.h"
 #include "service/transport/peers/old_forms.h"
@@ -166,31 +167,19 @@ absl::StatusOr<shard::FetchEntry> DecodeFetchEntry(PartitionId id,
   return entry;
 }
 
-shard::DiskRoom DecodeRoom(v1::FetchRequest::Session::DiskRoom room) {
-  if (room == v1::FetchRequest::Session::DISK_ROOM_UNSPECIFIED) return shard::DiskRoom::kPlenty;
-  if (room == v1::FetchRequest::Session::DISK_ROOM_NONE) return shard::DiskRoom::kNone;
-  // A later version may add values. They will lie between the two above, so they count as low.
-  return shard::DiskRoom::kLow;
-}
-
-v1::FetchRequest::Session::DiskRoom EncodeRoom(shard::DiskRoom room) {
-  switch (room) {
-    case shard::DiskRoom::kPlenty:
-      return v1::FetchRequest::Session::DISK_ROOM_UNSPECIFIED;
-    case shard::DiskRoom::kLow:
-      return v1::FetchRequest::Session::DISK_ROOM_LOW;
-    case shard::DiskRoom::kNone:
-      return v1::FetchRequest::Session::DISK_ROOM_NONE;
-  }
-  return v1::FetchRequest::Session::DISK_ROOM_UNSPECIFIED;
-}
+constexpr std::pair<shard::DiskRoom, v1::FetchRequest::Session::DiskRoom> kDiskRooms[] = {
+    {shard::DiskRoom::kPlenty, v1::FetchRequest::Session::DISK_ROOM_UNSPECIFIED},
+    {shard::DiskRoom::kLow, v1::FetchRequest::Session::DISK_ROOM_LOW},
+    {shard::DiskRoom::kNone, v1::FetchRequest::Session::DISK_ROOM_NONE},
+};
 
 std::optional<shard::SessionRequestPlace> DecodeSession(const v1::FetchRequest& message) {
   if (!message.has_session()) return std::nullopt;
   const v1::FetchRequest::Session& session = message.session();
+  // A later version may add values. They will lie between plenty and none, so they count as low.
+  const auto room = FromWire(kDiskRooms, session.disk_room()).value_or(shard::DiskRoom::kLow);
   shard::SessionRequestPlace place{session.session_id(), session.request_number(),
-                                   session.newest_answer_seen(), session.lane_count(),
-                                   DecodeRoom(session.disk_room())};
+                                   session.newest_answer_seen(), session.lane_count(), room};
   place.piece_bytes = session.piece_bytes();
   // A wrong clock must not stop replication, so a time out of range is only left out.
   const int64_t time_ms = session.wall_time_ms();
@@ -306,7 +295,7 @@ v1::FetchRequest EncodeFetch(const shard::Envelope& envelope, const shard::Fetch
     session->set_newest_answer_seen(batch.session->newest_answer_seen);
     session->set_piece_bytes(batch.session->piece_bytes);
     session->set_lane_count(batch.session->lane_count);
-    session->set_disk_room(EncodeRoom(batch.session->disk_room));
+    session->set_disk_room(ToWire(kDiskRooms, batch.session->disk_room).value());
     if (batch.session->wall_time_ms.has_value()) {
       session->set_wall_time_ms(*batch.session->wall_time_ms);
     }

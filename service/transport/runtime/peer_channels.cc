@@ -145,16 +145,6 @@ std::optional<PeerChannels::Slot> PeerChannels::Renewed(NodeId node, const Slot&
   return next;
 }
 
-std::shared_ptr<grpc::Channel> PeerChannels::Get(NodeId node, ChannelUse use) {
-  const std::shared_ptr<PeerRoute> route = Find(node, use);
-  return route == nullptr ? nullptr : route->channel;
-}
-
-std::shared_ptr<grpc::Channel> PeerChannels::Get(const ReplicaKey& key, ChannelUse use) {
-  const std::shared_ptr<PeerRoute> route = Find(key, use);
-  return route == nullptr ? nullptr : route->channel;
-}
-
 void PeerChannels::OnDone(NodeId node, PeerRoute& route, const grpc::Status& status,
                           uint64_t answers_before) {
   // This node has cancelled the call, so its status says nothing about the other node.

@@ -53,6 +53,11 @@ struct PeerRoute {
   std::atomic<uint64_t> failures{0};
 };
 
+// Null if there is no route.
+inline std::shared_ptr<grpc::Channel> ChannelOf(const std::shared_ptr<PeerRoute>& route) {
+  return route == nullptr ? nullptr : route->channel;
+}
+
 // Returns a channel that shares no connection with any other, so it resolves `target` again. With
 // TLS, the server must prove that it is `callee`. Node 0 stands for any node.
 std::shared_ptr<grpc::Channel> ConnectAgain(const std::string& target, NodeId callee = NodeId(0));
@@ -67,10 +72,8 @@ class PeerChannels {
   // Returns the connection to the node's current address, or null if the address is not known. gRPC
   // connects later, by itself. Ask again for each call, because the connection may be replaced.
   std::shared_ptr<PeerRoute> Find(NodeId node, ChannelUse use);
-  std::shared_ptr<grpc::Channel> Get(NodeId node, ChannelUse use);
   // The same for one data directory of the node (AddressBook::Choose).
   std::shared_ptr<PeerRoute> Find(const ReplicaKey& key, ChannelUse use);
-  std::shared_ptr<grpc::Channel> Get(const ReplicaKey& key, ChannelUse use);
 
   // Must be called after each call with its status. If the node could not be reached, or did
   // not take this process for a node, this is logged, and later calls use the next known address.

@@ -253,7 +253,8 @@ TEST_F(ReadTest, ARelayTakesNoStreamFromForwardedCalls) {
   v1::TailRequest request = Request();
   request.set_max_records(1);
   ASSERT_TRUE(Tail(&one_, request).status.ok());
-  EXPECT_EQ(one_.channels.Get(NodeId(2), ChannelUse::kForward)->GetState(/*try_to_connect=*/false),
+  EXPECT_EQ(ChannelOf(one_.channels.Find(NodeId(2), ChannelUse::kForward))
+                ->GetState(/*try_to_connect=*/false),
             GRPC_CHANNEL_IDLE);
 }
 

@@ -2,6 +2,7 @@
 // get the request that was sent, and its answer must come back.
 
 #include <grpc/support/time.h>
+#include <grpcpp/generic/generic_stub.h>
 #include <grpcpp/grpcpp.h>
 #include <gtest/gtest.h>
 
@@ -273,7 +274,8 @@ TEST_F(PeerLoopbackTest, ANodeThatEndsBetweenTwoFetchesIsKnownToRefuse) {
   shard::LaneRequest request{RandomEnvelope(&prng), shard::FetchBatch{}};
   request.envelope.to.key = TestReceiver().self;
   ASSERT_TRUE(Send(request).has_value());
-  const std::shared_ptr<grpc::Channel> channel = channels_.Get(NodeId(2), ChannelUse::kFetch);
+  const std::shared_ptr<grpc::Channel> channel =
+      ChannelOf(channels_.Find(NodeId(2), ChannelUse::kFetch));
   server_->Shutdown(Duration::zero());
   ASSERT_TRUE(channel->WaitForStateChange(GRPC_CHANNEL_READY,
                                           gpr_time_from_nanos(kTimeout.count(), GPR_TIMESPAN)));
@@ -394,7 +396,7 @@ TEST_F(PeerLoopbackTest, PiecesAboveFourGibTravelOnAConnectionOfTheirOwn) {
   ASSERT_TRUE(response.has_value());
   EXPECT_EQ(Print(*response), Print(answer));
   for (const ChannelUse use : {ChannelUse::kControl, ChannelUse::kFetch, ChannelUse::kForward}) {
-    EXPECT_EQ(channels_.Get(NodeId(2), use)->GetState(false), GRPC_CHANNEL_IDLE);
+    EXPECT_EQ(ChannelOf(channels_.Find(NodeId(2), use))->GetState(false), GRPC_CHANNEL_IDLE);
   }
 }
 
