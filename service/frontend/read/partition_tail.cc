@@ -182,7 +182,7 @@ void PartitionTail::Wait() {
   const uint64_t ticket = watch_->Expect(reader_->WaitDeadline(), [self] {
     if (!self->MustEnd(/*checks_topic=*/false)) self->Step(Reader::WaitEnded{});
   });
-  shared_.feeds->Wait(number, call, [self, ticket](SharedRead& read) {
+  shared_.feeds->Wait(number, ticket, call, [self, ticket](SharedRead& read) {
     if (self->watch_->Claim(ticket)) self->OnRead(read);
   });
 }

@@ -63,14 +63,14 @@ void TailFeeds::Leave(PartitionId partition, uint64_t tail) {
 }
 
 void TailFeeds::Withdraw(uint64_t tail, Feed* feed) {
-  const std::shared_ptr<Group> group = feed->tails.at(tail).lock();
+  const std::shared_ptr<Group> group = feed->tails.at(tail).group.lock();
   if (group != nullptr && group->waiters.erase(tail) > 0 && group->waiters.empty()) {
     feed->groups.erase(group->question);
   }
 }
 
 // A tail stays in its group while it sends a heartbeat, so that the shard needs no new call.
-void TailFeeds::Wait(uint64_t tail, const shard::ReadCall& call, Done done) {
+void TailFeeds::Wait(uint64_t tail, uint64_t ticket, const shard::ReadCall& call, Done done) {
   const Question question{call.from, call.continues, call.position, call.seen->Version()};
   std::weak_ptr<Group> added;
   {
@@ -79,10 +79,13 @@ void TailFeeds::Wait(uint64_t tail, const shard::ReadCall& call, Done done) {
     // The tail has ended on another thread.
     if (found == feeds_.end() || found->second.tails.count(tail) == 0) return;
     Feed& feed = found->second;
+    LastWait& last = feed.tails[tail];
+    // The deadline of this wait has passed on another thread, which has begun the next one.
+    if (ticket < last.ticket) return;
     std::shared_ptr<Group>& group = feed.groups[question];
     if (group == nullptr) added = group = std::make_shared<Group>(Group{question, call});
-    if (feed.tails[tail].lock() != group) Withdraw(tail, &feed);
-    feed.tails[tail] = group;
+    if (last.group.lock() != group) Withdraw(tail, &feed);
+    last = {ticket, group};
     group->waiters[tail] = std::move(done);
     if (added.expired()) return;
     if (const MonoTime now = parts_.clock.Now(); now < feed.paused_until) {

@@ -52,10 +52,11 @@ class TailFeeds : public std::enable_shared_from_this<TailFeeds> {
   uint64_t Join(PartitionId partition);
   void Leave(PartitionId partition, uint64_t tail);
 
-  // Replaces the tail's last wait. `call` has `seen`, and no `done`. The error of the answer is
-  // kThrottled if the shard takes no calls, and kRequestTimedOut if it is stuck or if this node no
-  // longer serves clients. Records are given on a thread of the workers.
-  void Wait(uint64_t tail, const shard::ReadCall& call, Done done);
+  // Replaces the tail's last wait, unless that has a higher `ticket`. `call` has `seen`, and no
+  // `done`. The error of the answer is kThrottled if the shard takes no calls, and kRequestTimedOut
+  // if it is stuck or if this node no longer serves clients. Records are given on a thread of the
+  // workers.
+  void Wait(uint64_t tail, uint64_t ticket, const shard::ReadCall& call, Done done);
 
  private:
   // The fields of a call that decide its answer, except for the size.
@@ -68,8 +69,12 @@ class TailFeeds : public std::enable_shared_from_this<TailFeeds> {
     // By tail. Empty after the answer.
     std::map<uint64_t, Done> waiters = {};
   };
+  struct LastWait {
+    uint64_t ticket = 0;
+    std::weak_ptr<Group> group;
+  };
   struct Feed {
-    std::map<uint64_t, std::weak_ptr<Group>> tails;
+    std::map<uint64_t, LastWait> tails;
     std::map<Question, std::shared_ptr<Group>> groups;
     MonoTime paused_until = MonoTime::min();
   };
