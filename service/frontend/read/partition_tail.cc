@@ -44,14 +44,14 @@ PartitionTail::PartitionTail(ReadParts& shared, v1::TailRequest request, CallOpt
 }
 
 void PartitionTail::Open() {
-  std::optional<CallError> error;
-  const std::optional<TailStart> start = CheckTail(request_, &error);
+  TailStart start;
+  std::optional<CallError> error = CheckTail(request_, &start);
   if (!error.has_value() && !parts_.memory.Take(MemoryUse::kRecords, 1)) {
     error = NoMemoryForReaders();
   }
   if (error.has_value()) return outlet_->End(error->ToGrpc());
   options_.deadline = LongestWait(parts_, options_);
-  LocateReader(parts_, options_, request_.topic(), *start,
+  LocateReader(parts_, options_, request_.topic(), start,
                [self = shared_from_this()](const grpc::Status& status, const TailStart& located) {
                  status.ok() ? self->Begin(located) : self->outlet_->End(status);
                });
@@ -253,16 +253,15 @@ void PartitionTail::OnRelayEnded(const grpc::Status& status) {
   // The relay has asked for its own interval, and a node with an older program drops `as_text`.
   rest->set_as_text(request_.as_text());
   EncodeDuration(reader_->plan().start().progress_interval, rest->mutable_progress_interval());
-  std::optional<CallError> error;
-  std::optional<TailStart> start = CheckTail(*rest, &error);
-  if (!start.has_value()) return outlet_->End(status);
+  TailStart start;
+  if (CheckTail(*rest, &start).has_value()) return outlet_->End(status);
   {
     MutexLock lock(&mutex_);
     relay_.reset();
   }
   request_ = *std::move(rest);
-  start->partition = partition_;
-  Begin(*start);
+  start.partition = partition_;
+  Begin(start);
 }
 
 void PartitionTail::OnSent() {

@@ -46,12 +46,10 @@ std::optional<CallError> CheckRead(const v1::ReadRequest& request, TailStart* st
   tail.set_last_epoch(request.last_epoch());
   tail.set_as_text(request.as_text());
   tail.set_linearizable(request.linearizable());
-  std::optional<CallError> error;
-  *start = CheckTail(tail, &error).value_or(TailStart{});
   if (request.has_max_records()) start->records_max = request.max_records();
   start->page.emplace();
   if (request.has_max_bytes()) start->page->bytes_max = static_cast<size_t>(request.max_bytes());
-  return error;
+  return CheckTail(tail, start);
 }
 
 // Turns the messages of one attempt on this node into a page.

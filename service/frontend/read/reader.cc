@@ -11,6 +11,7 @@
 #include "service/frontend/read/text_records.h"
 #include "service/frontend/routing/start_error.h"
 #include "service/rpc/call_deadline.h"
+#include "service/rpc/messages.h"
 
 namespace quorum::transport {
 namespace {
@@ -22,6 +23,44 @@ Action EndWith(const CallError& error) { return {Action::kEnd, nullptr, error.To
 Action LeaveWith(const CallError& error) { return {Action::kLeave, nullptr, error.ToGrpc()}; }
 
 CallError TooManyReads() { return Throttled("this node has too many reads to do"); }
+
+// The error for a read whose replica has refused `position`; absent if it has not.
+std::optional<CallError> PositionError(const shard::ReadResult& read,
+                                       const OffsetAndEpoch& position) {
+  if (read.fate == shard::PositionFate::kUndecided) {
+    return CallError(v1::ERROR_REASON_REPLICA_BEHIND,
+                     "this node's replica cannot tell yet whether the log has the records of "
+                     "`last_epoch`: ask again later, or ask another node")
+        .WithRetryAfter(std::chrono::milliseconds(100));
+  }
+  if (read.fate != shard::PositionFate::kLost) return std::nullopt;
+  return CallError(
+             v1::ERROR_REASON_RECORDS_LOST,
+             absl::StrCat("a recovery from a lost majority has given up records that this reader "
+                          "has seen below offset ",
+                          position.offset.value(), ": discard its state, and read the log again"))
+      .With("offset", position.offset.value())
+      .With("last_epoch", position.epoch.value());
+}
+
+CallError ReplicaFailed() {
+  return CallError(v1::ERROR_REASON_STORAGE_FAILED,
+                   "this node cannot serve its replica of the partition");
+}
+
+// For a replica that loads a snapshot, is being refilled, or lacks its image.
+CallError ReplicaLoading() {
+  return CallError(v1::ERROR_REASON_REPLICA_BEHIND,
+                   "this node's replica of the partition is loading a snapshot: ask again later, "
+                   "or ask another node")
+      .WithRetryAfter(std::chrono::milliseconds(100));
+}
+
+CallError ReplicaOutside() {
+  return CallError(v1::ERROR_REASON_REPLICA_BEHIND,
+                   "this node's replica is joining or leaving the partition: ask another node")
+      .WithRetryAfter(std::chrono::milliseconds(100));
+}
 
 // Returns null if the records cannot be turned into text.
 std::shared_ptr<const TailMessage> RecordsMessage(const grpc::ByteBuffer& records, bool as_text,
@@ -301,7 +340,7 @@ Action Reader::SendProgress(std::optional<v1::ErrorReason> hold) {
 Action Reader::SendWithPosition(v1::TailResponse message) {
   message.set_resume_token(plan_.ResumeToken());
   if (plan_.last_epoch() > Epoch(0)) message.set_last_epoch(plan_.last_epoch().value());
-  return Send(std::make_shared<TailMessage>(memory_, EncodeTailMessage(message)));
+  return Send(std::make_shared<TailMessage>(memory_, Serialized(message)));
 }
 
 Action Reader::SendRecords(std::shared_ptr<const TailMessage> message) {

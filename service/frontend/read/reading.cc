@@ -102,44 +102,8 @@ void LocateReader(ClientParts& parts, const CallOptions& options, const std::str
   ResolveTopic(parts, options, topic, start.topic_id, std::move(locate));
 }
 
-std::optional<CallError> PositionError(const shard::ReadResult& read,
-                                       const OffsetAndEpoch& position) {
-  if (read.fate == shard::PositionFate::kUndecided) {
-    return CallError(v1::ERROR_REASON_REPLICA_BEHIND,
-                     "this node's replica cannot tell yet whether the log has the records of "
-                     "`last_epoch`: ask again later, or ask another node")
-        .WithRetryAfter(std::chrono::milliseconds(100));
-  }
-  if (read.fate != shard::PositionFate::kLost) return std::nullopt;
-  return CallError(
-             v1::ERROR_REASON_RECORDS_LOST,
-             absl::StrCat("a recovery from a lost majority has given up records that this reader "
-                          "has seen below offset ",
-                          position.offset.value(), ": discard its state, and read the log again"))
-      .With("offset", position.offset.value())
-      .With("last_epoch", position.epoch.value());
-}
-
 CallError NoMemoryForReaders() {
   return Throttled("slow readers use all memory for records: try again later");
-}
-
-CallError ReplicaFailed() {
-  return CallError(v1::ERROR_REASON_STORAGE_FAILED,
-                   "this node cannot serve its replica of the partition");
-}
-
-CallError ReplicaLoading() {
-  return CallError(v1::ERROR_REASON_REPLICA_BEHIND,
-                   "this node's replica of the partition is loading a snapshot: ask again later, "
-                   "or ask another node")
-      .WithRetryAfter(std::chrono::milliseconds(100));
-}
-
-CallError ReplicaOutside() {
-  return CallError(v1::ERROR_REASON_REPLICA_BEHIND,
-                   "this node's replica is joining or leaving the partition: ask another node")
-      .WithRetryAfter(std::chrono::milliseconds(100));
 }
 
 CallError Unreadable(Offset offset) {

@@ -48,16 +48,7 @@ google::rpc::ErrorInfo StallInfo(shard::Stall stall);
 CallError StallError(shard::Stall stall);
 bool IsStallError(const google::rpc::Status& status);
 
-// The error for a read whose replica has refused `position`; absent if it has not.
-std::optional<CallError> PositionError(const shard::ReadResult& read,
-                                       const OffsetAndEpoch& position);
-
 CallError NoMemoryForReaders();
-CallError ReplicaFailed();
-// For a replica that loads a snapshot, is being refilled, or lacks its image.
-CallError ReplicaLoading();
-// For a replica of which IsOutsider is true.
-CallError ReplicaOutside();
 // These two are final, because all replicas hold the same bytes.
 CallError Unreadable(Offset offset);
 CallError UnreadableImage();

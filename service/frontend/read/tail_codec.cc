@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "service/base/check.h"
+#include "service/rpc/messages.h"
 #include "service/rpc/wire_rope.h"
 
 namespace quorum::transport {
@@ -46,7 +47,7 @@ grpc::ByteBuffer EncodeImagePage(ImagePage page, std::string resume_token) {
   rest.set_resume_token(std::move(resume_token));
   if (page.piece.has_value()) {
     rest.mutable_snapshot_piece()->set_data(*std::move(page.piece));
-    return EncodeTailMessage(rest);
+    return Serialized(rest);
   }
   size_t size = 0;
   for (const std::string& batch : page.batches) size += DelimitedSize(batch.size());
@@ -57,12 +58,6 @@ grpc::ByteBuffer EncodeImagePage(ImagePage page, std::string resume_token) {
     rope.AddBytes(batch);
   }
   rope.AddBytes(rest.SerializeAsString());
-  return rope.Finish();
-}
-
-grpc::ByteBuffer EncodeTailMessage(const v1::TailResponse& message) {
-  WireRope rope;
-  rope.AddBytes(message.SerializeAsString());
   return rope.Finish();
 }
 

@@ -21,7 +21,6 @@ namespace quorum::transport {
 grpc::ByteBuffer EncodeTailRecords(const TailRecords& records,
                                    std::optional<Offset> high_watermark);
 grpc::ByteBuffer EncodeImagePage(ImagePage page, std::string resume_token);
-grpc::ByteBuffer EncodeTailMessage(const v1::TailResponse& message);
 
 std::string FlatBytes(const grpc::ByteBuffer& message);
 // Parses an encoded v1::TailResponse without its batches, text records or snapshot data. The result

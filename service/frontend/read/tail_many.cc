@@ -88,13 +88,6 @@ class ManyTails final : public Reactor, public std::enable_shared_from_this<Many
   void GoOn();
   void Finish(const grpc::Status& status);
 
-  // The functions of TailOutlet.
-  void Send(const SlotPtr& slot, std::shared_ptr<const TailMessage> message);
-  void End(const SlotPtr& slot, const grpc::Status& status);
-  void AwaitTurn(const Slot& slot, size_t bytes, const std::function<void()>& work);
-  void GiveUpTurn(const Slot& slot);
-  bool TakesRecords(const Slot& slot);
-
   void Queue(Entry entry) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void QueueEnd(const SlotPtr& slot, const grpc::Status& status)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -137,15 +130,42 @@ class ManyTails::Slot final : public TailOutlet, public std::enable_shared_from_
       : number(its_number), stream_(std::move(stream)) {}
 
   void Send(std::shared_ptr<const TailMessage> message) override {
-    stream_->Send(shared_from_this(), std::move(message));
+    MutexLock lock(&stream_->mutex_);
+    if (HasEnded()) return;
+    const size_t bytes = message->bytes.Length();
+    if (bytes > kOpenTailBytes && stream_->turns_.queued() >= kQueuedBytesMax &&
+        !stream_->turns_.HasTurn(number)) {
+      return stream_->QueueEnd(shared_from_this(),
+                               Throttled("the reader is too slow for the partitions that this node "
+                                         "relays: add the tail again at its last position")
+                                   .ToGrpc());
+    }
+    stream_->Queue({shared_from_this(), std::move(message), {}, kEntryHeadBytes + bytes});
   }
-  void End(const grpc::Status& status) override { stream_->End(shared_from_this(), status); }
+  void End(const grpc::Status& status) override {
+    MutexLock lock(&stream_->mutex_);
+    if (!HasEnded()) stream_->QueueEnd(shared_from_this(), status);
+  }
   bool HasEnded() override { return ended.load(); }
-  void AwaitTurn(const std::function<void()>& read) override {
-    stream_->AwaitTurn(*this, kManyMessageBytesMax, read);
+  void AwaitTurn(const std::function<void()>& read) override { Ask(kManyMessageBytesMax, read); }
+  void Ask(size_t bytes, const std::function<void()>& work) {
+    MutexLock lock(&stream_->mutex_);
+    if (HasEnded()) return;
+    stream_->turns_.Ask(number, bytes, [self = shared_from_this(), work] {
+      if (!self->HasEnded()) work();
+    });
+    stream_->GiveTurns();
   }
-  void GiveUpTurn() override { stream_->GiveUpTurn(*this); }
-  bool TakesRecords() override { return stream_->TakesRecords(*this); }
+  void GiveUpTurn() override {
+    MutexLock lock(&stream_->mutex_);
+    if (HasEnded()) return;
+    stream_->turns_.GiveUp(number);
+    stream_->GiveTurns();
+  }
+  bool TakesRecords() override {
+    MutexLock lock(&stream_->mutex_);
+    return stream_->turns_.TakesRecordsOf(number);
+  }
 
   const TailTurns::Tail number;
   // The fields that each entry of the tail has. Constant once the tail is open.
@@ -224,7 +244,7 @@ std::optional<CallError> ManyTails::Add(v1::TailManyRequest::Add* add) {
     // A refusal takes memory too, until the client reads it. So it must not go on without a limit.
     const size_t share = parts_.memory.ShareOf(MemoryUse::kRecords);
     if (parts_.memory.Held(MemoryUse::kRecords) > share + share / 4) return NoMemoryForReaders();
-    End(slot, refusal->ToGrpc());
+    slot->End(refusal->ToGrpc());
     return std::nullopt;
   }
   if (!request.has_progress_interval()) {
@@ -233,7 +253,7 @@ std::optional<CallError> ManyTails::Add(v1::TailManyRequest::Add* add) {
   slot->tail = std::make_shared<PartitionTail>(shared_, std::move(request), options, slot);
   by_topic_[slot->head.topic()].emplace(slot->number, slot);
   ++parts_.many_tails;
-  AwaitTurn(*slot, kOpeningBytes, [tail = slot->tail] { tail->Open(); });
+  slot->Ask(kOpeningBytes, [tail = slot->tail] { tail->Open(); });
   return std::nullopt;
 }
 
@@ -304,7 +324,7 @@ void ManyTails::EndDeniedTails() {
     if (!denial.has_value()) continue;
     const grpc::Status status = denial->ToGrpc();
     for (const auto& [number, slot] : slots) {
-      End(slot, status);
+      slot->End(status);
       denied.push_back(slot);
     }
   }
@@ -361,45 +381,6 @@ void ManyTails::Finish(const grpc::Status& status) {
     Close(*slot);
   }
   server_call().Finish(status);
-}
-
-void ManyTails::Send(const SlotPtr& slot, std::shared_ptr<const TailMessage> message) {
-  MutexLock lock(&mutex_);
-  if (slot->HasEnded()) return;
-  const size_t bytes = message->bytes.Length();
-  if (bytes > kOpenTailBytes && turns_.queued() >= kQueuedBytesMax &&
-      !turns_.HasTurn(slot->number)) {
-    return QueueEnd(slot, Throttled("the reader is too slow for the partitions that this node "
-                                    "relays: add the tail again at its last position")
-                              .ToGrpc());
-  }
-  Queue({slot, std::move(message), {}, kEntryHeadBytes + bytes});
-}
-
-void ManyTails::End(const SlotPtr& slot, const grpc::Status& status) {
-  MutexLock lock(&mutex_);
-  if (!slot->HasEnded()) QueueEnd(slot, status);
-}
-
-void ManyTails::AwaitTurn(const Slot& slot, size_t bytes, const std::function<void()>& work) {
-  MutexLock lock(&mutex_);
-  if (slot.ended.load()) return;
-  turns_.Ask(slot.number, bytes, [asker = slot.shared_from_this(), work] {
-    if (!asker->ended.load()) work();
-  });
-  GiveTurns();
-}
-
-void ManyTails::GiveUpTurn(const Slot& slot) {
-  MutexLock lock(&mutex_);
-  if (slot.ended.load()) return;
-  turns_.GiveUp(slot.number);
-  GiveTurns();
-}
-
-bool ManyTails::TakesRecords(const Slot& slot) {
-  MutexLock lock(&mutex_);
-  return turns_.TakesRecordsOf(slot.number);
 }
 
 void ManyTails::QueueEnd(const SlotPtr& slot, const grpc::Status& status) {

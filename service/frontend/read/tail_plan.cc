@@ -74,53 +74,44 @@ std::optional<CallError> CheckEnd(const v1::TailRequest& request) {
 
 }  // namespace
 
-std::optional<TailStart> CheckTail(const v1::TailRequest& request,
-                                   std::optional<CallError>* error) {
-  if (request.topic().empty()) {
-    *error = InvalidField("topic", "is required");
-  } else if (!request.has_partition()) {
-    *error = InvalidField("partition", "is required, also when it is 0");
-  } else {
-    *error = CheckStart(request);
-    if (!error->has_value()) *error = CheckLastEpoch(request);
-    if (!error->has_value()) *error = CheckEnd(request);
+std::optional<CallError> CheckTail(const v1::TailRequest& request, TailStart* start) {
+  if (request.topic().empty()) return InvalidField("topic", "is required");
+  if (!request.has_partition()) return InvalidField("partition", "is required, also when it is 0");
+  for (const auto check : {CheckStart, CheckLastEpoch, CheckEnd}) {
+    if (auto error = check(request)) return error;
   }
-  TailStart start;
-  if (!error->has_value() && request.has_progress_interval()) {
-    const std::optional<Duration> interval = DecodeDuration(request.progress_interval());
-    if (!interval.has_value() || *interval < kProgressIntervalMin) {
-      *error = InvalidField("progress_interval", "must be at least 0.1s");
-    } else {
-      start.progress_interval = *interval;
+  if (request.has_progress_interval()) {
+    start->progress_interval = DecodeDuration(request.progress_interval()).value_or(Duration(0));
+    if (start->progress_interval < kProgressIntervalMin) {
+      return InvalidField("progress_interval", "must be at least 0.1s");
     }
   }
-  if (error->has_value()) return std::nullopt;
   if (request.has_offset()) {
-    start.from = TailStart::From::kOffset;
-    start.offset = Offset(request.offset());
+    start->from = TailStart::From::kOffset;
+    start->offset = Offset(request.offset());
   } else if (request.has_latest()) {
-    start.from = TailStart::From::kLatest;
+    start->from = TailStart::From::kLatest;
   } else if (request.has_timestamp_ms()) {
-    start.from = TailStart::From::kTime;
-    start.timestamp_ms = request.timestamp_ms();
+    start->from = TailStart::From::kTime;
+    start->timestamp_ms = request.timestamp_ms();
   } else if (request.has_resume_token()) {
-    start.from = TailStart::From::kToken;
-    start.place = *DecodeResumeToken(request.resume_token());
-    start.topic_id = start.place.partition.topic;
+    start->from = TailStart::From::kToken;
+    start->place = *DecodeResumeToken(request.resume_token());
+    start->topic_id = start->place.partition.topic;
   }
-  if (request.has_topic_id()) start.topic_id = TopicId(request.topic_id());
-  start.last_epoch = Epoch(request.last_epoch());
-  start.min_offset = Offset(request.min_offset());
-  start.partition.index = request.partition();
-  start.as_text = request.as_text();
-  start.linearizable = request.linearizable();
-  start.stale_ok = request.stale_ok();
-  start.no_forward = request.no_forward();
-  start.forwarded = request.has_forwarded_by();
-  if (request.has_max_records()) start.records_max = request.max_records();
-  start.until_high_watermark = request.has_until_high_watermark();
-  if (request.has_end_offset()) start.end = Offset(request.end_offset());
-  return start;
+  if (request.has_topic_id()) start->topic_id = TopicId(request.topic_id());
+  start->last_epoch = Epoch(request.last_epoch());
+  start->min_offset = Offset(request.min_offset());
+  start->partition.index = request.partition();
+  start->as_text = request.as_text();
+  start->linearizable = request.linearizable();
+  start->stale_ok = request.stale_ok();
+  start->no_forward = request.no_forward();
+  start->forwarded = request.has_forwarded_by();
+  if (request.has_max_records()) start->records_max = request.max_records();
+  start->until_high_watermark = request.has_until_high_watermark();
+  if (request.has_end_offset()) start->end = Offset(request.end_offset());
+  return std::nullopt;
 }
 
 Offset CommittedEnd(const shard::ReplicaStatus& replica) {

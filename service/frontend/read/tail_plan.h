@@ -74,8 +74,8 @@ struct TailStart {
 // The end of the records that the replica knows to be committed.
 Offset CommittedEnd(const shard::ReplicaStatus& replica);
 
-// Checks a request. If a field is missing or out of range, sets `error` and returns nothing.
-std::optional<TailStart> CheckTail(const v1::TailRequest& request, std::optional<CallError>* error);
+// Fills `start`, or returns the error for a field that is missing or out of range.
+std::optional<CallError> CheckTail(const v1::TailRequest& request, TailStart* start);
 
 // A batch for the client: either the whole batch as it is stored, or a part of its records.
 struct TailBatch {

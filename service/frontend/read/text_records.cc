@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "service/base/text/shown.h"
-#include "service/frontend/read/tail_codec.h"
+#include "service/rpc/messages.h"
 
 namespace quorum::transport {
 namespace {
@@ -48,7 +48,7 @@ std::optional<grpc::ByteBuffer> TailMessageAsText(grpc::ByteBuffer message) {
   if (!grpc::SerializationTraits<v1::TailResponse>::Deserialize(&message, &parsed).ok()) {
     return std::nullopt;
   }
-  if (!parsed.has_records()) return EncodeTailMessage(parsed);
+  if (!parsed.has_records()) return Serialized(parsed);
   v1::TailResponse::Records& records = *parsed.mutable_records();
   v1::TailResponse answer;
   answer.set_resume_token(parsed.resume_token());
@@ -61,7 +61,7 @@ std::optional<grpc::ByteBuffer> TailMessageAsText(grpc::ByteBuffer message) {
   }
   if (records.has_next_offset()) texts.set_next_offset(records.next_offset());
   if (records.has_high_watermark()) texts.set_high_watermark(records.high_watermark());
-  return EncodeTailMessage(answer);
+  return Serialized(answer);
 }
 
 }  // namespace quorum::transport

@@ -124,10 +124,9 @@ TEST(TailPlanTest, ARelayedStreamEndsAtTheSameOffset) {
   request.set_partition(0);
   request.set_until_high_watermark(true);
   plan.Resume(&request);
-  std::optional<CallError> error;
-  const std::optional<TailStart> resumed = CheckTail(request, &error);
-  ASSERT_TRUE(resumed.has_value());
-  TailPlan other(*resumed);
+  TailStart resumed;
+  ASSERT_FALSE(CheckTail(request, &resumed).has_value());
+  TailPlan other(resumed);
   ASSERT_TRUE(other.Begin(Standing(0, 5))) << "it knows a lower watermark";
   EXPECT_EQ(OffsetsOf(other.Take(Read({MakeRecords(3, 2)}, 5))), (std::vector<int64_t>{3, 4}));
   EXPECT_FALSE(other.ended());
@@ -265,13 +264,12 @@ TEST(TailPlanTest, AMalformedRequestIsRefused) {
   sound.set_topic("t");
   sound.set_partition(0);
   sound.set_earliest(true);
-  std::optional<CallError> error;
-  ASSERT_TRUE(CheckTail(sound, &error).has_value());
+  TailStart start;
+  ASSERT_FALSE(CheckTail(sound, &start).has_value());
   for (const Malformed& malformed : cases) {
     v1::TailRequest request = sound;
     malformed.spoil(&request);
-    error.reset();
-    EXPECT_FALSE(CheckTail(request, &error).has_value()) << malformed.what;
+    const std::optional<CallError> error = CheckTail(request, &start);
     ASSERT_TRUE(error.has_value()) << malformed.what;
     EXPECT_EQ(error->reason(), v1::ERROR_REASON_INVALID_REQUEST);
   }
