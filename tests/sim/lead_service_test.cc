@@ -159,9 +159,12 @@ TEST_F(LeadServiceTest, ALeaderThatResignsWithinItsEpochEndsAllStreams) {
   const Watcher& watcher = Watch(*home_);
   const Epoch epoch = home_->Find(first_)->election().epoch;
   for (const NodeId other : {NodeId(1), NodeId(2), NodeId(3)}) {
-    if (other != home_->id()) cluster_.world().network.Cut(other, home_->id());
+    if (other == home_->id()) continue;
+    cluster_.world().network.Cut(other, home_->id());
+    cluster_.world().network.Cut(home_->id(), other);
   }
-  cluster_.RunFor(seconds(10));
+  while (home_->Find(first_)->role() == raft::RoleKind::kLeader) cluster_.RunFor(milliseconds(1));
+  cluster_.RunFor(milliseconds(20));
   EXPECT_EQ(home_->Find(first_)->election().epoch, epoch);
   EXPECT_EQ(member.Reason(), "LEADER_NOT_AVAILABLE");
   EXPECT_EQ(watcher.Reason(), "LEADER_NOT_AVAILABLE");
@@ -177,6 +180,14 @@ TEST_F(LeadServiceTest, ADeposedCoordinatorWhoseDiskIsStuckExtendsNoLease) {
   cluster_.RunFor(seconds(70));
   EXPECT_TRUE(member.got.empty());
   EXPECT_EQ(member.Reason(), "LEADER_NOT_AVAILABLE");
+}
+
+TEST_F(LeadServiceTest, ADeposedCoordinatorWhoseDiskIsStuckEndsItsWatchers) {
+  const Watcher& watcher = Watch(*home_);
+  home_->SetDiskStuck(true);
+  home_->Pause(seconds(10));
+  cluster_.RunFor(seconds(20));
+  EXPECT_EQ(watcher.Reason(), "LEADER_NOT_AVAILABLE");
 }
 
 TEST_F(LeadServiceTest, ARelayLeavesACoordinatorThatHangs) {

@@ -22,6 +22,9 @@ namespace {
 
 // A message for watchers names all partitions, so the changes of this time share one.
 constexpr Duration kPublishPause = std::chrono::milliseconds(50);
+// The shard reports a new epoch only after an fsync. If the disk is stuck, only the hints tell of
+// it, and the streams end within this time.
+constexpr Duration kHintCheckPause = std::chrono::seconds(2);
 
 lead::Settings SettingsOf(const LeadSettings& settings) {
   return {std::chrono::milliseconds(settings.timeout_ms),
@@ -108,7 +111,7 @@ void LeadDriver::Step(lead::Event event) {
     }
   }
   if (coordinator_->version() != version) publish_at_ = std::min(publish_at_, now + kPublishPause);
-  alarm_.SetBy(std::min(coordinator_->wake_at(), publish_at_), weak_from_this());
+  SetAlarm();
 }
 
 void LeadDriver::Do(const lead::Send& send) {
@@ -128,39 +131,41 @@ void LeadDriver::Do(const lead::EndStream& end) {
 }
 
 void LeadDriver::Do(const lead::ProveLeadership& prove) {
-  const auto ended = Posting(&LeadDriver::OnRoundEnded);
+  const auto ended = Posting(&LeadDriver::Step);
   const auto done = [ended, epoch = epoch_,
                      round = prove.round](const shard::PartitionDescription& own) {
-    ended({round, LeadsIn(own, epoch)});
+    ended(lead::RoundEnded{round, LeadsIn(own, epoch)});
   };
   const PartitionId first{topic_.id, 0};
   const shard::DescribeCall call{first, done, /*linearizable=*/true, prove.deadline};
-  if (!parts_.shards.ForPartition(first).Post(call)) ended({prove.round, false});
-}
-
-void LeadDriver::OnRoundEnded(lead::RoundEnded ended) {
-  // The shard reports a new epoch only after an fsync, which a stuck disk never ends.
-  if (!ended.proved && parts_.hints.Find({topic_.id, 0}).epoch > epoch_) return Resign();
-  Step(ended);
+  if (!parts_.shards.ForPartition(first).Post(call)) ended(lead::RoundEnded{prove.round, false});
 }
 
 void LeadDriver::Do(const lead::BindingsCall& call) {
   const auto take = [step = Posting(&LeadDriver::Step), group = call.group,
                      number = call.call](const std::vector<BindingAnswer>& answers) {
     lead::BindingsReported reported{group, number, {}};
-    for (const BindingAnswer& one : answers)
+    for (const BindingAnswer& one : answers) {
       reported.entries.push_back({one.partition, one.report});
+    }
     step(std::move(reported));
   };
   ExchangeBindings(parts_, {topic_.name, topic_.id, call.group, call.entries, call.deadline}, take);
 }
 
+void LeadDriver::SetAlarm() {
+  const bool has_streams = !members_.empty() || !watched_.empty();
+  const MonoTime check_at = has_streams ? parts_.clock.Now() + kHintCheckPause : kNever;
+  alarm_.SetBy(std::min({coordinator_->wake_at(), publish_at_, check_at}), weak_from_this());
+}
+
 void LeadDriver::OnAlarm() {
   if (has_ended()) return;
+  if (parts_.hints.Find({topic_.id, 0}).epoch > epoch_) return Resign();
   const MonoTime now = parts_.clock.Now();
   if (now >= coordinator_->wake_at()) Step(lead::TimePassed{});
   if (now >= publish_at_) Publish();
-  alarm_.SetBy(std::min(coordinator_->wake_at(), publish_at_), weak_from_this());
+  SetAlarm();
 }
 
 v1::Owners LeadDriver::Describe(const std::string& group) const {
@@ -179,6 +184,7 @@ void LeadDriver::Watch(const std::string& group, const std::shared_ptr<ClientStr
                     if (streams.empty()) self->watched_.erase(group);
                   }});
   stream->Send(BufferWith(watched.shown));
+  SetAlarm();
 }
 
 void LeadDriver::Publish() {

@@ -97,7 +97,7 @@ class LeadDriver : public std::enable_shared_from_this<LeadDriver> {
   template <typename Value>
   std::function<void(Value)> Posting(void (LeadDriver::*handle)(Value));
   void OnStatus(shard::ReplicaStatus status);
-  void OnRoundEnded(lead::RoundEnded ended);
+  void SetAlarm();
   void OnAlarm();
   // Updates the metrics, and sends the owners to the watchers of each group that has changed.
   void Publish();
