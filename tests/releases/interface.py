@@ -130,7 +130,7 @@ def client_flags(programs: Programs, command: str = "quorumctl") -> list[str]:
     for names, kind in line.findall(options):
         facts += [f"{command} {name.strip()}" for name in names.split(",")]
         last = f"{command} {names.split(',')[-1].strip()}"
-        defaults = re.findall(r"=(\S+)", kind) + re.findall(r" \[(\S+)\]", kind)
+        defaults = re.findall(r"(?:TEXT|INT|[\]}])=(\S+)", kind) + re.findall(r" \[(\S+)\]", kind)
         facts += [f"{last} has the default {value}" for value in defaults]
         for choices in re.findall(r"\{(.*?)\}", kind):
             facts += [f"{last}={choice}" for choice in choices.split(",")]
