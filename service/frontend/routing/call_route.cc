@@ -22,12 +22,13 @@ CallRoute::Next CallRoute::Begin(std::optional<NodeId> leader, MonoTime now) {
 }
 
 CallRoute::Next CallRoute::After(AttemptResult result, std::optional<NodeId> leader, MonoTime now) {
+  const bool may_attempt = now < deadline_ && attempts_ < kAttemptsInARowMax;
   switch (result) {
     case AttemptResult::kDone:
     case AttemptResult::kRefused:
       return Next{Step::kAnswer, {}, {}};
     case AttemptResult::kUnknown:
-      if (Planted(Plant::kForwarderRepeatsUnknown) && now < deadline_) return Attempt(leader);
+      if (Planted(Plant::kForwarderRepeatsUnknown) && may_attempt) return Attempt(leader);
       // A call that may not be forwarded cannot be tried on another node.
       if (!rules_.may_repeat || !rules_.may_forward || !rules_.may_wait || now >= deadline_) {
         return Next{Step::kAnswer, {}, {}};
@@ -48,7 +49,7 @@ CallRoute::Next CallRoute::After(AttemptResult result, std::optional<NodeId> lea
   // The hint still names the node that has just said that it does not lead, so the hint is old.
   if (leader == target_) unreachable_ = target_;
   const bool redirected = leader.has_value() && leader != unreachable_;
-  if (redirected && now < deadline_ && attempts_ < kAttemptsInARowMax) return Attempt(leader);
+  if (redirected && may_attempt) return Attempt(leader);
   return Wait(now);
 }
 
