@@ -93,9 +93,11 @@ void LeadWorkload::Supervise() {
 }
 
 void LeadWorkload::Start(const Copy& copy, TopicId topic) {
+  // A double may be started just after the deletion of its topic.
+  const controller::Topic* known = world_.catalog.catalog().FindTopic(topic);
+  if (known == nullptr) return;
   oracle_.EndRest("a member starts");
-  const std::string& name = world_.catalog.catalog().FindTopic(topic)->name;
-  const LeadMember::Identity identity{topic, name, copy.group, copy.id, members_.size() + 1};
+  const LeadMember::Identity identity{topic, known->name, copy.group, copy.id, members_.size() + 1};
   LeadMember& member = members_.emplace_back(&around_, identity, prng_.Fork("member"));
   if (healed_at_.has_value()) member.Heal();
 }

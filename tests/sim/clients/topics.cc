@@ -31,7 +31,9 @@ topics::TopicConfig DrawTopicConfig(CleanupPolicy::Kind kind, const World& world
     // Only time makes such a topic fold.
     if (prng.Chance(500'000)) policy.segment_bytes = CleanupPolicy().segment_bytes;
   }
-  if (options.lead.members > 0) {
+  // A recovery may have given up the format level. Before one, the bootstrap sets it in time.
+  if (options.lead.members > 0 && (world.catalog.catalog().Allows(Feature::kLead) ||
+                                   !world.oracle.IsBeforeRecovery(kMetadataPartition, Epoch(1)))) {
     const lead::Settings& settings = options.lead.settings;
     constexpr std::chrono::milliseconds kMs(1);
     policy.lead = {static_cast<uint32_t>(settings.timeout / kMs),
