@@ -86,6 +86,8 @@ void CoordinatorOracle::On(Term& term, const lead::Join& join) {
   arrived_.insert(known.stream);
   world_.tracer.Note(term.node->id(), absl::StrCat("gets stream ", known.stream, " of ",
                                                    join.member, "/", join.instance));
+  // The member of such a join may be dead, and then stays for a timeout.
+  if (left_.count(known.stream) > 0) Disturb(Now());
   if (known.stream <= last_before_rest_) oracle_.EndRest("a join from before the rest arrives");
 }
 
@@ -204,6 +206,7 @@ bool CoordinatorOracle::IsAwaited(PartitionId partition, const GrantWish& wish) 
 }
 
 void CoordinatorOracle::OnLeft(lead::StreamId stream) {
+  left_.insert(stream);
   if (arrived_.count(stream) == 0) Disturb(Now());
 }
 

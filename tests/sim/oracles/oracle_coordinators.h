@@ -109,8 +109,9 @@ class CoordinatorOracle {
   std::list<Term> terms_;
   lead::StreamId last_stream_ = 0;
   lead::StreamId last_before_rest_ = 0;
-  // The streams that have reached a coordinator, and those that their members have closed.
+  // The streams that have reached a coordinator, and those that their members have left or closed.
   std::set<lead::StreamId> arrived_;
+  std::set<lead::StreamId> left_;
   std::set<lead::StreamId> closed_;
   WorldTime disturbed_at_ = WorldTime::zero();
 };
