@@ -1,12 +1,24 @@
 #include "service/transport/runtime/grpc_peers.h"
 
+#include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "service/transport/runtime/grpc_stream.h"
 #include "service/transport/runtime/principal_header.h"
 #include "service/transport/runtime/unary_client.h"
 
 namespace quorum::transport {
+namespace {
+
+bool IsNewestAddress(const AddressBook& book, NodeId node, const std::string& address) {
+  const std::vector<KnownAddress> newest = book.List();
+  return std::any_of(newest.begin(), newest.end(), [&](const KnownAddress& known) {
+    return known.key.id == node && known.address == address;
+  });
+}
+
+}  // namespace
 
 class GrpcPeers::Channel final : public PeerChannel {
  public:
@@ -42,6 +54,15 @@ class GrpcPeers::Channel final : public PeerChannel {
 
 std::shared_ptr<PeerChannel> GrpcPeers::Find(NodeId node, ChannelUse use) {
   std::shared_ptr<PeerRoute> route = channels_.Find(node, use);
+  // A failed call of a shard may have turned the book to an old address. Handlers send nothing
+  // without a connection, so no call of theirs fails there, and the shard may never call again.
+  AddressBook& book = channels_.addresses();
+  if (route != nullptr &&
+      route->channel->GetState(/*try_to_connect=*/false) == GRPC_CHANNEL_TRANSIENT_FAILURE &&
+      !IsNewestAddress(book, node, route->address)) {
+    book.Failed(node, route->address, book.Answers(node));
+    route = channels_.Find(node, use);
+  }
   return route == nullptr ? nullptr : std::make_shared<Channel>(*this, std::move(route));
 }
 

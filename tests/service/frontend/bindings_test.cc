@@ -4,6 +4,7 @@
 #include "service/frontend/lead/bindings.h"
 
 #include <gtest/gtest.h>
+#include <unistd.h>
 
 #include <atomic>
 #include <chrono>
@@ -13,12 +14,14 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <string>
 #include <utility>
 #include <variant>
 #include <vector>
 
 #include "service/base/log/control_record.h"
 #include "service/base/mutex.h"
+#include "service/base/net/socket.h"
 #include "service/rpc/call_error.h"
 #include "tests/service/frontend/client_node.h"
 
@@ -213,6 +216,20 @@ TEST_F(SilentLeaderTest, ACallIsNotExecutedByAnotherClusterWithTheSameId) {
   EXPECT_EQ(asked_two_.load(), 1);
   one_.Stop();
   two_.Stop();
+}
+
+TEST_F(SilentLeaderTest, ACallLeavesAnOldAddressThatRefusesConnections) {
+  // The socket is bound, and does not listen.
+  SocketAddress bound = ResolveHost("127.0.0.1").addresses.at(0);
+  const int socket = BindSocket(&bound);
+  ASSERT_GE(socket, 0);
+  const std::string old = "127.0.0.1:" + std::to_string(ntohs(bound.four.sin_port));
+  one_.addresses.Learn({KeyOf(2), Incarnation(8), old});
+  one_.addresses.Learn({KeyOf(2), Incarnation(9), two_.Address()});
+  one_.addresses.Failed(NodeId(2), two_.Address(), one_.addresses.Answers(NodeId(2)));
+  ASSERT_EQ(one_.addresses.Find(NodeId(2)), old);
+  EXPECT_EQ(Ask(), plain_);
+  close(socket);
 }
 
 TEST_F(SilentLeaderTest, AnyAnswerEndsTheSilence) {

@@ -37,7 +37,15 @@ class FrontendSeams final : public shard::ShardDirectory, public transport::Peer
 
   std::shared_ptr<transport::PeerChannel> Find(NodeId node,
                                                transport::ChannelUse /*use*/) override {
-    return calls_.Connect(parts_.self.self.id, &scheduler_, parts_.addresses, node);
+    transport::AddressBook& book = parts_.addresses;
+    const auto channel = calls_.Connect(parts_.self.self.id, &scheduler_, book, node);
+    if (channel == nullptr || channel->to() != NodeId(0)) return channel;
+    // Nobody listens there. Like GrpcPeers, leave the address unless it is the newest one.
+    for (const KnownAddress& newest : book.List()) {
+      if (newest.key.id != node || newest.address == channel->address()) continue;
+      book.Failed(node, channel->address(), book.Answers(node));
+    }
+    return calls_.Connect(parts_.self.self.id, &scheduler_, book, node);
   }
   std::shared_ptr<void> Hold() override { return closed_ ? nullptr : std::make_shared<int>(); }
 
