@@ -196,7 +196,7 @@ class StreamSearch final : public CoordinatorSearch {
       stream_->End(has_reason ? status : CoordinatorLost().ToGrpc());
     };
     const auto first = FirstMessage(std::move(forwarded));
-    const std::string path = PathOf<std::decay_t<decltype(first)>>();
+    const std::string& path = PathOf<std::decay_t<decltype(first)>>();
     RelayStream(drivers_->thread(), stream_,
                 channel->NewStream(path, PrincipalOf(options().caller.get())), Serialized(first),
                 on_end);

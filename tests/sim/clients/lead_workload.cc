@@ -42,7 +42,8 @@ LeadWorkload::LeadWorkload(World* world, const std::vector<std::unique_ptr<SimNo
 size_t LeadWorkload::pending() const {
   // Each node may coordinate. It has a subscription, a ReadIndex, and a question and a binding for
   // each group and partition. It may have given up an earlier one of each.
-  const auto places = static_cast<size_t>(options_.groups * world_.options.topics.partitions);
+  const size_t places =
+      static_cast<size_t>(options_.groups) * static_cast<size_t>(world_.options.topics.partitions);
   return calls_.size() + nodes_.size() * 2 * (2 + 2 * places);
 }
 
