@@ -331,16 +331,17 @@ void SimCluster::CheckLiveness() {
   if (lead_workload_ != nullptr) {
     // The workload has a tighter limit, which begins again whenever a call of a coordinator fails.
     // A lost binding may be awaited for 8 s.
-    return RunUntil(limit + 10 * options_.lead.settings.timeout + std::chrono::seconds(8),
-                    "members not at rest", [this]() -> std::string {
-                      // The members use the oldest topic. It may be lost, or a recovery may not
-                      // have found its partition 0.
-                      const auto oldest = catalog_.partitions().upper_bound(kMetadataPartition);
-                      if (oldest == catalog_.partitions().end() || oldest->first.index != 0)
-                        return "";
-                      return faults_->IsLost(oldest->first.topic) ? ""
-                                                                  : lead_workload_->WhatIsMissing();
-                    });
+    RunUntil(limit + 10 * options_.lead.settings.timeout + std::chrono::seconds(8),
+             "members not at rest", [this]() -> std::string {
+               // The members use the oldest topic. It may be lost, or a recovery may not
+               // have found its partition 0.
+               const auto oldest = catalog_.partitions().upper_bound(kMetadataPartition);
+               if (oldest == catalog_.partitions().end() || oldest->first.index != 0) return "";
+               return faults_->IsLost(oldest->first.topic) ? "" : lead_workload_->WhatIsMissing();
+             });
+    // A topic may have been lost meanwhile, and its deletion needs time too.
+    return RunUntil(limit + options_.topics.deadline_max, "topics not settled",
+                    [this] { return topics_->WhatIsMissing(); });
   }
   if (!failure_.over()) CheckIdle();
   if (!failure_.over() && prng_.Chance(200'000)) CheckIsolation();
