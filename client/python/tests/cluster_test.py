@@ -253,7 +253,14 @@ class CallsTest(WithCluster):
         table = self.client.table(self.topic, 0)
         state = table.state()
         self.client.delete_topic(self.topic)
-        self.client.create_topic(self.topic)
+        created = self.client.create_topic(self.topic).topic_id
+        # A node whose catalog has only the deletion answers UNKNOWN_TOPIC_OR_PARTITION.
+        for node in CLUSTER.addresses:
+            direct = self.connect(node, direct=True)
+            until(
+                "each node knows the new topic",
+                lambda at=direct: any(topic.topic_id == created for topic in at.list_topics()),
+            )
         for call in (
             lambda: producer.append(self.topic, "v", key="k"),
             lambda: self.client.tail(self.topic, 0, state.position),
