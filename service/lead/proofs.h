@@ -1,5 +1,5 @@
 // Proofs: the read rounds by which a coordinator shows that it still is one
-// (docs/internals/lead.md, "Read rounds"). All groups of a topic share them.
+// (docs/internals/lead.md, "ReadIndex"). All groups of a topic share them.
 //
 // Thread: plain values.
 

@@ -1,4 +1,4 @@
-# The alarms of Quorum, as a rules file of Prometheus (docs/operations/monitoring.md, "Alarms").
+# The alerts of Quorum, as a rules file of Prometheus (docs/operations/monitoring.md, "Alerts").
 # The name of the scrape job must contain "quorum". The chart replaces that selector by its own job.
 groups:
   - name: quorum-nodes

@@ -1,8 +1,8 @@
 // Catalog: the nodes, topics and partitions of the cluster and the assignment of replicas, as the
 // committed records of `__metadata` describe them. The catalog holds the intended state; the actual
 // voters of a partition are in that partition's own log (docs/internals/architecture.md, "The
-// catalog"). A Catalog is a pure function of the records below `position`, so all nodes that have
-// read equally far hold the same one.
+// metadata log"). A Catalog is a pure function of the records below `position`, so all nodes that
+// have read equally far hold the same one.
 //
 // Guarantees:
 //   1. topic ids and producer ids are never reused: next_topic_id and next_producer_id are above

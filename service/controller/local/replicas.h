@@ -1,5 +1,5 @@
 // Creates and deletes the replicas of this node as the catalog demands
-// (docs/internals/architecture.md, "The catalog"). A replica that starts with the wrong voters
+// (docs/internals/architecture.md, "The metadata log"). A replica that starts with the wrong voters
 // could elect a leader without the committed records, and a replica that is deleted too early loses
 // data. So there are five rules:
 //

@@ -7,7 +7,7 @@
 //
 // Unlike in a shell, a value may contain blanks without quotes, and nothing is expanded.
 //
-// Releases up to 13b958d took all of a line after its first '=' as the value, also a comment. Some
+// Releases up to 0.1.0 took all of a line after its first '=' as the value, also a comment. Some
 // nodes have such a value on their disk, so the parser returns that reading too.
 //
 // Thread: a pure function of the bytes. It does not know which flags exist.

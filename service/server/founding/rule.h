@@ -1,5 +1,5 @@
 // The founding rule: what a founder with a blank data directory does next
-// (docs/operations/founding.md).
+// (docs/operations/bootstrap.md).
 //
 // A blank directory may be the first of a new cluster, or the replacement of a lost one. A second
 // founding would begin an empty history under the old name. So the founder needs proof that there

@@ -1,5 +1,5 @@
 // Asks a node whether it has met its cluster. The answer stands on the page /metrics, because
-// nodes of release 13b958d have it there too.
+// nodes of release 0.1.0 have it there too.
 //
 // Thread: any. AskWitness blocks.
 

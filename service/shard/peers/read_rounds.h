@@ -1,5 +1,5 @@
 // Read rounds: the proof that a replica still led when it was asked (docs/internals/protocol.md,
-// "Read rounds").
+// "ReadIndex").
 //
 // The problem: a leader that was replaced may not know it yet, for example because its process
 // slept. Its statements about the log, such as "this batch does not follow", may then be wrong. Its

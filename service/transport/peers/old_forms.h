@@ -1,11 +1,11 @@
-// Translates between the named subjects of messages and the forms of commit 13b958d, which tells
+// Translates between the named subjects of messages and the forms of version 0.1.0, which tells
 // the meanings of a message apart by its empty fields. Only this file knows the old fields.
 //
 // A sender does not know the version of its peer, so it sends both forms. A receiver reads the old
 // form only if the message names no subject.
 //
 // Two messages need nothing from a sender. A Vote with `start_question` has no entries, which is
-// its old form. A Fetch or FetchSnapshot with `reading_node` is an anonymous one for 13b958d.
+// its old form. A Fetch or FetchSnapshot with `reading_node` is an anonymous one for 0.1.0.
 //
 // Thread: pure functions.
 

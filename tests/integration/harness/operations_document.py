@@ -19,7 +19,7 @@ import generated_stubs
 
 FOLDER = os.path.join(generated_stubs.ROOT, "docs", "operations")
 # The sections that make a running cluster of three nodes.
-SETUP = ["Found a cluster", "Start"]
+SETUP = ["Bootstrap a cluster", "Start"]
 # The sections that procedures_test.py runs under load.
 CHANGES = [
     "Replace a disk",

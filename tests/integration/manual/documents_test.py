@@ -164,7 +164,7 @@ class ReferencesTest(unittest.TestCase):
         for faults, path, right, wrong in [
             (broken_links, "a.md", f"[a]({page}#vote)", f"[a]({page}#votes)"),
             (broken_links, "docs/a.md", "[a](api.md)", "[a](docs/api.md)"),
-            (broken_citations, "a.h", f'// {page}, "Read\n// rounds"', f'// {page}, "Rounds"'),
+            (broken_citations, "a.h", f'// {page}, "High\n// watermark"', f'// {page}, "Rounds"'),
             (broken_citations, "a.h", f"// ({page})", f"// ({page} 8.6)"),
             (broken_citations, "a.h", f"// {page}", "// protocol.md"),
             (missing_paths, "a.md", "`service/raft/replica.h`", "`service/replica.h`"),

@@ -40,7 +40,7 @@ def tell(story: Story) -> None:
     scale(story)
     with story.step("rolling update"):
         before = nodes.uids()
-        space.follow("Forbid a second founding")
+        space.follow("Prevent a second bootstrap")
         nodes.await_whole(3)
         expect(not before & nodes.uids(), "a pod was not replaced")
     with story.step("check the whole history"):

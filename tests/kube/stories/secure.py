@@ -44,7 +44,7 @@ def tell(story: Story) -> None:
         nodes.await_whole(3)
     with story.step("rolling update"):
         before = nodes.uids()
-        space.follow("Forbid a second founding")
+        space.follow("Prevent a second bootstrap")
         nodes.await_whole(3)
         expect(not before & nodes.uids(), "a pod was not replaced")
         expect(not space.get("events --field-selector=reason=FailedPreStopHook")["items"],

@@ -1,6 +1,6 @@
 // The catalog over real shards and simulated disks: nodes register, topics are created and deleted,
 // and nodes create and delete their replicas by the rules of docs/internals/architecture.md, "The
-// catalog".
+// metadata log".
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,6 +1,6 @@
 // CatalogOracle: replays the committed records of `__metadata`, the catalog of the cluster, on its
 // own, and checks that all nodes act according to them (docs/internals/architecture.md, "The
-// catalog"):
+// metadata log"):
 //
 //   * No committed record contradicts an earlier one: ids are never reused, and names are unique.
 //   * Nodes that have read up to the same offset hold the same catalog. No node has read beyond the
