@@ -53,8 +53,9 @@ std::optional<CallError> StartRefusalError(const shard::StartResult& result) {
       return InvalidField("header.sha256",
                           "is not the digest of the uploaded bytes: upload again from position 0");
     case shard::StartRefusal::kSuperseded:
-      return CallError(v1::ERROR_REASON_SNAPSHOT_SUPERSEDED,
-                       "another upload to the partition has begun: let it finish, or upload again")
+      return CallError(
+                 v1::ERROR_REASON_SNAPSHOT_SUPERSEDED,
+                 "another upload to the partition is in progress: let it finish, or retry later")
           .With("log_start", start);
     case shard::StartRefusal::kStorageFull:
       return CallError(v1::ERROR_REASON_STORAGE_FULL,
@@ -62,6 +63,10 @@ std::optional<CallError> StartRefusalError(const shard::StartResult& result) {
           .WithRetryAfter(std::chrono::seconds(1));
     case shard::StartRefusal::kRestoring:
       return Restoring();
+    case shard::StartRefusal::kRecordsLost:
+      return CallError(v1::ERROR_REASON_RECORDS_LOST,
+                       "the snapshot includes records that a recovery from a lost majority has "
+                       "discarded: rebuild the state from the log");
   }
   return std::nullopt;
 }

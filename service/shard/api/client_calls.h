@@ -263,10 +263,12 @@ enum class StartRefusal {
   kUnknownProducer,
   // The bytes do not have the size or the digest that was announced.
   kWrongDigest,
-  // Another upload to the partition has begun since.
+  // Another upload to the partition is in progress.
   kSuperseded,
   kStorageFull,
   kRestoring,
+  // The image includes records that a recovery from a lost majority has discarded.
+  kRecordsLost,
 };
 
 struct StartResult {
@@ -307,6 +309,8 @@ struct UploadCall {
   std::string bytes;
   MonoTime deadline = kNever;
   std::function<void(StartResult)> done;
+  // The epoch of the uploader's position at the end of the image. With 0 nothing is checked.
+  Epoch last_epoch = {};
 };
 
 // --- Describe
