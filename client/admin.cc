@@ -158,6 +158,13 @@ Result<std::vector<v1::VoterChangeResult>> ChangeVoters(const std::shared_ptr<Cl
   return results;
 }
 
+Result<Topic> SendAlteration(const std::shared_ptr<ClientCore>& core, v1::AlterTopicRequest request,
+                             CallOptions options) {
+  auto result = Change<v1::AlterTopicResponse>(core, std::move(request), std::move(options));
+  if (!result.ok()) return result.error();
+  return std::move(*result.value().mutable_topic());
+}
+
 }  // namespace
 
 Admin::Admin(const QuorumClient& client) : core_(client.core()) {}
@@ -319,9 +326,25 @@ Result<Topic> Admin::AlterTopic(const std::string& name, const TopicConfig& conf
   request.set_name(name);
   request.mutable_config()->insert(config.begin(), config.end());
   for (const std::string& setting : remove) request.add_remove_config(setting);
-  auto result = Change<v1::AlterTopicResponse>(core_, std::move(request), std::move(options));
-  if (!result.ok()) return result.error();
-  return std::move(*result.value().mutable_topic());
+  return SendAlteration(core_, std::move(request), std::move(options));
+}
+
+Result<Topic> Admin::IncreasePartitions(const std::string& name, uint32_t count,
+                                        std::optional<uint64_t> topic_id,
+                                        CallOptions options) const {
+  v1::AlterTopicRequest request;
+  request.set_name(name);
+  request.set_partitions(count);
+  if (topic_id.has_value()) request.set_topic_id(*topic_id);
+  return SendAlteration(core_, std::move(request), std::move(options));
+}
+
+Result<Topic> Admin::IncreaseReplicas(const std::string& name, uint32_t count,
+                                      CallOptions options) const {
+  v1::AlterTopicRequest request;
+  request.set_name(name);
+  request.set_replicas(count);
+  return SendAlteration(core_, std::move(request), std::move(options));
 }
 
 Result<Offset> Admin::Trim(const PartitionName& partition, Offset before,

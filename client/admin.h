@@ -188,6 +188,18 @@ class Admin {
                            const std::vector<std::string>& remove = {},
                            CallOptions options = {}) const;
 
+  // Adds empty partitions until the topic has `count`. No record moves, so hashed keys change their
+  // partition and lose their order (docs/operations/topics.md, "Add partitions"). With `topic_id`,
+  // the topic must have that id. Errors: those of AlterTopic, NOT_ENOUGH_NODES, QUOTA_EXCEEDED.
+  Result<Topic> IncreasePartitions(const std::string& name, uint32_t count,
+                                   std::optional<uint64_t> topic_id = {},
+                                   CallOptions options = {}) const;
+
+  // Raises the replication factor to `count`. The new replicas catch up after the call. Errors:
+  // those of AlterTopic, NOT_ENOUGH_NODES, PARTITION_CREATING.
+  Result<Topic> IncreaseReplicas(const std::string& name, uint32_t count,
+                                 CallOptions options = {}) const;
+
   // Deletes the records below `before` from a partition with `cleanup.policy=delete`, and returns
   // the first offset that readers can still get. Errors: WRONG_CLEANUP_POLICY, OFFSET_OUT_OF_RANGE,
   // and TOPIC_REPLACED if the topic does not have the given id.

@@ -25,8 +25,10 @@ inline constexpr uint32_t kLevelOfFoundingNumbers = 2;
 inline constexpr uint32_t kLevelOfCompactionLags = 2;
 inline constexpr uint32_t kLevelOfAccess = 2;
 inline constexpr uint32_t kLevelOfLead = 2;
+// Level 3.
+inline constexpr uint32_t kLevelOfAddedPartitions = 3;
 // The highest level that this program supports.
-inline constexpr uint32_t kFormatLevelMax = 2;
+inline constexpr uint32_t kFormatLevelMax = 3;
 
 // Something that the programs of some level cannot read.
 enum class Feature {
@@ -52,6 +54,8 @@ enum class Feature {
   kAccess,
   // The bindings of Lead (grant.h), and the topic settings lead.*.
   kLead,
+  // A higher partition count for an existing topic. Older programs skip such a record.
+  kAddedPartitions,
 };
 
 // The lowest level at which the feature may be written.
@@ -74,6 +78,8 @@ inline constexpr uint32_t LevelOf(Feature feature) {
       return kLevelOfAccess;
     case Feature::kLead:
       return kLevelOfLead;
+    case Feature::kAddedPartitions:
+      return kLevelOfAddedPartitions;
   }
   return kFormatLevelMax;
 }

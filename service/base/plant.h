@@ -172,6 +172,14 @@ enum class Plant {
   kRelayResumesLate,
   // A reader whose records are gone goes on without a reset.
   kResetIsDropped,
+  // A node whose catalog lags tells a client that an added partition does not exist.
+  kLaggingCatalogDeniesPartition,
+  // A topic that grows gets a second coordinator in the same epoch.
+  kGrowthReplacesCoordinator,
+  // A recovered catalog does not look for partitions that its lost records had added.
+  kAddedPartitionsStayForgotten,
+  // A topic that predates a recovery of the catalog may grow.
+  kTopicGrowsAfterRecovery,
 };
 
 #ifdef QUORUM_PLANTS

@@ -95,6 +95,10 @@ constexpr NamedPlant kPlants[] = {
     {"RestartForgetsRefusal", Plant::kRestartForgetsRefusal},
     {"RelayResumesLate", Plant::kRelayResumesLate},
     {"ResetIsDropped", Plant::kResetIsDropped},
+    {"LaggingCatalogDeniesPartition", Plant::kLaggingCatalogDeniesPartition},
+    {"GrowthReplacesCoordinator", Plant::kGrowthReplacesCoordinator},
+    {"AddedPartitionsStayForgotten", Plant::kAddedPartitionsStayForgotten},
+    {"TopicGrowsAfterRecovery", Plant::kTopicGrowsAfterRecovery},
 };
 
 }  // namespace

@@ -52,7 +52,7 @@ struct PartitionView {
 struct TopicView {
   TopicId id;
   std::string name;
-  // The number of replicas that each partition was created with.
+  // The replication factor: the size of the largest assignment.
   uint32_t replica_count = 0;
   // True for a topic of the system. The only one is `__metadata`, which every view contains even
   // before it has read anything.
@@ -190,7 +190,7 @@ enum class ControllerError {
   kUpgradeBlocked,
   // Registration only. The process must end, because it does not support the level of the cluster.
   kUnsupportedLevel,
-  // AlterQuorum: the first voters of the partition are not committed yet. Ask again soon.
+  // The first voters of the partition are not committed yet. Ask again soon.
   kPartitionCreating,
   // AlterQuorum: the plan has another version than the expected one.
   kPlanChanged,
@@ -205,7 +205,7 @@ enum class ControllerError {
   // AlterAccess: the caller's static token is gone, or the caller is no administrator.
   kUnauthenticated,
   kAccessDenied,
-  // CreateTopic: `quota` in the result says which quota of partitions it would pass.
+  // `quota` in the result says which partition quota the topic would exceed.
   kQuotaExceeded,
 };
 
@@ -288,13 +288,17 @@ struct TopicCreation {
   std::optional<TopicId> replaces = std::nullopt;
 };
 
+// Changes exactly one of `config`, `partitions` and `replicas`.
 struct TopicAlteration {
   std::string name;
   // Only the topic of this id.
   std::optional<TopicId> id;
-  // At least one setting. The others stay. The policy cannot change from or to `compact`.
+  // Other settings stay. The policy cannot change from or to `compact`.
   topics::TopicConfig config;
   MonoTime deadline = kNever;
+  // The new counts. Neither may fall.
+  std::optional<uint32_t> partitions = std::nullopt;
+  std::optional<uint32_t> replicas = std::nullopt;
 };
 
 // Raises the format level by one step. Every registered node and every voter of `__metadata` must
@@ -402,7 +406,7 @@ struct PlanChange {
 };
 
 inline constexpr size_t kPlanChangesMax = 10'000;
-// The most replicas that AlterQuorum gives a partition.
+// The most replicas that AlterQuorum or AlterTopic gives a partition.
 inline constexpr size_t kAssignedMax = 15;
 
 // Changes all the assignments, or none. A new plan replaces a running one; a plan that names the
