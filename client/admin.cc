@@ -177,6 +177,7 @@ Result<Topic> Admin::CreateTopic(const TopicSpec& spec, CallOptions options) con
   request.mutable_config()->insert(spec.config.begin(), spec.config.end());
   for (const v1::PartitionOrigin& origin : spec.origins) *request.add_origins() = origin;
   if (spec.replace_topic_id.has_value()) request.set_replace_topic_id(*spec.replace_topic_id);
+  request.set_after_epoch(spec.after_epoch.value());
   auto result = Change<v1::CreateTopicResponse>(core_, std::move(request), std::move(options));
   if (!result.ok()) return result.error();
   const Topic& topic = result.value().topic();

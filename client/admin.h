@@ -67,6 +67,8 @@ struct TopicSpec {
   std::vector<v1::PartitionOrigin> origins = {};
   // If the topic of that name has this id, it is deleted in the same step.
   std::optional<uint64_t> replace_topic_id = {};
+  // With `origins`: all leaders get a higher epoch than this. Needs format level 3 unless it is 0.
+  Epoch after_epoch = {};
 };
 
 // The leader of a partition, and the epoch in which it leads.

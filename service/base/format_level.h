@@ -38,6 +38,8 @@ enum class Feature {
   kPromisedEnds,
   // Cleanup policies of topics, restored topics and replaced topics.
   kTopicSettings,
+  // Restored partitions that start in a higher epoch than that of their backup.
+  kRestoreAfterEpoch,
   // Tombstones for deleted topics in the catalog. The votes of such topics may then be forgotten.
   kTopicTombstones,
   // Plans, drains, and retired directories.
@@ -66,6 +68,8 @@ inline constexpr uint32_t LevelOf(Feature feature) {
     case Feature::kTopicSettings:
     case Feature::kTopicTombstones:
       return kLevelOfPoints;
+    case Feature::kRestoreAfterEpoch:
+      return 3;
     case Feature::kVoterChanges:
     case Feature::kGeneratedNodeIds:
     case Feature::kRecoveries:

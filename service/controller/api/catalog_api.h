@@ -38,7 +38,7 @@ struct PartitionView {
   bool created = false;
   // 0 for the first assignment. Rises with each change of the assignment.
   Offset plan_version;
-  // Only for a restored partition: the start that its replicas are born with.
+  // Only for a restored partition: the end and the epoch of its backup.
   std::optional<OffsetAndEpoch> origin = std::nullopt;
   // Replicas of earlier assignments that may still be voters. Empty unless the partition moves.
   std::vector<ReplicaKey> leaving = {};
@@ -286,6 +286,8 @@ struct TopicCreation {
   // repeated call succeeds with the topic of the first one. kUnknownTopic if no topic has the name,
   // kTopicAlreadyExists if another one has it.
   std::optional<TopicId> replaces = std::nullopt;
+  // Partitions with an origin elect leaders above this epoch. Range [0, kEpochLimit / 2].
+  Epoch after_epoch = {};
 };
 
 // Changes exactly one of `config`, `partitions` and `replicas`.

@@ -112,7 +112,7 @@ struct PartitionPlan {
   // 0 while the partition has its first assignment. Otherwise the catalog position at which the
   // assignment was changed last (Catalog::NextPlanVersion). It never falls.
   Offset version;
-  // Only for a restored partition: the start that its replicas are born with.
+  // Only for a restored partition: the end and the epoch of its backup.
   std::optional<OffsetAndEpoch> origin = std::nullopt;
   // Replicas of earlier assignments that may still be voters. Empty unless the partition moves.
   std::vector<ReplicaKey> leaving = {};
@@ -123,7 +123,14 @@ struct PartitionPlan {
   bool pinned = false;
   // The epoch that its newest recovery from a lost majority began with; 0 if there was none.
   Epoch recovered_in = {};
+  // See TopicCreation. It is kept apart from `origin`, by which a repeated restore knows its topic.
+  Epoch after_epoch = {};
 
+  // The start that the replicas of a restored partition are born with.
+  std::optional<OffsetAndEpoch> start() const {
+    if (!origin.has_value() || origin->epoch >= after_epoch) return origin;
+    return OffsetAndEpoch{origin->offset, after_epoch};
+  }
   bool moving() const { return reason != MoveReason::kNone; }
 };
 

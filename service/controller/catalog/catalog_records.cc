@@ -134,6 +134,7 @@ std::string Fill(const PartitionPlan& plan, wire::CatalogRecord* record) {
   if (plan.origin.has_value()) {
     message->set_origin_offset(plan.origin->offset.value());
     message->set_origin_epoch(plan.origin->epoch.value());
+    message->set_after_epoch(plan.after_epoch.value());
   }
   message->set_plan_version(plan.version.value());
   for (const ReplicaKey& key : plan.leaving) StoreKey(key, message->add_leaving());
@@ -320,7 +321,8 @@ absl::StatusOr<CatalogRecord> Read(const wire::PartitionRecord& message) {
   }
   if (message.origin_offset() != 0) {
     plan.origin = OffsetAndEpoch{Offset(message.origin_offset()), Epoch(message.origin_epoch())};
-    if (!IsLegalOrigin(*plan.origin)) {
+    plan.after_epoch = Epoch(message.after_epoch());
+    if (!IsLegalOrigin(*plan.origin) || !IsLegalOrigin(*plan.start())) {
       return absl::DataLossError("it restores a partition at an invalid offset or epoch");
     }
   }

@@ -98,7 +98,11 @@ std::optional<Judgement> RefuseNumbers(const Facts& facts, const TopicCreation& 
       return RefuseField("origins", "each offset and epoch must be in [1, 2^61]");
     }
   }
-  return std::nullopt;
+  if (creation.after_epoch == Epoch(0)) return std::nullopt;
+  if (creation.origins.empty() || !IsLegalOrigin({Offset(1), creation.after_epoch})) {
+    return RefuseField("after_epoch", "needs origins, and must be in [0, 2^61]");
+  }
+  return RefuseFeature(facts, Feature::kRestoreAfterEpoch, "restores with after_epoch");
 }
 
 // The name belongs to `existing`. That is a success if the same replacement has made it.
@@ -147,6 +151,7 @@ Judgement PlaceTopic(const Facts& facts, const TopicCreation& creation,
     plan.assignment = assignments[index];
     if (absent.has_value()) plan.assignment.push_back(*absent);
     plan.origin = OriginOf(creation, index);
+    plan.after_epoch = creation.after_epoch;
     judgement.records.push_back(EncodeCatalogRecord(plan));
   }
   judgement.records.push_back(EncodeCatalogRecord(

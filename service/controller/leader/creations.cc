@@ -137,7 +137,7 @@ void Creations::Refresh() {
   creations_listed_at_ = catalog_.position();
   for (const auto& [id, plan] : catalog_.partitions()) {
     if (plan.life != PartitionLife::kCreating) continue;
-    creations_[id].origin = plan.origin.value_or(OffsetAndEpoch());
+    creations_[id].origin = plan.start().value_or(OffsetAndEpoch());
   }
   for (auto watch = creations_.begin(); watch != creations_.end();) {
     const PartitionPlan* plan = catalog_.FindPartition(watch->first);

@@ -73,7 +73,7 @@ void NodeReplicas::Give(const PartitionPlan& plan, std::optional<size_t> place) 
   shard::BirthCall call;
   call.partition = plan.id;
   call.policy = catalog_.FindTopic(plan.id.topic)->policy;
-  call.origin = plan.origin;
+  call.origin = plan.start();
   call.discovery_peers = Others(plan);
   const auto tombstone = tombstones_.find(plan.id);
   if (tombstone != tombstones_.end()) call.election = tombstone->second;

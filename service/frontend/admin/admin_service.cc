@@ -68,6 +68,7 @@ std::optional<CallError> DecodeCreation(const v1::CreateTopicRequest& request,
   if (request.has_partitions()) creation->partitions = request.partitions();
   if (request.has_replicas()) creation->replicas = request.replicas();
   if (request.has_replace_topic_id()) creation->replaces = TopicId(request.replace_topic_id());
+  creation->after_epoch = Epoch(request.after_epoch());
   if (request.config().size() > kSettingsMax) return TooManySettings();
   for (const auto& [name, value] : request.config()) creation->config[name] = value;
   if (request.origins().empty()) return std::nullopt;

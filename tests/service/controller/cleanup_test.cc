@@ -383,6 +383,24 @@ TEST_F(CleanupTest, C189_Restore_ReplacesTheTopicOnceAndBeginsAtItsOrigin) {
   EXPECT_EQ(Create(restore).error, Error::kUnknownTopic);
 }
 
+TEST_F(CleanupTest, RestoreAfterAnEpoch_ElectsAboveItAndKeepsItsOrigin) {
+  TopicCreation restore = Creation("a");
+  restore.after_epoch = Epoch(700);
+  EXPECT_EQ(Create(restore).field, "after_epoch");
+  restore.origins = {OffsetAndEpoch{Offset(500), Epoch(9)}};
+  for (const Epoch invalid : {Epoch(-1), kEpochLimit}) {
+    restore.after_epoch = invalid;
+    EXPECT_EQ(Create(restore).field, "after_epoch");
+  }
+  restore.after_epoch = Epoch(700);
+  const PartitionId id = Spread(restore);
+  cluster_.RunFor(seconds(3));
+  ASSERT_NE(cluster_.LeaderOf(id), nullptr);
+  EXPECT_GT(cluster_.LeaderOf(id)->Find(id)->election().epoch, Epoch(700));
+  EXPECT_EQ(CatalogOf(leader()).FindPartition(id)->origin, restore.origins[0]);
+  EXPECT_EQ(CatalogOf(leader()).FindPartition(id)->life, PartitionLife::kCreated);
+}
+
 TEST_F(CleanupTest, C189_RestoredPartitionWithoutALeader_StaysCreatingAcrossAFold) {
   for (MiniNode* node : cluster_.Up()) {
     if (node == &leader()) continue;
