@@ -76,9 +76,11 @@ struct ProducerSummary {
   // The running digest over the base offsets and checksums of the batches. It begins with the first
   // LogPoint of the log, and is absent before.
   std::optional<uint64_t> digest = std::nullopt;
-  // The size of all batches that the log has ever held. Without `digest` the count is not stored,
-  // and covers only the batches that this process has seen.
+  // The size of all batches that the log has ever held. Without `digest` it is stored only from
+  // format level 3 on, and reads as 0 otherwise.
   uint64_t bytes = 0;
+  // Whether `bytes` includes an estimate for batches whose size was not stored. Replicas may differ.
+  bool bytes_estimated = false;
 
   friend bool operator==(const ProducerSummary& a, const ProducerSummary& b) {
     return a.offset == b.offset && a.data_end == b.data_end && a.timestamp_ms == b.timestamp_ms &&

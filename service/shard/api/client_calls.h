@@ -334,8 +334,9 @@ struct PartitionDescription : ReplicaStatus {
   // Only from the leader: all voters and observers. Their times must be compared with `now`.
   std::vector<raft::ReplicaDescription> replicas;
   MonoTime now;
-  // The bytes of the log above the start. Absent if the log has no point.
+  // The bytes of the log above the start.
   std::optional<uint64_t> log_bytes = std::nullopt;
+  bool log_bytes_estimated = false;
   std::optional<OffsetAndEpoch> promised_end = std::nullopt;
   // Why the start cannot move, for people. Empty if nothing is wrong.
   std::string alarm = {};
