@@ -27,6 +27,7 @@ inline constexpr uint32_t kLevelOfAccess = 2;
 inline constexpr uint32_t kLevelOfLead = 2;
 // Level 3.
 inline constexpr uint32_t kLevelOfAddedPartitions = 3;
+inline constexpr uint32_t kLevelOfLogBytes = 3;
 // The highest level that this program supports.
 inline constexpr uint32_t kFormatLevelMax = 3;
 
@@ -58,6 +59,8 @@ enum class Feature {
   kLead,
   // A higher partition count for an existing topic. Older programs skip such a record.
   kAddedPartitions,
+  // The stored size of a log without a point. Older programs treat it as corruption.
+  kLogBytes,
 };
 
 // The lowest level at which the feature may be written.
@@ -84,6 +87,8 @@ inline constexpr uint32_t LevelOf(Feature feature) {
       return kLevelOfLead;
     case Feature::kAddedPartitions:
       return kLevelOfAddedPartitions;
+    case Feature::kLogBytes:
+      return kLevelOfLogBytes;
   }
   return kFormatLevelMax;
 }

@@ -58,9 +58,11 @@ void Router::Describe(HostedReplica& hosted, const DescribeCall& call) {
   description.first_voters = replica.voters().First();
   description.quarantine = WhyQuarantined(hosted);
   description.image_epoch = EpochOfImage(ShownLogOf(replica), description.image);
-  if (hosted.points().Newest() != nullptr) {
-    description.log_bytes = hosted.log.derived.BytesAbove(hosted.points().start().state.get());
-  }
+  const PointState* start = hosted.points().start().state.get();
+  description.log_bytes = hosted.log.derived.BytesAbove(start);
+  // An estimate covers only batches below the first point, so a trim removes it.
+  description.log_bytes_estimated =
+      start == nullptr && hosted.log.derived.producers().summary().bytes_estimated;
   description.log_time_ms = hosted.log.derived.producers().timestamp_ms();
   description.promised_end = replica.election().promised_end;
   description.alarm = agenda_.Alarms(hosted.id);

@@ -42,13 +42,13 @@ std::optional<ProducerState> ProducerOf(const v1::ProducerState& message) {
 
 std::optional<ProducerSummary> SummaryOf(const v1::ProducerSummary& message) {
   if (!IsOffset(message.offset()) || !IsOffset(message.data_end()) || message.timestamp_ms() < 0 ||
-      message.log_bytes() > uint64_t{INT64_MAX} ||
-      (message.has_log_bytes() && !message.has_digest())) {
+      message.log_bytes() > uint64_t{INT64_MAX}) {
     return std::nullopt;
   }
   ProducerSummary summary{Offset(message.offset()), Offset(message.data_end()),
                           message.timestamp_ms(), std::nullopt, message.log_bytes()};
   if (message.has_digest()) summary.digest = message.digest();
+  summary.bytes_estimated = message.log_bytes_estimated();
   return summary;
 }
 
@@ -81,11 +81,10 @@ std::string EncodeProducerSummary(ValuePlace place, const ProducerSummary& summa
   message.set_offset(summary.offset.value());
   message.set_data_end(summary.data_end.value());
   message.set_timestamp_ms(summary.timestamp_ms);
-  // A program of format level 0 refuses these fields. No log has a digest at that level.
-  if (summary.digest.has_value()) {
-    message.set_digest(*summary.digest);
-    message.set_log_bytes(summary.bytes);
-  }
+  // Older programs refuse these fields. DerivedState leaves them empty below their format levels.
+  if (summary.digest.has_value()) message.set_digest(*summary.digest);
+  if (summary.digest.has_value() || summary.bytes > 0) message.set_log_bytes(summary.bytes);
+  message.set_log_bytes_estimated(summary.bytes_estimated);
   return SealValue(place, message.SerializeAsString());
 }
 

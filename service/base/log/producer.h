@@ -79,7 +79,8 @@ struct ProducerSummary {
   // The size of all batches that the log has ever held. Without `digest` it is stored only from
   // format level 3 on, and reads as 0 otherwise.
   uint64_t bytes = 0;
-  // Whether `bytes` includes an estimate for batches whose size was not stored. Replicas may differ.
+  // Whether `bytes` includes an estimate for batches whose size was not stored. Replicas may
+  // differ.
   bool bytes_estimated = false;
 
   friend bool operator==(const ProducerSummary& a, const ProducerSummary& b) {

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cstddef>
-#include <cstdint>
 #include <optional>
 #include <variant>
 
@@ -11,14 +10,6 @@
 #include "service/shard/peers/agreement.h"
 
 namespace quorum::shard {
-
-namespace {
-
-// The bytes of a log are not stored before its first point. After a restart only the number of its
-// records is known, and each is taken to have this size.
-constexpr uint64_t kRecordBytesGuess = 64;
-
-}  // namespace
 
 bool PointWriter::LevelAllowsPoints() const { return writer_.Allows(Feature::kPoints); }
 
@@ -77,10 +68,7 @@ void PointWriter::Append(const HostedReplica& hosted, LogPoint point, Steps& ste
   const std::optional<AgreedTime> time = AgreeOnTime(context_, sessions_, hosted);
   if (time.has_value()) point.time_ms = time->latest;
   const ProducerSummary& log = hosted.log.derived.producers().summary();
-  if (!log.digest.has_value()) {
-    point.bytes_before =
-        std::max(log.bytes, static_cast<uint64_t>(log.data_end.value()) * kRecordBytesGuess);
-  }
+  if (!log.digest.has_value()) point.bytes_before = log.bytes;
   // Nobody waits under this token. The parts see the commit in the log.
   steps.Add({hosted.id, raft::AppendRequested{context_.tokens.Next(), 1, std::nullopt},
              EncodeControlBatch({point}, 0)});

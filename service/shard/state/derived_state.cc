@@ -4,10 +4,25 @@
 #include <cstdint>
 #include <utility>
 
+#include "service/base/format_level.h"
 #include "service/base/plant.h"
 #include "service/raft/leader_epochs.h"
 
 namespace quorum::shard {
+namespace {
+
+// Below format level 3, only a log with a point stores its size. Reading the whole log would delay
+// the start, so each record counts with a fixed size.
+StoredProducers WithEstimatedBytes(StoredProducers stored) {
+  constexpr uint64_t kRecordBytesGuess = 64;
+  ProducerSummary& summary = stored.summary;
+  if (summary.digest.has_value() || summary.bytes > 0) return stored;
+  summary.bytes = static_cast<uint64_t>(summary.data_end.value()) * kRecordBytesGuess;
+  summary.bytes_estimated = summary.offset > Offset(0);
+  return stored;
+}
+
+}  // namespace
 
 DerivedState::DerivedState(const ProducerLimits& limits, size_t points_max, const LogStart& start)
     : producers_(limits, start.state == nullptr
@@ -19,7 +34,7 @@ DerivedState DerivedState::Recover(const ProducerLimits& limits, size_t points_m
                                    const storage::RecoveredReplica& recovered) {
   if (recovered.damage.has_value()) return DerivedState(limits, points_max, recovered.start);
   DerivedState state(limits);
-  state.producers_ = ProducerStates(limits, recovered.producers);
+  state.producers_ = ProducerStates(limits, WithEstimatedBytes(recovered.producers));
   state.points_ = LogPoints(points_max, recovered.start, recovered.points);
   const raft::LeaderEpochs epochs(recovered.leader_epochs, recovered.start.point().epoch);
   if (!Planted(Plant::kRestartForgetsProducers)) {
@@ -46,10 +61,15 @@ void DerivedState::Commit(Offset end) {
   points_.Commit(producers_.committed());
 }
 
-Offset DerivedState::TakeUnwritten(PartitionId partition, storage::WriteSet* writes) {
+Offset DerivedState::TakeUnwritten(PartitionId partition, uint32_t format_level,
+                                   storage::WriteSet* writes) {
   points_.TakeUnwritten(partition, writes);
   ProducerStates::Unwritten producers = producers_.TakeUnwritten();
   const Offset offset = producers.summary.offset;
+  if (!LevelAllows(format_level, Feature::kLogBytes)) {
+    producers.summary.bytes_estimated = false;
+    if (!producers.summary.digest.has_value()) producers.summary.bytes = 0;
+  }
   writes->writes.push_back(storage::PutProducers{
       partition, producers.summary, std::move(producers.changed), std::move(producers.removed)});
   return offset;

@@ -155,7 +155,8 @@ void LogKeeper::NoteWatermark(HostedReplica& hosted) {
 void LogKeeper::NoteDerived(HostedReplica& hosted) {
   KeptLog& log = hosted.log;
   if (log.derived.committed() <= log.noted_derived) return;
-  log.noted_derived = log.derived.TakeUnwritten(hosted.id, writer_.writes());
+  log.noted_derived =
+      log.derived.TakeUnwritten(hosted.id, writer_.format_level(), writer_.writes());
   log.note_derived_at = context_.now + context_.config.producers_interval;
 }
 

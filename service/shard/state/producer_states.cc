@@ -33,11 +33,12 @@ const ProducerBatch* FindBatch(const ProducerState& producer, const ProducerStam
   return found == producer.batches.end() ? nullptr : &*found;
 }
 
-// Continues the running digest and the count of bytes. Both begin with the first point of a log, so
+// Continues the running digest and the count of bytes. The first point of a log sets both, so
 // that no replica has to read older batches again. The digest is a part of the format.
 void Measure(const BatchHeader& batch, ProducerSummary* summary) {
   if (batch.point != nullptr && !summary->digest.has_value()) {
     summary->digest = 0;
+    summary->bytes_estimated |= summary->bytes != batch.point->bytes_before;
     summary->bytes = batch.point->bytes_before;
   }
   summary->bytes += batch.size;

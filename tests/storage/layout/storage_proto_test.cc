@@ -209,9 +209,10 @@ TEST(StorageProto, ProducerSummary) {
 }
 
 TEST(StorageProto, DigestAndBytesAreStoredOnlyTogether) {
-  ProducerSummary summary{Offset(9), Offset(8), 7, std::nullopt, 500};
+  ProducerSummary summary{Offset(9), Offset(8), 7};
   EXPECT_FALSE(
       ReadOurs<v1::ProducerSummary>(EncodeProducerSummary(kPlace, summary)).has_log_bytes());
+  summary.bytes = 500;
   summary.digest = 0;
   const auto message = ReadOurs<v1::ProducerSummary>(EncodeProducerSummary(kPlace, summary));
   EXPECT_EQ(message.log_bytes(), 500u);
