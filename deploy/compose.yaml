@@ -2,7 +2,7 @@
 # 127.0.0.1:7101 to 7103, where quorumctl looks by default.
 #
 # Each node has a service that formats its volume, and that leaves a formatted one alone. Node 1
-# founds the cluster only if the other two say that they have never met one. So a node whose volume
+# bootstraps the cluster only if the other two have never joined one. So a node whose volume
 # is lost joins the others again.
 name: quorum
 
@@ -17,7 +17,7 @@ x-image: &image
 x-node: &node
   <<: *image
   restart: unless-stopped
-  # After SIGTERM a node hands over its leaderships, for at most 10 s.
+  # After SIGTERM a node transfers its leaderships, for at most 10 s.
   stop_grace_period: 30s
   environment:
     QUORUM_BOOTSTRAP: node1:7101,node2:7101,node3:7101

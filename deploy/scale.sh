@@ -23,7 +23,7 @@ fail() {
 }
 
 "${ctl[@]}" cluster resize "${wanted}" --wait --timeout="${DRAIN_TIMEOUT:-30m}" ||
-  fail "No pod was stopped. Mend the cause above, and run this script again."
+  fail "No pod was stopped. Fix the cause above, and run this script again."
 "${kube[@]}" scale statefulset/quorum --replicas="${wanted}"
 leaving="$("${ctl[@]}" cluster describe |
   awk -v wanted="${wanted}" '$1 ~ /^[0-9]+$/ && $1 > wanted { print $1 }')"

@@ -9,7 +9,7 @@ metadata:
     app.kubernetes.io/part-of: quorum
 automountServiceAccountToken: false
 ---
-# Lets the init container make and read the mark of the founding. The mark is in no manifest, so
+# Lets the init container create and read the bootstrap marker ConfigMap. It is in no manifest, so
 # that no sync and no uninstall deletes it.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role

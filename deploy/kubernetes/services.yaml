@@ -17,7 +17,7 @@ spec:
   ports:
     - {name: grpc, port: 7101, appProtocol: kubernetes.io/h2c}
 ---
-# The addresses of all ready pods under one name, for clients that spread their calls themselves.
+# The addresses of all ready pods under one name, for client-side load balancing.
 apiVersion: v1
 kind: Service
 metadata:

@@ -55,7 +55,7 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector: {matchLabels: {app.kubernetes.io/name: quorum}}
       initContainers:
-        # Makes the data directory on a blank volume, and leaves a formatted one alone.
+        # Formats an empty volume, and leaves a formatted one unchanged.
         - name: format
           command: [quorumd, format]
           args:
@@ -94,7 +94,7 @@ spec:
             - --node-id=$(QUORUM_NODE_ID)
             - --listen-address=[::]:7101
             - --http-address=[::]:7201
-            # A name would lead to the pod's last address for as long as a DNS cache keeps that.
+            # A cached DNS name would resolve to the pod's previous address.
             - --advertised-address=$(POD_IP):7101
             - --bootstrap=quorum-1.quorum-peers.$(NAMESPACE).svc:7101,quorum-2.quorum-peers.$(NAMESPACE).svc:7101,quorum-3.quorum-peers.$(NAMESPACE).svc:7101
             - --rack=$(RACK)
@@ -153,7 +153,7 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/quorum}
       volumes:
-        # The init container gets this token for the mark, and the node only for tls.jwt.kubernetes.
+        # The init container gets this token for the marker ConfigMap, the node only for tls.jwt.kubernetes.
         - name: account
           projected:
             sources:
@@ -163,7 +163,7 @@ spec:
                   items: [{key: ca.crt, path: ca.crt}]
               - downwardAPI:
                   items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]
-  # Kubernetes refuses each change of this template, so it has no labels. The apiserver adds the
+  # This template is immutable, so it has no labels. The apiserver adds the
   # kind itself, and Argo CD would report its absence as a difference.
   volumeClaimTemplates:
     - apiVersion: v1

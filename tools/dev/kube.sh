@@ -18,8 +18,8 @@ the life of a cluster while a pod writes and reads. It needs root, cgroup v1 and
 
   --image=FILE         the image; default: that of ./dev release in dist/, or else as with --build
   --build              build the programs of this tree, and make an image of them
-  --dns-cache=SECONDS  the cluster's name server keeps its answers for so long (default: 0)
-  --old-programs=DIR   run the manifests of 13b958d with the quorumd and quorumctl of DIR
+  --dns-cache=SECONDS  how long the cluster's DNS caches answers (default: 0)
+  --old-programs=DIR   run the manifests of 0.1.0 with the quorumd and quorumctl of DIR
   --story=NAME         only this story: routine, disasters, secure, trial, apply, adopt or keys;
                        may be repeated
   -- COMMAND...        run this in place of the tests, with kubectl and helm; for example: -- bash

@@ -12,11 +12,11 @@ usage() {
 usage: ./dev up [--detach] [--secure] [--nodes=N] [--base-port=PORT]
 
   --detach           return as soon as the cluster serves. Without this flag, the command shows
-                     leader changes and ended nodes, and Ctrl-C stops the cluster
-  --secure           with TLS and grants. Node N takes the other nodes on PORT + N + 199. The
+                     leader changes and node exits, and Ctrl-C stops the cluster
+  --secure           with mTLS and ACLs. Node N has its peer port at PORT + N + 199. The
                      certificates are in .quorum/pki, and cn:admin is the administrator. ./dev ctl,
                      ./dev grpcurl and quorumctl's context dev-up call as cn:admin
-  --nodes=N          1 to 9 nodes (default 3); the first three found the cluster, the others join
+  --nodes=N          1 to 9 nodes (default 3); the first three bootstrap, the others join
   --base-port=PORT   node N listens on PORT + N - 1, and has its HTTP pages on PORT + N + 99
                      (default 7101)
 
@@ -114,7 +114,7 @@ watch_cluster() {
     logs+=("$(node_log "${node}")")
     ! alive "${node}" || was["${node}"]=1
   done
-  echo "dev: leader changes follow; Ctrl-C hands over and stops"
+  echo "dev: leader changes follow; Ctrl-C stops the cluster"
   tail --pid=$$ -q -n 0 -F "${logs[@]}" 2>/dev/null |
     grep --line-buffered -E '^I.* Leader hw=[^ ]* leo=[^ ]*\] was |^FATAL ' &
   while true; do

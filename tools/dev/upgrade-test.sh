@@ -13,14 +13,14 @@ usage: ./dev upgrade-test (COMMIT | --old=DIR) [--new=DIR] [--secure]
 
 Rolls a loaded cluster from the programs of COMMIT to those of this tree, back, forward again, and
 through quorumctl cluster upgrade. Then checks every acknowledged record on every node. From
-063c612 the upgrade is made with all nodes stopped, and there is no way back.
+format level 0 the upgrade stops all nodes, and there is no rollback.
 
 COMMIT is built once, into ~/.cache/quorum-programs, with its own ./dev release if it has one. Up to
 0.2.0 that needs root and Debian.
 
   --old=DIR   take quorumd and quorumctl from DIR instead of building COMMIT
   --new=DIR   take them from DIR instead of building this tree
-  --secure    move the cluster to TLS and grants instead: three steps, back, and all four
+  --secure    move the cluster to mTLS and ACLs instead: three steps, back, and all four
 TEXT
 }
 

@@ -8,7 +8,7 @@ groups:
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: "Prometheus knows no node."
+          summary: "Prometheus has no Quorum target."
           runbook: docs/operations/troubleshooting.md, "Prometheus finds no node"
       - alert: QuorumNodeDown
         expr: up{job=~".*quorum.*"} == 0
@@ -17,7 +17,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer."
           runbook: docs/operations/troubleshooting.md, "A process has died"
-      # A pod without an address is no target of Prometheus. A drained node holds no voter, so it may stay away.
+      # Prometheus has no target for a pod without an address. A drained node has no voter, so it may be down.
       - alert: QuorumNodeMissing
         expr: |-
           quorum_peer_reachable{job=~".*quorum.*"} == 0
@@ -27,7 +27,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not reach node {{ $labels.peer }}, and Prometheus has no address of that node."
+          summary: "{{ $labels.instance }} cannot reach node {{ $labels.peer }}, and Prometheus has no address of that node."
           runbook: docs/operations/troubleshooting.md, "A process has died"
       - alert: QuorumNodeNotReady
         expr: quorum_ready{job=~".*quorum.*"} == 0
@@ -43,7 +43,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not reach node {{ $labels.peer }}, although that node runs."
+          summary: "{{ $labels.instance }} cannot reach node {{ $labels.peer }}, although that node runs."
           runbook: docs/operations/troubleshooting.md, "A node is not reached"
       - alert: QuorumAnswersMisrouted
         expr: rate(quorum_misrouted_answers_total{job=~".*quorum.*"}[3m]) > 0
@@ -57,21 +57,21 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "A stranger tells {{ $labels.instance }} that it leads a partition."
+          summary: "An unknown node tells {{ $labels.instance }} that it leads a partition."
           runbook: docs/operations/troubleshooting.md, "A node does not belong here"
       - alert: QuorumAnswersRefused
         expr: rate(quorum_refused_answers_total{job=~".*quorum.*"}[3m]) > 0
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} cannot use the answers of another node."
+          summary: "{{ $labels.instance }} rejects another node's responses."
           runbook: docs/operations/troubleshooting.md, "Answers of a peer are refused or damaged"
       - alert: QuorumFetchesDamaged
         expr: increase(quorum_damaged_fetches_total{job=~".*quorum.*"}[1h]) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "Records have arrived damaged at {{ $labels.instance }}."
+          summary: "Corrupt records arrived at {{ $labels.instance }}."
           runbook: docs/operations/troubleshooting.md, "Answers of a peer are refused or damaged"
       - alert: QuorumUpgradeUnfinished
         expr: |-
@@ -103,7 +103,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} hears no leader of {{ $value }} partitions."
+          summary: "{{ $labels.instance }} has no leader for {{ $value }} partitions."
           runbook: docs/operations/troubleshooting.md, "A partition has no leader"
       - alert: QuorumPartitionsAtLastMajority
         expr: max by (job) (quorum_partitions_at_last_majority{job=~".*quorum.*"}) > 0
@@ -117,7 +117,7 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} partitions lack a sound voter."
+          summary: "{{ $value }} partitions lack a healthy voter."
           runbook: docs/operations/troubleshooting.md, "Partitions would lose their majority with one more node"
       - alert: QuorumReplicaLags
         expr: quorum_replica_lag_seconds_max{job=~".*quorum.*"} > 30
@@ -131,21 +131,21 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} replicas on {{ $labels.instance }} are damaged, and no refill begins."
+          summary: "{{ $value }} replicas on {{ $labels.instance }} are quarantined, and no rebuild has started."
           runbook: docs/operations/troubleshooting.md, "A replica is quarantined"
       - alert: QuorumReplicaRefilled
         expr: increase(quorum_refills_total{job=~".*quorum.*"}[1d]) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "A replica on {{ $labels.instance }} was refilled; its disk or memory may be faulty."
+          summary: "A replica on {{ $labels.instance }} was rebuilt; its disk or memory may be faulty."
           runbook: docs/operations/troubleshooting.md, "A replica is quarantined"
       - alert: QuorumMovesUnfinished
         expr: max by (job) (quorum_partitions_moving{job=~".*quorum.*"}) > 0
         for: 6h
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} partitions still change their voters."
+          summary: "{{ $value }} partitions are still being reassigned."
           runbook: docs/operations/troubleshooting.md, "Voters do not change"
       - alert: QuorumDrainUnfinished
         expr: quorum_draining{job=~".*quorum.*"} - quorum_drained{job=~".*quorum.*"} > 0
@@ -185,14 +185,14 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Slow syncs on {{ $labels.instance }} take {{ $value | humanizeDuration }}."
+          summary: "Slow fsyncs on {{ $labels.instance }} take {{ $value | humanizeDuration }}."
           runbook: docs/operations/troubleshooting.md, "A disk is slow"
       - alert: QuorumDiskStalled
         expr: increase(quorum_disk_stalls_total{job=~".*quorum.*"}[10m]) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "A sync on {{ $labels.instance }} took longer than the fetch timeout."
+          summary: "An fsync on {{ $labels.instance }} took longer than the fetch timeout."
           runbook: docs/operations/troubleshooting.md, "A disk is slow"
       - alert: QuorumWritesStalled
         expr: rate(quorum_rocksdb_stall_seconds_total{job=~".*quorum.*"}[5m]) > 0.05
@@ -232,7 +232,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has too few files for its clients."
+          summary: "{{ $labels.instance }} has too few file descriptors for its clients."
           runbook: docs/operations/troubleshooting.md, "Clients are disconnected at once"
       - alert: QuorumPartitionsWithoutOwner
         expr: quorum_lead_partitions{job=~".*quorum.*", state="unowned"} > 0
@@ -253,7 +253,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.file }} on {{ $labels.instance }} ends in {{ $value | humanizeDuration }}."
+          summary: "{{ $labels.file }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}."
           runbook: docs/operations/troubleshooting.md, "A certificate ends"
       - alert: QuorumCertificateEnds
         expr: |-
@@ -262,7 +262,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.file }} on {{ $labels.instance }} ends in {{ $value | humanizeDuration }}."
+          summary: "{{ $labels.file }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}."
           runbook: docs/operations/troubleshooting.md, "A certificate ends"
       - alert: QuorumCredentialsStale
         expr: quorum_credentials_stale{job=~".*quorum.*"} > 0

@@ -3,7 +3,7 @@
 {{- $name := include "quorum.name" . -}}
 {{- /* The name of a CronJob has at most 52 characters, and that of a Job 63. */ -}}
 {{- if not (regexMatch "^[a-z]([-a-z0-9]{0,38}[a-z0-9])?$" $name) -}}
-  {{- fail (printf "fullnameOverride: the objects cannot be named %q; set a name of at most 40 small letters, digits and dashes that begins with a letter" $name) -}}
+  {{- fail (printf "fullnameOverride: the objects cannot be named %q; set a name of at most 40 lowercase letters, digits and dashes that begins with a letter" $name) -}}
 {{- end -}}
 {{- if eq (int .Values.replicas) 2 -}}
   {{- fail "replicas: two nodes stop when either of them fails; use 1, or 3 and more" -}}

@@ -51,7 +51,7 @@ app.kubernetes.io/part-of: quorum
 {{ .Values.backup.existingClaim | default (printf "%s-backups" (include "quorum.name" .)) }}
 {{- end }}
 
-{{/* Not empty if pod 1 may found a cluster, and leaves a mark then. */}}
+{{/* Not empty if pod 1 may bootstrap a cluster and create the marker ConfigMap. */}}
 {{- define "quorum.marks" -}}
 {{ if and (eq .Values.founding "auto") .Values.mark.enabled }}true{{ end }}
 {{- end }}

@@ -18,7 +18,7 @@ The flags name only the first three pods, because a flag that changed with `repl
 all pods at each scaling.
 */}}
 {{- define "quorum.formatContainer" -}}
-# Makes the data directory on a blank volume, and leaves a formatted one alone.
+# Formats an empty volume, and leaves a formatted one unchanged.
 - name: format
   command: [quorumd, format]
   args:
@@ -56,7 +56,7 @@ all pods at each scaling.
     {{- include "quorum.identityFlags" . | nindent 4 }}
     - --listen-address=[::]:7101
     - --http-address=[::]:7201
-    # A name would lead to the pod's last address for as long as a DNS cache keeps that.
+    # A cached DNS name would resolve to the pod's previous address.
     - --advertised-address=$(POD_IP):7101
     - --bootstrap={{ include "quorum.addresses" (list . (ternary (list 1 2 3) (list 1) (gt (int .Values.replicas) 1)) (include "quorum.dialPort" .)) }}
     - --rack=$(RACK)
@@ -78,7 +78,7 @@ all pods at each scaling.
     - name: RACK
       valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
     {{- if include "quorum.dialsTls" . }}
-    # For the hook before a stop, and for `kubectl exec`.
+    # For the preStop hook, and for `kubectl exec`.
     - {name: QUORUM_BOOTSTRAP, value: "127.0.0.1:7301"}
     {{- include "quorum.callAsNode" . | nindent 4 }}
     {{- end }}
@@ -120,7 +120,7 @@ all pods at each scaling.
     {{- end }}
 {{- end }}
 
-{{/* Takes (list ROOT SERVICE PAGE). The kubelet speaks no TLS to gRPC, so it then asks the page. */}}
+{{/* Takes (list ROOT SERVICE PAGE). The kubelet's gRPC probes lack TLS, so secured pods use HTTP. */}}
 {{- define "quorum.probe" -}}
 {{- if include "quorum.tlsSecret" (first .) -}}
 httpGet: {port: 7201, path: {{ index . 2 }}}

@@ -28,7 +28,7 @@ securityContext:
 terminationMessagePolicy: FallbackToLogsOnError
 {{- end }}
 
-{{/* The profiles set no limit of CPU, because a throttled leader delays all its partitions. */}}
+{{/* The profiles set no CPU limit, because a throttled leader delays all its partitions. */}}
 {{- define "quorum.resources" -}}
 {{- if .Values.resources -}}
 {{ toYaml .Values.resources }}

@@ -3,7 +3,7 @@
 {{ .Values.tls.certManager | ternary (printf "%s-tls" (include "quorum.name" .)) .Values.tls.secretName }}
 {{- end }}
 
-{{/* The name that makes a certificate that of all nodes. */}}
+{{/* The name that identifies the certificate which all nodes share. */}}
 {{- define "quorum.nodeName" -}}
 {{ .Values.tls.peerNames | default list | first | default (printf "urn:quorum:%s:nodes" (include "quorum.clusterId" . | urlquery)) }}
 {{- end }}
@@ -20,7 +20,7 @@ pods without TLS still run beside them, and the hook runs before the first pod h
 {{ if include "quorum.dialsTls" . }}7301{{ else }}7101{{ end }}
 {{- end }}
 
-{{/* A proxy or a mesh must pass TLS through, because the node judges the caller's certificate. */}}
+{{/* A proxy or a mesh must pass TLS through, because the node verifies the caller's certificate. */}}
 {{- define "quorum.appProtocol" -}}
 {{ if include "quorum.tlsSecret" . }}tcp{{ else }}kubernetes.io/h2c{{ end }}
 {{- end }}
@@ -47,14 +47,14 @@ pods without TLS still run beside them, and the hook runs before the first pod h
 {{- end }}
 {{- end }}
 
-{{/* Makes quorumctl call as a node, which needs neither a grant nor the catalog. */}}
+{{/* Makes quorumctl call as a node, which needs neither an ACL entry nor the metadata log. */}}
 {{- define "quorum.callAsNode" -}}
 - {name: QUORUM_TLS_DIR, value: /etc/quorum-tls}
 - {name: QUORUM_TLS_SERVER_NAME, value: {{ include "quorum.nodeName" . | quote }}}
 - {name: QUORUM_DIRECT, value: "1"}
 {{- end }}
 
-{{/* No mount has a subPath, because the kubelet would not bring it a renewed Secret. */}}
+{{/* No mount has a subPath, because the kubelet would not update it when the Secret is renewed. */}}
 {{- define "quorum.tlsMount" -}}
 - {name: tls, mountPath: /etc/quorum-tls, readOnly: true}
 {{- end }}
@@ -83,7 +83,7 @@ pods without TLS still run beside them, and the hook runs before the first pod h
   {{- end -}}
 {{- end -}}
 {{- if and (has $tls.mode (list "accept" "dial")) (ne $tls.access "audit") -}}
-  {{- fail (printf "tls.access: the mode %s cannot tell nodes from strangers; set tls.access=audit" $tls.mode) -}}
+  {{- fail (printf "tls.access: the mode %s cannot authenticate nodes; set tls.access=audit" $tls.mode) -}}
 {{- end -}}
 {{- if and $tls.certManager $tls.peerNames -}}
   {{- fail "tls.peerNames: the Certificate of tls.certManager has the default name; make your own, and set tls.secretName" -}}

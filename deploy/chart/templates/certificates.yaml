@@ -22,7 +22,7 @@ spec:
   privateKey: {algorithm: ECDSA, size: 256, rotationPolicy: Never}
   issuerRef: {kind: Issuer, name: {{ $name }}-self-signed}
 ---
-# Not a ClusterIssuer, because the right to have the nodes' name signed gives the whole cluster.
+# Not a ClusterIssuer, because the right to have the nodes' name signed controls the cluster.
 apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:

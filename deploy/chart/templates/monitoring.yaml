@@ -18,12 +18,12 @@ spec:
     - port: http
       interval: 15s
       relabelings:
-        # The address of a pod changes at each restart, which would begin all its series again.
+        # The address of a pod changes at each restart, which would start new time series.
         - {action: replace, sourceLabels: [__meta_kubernetes_pod_name], targetLabel: instance}
 {{- end }}
 {{- if $wanted.rules }}
 {{- if not $wanted.podMonitor }}
-  {{- fail "monitoring.rules: the alarms watch the job of the PodMonitor; set monitoring.podMonitor too" }}
+  {{- fail "monitoring.rules: the alerts watch the job of the PodMonitor; set monitoring.podMonitor too" }}
 {{- end }}
 ---
 apiVersion: monitoring.coreos.com/v1

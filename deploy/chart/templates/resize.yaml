@@ -1,4 +1,4 @@
-{{- /* All nodes stop for a recovery, so none must be drained. */ -}}
+{{- /* All nodes stop for a recovery, so none needs a drain. */ -}}
 {{- if not .Values.recovery -}}
 {{- $name := include "quorum.name" . -}}
 {{- $command := list "quorumctl" "cluster" "resize" (toString (int .Values.replicas)) "--wait" "--if-running" (printf "--timeout=%s" .Values.drainTimeout) -}}

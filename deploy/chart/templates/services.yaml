@@ -16,7 +16,7 @@ spec:
     - {name: peer, port: 7301, appProtocol: tcp}
     {{- end }}
 ---
-# The addresses of all ready pods under one name, for clients that spread their calls themselves.
+# The addresses of all ready pods under one name, for client-side load balancing.
 apiVersion: v1
 kind: Service
 metadata:

@@ -40,12 +40,12 @@ spec:
         {{- include "quorum.tlsVolume" (dict "root" .) | nindent 8 }}
       {{- end }}
       {{- with .Values.tls.jwt.keysConfigMap }}
-        # Optional, because replication must not depend on the keys of tokens.
+        # Optional, because replication must not depend on the JWT signing keys.
         - name: jwt
           configMap: {name: {{ quote . }}, optional: true}
       {{- end }}
       {{- if or (include "quorum.marks" .) .Values.tls.jwt.kubernetes }}
-        # The init container gets this token for the mark, and the node only for tls.jwt.kubernetes.
+        # The init container gets this token for the marker ConfigMap, the node only for tls.jwt.kubernetes.
         - name: account
           projected:
             sources:
@@ -59,7 +59,7 @@ spec:
       {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}
       {{- end }}
-  # Kubernetes refuses each change of this template, so it has no labels. The apiserver adds the
+  # This template is immutable, so it has no labels. The apiserver adds the
   # kind itself, and Argo CD would report its absence as a difference.
   volumeClaimTemplates:
     - apiVersion: v1

@@ -215,7 +215,7 @@ class MonitoringTest(unittest.TestCase):
         self.addCleanup(self.give_certificate, 3, 30 * DAY)
         self.give_certificate(3, DAY)
         wait("the panel shows the slow disk", lambda: self.panel(
-            "Sync by node, p99", "instance").get("node2", 0) >= SLOW_SYNC_MS / 1000)
+            "fsync by node, p99", "instance").get("node2", 0) >= SLOW_SYNC_MS / 1000)
         self.await_alarm("QuorumDiskSlow", 2, shipped=False)
         self.await_alarm("QuorumCertificateEnds", 3)
         self.await_below("Certificates: time left", DAY, ("instance", "file"),
@@ -231,7 +231,7 @@ class MonitoringTest(unittest.TestCase):
         # because the node listens at another port than it advertises.
         self.cluster.restart(3, f"--disk-free-min-bytes={1 << 49}")
         self.await_alarm("QuorumDiskFull", 3)
-        self.await_below("Room by node", 2, ("instance",), {"node3"})
+        self.await_below("Disk state by node", 2, ("instance",), {"node3"})
         self.cluster.restart(3, f"--peer-listen-address=127.0.0.1:{free_port()}",
                              f"--peer-advertised-address={self.cluster.peer_addresses[3]}")
         wait("node 3 reaches node 1",
