@@ -275,7 +275,7 @@ class ErrorsTest(unittest.TestCase):
             r"((?:  //.*\n)+)  ERROR_REASON_(\w+) = [1-9]\d*;", schema
         ):
             wanted[reason] = set(re.findall(r"[A-Z_]{5,}", comment.split(":")[0])) & CODES
-        rows = re.findall(r"^\| ([A-Z_]+) \| ([A-Z_, ]+) \|", read("docs/api.md"), re.MULTILINE)
+        rows = re.findall(r"^\| ([A-Z_]+) \| ([A-Z_, ]+) \|", read("docs/errors.md"), re.MULTILINE)
         self.assertEqual({reason: set(codes.split(", ")) for reason, codes in rows}, wanted)
 
 

@@ -12,8 +12,31 @@ import unittest
 import case_report
 import operations_document
 from local_cluster import wait_until
+from operations_document import Block
 
 PROGRAMS = [os.path.abspath(path) for path in sys.argv[1:3]]
+
+# Overwrites one byte of a record on node 2, in a topic with three replicas and in one with two.
+CORRUPT = r"""
+for topic in trio pair; do quorumctl topic create $topic; done
+quorumctl quorum alter pair --nodes=1,2 --wait
+for topic in trio pair; do quorumctl append $topic:0 cold-record; done
+until quorumctl read trio:0 --bootstrap=127.0.0.1:7102 | grep cold-record; do sleep 0.1; done
+kill -TERM ${pid[2]}
+wait ${pid[2]}
+haste="$haste --scrub-period-ms=2000" start 2
+ready 2
+grep -r --include='*.blob' -abo cold-record node2 | while IFS=: read -r file at text; do
+  printf b | dd of=$file bs=1 seek=$at conv=notrunc status=none
+done
+counted() { until curl -s http://127.0.0.1:7202/metrics | grep "^$1 [1-9]"; do sleep 0.1; done; }
+counted quorum_refills_total
+"""
+FORCE_REBUILD = """
+counted quorum_quarantined_replicas
+until quorumctl replica refill pair:0 --node=2; do sleep 0.5; done
+quorumctl read pair:0 --linearizable
+"""
 
 
 def await_free_ports():
@@ -22,12 +45,18 @@ def await_free_ports():
 
 
 class OperationsTest(unittest.TestCase):
-    def run_page(self, name):
+    def test_the_scrub_rebuilds_one_of_three_replicas_and_the_operator_one_of_two(self) -> None:
+        self.run_blocks([Block(CORRUPT, ["quorum_refills_total 1"]),
+                         Block(FORCE_REBUILD, ["cold-record"])])
+
+    def run_blocks(self, blocks: list[Block]) -> None:
         sections = operations_document.sections()
         setup = [block for title in operations_document.SETUP for block in sections[title]]
         # "Install" needs the build, so command_line_test.sh runs it.
         elsewhere = setup + sections["Install"]
-        own = [block for block in operations_document.blocks(name) if block not in elsewhere]
+        # recovery_test.py restores the volumes first.
+        elsewhere += sections["Restored volume snapshots"]
+        own = [block for block in blocks if block not in elsewhere]
         self.assertTrue(own)
         await_free_ports()
         with tempfile.TemporaryDirectory() as folder:
@@ -40,7 +69,7 @@ def add_a_case_for_each_page():
     for name in filter(operations_document.blocks, operations_document.pages()):
 
         def case(test, name=name):
-            test.run_page(name)
+            test.run_blocks(operations_document.blocks(name))
 
         setattr(OperationsTest, f"test_{name.removesuffix('.md')}", case)
 

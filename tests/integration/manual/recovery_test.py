@@ -29,6 +29,18 @@ ADDRESSES = [f"127.0.0.1:710{node}" for node in (1, 2, 3)]
 CLIENT_TOPICS = ["cpp-log", "cpp-table", "python-log", "python-table"]
 LOST = "--lost=3f2a41bd-9b0e-4c55-a6f5-1d1c8e0f9a0"
 BLOCKS = operations_document.blocks("recover.md")
+# Node 3 leads, so its snapshot has seen the later writes of both other nodes.
+RESTORE_SNAPSHOTS = """
+until quorumctl elect orders:0 --to=3; do sleep 0.2; done
+for node in 1 2 3; do
+  quorumctl append orders:0 before-snapshot-$node
+  kill -STOP ${pid[$node]}; sleep 0.2; cp -a node$node snapshot$node; kill -CONT ${pid[$node]}
+  for record in 1 2 3; do quorumctl append orders:0 after-snapshot-$node; sleep 0.5; done
+done
+kill -KILL ${pid[@]}; wait ${pid[@]} || true
+for node in 1 2 3; do rm -r node$node; mv snapshot$node node$node; start $node; done
+until (quorumctl doctor || true) | grep -A 5 'the cluster cannot start'; do sleep 1; done
+"""
 
 
 class Writer:
@@ -150,8 +162,8 @@ class RecoveryTest(unittest.TestCase):
         wait_until(f"all voters have {topic}", lambda: len(set(found := ends())) == 1 < len(found))
 
     def test_all_volumes_are_restored_from_snapshots(self):
-        restore, recover = BLOCKS[6:]
-        said = self.shell.run(restore)
+        (recover,) = BLOCKS[6:]
+        said = self.run_line(RESTORE_SNAPSHOTS)
         self.assertIn(f"recover plan node3.inspection {LOST}1 {LOST}2 ", said)
         self.assertNotRegex(self.run_line("quorumctl doctor || true"), "start the voters|wait if")
         self.shell.run(recover)
