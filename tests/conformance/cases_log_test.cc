@@ -1,6 +1,5 @@
 // Bugs that other systems have had in reconciliation, commits and resignation, if one replica is
-// enough to show them. README.md explains the numbers, and README_groups_h_to_r.md names the tests
-// of the other cases.
+// enough to show them. README.md explains the numbers, and names the tests of the other cases.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
