@@ -15,18 +15,6 @@
 #include "service/base/check.h"
 #include "service/base/turns/borrower.h"
 
-#ifdef QUORUM_TSAN
-// The inline code of gRPC's C++ client fills an operation after it has got the tag, and reads it
-// before the event runs. Event::tag cannot order these accesses. Nor does an event order the
-// release of a slice that gRPC has sent (wire_rope.cc).
-extern "C" const char* __tsan_default_suppressions() {
-  return "race:grpc::internal::Call\n"
-         "race:grpc::internal::Interceptor\n"
-         "race:grpc::ClientAsync\n"
-         "race:quorum::transport::(anonymous namespace)::Release\n";
-}
-#endif
-
 namespace quorum::transport {
 namespace {
 
