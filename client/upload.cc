@@ -51,6 +51,7 @@ Request::Header HeaderOf(const UploadSpec& spec, const Digest& digest) {
   header.set_sha256(std::string(digest.bytes()));
   header.set_restore(spec.restore);
   if (spec.producer.topic_id.has_value()) header.set_topic_id(*spec.producer.topic_id);
+  if (spec.last_epoch != Epoch(0)) header.set_last_epoch(spec.last_epoch.value());
   if (!spec.restore) {
     header.mutable_producer()->set_producer_id(spec.producer.producer_id);
     header.mutable_producer()->set_producer_epoch(spec.producer.epoch);
@@ -96,14 +97,20 @@ Result<Digest> UploadSnapshot(const QuorumClient& client, const UploadSpec& spec
   Request request;
   Request::Header& header = *request.mutable_header();
   header = HeaderOf(spec, digest.value());
-  for (int setbacks = 0; setbacks < kSetbacksMax;) {
-    Result<std::string> piece = PieceAt(spec.source, header.position());
+  // An older leader ignores the epoch, so it gets no bytes before it has confirmed the check.
+  bool may_send = !header.has_last_epoch();
+  for (int setbacks = 0; setbacks < kSetbacksMax; may_send = true) {
+    Result<std::string> piece = may_send ? PieceAt(spec.source, header.position()) : std::string();
     if (!piece.ok()) return piece.error();
     request.set_data(std::move(piece.value()));
     const Result<Response> result = Send(client, spec, request, options);
     if (!result.ok()) return result.error();
     const Response& answer = result.value();
     if (answer.adopted()) return digest;
+    if (answer.last_epoch() != header.last_epoch()) {
+      return ClientError(google::rpc::UNIMPLEMENTED,
+                         "the leader cannot check the last epoch of an upload; upgrade all nodes");
+    }
     if (answer.position() > spec.source.size) {
       return ClientError(google::rpc::INTERNAL,
                          "the server's answer names a position beyond the end of the snapshot");

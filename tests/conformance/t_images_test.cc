@@ -7,6 +7,7 @@
 
 #include "gtest/gtest.h"
 #include "service/base/digest.h"
+#include "service/base/generation.h"
 #include "service/base/log/producer.h"
 #include "service/base/log/record_image.h"
 #include "tests/conformance/start_fixture.h"
@@ -244,6 +245,7 @@ TEST_F(Upload, C177_AnUploadInPiecesReplacesTheLogBelowIt) {
   call.bytes = "second";
   EXPECT_TRUE(Send(call).adopted);
   ExpectEverywhere("first second");
+  Wait(10 * kSecond);
   EXPECT_GT(Start(3), Offset(15));
   EXPECT_EQ(Read(3, Offset(24)).next, Offset(25));
   EXPECT_TRUE(Send(Whole("first second")).adopted);
@@ -315,6 +317,95 @@ TEST_F(Upload, C232_ANewUploadReplacesAnOpenOffer) {
   EXPECT_EQ(Await(first).refusal, StartRefusal::kSuperseded);
   EXPECT_TRUE(Await(second).adopted);
   ExpectEverywhere("second");
+}
+
+TEST_F(Upload, AStateFromAnotherGenerationIsRefused) {
+  BeginWithRecords();
+  for (const int64_t end : {25, 1'000}) {
+    UploadCall call = Whole("state", end);
+    call.last_epoch = Epoch(kEpochsPerGeneration + 1);
+    EXPECT_EQ(Send(call).refusal, StartRefusal::kRecordsLost);
+  }
+  UploadCall call = Whole("state");
+  call.last_epoch = Replica(1).election().epoch;
+  EXPECT_TRUE(Send(call).adopted);
+}
+
+TEST_F(Upload, AReaderWithAPositionKeepsTheLogForAShortTime) {
+  BeginWithRecords();
+  const Offset last = Put("last", "record");
+  ReadCall resumed = ReadOf(last);
+  resumed.position = {last, Replica(1).election().epoch};
+  ASSERT_TRUE(Send(Whole("state", last.value() + 1)).adopted);
+  Wait(5 * kSecond);
+  for (const int32_t node : {1, 2, 3}) {
+    EXPECT_FALSE(Await(Post<ReadResult>(node, resumed)).batches.empty());
+    EXPECT_TRUE(Read(node, Offset(0)).below_log_start);
+  }
+  Wait(10 * kSecond);
+  for (const int32_t node : {1, 2, 3}) {
+    EXPECT_TRUE(Await(Post<ReadResult>(node, resumed)).below_log_start);
+  }
+}
+
+class RivalUploads : public Upload {
+ protected:
+  void SetUp() override {
+    BeginWithRecords();
+    BindProducerCall call;
+    call.name = "rival";
+    const auto bound = Await(Post<BindProducerResult>(1, call));
+    rival_ = ProducerStamp{bound.producer_id, bound.producer_epoch, 0};
+  }
+
+  StartResult SendByte(uint64_t position) {
+    UploadCall call = Whole("first");
+    call.position = position;
+    call.bytes = call.bytes.substr(position, 1);
+    return Send(call);
+  }
+
+  StartResult SendRival() {
+    UploadCall call = Whole("second", 26);
+    call.producer = rival_;
+    return Send(call);
+  }
+
+  ProducerStamp rival_;
+};
+
+TEST_F(RivalUploads, AnUploadThatMakesProgressWins) {
+  for (uint64_t position = 0; position < 4; ++position) {
+    EXPECT_EQ(SendByte(position).position, position + 1);
+    Wait(8 * kSecond);
+    EXPECT_EQ(SendRival().refusal, StartRefusal::kSuperseded);
+  }
+  EXPECT_TRUE(SendByte(4).adopted);
+  EXPECT_TRUE(SendRival().adopted);
+}
+
+TEST_F(RivalUploads, AnUploadThatWaitsForTheFollowersWins) {
+  const auto first = Offer(Whole("first"));
+  Wait(20 * kSecond);
+  EXPECT_EQ(SendRival().refusal, StartRefusal::kSuperseded);
+  EXPECT_EQ(Await(first).error, raft::RaftError::kRequestTimedOut);
+  EXPECT_EQ(SendRival().refusal, StartRefusal::kSuperseded);
+  Untap();
+  EXPECT_TRUE(Send(Whole("first")).adopted);
+}
+
+TEST_F(RivalUploads, AnUploadWithoutProgressYields) {
+  for (int i = 0; i < 3; ++i) {
+    SendByte(0);
+    Wait(4 * kSecond);
+  }
+  EXPECT_TRUE(SendRival().adopted);
+}
+
+TEST_F(RivalUploads, AFencedUploadYieldsAtOnce) {
+  SendByte(0);
+  Bind();
+  EXPECT_TRUE(SendRival().adopted);
 }
 
 TEST_F(Upload, C232_AnOfferEndsWithItsLeader) {

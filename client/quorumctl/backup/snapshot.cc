@@ -39,6 +39,7 @@ struct SnapshotUpload : Command {
   PartitionName partition;
   std::string path;
   Offset end;
+  int64_t last_epoch = 0;
   // Empty: use the id and the epoch of a running producer.
   std::string producer_name;
   std::optional<int64_t> producer_id;
@@ -51,6 +52,8 @@ struct SnapshotUpload : Command {
     options
         .Number("--before", &end, 1, kOffsetMax, "The state covers the records below this offset")
         .Required();
+    options.Number("--last-epoch", &last_epoch, 0, kEpochLimit.value() - 1,
+                   "The epoch of the record before that offset; fail if a recovery has lost it");
     options
         .Text("--producer", &producer_name,
               "Upload under this name, and fence its earlier producers")
@@ -139,6 +142,7 @@ ExitCode SnapshotUpload::Run(Session& session) {
   const Result<ProducerIdentity> producer = IdentityOf(*this, session);
   if (!producer.ok()) return session.Fail(CallKind::kIdempotent, what, producer.error(), look);
   UploadSpec spec{partition, end, file.value().AsSource(), producer.value()};
+  spec.last_epoch = Epoch(last_epoch);
   spec.on_progress = [&](uint64_t done) { session.ShowProgress("upload", done, spec.source.size); };
   const Result<Digest> digest = UploadSnapshot(session.client, spec, session.Call());
   if (!digest.ok()) {

@@ -48,6 +48,7 @@ class PieceUpload : public RoutedCall {
     } else {
       call.producer =
           ProducerStamp{header().producer().producer_id(), header().producer().producer_epoch(), 0};
+      call.last_epoch = Epoch(header().last_epoch());
     }
     // Unchecked bytes stay here. The call then only asks for the position.
     if (header().position() <= checked_) {
@@ -90,6 +91,7 @@ class PieceUpload : public RoutedCall {
     response_.set_position(result.adopted ? header().size_bytes()
                                           : std::min(result.position, checked_));
     response_.set_topic_id(partition().id.topic.value());
+    if (header().last_epoch() > 0) response_.set_last_epoch(header().last_epoch());
     Ended(AttemptResult::kDone);
   }
 

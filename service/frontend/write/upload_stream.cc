@@ -28,7 +28,13 @@ constexpr uint64_t kSizeLimit = uint64_t{1} << 62;
 constexpr Duration kWatchPause = std::chrono::milliseconds(250);
 
 std::optional<CallError> CheckUploader(const Header& header) {
+  if (header.last_epoch() < 0 || Epoch(header.last_epoch()) >= kEpochLimit) {
+    return InvalidField("header.last_epoch", "must be in [0, 2^62)");
+  }
   if (header.restore()) {
+    if (header.last_epoch() > 0) {
+      return InvalidField("header.last_epoch", "must be absent with restore");
+    }
     if (!header.has_producer()) return std::nullopt;
     return InvalidField("header.producer", "must be absent with restore");
   }

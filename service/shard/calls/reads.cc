@@ -32,6 +32,9 @@ bool NeedsImage(const LogStart& start, const ReadCall& call) {
   // The log still holds all records that the reader lacks. But a new reader must not see trimmed
   // ones, and gets an image instead of the records for which it stands.
   if (call.continues) return false;
+  // A reader that names its epoch resumes an earlier stream, and an upload deletes no information.
+  const bool resumes = call.from > Offset(0) && call.position.epoch > Epoch(0);
+  if (resumes && image.kind == ImageKind::kUpload) return false;
   return call.from == Offset(0) ||
          (image.kind != ImageKind::kFold && image.end > start.point().offset);
 }

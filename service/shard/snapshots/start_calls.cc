@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "service/shard/peers/agreement.h"
+#include "service/shard/state/reader_positions.h"
 
 namespace quorum::shard {
 
@@ -13,6 +14,8 @@ namespace {
 
 // For each partition. Further calls are refused.
 constexpr size_t kWaitingMax = 100;
+// An upload counts as abandoned after this share of SnapshotConfig::linger without progress.
+constexpr int kIdleUploadShare = 6;
 
 StartResult Failed(raft::RaftError error) { return StartResult{error}; }
 
@@ -77,6 +80,12 @@ std::optional<StartResult> StartCalls::Judge(PartitionId partition, const Waitin
   if (call.deadline <= context_.now) return Failed(raft::RaftError::kRequestTimedOut);
   // The adoption is in the log, so it is too late for a refusal.
   if (Fulfils(NewestAdopted(*hosted), image)) return std::nullopt;
+  // This check comes first, because a recovered log may end below the image.
+  const PositionFate fate = FateOf(ShownLogOf(hosted->replica), {image.end, call.last_epoch});
+  if (fate == PositionFate::kUndecided) return Failed(raft::RaftError::kThrottled);
+  if (fate != PositionFate::kKept && image.end > result.image.end) {
+    return ResultOf(*hosted, StartRefusal::kRecordsLost);
+  }
   if (image.end > result.high_watermark) return ResultOf(*hosted, StartRefusal::kAboveWatermark);
   if (image.kind != ImageKind::kUpload) return std::nullopt;
   if (image.end <= result.image.end) return ResultOf(*hosted, StartRefusal::kNotNewer);
@@ -104,7 +113,7 @@ void StartCalls::OnCall(UploadCall call) {
   const bool uploadable = image.kind == ImageKind::kUpload || image.kind == ImageKind::kRestored;
   const std::optional<StartResult> result =
       uploadable && image.IsStored()
-          ? Judge(call.partition, Waiting{image, call.producer, call.deadline, nullptr})
+          ? Judge(call.partition, {image, call.producer, call.deadline, nullptr, call.last_epoch})
           : Failed(raft::RaftError::kInvalidRequest);
   if (result.has_value()) {
     call.done(*result);
@@ -112,7 +121,7 @@ void StartCalls::OnCall(UploadCall call) {
   }
   const HostedReplica& hosted = *replicas_.Find(call.partition);
   const auto newest = uploads_.find(call.partition);
-  const bool known = newest != uploads_.end() && newest->second == image;
+  const bool known = newest != uploads_.end() && newest->second.image == image;
   if (!known && newest != uploads_.end() && call.position > 0) {
     call.done(ResultOf(hosted, StartRefusal::kSuperseded));
     return;
@@ -149,10 +158,34 @@ void StartCalls::CheckBorder(UploadCall call) {
       });
 }
 
+bool StartCalls::HasRival(const HostedReplica& hosted, const UploadCall& call) const {
+  const auto found = uploads_.find(hosted.id);
+  if (found == uploads_.end() || found->second.image == call.image) return false;
+  const Upload& rival = found->second;
+  if (!rival.producer || !call.producer || rival.producer->id == call.producer->id) return false;
+  const Duration idle_max = context_.config.snapshots.linger / kIdleUploadShare;
+  const MonoTime until = waiting_.count(hosted.id) > 0 ? kNever : rival.active_at + idle_max;
+  // An upload that is adopted, fenced or timed out has a result.
+  return !Judge(hosted.id, Waiting{rival.image, rival.producer, until, nullptr}).has_value();
+}
+
+void StartCalls::NoteProgress(PartitionId partition, const ImageId& image, uint64_t position) {
+  const auto found = uploads_.find(partition);
+  if (found == uploads_.end() || found->second.image != image) return;
+  Upload& upload = found->second;
+  // Bytes that are sent again, as after a wrong digest, are no progress.
+  if (position > upload.position) upload = Upload{image, upload.producer, context_.now, position};
+}
+
 void StartCalls::Store(UploadCall call) {
   const PartitionId id = call.partition;
-  uploads_.insert_or_assign(id, call.image);
-  const Waiting waiting{call.image, call.producer, call.deadline, std::move(call.done)};
+  const HostedReplica& hosted = *replicas_.Find(id);
+  if (HasRival(hosted, call)) return call.done(ResultOf(hosted, StartRefusal::kSuperseded));
+  Upload& upload = uploads_[id];
+  if (upload.image != call.image) upload = Upload{call.image, std::nullopt, context_.now};
+  upload.producer = call.producer;
+  const Waiting waiting{call.image, call.producer, call.deadline, std::move(call.done),
+                        call.last_epoch};
   shelf_.Write(
       id, call.image, call.position, std::move(call.bytes),
       [this, id, waiting](const absl::StatusOr<storage::ImageWriteProgress>& progress, Steps&) {
@@ -163,6 +196,7 @@ void StartCalls::Store(UploadCall call) {
         StartResult result;
         if (progress.ok()) {
           result.position = progress->position;
+          NoteProgress(id, waiting.image, result.position);
         } else if (absl::IsDataLoss(progress.status())) {
           result.refusal = StartRefusal::kWrongDigest;
         } else if (absl::IsResourceExhausted(progress.status())) {
@@ -178,12 +212,15 @@ void StartCalls::Look(const HostedReplica& hosted, Steps& steps) {
   if (!hosted.replica.is_ready_leader()) uploads_.erase(hosted.id);
   auto calls = waiting_.extract(hosted.id);
   if (calls.empty()) return;
+  // The client of a call that times out now needs a moment to retry it.
+  if (uploads_.count(hosted.id) > 0) uploads_.at(hosted.id).active_at = context_.now;
   std::optional<ImageId> next;
   for (Waiting& call : calls.mapped()) {
     std::optional<StartResult> result = Judge(hosted.id, call);
     const bool open = !result.has_value() && !Fulfils(NewestAdopted(hosted), call.image);
     if (open && call.image.IsStored()) {
-      if (uploads_.try_emplace(hosted.id, call.image).first->second != call.image) {
+      const Upload own{call.image, call.producer, context_.now};
+      if (uploads_.try_emplace(hosted.id, own).first->second.image != call.image) {
         result = ResultOf(hosted, StartRefusal::kSuperseded);
       } else if (!shelf_.Holds(hosted.id, call.image)) {
         // The stored copy was damaged, so the client must send it again.

@@ -4,12 +4,16 @@
 // An upload takes four steps. The leader stores the image, offers it in the log, waits until a
 // majority has loaded it, and adopts it. The producer is checked with each piece, and again in the
 // round of the adoption. So a client that was fenced meanwhile cannot replace the records of its
-// successor.
+// successor. The same holds for the uploader's epoch, so that lost records cannot return.
+//
+// A partition takes one upload at a time. Only its own producer may replace an upload that makes
+// progress. Otherwise two clients that retry would displace each other endlessly.
 //
 // Thread: the shard thread.
 
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <optional>
@@ -53,6 +57,14 @@ class StartCalls {
     std::optional<ProducerStamp> producer;
     MonoTime deadline;
     std::function<void(StartResult)> done;
+    Epoch last_epoch = {};
+  };
+  struct Upload {
+    ImageId image;
+    std::optional<ProducerStamp> producer;
+    // When the upload began, stored new bytes, or last waited for its adoption.
+    MonoTime active_at;
+    uint64_t position = 0;
   };
 
   // The answer to the call, if it has one now.
@@ -60,6 +72,9 @@ class StartCalls {
   void Await(PartitionId partition, Waiting call);
   // Asks the disk whether a batch ends where the image ends.
   void CheckBorder(UploadCall call);
+  // Whether the call must yield to the upload of another producer.
+  bool HasRival(const HostedReplica& hosted, const UploadCall& call) const;
+  void NoteProgress(PartitionId partition, const ImageId& image, uint64_t position);
   void Store(UploadCall call);
   void Advance(const HostedReplica& hosted, const ImageId& image, Steps& steps) const;
 
@@ -70,8 +85,8 @@ class StartCalls {
   ImageShelf& shelf_;
   Agenda& agenda_;
   std::map<PartitionId, std::vector<Waiting>> waiting_;
-  // The image of the newest upload to each partition that is led here.
-  std::map<PartitionId, ImageId> uploads_;
+  // The current upload to each partition that is led here.
+  std::map<PartitionId, Upload> uploads_;
 };
 
 }  // namespace quorum::shard

@@ -237,6 +237,19 @@ TEST_F(LibraryTest, Upload_ContinuesWhereTheLeaderSays) {
   EXPECT_THAT(sizes, ElementsAre(1 << 20, 3, 3, 1 << 20));
 }
 
+TEST_F(LibraryTest, Upload_SendsNoBytesToALeaderThatIgnoresTheEpoch) {
+  UploadSpec spec{{"orders", 0}, Offset(9), SourceOf("abc")};
+  spec.last_epoch = Epoch(3);
+  node_.upload.Then(Says("position: 0"));
+  node_.upload.Then(Says("position: 0 last_epoch: 3"));
+  node_.upload.Then(Says("adopted: true last_epoch: 3"));
+  EXPECT_EQ(UploadSnapshot(client_, spec).error().code, google::rpc::UNIMPLEMENTED);
+  EXPECT_TRUE(UploadSnapshot(client_, spec).ok());
+  std::vector<std::string> sent;
+  for (const auto& request : node_.upload.requests()) sent.push_back(request.data());
+  EXPECT_THAT(sent, ElementsAre("", "", "abc"));
+}
+
 TEST_F(LibraryTest, Upload_EndsIfTheAnswersLeadNowhere) {
   node_.upload.Then(Says("position: 4"));
   node_.upload.Always(Says("position: 0"));

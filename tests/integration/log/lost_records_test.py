@@ -3,8 +3,8 @@
 usage: lost_records_test.py QUORUMD QUORUMCTL
 
 Node 1 stops, the other two commit more records and lose their disks, and node 1 is recovered. The
-partitions "owners" and "trimmed" lose records in this way, and "calm" loses only the record of an
-election.
+partitions "owners", "trimmed" and "state" lose records in this way, and "calm" loses only the
+record of an election.
 """
 
 import concurrent.futures
@@ -35,7 +35,7 @@ from quorum.v1 import log_pb2, log_pb2_grpc  # noqa: E402
 CLUSTER = LocalCluster(QUORUMD, SCRATCH.name)
 NODES = ",".join(CLUSTER.addresses.values())
 LOG = quorum_log.connect(NODES)
-TOPICS = ("owners", "trimmed", "calm")
+TOPICS = ("owners", "trimmed", "state", "calm")
 LOST_KEYS = [f"lost-{number}" for number in range(12)]
 
 
@@ -158,7 +158,8 @@ class LostRecordsTest(unittest.TestCase):
         unittest.addModuleCleanup(CLUSTER.__exit__)
         CLUSTER.start()
         for topic in TOPICS:
-            ctl(f"topic create {topic} --replicas=3")
+            policy = "--config=cleanup.policy=snapshot" if topic == "state" else ""
+            ctl(f"topic create {topic} --replicas=3 {policy}")
         bind("chief")
         cls.kept = {topic: append(topic, ["first"])[1] for topic in TOPICS}
         for topic in TOPICS:
@@ -167,7 +168,7 @@ class LostRecordsTest(unittest.TestCase):
         cls.old_owner = bind("chief")
         cls.old_newcomer = bind("newcomer")
         append("owners", ["old-1"], cls.old_owner)
-        cls.lost = {topic: append(topic, LOST_KEYS)[1] for topic in ("owners", "trimmed")}
+        cls.lost = {topic: append(topic, LOST_KEYS)[1] for topic in TOPICS if topic != "calm"}
         cls.losers = start_readers("owners")
         await_key(cls.losers, LOST_KEYS[-1])
         cls.resting = table.Table(LOG, {"topic": "owners", "partition": 0}, lambda *_: None)
@@ -270,6 +271,30 @@ class LostRecordsTest(unittest.TestCase):
                 self.assertIn("last_epoch", why)
         for reader in (read, tail):
             self.expect_error(grpc.StatusCode.DATA_LOSS, reader, "calm", offset=1, last_epoch=2**61)
+
+    def test_upload_of_a_state_with_lost_records_is_refused(self):
+        def upload(offset, last_epoch):
+            ctl(f"snapshot upload state:0 --from={FOLDER}/state --producer=p --before={offset} "
+                f"--last-epoch={last_epoch}")
+
+        (FOLDER / "state").write_text("a state")
+        # The log first ends below the state, and then has other records at its offsets.
+        for _ in range(2):
+            with self.assertRaisesRegex(AssertionError, "(?s)exit 1 .*RECORDS_LOST"):
+                upload(**self.lost["state"])
+            for _ in LOST_KEYS:
+                _, end = append("state", ["new"])
+        upload(**self.kept["state"])
+        self.assertEqual(len(read("state", **self.kept["state"]).text_records), 2 * len(LOST_KEYS))
+        upload(**end)
+
+    def test_upload_with_a_bad_epoch_is_refused(self):
+        place = {"topic": "state", "partition": 0, "end_offset": 1}
+        for epoch, restore in ((-1, False), (2**62, False), (1, True)):
+            header = {**place, "last_epoch": epoch, "restore": restore}
+            request = log_pb2.UploadSnapshotRequest(header=header)
+            self.assertIn("header.last_epoch", self.expect_error(
+                grpc.StatusCode.INVALID_ARGUMENT, LOG.UploadSnapshot, iter([request])))
 
 
 if __name__ == "__main__":
