@@ -274,6 +274,13 @@ Result<TopicOffsets> Admin::ListOffsetsAt(const std::string& topic,
                    partitions.size());
 }
 
+Result<TopicOffsets> Admin::ListStaleOffsets(const std::string& topic, CallOptions options) const {
+  v1::ListOffsetsRequest request;
+  request.set_stale_ok(true);
+  request.add_topics()->set_topic(topic);
+  return OnlyTopic(Read<v1::ListOffsetsResponse>(core_, std::move(request), std::move(options)), 0);
+}
+
 Result<v1::Owners> Admin::DescribeOwners(const std::string& topic, const std::string& name,
                                          CallOptions options) const {
   v1::DescribeOwnersRequest request;

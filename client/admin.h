@@ -247,6 +247,9 @@ class Admin {
   Result<v1::RemoveNodeResponse> RemoveNode(NodeId node, bool lost = false,
                                             CallOptions options = {}) const;
 
+  // Like ListOffsets, but any replica answers, also without a leader. Its offsets may be old.
+  Result<TopicOffsets> ListStaleOffsets(const std::string& topic, CallOptions options = {}) const;
+
   // Like ListOffsets. Each entry also has `timestamp_offset`, the offset of the first batch that
   // was appended at or after this time, in milliseconds since 1970 UTC.
   Result<TopicOffsets> ListOffsetsAt(const std::string& topic, std::vector<uint32_t> partitions,

@@ -71,8 +71,6 @@ inline constexpr uint32_t LevelOf(Feature feature) {
     case Feature::kTopicSettings:
     case Feature::kTopicTombstones:
       return kLevelOfPoints;
-    case Feature::kRestoreAfterEpoch:
-      return 3;
     case Feature::kVoterChanges:
     case Feature::kGeneratedNodeIds:
     case Feature::kRecoveries:
@@ -85,6 +83,7 @@ inline constexpr uint32_t LevelOf(Feature feature) {
       return kLevelOfAccess;
     case Feature::kLead:
       return kLevelOfLead;
+    case Feature::kRestoreAfterEpoch:
     case Feature::kAddedPartitions:
       return kLevelOfAddedPartitions;
     case Feature::kLogBytes:
