@@ -46,11 +46,12 @@ int main(int argc, char** argv) {
   streams.in_source = &input;
   streams.err_is_terminal = isatty(STDERR_FILENO) == 1;
   streams.in_is_terminal = isatty(STDIN_FILENO) == 1;
+  streams.out_is_terminal = isatty(STDOUT_FILENO) == 1;
   streams.out_has_colour = HasColour(STDOUT_FILENO);
   streams.err_has_colour = HasColour(STDERR_FILENO);
   streams.typed = IsTyped();
   winsize size = {};
-  if (isatty(STDOUT_FILENO) == 1 && ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0) {
+  if (streams.out_is_terminal && ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0) {
     streams.out_rows = size.ws_row;
   }
   const int code = RunQuorumctl(std::vector<std::string>(argv + 1, argv + argc), streams);

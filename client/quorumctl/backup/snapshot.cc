@@ -48,7 +48,7 @@ struct SnapshotUpload : Command {
 
   void Declare(Options& options) override {
     options.Partition(&partition);
-    options.NonEmpty("--from", &path, "The file with the state").Required();
+    options.NonEmpty("--from", &path, "The file with the state").Path().Required();
     options
         .Number("--before", &end, 1, kOffsetMax, "The state covers the records below this offset")
         .Required();
@@ -178,7 +178,7 @@ struct SnapshotDownload : Command {
 
   void Declare(Options& options) override {
     options.Partition(&partition);
-    options.NonEmpty("--to", &path, "The file to write").Required();
+    options.NonEmpty("--to", &path, "The file to write").Path().Required();
   }
   Need Needs() const override { return {v1::ACCESS_ROLE_READ, partition.topic}; }
 

@@ -162,16 +162,20 @@ void DeclareConnection(Options& options) {
   options.Add("--bootstrap", "Some nodes of the cluster: HOST:PORT,... (Env:QUORUM_BOOTSTRAP)", any)
       .Default(kBootstrapDefault);
   options.Flag("--tls", nullptr, "Use TLS, and trust the system's CAs (Env:QUORUM_TLS)");
-  options.Add("--tls-dir",
-              "Use TLS with ca.crt of this directory, and mTLS if it has tls.crt and tls.key "
-              "(Env:QUORUM_TLS_DIR)",
-              any);
+  options
+      .Add("--tls-dir",
+           "Use TLS with ca.crt of this directory, and mTLS if it has tls.crt and tls.key "
+           "(Env:QUORUM_TLS_DIR)",
+           any)
+      .Path();
   options.Add("--tls-server-name",
               "The DNS name or URI to expect in the nodes' certificates, instead of the host "
               "(Env:QUORUM_TLS_SERVER_NAME)",
               any);
-  options.Add("--token-file",
-              "A file with a bearer token: a static token or a JWT (Env:QUORUM_TOKEN_FILE)", any);
+  options
+      .Add("--token-file",
+           "A file with a bearer token: a static token or a JWT (Env:QUORUM_TOKEN_FILE)", any)
+      .Path();
   options.Flag("--direct", nullptr, "Call only the addresses of --bootstrap (Env:QUORUM_DIRECT)");
   options.Add("--context", "A saved context, instead of the current one (Env:QUORUM_CONTEXT)", any);
 }

@@ -8,8 +8,20 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "service/base/check.h"
+#include "service/base/text/paths.h"
 
 namespace quorum::client::quorumctl {
+namespace {
+
+Option& AddCheck(Option& option, const Option::Take& find_fault) {
+  option.take = [find_fault, inner = option.take](const std::string& value) {
+    const std::string fault = find_fault(value);
+    return fault.empty() ? inner(value) : fault;
+  };
+  return option;
+}
+
+}  // namespace
 
 Option& Option::Required() {
   required = true;
@@ -21,12 +33,15 @@ Option& Option::Repeated() {
   return *this;
 }
 
-Option& Option::Utf8() {
-  take = [inner = take](const std::string& value) {
-    const std::string fault = Utf8Fault(value);
-    return fault.empty() ? inner(value) : fault;
-  };
-  return *this;
+Option& Option::Utf8() { return AddCheck(*this, Utf8Fault); }
+
+Option& Option::Path() { return AddCheck(*this, text::FindPathFault); }
+
+Option& Option::PathOrDash() {
+  return AddCheck(*this, [](const std::string& value) {
+    const std::string fault = value == "-" ? "" : text::FindPathFault(value);
+    return fault.empty() ? fault : fault + ", or use - and a pipe";
+  });
 }
 
 Option& Option::Default(const std::string& value) {

@@ -33,6 +33,9 @@ struct Option {
   Option& Repeated();
   // Refuses a value that is not UTF-8, because protobuf cannot send it as a string.
   Option& Utf8();
+  // Both refuse a URL. Path also refuses "-", which stands for standard input or output.
+  Option& Path();
+  Option& PathOrDash();
   // Stores this value now, and shows it in the help.
   Option& Default(const std::string& value);
   // The option may stand without a value, and then has this one.

@@ -47,6 +47,7 @@ struct Streams {
   bool typed = false;
   // Replaces `in` in the real program, because a wait for a stream cannot be ended. May be null.
   text::ByteSource* in_source = nullptr;
+  bool out_is_terminal = false;
 };
 
 struct Session {

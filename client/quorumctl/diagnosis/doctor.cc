@@ -40,7 +40,7 @@ struct Doctor : Command {
   std::optional<std::string> bundle;
 
   void Declare(Options& options) override {
-    options.NonEmpty("--bundle", &bundle, "Also write this JSON file, for a bug report");
+    options.NonEmpty("--bundle", &bundle, "Also write this JSON file, for a bug report").Path();
   }
   Need Needs() const override { return {v1::ACCESS_ROLE_OBSERVE}; }
   ExitCode Run(Session& session) override;

@@ -61,10 +61,12 @@ struct RecoverPlan : Command {
   std::string plan_file;
 
   void Declare(Options& options) override {
-    options.Text("INSPECTION", &files, "One file for each surviving data directory").Required();
+    options.Text("INSPECTION", &files, "One file for each surviving data directory")
+        .Path()
+        .Required();
     options.Value("--lost", &lost, ParseDirectories, "a list of directory ids",
                   "Data directories that are permanently gone: ID,ID; may be repeated");
-    options.NonEmpty("--to", &plan_file, "The file to write the plan to").Required();
+    options.NonEmpty("--to", &plan_file, "The file to write the plan to").Path().Required();
   }
   bool NeedsCluster() const override { return false; }
   ExitCode Run(Session& session) override;

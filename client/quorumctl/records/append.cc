@@ -105,6 +105,7 @@ void AppendCommand::Declare(Options& options) {
   options
       .Text("--value-file", &value_file,
             "One record whose value is this file, of at most 8 MiB; - is standard input")
+      .PathOrDash()
       .Excludes("--value")
       .Excludes("--tombstone");
   const auto add_header = [this](const std::string& header) -> std::string {

@@ -31,7 +31,7 @@ struct AccessApply : Command {
   bool dry_run = false;
 
   void Declare(Options& options) override {
-    options.NonEmpty("FILE", &path, "The JSON file; - is standard input").Required();
+    options.NonEmpty("FILE", &path, "The JSON file; - is standard input").PathOrDash().Required();
     options.Flag("--prune", &prune, "Delete ACL entries and quotas that the file lacks");
     options.Flag("--prune-tokens", &prune_tokens,
                  "Delete static tokens that its list of tokens lacks");

@@ -34,7 +34,7 @@ struct CertsCheck : Command {
   std::string given_use;
 
   void Declare(Options& options) override {
-    options.NonEmpty("DIR", &dir, "A directory for --tls-dir").Required();
+    options.NonEmpty("DIR", &dir, "A directory for --tls-dir").Path().Required();
     options.Choice("--as", &given_use, {"node", "client", "client-port"}, "The intended use");
   }
   bool NeedsCluster() const override { return false; }

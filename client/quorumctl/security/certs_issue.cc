@@ -69,7 +69,9 @@ struct CertsIssue : Command {
   std::vector<Holder> holders;
 
   void Declare(Options& options) override {
-    options.NonEmpty("--dir", &dir, "The directory of the CA and all certificates").Required();
+    options.NonEmpty("--dir", &dir, "The directory of the CA and all certificates")
+        .Path()
+        .Required();
     options.Number("--days", &days, 1, 3650, "The certificates' lifetime").Default("365");
     options.Flag("--renew", &renew, "Replace existing certificates and their keys");
   }

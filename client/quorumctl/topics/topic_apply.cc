@@ -28,7 +28,9 @@ struct TopicApply : Command {
   std::optional<uint32_t> default_replicas;
 
   void Declare(Options& options) override {
-    options.NonEmpty("FILE", &file, "The topics as JSON; - is standard input").Required();
+    options.NonEmpty("FILE", &file, "The topics as JSON; - is standard input")
+        .PathOrDash()
+        .Required();
     options.Number("--default-replicas", &default_replicas, 1, 1000,
                    "The replication factor of new topics without \"replicas\"");
     options.Flag("--dry-run", &dry_run, "Show the changes without making them");

@@ -12,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "service/base/net/address.h"
+#include "service/base/text/paths.h"
 #include "service/base/text/quantities.h"
 #include "service/base/text/shown.h"
 #include "service/server/process/exit.h"
@@ -149,6 +150,10 @@ std::optional<FatalError> SetFlag(Setting setting, const std::vector<Flag>& tabl
     return ConfigError(kUsage, absl::StrCat(DashedName(name), " needs a value."));
   }
   const std::string& value = *setting.value;
+  if (absl::EndsWith(name, "_dir") || absl::EndsWith(name, "_file")) {
+    const std::string fault = text::FindPathFault(value);
+    if (!fault.empty()) return ConfigError(kBadFlag, DashedName(name) + ": " + fault + ".");
+  }
   const auto try_set = [&](const std::string& text) {
     // The system and gflags would end the value at a NUL.
     const auto normal = absl::StrContains(text, '\0') ? std::nullopt : flag->set(text);
