@@ -182,7 +182,11 @@ void LogKeeper::FinishRound() {
     HostedReplica& hosted = *replicas_.Find(bound_deadlines_.first());
     FileBound(hosted, kNever);
     NoteWatermark(hosted);
-    NoteDerived(hosted);
+    if (hosted.log.note_derived_at <= context_.now) {
+      NoteDerived(hosted);
+    } else {
+      FileBound(hosted, RoundUp(hosted.log.note_derived_at, context_.config.raft.timer_grid));
+    }
   }
   // Each write of records also stores the watermark, because that is one number. The derived state
   // is stored less often, because a restart can compute it from the log.

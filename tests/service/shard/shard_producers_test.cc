@@ -441,6 +441,23 @@ TEST_F(ShardRestartProducersTest, StatesComeBackFromTheDiskAndTheLogAboveIt) {
   EXPECT_FALSE(Add(Stamp(1, 0, 2)).duplicate);
 }
 
+TEST_F(ShardRestartProducersTest, ASlowWriterStoresItsStateOncePerInterval) {
+  shard_.Advance(Ms(3000));
+  for (int32_t sequence = 0; sequence < 5; ++sequence) {
+    (void)Add(Stamp(1, 0, sequence));
+    shard_.Advance(Ms(100));
+    shard_.Sync();
+  }
+  Restart();
+  EXPECT_GE(shard_.recovered().replicas.at(0).batches_above.size(), 4u);
+  EXPECT_TRUE(Add(Stamp(1, 0, 4)).duplicate);
+  (void)Add(Stamp(1, 0, 5));
+  shard_.Advance(Ms(2000));
+  shard_.Sync();
+  Restart();
+  EXPECT_TRUE(shard_.recovered().replicas.at(0).batches_above.empty());
+}
+
 TEST_F(ShardRestartProducersTest, NamesAndConditionsComeBack) {
   const auto first = Bind(shard_, kA, "writer");
   shard_.Sync();
