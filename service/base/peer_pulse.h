@@ -1,7 +1,7 @@
 // PeerPulse: when this process last heard from each other process, on any connection between the
 // two.
 //
-// Two nodes have a fetch session for each lane, sixteen by default. Even when nothing is written,
+// Two nodes have up to one fetch session for each of 16 lanes. Even when nothing is written,
 // each session must notice if the other process ends. If each of them asked on its own, idle nodes
 // would send many messages only to get the same answer sixteen times. So a message on one lane
 // counts for all of them. Idle sessions stay silent for seconds and look here, and one of them asks

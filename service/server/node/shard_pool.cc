@@ -62,6 +62,7 @@ ShardPool::ShardPool(const shard::ShardConfig& config, size_t count, const Parts
   count = std::min<size_t>(count, lane_count_);
   Prng seeds(config.seed);
   shard::ShardConfig part = config;
+  part.shard_count = static_cast<uint32_t>(count);
   part.cache_bytes_max = config.cache_bytes_max / count;
   part.unsynced_bytes_max = config.unsynced_bytes_max / count;
   part.fetched_unsynced_bytes_max = config.fetched_unsynced_bytes_max / count;

@@ -1,5 +1,5 @@
 // The peer RPCs as the shard knows them. Each request is a batch with one entry per partition. All
-// its partitions are of one lane, and the fields that are the same for all of them are in one
+// its partitions are of one shard, and the fields that are the same for all of them are in one
 // envelope (docs/internals/protocol.md, "Batches and fetch sessions"). The gRPC transport converts
 // these structs to quorum.v1 messages and back. The simulator passes them on as they are.
 //
@@ -121,6 +121,8 @@ struct SessionRequestPlace {
   // The most bytes of records that the line carries in time. A larger batch comes in pieces of this
   // size. Zero asks for whole batches.
   size_t piece_bytes = 0;
+  // The session also carries every lane_stride-th lane above that of the envelope. 0: no others.
+  uint32_t lane_stride = 0;
 };
 
 // The replica that the envelope names. Its Fetch acknowledges records.
@@ -226,6 +228,8 @@ struct SessionAnswerPlace {
   SessionError error = SessionError::kNone;
   // The leader has news that this answer does not carry, so the answer confirms no watermark.
   bool incomplete = false;
+  // The leader's ShardConfig::shard_count.
+  uint32_t shard_count = 0;
 };
 
 // No node accepts a batch of this size, so no piece may announce one.

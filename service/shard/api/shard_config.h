@@ -68,6 +68,9 @@ struct ShardConfig {
   ReplicaKey self;
   Incarnation incarnation;
   uint32_t lane_count = 16;
+  // Lane L belongs to shard L % shard_count. Lanes that have the same shard at both ends share a
+  // fetch session. With 0, each lane has its own session, as on an older node.
+  uint32_t shard_count = 0;
   // The seed of all random choices of this shard.
   uint64_t seed = 0;
   // How many requests of peers, and how many calls of clients, may wait for a round. Further ones
@@ -97,6 +100,9 @@ struct ShardConfig {
   size_t fetched_unsynced_bytes_max = 64 << 20;
   // The most bytes of records that one Fetch asks for or brings.
   size_t fetch_bytes_max = 8 << 20;
+  // After a session has received records, its next Fetch waits this long for their fsync, so that
+  // one request both acknowledges and polls. A slow disk delays other partitions by no more.
+  Duration fetch_linger = std::chrono::milliseconds(3);
   // The most partitions that one Fetch names.
   size_t fetch_entries_max = 20'000;
   // How many followers of one lane may have a fetch session. A follower counts until it has been

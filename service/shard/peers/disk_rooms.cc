@@ -54,7 +54,7 @@ bool DiskRooms::SomebodyLacksRoom(const HostedReplica& hosted) const {
   if (own_ != DiskRoom::kPlenty) return true;
   const VoterSet& voters = hosted.replica.voters().Latest();
   return std::any_of(voters.begin(), voters.end(), [&](const Voter& voter) {
-    const LeaderSession* session = sessions_.Find(SessionKey{voter.key, hosted.lane});
+    const LeaderSession* session = sessions_.FindFollower(voter.key, hosted.lane);
     return session != nullptr && session->disk_room() != DiskRoom::kPlenty;
   });
 }

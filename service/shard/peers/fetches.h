@@ -18,6 +18,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <set>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -178,7 +179,7 @@ class Fetches {
   };
 
   // Why an entry cannot reach its replica; kNone if it can.
-  raft::RaftError JudgeEntry(Lane lane, const FetchEntry& entry,
+  raft::RaftError JudgeEntry(const std::set<Lane>& lanes, const FetchEntry& entry,
                              const std::map<PartitionId, int>& named) const;
 
   LeaderSession* FindSession(const Envelope& envelope, const SessionRequestPlace& place,

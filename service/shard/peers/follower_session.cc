@@ -31,8 +31,12 @@ void JoinPieces(absl::string_view pieces, FetchAnswerEntry* answered) {
 
 }  // namespace
 
-FollowerSession::FollowerSession(uint64_t* next_session_id, uint32_t lane_count, size_t entries_max)
-    : next_session_id_(next_session_id), lane_count_(lane_count), entries_max_(entries_max) {}
+FollowerSession::FollowerSession(uint64_t* next_session_id, uint32_t lane_count, size_t entries_max,
+                                 Duration linger)
+    : next_session_id_(next_session_id),
+      lane_count_(lane_count),
+      entries_max_(entries_max),
+      linger_(linger) {}
 
 void FollowerSession::Name(const FetchEntry& position, const raft::Correlation& correlation) {
   Entry entry;
@@ -73,17 +77,25 @@ void FollowerSession::Report(PartitionId partition, const raft::ReplicaReport& r
   to_name_.insert(partition);
 }
 
-bool FollowerSession::HasWork() const {
+std::vector<std::pair<FetchEntry, raft::Correlation>> FollowerSession::Pending() const {
+  std::vector<std::pair<FetchEntry, raft::Correlation>> pending;
+  for (const auto& [partition, entry] : entries_) {
+    if (entry.waiting) pending.emplace_back(entry.position, entry.correlation);
+  }
+  return pending;
+}
+
+bool FollowerSession::HasWork(MonoTime now) const {
   if (in_flight_ >= kRequestsOutMax) return false;
   if (!to_name_.empty() || !to_withdraw_.empty() || asks_) return true;
-  if (in_flight_ > 0) return false;
+  if (in_flight_ > 0 || now < lingers_until_) return false;
   // The leader can answer only an open request. So one is sent while any Fetch still waits.
   return std::any_of(entries_.begin(), entries_.end(),
                      [](const auto& entry) { return entry.second.waiting; });
 }
 
 std::optional<FetchBatch> FollowerSession::NextRequest(MonoTime now) {
-  if (!HasWork()) return std::nullopt;
+  if (!HasWork(now)) return std::nullopt;
   if (session_id_ == 0) {
     if (to_name_.empty()) return std::nullopt;
     session_id_ = (*next_session_id_)++;
@@ -113,6 +125,7 @@ std::optional<FetchBatch> FollowerSession::NextRequest(MonoTime now) {
   }
   to_withdraw_.clear();
   asks_ = false;
+  lingers_until_ = MonoTime::min();
   ++in_flight_;
   sent_at_[last_request_] = now;
   return batch;
@@ -172,6 +185,7 @@ void FollowerSession::Deliver(const FetchAnswer& answer, MonoTime now,
   if (answer.piece.has_value()) AddPiece(*answer.piece, request_number);
   for (const FetchAnswerEntry& entry : answer.entries) {
     DeliverEntry(entry, request_number, deliveries);
+    if (!entry.batches.empty()) lingers_until_ = now + linger_;
   }
   const auto sent = sent_at_.extract(request_number);
   if (sent.empty() || answer.session->incomplete || request_number < complete_request_) return;

@@ -1,6 +1,6 @@
 // FollowerSession: the follower's end of a fetch session (KIP-227; docs/internals/protocol.md,
-// "Batches and fetch sessions"). There is one for each leader node and lane. leader_session.h
-// explains why sessions exist.
+// "Batches and fetch sessions"). There is one for each leader node and set of lanes.
+// leader_session.h explains why sessions exist.
 //
 // The session turns the Fetches of many partitions into few requests. A request names a partition
 // only if its position has changed. To leave out a partition is a claim: "same epoch, same durable
@@ -29,6 +29,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "service/base/ids.h"
@@ -52,8 +53,9 @@ class FollowerSession {
 
   // All sessions of the shard share `next_session_id`, so that each new session of this process
   // gets a higher id. A request names at most `entries_max` partitions, and withdrawals in
-  // addition.
-  FollowerSession(uint64_t* next_session_id, uint32_t lane_count, size_t entries_max);
+  // addition. For `linger`, see ShardConfig::fetch_linger.
+  FollowerSession(uint64_t* next_session_id, uint32_t lane_count, size_t entries_max,
+                  Duration linger = {});
 
   // Names the Fetch of a replica in the next request that has room. It replaces the earlier claim
   // about the partition.
@@ -77,10 +79,14 @@ class FollowerSession {
 
   // Ends the session as if a request had failed. Returns the Fetches that fail with it.
   std::vector<Delivery> GiveUp() { return End(); }
+  // The Fetches that have no answer yet.
+  std::vector<std::pair<FetchEntry, raft::Correlation>> Pending() const;
 
   // Returns the next request, if one is due and fewer than two are outstanding. The caller must
   // send it, and must pass the result to OnAnswer with the request's place in the session.
   std::optional<FetchBatch> NextRequest(MonoTime now = {});
+  // No empty request is due before this time.
+  MonoTime lingers_until() const { return lingers_until_; }
 
   // Takes the answer to the request at `place`. `response` is absent if the request has failed.
   std::vector<Delivery> OnAnswer(const SessionRequestPlace& place,
@@ -119,7 +125,7 @@ class FollowerSession {
     bool has_all_pieces = false;
   };
 
-  bool HasWork() const;
+  bool HasWork(MonoTime now) const;
   bool TakesAnswer(const SessionRequestPlace& place, const LaneResponse& response,
                    FetchAnswer* answer) const;
   void Deliver(const FetchAnswer& answer, MonoTime now, std::vector<Delivery>* deliveries);
@@ -133,11 +139,13 @@ class FollowerSession {
   uint64_t* const next_session_id_;
   const uint32_t lane_count_;
   const size_t entries_max_;
+  const Duration linger_;
 
   uint64_t session_id_ = 0;
   uint64_t last_request_ = 0;
   size_t in_flight_ = 0;
   bool asks_ = false;
+  MonoTime lingers_until_ = MonoTime::min();
   std::map<PartitionId, Entry> entries_;
   std::set<PartitionId> to_name_;
   std::set<PartitionId> to_withdraw_;

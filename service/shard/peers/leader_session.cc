@@ -27,8 +27,8 @@ FetchAnswerEntry ErrorEntry(PartitionId partition, raft::RaftError error) {
   return entry;
 }
 
-LeaderSession::LeaderSession(PeerIdentity follower, uint64_t session_id)
-    : follower_(follower), session_id_(session_id) {}
+LeaderSession::LeaderSession(PeerIdentity follower, uint64_t session_id, std::set<Lane> lanes)
+    : follower_(follower), session_id_(session_id), lanes_(std::move(lanes)) {}
 
 LeaderSession::Admission LeaderSession::Admit(const SessionRequestPlace& place) const {
   // Nobody can have received an answer that was not sent.
@@ -191,8 +191,8 @@ bool LeaderSession::Gather(PartitionId partition, Ready* ready, const ReadCache&
                            Gathering* gathering) {
   std::vector<RecordBatch>& batches = ready->entry.batches;
   if (ready->range.has_value()) {
-    if (bytes_without_room_ >= kBytesWithoutRoomMax && partition != kMetadataPartition)
-      return false;
+    const bool disk_full = bytes_without_room_ >= kBytesWithoutRoomMax * lanes_.size();
+    if (disk_full && partition != kMetadataPartition) return false;
     if (gathering->has_records && gathering->bytes_left == 0) return false;
     auto cached = read_cache(partition, *ready->range, gathering->bytes_left);
     if (!cached.has_value()) return ReadLater(partition, *ready);

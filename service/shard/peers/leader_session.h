@@ -1,5 +1,5 @@
 // LeaderSession: the leader's end of a fetch session (KIP-227; docs/internals/protocol.md, "Batches
-// and fetch sessions"). There is one for each follower node and lane.
+// and fetch sessions"). There is one for each follower node and set of lanes.
 //
 // The problem: two nodes may share thousands of partitions. If each partition had its own Fetch,
 // even idle partitions would cost thousands of messages a second, only to show that both nodes are
@@ -24,7 +24,7 @@
 //   4. an answer carries as many bytes of records as its request asks for, and more only to
 //      complete a batch. If records are ready, it carries those of at least one partition;
 //   5. a follower whose disk is full gets the records of the catalog, and at most
-//      kBytesWithoutRoomMax of other records. That is enough for the first records of a new epoch.
+//      kBytesWithoutRoomMax of others per lane. That covers the first records of a new epoch.
 //      The partitions stay in the session, so the follower still counts as alive;
 //   6. a request names the newest answer that the follower has received. So it was sent after that
 //      answer, and proves that the follower followed then (read_rounds.h). A request that names an
@@ -93,10 +93,12 @@ class LeaderSession {
   using ReadCache = std::function<std::optional<std::vector<RecordBatch>>(
       PartitionId, const raft::ServeRecords&, size_t max_bytes)>;
 
-  LeaderSession(PeerIdentity follower, uint64_t session_id);
+  LeaderSession(PeerIdentity follower, uint64_t session_id, std::set<Lane> lanes = {Lane(0)});
 
   const PeerIdentity& follower() const { return follower_; }
   uint64_t session_id() const { return session_id_; }
+  const std::set<Lane>& lanes() const { return lanes_; }
+  bool Carries(Lane lane) const { return lanes_.count(lane) > 0; }
 
   Admission Admit(const SessionRequestPlace& place) const;
   // Keeps an early request until `deadline`. Call this only if Admit has returned kHold.
@@ -235,6 +237,7 @@ class LeaderSession {
 
   const PeerIdentity follower_;
   const uint64_t session_id_;
+  const std::set<Lane> lanes_;
   uint64_t executed_request_ = 0;
   uint64_t last_answer_ = 0;
   // The newest answer that an executed request has named.

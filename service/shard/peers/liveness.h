@@ -1,7 +1,7 @@
 // Liveness: when the process at the other end of a fetch session was last heard.
 //
 // The requests of an idle session wait for seconds, so the session itself hears little. But two
-// nodes have one session for each lane, sixteen by default. A message on any of them proves that
+// nodes have up to one session for each of sixteen lanes. A message on any of them proves that
 // the process is alive, so all of them share this knowledge (peer_pulse.h).
 //
 // Thread: the shard thread.

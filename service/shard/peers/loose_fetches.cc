@@ -43,7 +43,7 @@ std::optional<uint64_t> Fetches::OpenLoose(const FetchBatch& batch, PeerReply re
 void Fetches::ExecuteLooseEntry(uint64_t fetch, const Envelope& envelope, const FetchBatch& batch,
                                 const FetchEntry& entry, const std::map<PartitionId, int>& named,
                                 Steps& steps) {
-  raft::RaftError error = JudgeEntry(envelope.lane, entry, named);
+  raft::RaftError error = JudgeEntry({envelope.lane}, entry, named);
   // There is no session from which the entry could be withdrawn.
   if (entry.withdraw) error = raft::RaftError::kInvalidRequest;
   if (error != raft::RaftError::kNone) {
@@ -60,10 +60,10 @@ void Fetches::ExecuteLooseEntry(uint64_t fetch, const Envelope& envelope, const 
                  token, MakeFetchRequest(envelope, entry, !IsReplica(batch.fetcher), may_wait)}});
 }
 
-raft::RaftError Fetches::JudgeEntry(Lane lane, const FetchEntry& entry,
+raft::RaftError Fetches::JudgeEntry(const std::set<Lane>& lanes, const FetchEntry& entry,
                                     const std::map<PartitionId, int>& named) const {
   if (named.at(entry.partition) > 1) return raft::RaftError::kInvalidRequest;
-  if (LaneOf(entry.partition, context_.config.lane_count) != lane) {
+  if (lanes.count(LaneOf(entry.partition, context_.config.lane_count)) == 0) {
     return raft::RaftError::kInvalidRequest;
   }
   if (replicas_.Find(entry.partition) == nullptr) return raft::RaftError::kUnknownTopicOrPartition;

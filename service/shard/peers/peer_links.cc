@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <numeric>
 #include <utility>
 #include <variant>
 
@@ -41,6 +42,14 @@ FetchEntry MakeFetchEntry(const HostedReplica& hosted, const raft::FetchRequest&
   entry.refill = request.refill;
   entry.report = hosted.report;
   return entry;
+}
+
+// The distance between lanes that have the same shard here and at the responder, or 0 if no lanes
+// can share a session. Absent if the answer does not tell.
+std::optional<uint32_t> SharedStride(const ShardConfig& config, const FetchAnswer& answer) {
+  if (!answer.session.has_value() || answer.session->error != SessionError::kNone) return {};
+  const uint64_t stride = std::lcm(uint64_t{config.shard_count}, answer.session->shard_count);
+  return stride < config.lane_count ? static_cast<uint32_t>(stride) : 0;
 }
 
 }  // namespace
@@ -132,11 +141,14 @@ void PeerLinks::GiveUp(const SilentLeader& leader, Steps& steps) {
 void PeerLinks::SendRequests(DiskRoom disk_room, bool may_vote) {
   for (PeerOutbox::Batch& batch : outbox_.Take()) SendBatch(std::move(batch), may_vote);
   FollowerSessions::Sessions& sessions = sessions_.all();
+  send_at_ = kNever;
   for (auto link = sessions.begin(); link != sessions.end();) {
     FollowerSession& session = link->second;
     while (std::optional<FetchBatch> batch = session.NextRequest(context_.now)) {
       SendFetch(link->first, session, *std::move(batch), disk_room);
     }
+    const MonoTime due = session.lingers_until();
+    if (due > context_.now) send_at_ = std::min(send_at_, due);
     // The session is removed if this node follows nothing there any longer.
     link = session.idle() ? sessions.erase(link) : std::next(link);
   }
@@ -171,6 +183,7 @@ void PeerLinks::SendFetch(const LinkKey& link, FollowerSession& session, FetchBa
   const Duration timeout = batch.max_wait + config.request_timeout;
   batch.max_bytes = std::min({grant.bytes, context_.config.fetch_bytes_max, RoomForFetched()});
   batch.session->piece_bytes = grant.bytes;
+  batch.session->lane_stride = sessions_.StrideOf(link.peer);
   batch.session->disk_room = disk_room;
   batch.session->wall_time_ms = context_.seams.clock.WallTimeMs();
   const SentFetch sent{link, *batch.session, grant, idle};
@@ -178,8 +191,9 @@ void PeerLinks::SendFetch(const LinkKey& link, FollowerSession& session, FetchBa
                       std::move(batch)};
   context_.seams.transport.Send(
       std::move(request), timeout, [this, &mailbox = context_.mailbox, sent](PeerResult result) {
-        PostCompletion(mailbox, Completion([this, sent, result = std::move(result)](Steps& steps) {
-                         OnFetchResult(sent, Judge(sent.link.peer, result), steps);
+        PostCompletion(mailbox,
+                       Completion([this, sent, result = std::move(result)](Steps& steps) mutable {
+                         OnFetchResult(sent, Judge(sent.link.peer, std::move(result)), steps);
                        }));
       });
 }
@@ -216,6 +230,7 @@ void PeerLinks::OnFetchResult(const SentFetch& sent, const PeerResult& result, S
   FollowerSession* session = sessions_.Find(sent.link);
   if (session == nullptr) return;
   const MonoTime heard = HeardAt(context_, sent.link.peer, *session);
+  std::optional<uint32_t> stride;
   if (result.response.has_value()) {
     const PeerIdentity& responder = result.response->responder;
     if (responder.incarnation.has_value()) {
@@ -223,10 +238,15 @@ void PeerLinks::OnFetchResult(const SentFetch& sent, const PeerResult& result, S
     }
     if (const auto* answer = std::get_if<FetchAnswer>(&result.response->body)) {
       for (const FetchAnswerEntry& entry : answer->entries) timers_.Wake(entry.partition, heard);
+      stride = SharedStride(context_.config, *answer);
     }
   }
   DeliverAll(session->OnAnswer(sent.place, result.response, context_.now), heard, result.failure,
              steps);
+  const ReplicaKey& peer = sent.link.peer;
+  if (!stride.has_value() || *stride == sessions_.StrideOf(peer)) return;
+  // Pending Fetches move instead of failing, because their backoff would delay a failover.
+  for (const PartitionId& moved : sessions_.Regroup(peer, *stride)) timers_.Wake(moved, heard);
 }
 
 void PeerLinks::DeliverAll(const std::vector<FollowerSession::Delivery>& deliveries, MonoTime heard,

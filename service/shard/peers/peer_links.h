@@ -8,6 +8,7 @@
 
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <optional>
 #include <vector>
@@ -74,8 +75,8 @@ class PeerLinks {
   // Unless `may_vote` is true, Vote requests fail without leaving the node (witnesses.h).
   void SendRequests(DiskRoom disk_room, bool may_vote);
 
-  // When FindSilentLeaders has something to do.
-  MonoTime next_deadline() const { return ask_leaders_at_; }
+  // When FindSilentLeaders or SendRequests has something to do.
+  MonoTime next_deadline() const { return std::min(ask_leaders_at_, send_at_); }
   const VoteClocks& vote_clocks() const { return vote_clocks_; }
 
  private:
@@ -119,6 +120,8 @@ class PeerLinks {
   absl::flat_hash_map<PartitionId, ReplicaKey> fetch_peers_;
   // When FindSilentLeaders must look for silent leaders next.
   MonoTime ask_leaders_at_ = kNever;
+  // When the first session stops lingering.
+  MonoTime send_at_ = kNever;
   // One for each node that was asked for a vote, so the size of the cluster bounds it.
   VoteClocks vote_clocks_;
 };

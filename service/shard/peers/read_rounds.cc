@@ -30,7 +30,7 @@ ReadRound BeginReadRound(const LeaderSessions& sessions, const HostedReplica& ho
   round.voters = hosted.replica.voters().LatestOffset();
   // Observers get marks too, because they may become voters while the round is open.
   for (const auto& [key, session] : sessions.all()) {
-    if (key.lane != hosted.lane) continue;
+    if (!session.Carries(hosted.lane)) continue;
     if (Planted(Plant::kReadRoundCreditsNewVoter) &&
         !hosted.replica.voters().Latest().Contains(session.follower().key)) {
       continue;

@@ -88,7 +88,7 @@ MonoTime ReplicaTimers::SilentAt(const LinkKey& leader) const {
 }
 
 MonoTime ReplicaTimers::SilentAt(const SessionKey& follower) const {
-  const LeaderSession* session = leader_sessions_.Find(follower);
+  const LeaderSession* session = leader_sessions_.FindFollower(follower.follower, follower.lane);
   if (session == nullptr) return context_.now;
   // A leader may rest only while the last request of a follower is younger than this.
   return HeardAt(context_, *session) + context_.config.raft.fetch_timeout * 3 / 4;

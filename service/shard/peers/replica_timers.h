@@ -59,7 +59,7 @@ class ReplicaTimers {
   // leader was last heard, in case the session can no longer tell.
   void Wake(HostedReplica& hosted, std::optional<MonoTime> leader_heard = std::nullopt);
   void Wake(PartitionId partition, std::optional<MonoTime> leader_heard = std::nullopt);
-  void WakeLane(Lane lane) { WakeLanes({lane}); }
+  void WakeLanes(const std::set<Lane>& lanes);
   void WakeAfterSilence();
 
   // When TakeDue or WakeAfterSilence has something to do.
@@ -67,7 +67,6 @@ class ReplicaTimers {
   size_t resting() const { return resting_; }
 
  private:
-  void WakeLanes(const std::set<Lane>& lanes);
   // When the replicas that rely on a silent session must wake: no later than their timers would
   // have fired.
   MonoTime SilentAt(const LinkKey& leader) const;

@@ -39,6 +39,17 @@ void VouchForSender(const ShardContext& context, const HostedReplica& hosted,
   steps.Add({hosted.id, std::move(known)});
 }
 
+// The lanes of a new session. The stride may date from before a restart with another shard count.
+// The session then carries one lane, and its first answer corrects the follower.
+std::set<Lane> SessionLanes(const ShardConfig& config, Lane first, uint32_t stride) {
+  if (stride == 0 || config.shard_count == 0 || stride % config.shard_count != 0) return {first};
+  std::set<Lane> lanes;
+  for (uint64_t lane = first.value(); lane < config.lane_count; lane += stride) {
+    lanes.insert(Lane(static_cast<uint32_t>(lane)));
+  }
+  return lanes;
+}
+
 }  // namespace
 
 std::optional<Fetches::SessionRequest> Fetches::Admit(const Envelope& envelope, FetchBatch batch,
@@ -118,7 +129,7 @@ void Fetches::EndTiming(const SessionKey& key, const FetchBatch& request) {
 bool Fetches::ExecuteEntry(const SessionRequest& request, const FetchEntry& entry, Steps& steps) {
   LeaderSession& session = *request.session;
   const PartitionId id = entry.partition;
-  const raft::RaftError error = JudgeEntry(request.envelope.lane, entry, request.named);
+  const raft::RaftError error = JudgeEntry(session.lanes(), entry, request.named);
   // The replica may rest and rely on this session. It must wake before the session forgets what it
   // has said about the partition (replica_timers.h).
   if (error == raft::RaftError::kNone) timers_.Wake(id);
@@ -175,16 +186,22 @@ LeaderSession* Fetches::FindSession(const Envelope& envelope, const SessionReque
     return nullptr;
   }
   if (place.request_number == 1) {
-    const SessionError error = JudgeOpening(envelope, place, key);
-    if (error != SessionError::kNone) {
+    const std::set<Lane> lanes = SessionLanes(context_.config, envelope.lane, place.lane_stride);
+    for (const Lane lane : lanes) {
+      const SessionError error = JudgeOpening(envelope, place, SessionKey{follower.key, lane});
+      if (error == SessionError::kNone) continue;
       RefuseSession(place, reply, error);
       return nullptr;
     }
-    EndSession(key, SessionError::kSessionIdNotFound, steps);
-    newest_sessions_[key] = NewestSession{follower, place.session_id, context_.now};
-    return &sessions_.Open(follower, envelope.lane, place.session_id);
+    for (const Lane lane : lanes) {
+      if (const LeaderSession* old = sessions_.FindFollower(follower.key, lane)) {
+        EndSession({follower.key, *old->lanes().begin()}, SessionError::kSessionIdNotFound, steps);
+      }
+      newest_sessions_[{follower.key, lane}] = {follower, place.session_id, context_.now};
+    }
+    return &sessions_.Open(follower, lanes, place.session_id);
   }
-  LeaderSession* session = sessions_.FindFollower(follower.key, envelope.lane);
+  LeaderSession* session = sessions_.Find(key);
   if (session == nullptr || session->session_id() != place.session_id ||
       session->follower().incarnation != follower.incarnation) {
     RefuseSession(place, reply, SessionError::kSessionIdNotFound);
@@ -224,7 +241,7 @@ bool Fetches::HasRoomFor(const SessionKey& stranger) const {
 void Fetches::EndSession(const SessionKey& key, SessionError error, Steps& steps) {
   LeaderSession* session = sessions_.Find(key);
   if (session == nullptr) return;
-  timers_.WakeLane(key.lane);
+  timers_.WakeLanes(session->lanes());
   LeaderSession::Ending ending = session->End(error);
   sessions_.Erase(key);
   for (const auto& [partition, token] : ending.cancelled) Cancel(partition, token, steps);
@@ -248,6 +265,8 @@ LeaderSession::ReadCache Fetches::CacheReader(const LeaderSession& session) cons
 }
 
 void Fetches::Send(LeaderSession::Released released) const {
+  SessionAnswerPlace& place = *released.answer.session;
+  if (place.error == SessionError::kNone) place.shard_count = context_.config.shard_count;
   released.reply(Respond(context_, std::move(released.answer)));
 }
 

@@ -1,6 +1,7 @@
 #include "service/shard/peers/session_tables.h"
 
 #include <algorithm>
+#include <iterator>
 #include <optional>
 
 #include "service/shard/peers/liveness.h"
@@ -12,33 +13,34 @@ LeaderSession* LeaderSessions::Find(const SessionKey& key) {
   return found == sessions_.end() ? nullptr : &found->second;
 }
 
-const LeaderSession* LeaderSessions::Find(const SessionKey& key) const {
-  const auto found = sessions_.find(key);
-  return found == sessions_.end() ? nullptr : &found->second;
-}
-
 LeaderSession* LeaderSessions::FindFollower(const ReplicaKey& follower, Lane lane) {
-  return Find(SessionKey{follower, lane});
+  const LeaderSession* session = std::as_const(*this).FindFollower(follower, lane);
+  return session == nullptr ? nullptr : Find(SessionKey{follower, *session->lanes().begin()});
 }
 
 const LeaderSession* LeaderSessions::FindFollower(const ReplicaKey& follower, Lane lane) const {
-  return Find(SessionKey{follower, lane});
+  auto below = std::make_reverse_iterator(sessions_.upper_bound(SessionKey{follower, lane}));
+  for (; below != sessions_.rend() && below->first.follower == follower; ++below) {
+    if (below->second.Carries(lane)) return &below->second;
+  }
+  return nullptr;
 }
 
-LeaderSession& LeaderSessions::Open(const PeerIdentity& follower, Lane lane, uint64_t session_id) {
-  const SessionKey key{follower.key, lane};
-  return sessions_.emplace(key, LeaderSession(follower, session_id)).first->second;
+LeaderSession& LeaderSessions::Open(const PeerIdentity& follower, const std::set<Lane>& lanes,
+                                    uint64_t session_id) {
+  const SessionKey key{follower.key, *lanes.begin()};
+  return sessions_.emplace(key, LeaderSession(follower, session_id, lanes)).first->second;
 }
 
 void LeaderSessions::Withdraw(const HostedReplica& hosted) {
   for (auto& [key, session] : sessions_) {
-    if (key.lane == hosted.lane) session.Withdraw(hosted.id);
+    if (session.Carries(hosted.lane)) session.Withdraw(hosted.id);
   }
 }
 
 void LeaderSessions::NoteTrim(const HostedReplica& hosted) {
   for (auto& [key, session] : sessions_) {
-    if (key.lane == hosted.lane) session.NoteTrim(hosted.id, hosted.replica.log().start());
+    if (session.Carries(hosted.lane)) session.NoteTrim(hosted.id, hosted.replica.log().start());
   }
 }
 
@@ -56,7 +58,7 @@ std::optional<MonoTime> LeaderSessions::SeenAt(const LeaderSession& session,
 std::vector<raft::PeerSeen> LeaderSessions::Seen(const HostedReplica& hosted) const {
   std::vector<raft::PeerSeen> seen;
   for (const auto& [key, session] : sessions_) {
-    if (key.lane != hosted.lane) continue;
+    if (!session.Carries(hosted.lane)) continue;
     const auto at = SeenAt(session, hosted);
     if (at.has_value()) seen.push_back(raft::PeerSeen{session.follower().key, *at});
   }
@@ -75,20 +77,46 @@ void LeaderSessions::Complete(const HostedReplica& hosted, raft::ReplicaDescript
 }
 
 FollowerSession* FollowerSessions::Find(const LinkKey& link) {
-  const auto found = sessions_.find(link);
+  const auto found = sessions_.find(FirstLane(link));
   return found == sessions_.end() ? nullptr : &found->second;
 }
 
 const FollowerSession* FollowerSessions::Find(const LinkKey& link) const {
-  const auto found = sessions_.find(link);
+  const auto found = sessions_.find(FirstLane(link));
   return found == sessions_.end() ? nullptr : &found->second;
 }
 
 FollowerSession& FollowerSessions::With(const LinkKey& link) {
   return sessions_
-      .try_emplace(link, &next_session_id_, context_.config.lane_count,
-                   context_.config.fetch_entries_max)
+      .try_emplace(FirstLane(link), &next_session_id_, context_.config.lane_count,
+                   context_.config.fetch_entries_max, context_.config.fetch_linger)
       .first->second;
+}
+
+uint32_t FollowerSessions::StrideOf(const ReplicaKey& peer) const {
+  const auto found = strides_.find(peer);
+  return found == strides_.end() ? 0 : found->second;
+}
+
+LinkKey FollowerSessions::FirstLane(const LinkKey& link) const {
+  const uint32_t stride = StrideOf(link.peer);
+  return stride == 0 ? link : LinkKey{link.peer, Lane(link.lane.value() % stride)};
+}
+
+std::vector<PartitionId> FollowerSessions::Regroup(const ReplicaKey& peer, uint32_t stride) {
+  Sessions old;
+  auto next = sessions_.lower_bound(LinkKey{peer, Lane(0)});
+  while (next != sessions_.end() && next->first.peer == peer) old.insert(sessions_.extract(next++));
+  strides_[peer] = stride;
+  std::vector<PartitionId> moved;
+  for (const auto& [link, session] : old) {
+    for (const auto& [entry, correlation] : session.Pending()) {
+      const Lane lane = LaneOf(entry.partition, context_.config.lane_count);
+      With(LinkKey{peer, lane}).Name(entry, correlation);
+      moved.push_back(entry.partition);
+    }
+  }
+  return moved;
 }
 
 std::vector<raft::PeerSeen> FollowerSessions::Seen(const HostedReplica& hosted) const {

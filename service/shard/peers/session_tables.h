@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -33,9 +34,9 @@ struct LinkKey {
   }
 };
 
-// The follower and the lane of a leader's session. Two data directories of one node id may run at
-// the same time, by mistake or because a replaced one has returned. Each has its own session, so
-// that neither ends that of the other.
+// The follower and the first lane of a leader's session. Two data directories of one node id may
+// run at the same time, by mistake or because a replaced one has returned. Each has its own
+// session, so that neither ends that of the other.
 struct SessionKey {
   ReplicaKey follower;
   Lane lane;
@@ -56,12 +57,12 @@ class LeaderSessions {
 
   // Null if there is none.
   LeaderSession* Find(const SessionKey& key);
-  const LeaderSession* Find(const SessionKey& key) const;
-  // The session of exactly this replica key.
+  // The session of exactly this replica key that carries the lane. There is at most one.
   LeaderSession* FindFollower(const ReplicaKey& follower, Lane lane);
   const LeaderSession* FindFollower(const ReplicaKey& follower, Lane lane) const;
 
-  LeaderSession& Open(const PeerIdentity& follower, Lane lane, uint64_t session_id);
+  LeaderSession& Open(const PeerIdentity& follower, const std::set<Lane>& lanes,
+                      uint64_t session_id);
   void Erase(const SessionKey& key) { sessions_.erase(key); }
 
   // Call this when the replica has left its role or epoch: the claims of the sessions about it no
@@ -100,6 +101,7 @@ class FollowerSessions {
 
   Sessions& all() { return sessions_; }
 
+  // The session that carries the lane; null if there is none.
   FollowerSession* Find(const LinkKey& link);
   const FollowerSession* Find(const LinkKey& link) const;
   // See ReadResult::as_of.
@@ -107,13 +109,22 @@ class FollowerSessions {
   // Creates the session if there is none.
   FollowerSession& With(const LinkKey& link);
 
+  // See SessionRequestPlace::lane_stride. It is 0 until the peer has reported its shard count.
+  uint32_t StrideOf(const ReplicaKey& peer) const;
+  // Replaces all sessions with the peer. Returns the partitions whose pending Fetches have moved.
+  std::vector<PartitionId> Regroup(const ReplicaKey& peer, uint32_t stride);
+
   // When the leader of the replica was last heard. Empty if the session does not show that it still
   // leads.
   std::vector<raft::PeerSeen> Seen(const HostedReplica& hosted) const;
 
  private:
+  LinkKey FirstLane(const LinkKey& link) const;
+
   const ShardContext& context_;
   Sessions sessions_;
+  // One for each directory that has led a replica of this shard.
+  std::map<ReplicaKey, uint32_t> strides_;
   uint64_t next_session_id_ = 1;
 };
 

@@ -208,6 +208,7 @@ grpc::ByteBuffer EncodeFetchAnswer(const shard::PeerIdentity& responder, const F
     session->set_answer_number(answer.session->answer_number);
     session->set_request_number(answer.session->request_number);
     session->set_error(ToErrorCode(answer.session->error));
+    session->set_shard_count(answer.session->shard_count);
     // The wire says "complete", because the answer of an older leader must not confirm anything.
     session->set_complete(!answer.session->incomplete);
   }
@@ -246,9 +247,10 @@ absl::StatusOr<LaneResponse> DecodeFetchAnswer(absl::string_view bytes) {
   FetchAnswer answer;
   if (head.has_session()) {
     const v1::FetchResponse::Session& session = head.session();
-    answer.session = shard::SessionAnswerPlace{
-        session.session_id(), session.answer_number(), session.request_number(),
-        ToSessionError(session.error()), !session.complete()};
+    answer.session =
+        shard::SessionAnswerPlace{session.session_id(),     session.answer_number(),
+                                  session.request_number(), ToSessionError(session.error()),
+                                  !session.complete(),      session.shard_count()};
   }
   if (head.has_piece()) {
     v1::FetchResponse::BatchPiece& piece = *head.mutable_piece();

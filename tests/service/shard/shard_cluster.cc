@@ -283,6 +283,10 @@ void ShardCluster::Restart(int32_t node) {
   Machine(node).Start();
 }
 
+void ShardCluster::SetShardCount(int32_t node, uint32_t count) {
+  Machine(node).config.shard_count = count;
+}
+
 void ShardCluster::Kill(int32_t node) {
   Stop(node);
   refusing_.insert(node);

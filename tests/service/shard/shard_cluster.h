@@ -85,6 +85,8 @@ class ShardCluster {
   // Starts the process of a node again with the synced content of its disk. A running one is killed
   // first.
   void Restart(int32_t node);
+  // Takes effect at the next Restart. One Shard still runs all lanes.
+  void SetShardCount(int32_t node, uint32_t count);
   void SetTap(Tap tap) { tap_ = std::move(tap); }
   // Sets the error of a node's wall clock.
   void SetClockError(int32_t node, Duration error);

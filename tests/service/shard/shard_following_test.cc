@@ -94,6 +94,18 @@ TEST(ShardFollowingTest, DamagedBatchesAreFetchedAgainAfterABackOff) {
   EXPECT_FALSE(shard.Replica(kA).quarantine().has_value());
 }
 
+TEST(ShardFollowingTest, ASlowFsyncDelaysTheNextPollOnlyByTheLinger) {
+  ShardHarness shard;
+  shard.Follow({kA, kB});
+  SentRequest fetch = std::move(shard.sent().at(0));
+  shard.Forget();
+  shard.Answer(&fetch, SessionAnswer(fetch, 1, {Fetched(kA, 2, 1, {BatchAt(kA, 0)}, 0)}));
+  EXPECT_THAT(shard.sent(), IsEmpty());
+  shard.Advance(shard.config().fetch_linger, Ms(1));
+  ASSERT_THAT(shard.sent(), SizeIs(1));
+  EXPECT_THAT(shard.sent()[0].As<FetchBatch>()->entries, IsEmpty()) << "nothing is fsynced";
+}
+
 // A follower that catches up must not slow down the clients of partitions that are led here.
 TEST(ShardFollowingTest, FetchedBytesHaveALimitOfTheirOwn) {
   ShardConfig config;

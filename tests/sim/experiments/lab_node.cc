@@ -76,6 +76,7 @@ void LabNode::Start() {
 void LabNode::OpenShard(const storage::RecoveredStore& store) {
   shard::ShardConfig config;
   config.raft = timeouts_;
+  config.shard_count = 1;
   config.cluster_id = kLabCluster;
   config.self = key_;
   config.incarnation = store.node.incarnation;

@@ -47,7 +47,12 @@ void SessionOracle::OnRequestLeaves(const shard::LaneRequest& request) {
   const auto* fetch = std::get_if<shard::FetchBatch>(&request.body);
   if (fetch == nullptr || !fetch->session.has_value()) return;
   const Link link = LinkOf(request);
-  last_requests_[link] = ++requests_;
+  ++requests_;
+  const uint32_t lanes = fetch->session->lane_count;
+  const uint32_t stride = fetch->session->lane_stride > 0 ? fetch->session->lane_stride : lanes;
+  for (uint32_t lane = link.lane.value(); lane < lanes; lane += stride) {
+    last_requests_[Link{link.follower, link.leader, Lane(lane)}] = requests_;
+  }
   Session& session = sessions_[link];
   const shard::Envelope& envelope = request.envelope;
   const shard::PeerIdentity& follower = envelope.from;

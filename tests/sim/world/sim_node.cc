@@ -52,6 +52,8 @@ shard::ShardConfig SimNode::MakeConfig(const storage::RecoveredStore& store) {
   config.format_level = store.format_level;
   config.snapshots = world_.options.snapshots.config;
   config.lane_count = world_.options.lanes;
+  // Some starts share no fetch sessions, like a node that was rolled back to an older release.
+  if (config.incarnation.value() % 4 != 3) config.shard_count = static_cast<uint32_t>(shard_count_);
   config.seed = prng_.Next();
   config.mailbox_max = world_.options.mailbox_max;
   config.round_items_max = world_.options.round_items_max;

@@ -33,7 +33,8 @@ class ReadRoundsPlantTest : public testing::TestWithParam<bool> {
   ReadRoundsPlantTest() {
     if (GetParam()) plants::SetPlant(Plant::kReadRoundCreditsNewVoter);
     for (const int32_t node : {2, 3}) {
-      LeaderSession& session = sessions_.Open(PeerIdentity{Key(node), Incarnation(1)}, Lane(0), 1);
+      LeaderSession& session =
+          sessions_.Open(PeerIdentity{Key(node), Incarnation(1)}, {Lane(0)}, 1);
       (void)session.Await(Id(10), Epoch(1), tokens_.Next());
       Confirm(node);
       Confirm(node);
