@@ -6,6 +6,7 @@
 
 #include <chrono>
 #include <cmath>
+#include <csignal>
 #include <iostream>
 #include <limits>
 #include <map>
@@ -44,6 +45,8 @@ DEFINE_string(client, "append",
 DEFINE_uint64(tails, 1000, "tails, relayed: number of tails.");
 DEFINE_double(settle_seconds, 5, "idle, space, install, topics, voters: pause between two parts.");
 DEFINE_uint32(busy_ms, 0, "gap: the leader is killed under a load that has run for so long.");
+DEFINE_bool(freeze, false, "gap: the leader gets SIGSTOP instead of SIGKILL.");
+DEFINE_uint64(errors_max, 100, "load: the run fails after so many failed calls.");
 DEFINE_uint32(victim, 1, "failover: number of the node that is killed. The first node is 1.");
 DEFINE_uint64(bytes, 4096, "fsync: size of an append.");
 DEFINE_string(listen_address, "", "echo-server: HOST:PORT at which it serves.");
@@ -95,6 +98,7 @@ LoadSpec LoadFromFlags() {
   spec.loop.warmup = Span(FLAGS_warmup_seconds);
   spec.loop.time_max = Span(FLAGS_seconds);
   spec.loop.calls_max = FLAGS_calls;
+  spec.loop.errors_max = FLAGS_errors_max;
   spec.topic = FLAGS_topic;
   spec.partitions = FLAGS_partitions;
   spec.rate = FLAGS_rate;
@@ -125,7 +129,7 @@ nlohmann::json Run(const std::string& verb, const Clock& clock) {
   }
   if (verb == "gap") {
     return RunGap(clock, SystemFromFlags(), FLAGS_topic, FLAGS_partitions,
-                  std::chrono::milliseconds(FLAGS_busy_ms));
+                  std::chrono::milliseconds(FLAGS_busy_ms), FLAGS_freeze ? SIGSTOP : SIGKILL);
   }
   const Duration settle = Span(FLAGS_settle_seconds);
   const Duration time = Span(FLAGS_seconds);

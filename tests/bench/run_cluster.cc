@@ -48,9 +48,9 @@ std::vector<size_t> Survivors(const System& system, size_t victim) {
   return survivors;
 }
 
-void Kill(const System& system, size_t victim) {
+void Kill(const System& system, size_t victim, int signal) {
   CHECK_LT(victim, system.subjects.pids.size());
-  PCHECK(kill(system.subjects.pids[victim], SIGKILL) == 0);
+  PCHECK(kill(system.subjects.pids[victim], signal) == 0);
 }
 
 // Makes one call, and waits for its answer.
@@ -203,7 +203,7 @@ nlohmann::json RunFailover(const Clock& clock, const System& system, const std::
   const std::vector<size_t> survivors = Survivors(system, victim);
   const std::vector<int> before = cluster.WaitForLeaders(topic, partitions);
   const auto led_by_victim = std::count(before.begin(), before.end(), static_cast<int>(victim));
-  Kill(system, victim);
+  Kill(system, victim, SIGKILL);
   const MonoTime killed = clock.Now();
   WaitForSurvivors(clock, &cluster, topic, partitions, survivors);
   const Duration all_led = clock.Now() - killed;
@@ -218,7 +218,7 @@ nlohmann::json RunFailover(const Clock& clock, const System& system, const std::
 }
 
 nlohmann::json RunGap(const Clock& clock, const System& system, const std::string& topic,
-                      uint32_t partitions, Duration busy_time) {
+                      uint32_t partitions, Duration busy_time, int signal) {
   const bool is_quorum = system.name == "quorum";
   size_t victim = 0;
   std::optional<QuorumCluster> cluster;
@@ -241,7 +241,7 @@ nlohmann::json RunGap(const Clock& clock, const System& system, const std::strin
   }
   MonoTime killed;
   const auto kill_leader = [&] {
-    Kill(system, victim);
+    Kill(system, victim, signal);
     killed = clock.Now();
   };
   const bool is_busy = busy_time > Duration::zero();

@@ -102,8 +102,9 @@ nlohmann::json RunFailover(const Clock& clock, const System& system, const std::
 // record there. It tries that every 10 ms. If there are several partitions, which only Quorum has,
 // it also measures the time until all of them have a leader again. Unless `busy_time` is zero, the
 // leader is killed in the middle of a load that has run for so long.
+// With SIGSTOP as `signal`, the leader falls silent and its connections stay open.
 nlohmann::json RunGap(const Clock& clock, const System& system, const std::string& topic,
-                      uint32_t partitions, Duration busy_time);
+                      uint32_t partitions, Duration busy_time, int signal);
 
 // The runs below need a new cluster, and a driver that starts nodes on request (scenario.h).
 
