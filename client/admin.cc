@@ -178,7 +178,7 @@ Result<Topic> Admin::CreateTopic(const TopicSpec& spec, CallOptions options) con
   for (const v1::PartitionOrigin& origin : spec.origins) *request.add_origins() = origin;
   if (spec.replace_topic_id.has_value()) request.set_replace_topic_id(*spec.replace_topic_id);
   request.set_after_epoch(spec.after_epoch.value());
-  auto result = Change<v1::CreateTopicResponse>(core_, std::move(request), std::move(options));
+  auto result = Change<v1::CreateTopicResponse>(core_, request, std::move(options));
   if (!result.ok()) return result.error();
   const Topic& topic = result.value().topic();
   if ((!spec.config.empty() && topic.config().empty()) ||
@@ -195,8 +195,7 @@ Result<uint64_t> Admin::DeleteTopic(const std::string& name, std::optional<uint6
   v1::DeleteTopicRequest request;
   request.set_name(name);
   if (topic_id.has_value()) request.set_topic_id(*topic_id);
-  const auto result =
-      Change<v1::DeleteTopicResponse>(core_, std::move(request), std::move(options));
+  const auto result = Change<v1::DeleteTopicResponse>(core_, request, std::move(options));
   if (!result.ok()) return result.error();
   return result.value().topic_id();
 }
@@ -212,7 +211,7 @@ Result<std::vector<Topic>> Admin::ListTopics(bool internal, CallOptions options)
 Result<Topic> Admin::DescribeTopic(const std::string& name, CallOptions options) const {
   v1::DescribeTopicRequest request;
   request.set_name(name);
-  auto result = Read<v1::DescribeTopicResponse>(core_, std::move(request), std::move(options));
+  auto result = Read<v1::DescribeTopicResponse>(core_, request, std::move(options));
   if (!result.ok()) return result.error();
   return std::move(*result.value().mutable_topic());
 }
@@ -304,8 +303,7 @@ Result<Leadership> Admin::ElectLeader(const PartitionName& partition, std::optio
   v1::ElectLeaderRequest request;
   auto* asked = AddEntry(partition, &request);
   if (node.has_value()) asked->set_node_id(node->value());
-  const auto result =
-      Change<v1::ElectLeaderResponse>(core_, std::move(request), std::move(options));
+  const auto result = Change<v1::ElectLeaderResponse>(core_, request, std::move(options));
   if (!result.ok()) return result.error();
   const v1::ElectLeaderResponse& response = result.value();
   if (response.topics_size() != 1 || response.topics(0).partitions_size() != 1) return Incomplete();
@@ -318,8 +316,7 @@ Result<std::vector<Result<Leadership>>> Admin::ElectPreferredLeaders(
   if (partitions.empty()) return leaderships;
   v1::ElectLeaderRequest request;
   for (const PartitionName& partition : partitions) AddEntry(partition, &request);
-  const auto result =
-      Change<v1::ElectLeaderResponse>(core_, std::move(request), std::move(options));
+  const auto result = Change<v1::ElectLeaderResponse>(core_, request, std::move(options));
   if (!result.ok()) return result.error();
   for (const auto& topic : result.value().topics()) {
     for (const auto& entry : topic.partitions()) leaderships.push_back(LeadershipIn(entry));
@@ -361,7 +358,7 @@ Result<Offset> Admin::Trim(const PartitionName& partition, Offset before,
   auto* asked = AddEntry(partition, &request);
   asked->set_before_offset(before.value());
   if (topic_id.has_value()) asked->set_topic_id(*topic_id);
-  const auto result = Change<v1::TrimTopicResponse>(core_, std::move(request), std::move(options));
+  const auto result = Change<v1::TrimTopicResponse>(core_, request, std::move(options));
   if (!result.ok()) return result.error();
   const v1::TrimTopicResponse& response = result.value();
   if (response.topics_size() != 1 || response.topics(0).partitions_size() != 1) return Incomplete();
@@ -375,8 +372,7 @@ Result<uint32_t> Admin::UpgradeCluster(const std::vector<NodeId>& without,
                                        CallOptions options) const {
   v1::UpgradeClusterRequest request;
   for (const NodeId node : without) request.add_without_node_ids(node.value());
-  const auto result =
-      Change<v1::UpgradeClusterResponse>(core_, std::move(request), std::move(options));
+  const auto result = Change<v1::UpgradeClusterResponse>(core_, request, std::move(options));
   if (!result.ok()) return result.error();
   return result.value().format_level();
 }
@@ -393,8 +389,7 @@ Result<int64_t> Admin::AlterQuorum(const std::vector<Reassignment>& changes, boo
       asked->set_expected_plan_version(*change.expected_version);
     }
   }
-  const auto result =
-      Change<v1::AlterQuorumResponse>(core_, std::move(request), std::move(options));
+  const auto result = Change<v1::AlterQuorumResponse>(core_, request, std::move(options));
   if (!result.ok()) return result.error();
   return result.value().plan_version();
 }
@@ -416,7 +411,7 @@ Result<uint32_t> Admin::DrainNode(NodeId node, Drain drain, CallOptions options)
   request.set_node_id(node.value());
   request.set_reduce(drain == Drain::kMoveOrReduce);
   request.set_cancel(drain == Drain::kCancel);
-  const auto result = Change<v1::DrainNodeResponse>(core_, std::move(request), std::move(options));
+  const auto result = Change<v1::DrainNodeResponse>(core_, request, std::move(options));
   if (!result.ok()) return result.error();
   // An absent number must not look like a drained node.
   if (!result.value().has_replica_count()) return Incomplete();
@@ -428,7 +423,7 @@ Result<v1::RemoveNodeResponse> Admin::RemoveNode(NodeId node, bool lost,
   v1::RemoveNodeRequest request;
   request.set_node_id(node.value());
   request.set_lost(lost);
-  return Change<v1::RemoveNodeResponse>(core_, std::move(request), std::move(options));
+  return Change<v1::RemoveNodeResponse>(core_, request, std::move(options));
 }
 
 Result<v1::RefillReplicaResponse> Admin::RefillReplica(const PartitionName& partition, NodeId node,
@@ -437,11 +432,11 @@ Result<v1::RefillReplicaResponse> Admin::RefillReplica(const PartitionName& part
   request.set_topic(partition.topic);
   request.set_partition(partition.index);
   request.set_node_id(node.value());
-  return Change<v1::RefillReplicaResponse>(core_, std::move(request), std::move(options));
+  return Change<v1::RefillReplicaResponse>(core_, request, std::move(options));
 }
 
 Result<int64_t> Admin::AlterAccess(v1::AlterAccessRequest change, CallOptions options) const {
-  const auto result = Change<v1::AlterAccessResponse>(core_, std::move(change), std::move(options));
+  const auto result = Change<v1::AlterAccessResponse>(core_, change, std::move(options));
   if (!result.ok()) return result.error();
   return result.value().catalog_position();
 }
@@ -457,7 +452,7 @@ Result<v1::DescribeCallerResponse> Admin::DescribeCaller(CallOptions options) co
 Result<v1::DescribeNodeResponse> Admin::DescribeNode(bool with_details, CallOptions options) const {
   v1::DescribeNodeRequest request;
   request.set_with_details(with_details);
-  return Read<v1::DescribeNodeResponse>(core_, std::move(request), std::move(options));
+  return Read<v1::DescribeNodeResponse>(core_, request, std::move(options));
 }
 
 }  // namespace quorum::client

@@ -5,7 +5,6 @@
 #include <iterator>
 #include <set>
 #include <string_view>
-#include <tuple>
 #include <utility>
 
 #include "client/calls.h"

@@ -26,8 +26,7 @@ std::string Fault(const std::string& entry) {
   const std::string host = entry.substr(0, colon);
   const std::string port_text = entry.substr(colon + 1);
   uint32_t port = 0;
-  const bool digits =
-      std::all_of(port_text.begin(), port_text.end(), [](char c) { return c >= '0' && c <= '9'; });
+  const bool digits = std::all_of(port_text.begin(), port_text.end(), absl::ascii_isdigit);
   if (!digits || !absl::SimpleAtoi(port_text, &port) || port < 1 || port > 65535) {
     return "does not end with a port from 1 to 65535";
   }

@@ -5,6 +5,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "google/rpc/error_details.pb.h"
 
 namespace quorum::client {
@@ -38,38 +39,26 @@ void TakeDetail(const google::protobuf::Any& detail, Error* error) {
   google::rpc::ErrorInfo info;
   google::rpc::RetryInfo retry;
   google::rpc::BadRequest bad;
-  if (detail.Is<google::rpc::ErrorInfo>() && detail.UnpackTo(&info)) {
+  if (detail.UnpackTo(&info)) {
     TakeErrorInfo(info, error);
-  } else if (detail.Is<google::rpc::RetryInfo>() && detail.UnpackTo(&retry)) {
+  } else if (detail.UnpackTo(&retry)) {
     error->retry_delay = BoundedDelay(retry.retry_delay());
-  } else if (detail.Is<google::rpc::BadRequest>() && detail.UnpackTo(&bad)) {
+  } else if (detail.UnpackTo(&bad)) {
     for (const auto& violation : bad.field_violations()) {
       error->violations.push_back(absl::StrCat(violation.field(), ": ", violation.description()));
     }
   }
 }
 
-template <typename Number>
-std::optional<Number> NumberIn(const std::map<std::string, std::string>& metadata,
-                               const std::string& key) {
-  const auto found = metadata.find(key);
-  Number number = 0;
-  if (found == metadata.end() || !absl::SimpleAtoi(found->second, &number)) return std::nullopt;
-  return number;
-}
-
 }  // namespace
 
 LeaderHint Error::leader() const {
   LeaderHint hint;
-  if (const auto node = NumberIn<int32_t>(metadata, "leader_id"); node.has_value() && *node > 0) {
-    hint.node = NodeId(*node);
-  }
-  if (const auto epoch = NumberIn<int64_t>(metadata, "leader_epoch"); epoch.has_value()) {
-    hint.epoch = Epoch(*epoch);
-  }
-  const auto address = metadata.find("leader_endpoint");
-  if (address != metadata.end()) hint.address = address->second;
+  int32_t node = 0;
+  int64_t epoch = 0;
+  if (absl::SimpleAtoi(Detail("leader_id"), &node) && node > 0) hint.node = NodeId(node);
+  if (absl::SimpleAtoi(Detail("leader_epoch"), &epoch)) hint.epoch = Epoch(epoch);
+  hint.address = Detail("leader_endpoint");
   return hint;
 }
 
@@ -83,24 +72,12 @@ std::string Error::ToString() const {
     // The message of an invalid request is its violation.
     if (!absl::StrContains(message, violation)) absl::StrAppend(&text, "; ", violation);
   }
-  for (char& c : text) {
-    if (c == '\n' || c == '\r') c = ' ';
-  }
-  return text;
+  return absl::StrReplaceAll(text, {{"\n", " "}, {"\r", " "}});
 }
 
 bool ProvesRefusal(const Error& error) {
-  switch (error.origin) {
-    case Error::Origin::kNotSent:
-      return true;
-    case Error::Origin::kTransport:
-      return false;
-    case Error::Origin::kServer: {
-      const auto outcome = error.metadata.find("outcome");
-      return outcome != error.metadata.end() && outcome->second == "refused";
-    }
-  }
-  return false;
+  if (error.origin == Error::Origin::kNotSent) return true;
+  return error.origin == Error::Origin::kServer && error.Detail("outcome") == "refused";
 }
 
 bool IsDenial(const Error& error) {
@@ -108,24 +85,16 @@ bool IsDenial(const Error& error) {
 }
 
 bool HasUnknownKey(const Error& error) {
-  const auto cause = error.metadata.find("cause");
-  return error.reason == v1::ERROR_REASON_UNAUTHENTICATED && cause != error.metadata.end() &&
-         cause->second == "unknown_signing_key";
+  return error.reason == v1::ERROR_REASON_UNAUTHENTICATED &&
+         error.Detail("cause") == "unknown_signing_key";
 }
 
 bool IsStall(const Error& error) { return error.metadata.count("stalled") > 0; }
 
 bool MayHaveHappened(const Error& error) {
-  switch (error.origin) {
-    case Error::Origin::kNotSent:
-      return false;
-    case Error::Origin::kTransport:
-      return true;
-    case Error::Origin::kServer:
-      return error.reason == v1::ERROR_REASON_REQUEST_TIMED_OUT ||
-             error.reason == v1::ERROR_REASON_INTERNAL;
-  }
-  return true;
+  if (error.origin != Error::Origin::kServer) return error.origin == Error::Origin::kTransport;
+  return error.reason == v1::ERROR_REASON_REQUEST_TIMED_OUT ||
+         error.reason == v1::ERROR_REASON_INTERNAL;
 }
 
 Error ErrorFromStatus(int code, const std::string& message, absl::string_view details) {

@@ -68,6 +68,12 @@ struct Error {
   // The addresses that were tried, if the error is that no node could be reached.
   std::vector<std::string> unreached = {};
 
+  // The value of this key in the metadata, or "".
+  std::string Detail(const std::string& key) const {
+    const auto found = metadata.find(key);
+    return found == metadata.end() ? "" : found->second;
+  }
+
   // Read from the metadata. Members that they do not name are empty.
   LeaderHint leader() const;
 

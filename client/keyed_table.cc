@@ -1,8 +1,6 @@
 #include "client/keyed_table.h"
 
-#include <algorithm>
 #include <chrono>
-#include <cstddef>
 #include <optional>
 #include <string>
 #include <utility>

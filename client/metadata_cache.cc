@@ -1,8 +1,8 @@
 #include "client/metadata_cache.h"
 
-#include <algorithm>
 #include <utility>
 
+#include "absl/algorithm/container.h"
 #include "service/base/check.h"
 
 namespace quorum::client {
@@ -65,7 +65,7 @@ bool MetadataCache::LacksLeaderAddress(const PartitionName& partition) const {
 }
 
 bool MetadataCache::IsGiven(const std::string& address) const {
-  return std::count(bootstrap_.begin(), bootstrap_.end(), address) > 0;
+  return absl::c_count(bootstrap_, address) > 0;
 }
 
 std::vector<std::string> MetadataCache::Candidates(const std::optional<PartitionName>& partition,
@@ -74,7 +74,7 @@ std::vector<std::string> MetadataCache::Candidates(const std::optional<Partition
   const auto add = [this, &ordered](const std::string& address) {
     if (address.empty()) return;
     if (direct_ && !IsGiven(address)) return;
-    if (std::find(ordered.begin(), ordered.end(), address) != ordered.end()) return;
+    if (absl::c_linear_search(ordered, address)) return;
     ordered.push_back(address);
   };
   if (partition.has_value()) add(LeaderAddress(*partition));
@@ -87,10 +87,9 @@ std::vector<std::string> MetadataCache::Candidates(const std::optional<Partition
     return found == avoid_until_.end() || found->second <= now ? MonoTime::min() : found->second;
   };
   // Stable, so that the addresses that are not avoided keep their order.
-  std::stable_sort(ordered.begin(), ordered.end(),
-                   [&avoided_until](const std::string& a, const std::string& b) {
-                     return avoided_until(a) < avoided_until(b);
-                   });
+  absl::c_stable_sort(ordered, [&avoided_until](const std::string& a, const std::string& b) {
+    return avoided_until(a) < avoided_until(b);
+  });
   return ordered;
 }
 

@@ -1,7 +1,7 @@
 #include "client/partition_name.h"
 
-#include <algorithm>
-
+#include "absl/algorithm/container.h"
+#include "absl/strings/ascii.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 
@@ -14,8 +14,7 @@ std::optional<PartitionName> PartitionName::Parse(const std::string& text) {
   if (colon == std::string::npos || colon == 0) return std::nullopt;
   const std::string digits = text.substr(colon + 1);
   // SimpleAtoi alone would also take signs and spaces.
-  const bool all_digits =
-      std::all_of(digits.begin(), digits.end(), [](char c) { return c >= '0' && c <= '9'; });
+  const bool all_digits = absl::c_all_of(digits, absl::ascii_isdigit);
   PartitionName name;
   if (!all_digits || !absl::SimpleAtoi(digits, &name.index)) return std::nullopt;
   name.topic = text.substr(0, colon);

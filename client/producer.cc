@@ -3,7 +3,6 @@
 #include <map>
 #include <utility>
 
-#include "client/calls.h"
 #include "client/deadline.h"
 #include "client/producer_batch.h"
 #include "client/producer_budget.h"

@@ -15,6 +15,7 @@
 #include <limits>
 #include <utility>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "client/calls.h"
 #include "service/base/check.h"
@@ -130,8 +131,8 @@ void ProducerLane::SchedulePump(Duration delay) {
 bool ProducerLane::MaySend() const {
   if (phase_ != Phase::kReady) return false;
   if (outstanding_.empty()) return true;
-  const bool parked = std::any_of(outstanding_.begin(), outstanding_.end(),
-                                  [](const auto& batch) { return batch->state == State::kParked; });
+  const bool parked = absl::c_any_of(
+      outstanding_, [](const auto& batch) { return batch->state == State::kParked; });
   return !parked && sent_ - outstanding_.front()->number < options_.outstanding_max;
 }
 
@@ -232,10 +233,10 @@ void ProducerLane::StartCall(const ProducerBatchPointer& batch) {
   batch->began = now;
   // A shared request may take a whole attempt, which an append with less time must not wait for.
   const MonoTime slowest = now + core_.options.attempt_timeout;
-  const bool gathers =
-      commits_ && now - outstanding_.front()->began < kGatherLagMax &&
-      std::all_of(batch->appends.begin(), batch->appends.end(),
-                  [slowest](const auto& append) { return append->deadline > slowest; });
+  const bool gathers = commits_ && now - outstanding_.front()->began < kGatherLagMax &&
+                       absl::c_all_of(batch->appends, [slowest](const auto& append) {
+                         return append->deadline > slowest;
+                       });
   const auto call = std::make_shared<BatchCall>(
       core_, std::move(settings), batch, gathers ? gatherers_ : nullptr,
       [self = shared_from_this(), batch](Result<v1::AppendResponse> result) {
@@ -332,9 +333,8 @@ void ProducerLane::Advance() {
       open = batch->state != State::kDecided;
     }
   }
-  const bool drained = std::all_of(outstanding_.begin(), outstanding_.end(), [](const auto& batch) {
-    return batch->state == State::kAbsent;
-  });
+  const bool drained = absl::c_all_of(
+      outstanding_, [](const auto& batch) { return batch->state == State::kAbsent; });
   if (drained && phase_ != Phase::kReady) OnDrained();
   if (phase_ == Phase::kReady && !queue_.empty()) SchedulePump();
 }
@@ -428,10 +428,9 @@ void ProducerLane::Decide(const PendingAppendPointer& append, AppendOutcome outc
 }
 
 bool ProducerLane::IsAbsent(const PendingAppendPointer& append) const {
-  return std::any_of(outstanding_.begin(), outstanding_.end(), [&append](const auto& batch) {
+  return absl::c_any_of(outstanding_, [&append](const auto& batch) {
     const auto& appends = batch->appends;
-    return batch->state == State::kAbsent &&
-           std::find(appends.begin(), appends.end(), append) != appends.end();
+    return batch->state == State::kAbsent && absl::c_linear_search(appends, append);
   });
 }
 
@@ -454,9 +453,9 @@ void ProducerLane::OnTimer() {
     next = std::min(next, append->deadline);
   };
   for (const ProducerBatchPointer& batch : outstanding_) {
-    std::for_each(batch->appends.begin(), batch->appends.end(), look);
+    absl::c_for_each(batch->appends, look);
   }
-  std::for_each(queue_.begin(), queue_.end(), look);
+  absl::c_for_each(queue_, look);
   if (next != kNever) WatchDeadline(next);
   for (const PendingAppendPointer& append : late) OnDeadline(append);
 }
@@ -464,7 +463,7 @@ void ProducerLane::OnTimer() {
 void ProducerLane::OnDeadline(const PendingAppendPointer& append) {
   if (append->decided) return;
   // An append in the queue or in an absent batch is certainly not in the log.
-  const auto queued = std::find(queue_.begin(), queue_.end(), append);
+  const auto queued = absl::c_find(queue_, append);
   if (queued != queue_.end()) {
     queue_.erase(queued);
   } else if (!IsAbsent(append)) {

@@ -5,37 +5,29 @@
 namespace quorum::client {
 namespace {
 
-// The number under `key` in the error's metadata, or `otherwise` if there is none.
-int64_t MetadataNumber(const Error& error, const char* key, int64_t otherwise) {
-  const auto found = error.metadata.find(key);
+// True if the error's metadata have a number above `limit` under `key`.
+bool DetailExceeds(const Error& error, const char* key, int64_t limit) {
   int64_t number = 0;
-  if (found == error.metadata.end() || !absl::SimpleAtoi(found->second, &number)) return otherwise;
-  return number;
+  return absl::SimpleAtoi(error.Detail(key), &number) && number > limit;
 }
 
 // True if no attempt of the batch is in the log, and none will get there. The refusal of one
 // attempt is not enough, because an earlier one may have been executed.
 bool ProvesRefused(const Error& error, const FailedBatch& batch) {
   if (!ProvesRefusal(error)) return false;
-  switch (error.reason) {
-    case v1::ERROR_REASON_OUT_OF_ORDER_SEQUENCE:
-      // The log expects a later number. So it holds records with these numbers, by a batch that it
-      // no longer remembers.
-      if (MetadataNumber(error, "expected_sequence", 0) > batch.base_sequence) return false;
-      break;
-    case v1::ERROR_REASON_OFFSET_MISMATCH:
-      // A committed record stands above the expected offset, and will refuse every attempt that may
-      // still arrive. It is not a record of this batch, because the log looks for duplicates first.
-      // If the log is only too short, however, an earlier attempt may succeed later.
-      if (batch.expected_offset.has_value() &&
-          MetadataNumber(error, "log_end", 0) > batch.expected_offset->value()) {
-        return true;
-      }
-      break;
-    default:
-      break;
+  // The log expects a later number. So it holds records with these numbers, by a batch that it
+  // no longer remembers.
+  if (error.reason == v1::ERROR_REASON_OUT_OF_ORDER_SEQUENCE &&
+      DetailExceeds(error, "expected_sequence", batch.base_sequence)) {
+    return false;
   }
-  return !error.earlier_unproven;
+  // A committed record stands above the expected offset, and will refuse every attempt that may
+  // still arrive. It is not a record of this batch, because the log looks for duplicates first.
+  // If the log is only too short, however, an earlier attempt may succeed later.
+  const bool overtaken = error.reason == v1::ERROR_REASON_OFFSET_MISMATCH &&
+                         batch.expected_offset.has_value() &&
+                         DetailExceeds(error, "log_end", batch.expected_offset->value());
+  return overtaken || !error.earlier_unproven;
 }
 
 }  // namespace
@@ -54,19 +46,15 @@ ProducerVerdict JudgeFailure(const Error& error, const FailedBatch& batch) {
     if (batch.named) return {BatchFate::kRefused, Resync::kEnd};
     return {BatchFate::kResend, Resync::kReinit};
   }
-  switch (error.reason) {
-    case v1::ERROR_REASON_OUT_OF_ORDER_SEQUENCE:
-      // All earlier batches have their outcomes, so this one did not come too early: the log and
-      // this producer disagree about the next number.
-      if (batch.named) return {BatchFate::kRefused, Resync::kReuse};
-      return {BatchFate::kResend, Resync::kRaise};
-    case v1::ERROR_REASON_RECORD_TOO_LARGE:
-    case v1::ERROR_REASON_INVALID_REQUEST:
-      if (batch.appends > 1) return {BatchFate::kResend, Resync::kReuse, /*apart=*/true};
-      return {BatchFate::kRefused, Resync::kReuse};
-    default:
-      return {BatchFate::kRefused, Resync::kReuse};
+  // All earlier batches have their outcomes, so this one did not come too early: the log and
+  // this producer disagree about the next number.
+  if (error.reason == v1::ERROR_REASON_OUT_OF_ORDER_SEQUENCE && !batch.named) {
+    return {BatchFate::kResend, Resync::kRaise};
   }
+  const bool invalid = error.reason == v1::ERROR_REASON_RECORD_TOO_LARGE ||
+                       error.reason == v1::ERROR_REASON_INVALID_REQUEST;
+  if (invalid && batch.appends > 1) return {BatchFate::kResend, Resync::kReuse, /*apart=*/true};
+  return {BatchFate::kRefused, Resync::kReuse};
 }
 
 }  // namespace quorum::client

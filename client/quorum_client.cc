@@ -80,9 +80,7 @@ QuorumClient::~QuorumClient() {
       if (!std::exchange(told, true)) drained.Give(true);
     };
     // Before the calls are cancelled, so that the producers start no new ones after that.
-    const auto closables = std::move(core->closables);
-    core->closables.clear();
-    for (const std::shared_ptr<Closable>& closable : closables) closable->Close();
+    for (const auto& closable : std::exchange(core->closables, {})) closable->Close();
     const auto flows = core->flows;
     for (const std::shared_ptr<CallFlow>& flow : flows) flow->Cancel();
     if (flows.empty()) core->drained();

@@ -55,15 +55,9 @@ bool PointsAtLeader(const Error& error) {
 }  // namespace
 
 bool RetryPolicy::MayRepeat(CallKind kind, const Error& error) {
-  switch (error.origin) {
-    case Error::Origin::kNotSent:
-      return true;
-    case Error::Origin::kTransport:
-      return kind != CallKind::kChange && IsLostConnection(error.code);
-    case Error::Origin::kServer:
-      return IsTransient(kind, error.reason);
-  }
-  return false;
+  if (error.origin == Error::Origin::kNotSent) return true;
+  if (error.origin == Error::Origin::kServer) return IsTransient(kind, error.reason);
+  return kind != CallKind::kChange && IsLostConnection(error.code);
 }
 
 std::optional<Duration> RetryPolicy::AfterFailure(const Error& error, Duration left) {

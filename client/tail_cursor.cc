@@ -5,6 +5,8 @@
 
 #include "client/tail_cursor.h"
 
+#include <google/protobuf/util/time_util.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -66,10 +68,8 @@ v1::TailRequest TailCursor::NextRequest() {
   } else if (records_left_.has_value()) {
     request.set_max_records(*records_left_);
   }
-  const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(spec_.progress_interval);
-  request.mutable_progress_interval()->set_seconds(seconds.count());
-  request.mutable_progress_interval()->set_nanos(
-      static_cast<int32_t>((spec_.progress_interval - seconds).count()));
+  *request.mutable_progress_interval() =
+      google::protobuf::util::TimeUtil::NanosecondsToDuration(spec_.progress_interval.count());
   return request;
 }
 
@@ -217,37 +217,26 @@ std::optional<TailEvent> TailCursor::AcceptProgress(const v1::TailResponse::Prog
 }
 
 std::optional<TailEvent> TailCursor::AcceptReset(const v1::TailResponse::Reset& message) {
-  TailReset event;
-  switch (message.point_case()) {
-    case v1::TailResponse::Reset::kSnapshot: {
-      const auto end =
-          ValidOffset(message.snapshot().has_end_offset(), message.snapshot().end_offset());
-      if (!end.has_value()) return std::nullopt;
-      event.snapshot = true;
-      event.offset = *end;
-      event.kind = message.kind();
-      event.size_bytes = message.size_bytes();
-      snapshot_end_ = end;
-      // The records of the snapshot keep their own offsets, which lie below the reader's position.
-      next_ = Offset(0);
-      last_epoch_ = message_epoch_;
-      return event;
-    }
-    case v1::TailResponse::Reset::kStartOffset: {
-      const auto start = ValidOffset(true, message.start_offset());
-      if (!start.has_value()) return std::nullopt;
-      event.offset = *start;
-      event.last_epoch = message_epoch_;
-      next_ = *start;
-      last_epoch_ = message_epoch_;
-      delivered_ = TailPosition{*start, message_epoch_};
-      snapshot_end_.reset();
-      return event;
-    }
-    case v1::TailResponse::Reset::POINT_NOT_SET:
-      return std::nullopt;
+  const auto& snapshot = message.snapshot();
+  const auto offset = message.has_snapshot()
+                          ? ValidOffset(snapshot.has_end_offset(), snapshot.end_offset())
+                          : ValidOffset(message.has_start_offset(), message.start_offset());
+  if (!offset.has_value()) return std::nullopt;
+  TailReset event{message.has_snapshot(), *offset};
+  last_epoch_ = message_epoch_;
+  if (event.snapshot) {
+    event.kind = message.kind();
+    event.size_bytes = message.size_bytes();
+    snapshot_end_ = offset;
+    // The records of the snapshot keep their own offsets, which lie below the reader's position.
+    next_ = Offset(0);
+  } else {
+    event.last_epoch = message_epoch_;
+    next_ = offset;
+    delivered_ = TailPosition{*offset, message_epoch_};
+    snapshot_end_.reset();
   }
-  return std::nullopt;
+  return event;
 }
 
 void TailCursor::NoteHighWatermark(std::optional<Offset> high_watermark) {

@@ -52,12 +52,10 @@ absl::StatusOr<std::shared_ptr<TokenFile>> TokenFile::Open(const std::string& pa
   absl::StatusOr<std::string> token = TokenIn(path);
   if (token.ok()) return std::make_shared<TokenFile>(path, *std::move(token), clock);
   // Such a "path" is a secret, which must not get into a log.
-  if (absl::StartsWith(path, "qrm_") || absl::StartsWith(path, "eyJ")) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("the token file, whose name looks like a token: ", token.status().message()));
-  }
+  const bool is_secret = absl::StartsWith(path, "qrm_") || absl::StartsWith(path, "eyJ");
+  const std::string name = is_secret ? ", whose name looks like a token" : " " + text::Shown(path);
   return absl::InvalidArgumentError(
-      absl::StrCat("the token file ", text::Shown(path), ": ", token.status().message()));
+      absl::StrCat("the token file", name, ": ", token.status().message()));
 }
 
 TokenFile::TokenFile(std::string path, std::string token, const Clock& clock)

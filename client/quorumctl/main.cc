@@ -1,19 +1,23 @@
-// The program quorumctl.
+// The program quorumctl, and its standard files: no output is lost without a message.
 
+#include <fcntl.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include <csignal>
 #include <cstdlib>
 #include <iostream>
 #include <string>
 #include <vector>
 
+#include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/quorumctl.h"
-#include "client/quorumctl/cli/standard_files.h"
 #include "client/quorumctl/cli/stop_signals.h"
+#include "service/base/grpc_version/grpc_log.h"
 #include "service/base/text/byte_source.h"
 #include "service/base/text/checked_output.h"
 
+namespace quorum::client::quorumctl {
 namespace {
 
 // Follows no-color.org, and TERM for terminals without colour.
@@ -32,17 +36,44 @@ bool IsTyped() {
          getpgid(parent) != getpgrp();
 }
 
-}  // namespace
+// Lets each read or write of a standard file that cannot work fail with an error. It must run
+// before any file is opened.
+void PrepareStandardFiles() {
+  for (const int file : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) {
+    // A connection to a node would get the number of a closed file, and then the output. The file
+    // that takes the number instead is open in the wrong direction, so each use of it fails.
+    if (fcntl(file, F_GETFD) < 0) open("/dev/null", file == STDIN_FILENO ? O_WRONLY : O_RDONLY);
+  }
+  // At the limit of `ulimit -f`, the signal would end the process without a message.
+  std::signal(SIGXFSZ, SIG_IGN);
+}
 
-int main(int argc, char** argv) {
-  quorum::client::quorumctl::PrepareStandardFiles();
-  quorum::client::quorumctl::EndOnSignalsAsFirstProcess();
-  quorum::client::quorumctl::SilenceGrpc();
+// Flushes the output, and returns the exit code of a command that has ended with `code`.
+// Explains a failed write, except to a pipe whose reader has ended.
+int FinishOutput(int code, text::CheckedOutput* output, const Streams& streams) {
+  const absl::Status status = output->Finish();
+  if (status.ok()) return code;
+  streams.err << FailureText(
+      "the output is incomplete", std::string(status.message()),
+      "free some space, or write elsewhere; an append or a change is not rolled back",
+      streams.err_has_colour);
+  // The other codes tell a script what has happened to its records, which matters more.
+  const bool keeps_code = code != static_cast<int>(ExitCode::kDone) &&
+                          code != static_cast<int>(ExitCode::kUnhealthy) &&
+                          code != static_cast<int>(ExitCode::kIncomplete);
+  return keeps_code ? code : static_cast<int>(ExitCode::kFailed);
+}
+
+int Main(const std::vector<std::string>& words) {
+  PrepareStandardFiles();
+  EndOnSignalsAsFirstProcess();
+  // gRPC's log only repeats errors that quorumctl explains better.
+  if (std::getenv("GRPC_VERBOSITY") == nullptr) grpc_version::RouteGrpcLog([](const auto&) {});
   std::ios::sync_with_stdio(false);
-  quorum::text::CheckedOutput output(STDOUT_FILENO);
+  text::CheckedOutput output(STDOUT_FILENO);
   std::ostream out(&output);
-  quorum::client::quorumctl::Streams streams{std::cin, out, std::cerr};
-  quorum::text::DescriptorSource input(STDIN_FILENO);
+  Streams streams{std::cin, out, std::cerr};
+  text::DescriptorSource input(STDIN_FILENO);
   streams.in_source = &input;
   streams.err_is_terminal = isatty(STDERR_FILENO) == 1;
   streams.in_is_terminal = isatty(STDIN_FILENO) == 1;
@@ -54,6 +85,10 @@ int main(int argc, char** argv) {
   if (streams.out_is_terminal && ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0) {
     streams.out_rows = size.ws_row;
   }
-  const int code = RunQuorumctl(std::vector<std::string>(argv + 1, argv + argc), streams);
-  return FinishOutput(code, &output, streams);
+  return FinishOutput(RunQuorumctl(words, streams), &output, streams);
 }
+
+}  // namespace
+}  // namespace quorum::client::quorumctl
+
+int main(int argc, char** argv) { return quorum::client::quorumctl::Main({argv + 1, argv + argc}); }

@@ -32,6 +32,10 @@ std::optional<std::string> ParseNonEmpty(const std::string& text) {
   return text;
 }
 
+std::optional<std::string> ParsePrintable(const std::string& text) {
+  return text::IsPrintableUtf8(text) ? ParseNonEmpty(text) : std::nullopt;
+}
+
 std::optional<uint64_t> ParseNumber(const std::string& text, uint64_t min, uint64_t max) {
   uint64_t number = 0;
   if (!absl::SimpleAtoi(text, &number) || absl::StrCat(number) != text) return std::nullopt;

@@ -29,6 +29,7 @@ struct Target {
 std::optional<Target> ParseTarget(const std::string& text);
 
 std::optional<std::string> ParseNonEmpty(const std::string& text);
+std::optional<std::string> ParsePrintable(const std::string& text);
 
 // Reads decimal digits without a leading zero, which other tools would read as octal.
 std::optional<uint64_t> ParseNumber(const std::string& text, uint64_t min, uint64_t max);

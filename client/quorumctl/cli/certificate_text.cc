@@ -1,27 +1,27 @@
 #include "client/quorumctl/cli/certificate_text.h"
 
-#include <arpa/inet.h>
 #include <openssl/pem.h>
 
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
+#include "service/base/net/socket.h"
 #include "service/base/system_clock.h"
 #include "service/base/tls/tls_files.h"
 
 namespace quorum::client::quorumctl {
 
-bool IsIpAddress(const std::string& host) {
-  in6_addr address = {};
-  return inet_pton(AF_INET, host.c_str(), &address) == 1 ||
-         inet_pton(AF_INET6, host.c_str(), &address) == 1;
-}
+bool IsIpAddress(const std::string& host) { return ToSocketAddress({host}).has_value(); }
 
-std::string PemOf(const X509& certificate) {
+std::string PemWrittenBy(const std::function<int(BIO*)>& write) {
   const tls::Owned<BIO, BIO_free> memory(BIO_new(BIO_s_mem()));
-  CHECK_EQ(PEM_write_bio_X509(memory.get(), &certificate), 1);
+  CHECK_EQ(write(memory.get()), 1);
   char* bytes = nullptr;
   const long size = BIO_get_mem_data(memory.get(), &bytes);
   return std::string(bytes, static_cast<size_t>(size));
+}
+
+std::string PemOf(const X509& certificate) {
+  return PemWrittenBy([&](BIO* out) { return PEM_write_bio_X509(out, &certificate); });
 }
 
 std::vector<std::string> AlternativeNames(const tls::Names& names) {

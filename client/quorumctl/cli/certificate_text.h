@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -18,6 +19,7 @@ namespace quorum::client::quorumctl {
 
 bool IsIpAddress(const std::string& host);
 
+std::string PemWrittenBy(const std::function<int(BIO*)>& write);
 std::string PemOf(const X509& certificate);
 
 // The URIs, DNS names and IP addresses.

@@ -1,7 +1,6 @@
 #include "client/quorumctl/cli/command_line.h"
 
 #include <CLI/CLI.hpp>
-#include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -13,7 +12,6 @@
 #include "client/quorumctl/cli/contexts.h"
 #include "client/quorumctl/cli/line_scan.h"
 #include "client/quorumctl/cli/messages.h"
-#include "client/quorumctl/cli/nearest_verb.h"
 #include "client/version.h"
 #include "service/base/stamp/commit.h"
 #include "service/base/text/shown.h"
@@ -33,11 +31,11 @@ Examples:
   quorumctl quorum describe orders:0 -o json | jq .leaderId
   quorumctl status --watch)";
 
-const VerbGroup kProgram(
-    "", kProgramHelp,
-    "topic append tail read table offsets lead owners snapshot backup verify restore recover "
-    "quorum node cluster replica elect doctor console bench certs access token quota context "
-    "status completion");
+const VerbGroup kProgram("", kProgramHelp,
+                         "topic append tail read table offsets lead owners snapshot backup verify "
+                         "restore rewrite recover quorum node cluster replica elect doctor console "
+                         "bench certs access token quota context "
+                         "status completion");
 
 constexpr char kExitCodesHelp[] =
     R"(Data goes to standard output, everything else to standard error.

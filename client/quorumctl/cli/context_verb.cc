@@ -27,7 +27,7 @@ Json ContextsJson(const Contexts& contexts) {
 }
 
 std::string ContextsTable(const Contexts& contexts) {
-  Table table({{"CURRENT"}, {"NAME"}, {"BOOTSTRAP"}, {"TLS"}, {"SERVER NAME"}, {"TOKEN FILE"}});
+  Table table({"CURRENT", "NAME", "BOOTSTRAP", "TLS", "SERVER NAME", "TOKEN FILE"});
   for (const auto& [name, connection] : contexts.by_name) {
     const CredentialOptions& files = connection.credentials;
     const std::string tls = files.tls_dir.empty() && files.tls ? "system" : files.tls_dir;
@@ -64,12 +64,7 @@ struct ContextVerb : Command {
   Connection connection;
 
   void Declare(Options& options) override {
-    if (action == Action::kList) return;
-    const auto printable = [](const std::string& value) {
-      return text::IsPrintableUtf8(value) ? ParseNonEmpty(value) : std::nullopt;
-    };
-    options.Value("CONTEXT", &name, printable, "a name of printable characters", "The context")
-        .Required();
+    if (action != Action::kList) options.Name("CONTEXT", &name, "The context").Required();
   }
   std::string Check(const Globals& globals) override {
     if (action != Action::kSet) return "";
@@ -110,9 +105,8 @@ ExitCode ContextVerb::Run(Session& session) {
   const std::string what = lists ? "list contexts" : "change context " + name;
   const std::string path = ContextsPath();
   if (path.empty()) {
-    session.Explain(what + ": failed", "there is no directory for the contexts file",
-                    "set XDG_CONFIG_HOME or HOME");
-    return ExitCode::kFailed;
+    return session.Abort(ExitCode::kFailed, what, "there is no directory for the contexts file",
+                         "set XDG_CONFIG_HOME or HOME");
   }
   const std::string folder = std::filesystem::path(path).parent_path().string();
   std::optional<File> lock;
@@ -126,15 +120,10 @@ ExitCode ContextVerb::Run(Session& session) {
   }
   absl::StatusOr<Contexts> contexts = ReadContexts();
   if (!contexts.ok()) {
-    session.Explain(what + ": failed", std::string(contexts.status().message()),
-                    "correct or delete that file");
-    return ExitCode::kFailed;
+    return session.Abort(ExitCode::kFailed, what, std::string(contexts.status().message()),
+                         "correct or delete that file");
   }
-  if (lists) {
-    session.streams.out << (session.json ? Line(ContextsJson(*contexts))
-                                         : ContextsTable(*contexts));
-    return ExitCode::kDone;
-  }
+  if (lists) return session.Show(ContextsJson(*contexts), ContextsTable(*contexts));
   const absl::StatusOr<std::string> done = Change(&*contexts);
   if (!done.ok()) {
     const bool sets = action == Action::kSet;
@@ -151,8 +140,7 @@ ExitCode ContextVerb::Run(Session& session) {
           ReplaceFile(target.empty() ? path : target.string(), text, File::Mode::kWritePrivate)) {
     return session.GiveUp(what, *error, "name another directory in XDG_CONFIG_HOME");
   }
-  session.Tell({{"name", name}, {"current", contexts->current}}, *done);
-  return ExitCode::kDone;
+  return session.Done({{"name", name}, {"current", contexts->current}}, *done);
 }
 
 const VerbGroup kContextGroup("context", R"(Save the connection flags of a cluster under a name.

@@ -24,7 +24,7 @@ Json ToJson(const google::protobuf::Message& message) {
 }
 
 Json Merged(Json first, const Json& second) {
-  for (const auto& [name, value] : second.items()) first[name] = value;
+  if (!second.is_null()) first.update(second);
   return first;
 }
 

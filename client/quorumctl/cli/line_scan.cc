@@ -1,7 +1,6 @@
 #include "client/quorumctl/cli/line_scan.h"
 
-#include <algorithm>
-
+#include "absl/algorithm/container.h"
 #include "absl/strings/match.h"
 
 namespace quorum::client::quorumctl {
@@ -30,7 +29,7 @@ bool AreGlobalOptions(const Options& globals, const std::vector<std::string>& wo
     if (!attached && ++i == words.size()) return false;
     const std::string value = attached ? word.substr(name_end + (is_long ? 1 : 0)) : words[i];
     const std::vector<std::string>& choices = option->choices;
-    if (!choices.empty() && std::count(choices.begin(), choices.end(), value) == 0) return false;
+    if (!choices.empty() && absl::c_count(choices, value) == 0) return false;
   }
   return first < words.size();
 }
@@ -116,8 +115,7 @@ bool LineScan::HasEveryArgument() const {
   const auto missing = [this](const Option& option) {
     return !option.argument.empty() && given.count(option.name) == 0;
   };
-  return std::count_if(options.all().begin(), options.all().end(), missing) <=
-         static_cast<std::ptrdiff_t>(arguments.size());
+  return absl::c_count_if(options.all(), missing) <= static_cast<std::ptrdiff_t>(arguments.size());
 }
 
 std::string Unmarked(const std::string& value) {

@@ -1,7 +1,6 @@
 #include "client/quorumctl/cli/options.h"
 
-#include <algorithm>
-
+#include "absl/algorithm/container.h"
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
@@ -23,16 +22,6 @@ Option& AddCheck(Option& option, const Option::Take& find_fault) {
 
 }  // namespace
 
-Option& Option::Required() {
-  required = true;
-  return *this;
-}
-
-Option& Option::Repeated() {
-  repeated = true;
-  return *this;
-}
-
 Option& Option::Utf8() { return AddCheck(*this, Utf8Fault); }
 
 Option& Option::Path() { return AddCheck(*this, text::FindPathFault); }
@@ -47,16 +36,6 @@ Option& Option::PathOrDash() {
 Option& Option::Default(const std::string& value) {
   CHECK_EQ(take(value), "") << name;
   default_value = value;
-  return *this;
-}
-
-Option& Option::Implicit(const std::string& value) {
-  implicit = value;
-  return *this;
-}
-
-Option& Option::Env(const std::string& variable_name) {
-  variable = variable_name;
   return *this;
 }
 
@@ -92,7 +71,7 @@ Option& Options::Flag(const std::string& names, bool* field, const std::string& 
 Option& Options::Choice(const std::string& names, std::string* field,
                         const std::vector<std::string>& choices, const std::string& help) {
   const auto parse = [choices](const std::string& value) -> std::optional<std::string> {
-    const auto found = std::find(choices.begin(), choices.end(), absl::AsciiStrToLower(value));
+    const auto found = absl::c_find(choices, absl::AsciiStrToLower(value));
     if (found == choices.end()) return std::nullopt;
     return *found;
   };

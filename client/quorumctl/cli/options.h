@@ -29,8 +29,8 @@ struct Option {
   // Stores one value. Returns what is wrong with it, or "".
   using Take = std::function<std::string(const std::string& value)>;
 
-  Option& Required();
-  Option& Repeated();
+  Option& Required() { return Set(required, true); }
+  Option& Repeated() { return Set(repeated, true); }
   // Refuses a value that is not UTF-8, because protobuf cannot send it as a string.
   Option& Utf8();
   // Both refuse a URL. Path also refuses "-", which stands for standard input or output.
@@ -39,8 +39,8 @@ struct Option {
   // Stores this value now, and shows it in the help.
   Option& Default(const std::string& value);
   // The option may stand without a value, and then has this one.
-  Option& Implicit(const std::string& value);
-  Option& Env(const std::string& name);
+  Option& Implicit(const std::string& value) { return Set(implicit, value); }
+  Option& Env(const std::string& variable_name) { return Set(variable, variable_name); }
   // `other` is a long name or the name of an argument.
   Option& Excludes(const std::string& other);
   Option& Needs(const std::string& other);
@@ -67,6 +67,13 @@ struct Option {
   std::string variable;
   std::vector<std::string> excludes;
   std::vector<std::string> needs;
+
+ private:
+  template <typename T>
+  Option& Set(T& field, const T& value) {
+    field = value;
+    return *this;
+  }
 };
 
 class Options {
@@ -101,6 +108,12 @@ class Options {
   template <typename F>
   Option& NonEmpty(const std::string& names, F* field, const std::string& help) {
     return Value(names, field, ParseNonEmpty, "a name", help);
+  }
+
+  // Printable UTF-8, and at least one character.
+  template <typename F>
+  Option& Name(const std::string& names, F* field, const std::string& help) {
+    return Value(names, field, ParsePrintable, "a name of printable characters", help);
   }
 
   // A decimal number, stored as an integer, a NodeId, an Epoch or an Offset.

@@ -1,7 +1,6 @@
 #include "client/quorumctl/cli/roles.h"
 
-#include <algorithm>
-
+#include "absl/algorithm/container.h"
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
@@ -15,25 +14,16 @@ namespace {
 
 constexpr char kRolePrefix[] = "ACCESS_ROLE_";
 
-bool IsTopicRole(v1::AccessRole role) {
-  return access::IsTopicRole(static_cast<access::Role>(role));
-}
-
 // A verb that needs a role for more than looking can also look with it.
 int RankOf(v1::AccessRole role) {
   if (role == v1::ACCESS_ROLE_UNSPECIFIED) return -1;
   return role == v1::ACCESS_ROLE_READ || role == v1::ACCESS_ROLE_OBSERVE ? 0 : role;
 }
 
-std::string DetailOf(const Error& error, const std::string& key) {
-  const auto found = error.metadata.find(key);
-  return found == error.metadata.end() ? "" : found->second;
-}
-
 }  // namespace
 
 std::string ShellWord(const std::string& word) {
-  const bool plain = std::all_of(word.begin(), word.end(), [](char c) {
+  const bool plain = absl::c_all_of(word, [](char c) {
     return absl::ascii_isalnum(static_cast<unsigned char>(c)) || absl::StrContains("-_.:/@%+=,", c);
   });
   return plain ? word : absl::StrCat("'", absl::StrReplaceAll(word, {{"'", "'\\''"}}), "'");
@@ -82,18 +72,18 @@ std::string DenialAdvice(const Error& error, const Need& need, bool has_token) {
                  "one with quorumctl token create NAME"
                : "name a valid client certificate with --tls-dir, or a token with --token-file";
   }
-  if (DetailOf(error, "role") == "node") {
+  if (error.Detail("role") == "node") {
     return "only nodes may make this call, on their peer port";
   }
   const v1::AccessRole named =
-      ParseRole(DetailOf(error, "role")).value_or(v1::ACCESS_ROLE_UNSPECIFIED);
+      ParseRole(error.Detail("role")).value_or(v1::ACCESS_ROLE_UNSPECIFIED);
   v1::AccessGrant grant;
-  grant.set_principal(DetailOf(error, "principal"));
+  grant.set_principal(error.Detail("principal"));
   if (grant.principal().empty()) grant.set_principal("PRINCIPAL");
   grant.set_role(RankOf(named) > RankOf(need.role) ? named : need.role);
   if (grant.role() == v1::ACCESS_ROLE_UNSPECIFIED) grant.set_role(v1::ACCESS_ROLE_OBSERVE);
-  if (IsTopicRole(grant.role())) {
-    grant.set_topic(DetailOf(error, "topic"));
+  if (access::IsTopicRole(static_cast<access::Role>(grant.role()))) {
+    grant.set_topic(error.Detail("topic"));
     if (grant.topic().empty()) grant.set_topic(need.topic.empty() ? "TOPIC" : need.topic);
   }
   // No ACL entry can name an internal topic.

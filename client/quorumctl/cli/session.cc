@@ -1,7 +1,5 @@
 #include "client/quorumctl/cli/session.h"
 
-#include <vector>
-
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "client/quorumctl/cli/handshake.h"
@@ -26,14 +24,9 @@ std::string Verdict(ExitCode code) {
       return "not found, nothing was changed";
     case ExitCode::kUnreachable:
       return "timed out";
-    case ExitCode::kDone:
-    case ExitCode::kFailed:
-    case ExitCode::kUsage:
-    case ExitCode::kUnhealthy:
-    case ExitCode::kIncomplete:
+    default:
       return "failed";
   }
-  return "failed";
 }
 
 }  // namespace
@@ -176,20 +169,18 @@ void Session::Warn(const std::string& warning) const {
   streams.err << "warning: " << MessageLine(warning) << "\n";
 }
 
-void Session::Report(const std::string& what, const Error& error, ExitCode code,
-                     const std::string& look, std::string advice) const {
+ExitCode Session::Report(const std::string& what, const Error& error, ExitCode code,
+                         const std::string& look, std::string advice) const {
   const std::string verdict = absl::StrCat(what, ": ", Verdict(code));
   if (advice.empty()) advice = Advice(error, code, look);
   // A missing ACL entry matters less than an attempt that may have been executed.
-  if (code == ExitCode::kUnknown) return Explain(verdict, WhyLine(error), advice);
-  Explain(verdict, error, advice);
+  Explain(verdict, code == ExitCode::kUnknown ? Error() : error, advice, WhyLine(error));
+  return code;
 }
 
 ExitCode Session::Fail(CallKind kind, const std::string& what, const Error& error,
                        const std::string& look) const {
-  const ExitCode code = ExitCodeOf(kind, error);
-  Report(what, error, code, look);
-  return code;
+  return Report(what, error, ExitCodeOf(kind, error), look);
 }
 
 void Session::ShowProgress(const std::string& what, uint64_t done, uint64_t total) const {
@@ -205,14 +196,26 @@ void Session::ShowProgress(const std::string& what, uint64_t done, uint64_t tota
 }
 
 void Session::Tell(const Json& object, const std::string& text) const {
+  std::string lines;
+  for (const absl::string_view line : absl::StrSplit(text, '\n')) lines += MessageLine(line) + "\n";
+  Show(object, lines);
+}
+
+ExitCode Session::Done(const Json& object, const std::string& text) const {
+  Tell(object, text);
+  return ExitCode::kDone;
+}
+
+ExitCode Session::Show(const Json& object, const std::string& lines) const {
   ClearProgress();
-  if (json) {
-    streams.out << Line(object);
-  } else {
-    const std::vector<std::string> lines = absl::StrSplit(text, '\n');
-    for (const std::string& line : lines) streams.out << MessageLine(line) << "\n";
-  }
-  streams.out.flush();
+  streams.out << (json ? Line(object) : lines) << std::flush;
+  return ExitCode::kDone;
+}
+
+ExitCode Session::Abort(ExitCode code, const std::string& what, const std::string& why,
+                        const std::string& advice) const {
+  Explain(absl::StrCat(what, ": ", Verdict(code)), why, advice);
+  return code;
 }
 
 ExitCode Session::GiveUp(const std::string& what, const Error& error,

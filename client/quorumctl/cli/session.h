@@ -38,7 +38,7 @@ struct Streams {
   // Progress is shown only on a terminal.
   bool err_is_terminal = false;
   bool in_is_terminal = false;
-  // True if colour may mark problems; see colour.h.
+  // True if colour may mark problems; see messages.h.
   bool out_has_colour = false;
   bool err_has_colour = false;
   // The number of lines of the terminal that `out` writes to; 0 if it is not a terminal.
@@ -91,6 +91,13 @@ struct Session {
   void ShowProgress(const std::string& what, uint64_t done, uint64_t total) const;
   // Writes the result of a verb: `object` with -o json, else `text` in a line.
   void Tell(const Json& object, const std::string& text) const;
+  // The same as the last step of a verb. Returns kDone.
+  ExitCode Done(const Json& object, const std::string& text) const;
+  // Like Done, for tables and other complete lines that the caller has escaped.
+  ExitCode Show(const Json& object, const std::string& lines) const;
+  // Explains a failure that is not a failed call, and returns `code`.
+  ExitCode Abort(ExitCode code, const std::string& what, const std::string& why,
+                 const std::string& advice) const;
   // Explains a failure of a file or a read, with the caller's advice, and returns its exit code.
   ExitCode GiveUp(const std::string& what, const Error& error, const std::string& advice) const;
 
@@ -104,10 +111,10 @@ struct Session {
   // Writes one line about input that is valid, but probably a mistake.
   void Warn(const std::string& warning) const;
 
-  // Explains a failed call that ends the program with `code`. `what` names the attempt, and `look`
+  // Explains a failed call, and returns `code`. `what` names the attempt, and `look`
   // is the command that shows more. `advice` replaces the usual one unless it is empty.
-  void Report(const std::string& what, const Error& error, ExitCode code, const std::string& look,
-              std::string advice = "") const;
+  ExitCode Report(const std::string& what, const Error& error, ExitCode code,
+                  const std::string& look, std::string advice = "") const;
 
   // Explains a failed call of this kind, and returns its exit code.
   ExitCode Fail(CallKind kind, const std::string& what, const Error& error,

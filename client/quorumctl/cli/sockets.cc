@@ -73,13 +73,6 @@ bool NobodyRunsAt(const std::vector<std::string>& addresses) {
                      [](const std::string& address) { return KnockAt(address).nobody_runs; });
 }
 
-std::vector<std::string> OpenAddresses(const std::vector<std::string>& addresses) {
-  std::vector<std::string> open;
-  for (const std::string& address : addresses) {
-    const Knock knock = KnockAt(address);
-    open.insert(open.end(), knock.open.begin(), knock.open.end());
-  }
-  return open;
-}
+std::vector<std::string> OpenAddresses(const std::string& address) { return KnockAt(address).open; }
 
 }  // namespace quorum::client::quorumctl

@@ -26,7 +26,7 @@ int ConnectTo(const std::string& address);
 // of a host or of the name server proves nothing.
 bool NobodyRunsAt(const std::vector<std::string>& addresses);
 
-// The numeric addresses behind `addresses` that accept a connection.
-std::vector<std::string> OpenAddresses(const std::vector<std::string>& addresses);
+// The numeric addresses behind HOST:PORT that accept a connection.
+std::vector<std::string> OpenAddresses(const std::string& address);
 
 }  // namespace quorum::client::quorumctl

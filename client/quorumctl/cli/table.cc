@@ -27,7 +27,9 @@ size_t WidthOf(const std::string& text) {
 
 }  // namespace
 
-Table::Table(std::vector<Column> columns) : columns_(std::move(columns)) {}
+Table::Table(std::vector<Column> columns) : columns_(std::move(columns)), rows_(1) {
+  for (const Column& column : columns_) rows_[0].push_back(column.title);
+}
 
 void Table::AddRow(std::vector<std::string> cells) {
   CHECK_EQ(cells.size(), columns_.size()) << "a row with another number of cells";
@@ -38,27 +40,21 @@ void Table::AddRow(std::vector<std::string> cells) {
 }
 
 std::string Table::ToString() const {
-  std::vector<size_t> widths;
-  for (size_t i = 0; i < columns_.size(); ++i) {
-    size_t width = WidthOf(columns_[i].title);
-    for (const auto& row : rows_) width = std::max(width, WidthOf(row[i]));
-    widths.push_back(width);
+  std::vector<size_t> widths(columns_.size());
+  for (const auto& row : rows_) {
+    for (size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], WidthOf(row[i]));
   }
   std::string text;
-  const auto add_line = [&](const auto& cell_of) {
+  for (const auto& row : rows_) {
     std::string line;
-    for (size_t i = 0; i < columns_.size(); ++i) {
-      const std::string& cell = cell_of(i);
+    for (size_t i = 0; i < row.size(); ++i) {
+      const std::string& cell = row[i];
       const std::string padding(widths[i] - WidthOf(cell), ' ');
       const bool right = columns_[i].align == Align::kRight;
       absl::StrAppend(&line, i == 0 ? "" : "  ", right ? padding : "", cell, right ? "" : padding);
     }
     line.erase(line.find_last_not_of(' ') + 1);
     absl::StrAppend(&text, line, "\n");
-  };
-  add_line([this](size_t i) -> const std::string& { return columns_[i].title; });
-  for (const auto& row : rows_) {
-    add_line([&row](size_t i) -> const std::string& { return row[i]; });
   }
   return text;
 }

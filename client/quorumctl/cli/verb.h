@@ -92,6 +92,9 @@ struct VerbNode {
 // The node with this path. It is created if it does not exist, because files register in any order.
 VerbNode& VerbAt(const std::string& path);
 
+// The verb that the user most likely meant by `word` after `group`. Null if none is similar.
+const VerbNode* NearestVerb(const VerbNode& group, const std::string& word);
+
 // Registers a verb. `arguments` go to the constructor of C, so that several verbs can share it.
 template <typename C>
 struct Verb {

@@ -28,9 +28,7 @@ Waiting::Waiting(const Session& session, std::optional<Duration> limit)
       pause_(kWaitingPauseFirst) {}
 
 CallOptions Waiting::Call() const {
-  CallOptions options;
-  options.timeout = std::clamp(deadline_ - clock_.Now(), kWaitingCallMin, kWaitingCallMax);
-  return options;
+  return {std::clamp(deadline_ - clock_.Now(), kWaitingCallMin, kWaitingCallMax), nullptr};
 }
 
 bool Waiting::Pause(const std::string& why) {

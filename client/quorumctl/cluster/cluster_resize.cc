@@ -4,10 +4,8 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <memory>
 #include <optional>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -82,16 +80,6 @@ ResizePlan PlanResize(const ClusterDescription& cluster, int32_t size) {
   return plan;
 }
 
-// The largest number of replicas of a partition that the staying nodes cannot hold; 0 if they can
-// hold all. The assignments count, because `quorum alter` changes the number.
-int ExcessReplicas(const Topic& topic, const ResizePlan& plan) {
-  int most = 0;
-  for (const Topic::Partition& partition : topic.partitions()) {
-    most = std::max(most, partition.replicas_size());
-  }
-  return most > static_cast<int>(plan.staying.size()) ? most : 0;
-}
-
 class Resizing {
  public:
   Resizing(const ClusterResize& command, const Session& session)
@@ -102,7 +90,7 @@ class Resizing {
 
   ExitCode Run() {
     for (;;) {
-      const Step step = Round();
+      const Standing step = Round();
       if (step.end.has_value()) return *step.end;
       // --wait has no limit of its own, but a wrong address must not be tried without an end.
       const bool hopeless = !answered_ && waiting_.elapsed() >= session_.timeout;
@@ -117,14 +105,7 @@ class Resizing {
   }
 
  private:
-  struct Step {
-    // Present if the command is over. A failure has been reported already.
-    std::optional<ExitCode> end;
-    std::string why = {};
-    Error error = {};
-  };
-
-  Step Round() {
+  Standing Round() {
     if (command_.if_running && !answered_ && NobodyRunsAt(session_.options.bootstrap)) {
       session_.Tell({{"size", command_.size}, {"running", false}},
                     absl::StrCat("no node runs at ", absl::StrJoin(session_.options.bootstrap, ","),
@@ -148,38 +129,31 @@ class Resizing {
     return {{}, plan.left};
   }
 
-  // A node with a new disk knows no other node until it has read the catalog. Its answer must not
-  // pass for a cluster with nothing to drain, so all addresses are asked without a controller.
+  // A node with a new disk knows no other node until it has read the metadata log. Its answer must
+  // not pass for a cluster with nothing to drain, so all addresses are asked without a controller.
   Result<ClusterDescription> Describe() const {
     Result<ClusterDescription> best = session_.admin.DescribeCluster(waiting_.Call());
     if (best.ok() && IsFromController(best.value())) return best;
     if (!best.ok() && IsDenial(best.error())) return best;
-    for (const ClientOptions& options : OptionsOfOpenAddresses()) {
-      const QuorumClient client(options);
-      Result<ClusterDescription> other = Admin(client).DescribeCluster(waiting_.Call());
-      if (!other.ok()) continue;
-      if (IsFromController(other.value())) return other;
-      if (!best.ok() || other.value().nodes_size() > best.value().nodes_size()) best = other;
+    for (const std::string& name : session_.options.bootstrap) {
+      for (const std::string& address : OpenAddresses(name)) {
+        ClientOptions options = session_.OptionsFor(address);
+        auto& credentials = options.credentials;
+        if (credentials != nullptr) credentials = credentials->ForHost(HostAndPort(name).first);
+        const QuorumClient client(options);
+        Result<ClusterDescription> other = Admin(client).DescribeCluster(waiting_.Call());
+        if (!other.ok()) continue;
+        if (IsFromController(other.value())) return other;
+        if (!best.ok() || other.value().nodes_size() > best.value().nodes_size()) best = other;
+      }
     }
     return best;
   }
 
-  std::vector<ClientOptions> OptionsOfOpenAddresses() const {
-    std::vector<ClientOptions> all;
-    for (const std::string& name : session_.options.bootstrap) {
-      std::shared_ptr<Credentials> credentials = session_.options.credentials;
-      if (credentials != nullptr) credentials = credentials->ForHost(HostAndPort(name).first);
-      for (const std::string& address : OpenAddresses({name})) {
-        all.emplace_back(session_.OptionsFor(address)).credentials = credentials;
-      }
-    }
-    return all;
-  }
-
-  Step Change(const ResizePlan& plan) {
+  Standing Change(const ResizePlan& plan) {
     Drain drain = Drain::kMove;
     if (!plan.drain.empty()) {
-      if (std::optional<Step> refusal = CheckRoom(plan, &drain)) return *refusal;
+      if (std::optional<Standing> refusal = CheckCapacity(plan, &drain)) return *refusal;
     }
     // These come first, because the replicas of the leaving nodes may need these nodes.
     for (const int32_t node : plan.undrain) {
@@ -192,8 +166,8 @@ class Resizing {
     return {{}, plan.left.empty() ? "the controller has not confirmed the change yet" : plan.left};
   }
 
-  // The catalog has as many voters as the cluster allows, so it may shrink. No topic may.
-  std::optional<Step> CheckRoom(const ResizePlan& plan, Drain* drain) const {
+  // The metadata log has as many voters as the cluster allows, so it may shrink. No topic may.
+  std::optional<Standing> CheckCapacity(const ResizePlan& plan, Drain* drain) const {
     if (plan.staying.empty()) {
       return Refuse(absl::StrCat("no node has an id up to ", command_.size),
                     "see the nodes: quorumctl cluster describe");
@@ -205,8 +179,12 @@ class Resizing {
       const Result<Topic> topic = session_.admin.DescribeTopic(listed.name(), waiting_.Call());
       if (!topic.ok() && topic.error().code == google::rpc::NOT_FOUND) continue;
       if (!topic.ok()) return Failed(CallKind::kRead, topic.error());
-      const int replicas = ExcessReplicas(topic.value(), plan);
-      if (replicas == 0) continue;
+      // The assignments count, because `quorum alter` changes the number of replicas.
+      int replicas = 0;
+      for (const Topic::Partition& partition : topic.value().partitions()) {
+        replicas = std::max(replicas, partition.replicas_size());
+      }
+      if (replicas <= static_cast<int>(plan.staying.size())) continue;
       if (listed.internal()) {
         *drain = Drain::kMoveOrReduce;
       } else if (oversized.size() < kOversizedNamedMax) {
@@ -227,13 +205,13 @@ class Resizing {
     return std::nullopt;
   }
 
-  Step Refuse(const std::string& why, const std::string& advice) const {
+  Standing Refuse(const std::string& why, const std::string& advice) const {
     session_.Explain(what_ + (begun_ ? ": failed halfway" : ": refused, nothing was changed"), why,
                      advice);
     return {begun_ ? ExitCode::kFailed : ExitCode::kRefused};
   }
 
-  Step Failed(CallKind kind, const Error& error) const {
+  Standing Failed(CallKind kind, const Error& error) const {
     if (MayPass(error)) return {{}, WhyLine(error), error};
     const std::string look = "quorumctl cluster describe";
     if (!begun_) return {session_.Fail(kind, what_, error, look)};
@@ -241,7 +219,7 @@ class Resizing {
     return {ExitCode::kFailed};
   }
 
-  Step Done(const ResizePlan& plan) const {
+  Standing Done(const ResizePlan& plan) const {
     std::string text = plan.staying.empty() ? "no node has joined the cluster yet"
                                             : "active nodes: " + absl::StrJoin(plan.staying, ",");
     if (!plan.leaving.empty()) {

@@ -32,9 +32,8 @@ struct ClusterUpgrade : Command {
       return session.Fail(CallKind::kChange, "upgrade cluster", level.error(),
                           "quorumctl cluster describe");
     }
-    session.Tell({{"formatLevel", level.value()}},
-                 absl::StrCat("the cluster has format level ", level.value()));
-    return ExitCode::kDone;
+    return session.Done({{"formatLevel", level.value()}},
+                        absl::StrCat("the cluster has format level ", level.value()));
   }
 };
 

@@ -2,13 +2,12 @@
 // rolling restart has restarted last lead few partitions.
 
 #include <algorithm>
-#include <iterator>
 #include <optional>
 #include <set>
 #include <string>
-#include <utility>
 #include <vector>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "client/quorumctl/cli/json.h"
 #include "client/quorumctl/cli/verb.h"
@@ -44,34 +43,28 @@ struct Place {
 
   bool settled() const { return now.has_value() && now->leader == preferred; }
 };
+using Places = std::vector<Place>;
 
-Result<std::vector<Place>> PlacesOf(const std::string& name, const Session& session) {
+std::optional<Error> AddPlaces(const std::string& name, const Session& session, Places* places) {
   const Result<Topic> topic = session.admin.DescribeTopic(name, session.Call());
   if (!topic.ok()) return topic.error();
-  std::vector<Place> places;
   for (const Topic::Partition& partition : topic.value().partitions()) {
     if (partition.replicas().empty()) continue;
-    Place place{{name, partition.partition()}, NodeId(partition.replicas(0).node_id()), {}};
-    if (partition.has_leader_id()) place.before = NodeId(partition.leader_id());
-    places.push_back(std::move(place));
+    places->push_back({{name, partition.partition()}, NodeId(partition.replicas(0).node_id()), {}});
+    if (partition.has_leader_id()) places->back().before = NodeId(partition.leader_id());
   }
-  return places;
+  return std::nullopt;
 }
 
-Result<std::vector<Place>> AllPlaces(const Session& session) {
+std::optional<Error> AddAllPlaces(const Session& session, Places* places) {
   const auto topics = session.admin.ListTopics(/*internal=*/false, session.Call());
   if (!topics.ok()) return topics.error();
-  std::vector<Place> all;
   for (const Topic& topic : topics.value()) {
-    Result<std::vector<Place>> places = PlacesOf(topic.name(), session);
-    if (!places.ok()) {
-      // The topic was deleted in the meantime.
-      if (places.error().code == google::rpc::NOT_FOUND) continue;
-      return places.error();
-    }
-    std::move(places.value().begin(), places.value().end(), std::back_inserter(all));
+    std::optional<Error> error = AddPlaces(topic.name(), session, places);
+    // NOT_FOUND means that the topic was deleted in the meantime.
+    if (error.has_value() && error->code != google::rpc::NOT_FOUND) return error;
   }
-  return all;
+  return std::nullopt;
 }
 
 // Nodes that the controller considers down. A leadership transfer to them would fail, and would
@@ -89,7 +82,7 @@ std::set<NodeId> DeadNodes(const Session& session) {
 // Asks for the partitions that are not settled, except those that have failed. Returns an error
 // only if a whole call failed.
 std::optional<Error> ElectRound(const std::set<NodeId>& dead, const Session& session,
-                                std::vector<Place>* places) {
+                                Places* places) {
   std::vector<Place*> open;
   for (Place& place : *places) {
     const bool is_open = !place.settled() && !place.error.has_value();
@@ -129,10 +122,8 @@ ExitCode FailElection(const PartitionName& partition, const Error& error, const 
 }
 
 // Explains the first partition that its preferred replica does not lead. kDone if there is none.
-ExitCode CodeOf(const std::vector<Place>& places, const std::set<NodeId>& dead,
-                const Session& session) {
-  const auto open = std::find_if(places.begin(), places.end(),
-                                 [](const Place& place) { return !place.settled(); });
+ExitCode CodeOf(const Places& places, const std::set<NodeId>& dead, const Session& session) {
+  const auto open = absl::c_find_if(places, [](const Place& place) { return !place.settled(); });
   if (open == places.end()) return ExitCode::kDone;
   if (open->error.has_value()) return FailElection(open->partition, *open->error, session);
   const bool is_dead = dead.count(open->preferred) > 0;
@@ -146,16 +137,14 @@ ExitCode CodeOf(const std::vector<Place>& places, const std::set<NodeId>& dead,
 
 // An empty `topic` stands for all.
 ExitCode ElectPreferred(const std::string& topic, const Session& session) {
-  Result<std::vector<Place>> found = topic.empty() ? AllPlaces(session) : PlacesOf(topic, session);
   const std::string what = "elect leaders";
-  if (!found.ok()) {
-    return session.Fail(CallKind::kRead, what, found.error(), "quorumctl topic list");
-  }
-  std::vector<Place>& places = found.value();
+  Places places;
+  const auto unlisted =
+      topic.empty() ? AddAllPlaces(session, &places) : AddPlaces(topic, session, &places);
+  if (unlisted) return session.Fail(CallKind::kRead, what, *unlisted, "quorumctl topic list");
   const std::set<NodeId> dead = DeadNodes(session);
   for (int round = 0; round < kRoundsMax; ++round) {
-    const std::optional<Error> error = ElectRound(dead, session, &places);
-    if (error.has_value()) {
+    if (const auto error = ElectRound(dead, session, &places)) {
       return session.Fail(CallKind::kChange, what, *error, "quorumctl status");
     }
   }
@@ -166,8 +155,7 @@ ExitCode ElectPreferred(const std::string& topic, const Session& session) {
     TellLeader(place.partition, {{"preferredId", place.preferred.value()}, {"moved", moved}},
                place.now, session);
   }
-  const auto settled = std::count_if(places.begin(), places.end(),
-                                     [](const Place& place) { return place.settled(); });
+  const auto settled = absl::c_count_if(places, [](const Place& place) { return place.settled(); });
   const ExitCode code = CodeOf(places, dead, session);
   session.streams.err << settled << " of " << places.size()
                       << " partitions are led by their preferred leader\n";

@@ -36,7 +36,7 @@ std::string DrainLine(const ClusterDescription::Node& node) {
 }
 
 Standing AfterFailedLook(const std::string& what, const Error& error, const Session& session) {
-  if (!IsDenial(error)) return {{}, {}, WhyLine(error)};
+  if (!IsDenial(error)) return {{}, WhyLine(error)};
   session.Explain(what + ": still in progress, but the wait was denied", error, "");
   return {ExitCode::kUnknown};
 }

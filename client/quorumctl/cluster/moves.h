@@ -33,10 +33,12 @@ std::string DrainLine(const ClusterDescription::Node& node);
 struct Standing {
   // Present if the wait is over. A failure has been reported already.
   std::optional<ExitCode> end = {};
-  // The partitions or replicas that are left; absent if the cluster did not answer.
-  std::optional<uint64_t> left = {};
   // The reason why the change waits, in one line.
   std::string why = {};
+  // The failed call behind that reason, if there is one.
+  Error error = {};
+  // The partitions or replicas that are left; absent if the cluster did not answer.
+  std::optional<uint64_t> left = {};
 };
 
 // The wait goes on after a failed call, unless it is denied.

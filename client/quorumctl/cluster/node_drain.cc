@@ -1,9 +1,9 @@
 // `quorumctl node drain`.
 
-#include <algorithm>
 #include <cstdint>
 #include <string>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/cli/waiting.h"
@@ -48,33 +48,31 @@ struct NodeDrain : Command {
 
 using Node = ClusterDescription::Node;
 
-void TellDrain(const Node& node, const Session& session) {
-  session.Tell({{"nodeId", node.node_id()},
-                {"draining", node.draining()},
-                {"drained", node.drained()},
-                {"replicaCount", node.replica_count()}},
-               node.draining() ? DrainLine(node)
-                               : absl::StrCat("node ", node.node_id(), " is no longer draining"));
+ExitCode TellDrain(const Node& node, const Session& session) {
+  return session.Done({{"nodeId", node.node_id()},
+                       {"draining", node.draining()},
+                       {"drained", node.drained()},
+                       {"replicaCount", node.replica_count()}},
+                      node.draining()
+                          ? DrainLine(node)
+                          : absl::StrCat("node ", node.node_id(), " is no longer draining"));
 }
 
 Standing LookAtDrain(NodeId id, const std::string& what, const Session& session) {
   const Result<ClusterDescription> cluster = session.admin.DescribeCluster(session.Call());
   if (!cluster.ok()) return AfterFailedLook(what, cluster.error(), session);
-  const auto& nodes = cluster.value().nodes();
   // Another node's copy of the metadata log may be older than the drain.
-  if (!IsFromController(cluster.value())) return {{}, {}, "the controller does not answer"};
-  const auto node = std::find_if(nodes.begin(), nodes.end(),
-                                 [id](const Node& one) { return one.node_id() == id.value(); });
+  if (!IsFromController(cluster.value())) return {{}, "the controller does not answer"};
+  const auto& nodes = cluster.value().nodes();
+  const auto node = absl::c_find_if(nodes, [id](auto& one) { return one.node_id() == id.value(); });
   if (node == nodes.end() || !node->draining()) {
-    session.Explain(absl::StrCat(what, ": failed"),
-                    node == nodes.end() ? "the node was removed meanwhile"
-                                        : "the drain was cancelled meanwhile",
-                    "see the current state: quorumctl cluster describe");
-    return {ExitCode::kFailed};
+    return {session.Abort(ExitCode::kFailed, what,
+                          node == nodes.end() ? "the node was removed meanwhile"
+                                              : "the drain was cancelled meanwhile",
+                          "see the current state: quorumctl cluster describe")};
   }
-  if (!node->drained()) return {{}, node->replica_count(), DrainLine(*node)};
-  TellDrain(*node, session);
-  return {ExitCode::kDone};
+  if (!node->drained()) return {{}, DrainLine(*node), {}, node->replica_count()};
+  return {TellDrain(*node, session)};
 }
 
 ExitCode NodeDrain::Run(Session& session) {
@@ -83,9 +81,8 @@ ExitCode NodeDrain::Run(Session& session) {
   const Result<uint32_t> left =
       session.admin.DrainNode(id, cancel ? Drain::kCancel : moving, session.Call());
   if (!left.ok() && left.error().reason == v1::ERROR_REASON_NOT_ENOUGH_NODES) {
-    session.Report(what, left.error(), ExitCode::kRefused, "",
-                   "add a node, or lower the replication factor with --reduce");
-    return ExitCode::kRefused;
+    return session.Report(what, left.error(), ExitCode::kRefused, "",
+                          "add a node, or lower the replication factor with --reduce");
   }
   if (!left.ok()) {
     return session.Fail(CallKind::kChange, what, left.error(), "quorumctl cluster describe");
@@ -99,8 +96,7 @@ ExitCode NodeDrain::Run(Session& session) {
   node.set_draining(!cancel);
   node.set_drained(!cancel && left.value() == 0);
   node.set_replica_count(left.value());
-  TellDrain(node, session);
-  return ExitCode::kDone;
+  return TellDrain(node, session);
 }
 
 const VerbGroup kNodeGroup("node", kNodeHelp, "drain remove prepare-stop");

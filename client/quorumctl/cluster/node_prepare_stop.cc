@@ -80,9 +80,8 @@ class StopPreparation {
     }
     EndOwnDrain();
     if (step.may_stop) {
-      session_.Tell({{"nodeId", self_}, {"mayStop", true}, {"reason", step.why}},
-                    absl::StrCat("node ", self_, " may stop: ", step.why));
-      return ExitCode::kDone;
+      return session_.Done({{"nodeId", self_}, {"mayStop", true}, {"reason", step.why}},
+                           absl::StrCat("node ", self_, " may stop: ", step.why));
     }
     Notify("none");
     if (shut_out_.has_value()) {

@@ -33,8 +33,7 @@ struct NodeRemove : Command {
       return session.Fail(CallKind::kChange, absl::StrCat("remove node ", id), result.error(),
                           "quorumctl cluster describe");
     }
-    session.Tell({{"nodeId", id}, {"removed", true}}, absl::StrCat("removed node ", id));
-    return ExitCode::kDone;
+    return session.Done({{"nodeId", id}, {"removed", true}}, absl::StrCat("removed node ", id));
   }
 };
 

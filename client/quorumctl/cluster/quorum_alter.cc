@@ -13,7 +13,6 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "client/quorumctl/cli/entries.h"
-#include "client/quorumctl/cli/json.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/cluster/moves.h"
 
@@ -144,8 +143,7 @@ std::variant<Assigned, ExitCode> LookAtTarget(const std::string& what, const Tar
   if (ExitCodeOf(CallKind::kRead, error) != ExitCode::kUnreachable) return assigned;
   const ExitCode code =
       error.origin == Error::Origin::kServer ? ExitCode::kRefused : ExitCode::kUnreachable;
-  session.Report(what, error, code, LookAtMoves(target));
-  return code;
+  return session.Report(what, error, code, LookAtMoves(target));
 }
 
 // Warns in one line, because a topic may have thousands of partitions.
@@ -183,9 +181,8 @@ Standing LookAtPlans(const std::string& what, Plans* open, const Session& sessio
       session.admin.DescribeTopicQuorums(open->topic, indexes, View::kLeader, session.Call());
   const std::string look = LookAtMoves({open->topic, {}});
   if (!quorums.ok() && quorums.error().reason == v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION) {
-    session.Explain(absl::StrCat(what, ": failed"), "the topic was deleted meanwhile",
-                    "see which topics exist: quorumctl topic list");
-    return {ExitCode::kFailed};
+    return {session.Abort(ExitCode::kFailed, what, "the topic was deleted meanwhile",
+                          "see which topics exist: quorumctl topic list")};
   }
   if (!quorums.ok()) return AfterFailedLook(what, quorums.error(), session);
   std::string why;
@@ -196,11 +193,10 @@ Standing LookAtPlans(const std::string& what, Plans* open, const Session& sessio
     // A leader with an older plan has not read the change yet.
     const bool ours = IdsOf(quorum.target_replicas()) == plan->second;
     if (!ours && quorum.plan_version() > open->version) {
-      session.Explain(absl::StrCat(what, ": failed"),
-                      absl::StrCat("a later reassignment has moved ", name, " to ",
-                                   NodesOf(quorum.target_replicas())),
-                      absl::StrCat("see the current state: ", look));
-      return {ExitCode::kFailed};
+      return {session.Abort(ExitCode::kFailed, what,
+                            absl::StrCat("a later reassignment has moved ", name, " to ",
+                                         NodesOf(quorum.target_replicas())),
+                            absl::StrCat("see the current state: ", look))};
     }
     if (ours && !quorum.moving()) {
       open->nodes.erase(plan);
@@ -210,7 +206,7 @@ Standing LookAtPlans(const std::string& what, Plans* open, const Session& sessio
     }
   }
   if (open->nodes.empty()) return {ExitCode::kDone};
-  return {{}, open->nodes.size(), why};
+  return {{}, why, {}, open->nodes.size()};
 }
 
 ExitCode AwaitPlans(const std::string& what, const Plans& plans, std::optional<Duration> limit,

@@ -39,10 +39,9 @@ struct ReplicaRefill : Command {
       return session.Fail(CallKind::kChange, what, result.error(),
                           "quorumctl quorum describe " + name);
     }
-    session.Tell(
+    return session.Done(
         {{"topic", partition.topic}, {"partition", partition.index}, {"nodeId", node.value()}},
         absl::StrCat("the ", what, " has started"));
-    return ExitCode::kDone;
   }
 };
 

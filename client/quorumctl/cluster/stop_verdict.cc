@@ -25,17 +25,10 @@ Neighbour StateOfNeighbour(const Neighbours& neighbours, int32_t node) {
 
 // Empty if the node will run while `self` is away.
 std::string AbsenceOf(int32_t node, int32_t self, const Neighbours& neighbours) {
-  switch (StateOfNeighbour(neighbours, node)) {
-    case Neighbour::kStays:
-      return "";
-    case Neighbour::kWantsToStop:
-      return node > self ? "stops first" : "";
-    case Neighbour::kStops:
-      return "is stopping";
-    case Neighbour::kDown:
-      return "does not answer";
-  }
-  return "";
+  const Neighbour state = StateOfNeighbour(neighbours, node);
+  if (state == Neighbour::kDown) return "does not answer";
+  if (state == Neighbour::kStops) return "is stopping";
+  return state == Neighbour::kWantsToStop && node > self ? "stops first" : "";
 }
 
 // No leader judges the voters, so each assigned node that runs counts.

@@ -20,7 +20,6 @@
 #include <utility>
 
 #include "absl/strings/match.h"
-#include "client/quorumctl/cli/standard_files.h"
 #include "service/base/system_clock.h"
 
 namespace quorum::client::quorumctl {
@@ -170,11 +169,11 @@ std::vector<char*> PointersTo(std::vector<std::string>* texts) {
 
 std::vector<std::string> WithOwnVariables(const std::vector<std::string>& added) {
   std::vector<std::string> all = added;
-  for (const std::string& own : InheritedVariables()) {
+  for (char** own = environ; *own != nullptr; ++own) {
     const auto replaces = [&own](const std::string& variable) {
-      return absl::StartsWith(own, variable.substr(0, variable.find('=') + 1));
+      return absl::StartsWith(*own, variable.substr(0, variable.find('=') + 1));
     };
-    if (std::none_of(added.begin(), added.end(), replaces)) all.push_back(own);
+    if (std::none_of(added.begin(), added.end(), replaces)) all.emplace_back(*own);
   }
   return all;
 }

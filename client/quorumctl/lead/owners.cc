@@ -55,12 +55,7 @@ std::string OwnersText(const ShowOwners& command, const v1::Owners& owners, bool
                         {"name", command.name.empty() ? "lead" : command.name}};
     return Line(Merged(group, ToJson(owners)));
   }
-  Table table({{"MEMBER"},
-               {"STATE"},
-               {"ADDRESS"},
-               {"OWNS", Table::Align::kRight},
-               {"PARTITIONS"},
-               {"STANDBY"}});
+  Table table({"MEMBER", "STATE", "ADDRESS", Numeric("OWNS"), "PARTITIONS", "STANDBY"});
   for (const v1::Owners::Member& member : owners.members()) {
     std::vector<uint32_t> owned;
     for (const v1::Holding& holding : member.partitions()) owned.push_back(holding.partition());

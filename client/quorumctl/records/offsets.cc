@@ -31,13 +31,9 @@ struct Offsets : Command {
       WriteJson(target, topic, session);
       return EntriesCode("offsets of", topic, session);
     }
-    using Align = Table::Align;
-    std::vector<Table::Column> columns({{"PARTITION"},
-                                        {"EARLIEST", Align::kRight},
-                                        {"LATEST", Align::kRight},
-                                        {"EPOCH", Align::kRight},
-                                        {"LEADER", Align::kRight}});
-    if (since_ms.has_value()) columns.push_back({"SINCE", Align::kRight});
+    std::vector<Table::Column> columns(
+        {"PARTITION", Numeric("EARLIEST"), Numeric("LATEST"), Numeric("EPOCH"), Numeric("LEADER")});
+    if (since_ms.has_value()) columns.push_back(Numeric("SINCE"));
     Table table(columns);
     for (const auto& entry : topic.partitions()) {
       std::vector<std::string> cells({absl::StrCat(topic.topic(), ":", entry.partition()),

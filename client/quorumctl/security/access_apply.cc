@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -42,18 +43,18 @@ struct AccessApply : Command {
 };
 
 bool HasAdministrator(const AccessLists& lists) {
-  return HasEntry(lists.grants(),
-                  [](const auto& grant) { return grant.role() == v1::ACCESS_ROLE_ADMIN; });
+  return absl::c_any_of(lists.grants(),
+                        [](const auto& grant) { return grant.role() == v1::ACCESS_ROLE_ADMIN; });
 }
 
 // Whether somebody can still use one of these grants of admin if only the tokens `kept` exist.
 bool AdmitsAdministrator(const AccessLists& lists, const std::vector<std::string>& kept) {
-  return HasEntry(lists.grants(), [&kept](const auto& grant) {
+  return absl::c_any_of(lists.grants(), [&kept](const auto& grant) {
     absl::string_view name = grant.principal();
     if (grant.role() != v1::ACCESS_ROLE_ADMIN) return false;
     if (!absl::ConsumePrefix(&name, "token:")) return true;
     const bool is_pattern = absl::ConsumeSuffix(&name, "*");
-    return HasEntry(kept, [&](const std::string& token) {
+    return absl::c_any_of(kept, [&](const std::string& token) {
       return is_pattern ? absl::StartsWith(token, name) : token == name;
     });
   });
@@ -75,8 +76,7 @@ ExitCode AccessApply::Run(Session& session) {
   const Result<AccessLists> present = session.admin.DescribeAccess(session.Call());
   if (!present.ok()) return session.Fail(CallKind::kRead, what, present.error(), kLookAtAccess);
   const auto refuse = [&](const char* why, const char* advice) {
-    session.Explain(what + ": refused, nothing was changed", why, advice);
-    return ExitCode::kRefused;
+    return session.Abort(ExitCode::kRefused, what, why, advice);
   };
   if (prune && HasAdministrator(present.value()) && !HasAdministrator(wanted)) {
     return refuse("the file has no admin entry, so --prune would revoke all administrators",

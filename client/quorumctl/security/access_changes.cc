@@ -5,6 +5,7 @@
 
 #include <cstdint>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "client/quorumctl/cli/node_views.h"
 #include "service/access/entries.h"
@@ -62,8 +63,6 @@ Examples:
   quorumctl quota delete 'jwt:*'
   quorumctl quota delete --topic='team-*')";
 
-constexpr size_t kAccessEntriesMax = access::kChangeEntriesMax;
-
 struct ChangeGrant : AccessChange {
   explicit ChangeGrant(bool put)
       : grant(put ? *change.add_put_grants() : *change.add_delete_grants()) {}
@@ -72,7 +71,7 @@ struct ChangeGrant : AccessChange {
   std::string role;
 
   void Declare(Options& options) override {
-    PrintableName(options, "PRINCIPAL", grant.mutable_principal(), "Such as cn:shop").Required();
+    options.Name("PRINCIPAL", grant.mutable_principal(), "Such as cn:shop").Required();
     options.Choice("ROLE", &role, RoleNames(), "The role").Required();
     options.Topic(grant.mutable_topic(), "A topic or a pattern, for a topic role");
   }
@@ -87,8 +86,8 @@ struct QuotaChange : AccessChange {
   std::string topic;
 
   void Declare(Options& options) override {
-    PrintableName(options, "PRINCIPAL", &principal, "Such as cn:shop").Excludes("--topic");
-    PrintableName(options, "--topic", &topic, "A topic or a pattern, instead of a principal");
+    options.Name("PRINCIPAL", &principal, "Such as cn:shop").Excludes("--topic");
+    options.Name("--topic", &topic, "A topic or a pattern, instead of a principal");
   }
 };
 
@@ -149,7 +148,7 @@ const Verb<QuotaDelete> kQuotaDelete("quota delete", kQuotaDeleteHelp);
 // True if `lists` has the entry that `change` deletes.
 bool HasDeleted(const AccessLists& lists, const v1::AlterAccessRequest& change) {
   if (change.delete_tokens_size() > 0) return HasToken(lists, change.delete_tokens(0));
-  return HasEntry(
+  return absl::c_any_of(
       PlanAccess({}, lists, /*prune=*/true),
       [words = ChangeWords(change)](const auto& one) { return ChangeWords(one) == words; });
 }
@@ -158,8 +157,11 @@ bool HasDeleted(const AccessLists& lists, const v1::AlterAccessRequest& change) 
 
 ExitCode SendAccessChanges(const std::string& what, const AccessChanges& changes, bool dry_run,
                            const Session& session) {
-  AccessChanges calls((changes.size() + kAccessEntriesMax - 1) / kAccessEntriesMax);
-  for (size_t i = 0; i < changes.size(); ++i) calls[i / kAccessEntriesMax].MergeFrom(changes[i]);
+  AccessChanges calls;
+  for (size_t i = 0; i < changes.size(); ++i) {
+    if (i % access::kChangeEntriesMax == 0) calls.emplace_back();
+    calls.back().MergeFrom(changes[i]);
+  }
   // A wrong entry in the last call must not leave the first one done.
   if (dry_run || calls.size() > 1) {
     for (v1::AlterAccessRequest call : calls) {
@@ -204,8 +206,7 @@ ExitCode AccessChange::Run(Session& session) {
   const ExitCode code = SendAccessChanges(what, {change}, /*dry_run=*/false, session);
   if (code != ExitCode::kDone) return code;
   if (missing) session.Warn(absl::StrCat("there was no such entry; see ", kLookAtAccess));
-  session.Tell({{"change", what}, {"done", true}}, "done: " + what);
-  return code;
+  return session.Done({{"change", what}, {"done", true}}, "done: " + what);
 }
 
 }  // namespace quorum::client::quorumctl

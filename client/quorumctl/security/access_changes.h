@@ -4,14 +4,12 @@
 
 #pragma once
 
-#include <algorithm>
-#include <optional>
 #include <string>
 #include <vector>
 
+#include "absl/algorithm/container.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/security/access_file.h"
-#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 
@@ -32,22 +30,8 @@ struct AccessChange : Command {
   ExitCode Run(Session& session) override;
 };
 
-template <typename F>
-Option& PrintableName(Options& options, const std::string& names, F* field,
-                      const std::string& help) {
-  const auto parse = [](const std::string& name) {
-    return text::IsPrintableUtf8(name) ? ParseNonEmpty(name) : std::nullopt;
-  };
-  return options.Value(names, field, parse, "a name of printable characters", help);
-}
-
-template <typename List, typename Is>
-bool HasEntry(const List& list, Is is) {
-  return std::any_of(list.begin(), list.end(), is);
-}
-
 inline bool HasToken(const AccessLists& lists, const std::string& name) {
-  return HasEntry(lists.tokens(), [&](const auto& token) { return token.name() == name; });
+  return absl::c_any_of(lists.tokens(), [&](const auto& token) { return token.name() == name; });
 }
 
 }  // namespace quorum::client::quorumctl

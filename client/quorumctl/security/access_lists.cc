@@ -34,17 +34,9 @@ constexpr char kAccessWhoamiHelp[] = R"(Show your principal, its ACL entries and
 Examples:
   quorumctl access whoami --tls-dir=pki/shop)";
 
-struct AccessList : Command {
-  ExitCode Run(Session& session) override;
-};
-
-struct AccessWhoami : Command {
-  ExitCode Run(Session& session) override;
-};
-
 template <typename Grants>
 std::string GrantsTable(const Grants& grants) {
-  Table table({{"PRINCIPAL"}, {"ROLE"}, {"TOPIC"}});
+  Table table({"PRINCIPAL", "ROLE", "TOPIC"});
   for (const v1::AccessGrant& grant : grants) {
     table.AddRow(
         {text::Escaped(grant.principal()), RoleName(grant.role()), text::Escaped(grant.topic())});
@@ -53,9 +45,7 @@ std::string GrantsTable(const Grants& grants) {
 }
 
 std::string QuotasTable(const std::vector<v1::PrincipalQuota>& quotas) {
-  constexpr Table::Align kRight = Table::Align::kRight;
-  Table table(
-      {{"QUOTA OF"}, {"WRITE BYTES/S", kRight}, {"READ BYTES/S", kRight}, {"CALLS", kRight}});
+  Table table({"QUOTA OF", Numeric("WRITE BYTES/S"), Numeric("READ BYTES/S"), Numeric("CALLS")});
   for (const v1::PrincipalQuota& quota : quotas) {
     table.AddRow({text::Escaped(quota.principal()),
                   Cell(quota.has_write_bytes_per_second(), quota.write_bytes_per_second()),
@@ -72,7 +62,7 @@ std::string EndText(const google::protobuf::Timestamp& end) {
 std::string AccessText(const v1::DescribeAccessResponse& lists) {
   std::string text = GrantsTable(lists.grants());
   if (lists.tokens_size() > 0) {
-    Table table({{"TOKEN"}, {"END"}});
+    Table table({"TOKEN", "END"});
     for (const v1::StaticToken& token : lists.tokens()) {
       table.AddRow({text::Escaped(token.name()),
                     token.has_expire_time() ? EndText(token.expire_time()) : ""});
@@ -83,7 +73,7 @@ std::string AccessText(const v1::DescribeAccessResponse& lists) {
     absl::StrAppend(&text, "\n", QuotasTable({lists.quotas().begin(), lists.quotas().end()}));
   }
   if (lists.topic_quotas_size() > 0) {
-    Table table({{"QUOTA OF TOPICS"}, {"PARTITIONS", Table::Align::kRight}});
+    Table table({"QUOTA OF TOPICS", Numeric("PARTITIONS")});
     for (const v1::TopicQuota& quota : lists.topic_quotas()) {
       table.AddRow(
           {text::Escaped(quota.topic()), Cell(quota.has_partitions_max(), quota.partitions_max())});
@@ -98,8 +88,8 @@ std::string CallerText(const v1::DescribeCallerResponse& caller) {
   if (caller.has_token_expire_time()) {
     absl::StrAppend(&text, "the token ", EndText(caller.token_expire_time()), "\n");
   }
-  absl::StrAppend(&text, "node ", caller.has_node_id() ? absl::StrCat(caller.node_id()) : "-",
-                  "  tls-mode ", text::Escaped(caller.tls_mode()), "  access ",
+  absl::StrAppend(&text, "node ", CellOrDash(caller.has_node_id(), caller.node_id()), "  tls-mode ",
+                  text::Escaped(caller.tls_mode()), "  access ",
                   text::Escaped(caller.access_mode()), "\n");
   if (caller.grants_size() > 0) {
     absl::StrAppend(&text, "\n", GrantsTable(caller.grants()));
@@ -113,32 +103,29 @@ std::string CallerText(const v1::DescribeCallerResponse& caller) {
   return text;
 }
 
-ExitCode AccessList::Run(Session& session) {
-  const auto lists = session.admin.DescribeAccess(session.Call());
-  if (!lists.ok()) {
-    return session.Fail(CallKind::kRead, "list access", lists.error(), "quorumctl status");
+struct AccessList : Command {
+  ExitCode Run(Session& session) override {
+    const auto lists = session.admin.DescribeAccess(session.Call());
+    if (!lists.ok()) {
+      return session.Fail(CallKind::kRead, "list access", lists.error(), "quorumctl status");
+    }
+    Json json = ToJson(lists.value());
+    json.erase("nextPageToken");
+    for (Json& token : json["tokens"]) token.erase("sha256");
+    return session.Show(json, AccessText(lists.value()));
   }
-  session.ClearProgress();
-  if (!session.json) {
-    session.streams.out << AccessText(lists.value());
-    return ExitCode::kDone;
-  }
-  Json json = ToJson(lists.value());
-  json.erase("nextPageToken");
-  for (Json& token : json["tokens"]) token.erase("sha256");
-  session.streams.out << Line(json);
-  return ExitCode::kDone;
-}
+};
 
-ExitCode AccessWhoami::Run(Session& session) {
-  const auto caller = session.admin.DescribeCaller(session.Call());
-  if (!caller.ok()) {
-    return session.Fail(CallKind::kRead, "describe the caller", caller.error(), "quorumctl status");
+struct AccessWhoami : Command {
+  ExitCode Run(Session& session) override {
+    const auto caller = session.admin.DescribeCaller(session.Call());
+    if (!caller.ok()) {
+      return session.Fail(CallKind::kRead, "describe the caller", caller.error(),
+                          "quorumctl status");
+    }
+    return session.Show(ToJson(caller.value()), CallerText(caller.value()));
   }
-  session.ClearProgress();
-  session.streams.out << (session.json ? Line(ToJson(caller.value())) : CallerText(caller.value()));
-  return ExitCode::kDone;
-}
+};
 
 const VerbGroup kAccessGroup("access", kAccessHelp, "grant revoke list whoami apply");
 const Verb<AccessList> kAccessList("access list", kAccessListHelp);

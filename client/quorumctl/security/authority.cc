@@ -12,7 +12,6 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "client/quorumctl/cli/certificate_text.h"
-#include "client/quorumctl/security/holders.h"
 #include "service/base/check.h"
 #include "service/base/tls/certificate.h"
 #include "service/base/tls/peer_names.h"
@@ -29,15 +28,6 @@ constexpr char kAuthorityUri[] = "urn:quorum-ca:";
 
 // With checked input, OpenSSL fails only without memory or random numbers.
 void Must(bool done) { CHECK(done) << ERR_error_string(ERR_get_error(), nullptr); }
-
-template <typename Write>
-std::string WrittenBy(Write write) {
-  const tls::Owned<BIO, BIO_free> memory(BIO_new(BIO_s_mem()));
-  Must(write(memory.get()) == 1);
-  char* bytes = nullptr;
-  const long size = BIO_get_mem_data(memory.get(), &bytes);
-  return std::string(bytes, static_cast<size_t>(size));
-}
 
 // A certificate with a new key, before it is signed.
 class Draft {
@@ -84,7 +74,7 @@ class Draft {
   KeyPair Sign(EVP_PKEY* signer) {
     // No digest means the default one of the key: SHA-256, or none for Ed25519.
     Must(X509_sign(own_.get(), signer != nullptr ? signer : key_.get(), nullptr) > 0);
-    return {PemOf(*own_), WrittenBy([this](BIO* out) {
+    return {PemOf(*own_), PemWrittenBy([this](BIO* out) {
               return PEM_write_bio_PrivateKey(out, key_.get(), nullptr, nullptr, 0, nullptr,
                                               nullptr);
             })};
@@ -105,6 +95,11 @@ std::string ClusterIdOf(const tls::Names& names) {
 }
 
 }  // namespace
+
+std::string HolderName(const Holder& holder) {
+  if (!holder.client.empty()) return holder.client;
+  return holder.node == 0 ? "nodes" : absl::StrCat("node-", holder.node);
+}
 
 KeyPair Authority::Make(const std::string& cluster_id) {
   Draft draft("Quorum CA", kAuthorityDays, nullptr);
@@ -127,15 +122,14 @@ absl::StatusOr<Authority> Authority::Of(const KeyPair& pair) {
     const bool fits = X509_check_private_key(certificate.get(), key->get()) == 1;
     ERR_clear_error();
     if (!fits) continue;
-    const auto facts = tls::ParseCertificates(PemOf(*certificate));
-    if (!facts.ok() || X509_check_ca(certificate.get()) == 0) {
+    if (X509_check_ca(certificate.get()) == 0) {
       return absl::InvalidArgumentError("ca.crt is not the certificate of a CA");
     }
     if (X509_cmp_current_time(X509_get0_notAfter(certificate.get())) <= 0) {
       return absl::InvalidArgumentError("ca.crt has expired");
     }
     Authority authority;
-    authority.cluster_id_ = ClusterIdOf(facts->front().names);
+    authority.cluster_id_ = ClusterIdOf(tls::FactsOf(certificate.get()).names);
     authority.certificate_ = std::move(certificate);
     authority.key_ = *std::move(key);
     return authority;

@@ -6,9 +6,9 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "absl/status/statusor.h"
-#include "client/quorumctl/security/holders.h"
 #include "service/base/tls/openssl.h"
 
 namespace quorum::client::quorumctl {
@@ -18,6 +18,19 @@ struct KeyPair {
   std::string certificate;
   std::string key;
 };
+
+// The owner of a certificate.
+struct Holder {
+  // The name of a client. Empty: a node.
+  std::string client = {};
+  // 0: all nodes.
+  int32_t node = 0;
+  // The DNS names and IP addresses of a node. Empty: those of the certificate that is renewed.
+  std::vector<std::string> hosts = {};
+};
+
+// The holder's folder and common name: "node-1", "nodes", or the name of the client.
+std::string HolderName(const Holder& holder);
 
 class Authority {
  public:

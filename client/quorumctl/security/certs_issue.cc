@@ -2,6 +2,7 @@
 
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <set>
@@ -9,14 +10,18 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "client/quorumctl/cli/certificate_text.h"
 #include "client/quorumctl/cli/file.h"
 #include "client/quorumctl/cli/verb.h"
-#include "client/quorumctl/security/access_changes.h"
 #include "client/quorumctl/security/authority.h"
-#include "client/quorumctl/security/holders.h"
+#include "service/base/text/quantities.h"
+#include "service/base/text/shown.h"
 #include "service/base/tls/certificate.h"
 #include "service/base/tls/tls_files.h"
 
@@ -58,6 +63,59 @@ Examples:
 The files go to pki/NAME. The principal has no access until access grant gives it a role.)";
 
 constexpr char kMakeCertificates[] = "issue certificates";
+
+// The limits of RFC 1035 and RFC 5280.
+constexpr size_t kDnsNameMax = 253;
+constexpr size_t kDnsLabelMax = 63;
+constexpr size_t kCommonNameMax = 64;
+
+bool IsWordOf(absl::string_view word, absl::string_view marks) {
+  return !word.empty() && std::all_of(word.begin(), word.end(), [marks](char c) {
+    return absl::ascii_isalnum(static_cast<unsigned char>(c)) || absl::StrContains(marks, c);
+  });
+}
+
+bool IsDnsName(absl::string_view host) {
+  // Only digits and dots are a mistyped address.
+  if (host.size() > kDnsNameMax || host.find_first_not_of("0123456789.") == host.npos) return false;
+  const std::vector<absl::string_view> labels = absl::StrSplit(absl::StripPrefix(host, "*."), '.');
+  return std::all_of(labels.begin(), labels.end(), [](absl::string_view label) {
+    return label.size() <= kDnsLabelMax && IsWordOf(label, "-_");
+  });
+}
+
+// Reads lists of DNS names and IP addresses. A name may begin with "*.", and an IPv6 address may
+// stand in brackets.
+absl::StatusOr<std::vector<std::string>> ParseHosts(const std::vector<std::string>& lists) {
+  std::vector<std::string> hosts;
+  for (const std::string& list : lists) {
+    const absl::StatusOr<std::vector<std::string>> items = text::SplitList(list);
+    if (!items.ok()) return items.status();
+    if (items->empty()) return absl::InvalidArgumentError("the host is missing");
+    for (const std::string& item : *items) {
+      const std::string bare(absl::StripSuffix(absl::StripPrefix(item, "["), "]"));
+      const std::string host = absl::AsciiStrToLower(absl::StripSuffix(bare, "."));
+      if (!IsIpAddress(host) && !IsDnsName(host)) {
+        return absl::InvalidArgumentError(absl::StrCat(
+            "\"", text::Shown(item), "\" is not a DNS name or an IP address, without a port"));
+      }
+      if (std::count(hosts.begin(), hosts.end(), host) == 0) hosts.push_back(host);
+    }
+  }
+  return hosts;
+}
+
+// Empty if the name can be a common name, a principal and a directory next to those of the nodes.
+std::string FindClientNameFault(const std::string& name) {
+  if (!IsWordOf(name, "-_.@:+") || name.size() > kCommonNameMax || name.front() == '.') {
+    return absl::StrCat("\"", text::Shown(name), "\" is not 1 to ", kCommonNameMax,
+                        " letters, digits and - _ . @ : +, without a dot at the start");
+  }
+  int32_t node = 0;
+  const bool of_node = absl::StartsWith(name, "node-") && absl::SimpleAtoi(name.substr(5), &node);
+  if (name != "ca" && name != "nodes" && !of_node) return "";
+  return absl::StrCat("\"", name, "\" is the folder of the CA or of nodes; choose another name");
+}
 
 struct CertsIssue : Command {
   std::string dir;
@@ -188,9 +246,7 @@ class Issuing {
   }
 
   ExitCode Refuse(const std::string& why, const std::string& advice) const {
-    session_.Explain(absl::StrCat(kMakeCertificates, ": refused, nothing was changed"), why,
-                     advice);
-    return ExitCode::kRefused;
+    return session_.Abort(ExitCode::kRefused, kMakeCertificates, why, advice);
   }
 
   const CertsIssue& command_;
@@ -204,19 +260,22 @@ struct CertsInit : CertsIssue {
   std::vector<std::string> nodes;
 
   void Declare(Options& options) override {
-    PrintableName(options, "--cluster-id", &cluster_id, "The cluster id, as for quorumd format")
-        .Required();
+    options.Name("--cluster-id", &cluster_id, "The cluster id, as for quorumd format").Required();
     options.Text("--node", &nodes, "A node and its hosts: ID=HOST,...; may be repeated");
     CertsIssue::Declare(options);
   }
   std::string Check(const Globals&) override {
     std::set<int32_t> seen;
     for (const std::string& word : nodes) {
-      const absl::StatusOr<Holder> node = ParseNodeHolder(word);
-      if (!node.ok()) return absl::StrCat("--node: ", node.status().message());
-      if (!seen.insert(node->node).second)
-        return absl::StrCat("--node names ", node->node, " twice");
-      holders.push_back(*node);
+      const size_t equals = word.find('=');
+      int32_t node = 0;
+      if (equals == word.npos || !absl::SimpleAtoi(word.substr(0, equals), &node) || node < 1) {
+        return absl::StrCat("--node: \"", text::Shown(word), "\" is not ID=HOST, such as 1=host1");
+      }
+      const absl::StatusOr<std::vector<std::string>> hosts = ParseHosts({word.substr(equals + 1)});
+      if (!hosts.ok()) return absl::StrCat("--node: ", hosts.status().message());
+      if (!seen.insert(node).second) return absl::StrCat("--node names ", node, " twice");
+      holders.push_back({"", node, *hosts});
     }
     holders.push_back({"admin"});
     return "";

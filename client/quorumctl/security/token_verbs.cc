@@ -70,8 +70,7 @@ struct TokenNew : Command {
 
   ExitCode Run(Session& session) override {
     const std::string token = NewToken();
-    session.Tell({{"token", token}}, token);
-    return ExitCode::kDone;
+    return session.Done({{"token", token}}, token);
   }
 };
 
@@ -80,7 +79,7 @@ struct TokenCreate : Command {
   std::optional<Duration> lifetime;
 
   void Declare(Options& options) override {
-    PrintableName(options, "NAME", &name, "The token's name").Required();
+    options.Name("NAME", &name, "The token's name").Required();
     options.Value("--expires", &lifetime, ParseLifetime, "a time of 1s to 36500d, such as 30d",
                   "The token's lifetime: 12h, 30d; default: it never expires");
   }
@@ -113,7 +112,7 @@ struct TokenDelete : AccessChange {
   std::string name;
 
   void Declare(Options& options) override {
-    PrintableName(options, "NAME", &name, "The token's name").Required();
+    options.Name("NAME", &name, "The token's name").Required();
   }
   std::string Check(const Globals&) override {
     change.add_delete_tokens(TokenNameOf(name));

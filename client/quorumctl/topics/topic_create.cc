@@ -1,5 +1,6 @@
 #include <cstdint>
 
+#include "absl/strings/str_format.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/topics/topic_settings.h"
 
@@ -33,14 +34,10 @@ struct TopicCreate : Command {
                           << " of three replicas, and keeps this number when more nodes join. With "
                           << "--replicas=3, the command fails until three nodes are live.\n";
     }
-    if (session.json) {
-      session.streams.out << Line(ToJson(topic));
-    } else {
-      session.streams.out << "created " << topic.name() << " (topic id " << topic.topic_id()
-                          << "): partitions " << topic.partition_count() << ", replicas "
-                          << topic.replica_count() << "\n";
-    }
-    return ExitCode::kDone;
+    return session.Done(
+        ToJson(topic),
+        absl::StrFormat("created %s (topic id %d): partitions %d, replicas %d", topic.name(),
+                        topic.topic_id(), topic.partition_count(), topic.replica_count()));
   }
 };
 

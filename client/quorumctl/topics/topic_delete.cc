@@ -20,13 +20,8 @@ struct TopicDelete : Command {
       return session.Fail(CallKind::kChange, absl::StrCat("delete topic ", name), result.error(),
                           "quorumctl topic list");
     }
-    session.ClearProgress();
-    if (session.json) {
-      session.streams.out << Line({{"topicId", absl::StrCat(result.value())}});
-    } else {
-      session.streams.out << "deleted " << name << " (topic id " << result.value() << ")\n";
-    }
-    return ExitCode::kDone;
+    const std::string id = absl::StrCat(result.value());
+    return session.Done({{"topicId", id}}, absl::StrCat("deleted ", name, " (topic id ", id, ")"));
   }
 };
 

@@ -9,14 +9,8 @@ namespace quorum::client::quorumctl {
 namespace {
 
 std::string PartitionState(const Topic::Partition& partition) {
-  switch (partition.state()) {
-    case v1::PARTITION_STATE_CREATING:
-      return "creating";
-    case v1::PARTITION_STATE_CREATED:
-      return "created";
-    default:
-      return "";
-  }
+  if (partition.state() == v1::PARTITION_STATE_CREATING) return "creating";
+  return partition.state() == v1::PARTITION_STATE_CREATED ? "created" : "";
 }
 
 struct TopicDescribe : Command {
@@ -31,18 +25,8 @@ struct TopicDescribe : Command {
       return session.Fail(CallKind::kRead, absl::StrCat("describe topic ", name), result.error(),
                           "quorumctl topic list");
     }
-    session.ClearProgress();
     const Topic& topic = result.value();
-    if (session.json) {
-      session.streams.out << Line(ToJson(topic));
-      return ExitCode::kDone;
-    }
-    using Align = Table::Align;
-    Table table({{"PARTITION"},
-                 {"STATE"},
-                 {"LEADER", Align::kRight},
-                 {"EPOCH", Align::kRight},
-                 {"REPLICAS"}});
+    Table table({"PARTITION", "STATE", Numeric("LEADER"), Numeric("EPOCH"), "REPLICAS"});
     for (const auto& partition : topic.partitions()) {
       table.AddRow({absl::StrCat(topic.name(), ":", partition.partition()),
                     PartitionState(partition),
@@ -50,11 +34,10 @@ struct TopicDescribe : Command {
                     Cell(partition.has_leader_epoch(), partition.leader_epoch()),
                     NodesOf(partition.replicas())});
     }
-    session.streams.out << topic.name() << " (topic id " << topic.topic_id() << ")"
-                        << SettingsOf(topic) << (topic.origins().empty() ? "" : "  (from a backup)")
-                        << "\n\n"
-                        << table.ToString();
-    return ExitCode::kDone;
+    const std::string title =
+        absl::StrCat(topic.name(), " (topic id ", topic.topic_id(), ")", SettingsOf(topic),
+                     topic.origins().empty() ? "" : "  (from a backup)");
+    return session.Show(ToJson(topic), title + "\n\n" + table.ToString());
   }
 };
 

@@ -1,8 +1,8 @@
 #include "client/quorumctl/topics/topic_settings.h"
 
-#include <algorithm>
 #include <cstdint>
 
+#include "absl/algorithm/container.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
@@ -27,8 +27,7 @@ absl::StatusOr<std::string> PlainValue(const std::string& name, const std::strin
 std::vector<std::string> SettingsIn(const std::string& option) {
   const absl::StatusOr<std::vector<std::string>> list = text::SplitList(option);
   const auto is_setting = [](const std::string& item) { return absl::StrContains(item, "="); };
-  if (list.ok() && !list->empty() && std::all_of(list->begin(), list->end(), is_setting))
-    return *list;
+  if (list.ok() && !list->empty() && absl::c_all_of(*list, is_setting)) return *list;
   return {option};
 }
 
@@ -69,10 +68,9 @@ std::string UnitAdvice(const TopicConfig& settings) {
 ExitCode FailSettings(const std::string& action, const std::string& topic, const Error& error,
                       const TopicConfig& settings, const Session& session) {
   const ExitCode code = ExitCodeOf(CallKind::kChange, error);
-  session.Report(absl::StrCat(action, " topic ", topic), error, code,
-                 "quorumctl topic describe " + topic,
-                 error.reason == v1::ERROR_REASON_INVALID_REQUEST ? UnitAdvice(settings) : "");
-  return code;
+  return session.Report(
+      absl::StrCat(action, " topic ", topic), error, code, "quorumctl topic describe " + topic,
+      error.reason == v1::ERROR_REASON_INVALID_REQUEST ? UnitAdvice(settings) : "");
 }
 
 }  // namespace quorum::client::quorumctl

@@ -28,10 +28,9 @@ struct TopicTrim : Command {
                           "quorumctl offsets " + name);
     }
     const std::string earliest = absl::StrCat(result.value().value());
-    session.Tell(
+    return session.Done(
         {{"topic", partition.topic}, {"partition", partition.index}, {"earliestOffset", earliest}},
         absl::StrCat(name, " begins at offset ", earliest));
-    return ExitCode::kDone;
   }
 };
 
