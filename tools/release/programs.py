@@ -16,6 +16,8 @@ LOADER = "ld-linux-x86-64.so.2"
 SUMMARY = "replicated logs over gRPC"
 # glibc loads these by name when it resolves a host or a user, so no program lists them.
 _NAME_SERVICES = ("libnss_dns.so.2", "libnss_files.so.2", "libresolv.so.2")
+# Linked statically (third_party/system), so the loader does not list them.
+_STATIC_PACKAGES = ("libarchive",)
 # The packages of GCC's runtime have only its exception, and not the GPL that it extends.
 _GCC_LICENCES = ("share/licenses/gcc-libs/RUNTIME.LIBRARY.EXCEPTION",
                  "licenses/binutils_impl_linux-64/COPYING3")
@@ -78,7 +80,7 @@ def packages_of(libraries: dict[str, Path]) -> list[Package]:
         record = json.loads(path.read_text(encoding="utf-8"))
         owned = [name for file in record["files"]
                  for name in names.pop(toolchain().resolve() / file, [])]
-        if owned:
+        if owned or record["name"] in _STATIC_PACKAGES:
             packages.append(Package(record["name"], record["version"], record["build"],
                                     record["license"], sorted(owned)))
     if names:
@@ -136,7 +138,7 @@ Quorum {programs.version} (commit {programs.commit}) is under the Apache License
 It comes with the libraries below. They are conda-forge's builds, stripped, and
 with /usr/lib as their installation folder.
 
-Some libraries are under the LGPL, such as glibc. The programs load all libraries at their start,
+Some libraries are under the LGPL, such as glibc. The programs load these at their start,
 so you can replace each file with a build of your own. The folder info/recipe of each conda-forge
 package names its sources and holds its patches.
 """]
@@ -145,7 +147,7 @@ package names its sources and holds its patches.
 {package.name} {package.version}
   source:  conda-forge::{package.name}={package.version}={package.build}
   licence: licenses/{package.name}.txt ({package.license})
-  files:   {" ".join(package.libraries)}
+  files:   {" ".join(package.libraries) or "(linked statically)"}
 """)
     return "\n".join(lines)
 

@@ -94,13 +94,14 @@ class FilesTest(unittest.TestCase):
     def test_every_library_is_listed_with_its_licence_and_its_source(self):
         listing = artefact("LIBRARIES.txt").read_text()
         entries = re.findall(r"^\S+ \S+\n  source: +conda-forge::\S+\n  licence: (\S+) .*\n"
-                             r"  files: +(.*)", listing, re.MULTILINE)
+                             r"  files: +([^(\n]*)", listing, re.MULTILINE)
         with tarfile.open(artefact("*-linux-*")) as archive:
             paths = {name.partition("/")[2] for name in archive.getnames()}
         shipped = {path[4:] for path in paths if path.startswith("lib/")}
         self.assertEqual({name for _, names in entries for name in names.split()},
                          shipped | {"ld-linux-x86-64.so.2"})
         self.assertLessEqual({licence for licence, _ in entries}, paths)
+        self.assertIn(("licenses/libarchive.txt", ""), entries)
 
     def test_no_library_looks_for_files_in_the_home_of_the_builder(self):
         toolchain = bytes(conda_tool("clang", "cxx").parents[1])
