@@ -117,7 +117,9 @@ std::string SampleManifest() {
       {"cluster",
        {{"orders", 2, 3, {{"cleanup.policy", "compact"}}, {complete, begun}},
         {"plain", 3, 1, {}, {begun}}},
-       true});
+       /*all=*/true,
+       /*lacks_topics=*/true,
+       /*stale=*/true});
 }
 
 }  // namespace

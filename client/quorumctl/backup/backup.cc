@@ -15,6 +15,7 @@
 #include "client/quorumctl/backup/backup_copy.h"
 #include "client/quorumctl/backup/backup_folder.h"
 #include "client/quorumctl/backup/backup_series.h"
+#include "client/quorumctl/backup/backup_stream.h"
 #include "client/quorumctl/cli/file.h"
 #include "client/quorumctl/cli/node_views.h"
 #include "client/quorumctl/cli/verb.h"
@@ -23,16 +24,20 @@
 namespace quorum::client::quorumctl {
 namespace {
 
-constexpr char kBackupHelp[] = R"(Back up topics to a directory.
+constexpr char kBackupHelp[] = R"(Back up topics to a directory or a tar stream.
 
 Examples:
   quorumctl backup orders owners --to=backups/monday
   quorumctl backup --all --to=backups/tuesday --base=backups/monday
   quorumctl backup --all --into=nightly --keep=7
+  quorumctl backup --all --to=- | aws s3 cp - s3://bucket/monday.tar
 
 Each partition is copied up to one offset, which covers every append that was acknowledged before
 the backup began. After an interruption, the same command resumes. It never modifies a complete
 backup. Only the owner can read the files.
+
+--all leaves out a topic that cannot be read, saves the others, and fails. --to=- stages the whole
+backup in --temp-dir, and prints its messages to standard error.
 
 --base makes the backup incremental: it reads only newer records, and hard-links the files of the
 base. The result is still a full backup, so you may delete the base. A partition that no longer
@@ -48,22 +53,31 @@ struct BackupCommand : Command {
   Backup single;
   std::string into;
   std::optional<uint32_t> keep;
+  Staging staging;
 
   void Declare(Options& options) override {
     options.Topic(&topics, "The topics");
     options.Flag("--all", &all, "All topics of the cluster");
-    options.NonEmpty("--to", &single.folder, "A new directory, or that of an interrupted backup");
-    options.NonEmpty("--base", &single.base, "An earlier backup; read only the newer records");
+    options.NonEmpty("--to", &single.folder, "A new or interrupted backup; - is standard output")
+        .PathOrDash();
+    options.NonEmpty("--base", &single.base, "An earlier backup; read only the newer records")
+        .Path();
     options.NonEmpty("--into", &into, "A directory of dated backups, which gets one more")
+        .Path()
         .Excludes("--to")
         .Excludes("--base");
     options.Number("--keep", &keep, 1, 1'000'000, "Keep only this many backups").Needs("--into");
+    options
+        .Flag("--stale-ok", &single.stale_ok, "Need no leader; the newest records may be missing")
+        .Excludes("--into");
+    staging.Declare(options);
   }
 
   std::string Check(const Globals&) override {
     if (all && !topics.empty()) return "name the topics, or give --all, but not both";
     if (!all && topics.empty()) return "name the topics, or give --all";
     if (single.folder.empty() && into.empty()) return "backup needs --to or --into";
+    if (single.folder == "-" && single.base.has_value()) return "--to=- excludes --base";
     if (!into.empty() && !all)
       return "--into is for backups of all topics; give --all, or use --to";
     for (const std::string& topic : topics) {
@@ -97,38 +111,22 @@ std::optional<Error> RenameBackup(const File& series, const std::string& from,
   return failure ? SeriesError("rename", from, failure) : series.Sync();
 }
 
-// Empty if the folder cannot be listed, or holds anything that a backup does not write.
-std::optional<std::vector<std::string>> OwnFilesOf(const std::string& folder) {
-  std::vector<std::string> files;
-  std::error_code failure;
-  for (std::filesystem::directory_iterator entry(folder, failure), end; entry != end;
-       entry.increment(failure)) {
-    if (!IsBackupFileName(entry->path().filename().string())) return std::nullopt;
-    files.push_back(entry->path().string());
-  }
-  if (failure) return std::nullopt;
-  return files;
-}
-
-std::optional<Error> RemovePartial(const std::string& folder, const Session& session) {
-  const std::optional<std::vector<std::string>> files = OwnFilesOf(folder);
-  if (!files.has_value()) {
-    session.Warn(folder + " is kept, because it may hold files that are not part of a backup");
-    return std::nullopt;
-  }
-  for (const std::string& file : *files) {
-    if (auto error = RemoveFile(file)) return error;
-  }
+std::optional<Error> RemovePartial(const std::string& folder) {
+  if (auto error = RemoveBackupFiles(folder)) return error;
   std::error_code failure;
   std::filesystem::remove(folder, failure);
   if (failure) return SeriesError("remove", folder, failure);
   return std::nullopt;
 }
 
+bool IsComplete(const std::string& folder) {
+  const Result<Manifest> manifest = ReadManifest(folder);
+  return manifest.ok() && manifest.value().complete();
+}
+
 std::optional<std::string> NewestComplete(const BackupCommand& command, const Series& series) {
   for (auto name = series.dated.rbegin(); name != series.dated.rend(); ++name) {
-    const Result<Manifest> manifest = ReadManifest(PathInSeries(command, *name));
-    if (manifest.ok() && manifest.value().complete()) return PathInSeries(command, *name);
+    if (IsComplete(PathInSeries(command, *name))) return PathInSeries(command, *name);
   }
   return std::nullopt;
 }
@@ -145,12 +143,12 @@ std::optional<Error> Prune(const BackupCommand& command, const File& folder, con
     if (!manifest.ok() || !Supersedes(newest.value(), manifest.value())) {
       session.Warn(path + " is kept, because it is not a complete backup of this cluster");
     } else if (kept < *command.keep) {
-      ++kept;
-    } else if (!OwnFilesOf(path).has_value()) {
-      session.Warn(path + " is kept, because it holds files that are not part of a backup");
+      if (!manifest.value().lacks_topics) ++kept;
+    } else if (const auto files = ListBackupFiles(path); !files.ok()) {
+      session.Warn(files.error().message);
     } else {
       if (auto error = RenameBackup(folder, path, path + kPartialSuffix)) return error;
-      if (auto error = RemovePartial(path + kPartialSuffix, session)) return error;
+      if (auto error = RemovePartial(path + kPartialSuffix)) return error;
       session.Tell({{"folder", path}, {"outcome", "removed"}}, "removed " + path);
     }
   }
@@ -159,13 +157,13 @@ std::optional<Error> Prune(const BackupCommand& command, const File& folder, con
 
 ExitCode ExtendSeries(const BackupCommand& command, const Session& session) {
   const std::string what = absl::StrCat("backup into ", command.into);
-  const std::string again = "remove the cause, and run the command again";
+  const std::string again = kRerunAdvice;
   const Result<File> folder = LockFolder(command.into);
   if (!folder.ok()) return session.GiveUp(what, folder.error(), again);
   const Result<Series> series = ListSeries(command.into);
   if (!series.ok()) return session.GiveUp(what, series.error(), again);
   for (const std::string& name : series.value().partial) {
-    const auto error = RemovePartial(PathInSeries(command, name), session);
+    const auto error = RemovePartial(PathInSeries(command, name));
     if (error.has_value()) session.Warn(error->message);
   }
   const Result<std::vector<Topic>> topics = session.admin.ListTopics(false, session.Call());
@@ -178,12 +176,14 @@ ExitCode ExtendSeries(const BackupCommand& command, const Session& session) {
   const std::string made =
       PathInSeries(command, NextBackupName(series.value(), SystemClock().WallTimeMs()));
   const Backup backup{{}, made + kPartialSuffix, NewestComplete(command, series.value()), again};
-  if (const ExitCode code = CopyTopics(backup, session); code != ExitCode::kDone) return code;
+  const ExitCode code = CopyTopics(backup, session);
+  if (code != ExitCode::kDone && !IsComplete(backup.folder)) return code;
   if (const auto error = RenameBackup(folder.value(), backup.folder, made)) {
     return session.GiveUp(what, *error, again);
   }
   session.Tell({{"folder", made}, {"outcome", "completed"}}, "completed " + made);
-  if (!command.keep.has_value()) return ExitCode::kDone;
+  // Older backups may hold the last copy of a topic that was left out.
+  if (code != ExitCode::kDone || !command.keep.has_value()) return code;
   if (const auto error = Prune(command, folder.value(), series.value(), made, session)) {
     return session.GiveUp("remove old backups", *error, again);
   }
@@ -191,7 +191,23 @@ ExitCode ExtendSeries(const BackupCommand& command, const Session& session) {
 }
 
 ExitCode BackupCommand::Run(Session& session) {
-  return into.empty() ? CopyTopics(single, session) : ExtendSeries(*this, session);
+  if (!into.empty()) return ExtendSeries(*this, session);
+  if (single.folder != "-") return CopyTopics(single, session);
+  Streams& streams = session.streams;
+  if (streams.out_is_terminal) {
+    session.Explain("backup: refused", "standard output is a terminal", "redirect or pipe it");
+    return ExitCode::kUsage;
+  }
+  const Result<std::string> staged = staging.Create();
+  if (!staged.ok()) return session.GiveUp("backup", staged.error(), "choose another --temp-dir");
+  single.folder = staged.value();
+  single.advice = kRerunAdvice;
+  single.stream = &streams.out;
+  Streams messages{streams.in, streams.err, streams.err, streams.err_is_terminal};
+  Session redirected{session.client, session.admin, messages, session.timeout, session.json};
+  redirected.options = session.options;
+  redirected.need = session.need;
+  return CopyTopics(single, redirected);
 }
 
 const Verb<BackupCommand> kBackup("backup", kBackupHelp);

@@ -231,33 +231,16 @@ class PartitionReuse {
   }
 
   Result<BackupPart> CopyPart(const PartFile& source, Offset from, const std::string& path) const {
-    Result<File> file = File::Open(path, File::Mode::kWritePrivate);
-    if (!file.ok()) return file.error();
-    RecordImageBuilder builder;
-    Sha256 hash;
-    uint64_t records = 0;
-    std::optional<Error> failure;
+    PartWriter writer(path);
     const auto copy = [&](size_t /*file*/, const ImageEntry& entry) {
-      if (failure.has_value()) return;
-      if (entry.application) builder.AddApplication(entry.bytes);
+      if (entry.application) writer.AddApplication(entry.bytes);
       for (const RecordView& record : entry.records) {
-        if (record.offset < from) continue;
-        if (const absl::Status status = builder.Add(record); !status.ok()) {
-          failure = ClientError(google::rpc::DATA_LOSS,
-                                absl::StrCat(source.path, " is malformed: ", status.message()));
-          return;
-        }
-        ++records;
+        if (record.offset >= from) writer.Add(record);
       }
-      const std::string bytes = builder.Finish();
-      hash.Add(bytes);
-      failure = file.value().Append(bytes);
     };
     const Result<Digest> scanned = ScanFiles({source}, kOffsetLimit, session_, copy);
     if (!scanned.ok()) return scanned.error();
-    if (failure.has_value()) return *failure;
-    if (auto error = file.value().Sync()) return *error;
-    return BackupPart{file.value().size(), records, hash.Finish()};
+    return writer.Finish();
   }
 
   const std::string& folder_;
@@ -292,14 +275,16 @@ std::optional<Error> BackupBase::Reuse(const std::string& folder, const std::str
   if (old == manifest_.topics.end() || old->name != topic.name) {
     why = "the base does not have it";
   } else if (manifest_.cluster_id != cluster_id) {
-    why = "the base is a backup of another cluster";
-  } else if (old->id != topic.id || old->partitions.size() != topic.partitions.size()) {
+    why = "the base is a backup of another cluster, or was rewritten";
+  } else if (old->id != topic.id || old->partitions.size() > topic.partitions.size()) {
     why = "it was created again or restored after the base was made";
   }
   if (!why.empty()) {
     if (index == 0) TellWholeCopy(topic.name, why, session);
     return std::nullopt;
   }
+  // The topic has grown since the base.
+  if (index >= old->partitions.size()) return std::nullopt;
   const BackupPartition& held = old->partitions[index];
   if (held.earlier.empty() && held.copied.bytes == 0) return std::nullopt;
   return PartitionReuse(folder, topic, index, session).Run(FilesOf(folder_, *old, index), held.end);

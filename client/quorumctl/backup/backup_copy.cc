@@ -16,6 +16,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/quorumctl/backup/backup_base.h"
 #include "client/quorumctl/backup/backup_folder.h"
+#include "client/quorumctl/backup/backup_stream.h"
 #include "client/quorumctl/backup/manifest.h"
 #include "client/quorumctl/cli/file.h"
 #include "client/quorumctl/cli/node_views.h"
@@ -33,21 +34,53 @@ namespace {
 constexpr Duration kSaveInterval = std::chrono::seconds(1);
 // How often the file of one partition may begin again.
 constexpr int kBeginningsMax = 100;
+constexpr char kElsewhereAdvice[] = "name a new directory with --to";
 
 Error Refusal(const std::string& folder, const char* why) {
   return ClientError(google::rpc::ALREADY_EXISTS, absl::StrCat(folder, " ", why));
 }
 
-Result<BackupTopic> PlanTopic(const std::string& name, const Session& session) {
-  const Result<TopicOffsets> offsets = session.admin.ListOffsets(name, {}, session.Call());
+Error InPartition(const std::string& topic, size_t index, Error error) {
+  error.message = absl::StrCat(topic, ":", index, ": ", error.message);
+  return error;
+}
+
+// Names a partition without a leader, and does not wait for an election.
+std::optional<Error> FindLeaderless(const std::string& name, const Session& session) {
+  const auto quorums = session.admin.DescribeTopicQuorums(name, {}, View::kLeader, session.Call());
+  if (!quorums.ok()) return std::nullopt;
+  for (const PartitionQuorum& entry : quorums.value().partitions()) {
+    if (auto error = EntryErrorOf(entry)) return InPartition(name, entry.partition(), *error);
+  }
+  return std::nullopt;
+}
+
+Result<BackupTopic> PlanTopic(const std::string& name, const Manifest& manifest,
+                              const Session& session) {
+  // An earlier topic has used up the timeout, so the leaders have had their time.
+  if (manifest.lacks_topics && !manifest.stale) {
+    if (auto error = FindLeaderless(name, session)) return *error;
+  }
+  const Result<TopicOffsets> offsets = manifest.stale
+                                           ? session.admin.ListStaleOffsets(name, session.Call())
+                                           : session.admin.ListOffsets(name, {}, session.Call());
   if (!offsets.ok()) return offsets.error();
   const Result<Topic> described = session.admin.DescribeTopic(name, session.Call());
   if (!described.ok()) return described.error();
   const Topic& topic = described.value();
-  BackupTopic plan{name, topic.topic_id(), topic.replica_count(),
+  BackupTopic plan{name, topic.topic_id(), topic.partitions().empty() ? topic.replica_count() : 0,
                    TopicConfig(topic.config().begin(), topic.config().end())};
+  // Older nodes keep the replication factor of the creation after a reassignment.
+  for (const Topic::Partition& partition : topic.partitions()) {
+    plan.replicas = std::max(plan.replicas, static_cast<uint32_t>(partition.replicas_size()));
+  }
   for (const PartitionOffsets& entry : offsets.value().partitions()) {
-    if (auto error = EntryErrorOf(entry)) return *error;
+    if (auto error = EntryErrorOf(entry)) return InPartition(name, entry.partition(), *error);
+    if (manifest.stale && entry.latest_offset() < 1) {
+      return InPartition(
+          name, entry.partition(),
+          ClientError(google::rpc::ABORTED, "the replica knows of no committed record"));
+    }
     if (entry.partition() != plan.partitions.size() || entry.latest_offset() < 1 ||
         entry.leader_epoch() < 1) {
       break;
@@ -64,41 +97,12 @@ Result<BackupTopic> PlanTopic(const std::string& name, const Session& session) {
   return plan;
 }
 
-// A backup of all topics goes on without a topic that was deleted meanwhile.
-bool SkipDeleted(const Manifest& manifest, const std::string& topic, const Error& error,
-                 const Session& session) {
-  if (!manifest.all || error.reason != v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION) return false;
-  session.ClearProgress();
-  session.streams.err << topic << " is left out: it was deleted during the backup\n";
-  return true;
-}
-
-Result<Manifest> PlanTopics(const Backup& command, const std::string& cluster_id,
-                            const Session& session) {
-  Manifest manifest{cluster_id, {}, command.topics.empty()};
-  std::set<std::string> names = command.topics;
-  if (manifest.all) {
-    const Result<std::vector<Topic>> topics = session.admin.ListTopics(false, session.Call());
-    if (!topics.ok()) return topics.error();
-    WarnOfHiddenTopics(session);
-    for (const Topic& topic : topics.value()) names.insert(topic.name());
-  }
-  for (const std::string& name : names) {
-    Result<BackupTopic> topic = PlanTopic(name, session);
-    if (topic.ok()) {
-      manifest.topics.push_back(std::move(topic.value()));
-    } else if (!SkipDeleted(manifest, name, topic.error(), session)) {
-      return topic.error();
-    }
-  }
-  return manifest;
-}
-
 Result<Manifest> Resume(const Backup& command, const std::string& cluster_id) {
   Result<Manifest> manifest = ReadManifest(command.folder);
   if (!manifest.ok()) return manifest;
   // A success would let a daily job believe that it has made a new backup.
-  if (manifest.value().complete()) return Refusal(command.folder, "holds a complete backup");
+  if (manifest.value().complete() && !manifest.value().lacks_topics)
+    return Refusal(command.folder, "holds a complete backup");
   std::set<std::string> names;
   for (const BackupTopic& topic : manifest.value().topics) names.insert(topic.name);
   const bool same = command.topics.empty() ? manifest.value().all : names == command.topics;
@@ -109,22 +113,18 @@ Result<Manifest> Resume(const Backup& command, const std::string& cluster_id) {
   return manifest;
 }
 
-// Returns the manifest of the interrupted backup in the folder, or a new one.
-Result<Manifest> Plan(const Backup& command, const Session& session) {
+// Returns the manifest of the interrupted backup in the folder, or one without topics.
+Result<Manifest> OpenManifest(const Backup& command, const Session& session) {
   const Result<ClusterDescription> cluster = session.admin.DescribeCluster(session.Call());
   if (!cluster.ok()) return cluster.error();
   const std::string& cluster_id = cluster.value().cluster_id();
-  bool empty = true;
-  std::error_code failure;
-  for (std::filesystem::directory_iterator entry(command.folder, failure), end; entry != end;
-       entry.increment(failure)) {
-    const std::string name = entry->path().filename().string();
-    if (name == kManifestName) return Resume(command, cluster_id);
-    empty &= name == kPartialManifestName || name == "lost+found";
+  const Result<std::set<std::string>> files = ListFolder(command.folder);
+  if (!files.ok()) return Refusal(command.folder, "cannot be listed");
+  if (files.value().count(kManifestName) > 0) return Resume(command, cluster_id);
+  if (files.value().size() > files.value().count(kPartialManifestName)) {
+    return Refusal(command.folder, "holds other files");
   }
-  if (failure) return Refusal(command.folder, "cannot be listed");
-  if (!empty) return Refusal(command.folder, "holds other files");
-  return PlanTopics(command, cluster_id, session);
+  return Manifest{cluster_id, {}, command.topics.empty()};
 }
 
 // Writes the newest file of one partition, and keeps its entry of the manifest up to date.
@@ -210,12 +210,36 @@ class RecordsWriter {
   int beginnings_ = 0;
 };
 
-// One run of `quorumctl backup`: completes the files that a manifest plans.
+// One run of `quorumctl backup`: plans the topics of a manifest, and completes their files.
 class BackupRun {
  public:
   BackupRun(const std::string& path, const File& folder, const std::optional<BackupBase>& base,
             Manifest& manifest, const Session& session)
       : path_(path), folder_(folder), base_(base), manifest_(manifest), session_(session) {}
+
+  // Adds the topics of a new backup, or those that an earlier run has left out.
+  std::optional<Error> Plan(const Backup& command) {
+    if (!manifest_.topics.empty() && !manifest_.lacks_topics) return std::nullopt;
+    manifest_.lacks_topics = false;
+    manifest_.stale |= command.stale_ok;
+    std::set<std::string> names = command.topics;
+    if (manifest_.all) {
+      const Result<std::vector<Topic>> topics = session_.admin.ListTopics(false, session_.Call());
+      if (!topics.ok()) return topics.error();
+      WarnOfHiddenTopics(session_);
+      for (const Topic& topic : topics.value()) names.insert(topic.name());
+    }
+    for (const BackupTopic& topic : manifest_.topics) names.erase(topic.name);
+    for (const std::string& name : names) {
+      Result<BackupTopic> topic = PlanTopic(name, manifest_, session_);
+      if (topic.ok()) {
+        manifest_.topics.push_back(std::move(topic.value()));
+      } else if (!LeaveOut(name, topic.error())) {
+        return topic.error();
+      }
+    }
+    return manifest_.topics.empty() ? omission_ : std::nullopt;
+  }
 
   std::optional<Error> Run() {
     if (auto error = Save()) return error;
@@ -223,11 +247,12 @@ class BackupRun {
     for (auto topic = topics.begin(); topic != topics.end();) {
       std::optional<Error> error;
       for (uint32_t index = 0; !error.has_value() && index < topic->partitions.size(); ++index) {
-        error = Complete(*topic, index);
+        if (auto failure = Complete(*topic, index))
+          error = InPartition(topic->name, index, *failure);
       }
       if (!error.has_value()) {
         ++topic;
-      } else if (topics.size() > 1 && SkipDeleted(manifest_, topic->name, *error, session_)) {
+      } else if (topics.size() > 1 && LeaveOut(topic->name, *error)) {
         if (auto failure = RemoveFiles(*topic)) return failure;
         topic = topics.erase(topic);
       } else {
@@ -237,7 +262,28 @@ class BackupRun {
     return Save();
   }
 
+  // The error of the last topic that could not be read.
+  const std::optional<Error>& omission() const { return omission_; }
+
  private:
+  // A backup of all topics goes on without one that was deleted or cannot be read. A failure of the
+  // local disk or of the connection stops it instead, so that it can resume.
+  bool LeaveOut(const std::string& topic, const Error& error) {
+    if (!manifest_.all) return false;
+    std::string why = "it was deleted during the backup";
+    if (error.reason != v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION) {
+      const bool local =
+          error.origin != Error::Origin::kServer && error.code == google::rpc::FAILED_PRECONDITION;
+      if (local || !session_.admin.DescribeCluster(session_.Call()).ok()) return false;
+      manifest_.lacks_topics = true;
+      omission_ = error;
+      why = WhyLine(error);
+    }
+    session_.ClearProgress();
+    session_.streams.err << topic << " is left out: " << why << "\n";
+    return true;
+  }
+
   std::optional<Error> Complete(BackupTopic& topic, uint32_t index) {
     BackupPartition& partition = topic.partitions[index];
     if (!ScanFiles(FilesOf(path_, topic, index), partition.end, session_).ok()) {
@@ -328,13 +374,30 @@ class BackupRun {
   const Session& session_;
   const SystemClock clock_;
   MonoTime saved_;
+  std::optional<Error> omission_;
 };
+
+std::string AdviceAfterCopy(const Error& error, const Backup& command) {
+  switch (error.reason) {
+    case v1::ERROR_REASON_TOPIC_REPLACED:
+    case v1::ERROR_REASON_RECORDS_LOST:
+    case v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION:
+      return command.advice.value_or(kElsewhereAdvice);
+    // A recovered log may never reach the end that was planned before the recovery.
+    case v1::ERROR_REASON_REPLICA_BEHIND:
+      return command.advice.value_or(absl::StrCat(
+          "run the same command again; after a recovery from a lost majority, ", kElsewhereAdvice));
+    default:
+      return command.advice.value_or("remove the cause; the same command then resumes the backup");
+  }
+}
 
 }  // namespace
 
 ExitCode CopyTopics(const Backup& command, const Session& session) {
-  const std::string what = absl::StrCat("backup to ", command.folder);
-  const std::string elsewhere = command.advice.value_or("name a new directory with --to");
+  const bool staged = command.stream != nullptr;
+  const std::string what = "backup to " + (staged ? "standard output" : command.folder);
+  const std::string elsewhere = command.advice.value_or(kElsewhereAdvice);
   std::optional<BackupBase> base;
   if (command.base.has_value()) {
     Result<BackupBase> opened = BackupBase::Open(*command.base);
@@ -344,9 +407,10 @@ ExitCode CopyTopics(const Backup& command, const Session& session) {
     }
     base = std::move(opened.value());
   }
-  const Result<File> folder = LockFolder(command.folder);
+  const Result<File> folder =
+      staged ? File::Open(command.folder, File::Mode::kFolder) : LockFolder(command.folder);
   if (!folder.ok()) return session.GiveUp(what, folder.error(), elsewhere);
-  Result<Manifest> manifest = Plan(command, session);
+  Result<Manifest> manifest = OpenManifest(command, session);
   if (!manifest.ok()) {
     const Error& error = manifest.error();
     if (error.code == google::rpc::ALREADY_EXISTS || error.code == google::rpc::DATA_LOSS) {
@@ -354,29 +418,28 @@ ExitCode CopyTopics(const Backup& command, const Session& session) {
     }
     return session.Fail(CallKind::kRead, what, error, "quorumctl status");
   }
+  BackupRun run(command.folder, folder.value(), base, manifest.value(), session);
+  if (const auto error = run.Plan(command)) {
+    const bool leaderless = error->reason == v1::ERROR_REASON_LEADER_NOT_AVAILABLE ||
+                            error->reason == v1::ERROR_REASON_NOT_LEADER;
+    if (!leaderless || command.stale_ok)
+      return session.Fail(CallKind::kRead, what, *error, "quorumctl status");
+    return session.GiveUp(what, *error,
+                          "start the missing nodes, or save a surviving replica with --stale-ok");
+  }
   if (manifest.value().topics.empty()) {
     session.Explain(absl::StrCat(what, ": not found, nothing was saved"),
                     "the cluster has no topic", "check that --bootstrap names the right cluster");
     return ExitCode::kNotFound;
   }
-  if (const auto error =
-          BackupRun(command.folder, folder.value(), base, manifest.value(), session).Run()) {
-    const bool gone = error->reason == v1::ERROR_REASON_TOPIC_REPLACED ||
-                      error->reason == v1::ERROR_REASON_RECORDS_LOST ||
-                      error->reason == v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION;
-    // A recovered log may never reach the end that was planned before the recovery.
-    if (error->reason == v1::ERROR_REASON_REPLICA_BEHIND) {
-      return session.GiveUp(
-          what, *error,
-          "run the same command again; after a recovery from a lost majority, " + elsewhere);
-    }
-    return session.GiveUp(what, *error,
-                          gone || command.advice.has_value()
-                              ? elsewhere
-                              : "remove the cause; the same command then resumes the backup");
-  }
+  std::optional<Error> error = run.Run();
+  if (staged && !error.has_value())
+    error = SendBackup(command.folder, manifest.value(), *command.stream, session);
+  if (error.has_value()) return session.GiveUp(what, *error, AdviceAfterCopy(*error, command));
   for (const BackupTopic& topic : manifest.value().topics) TellTopic("saved", topic, session);
-  return ExitCode::kDone;
+  WarnOfGaps(manifest.value(), session);
+  const std::optional<Error>& omission = run.omission();
+  return omission.has_value() ? session.GiveUp(what, *omission, kRerunAdvice) : ExitCode::kDone;
 }
 
 }  // namespace quorum::client::quorumctl

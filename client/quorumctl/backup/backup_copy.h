@@ -12,6 +12,7 @@
 #pragma once
 
 #include <optional>
+#include <ostream>
 #include <set>
 #include <string>
 
@@ -28,9 +29,13 @@ struct Backup {
   std::optional<std::string> base = {};
   // Replaces the advice after a failure, if the user has not chosen the folder.
   std::optional<std::string> advice = {};
+  bool stale_ok = false;
+  // If set, `folder` is a Staging, and the backup is then written to this stream.
+  std::ostream* stream = nullptr;
 };
 
-// Writes the backup, or resumes an interrupted one, and reports the outcome.
+// Writes the backup, or resumes an interrupted one, and reports the outcome. A backup of all
+// topics that leaves out unreadable ones fails, although its manifest is complete.
 ExitCode CopyTopics(const Backup& command, const Session& session);
 
 }  // namespace quorum::client::quorumctl

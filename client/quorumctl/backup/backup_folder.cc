@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <filesystem>
 #include <functional>
 #include <optional>
 #include <string>
@@ -90,6 +91,37 @@ Result<std::string> ReadJoined(const std::vector<PartFile>& files, uint64_t posi
 
 }  // namespace
 
+Result<std::set<std::string>> ListFolder(const std::string& folder) {
+  std::set<std::string> names;
+  std::error_code failure;
+  for (std::filesystem::directory_iterator entry(folder, failure), end; entry != end;
+       entry.increment(failure)) {
+    names.insert(entry->path().filename().string());
+  }
+  names.erase("lost+found");
+  if (!failure) return names;
+  return ClientError(google::rpc::FAILED_PRECONDITION,
+                     absl::StrCat("cannot list ", folder, ": ", failure.message()));
+}
+
+Result<std::set<std::string>> ListBackupFiles(const std::string& folder) {
+  Result<std::set<std::string>> names = ListFolder(folder);
+  if (!names.ok() || std::all_of(names.value().begin(), names.value().end(), IsBackupFileName)) {
+    return names;
+  }
+  return ClientError(google::rpc::ALREADY_EXISTS,
+                     folder + " is kept, because it holds files that are not part of a backup");
+}
+
+std::optional<Error> RemoveBackupFiles(const std::string& folder) {
+  const Result<std::set<std::string>> names = ListBackupFiles(folder);
+  if (!names.ok()) return names.error();
+  for (const std::string& name : names.value()) {
+    if (auto error = RemoveFile(absl::StrCat(folder, "/", name))) return error;
+  }
+  return std::nullopt;
+}
+
 Result<Manifest> ReadManifest(const std::string& folder) {
   const std::string path = absl::StrCat(folder, "/", kManifestName);
   const Result<File> file = File::Open(path, File::Mode::kRead);
@@ -152,7 +184,8 @@ Result<Digest> ScanFiles(const std::vector<PartFile>& files, Offset end, const S
   for (size_t number = 0; number < files.size(); ++number) {
     const auto on_piece = [&](absl::string_view piece) {
       if (!single) whole.Add(piece);
-      session.ShowProgress(absl::StrCat("verify ", files[number].path), parser.position(), total);
+      session.ShowProgress(absl::StrCat(visit ? "read " : "verify ", files[number].path),
+                           parser.position(), total);
     };
     const auto on_entry = [&](const ImageEntry& entry) {
       if (visit) visit(number, entry);
@@ -163,13 +196,45 @@ Result<Digest> ScanFiles(const std::vector<PartFile>& files, Offset end, const S
 }
 
 Result<Digest> CheckRecords(const std::string& folder, const BackupTopic& topic, size_t index,
-                            const Session& session) {
+                            const Session& session, const EntryVisitor& visit) {
   const BackupPartition& partition = topic.partitions[index];
   if (!partition.digest.has_value()) {
     return Unusable(RecordsPath(folder, topic, index),
                     "is incomplete: the backup has not finished");
   }
-  return ScanFiles(FilesOf(folder, topic, index), partition.end, session);
+  return ScanFiles(FilesOf(folder, topic, index), partition.end, session, visit);
+}
+
+PartWriter::PartWriter(const std::string& path)
+    : file_(File::Open(path, File::Mode::kWritePrivate)) {
+  if (!file_.ok()) error_ = file_.error();
+}
+
+void PartWriter::AddApplication(absl::string_view bytes) {
+  builder_.AddApplication(bytes);
+  Write(builder_.Take());
+}
+
+void PartWriter::Add(const RecordView& record) {
+  if (error_.has_value()) return;
+  const absl::Status status = builder_.Add(record);
+  if (!status.ok()) error_ = Unusable("a record is malformed:", status.message());
+  ++records_;
+  // A builder keeps the memory of its largest record, and many writers may be open.
+  const bool large = record.bytes.size() > kImageBatchBytes;
+  Write(large ? std::exchange(builder_, RecordImageBuilder()).Finish() : builder_.Take());
+}
+
+Result<BackupPart> PartWriter::Finish() {
+  Write(builder_.Finish());
+  if (auto error = error_.has_value() ? error_ : file_.value().Sync()) return *error;
+  return BackupPart{file_.value().size(), records_, hash_.Finish()};
+}
+
+void PartWriter::Write(const std::string& bytes) {
+  if (bytes.empty() || error_.has_value()) return;
+  hash_.Add(bytes);
+  error_ = file_.value().Append(bytes);
 }
 
 UploadSource JoinFiles(std::vector<PartFile> files) {
@@ -177,6 +242,14 @@ UploadSource JoinFiles(std::vector<PartFile> files) {
   return {size, [files = std::move(files)](uint64_t position, size_t count) {
             return ReadJoined(files, position, count);
           }};
+}
+
+void WarnOfGaps(const Manifest& manifest, const Session& session) {
+  if (manifest.lacks_topics) session.Warn("this backup lacks topics that could not be read");
+  if (manifest.stale) {
+    session.Warn(
+        "this backup was taken with --stale-ok: it may be old, and lack committed records");
+  }
 }
 
 void TellTopic(const std::string& outcome, const BackupTopic& topic, const Session& session) {

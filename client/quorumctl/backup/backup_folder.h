@@ -15,11 +15,13 @@
 #include <cstddef>
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "client/error.h"
 #include "client/quorumctl/backup/manifest.h"
+#include "client/quorumctl/cli/file.h"
 #include "client/quorumctl/cli/session.h"
 #include "client/upload.h"
 #include "service/base/digest.h"
@@ -27,9 +29,16 @@
 
 namespace quorum::client::quorumctl {
 
-inline constexpr char kManifestName[] = "manifest";
-// The next manifest, while ReplaceFile writes it.
-inline constexpr char kPartialManifestName[] = "manifest.partial";
+inline constexpr char kBadBackupAdvice[] =
+    "check the name of the directory, finish the backup if it was interrupted, or use another copy";
+inline constexpr char kRerunAdvice[] = "remove the cause, and run the command again";
+
+// The names in a folder, except lost+found, so that a new volume counts as empty.
+Result<std::set<std::string>> ListFolder(const std::string& folder);
+// Like ListFolder, but fails if the folder holds anything that a backup does not write.
+Result<std::set<std::string>> ListBackupFiles(const std::string& folder);
+// Removes the files of ListBackupFiles, the manifest last.
+[[nodiscard]] std::optional<Error> RemoveBackupFiles(const std::string& folder);
 
 // Accepts any file. The error says whether it is missing, damaged, or of a newer version.
 Result<Manifest> ReadManifest(const std::string& folder);
@@ -59,10 +68,33 @@ Result<Digest> ScanFiles(const std::vector<PartFile>& files, Offset end, const S
 
 // ScanFiles for a whole partition. Fails if the partition is not complete.
 Result<Digest> CheckRecords(const std::string& folder, const BackupTopic& topic, size_t index,
-                            const Session& session);
+                            const Session& session, const EntryVisitor& visit = nullptr);
+
+// Writes a new file of records. Finish returns the first error.
+class PartWriter {
+ public:
+  explicit PartWriter(const std::string& path);
+
+  void AddApplication(absl::string_view bytes);
+  void Add(const RecordView& record);
+  // Syncs the file.
+  Result<BackupPart> Finish();
+
+ private:
+  void Write(const std::string& bytes);
+
+  Result<File> file_;
+  std::optional<Error> error_;
+  RecordImageBuilder builder_;
+  Sha256 hash_;
+  uint64_t records_ = 0;
+};
 
 // The bytes of the files, one after the other.
 UploadSource JoinFiles(std::vector<PartFile> files);
+
+// Warns if the backup may lack topics or records.
+void WarnOfGaps(const Manifest& manifest, const Session& session);
 
 // Prints what was done with the topic, such as "verified", and its size.
 void TellTopic(const std::string& outcome, const BackupTopic& topic, const Session& session);

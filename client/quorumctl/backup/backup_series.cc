@@ -5,11 +5,9 @@
 #include <optional>
 #include <set>
 #include <system_error>
-#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "absl/time/time.h"
 #include "client/quorumctl/backup/backup_folder.h"
@@ -34,10 +32,6 @@ std::optional<absl::Time> TimeOfName(absl::string_view name) {
   return time;
 }
 
-bool IsDecimal(absl::string_view text) {
-  return !text.empty() && text.find_first_not_of("0123456789") == absl::string_view::npos;
-}
-
 uint64_t FoundingOf(const Manifest& manifest) {
   return manifest.topics.front().id / static_cast<uint64_t>(kIdsPerFounding);
 }
@@ -58,22 +52,16 @@ std::vector<std::string> NewestOfEachFounding(const std::string& folder, const S
 }  // namespace
 
 Result<Series> ListSeries(const std::string& folder) {
+  const Result<std::set<std::string>> names = ListFolder(folder);
+  if (!names.ok()) return names.error();
   Series series;
-  std::error_code failure;
-  for (std::filesystem::directory_iterator entry(folder, failure), end; entry != end;
-       entry.increment(failure)) {
-    const std::string name = entry->path().filename().string();
+  for (const std::string& name : names.value()) {
     const absl::string_view stem = absl::StripSuffix(name, kPartialSuffix);
     std::error_code gone;
-    if (!TimeOfName(stem).has_value() || !is_directory(entry->symlink_status(gone))) continue;
+    const auto kind = symlink_status(std::filesystem::path(folder) / name, gone);
+    if (!TimeOfName(stem).has_value() || !is_directory(kind)) continue;
     (stem == name ? series.dated : series.partial).push_back(name);
   }
-  if (failure) {
-    return ClientError(google::rpc::FAILED_PRECONDITION,
-                       absl::StrCat("cannot list ", folder, ": ", failure.message()));
-  }
-  std::sort(series.dated.begin(), series.dated.end());
-  std::sort(series.partial.begin(), series.partial.end());
   return series;
 }
 
@@ -85,16 +73,6 @@ std::string NextBackupName(const Series& series, int64_t now_ms) {
     if (newest.has_value()) time = std::max(time, *newest + absl::Seconds(1));
   }
   return DatedName(time);
-}
-
-bool IsBackupFileName(const std::string& name) {
-  if (name == kManifestName || name == kPartialManifestName) return true;
-  using Halves = std::pair<absl::string_view, absl::string_view>;
-  Halves file = absl::StrSplit(name, absl::MaxSplits('.', 1));
-  const Halves partition = absl::StrSplit(file.first, absl::MaxSplits('-', 1));
-  return IsDecimal(partition.first) && IsDecimal(partition.second) &&
-         (file.second == "records" ||
-          (absl::ConsumePrefix(&file.second, "part") && IsDecimal(file.second)));
 }
 
 bool Supersedes(const Manifest& newer, const Manifest& older) {

@@ -34,10 +34,7 @@ Result<Series> ListSeries(const std::string& folder);
 // The name for a backup that begins now. It sorts last, even if the clock was set back.
 std::string NextBackupName(const Series& series, int64_t now_ms);
 
-// True if a backup writes a file of this name.
-bool IsBackupFileName(const std::string& name);
-
-// True if `newer` makes `older` dispensable: both are complete, hold all topics, and are of the
+// True if `newer` makes `older` dispensable: both are complete backups of --all, and are of the
 // same bootstrap of a cluster. A cluster that was bootstrapped again must not push out the last
 // backups of its predecessor.
 bool Supersedes(const Manifest& newer, const Manifest& older);

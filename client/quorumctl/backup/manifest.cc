@@ -32,6 +32,11 @@ constexpr size_t kManifestFieldsMax = 32;
 
 using ManifestFields = std::map<std::string, std::string>;
 
+bool IsDecimal(absl::string_view text) {
+  return !text.empty() && text.size() <= 20 &&
+         text.find_first_not_of("0123456789") == absl::string_view::npos;
+}
+
 std::string SealOf(const Digest& digest) { return absl::StrCat("sha256=", digest.ToHex()); }
 
 // Removes the first line from `text`, and returns it without its end.
@@ -143,7 +148,9 @@ class ManifestParser {
 
   std::string AddFields(absl::string_view kind, ManifestFields& fields) {
     if (!std::exchange(begun_, true)) {
-      manifest_.all = fields["topics"] == "all";
+      manifest_.lacks_topics = fields["topics"] == "readable";
+      manifest_.all = fields["topics"] == "all" || manifest_.lacks_topics;
+      manifest_.stale = fields["ends"] == "stale";
       return Unless(absl::HexStringToBytes(fields["cluster"], &manifest_.cluster_id));
     }
     if (kind == "topic") return AddTopic(fields);
@@ -202,6 +209,16 @@ std::string LinesOfPartition(const BackupPartition& partition) {
 
 }  // namespace
 
+bool IsBackupFileName(const std::string& name) {
+  if (name == kManifestName || name == kPartialManifestName) return true;
+  using Halves = std::pair<absl::string_view, absl::string_view>;
+  Halves file = absl::StrSplit(name, absl::MaxSplits('.', 1));
+  const Halves partition = absl::StrSplit(file.first, absl::MaxSplits('-', 1));
+  return IsDecimal(partition.first) && IsDecimal(partition.second) &&
+         (file.second == "records" ||
+          (absl::ConsumePrefix(&file.second, "part") && IsDecimal(file.second)));
+}
+
 bool Manifest::complete() const {
   for (const BackupTopic& topic : topics) {
     for (const BackupPartition& partition : topic.partitions) {
@@ -251,9 +268,10 @@ std::string FormatManifest(const Manifest& manifest) {
       if (!partition.earlier.empty()) version = 2;
     }
   }
-  std::string text = absl::StrCat(kManifestMagic, version,
-                                  " cluster=", absl::BytesToHexString(manifest.cluster_id),
-                                  manifest.all ? " topics=all\n" : "\n", topics);
+  const char* scope = manifest.lacks_topics ? " topics=readable" : " topics=all";
+  std::string text = absl::StrCat(
+      kManifestMagic, version, " cluster=", absl::BytesToHexString(manifest.cluster_id),
+      manifest.all ? scope : "", manifest.stale ? " ends=stale\n" : "\n", topics);
   absl::StrAppend(&text, SealOf(DigestOf(text)), "\n");
   return text;
 }

@@ -31,6 +31,13 @@
 
 namespace quorum::client::quorumctl {
 
+inline constexpr char kManifestName[] = "manifest";
+// The next manifest, while ReplaceFile writes it.
+inline constexpr char kPartialManifestName[] = "manifest.partial";
+
+// True if a backup writes a file of this name.
+bool IsBackupFileName(const std::string& name);
+
 // Enough for about 400,000 partitions and parts.
 inline constexpr size_t kManifestBytesMax = size_t{64} << 20;
 inline constexpr size_t kManifestLineBytesMax = 4096;
@@ -83,6 +90,10 @@ struct Manifest {
   std::vector<BackupTopic> topics = {};
   // True if the backup was begun for all topics of the cluster.
   bool all = false;
+  // With `all`: true if topics were left out because they could not be read.
+  bool lacks_topics = false;
+  // True if the ends are those of any replica, so acknowledged records may be missing.
+  bool stale = false;
 
   bool complete() const;
 };

@@ -5,27 +5,31 @@
 // backup's ends and epochs as its origins, and no partition has a restored image with another
 // digest.
 
+#include <pthread.h>
+
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
-#include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "client/quorumctl/backup/backup_folder.h"
-#include "client/quorumctl/backup/backup_series.h"
+#include "client/quorumctl/backup/backup_stream.h"
 #include "client/quorumctl/backup/manifest.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/upload.h"
+#include "service/base/format_level.h"
+#include "service/base/mutex.h"
 
 namespace quorum::client::quorumctl {
 namespace {
 
-constexpr char kBadBackupAdvice[] =
-    "check the name of the directory, finish the backup if it was interrupted, or use another copy";
+// The old topic may hold elections between our look at its epochs and its deletion.
+constexpr int64_t kEpochMargin = 1000;
+constexpr int64_t kAfterEpochMax = kEpochLimit.value() / 2;
 
 constexpr char kRestoreHelp[] = R"(Create topics from a backup.
 
@@ -33,27 +37,34 @@ Examples:
   quorumctl restore --all --from=backups/monday
   quorumctl restore orders --from=backups/monday --as=orders-monday
   quorumctl restore orders --from=backups/monday --replace
+  aws s3 cp s3://bucket/monday.tar - | quorumctl restore --all --from=-
 
 The files are verified first. Records keep their offsets, but each topic gets a new id, which fences
 the consumers and producers of the old topic. After an interruption, the same command resumes. After
 a success it changes nothing; use --replace-id to roll back to the same backup again. Given a
-directory of backup --into, the command uses the newest backup.)";
+directory of backup --into, the command uses the newest backup.
+
+Fencing tokens rise above those of a replaced topic. If the old topic is deleted, unavailable or in
+another cluster, give its highest epoch with --after-epoch. Both need format level 3.)";
 
 struct Restore : Command {
   // Empty: all topics of the backup.
   std::vector<std::string> names;
   bool all = false;
-  std::string folder;
+  BackupSource source;
   // Empty: as in the backup.
   std::optional<std::string> name;
   std::optional<uint32_t> replicas;
   bool replace = false;
   std::optional<uint64_t> replace_id;
+  Epoch after_epoch;
+  // Asked in advance, because older nodes would ignore the epoch.
+  bool can_raise_epochs = false;
 
   void Declare(Options& options) override {
     options.Text("NAME", &names, "Topics of the backup; default: all").Utf8();
     options.Flag("--all", &all, "All topics of the backup");
-    options.NonEmpty("--from", &folder, "The directory of the backup").Required();
+    source.Declare("--from", options);
     options.NonEmpty("--as", &name, "Restore the topic under this name").Utf8();
     options.Number("--replicas", &replicas, 1, 1000, "The replication factor; default: as before");
     options.Flag("--replace", &replace,
@@ -61,6 +72,8 @@ struct Restore : Command {
     options
         .TopicId("--replace-id", &replace_id, "Delete the topic of the same name if it has this id")
         .Excludes("--replace");
+    options.Number("--after-epoch", &after_epoch, 1, kAfterEpochMax,
+                   "Give all new fencing tokens a higher epoch than this");
   }
 
   std::string Check(const Globals&) override {
@@ -119,12 +132,20 @@ bool HasOrigins(const Topic& topic, const BackupTopic& backup) {
                     });
 }
 
+template <typename Config>
+bool IsCompacted(const Config& config) {
+  const auto policy = config.find("cleanup.policy");
+  return policy != config.end() && policy->second == "compact";
+}
+
 // Empty if `topic` was not made from this backup.
 Result<std::optional<Destination>> Recognise(const Topic& topic, const CheckedTopic& checked,
                                              const Session& session) {
   const BackupTopic& backup = checked.backup;
   const std::optional<Destination> other;
   if (!HasOrigins(topic, backup)) return other;
+  // `rewrite --compact` may change nothing else.
+  if (IsCompacted(topic.config()) != IsCompacted(backup.config)) return other;
   // Unlike DescribeQuorum, this call waits for the leaders.
   const Result<TopicOffsets> led = session.admin.ListOffsets(topic.name(), {}, session.Call());
   if (!led.ok()) return led.error();
@@ -132,7 +153,7 @@ Result<std::optional<Destination>> Recognise(const Topic& topic, const CheckedTo
       session.admin.DescribeTopicQuorums(topic.name(), {}, View::kLeader, session.Call());
   if (!quorums.ok()) return quorums.error();
   if (quorums.value().topic_id() != topic.topic_id() ||
-      quorums.value().partitions_size() != topic.origins_size()) {
+      quorums.value().partitions_size() < topic.origins_size()) {
     return ClientError(google::rpc::ABORTED, "somebody else has replaced the topic meanwhile");
   }
   Destination destination{topic.topic_id()};
@@ -147,6 +168,30 @@ Result<std::optional<Destination>> Recognise(const Topic& topic, const CheckedTo
     }
   }
   return std::optional<Destination>(destination);
+}
+
+// An epoch above those of all partitions of `topic`, because a rewrite moves keys between them.
+Epoch EpochAbove(const Topic& topic, const Restore& command, const Session& session) {
+  const std::string warning = "the fencing tokens of " + topic.name() + " may fall, because ";
+  if (!command.can_raise_epochs) {
+    session.Warn(warning + "the format level is below 3; see quorumctl cluster upgrade");
+    return Epoch(0);
+  }
+  int64_t highest = 0;
+  bool certain = false;
+  for (const View view : {View::kAnyNode, View::kLeader}) {
+    const auto quorums = session.admin.DescribeTopicQuorums(topic.name(), {}, view, session.Call());
+    certain = quorums.ok();
+    if (!certain) continue;
+    for (const PartitionQuorum& quorum : quorums.value().partitions()) {
+      highest = std::max(highest, std::min(quorum.leader_epoch(), kAfterEpochMax - kEpochMargin));
+      certain &= !quorum.has_error();
+    }
+  }
+  if (!certain && command.after_epoch == Epoch(0)) {
+    session.Warn(warning + "not all of its leaders answer; see --after-epoch");
+  }
+  return std::max(command.after_epoch, Epoch(highest + kEpochMargin));
 }
 
 // Finds the topic of an earlier attempt, or creates one.
@@ -167,6 +212,9 @@ Result<Destination> Prepare(const Restore& command, const CheckedTopic& checked,
     if (earlier.value().has_value()) return *earlier.value();
     if (command.replace) spec.replace_topic_id = existing.value().topic_id();
   }
+  spec.after_epoch = spec.replace_topic_id.has_value()
+                         ? EpochAbove(existing.value(), command, session)
+                         : command.after_epoch;
   Destination destination;
   for (uint32_t index = 0; index < backup.partitions.size(); ++index) {
     v1::PartitionOrigin& origin = spec.origins.emplace_back();
@@ -181,32 +229,109 @@ Result<Destination> Prepare(const Restore& command, const CheckedTopic& checked,
   return destination;
 }
 
+// Uploads several partitions at a time. The bytes in flight stay below kBytesMax.
+class Uploads {
+ public:
+  Uploads(std::vector<UploadSpec> specs, const Session& session)
+      : session_(session), waiting_(std::move(specs)) {
+    // The smallest are taken first, so that most partitions become available early.
+    std::sort(waiting_.begin(), waiting_.end(), [](const UploadSpec& a, const UploadSpec& b) {
+      return a.source.size > b.source.size;
+    });
+    uint64_t in_flight = 0;
+    for (const UploadSpec& spec : waiting_) {
+      total_ += spec.source.size;
+      in_flight += std::min(spec.source.size, kPieceBytes);
+      if (in_flight <= kBytesMax && workers_ < kWorkersMax) ++workers_;
+    }
+  }
+
+  std::optional<Error> Run() {
+    std::optional<Error> error = RunWith(workers_);
+    // A node that is short of memory throttles concurrent uploads, or makes them begin again.
+    const bool crowded = error.has_value() && (error->code == google::rpc::ABORTED ||
+                                               error->reason == v1::ERROR_REASON_THROTTLED);
+    return crowded && workers_ > 1 ? RunWith(1) : error;
+  }
+
+ private:
+  // An upload holds one piece at a time (upload.h).
+  static constexpr uint64_t kPieceBytes = uint64_t{1} << 20;
+  static constexpr uint64_t kBytesMax = 6 * kPieceBytes;
+  static constexpr size_t kWorkersMax = 32;
+  static constexpr size_t kStackBytes = size_t{512} << 10;
+
+  // Unlike std::thread, this survives a limit on threads or memory: the caller is a worker too.
+  std::optional<Error> RunWith(size_t workers) {
+    const auto work = [](void* self) -> void* {
+      while (static_cast<Uploads*>(self)->UploadNext()) {
+      }
+      return nullptr;
+    };
+    pthread_attr_t attributes;
+    pthread_attr_init(&attributes);
+    pthread_attr_setstacksize(&attributes, kStackBytes);
+    std::vector<pthread_t> threads;
+    for (size_t count = 1; count < workers; ++count) {
+      if (pthread_create(&threads.emplace_back(), &attributes, work, this) != 0) threads.pop_back();
+    }
+    pthread_attr_destroy(&attributes);
+    work(this);
+    for (const pthread_t thread : threads) pthread_join(thread, nullptr);
+    MutexLock lock(&mutex_);
+    return std::exchange(error_, std::nullopt);
+  }
+
+  bool UploadNext() {
+    UploadSpec spec;
+    {
+      MutexLock lock(&mutex_);
+      if (waiting_.empty() || error_.has_value()) return false;
+      spec = std::move(waiting_.back());
+      waiting_.pop_back();
+    }
+    spec.on_progress = [this, label = "restore " + spec.partition.ToString(),
+                        sent = uint64_t{0}](uint64_t position) mutable {
+      MutexLock lock(&mutex_);
+      done_ += position - std::exchange(sent, position);
+      session_.ShowProgress(label, done_, total_);
+    };
+    // Session::Call would print retries without the lock.
+    CallOptions call;
+    call.timeout = session_.timeout;
+    const Result<Digest> uploaded = UploadSnapshot(session_.client, spec, call);
+    spec.on_progress(uploaded.ok() ? spec.source.size : 0);
+    if (uploaded.ok()) return true;
+    MutexLock lock(&mutex_);
+    if (!error_.has_value()) error_ = uploaded.error();
+    waiting_.push_back(std::move(spec));
+    return false;
+  }
+
+  const Session& session_;
+  uint64_t total_ = 0;
+  size_t workers_ = 0;
+  // Also guards the streams of the session.
+  Mutex mutex_;
+  std::vector<UploadSpec> waiting_ ABSL_GUARDED_BY(mutex_);
+  uint64_t done_ ABSL_GUARDED_BY(mutex_) = 0;
+  std::optional<Error> error_ ABSL_GUARDED_BY(mutex_);
+};
+
 std::optional<Error> Fill(const Restore& command, const CheckedTopic& checked,
                           const Destination& destination, const Session& session) {
   const BackupTopic& backup = checked.backup;
-  const auto source_of = [&](uint32_t index) {
-    return JoinFiles(FilesOf(command.folder, backup, index));
-  };
-  uint64_t total = 0;
-  uint64_t done = 0;
-  for (const uint32_t index : destination.waiting) total += source_of(index).size;
+  std::vector<UploadSpec> specs;
   for (const uint32_t index : destination.waiting) {
     UploadSpec spec{{command.name.value_or(backup.name), index},
                     backup.partitions[index].end,
-                    source_of(index)};
+                    JoinFiles(FilesOf(command.source.folder, backup, index))};
     spec.source.digest = checked.digests[index];
     spec.producer.topic_id = destination.topic_id;
     spec.restore = true;
-    spec.on_progress = [&](uint64_t position) {
-      session.ShowProgress(absl::StrCat("restore ", spec.partition.ToString()), done + position,
-                           total);
-    };
-    spec.on_progress(0);
-    const Result<Digest> uploaded = UploadSnapshot(session.client, spec, session.Call());
-    if (!uploaded.ok()) return uploaded.error();
-    done += spec.source.size;
+    specs.push_back(std::move(spec));
   }
-  return std::nullopt;
+  return Uploads(std::move(specs), session).Run();
 }
 
 ExitCode RestoreTopic(const Restore& command, const CheckedTopic& checked, const Session& session) {
@@ -241,20 +366,16 @@ ExitCode RestoreTopic(const Restore& command, const CheckedTopic& checked, const
 }
 
 struct Verify : Command {
-  std::string folder;
+  BackupSource source;
 
-  void Declare(Options& options) override {
-    options.NonEmpty("FOLDER", &folder, "The directory of the backup").Required();
-  }
+  void Declare(Options& options) override { source.Declare("FOLDER", options); }
   bool NeedsCluster() const override { return false; }
 
   ExitCode Run(Session& session) override {
-    folder = ChooseBackup(folder, session);
-    const Result<Manifest> manifest = ReadManifest(folder);
-    if (!manifest.ok()) return session.GiveUp("verify", manifest.error(), kBadBackupAdvice);
-    ExitCode code = ExitCode::kDone;
-    for (const BackupTopic& topic : manifest.value().topics) {
-      if (CheckTopic(folder, topic, session).has_value()) {
+    ExitCode code = source.Open("verify", {}, session);
+    if (code != ExitCode::kDone) return code;
+    for (const BackupTopic& topic : source.manifest.topics) {
+      if (CheckTopic(source.folder, topic, session).has_value()) {
         TellTopic("verified", topic, session);
       } else {
         code = ExitCode::kFailed;
@@ -268,31 +389,29 @@ const Verb<Verify> kVerify("verify", R"(Verify the files of a backup.
 
 Examples:
   quorumctl verify backups/monday
+  gunzip <monday.tar.gz | quorumctl verify -
 
 The command needs no cluster. The exit code is 1 if the backup is incomplete or corrupt. Given a
 directory of backup --into, it verifies the newest backup.)");
 
 ExitCode Restore::Run(Session& session) {
-  folder = ChooseBackup(folder, session);
-  const Result<Manifest> manifest = ReadManifest(folder);
-  if (!manifest.ok()) return session.GiveUp("restore", manifest.error(), kBadBackupAdvice);
-  std::vector<const BackupTopic*> topics;
-  std::set<std::string> missing(names.begin(), names.end());
-  for (const BackupTopic& topic : manifest.value().topics) {
-    if (names.empty() || missing.erase(topic.name) > 0) topics.push_back(&topic);
-  }
-  if (!missing.empty()) {
-    session.Explain("restore: not found, nothing was changed",
-                    absl::StrCat("the backup has no topic ", *missing.begin()),
-                    absl::StrCat("see its topics: quorumctl verify ", folder));
-    return ExitCode::kNotFound;
-  }
+  if (const auto code = source.Open("restore", names, session); code != ExitCode::kDone)
+    return code;
   // All files are checked first, so that a damaged backup never replaces a topic.
   std::vector<CheckedTopic> checked;
-  for (const BackupTopic* topic : topics) {
-    std::optional<CheckedTopic> intact = CheckTopic(folder, *topic, session);
+  for (const BackupTopic& topic : source.manifest.topics) {
+    std::optional<CheckedTopic> intact = CheckTopic(source.folder, topic, session);
     if (!intact.has_value()) return ExitCode::kFailed;
     checked.push_back(*std::move(intact));
+  }
+  const Result<ClusterDescription> cluster = session.admin.DescribeCluster(session.Call());
+  if (!cluster.ok())
+    return session.Fail(CallKind::kRead, "restore", cluster.error(), "quorumctl status");
+  can_raise_epochs = LevelAllows(cluster.value().format_level(), Feature::kRestoreAfterEpoch);
+  if (after_epoch > Epoch(0) && !can_raise_epochs) {
+    session.Explain("restore: refused, nothing was changed", "--after-epoch needs format level 3",
+                    "upgrade quorumd on all nodes, then run quorumctl cluster upgrade");
+    return ExitCode::kRefused;
   }
   for (const CheckedTopic& topic : checked) {
     const ExitCode code = RestoreTopic(*this, topic, session);

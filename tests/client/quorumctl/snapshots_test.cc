@@ -432,6 +432,39 @@ TEST_F(BackupTest, Restore_ReplacesATopicFromAnotherBackupWithTheSameEnds) {
   EXPECT_EQ(node_.upload.requests()[0].header().topic_id(), 19u);
 }
 
+TEST_F(BackupTest, Restore_BelowLevel3SendsNoEpochAndSaysSo) {
+  BackUp({first_, last_});
+  EXPECT_EQ(Run({"restore", "--from=" + folder_, "--after-epoch=9"}).code, ExitCode::kRefused);
+  EXPECT_THAT(node_.create_topic.requests(), IsEmpty());
+  EXPECT_THAT(Run({"restore", "--from=" + folder_, "--replace"}).err, HasSubstr("may fall"));
+  EXPECT_EQ(node_.create_topic.requests().at(0).after_epoch(), 0);
+}
+
+TEST_F(BackupTest, Replicas_AreThoseOfTheLargestAssignment) {
+  node_.describe_topic.Always(
+      Says("topic { topic_id: 17 partition_count: 1 replica_count: 1 "
+           "partitions { replicas {} replicas {} } }"));
+  BackUp({first_, last_});
+  EXPECT_THAT(Get("manifest"), HasSubstr("replicas=2"));
+}
+
+TEST_F(BackupTest, Restore_UploadsSeveralPartitionsAtATime) {
+  node_.list_offsets.Always(Says(absl::StrReplaceAll(
+      kOffsets, {{"} }", "} partitions { partition: 1 latest_offset: 10 leader_epoch: 3 } }"}})));
+  node_.describe_topic.Always(Says("topic { topic_id: 17 partition_count: 2 }"));
+  ASSERT_EQ(BackUp({last_, last_}).code, ExitCode::kDone);
+  node_.create_topic.Then(Says("topic { topic_id: 19 origins {} origins {} }"));
+  // No upload succeeds before both have begun.
+  node_.upload.Always([this](auto*, const auto& request, auto* answer) {
+    answer->set_adopted(true);
+    for (const auto& other : node_.upload.requests()) {
+      if (other.header().partition() != request.header().partition()) return grpc::Status::OK;
+    }
+    return grpc::Status(grpc::StatusCode::UNAVAILABLE, "");
+  });
+  EXPECT_EQ(Run({"restore", "--from=" + folder_, "--replace"}).code, ExitCode::kDone);
+}
+
 TEST_F(BackupTest, OnATerminal_BackupAndRestoreShowABar) {
   err_is_terminal_ = true;
   EXPECT_THAT(BackUp({first_, last_}).err, HasSubstr("] 20% back up orders:0, 0 MiB"));

@@ -1,0 +1,157 @@
+#include "client/quorumctl/backup/backup_tar.h"
+
+#include <archive.h>
+#include <archive_entry.h>
+
+#include <cstddef>
+#include <set>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
+#include "client/quorumctl/backup/manifest.h"
+#include "service/base/check.h"
+#include "service/base/text/shown.h"
+
+namespace quorum::client::quorumctl {
+namespace {
+
+// Two blocks of zeros.
+constexpr int64_t kTarEndMarkerBytes = 1024;
+// A manifest has no space for more.
+constexpr size_t kTarFilesMax = kManifestBytesMax / 64;
+
+struct TarInput {
+  // Reads the next piece, and returns its size: 0 at the end, and -1 after an error.
+  la_ssize_t Next() {
+    piece.clear();
+    while (piece.empty()) {
+      const auto got = source.Read(absl::InfiniteDuration(), &piece);
+      status.Update(got.status());
+      if (!got.ok()) return -1;
+      if (*got == text::ByteSource::Got::kEnd) break;
+    }
+    const size_t last = piece.find_last_not_of('\0');
+    if (last != std::string::npos) zeros_from = size + static_cast<int64_t>(last) + 1;
+    size += static_cast<int64_t>(piece.size());
+    return static_cast<la_ssize_t>(piece.size());
+  }
+
+  text::ByteSource& source;
+  std::string piece = {};
+  absl::Status status = {};
+  // The number of bytes that were read, and the position from which all of them are zero.
+  int64_t size = 0;
+  int64_t zeros_from = 0;
+};
+
+absl::Status BrokenTar(const char* why) {
+  return absl::DataLossError(absl::StrCat("it is not a complete, uncompressed tar archive: ",
+                                          text::Shown(why == nullptr ? "it is corrupt" : why)));
+}
+
+absl::Status ReadTarEntry(archive* tar, archive_entry* entry, std::set<std::string>& names,
+                          const TarSink& sink) {
+  // `tar -C DIRECTORY -c .` writes the directory itself, and a prefix before each name.
+  const std::string name(
+      absl::StripPrefix(absl::NullSafeStringView(archive_entry_pathname(entry)), "./"));
+  if (name.empty() && archive_entry_filetype(entry) == AE_IFDIR) return absl::OkStatus();
+  const auto refuse = [&](const char* why) {
+    return absl::DataLossError(absl::StrCat("the entry \"", text::Shown(name), "\" ", why));
+  };
+  if (!IsBackupFileName(name)) return refuse("is not a file of a backup");
+  if (archive_entry_filetype(entry) != AE_IFREG || archive_entry_hardlink(entry) != nullptr ||
+      archive_entry_sparse_count(entry) > 0) {
+    return refuse("is a link, a sparse file or a special file");
+  }
+  if (!names.insert(name).second) return refuse("occurs twice");
+  if (names.size() > kTarFilesMax) return refuse("exceeds the number of files in any backup");
+  const auto size = static_cast<uint64_t>(archive_entry_size(entry));
+  absl::Status status = sink.begin(name, size);
+  for (uint64_t done = 0; status.ok() && done < size;) {
+    const void* bytes = nullptr;
+    size_t count = 0;
+    la_int64_t position = 0;
+    if (archive_read_data_block(tar, &bytes, &count, &position) != ARCHIVE_OK ||
+        count > size - done) {
+      return BrokenTar(archive_error_string(tar));
+    }
+    status = sink.add({static_cast<const char*>(bytes), count});
+    done += count;
+  }
+  return status;
+}
+
+absl::Status ReadTarEntries(TarInput& input, const TarSink& sink) {
+  const Archive tar(archive_read_new(), archive_read_free);
+  CHECK_EQ(archive_read_support_format_tar(tar.get()), ARCHIVE_OK);
+  const auto read = [](archive*, void* context, const void** bytes) {
+    auto* from = static_cast<TarInput*>(context);
+    const la_ssize_t count = from->Next();
+    *bytes = from->piece.data();
+    return count;
+  };
+  std::set<std::string> names;
+  int result = archive_read_open(tar.get(), &input, nullptr, read, nullptr);
+  while (result == ARCHIVE_OK) {
+    archive_entry* entry = nullptr;
+    result = archive_read_next_header(tar.get(), &entry);
+    if (result != ARCHIVE_OK) break;
+    if (auto status = ReadTarEntry(tar.get(), entry, names, sink); !status.ok()) return status;
+  }
+  if (result != ARCHIVE_EOF) {
+    return BrokenTar(input.size == 0 ? "it is empty" : archive_error_string(tar.get()));
+  }
+  // libarchive neither demands the end marker nor reads past it.
+  const int64_t end = archive_read_header_position(tar.get());
+  do {
+    if (input.zeros_from > end) return absl::DataLossError("data follows the end of the archive");
+  } while (input.Next() > 0);
+  return input.size < end + kTarEndMarkerBytes ? BrokenTar("it is truncated") : absl::OkStatus();
+}
+
+}  // namespace
+
+absl::Status ReadTar(text::ByteSource& source, const TarSink& sink) {
+  TarInput input{source};
+  const absl::Status status = ReadTarEntries(input, sink);
+  return input.status.ok() ? status : input.status;
+}
+
+TarWriter::TarWriter(std::ostream& out, int64_t time_ms)
+    : out_(out), time_ms_(time_ms), tar_(archive_write_new(), archive_write_free) {
+  const auto write = [](archive*, void* context, const void* bytes, size_t size) {
+    auto* self = static_cast<TarWriter*>(context);
+    const auto count = static_cast<la_ssize_t>(size);
+    if (self->ok_) self->out_.write(static_cast<const char*>(bytes), count);
+    return count;
+  };
+  CHECK_EQ(archive_write_set_format_pax_restricted(tar_.get()), ARCHIVE_OK);
+  // Without padding after the end marker, every truncation is detected.
+  CHECK_EQ(archive_write_set_bytes_per_block(tar_.get(), 0), ARCHIVE_OK);
+  CHECK_EQ(archive_write_open(tar_.get(), this, nullptr, write, nullptr), ARCHIVE_OK);
+}
+
+TarWriter::~TarWriter() {
+  ok_ = false;
+  archive_write_close(tar_.get());
+}
+
+void TarWriter::Begin(const std::string& name, uint64_t size) {
+  archive_entry* entry = archive_entry_new();
+  archive_entry_set_pathname(entry, name.c_str());
+  archive_entry_set_mode(entry, AE_IFREG | 0600);
+  archive_entry_set_size(entry, static_cast<la_int64_t>(size));
+  archive_entry_set_mtime(entry, time_ms_ / 1000, 0);
+  ok_ = ok_ && archive_write_header(tar_.get(), entry) == ARCHIVE_OK;
+  archive_entry_free(entry);
+}
+
+void TarWriter::Add(absl::string_view bytes) {
+  ok_ = ok_ && archive_write_data(tar_.get(), bytes.data(), bytes.size()) >= 0;
+}
+
+bool TarWriter::Finish() {
+  return ok_ && archive_write_close(tar_.get()) == ARCHIVE_OK && out_.flush().good();
+}
+
+}  // namespace quorum::client::quorumctl
