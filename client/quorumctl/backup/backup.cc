@@ -195,8 +195,8 @@ ExitCode BackupCommand::Run(Session& session) {
   if (single.folder != "-") return CopyTopics(single, session);
   Streams& streams = session.streams;
   if (streams.out_is_terminal) {
-    session.Explain("backup: refused", "standard output is a terminal", "redirect or pipe it");
-    return ExitCode::kUsage;
+    return session.Abort(ExitCode::kUsage, "backup: refused", "standard output is a terminal",
+                         "redirect or pipe it");
   }
   const Result<std::string> staged = staging.Create();
   if (!staged.ok()) return session.GiveUp("backup", staged.error(), "choose another --temp-dir");

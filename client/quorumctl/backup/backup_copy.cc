@@ -428,9 +428,9 @@ ExitCode CopyTopics(const Backup& command, const Session& session) {
                           "start the missing nodes, or save a surviving replica with --stale-ok");
   }
   if (manifest.value().topics.empty()) {
-    session.Explain(absl::StrCat(what, ": not found, nothing was saved"),
-                    "the cluster has no topic", "check that --bootstrap names the right cluster");
-    return ExitCode::kNotFound;
+    return session.Abort(ExitCode::kNotFound, absl::StrCat(what, ": not found, nothing was saved"),
+                         "the cluster has no topic",
+                         "check that --bootstrap names the right cluster");
   }
   std::optional<Error> error = run.Run();
   if (staged && !error.has_value())

@@ -183,8 +183,8 @@ void BackupSource::Declare(const std::string& name, Options& options) {
 ExitCode BackupSource::Open(const std::string& verb, const std::vector<std::string>& topics,
                             const Session& session) {
   if (path == "-" && session.streams.in_is_terminal) {
-    session.Explain(verb + ": refused", "standard input is a terminal", "pipe a backup into it");
-    return ExitCode::kUsage;
+    return session.Abort(ExitCode::kUsage, verb + ": refused", "standard input is a terminal",
+                         "pipe a backup into it");
   }
   std::error_code failure;
   const std::filesystem::file_status kind = std::filesystem::status(path, failure);
@@ -206,10 +206,9 @@ ExitCode BackupSource::Open(const std::string& verb, const std::vector<std::stri
       manifest.topics.push_back(std::move(topic));
   }
   if (missing.empty()) return ExitCode::kDone;
-  session.Explain(verb + ": not found, nothing was changed",
-                  "the backup has no topic " + *missing.begin(),
-                  "see its topics: quorumctl verify " + path);
-  return ExitCode::kNotFound;
+  return session.Abort(ExitCode::kNotFound, verb + ": not found, nothing was changed",
+                       "the backup has no topic " + *missing.begin(),
+                       "see its topics: quorumctl verify " + path);
 }
 
 }  // namespace quorum::client::quorumctl

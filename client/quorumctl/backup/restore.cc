@@ -344,9 +344,10 @@ ExitCode RestoreTopic(const Restore& command, const CheckedTopic& checked, const
     if (error.reason != v1::ERROR_REASON_TOPIC_ALREADY_EXISTS) {
       return session.Fail(CallKind::kChange, what, error, "quorumctl status");
     }
-    session.Explain(absl::StrCat(what, ": refused, the topic was not changed"), WhyLine(error),
-                    "choose another name with --as, or delete the existing topic with --replace");
-    return ExitCode::kRefused;
+    return session.Abort(
+        ExitCode::kRefused, absl::StrCat(what, ": refused, the topic was not changed"),
+        WhyLine(error),
+        "choose another name with --as, or delete the existing topic with --replace");
   }
   if (const auto error = Fill(command, checked, destination.value(), session)) {
     session.Explain(absl::StrCat(what, ": the topic exists, but may lack records"), *error,
@@ -409,9 +410,9 @@ ExitCode Restore::Run(Session& session) {
     return session.Fail(CallKind::kRead, "restore", cluster.error(), "quorumctl status");
   can_raise_epochs = LevelAllows(cluster.value().format_level(), Feature::kRestoreAfterEpoch);
   if (after_epoch > Epoch(0) && !can_raise_epochs) {
-    session.Explain("restore: refused, nothing was changed", "--after-epoch needs format level 3",
-                    "upgrade quorumd on all nodes, then run quorumctl cluster upgrade");
-    return ExitCode::kRefused;
+    return session.Abort(ExitCode::kRefused, "restore: refused, nothing was changed",
+                         "--after-epoch needs format level 3",
+                         "upgrade quorumd on all nodes, then run quorumctl cluster upgrade");
   }
   for (const CheckedTopic& topic : checked) {
     const ExitCode code = RestoreTopic(*this, topic, session);
