@@ -1,0 +1,81 @@
+"""Tests backups of a cluster that changes: reassignments, growth, elections and outages.
+
+usage: backup_cluster_test.py QUORUMD QUORUMCTL
+"""
+
+import os
+
+import case_report
+from backup_case import BackupCase
+
+
+class ChangingClusterTest(BackupCase):
+    nodes = 3
+
+    def epoch(self, topic: str) -> int:
+        return int(self.ctl(f"lead {topic} -- printenv QUORUM_LEAD_EPOCH"))
+
+    def test_a_grown_topic_keeps_its_replicas_its_base_and_its_newer_records(self) -> None:
+        self.ctl("topic create t --partitions=2 --replicas=1")
+        self.ctl("quorum alter t:1 --nodes=1,2,3 --wait")
+        self.ctl("append t:0 old")
+        self.ctl("backup t --to=saved")
+        self.ctl("restore --from=saved --replace")
+        self.assertEqual(self.describe("t")["replicaCount"], 3)
+        self.ctl("backup t --to=base")
+        self.ctl("topic alter t --partitions=3")
+        self.ctl("append t:2 new")
+        self.assertIn("kept", self.ctl("restore --from=saved --replace"))
+        self.assertRegex(self.ctl("backup t --to=next --base=base"), "records 2.*from the base")
+
+    def test_fencing_tokens_rise_across_a_restore(self) -> None:
+        self.ctl("topic create t --replicas=3")
+        self.ctl("backup t --to=saved")
+        for node in (1, 2, 3, 1):
+            self.ctl(f"elect t:0 --to={node}")
+        first = self.epoch("t")
+        self.ctl("restore --from=saved --replace")
+        second = self.epoch("t")
+        self.assertGreater(second, first)
+        self.assertIn("kept", self.ctl("restore --from=saved --replace"))
+        self.ctl(f"restore t --from=saved --replace-id={self.describe('t')['topicId']}")
+        self.assertGreater(self.epoch("t"), second)
+        self.ctl(f"restore t --from=saved --as=elsewhere --after-epoch={10**15}")
+        self.assertGreater(self.epoch("elsewhere"), 10**15)
+
+    def test_all_saves_the_readable_topics_and_prunes_nothing(self) -> None:
+        self.ctl("topic create orders --replicas=3")
+        self.ctl("append orders:0 paid")
+        self.ctl("topic create scratch --partitions=3 --replicas=1")
+        self.ctl("backup --all --into=series")
+        self.cluster.kill(3)
+        self.ctl("offsets orders")
+        for target in ("--to=saved", "--into=series --keep=1"):
+            self.assertRegex(self.ctl(f"backup --all {target} --timeout=4s", code=4),
+                             r"scratch is left out: .*scratch:\d")
+        self.assertIn("lacks topics", self.outputs("verify series")[1])
+        self.ctl("restore orders --from=saved --as=copy --replicas=1")
+        self.assertEqual(self.histories("copy"), self.histories("orders"))
+        self.cluster.start()
+        self.assertIn("saved scratch", self.ctl("backup --all --to=saved"))
+        self.assertEqual(self.outputs("verify saved")[1], "")
+        # The backup without scratch does not count, and goes with the one before it.
+        for backups in (3, 2):
+            self.ctl("backup --all --into=series --keep=2")
+            self.assertEqual(len(os.listdir(self.folder / "series")), backups)
+
+    def test_the_last_node_saves_its_replica(self) -> None:
+        self.ctl("topic create t --replicas=3")
+        self.fill("t", 20)
+        self.ctl(f"read t:0 --linearizable --direct --bootstrap={self.cluster.addresses[1]}")
+        self.cluster.kill(2)
+        self.cluster.kill(3)
+        self.assertIn("--stale-ok", self.ctl("backup t --to=saved --timeout=4s", code=4))
+        self.assertIn("may be old", self.outputs("backup --all --to=saved --stale-ok")[1])
+        self.cluster.start()
+        self.assertIn("may be old", self.outputs("restore t --from=saved --as=c --replicas=1")[1])
+        self.assertEqual(self.histories("c"), self.histories("t"))
+
+
+if __name__ == "__main__":
+    case_report.main()
