@@ -22,6 +22,7 @@ WARMUP_SECONDS = 0.5
 FROZEN_SECONDS = 6
 COORDINATOR_FROZEN_SECONDS = lead.TIMEOUT_SECONDS + 4
 COPIES = 6
+PAUSE_RUNS = {"copies": "clients_pause", "machines": "clients_machine_pause"}
 OWNERS = 8
 
 
@@ -88,9 +89,11 @@ class Bench:
                 raise Failure(f"quorumctl {line} has failed: {done.stderr.strip()}")
             time.sleep(0.2)
 
-    def pause(self, cluster: Quorum, role: str) -> None:
+    def pause(self, cluster: Quorum, role: str, kind: str) -> None:
         """Node 1 leads. Each copy has a client of its own, so their streams use all nodes."""
         self.members.create(cluster, "t", 1)
+        if kind == "machines":
+            self.control(cluster, "topic alter t --config=cleanup.policy=snapshot")
         self.control(cluster, "quorum alter t --nodes=1,2,3 --wait")
         self.control(cluster, "elect t:0 --to=1")
         victim = cluster.nodes[1 if role == "leader" else 3].popen
@@ -100,11 +103,11 @@ class Bench:
                 time.sleep(0.2)
                 victim.send_signal(signal.SIGSTOP)
 
-        command = [self.program, cluster.addresses(0), "t", "copies", COPIES, 1, FROZEN_SECONDS]
-        with cluster.spawn("copies", command, True) as client:
+        command = [self.program, cluster.addresses(0), "t", kind, COPIES, 1, FROZEN_SECONDS]
+        with cluster.spawn(kind, command, True) as client:
             pause = client.result(freeze, lead.WAIT_SECONDS)["max_ms"]
-        run = {"run": "clients_pause", "frozen": role, "pause_ms": pause}
-        self.session.note("clients", cluster.name, run, f": frozen {role}, {pause:,.0f} ms")
+        run = {"run": PAUSE_RUNS[kind], "frozen": role, "pause_ms": pause}
+        self.session.note("clients", cluster.name, run, f" {kind}: frozen {role}, {pause:,.0f} ms")
 
     def coordinator(self, cluster: Quorum) -> None:
         """The hard case: the frozen node leads all partitions, and the next coordinator has a
@@ -143,9 +146,11 @@ def clients(session: Session) -> None:
         with session.attempt(f"clients, {player}"):
             bench.rates(player)
     session.round = 1
-    for role in ("follower", "leader", "coordinator") if own else ():
-        with session.attempt(f"clients, frozen {role}"), bench.quorum() as cluster:
-            if role == "coordinator":
-                bench.coordinator(cluster)
-            else:
-                bench.pause(cluster, role)
+    if not own:
+        return
+    for kind in PAUSE_RUNS:
+        for role in ("follower", "leader"):
+            with session.attempt(f"clients, {kind}, frozen {role}"), bench.quorum() as cluster:
+                bench.pause(cluster, role, kind)
+    with session.attempt("clients, frozen coordinator"), bench.quorum() as cluster:
+        bench.coordinator(cluster)

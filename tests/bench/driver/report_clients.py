@@ -7,6 +7,9 @@ from tables import CLIENTS, NAMES, by_load, by_player, median, of_kind, spread, 
 
 # For the leader, the default fetch timeout and one second.
 AIM_PAUSE_MS = {"follower": 1500, "leader": 3000}
+PAUSES = [("clients_pause", "`Shard.Put`", AIM_PAUSE_MS),
+          ("clients_machine_pause", "`Machine.Propose` or `Sync`",
+           {"follower": 3000, "leader": 3500})]
 # The client, the peer, the writers, the partitions, and the least ratio of their rates.
 AIM_RATIOS = [("go-producer", "nats", 16, 1, 1.4), ("go-producer", "nats", 16, 16, 1.8),
               ("go-shard", "etcd", 100, 100, 0.6)]
@@ -18,10 +21,11 @@ def _row(case: str, result: str, aim: str, met: bool) -> list[str]:
 
 
 def _aims(runs: Sequence[Run]) -> Iterator[list[str]]:
-    for run in of_kind(runs, "clients_pause"):
-        limit = AIM_PAUSE_MS[run["frozen"]]
-        yield _row(f"longest pause of `Shard.Put` when the {run['frozen']} freezes",
-                   f"{run['pause_ms']:,.0f} ms", f"≤ {limit:,} ms", run["pause_ms"] <= limit)
+    for kind, call, limits in PAUSES:
+        for run in of_kind(runs, kind):
+            limit = limits[run["frozen"]]
+            yield _row(f"longest pause of {call} when the {run['frozen']} freezes",
+                       f"{run['pause_ms']:,.0f} ms", f"≤ {limit:,} ms", run["pause_ms"] <= limit)
     for run in of_kind(runs, "clients_coordinator"):
         yield _row("owners that lose their shard when the coordinator freezes",
                    f"{run['lost']} of {run['owners']}", "0", run["lost"] == 0)
