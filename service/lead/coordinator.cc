@@ -102,6 +102,10 @@ void Coordinator::On(const SettingsChanged& changed) {
     topic_.settling = ProvedMoment(longer);
   }
   for (const auto& [name, group] : groups_) Touch(name)->OnSettingsChanged(before);
+  if (changed.partition_count <= partition_count_) return;
+  partition_count_ = changed.partition_count;
+  topic_.names_version = ++topic_.version;
+  for (auto& [name, group] : groups_) group.Grow(partition_count_);
 }
 
 Group* Coordinator::Touch(const std::string& name) {

@@ -63,7 +63,7 @@ class Coordinator {
   Group* Touch(const std::string& name);
   bool MakeRoom();
 
-  const uint32_t partition_count_;
+  uint32_t partition_count_;
   const MonoTime leads_since_;
   TopicState topic_;
   std::map<std::string, Group> groups_;

@@ -89,6 +89,8 @@ struct TimePassed {};
 
 struct SettingsChanged {
   Settings settings;
+  // Ignored unless it is above the coordinator's count.
+  uint32_t partition_count = 0;
 };
 
 using Event = std::variant<Join, Heartbeat, Ready, Release, Leave, StreamGone, RoundEnded,

@@ -40,6 +40,21 @@ void Group::OnSettingsChanged(const Settings& before) {
   for (auto& [id, member] : members_) EndStreamOf(&member, EndStream::Reason::kSettingsChanged);
 }
 
+// An earlier coordinator may have learned of the new partitions first, and granted them. So they
+// start like all others: their bindings are looked up, and wait for claims during the first
+// timeout.
+void Group::Grow(uint32_t partition_count) {
+  Slot added;
+  added.reserved = !settled_;
+  slots_.resize(partition_count, added);
+  MarkAll();
+  // The members learn the count when they rejoin, and then share one plan.
+  for (auto& [id, member] : members_) {
+    member.planned = false;
+    EndStreamOf(&member, EndStream::Reason::kSettingsChanged);
+  }
+}
+
 void Group::FireTimers() {
   if (!settled_ && !empty() && topic_->settling.Passed(now(), &topic_->proofs)) Settle();
   if (now() >= review_at_) ReviewMembers();

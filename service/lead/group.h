@@ -45,6 +45,7 @@ class Group {
   void OnRoundProved();
   // The members have been told `before`.
   void OnSettingsChanged(const Settings& before);
+  void Grow(uint32_t partition_count);
 
   // Ends each step in which a handler has run or `wake_at` has come.
   void Finish();

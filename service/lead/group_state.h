@@ -141,8 +141,8 @@ struct TopicState {
   Effects effects = {};
   std::map<StreamId, std::pair<Group*, Member*>> streams = {};
   uint64_t last_call = 0;
-  // Counts the changes of all descriptions. `names_version` is its value when a group last got its
-  // first member or lost its last one.
+  // Counts the changes of all descriptions. `names_version` is its value at the last change that
+  // all of them show: the topic grew, or a group got its first member or lost its last one.
   uint64_t version = 0;
   uint64_t names_version = 0;
 };

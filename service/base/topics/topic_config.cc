@@ -158,9 +158,10 @@ absl::StatusOr<CleanupPolicy> ParseTopicConfig(const TopicConfig& config, Cleanu
 // Other logs may hold records without a key, and a folded log has lost its history.
 absl::Status CheckPolicyChange(const CleanupPolicy& before, const CleanupPolicy& after) {
   if ((before.kind == Kind::kCompact) == (after.kind == Kind::kCompact)) return absl::OkStatus();
-  return absl::InvalidArgumentError(
-      absl::StrCat("cleanup.policy cannot change from ", PolicyName(before.kind), " to ",
-                   PolicyName(after.kind), "; create a new topic instead"));
+  return absl::InvalidArgumentError(absl::StrCat(
+      "cleanup.policy cannot change from ", PolicyName(before.kind), " to ", PolicyName(after.kind),
+      after.kind == Kind::kCompact ? "; convert a backup with 'quorumctl rewrite --compact'"
+                                   : "; create a new topic instead"));
 }
 
 TopicConfig FormatTopicConfig(const CleanupPolicy& policy) {

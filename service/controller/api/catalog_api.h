@@ -60,6 +60,8 @@ struct TopicView {
   // By index.
   std::vector<PartitionView> partitions;
   CleanupPolicy policy = {};
+  // The replication factor that CreateTopic or AlterTopic has set; 0 for `__metadata`.
+  uint32_t configured_replica_count = 0;
 };
 
 struct NodeEndpoint {

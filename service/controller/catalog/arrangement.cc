@@ -4,7 +4,6 @@
 #include <cstdint>
 #include <limits>
 #include <optional>
-#include <tuple>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -49,7 +48,6 @@ class Arranger {
   MoveReason WhyLeaves(const ReplicaKey& key) const;
   bool NeedsRepair(const PartitionPlan& plan) const;
   int64_t Urgency(const PartitionPlan& plan) const;
-  std::optional<ReplicaKey> ChooseTaker(const Replicas& staying, const PartitionPlan& plan);
   bool Reduces(NodeId node) const;
   bool MayDrop(const ReplicaKey& key, const Replicas& staying) const;
   bool Repair(const PartitionPlan& plan);
@@ -119,21 +117,6 @@ int64_t Arranger::Urgency(const PartitionPlan& plan) const {
   return tolerance < 0 ? std::numeric_limits<int64_t>::max() : tolerance;
 }
 
-// The emptiest rack decides. Then a leaving replica is preferred, because it has the records.
-std::optional<ReplicaKey> Arranger::ChooseTaker(const Replicas& staying,
-                                                const PartitionPlan& plan) {
-  const auto cost = [&](const ReplicaKey& key) {
-    return std::make_tuple(CountRackMates(racks_, staying, key.id), !Names(plan.leaving, key),
-                           load_[key.id].replicas);
-  };
-  std::optional<ReplicaKey> best;
-  for (const ReplicaKey& key : takers_) {
-    if (FindOn(staying, key.id) != nullptr) continue;
-    if (!best.has_value() || cost(key) < cost(*best)) best = key;
-  }
-  return best;
-}
-
 bool Arranger::Reduces(NodeId node) const {
   const NodeDrain* drain = catalog_.FindDrain(node);
   return drain != nullptr && drain->reduce;
@@ -168,7 +151,7 @@ bool Arranger::Repair(const PartitionPlan& plan) {
     const auto place = std::find(target.begin(), target.end(), key);
     Replicas staying = target;
     staying.erase(staying.begin() + (place - target.begin()));
-    if (const std::optional<ReplicaKey> taker = ChooseTaker(staying, plan)) {
+    if (const auto taker = ChooseTaker(takers_, staying, plan.leaving, load_, racks_)) {
       *place = *taker;
     } else if (MayDrop(key, staying)) {
       target = std::move(staying);
@@ -204,7 +187,7 @@ void Arranger::GrowMetadata() {
   if (metadata_.pinned || metadata_.moving() || IsFrozen()) return;
   Replicas target = metadata_.assignment;
   while (target.size() < config_.metadata_voters) {
-    const std::optional<ReplicaKey> taker = ChooseTaker(target, metadata_);
+    const auto taker = ChooseTaker(takers_, target, metadata_.leaving, load_, racks_);
     if (!taker.has_value()) break;
     target.push_back(*taker);
   }

@@ -41,14 +41,10 @@ bool Catalog::ApplyRecord(Offset, const NodeIdFloor& floor) {
 }
 
 bool Catalog::ApplyRecord(Offset, const Topic& topic) {
-  // Either id and name are both new, or the record changes the settings of their topic.
+  // Either id and name are both new, or the record changes their topic.
   const Topic* known = FindTopic(topic.id);
   if (known != FindTopic(topic.name) || kept_deletions_.count(topic.id) > 0) return false;
-  // The partitions of a found topic become known one by one.
-  if (known != nullptr && known->partition_count != topic.partition_count &&
-      (!WasFound(topic.id) || topic.partition_count < known->partition_count)) {
-    return false;
-  }
+  if (known != nullptr && topic.partition_count < known->partition_count) return false;
   topics_.insert_or_assign(topic.id, topic);
   names_.emplace(topic.name, topic.id);
   next_.topic = std::max(next_.topic, TopicId(topic.id.value() + 1));
@@ -179,6 +175,11 @@ bool Catalog::MayBeLost(TopicId id) const {
          std::any_of(recoveries_.begin(), recoveries_.end(), [id](const auto& entry) {
            return id >= entry.second.unknown_begin && id < entry.second.unknown_end;
          });
+}
+
+bool Catalog::PredatesRecovery(TopicId id) const {
+  return topics_.count(id) > 0 && !recoveries_.empty() &&
+         id < recoveries_.rbegin()->second.unknown_end;
 }
 
 // The record of a recovery never changes, so a fold keeps it before all later records.

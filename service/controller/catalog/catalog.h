@@ -8,7 +8,7 @@
 //   1. topic ids and producer ids are never reused: next_topic_id and next_producer_id are above
 //      every id that was ever in a record, and never fall;
 //   2. names are unique among the topics that exist;
-//   3. a partition is in the catalog exactly as long as its topic is;
+//   3. a partition stays in the catalog as long as its topic does;
 //   4. a folded log gives the same catalog as the whole log. So the order of records with different
 //      keys does not matter, and no fact comes from a record that a later one has replaced.
 //
@@ -181,7 +181,7 @@ struct CatalogRecovery {
   TopicId unknown_end;
 };
 
-// A topic of such lost records was found on a node, and was written into this catalog.
+// A node has reported a partition of this topic that only such lost records had created.
 struct FoundTopic {
   TopicId id;
 };
@@ -230,6 +230,8 @@ class Catalog {
   // True if the topic may have been created by records that a recovery has lost, and no node has
   // reported it yet. Such a topic is not deleted.
   bool MayBeLost(TopicId id) const;
+  // True if the topic exists, and records that a recovery has lost may have added partitions to it.
+  bool PredatesRecovery(TopicId id) const;
   bool WasFound(TopicId id) const { return found_.count(id) > 0; }
   // The generation of the newest recovery of this catalog; 0 if there was none.
   int64_t generation() const { return recoveries_.empty() ? 0 : recoveries_.rbegin()->first; }

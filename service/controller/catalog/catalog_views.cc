@@ -47,13 +47,15 @@ std::shared_ptr<const TopicView> MakeTopicView(const Catalog& catalog, const Top
   auto view = std::make_shared<TopicView>();
   view->id = topic.id;
   view->name = topic.name;
-  view->replica_count = topic.replica_count;
+  view->configured_replica_count = topic.replica_count;
   view->policy = topic.policy;
   for (uint32_t index = 0; index < topic.partition_count; ++index) {
     const PartitionPlan* plan = catalog.FindPartition(PartitionId{topic.id, index});
     // No node may have reported this partition of a found topic, and the later ones must be usable.
     if (plan == nullptr && !catalog.WasFound(topic.id)) break;
     view->partitions.push_back(plan != nullptr ? MakePartitionView(*plan) : PartitionView());
+    const auto assigned = static_cast<uint32_t>(view->partitions.back().assignment.size());
+    view->replica_count = std::max(view->replica_count, assigned);
   }
   return view;
 }

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "service/base/check.h"
+#include "service/controller/catalog/plans.h"
 
 namespace quorum::controller {
 namespace {
@@ -82,6 +83,23 @@ int64_t CountRackMates(const Racks& racks, const std::vector<ReplicaKey>& replic
     const auto other = racks.find(key.id);
     return key.id != node && other != racks.end() && other->second == own->second;
   });
+}
+
+std::optional<ReplicaKey> ChooseTaker(const std::vector<ReplicaKey>& candidates,
+                                      const std::vector<ReplicaKey>& staying,
+                                      const std::vector<ReplicaKey>& leaving,
+                                      const std::map<NodeId, NodeLoad>& load, const Racks& racks) {
+  const auto cost = [&](const ReplicaKey& key) {
+    const auto counted = load.find(key.id);
+    return std::make_tuple(CountRackMates(racks, staying, key.id), !Names(leaving, key),
+                           counted == load.end() ? 0 : counted->second.replicas);
+  };
+  std::optional<ReplicaKey> best;
+  for (const ReplicaKey& key : candidates) {
+    if (FindOn(staying, key.id) != nullptr) continue;
+    if (!best.has_value() || cost(key) < cost(*best)) best = key;
+  }
+  return best;
 }
 
 std::vector<std::vector<ReplicaKey>> Place(const std::vector<ReplicaKey>& live,

@@ -1,4 +1,4 @@
-// Placement: chooses the nodes for the replicas of new partitions. The same inputs always give the
+// Placement: chooses the nodes for new replicas. The same inputs always give the
 // same assignment.
 //
 // Thread: any.
@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -32,6 +33,13 @@ using Racks = std::map<NodeId, std::string>;
 Racks ListRacks(const Catalog& catalog);
 // The number of `replicas` that are on other nodes in the rack of `node`.
 int64_t CountRackMates(const Racks& racks, const std::vector<ReplicaKey>& replicas, NodeId node);
+
+// The best candidate to join `staying`; absent if all are on its nodes. The emptiest rack decides.
+// Then a leaving replica is preferred, because it has the records, and then the least loaded node.
+std::optional<ReplicaKey> ChooseTaker(const std::vector<ReplicaKey>& candidates,
+                                      const std::vector<ReplicaKey>& staying,
+                                      const std::vector<ReplicaKey>& leaving,
+                                      const std::map<NodeId, NodeLoad>& load, const Racks& racks);
 
 // One assignment for each partition, the preferred leader first. The replicas of a partition are on
 // different nodes, and spread over as many racks as possible. They go to the nodes that have the

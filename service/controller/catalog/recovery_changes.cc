@@ -4,8 +4,9 @@
 // records may have given out ids, created topics and changed assignments, and nobody can tell how
 // many. So before any other change the controller skips a wide range of each kind of id. A topic
 // in the skipped range is never deleted for its absence; it is written again when a node reports a
-// replica of it. Then all plans get a new version, because the logs of their partitions may hold a
-// higher one than the copy.
+// replica of it, and so is a partition that the lost records have added to an older topic. Then all
+// plans get a new version, because the logs of their partitions may hold a higher one than the
+// copy.
 
 #include <algorithm>
 #include <cstddef>
@@ -135,12 +136,12 @@ void Retire(const Facts& facts, const ReplicaKey& lost, Judgement* judgement) {
 // The topics that a report adds to the catalog, or gives more partitions.
 using FoundTopics = std::map<TopicId, Topic>;
 
-// Returns false if the partition belongs to no topic that the catalog has lost. The settings of
-// such a topic are unknown, so it keeps its whole log.
+// Returns false if lost records cannot have created the partition. If they have created its topic
+// too, the settings are unknown, so it keeps its whole log.
 bool NoteFound(const Catalog& catalog, const ReportedPartition& reported, FoundTopics* found) {
   const TopicId id = reported.partition.topic;
   const Topic* known = catalog.FindTopic(id);
-  if (known != nullptr ? !catalog.WasFound(id) : !catalog.MayBeLost(id)) return false;
+  if (!catalog.PredatesRecovery(id) && !catalog.MayBeLost(id)) return false;
   Topic fresh{id, absl::StrCat("recovered-", id.value()), 0,
               static_cast<uint32_t>(reported.voters.size())};
   const std::string name = fresh.name;

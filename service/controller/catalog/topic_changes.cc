@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -10,11 +11,13 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/format_level.h"
+#include "service/base/plant.h"
 #include "service/base/topics/topic_config.h"
 #include "service/base/topics/topic_name.h"
 #include "service/controller/catalog/catalog_records.h"
 #include "service/controller/catalog/judgement.h"
 #include "service/controller/catalog/placement.h"
+#include "service/controller/catalog/plans.h"
 
 namespace quorum::controller {
 
@@ -120,6 +123,15 @@ Judgement JudgeTakenName(const Facts& facts, const TopicCreation& creation,
   return judgement;
 }
 
+Judgement RefuseTooFewNodes(const Facts& facts, uint32_t replicas, size_t live) {
+  Judgement judgement =
+      Refuse(ControllerError::kNotEnoughNodes,
+             absl::StrCat(replicas, " replicas need as many live nodes; ", live, " are alive",
+                          facts.catalog.drains().empty() ? "" : " and not draining"));
+  judgement.result.live_nodes = static_cast<uint32_t>(live);
+  return judgement;
+}
+
 Judgement PlaceTopic(const Facts& facts, const TopicCreation& creation,
                      const CleanupPolicy& policy) {
   const std::vector<ReplicaKey> live = LiveReplicas(facts);
@@ -127,14 +139,7 @@ Judgement PlaceTopic(const Facts& facts, const TopicCreation& creation,
   const uint32_t replicas = creation.replicas.value_or(std::min(kReplicasDefault, live_count));
   const bool lacks_one = !creation.replicas.has_value() && replicas + 1 == kReplicasDefault;
   const std::optional<ReplicaKey> absent = lacks_one ? FindAbsentTaker(facts) : std::nullopt;
-  if (replicas > live_count || replicas == 0) {
-    Judgement judgement = Refuse(
-        ControllerError::kNotEnoughNodes,
-        absl::StrCat(replicas, " replicas need as many live nodes; ", live_count, " are alive",
-                     facts.catalog.drains().empty() ? "" : " and not draining"));
-    judgement.result.live_nodes = live_count;
-    return judgement;
-  }
+  if (replicas > live_count || replicas == 0) return RefuseTooFewNodes(facts, replicas, live_count);
   Judgement judgement;
   if (creation.replaces.has_value()) {
     judgement.records = EncodeDeletion(facts.catalog, *facts.catalog.FindTopic(*creation.replaces));
@@ -156,6 +161,106 @@ Judgement PlaceTopic(const Facts& facts, const TopicCreation& creation,
   }
   judgement.records.push_back(EncodeCatalogRecord(
       NextIds{TopicId(judgement.topic.value() + 1), facts.catalog.next_producer_id()}));
+  return judgement;
+}
+
+Judgement ChangeSettings(const Facts& facts, Topic topic, const topics::TopicConfig& config) {
+  const auto policy =
+      topics::ParseTopicConfig(config, topic.policy, facts.config.segment_bytes_min);
+  if (!policy.ok()) return RefuseField("config", std::string(policy.status().message()));
+  if (const absl::Status status = topics::CheckPolicyChange(topic.policy, *policy); !status.ok()) {
+    return RefuseField("config", std::string(status.message()));
+  }
+  if (*policy == topic.policy) return {};
+  if (auto refusal = RefuseSettings(facts, *policy)) return *std::move(refusal);
+  topic.policy = *policy;
+  Judgement judgement;
+  judgement.records.push_back(EncodeCatalogRecord(topic));
+  return judgement;
+}
+
+Judgement AddPartitions(const Facts& facts, Topic topic, uint32_t count) {
+  const Catalog& catalog = facts.catalog;
+  const uint32_t before = std::exchange(topic.partition_count, count);
+  if (count == before) return {};
+  if (count < before) {
+    return RefuseField("partitions", absl::StrCat("the topic has ", before,
+                                                  " partitions, and none can be removed"));
+  }
+  const TopicCreation as_new{topic.name, count, std::nullopt};
+  if (auto refusal = RefuseNumbers(facts, as_new)) return *std::move(refusal);
+  // An absent node may hold a partition that lost records have added. Creating it again would give
+  // one partition id two Raft groups.
+  if (catalog.PredatesRecovery(topic.id) && !Planted(Plant::kTopicGrowsAfterRecovery)) {
+    return RefuseField("partitions",
+                       "the topic predates a recovery of the metadata log, so it cannot grow in "
+                       "place; repartition a backup with 'quorumctl rewrite'");
+  }
+  if (auto refusal = RefuseFeature(facts, Feature::kAddedPartitions, "added partitions")) {
+    return *std::move(refusal);
+  }
+  if (auto refusal = RefuseAboveQuota(facts, as_new)) return *std::move(refusal);
+  const std::vector<ReplicaKey> live = LiveReplicas(facts);
+  const uint32_t replicas = MakeTopicView(catalog, topic)->replica_count;
+  if (replicas > live.size()) return RefuseTooFewNodes(facts, replicas, live.size());
+  const auto assignments = Place(live, count - before, replicas, CountLoad(catalog),
+                                 ListRacks(catalog), facts.nodes.weak);
+  Judgement judgement;
+  judgement.records.push_back(EncodeCatalogRecord(topic));
+  for (uint32_t index = before; index < count; ++index) {
+    PartitionPlan plan;
+    plan.id = PartitionId{topic.id, index};
+    plan.assignment = assignments[index - before];
+    judgement.records.push_back(EncodeCatalogRecord(plan));
+  }
+  return judgement;
+}
+
+Judgement AddReplicas(const Facts& facts, Topic topic, uint32_t count) {
+  const Catalog& catalog = facts.catalog;
+  const uint32_t before = MakeTopicView(catalog, topic)->replica_count;
+  if (count < before) {
+    return RefuseField(
+        "replicas",
+        absl::StrCat("the replication factor is ", before,
+                     "; to lower it, name the nodes that stay with 'quorumctl quorum alter'"));
+  }
+  if (count > before && count > kAssignedMax) {
+    return RefuseField("replicas", absl::StrCat("must be at most ", kAssignedMax));
+  }
+  if (auto refusal = RefuseVoterChanges(facts)) return *std::move(refusal);
+  const std::vector<ReplicaKey> live = LiveReplicas(facts);
+  std::vector<ReplicaKey> healthy;
+  for (const ReplicaKey& key : live) {
+    if (facts.nodes.weak.count(key.id) == 0) healthy.push_back(key);
+  }
+  const Racks racks = ListRacks(catalog);
+  std::map<NodeId, NodeLoad> load = CountLoad(catalog);
+  Judgement judgement;
+  if (std::exchange(topic.replica_count, count) != count) {
+    judgement.records.push_back(EncodeCatalogRecord(topic));
+  }
+  for (uint32_t index = 0; index < topic.partition_count; ++index) {
+    // A found topic may lack partitions.
+    const PartitionPlan* plan = catalog.FindPartition(PartitionId{topic.id, index});
+    if (plan == nullptr || plan->assignment.size() == count) continue;
+    if (count > live.size()) return RefuseTooFewNodes(facts, count, live.size());
+    // Replicas that start later would take the new assignment as a second set of initial voters.
+    if (plan->life == PartitionLife::kCreating) {
+      return Refuse(
+          ControllerError::kPartitionCreating,
+          absl::StrCat(topic.name, ":", index, " is being created; retry when it has a leader"));
+    }
+    std::vector<ReplicaKey> target = plan->assignment;
+    while (target.size() < count) {
+      std::optional<ReplicaKey> taker = ChooseTaker(healthy, target, plan->leaving, load, racks);
+      if (!taker.has_value()) taker = ChooseTaker(live, target, plan->leaving, load, racks);
+      target.push_back(taker.value());
+      ++load[taker->id].replicas;
+    }
+    judgement.records.push_back(
+        EncodeCatalogRecord(Replan(catalog, *plan, std::move(target), MoveReason::kOperator)));
+  }
   return judgement;
 }
 
@@ -185,19 +290,21 @@ Judgement Judge(const Facts& facts, const TopicCreation& creation) {
 
 Judgement Judge(const Facts& facts, const TopicAlteration& alteration) {
   if (auto refusal = RefuseTarget(facts, alteration, "changed")) return *std::move(refusal);
-  if (alteration.config.empty()) return RefuseField("config", "must name a setting");
-  Topic topic = *facts.catalog.FindTopic(alteration.name);
-  const auto policy =
-      topics::ParseTopicConfig(alteration.config, topic.policy, facts.config.segment_bytes_min);
-  if (!policy.ok()) return RefuseField("config", std::string(policy.status().message()));
-  if (const absl::Status status = topics::CheckPolicyChange(topic.policy, *policy); !status.ok()) {
-    return RefuseField("config", std::string(status.message()));
+  const bool counts = alteration.partitions.has_value() || alteration.replicas.has_value();
+  if (alteration.config.empty() && !counts) return RefuseField("config", "must name a setting");
+  if ((counts && !alteration.config.empty()) ||
+      (alteration.partitions.has_value() && alteration.replicas.has_value())) {
+    return RefuseField(alteration.partitions.has_value() ? "partitions" : "replicas",
+                       "one request can change only one of config, partitions and replicas");
   }
+  const Topic& topic = *facts.catalog.FindTopic(alteration.name);
   Judgement judgement;
-  if (*policy != topic.policy) {
-    if (auto refusal = RefuseSettings(facts, *policy)) return *std::move(refusal);
-    topic.policy = *policy;
-    judgement.records.push_back(EncodeCatalogRecord(topic));
+  if (alteration.partitions.has_value()) {
+    judgement = AddPartitions(facts, topic, *alteration.partitions);
+  } else if (alteration.replicas.has_value()) {
+    judgement = AddReplicas(facts, topic, *alteration.replicas);
+  } else {
+    judgement = ChangeSettings(facts, topic, alteration.config);
   }
   judgement.topic = topic.id;
   judgement.result.topic = MakeTopicView(facts.catalog, topic);

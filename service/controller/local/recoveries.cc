@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <utility>
 
+#include "service/base/plant.h"
 #include "service/controller/catalog/plans.h"
 
 namespace quorum::controller {
@@ -10,8 +11,8 @@ namespace {
 
 bool IsForgotten(const Catalog& catalog, PartitionId id) {
   if (catalog.MayBeLost(id.topic)) return true;
-  return catalog.WasFound(id.topic) && !catalog.IsDeleted(id.topic) &&
-         catalog.FindPartition(id) == nullptr;
+  if (Planted(Plant::kAddedPartitionsStayForgotten) && !catalog.WasFound(id.topic)) return false;
+  return catalog.PredatesRecovery(id.topic) && catalog.FindPartition(id) == nullptr;
 }
 
 bool IsUnreported(const Catalog& catalog, const ReportedPartition& recovered) {

@@ -125,7 +125,9 @@ void NodeReplicas::Introduce() {
   for (auto id = to_introduce_.begin(); id != to_introduce_.end();) {
     const PartitionPlan* plan = catalog_.FindPartition(*id);
     // The replica may be newer than the part of the catalog that this process has read so far.
-    if (plan == nullptr && id->topic >= catalog_.next_topic_id()) {
+    const bool may_come =
+        id->topic >= catalog_.next_topic_id() || catalog_.FindTopic(id->topic) != nullptr;
+    if (plan == nullptr && may_come) {
       ++id;
       continue;
     }

@@ -34,6 +34,9 @@ void EncodeTopic(const controller::TopicView& view, v1::TopicDescription* topic)
   topic->set_name(view.name);
   topic->set_partition_count(static_cast<uint32_t>(view.partitions.size()));
   topic->set_replica_count(view.replica_count);
+  if (view.configured_replica_count != view.replica_count) {
+    topic->set_configured_replica_count(view.configured_replica_count);
+  }
   topic->set_internal(view.internal);
   const topics::TopicConfig config = topics::FormatTopicConfig(view.policy);
   topic->mutable_config()->insert(config.begin(), config.end());
@@ -91,6 +94,8 @@ std::optional<CallError> DecodeAlteration(const v1::AlterTopicRequest& request,
                                           controller::TopicAlteration* alteration) {
   alteration->name = request.name();
   if (request.has_topic_id()) alteration->id = TopicId(request.topic_id());
+  if (request.has_partitions()) alteration->partitions = request.partitions();
+  if (request.has_replicas()) alteration->replicas = request.replicas();
   if (request.config().size() + static_cast<size_t>(request.remove_config_size()) > kSettingsMax) {
     return TooManySettings();
   }
@@ -167,7 +172,9 @@ void ServeAlterTopic(const ClientCall<v1::AlterTopicRequest, v1::AlterTopicRespo
   if (const auto error = DecodeAlteration(call.request, &alteration)) return call.Fail(*error);
   ChangeSteps<v1::AlterTopicResponse> steps;
   steps.topic = call.request.name();
-  steps.level = kLevelOfPoints;
+  // Both fields came with the same release, although more replicas need no new kind of record.
+  const bool grows = call.request.has_partitions() || call.request.has_replicas();
+  steps.level = grows ? kLevelOfAddedPartitions : kLevelOfPoints;
   steps.encode = TopicEncoder<v1::AlterTopicResponse>(call.parts.hints);
   ChangeCatalog(call, &controller::ControllerApi::AlterTopic, alteration, std::move(steps));
 }

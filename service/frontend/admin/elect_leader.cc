@@ -33,7 +33,7 @@ class ElectLeader : public PartitionChange<v1::ElectLeaderRequest, v1::ElectLead
     if (!entry_.asked.has_partition()) {
       return InvalidField("partition", "is required, also when it is 0");
     }
-    return LookUp(parts_, entry_.topic, entry_.asked.partition());
+    return LookUp(parts_, options(), entry_.topic, entry_.asked.partition());
   }
 
   NodeId Wanted() const {

@@ -14,6 +14,7 @@
 #include "service/frontend/routing/client_service.h"
 #include "service/frontend/routing/entry_forwarder.h"
 #include "service/frontend/routing/routed_call.h"
+#include "service/frontend/routing/topic_ids.h"
 #include "service/rpc/call_error.h"
 #include "service/rpc/entry_countdown.h"
 
@@ -43,7 +44,14 @@ class PartitionChange : public RoutedCall {
       if (!topic.partitions().empty()) continue;
       return call.Fail(InvalidField("topics.partitions", "at least one is required"));
     }
-    const auto forwarder = std::make_shared<Forwarder>(call.parts, call.options);
+    ResolveTopics(call.parts, call.options, call.request,
+                  [call](const CallOptions& resolved) { StartAll<Change>(call, resolved); });
+  }
+
+ protected:
+  template <typename Change>
+  static void StartAll(const ClientCall<Request, Response>& call, const CallOptions& options) {
+    const auto forwarder = std::make_shared<Forwarder>(call.parts, options);
     const auto countdown = std::make_shared<EntryCountdown>(
         [&parts = call.parts, filled = call.Filled()] { parts.workers.Post(filled); });
     // All entries are added to the response before the first one can be filled. Other threads fill
@@ -57,7 +65,7 @@ class PartitionChange : public RoutedCall {
         if (asked.has_partition()) outcome.set_partition(asked.partition());
         countdown->Add();
         changes.push_back(std::make_shared<Change>(
-            call.parts, call.options, Entry{named.topic(), asked, outcome, forwarder, countdown}));
+            call.parts, options, Entry{named.topic(), asked, outcome, forwarder, countdown}));
       }
     }
     for (const std::shared_ptr<Change>& change : changes) change->Start();
@@ -65,7 +73,6 @@ class PartitionChange : public RoutedCall {
     countdown->End();
   }
 
- protected:
   PartitionChange(ClientParts& parts, const CallOptions& options, Entry entry, bool may_wait)
       : RoutedCall(parts, options, {may_wait, MayRepeat<Request>()}), entry_(std::move(entry)) {}
 

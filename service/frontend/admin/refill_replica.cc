@@ -69,7 +69,7 @@ class Refill : public RoutedCall {
     if (!request_.has_partition()) {
       return InvalidField("partition", "is required, also when it is 0");
     }
-    const auto found = LookUp(parts_, request_.topic(), request_.partition());
+    const auto found = LookUp(parts_, options(), request_.topic(), request_.partition());
     if (std::holds_alternative<CallError>(found)) return found;
     if (node() != parts_.self.self.id) {
       if (!parts_.addresses.Find(node()).has_value()) {
@@ -84,7 +84,7 @@ class Refill : public RoutedCall {
   }
 
   void TryHere() override {
-    const auto found = LookUp(parts_, request_.topic(), request_.partition());
+    const auto found = LookUp(parts_, options(), request_.topic(), request_.partition());
     if (const auto* error = std::get_if<CallError>(&found)) return End(error->ToGrpc());
     const PartitionId id = std::get<FoundPartition>(found).id;
     shard::RefillCall call{id, [this, self = shared_from_this()](shard::RefillVerdict verdict) {

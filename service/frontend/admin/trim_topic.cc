@@ -39,7 +39,7 @@ class PartitionTrim : public PartitionChange<v1::TrimTopicRequest, v1::TrimTopic
       return InvalidField("before_offset", "is required, and must be in [0, 2^62)");
     }
     std::variant<FoundPartition, CallError> found =
-        LookUp(parts_, entry_.topic, entry_.asked.partition());
+        LookUp(parts_, options(), entry_.topic, entry_.asked.partition());
     const auto* place = std::get_if<FoundPartition>(&found);
     if (place == nullptr) return found;
     if (place->id == kMetadataPartition) {

@@ -119,8 +119,7 @@ class RoutedBinding : public RoutedCall {
 
  private:
   std::variant<FoundPartition, CallError> Find() const override {
-    return WithTopicId(parts_, options(), target_->topic, target_->topic_id,
-                       FindToAppend(parts_, target_->topic, entry_.partition));
+    return FindToAppend(parts_, options(), target_->topic, entry_.partition, target_->topic_id);
   }
 
   void TryHere() override {

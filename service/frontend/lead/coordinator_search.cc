@@ -44,7 +44,7 @@ class CoordinatorSearch : public RoutedCall {
   virtual void Use(LeadDriver& driver) = 0;
 
   std::variant<FoundPartition, CallError> Find() const override {
-    return WithTopicId(parts_, options(), topic_, topic_id_, FindToAppend(parts_, topic_, 0));
+    return FindToAppend(parts_, options(), topic_, 0, topic_id_);
   }
 
   // Runs `work` on the lead thread.

@@ -12,6 +12,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
+#include "service/base/plant.h"
 #include "service/frontend/lead/bindings.h"
 #include "service/frontend/lead/lead_requests.h"
 #include "service/frontend/routing/topic_ids.h"
@@ -91,11 +92,36 @@ void LeadDriver::Join(const v1::LeadRequest& request, const std::shared_ptr<Clie
 }
 
 void LeadDriver::Take(lead::StreamId id, const v1::LeadRequest& request) {
+  if (MissingPartitionIn(request, topic_.partition_count).has_value()) return Defer(id, request);
   const std::shared_ptr<ClientStream> stream = members_.at(id).stream;
-  auto decoded = DecodeLeadRequest(request, id, topic_.name, topic_.partition_count);
+  auto decoded = DecodeLeadRequest(request, id);
   if (const auto* error = std::get_if<CallError>(&decoded)) return stream->Fail(*error);
   Step(std::get<lead::Event>(std::move(decoded)));
   stream->Resume();
+}
+
+// An earlier coordinator may have granted a partition that this node's catalog does not show yet.
+// The stream is not resumed meanwhile, so its messages keep their order.
+void LeadDriver::Defer(lead::StreamId id, const v1::LeadRequest& request) {
+  CallOptions options;
+  options.cancelled = [&parts = parts_, stream = members_.at(id).stream] {
+    return stream->is_over() || parts.shutting_down.load();
+  };
+  const auto take = Posting(&LeadDriver::TakeDeferred);
+  AwaitCurrentCatalog(parts_, options, [take, id, request](const CallOptions& resolved) {
+    take({id, request, resolved.catalog_current});
+  });
+}
+
+void LeadDriver::TakeDeferred(Deferred deferred) {
+  const bool certain = deferred.catalog_current && parts_.catalog.CaughtUp();
+  FollowCatalog();
+  if (members_.count(deferred.stream) == 0) return;
+  const v1::LeadRequest request = std::move(deferred.request);
+  const std::optional<uint32_t> missing = MissingPartitionIn(request, topic_.partition_count);
+  if (!missing.has_value()) return Take(deferred.stream, request);
+  const std::shared_ptr<ClientStream> stream = members_.at(deferred.stream).stream;
+  stream->Fail(UnknownPartition(topic_.name, *missing, certain));
 }
 
 void LeadDriver::Step(lead::Event event) {
@@ -223,8 +249,13 @@ void LeadDriver::FollowCatalog() {
                    .With("topic", topic_.name));
   }
   if (const auto replaced = CheckTopicId(CallOptions(), *topic, topic_.id)) return End(*replaced);
-  if (std::exchange(settings_, topic->policy.lead) == topic->policy.lead) return;
-  Step(lead::SettingsChanged{SettingsOf(settings_)});
+  // A recovered catalog may show fewer partitions until it finds the others.
+  const bool grew = topic->partitions.size() > topic_.partition_count;
+  // A second coordinator in this epoch would not wait for the leases of the first one.
+  if (grew && Planted(Plant::kGrowthReplacesCoordinator)) return Resign();
+  if (grew) topic_.partition_count = static_cast<uint32_t>(topic->partitions.size());
+  if (std::exchange(settings_, topic->policy.lead) == topic->policy.lead && !grew) return;
+  Step(lead::SettingsChanged{SettingsOf(settings_), topic_.partition_count});
 }
 
 void LeadDriver::Resign() {

@@ -66,7 +66,7 @@ class LeadDriver : public std::enable_shared_from_this<LeadDriver> {
   void Watch(const std::string& group, const std::shared_ptr<ClientStream>& stream);
   v1::Owners Describe(const std::string& group) const;
 
-  // Applies the topic's settings and its deletion.
+  // Applies the topic's settings, its partition count and its deletion.
   void FollowCatalog();
   // Ends all streams, because another node may coordinate now.
   void Resign();
@@ -86,7 +86,16 @@ class LeadDriver : public std::enable_shared_from_this<LeadDriver> {
     std::string shown;
   };
 
+  // A message that names an unknown partition, after its wait for a current catalog.
+  struct Deferred {
+    lead::StreamId stream = 0;
+    v1::LeadRequest request;
+    bool catalog_current = false;
+  };
+
   void Take(lead::StreamId id, const v1::LeadRequest& request);
+  void Defer(lead::StreamId id, const v1::LeadRequest& request);
+  void TakeDeferred(Deferred deferred);
   void Step(lead::Event event);
   void Do(const lead::Send& send);
   void Do(const lead::EndStream& end);
@@ -107,7 +116,7 @@ class LeadDriver : public std::enable_shared_from_this<LeadDriver> {
 
   LeadParts& lead_;
   ClientParts& parts_;
-  const LedTopic topic_;
+  LedTopic topic_;
   const Epoch epoch_;
   LeadSettings settings_;
   // Both are null after the end.

@@ -37,7 +37,8 @@ std::vector<lead::Holding> DecodeHoldings(const Holdings& messages) {
   return holdings;
 }
 
-// Returns a partition of the request that the topic does not have.
+}  // namespace
+
 std::optional<uint32_t> MissingPartitionIn(const v1::LeadRequest& request, uint32_t count) {
   for (const uint32_t partition : request.ready().partitions()) {
     if (partition >= count) return partition;
@@ -49,8 +50,6 @@ std::optional<uint32_t> MissingPartitionIn(const v1::LeadRequest& request, uint3
   }
   return std::nullopt;
 }
-
-}  // namespace
 
 std::string GroupNamed(const std::string& name) { return name.empty() ? "lead" : name; }
 
@@ -89,16 +88,7 @@ std::optional<CallError> CheckJoin(const v1::LeadRequest::Join& join) {
 }
 
 std::variant<lead::Event, CallError> DecodeLeadRequest(const v1::LeadRequest& request,
-                                                       lead::StreamId stream,
-                                                       const std::string& topic,
-                                                       uint32_t partition_count) {
-  if (const std::optional<uint32_t> missing = MissingPartitionIn(request, partition_count)) {
-    return CallError(v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION,
-                     absl::StrCat("the message names the partition ", *missing, ", but the topic ",
-                                  topic, " has only the partitions 0 to ", partition_count - 1))
-        .With("topic", topic)
-        .With("partition", *missing);
-  }
+                                                       lead::StreamId stream) {
   if (request.has_join()) {
     const v1::LeadRequest::Join& join = request.join();
     return lead::Join{stream,          GroupNamed(join.name()), join.member(),

@@ -23,11 +23,12 @@ std::optional<CallError> CheckGroup(const std::string& prefix, const std::string
                                     const std::string& name);
 std::optional<CallError> CheckJoin(const v1::LeadRequest::Join& join);
 
+// Returns a partition of the request whose index is `count` or higher.
+std::optional<uint32_t> MissingPartitionIn(const v1::LeadRequest& request, uint32_t count);
+
 // Returns the event for a message of a member, or the error that ends its stream. The message is a
 // `join` that has passed CheckJoin, a `heartbeat`, `ready`, `release` or `leave`.
 std::variant<lead::Event, CallError> DecodeLeadRequest(const v1::LeadRequest& request,
-                                                       lead::StreamId stream,
-                                                       const std::string& topic,
-                                                       uint32_t partition_count);
+                                                       lead::StreamId stream);
 
 }  // namespace quorum::transport

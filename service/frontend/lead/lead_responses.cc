@@ -119,7 +119,8 @@ grpc::Status StatusOfEnd(lead::EndStream::Reason reason, const std::string& memb
     case Reason::kExpired:
       return MemberExpired(member, "no heartbeat has come for lead.timeout.ms: join again");
     case Reason::kSettingsChanged:
-      return MemberExpired(member, "lead.timeout.ms or lead.grace.ms has changed: join again");
+      return MemberExpired(
+          member, "the partition count, lead.timeout.ms or lead.grace.ms has changed: join again");
     case Reason::kTooManyMembers:
       return GroupLimitReached(absl::StrCat("the group has ", lead::kMembersMax,
                                             " members, which is the limit: stop one first"),

@@ -124,8 +124,8 @@ bool PartitionTail::MustEnd(bool checks_topic) {
   std::optional<CallError> error = RefuseCall(parts_, "");
   // Looked up by id, because a new topic may have the same name.
   if (!error.has_value() && checks_topic && parts_.catalog.FindTopic(partition_.topic) == nullptr) {
-    const auto found = WithTopicId(parts_, options_, request_.topic(), partition_.topic,
-                                   LookUp(parts_, request_.topic(), partition_.index));
+    const auto found =
+        LookUp(parts_, options_, request_.topic(), partition_.index, partition_.topic);
     if (const auto* gone = std::get_if<CallError>(&found)) error = *gone;
   }
   if (error.has_value()) outlet_->End(error->ToGrpc());

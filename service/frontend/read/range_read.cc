@@ -136,8 +136,7 @@ class RangeRead : public RoutedCall {
  private:
   std::variant<FoundPartition, CallError> Find() const override {
     const std::string& topic = call_.request.topic();
-    return WithTopicId(parts_, options(), topic, start_.partition.topic,
-                       LookUp(parts_, topic, call_.request.partition()));
+    return LookUp(parts_, options(), topic, call_.request.partition(), start_.partition.topic);
   }
 
   void TryHere() override {

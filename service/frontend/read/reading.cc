@@ -88,8 +88,7 @@ void LocateReader(ClientParts& parts, const CallOptions& options, const std::str
   auto locate = [&parts, topic, start = start,
                  done = std::move(done)](const CallOptions& resolved) mutable {
     if (resolved.cancelled()) return done(RoutedCall::Cancelled().ToGrpc(), start);
-    const auto found = WithTopicId(parts, resolved, topic, start.topic_id,
-                                   LookUp(parts, topic, start.partition.index));
+    const auto found = LookUp(parts, resolved, topic, start.partition.index, start.topic_id);
     if (const auto* error = std::get_if<CallError>(&found)) return done(error->ToGrpc(), start);
     start.partition = std::get<FoundPartition>(found).id;
     if (!start.linearizable) return done(grpc::Status::OK, start);
@@ -99,7 +98,7 @@ void LocateReader(ClientParts& parts, const CallOptions& options, const std::str
                          done(status, start);
                        });
   };
-  ResolveTopic(parts, options, topic, start.topic_id, std::move(locate));
+  ResolveTopic(parts, options, topic, start.partition.index, start.topic_id, std::move(locate));
 }
 
 CallError NoMemoryForReaders() {

@@ -61,8 +61,8 @@ RelayCall::RelayCall(ClientParts& parts, std::shared_ptr<const Caller> caller,
 }
 
 std::variant<FoundPartition, CallError> RelayCall::Find() const {
-  auto found = WithTopicId(parts_, options(), request_.topic(), TopicIdIn(request_),
-                           LookUp(parts_, request_.topic(), request_.partition()));
+  auto found =
+      LookUp(parts_, options(), request_.topic(), request_.partition(), TopicIdIn(request_));
   const auto* place = std::get_if<FoundPartition>(&found);
   had_others_ = had_others_ || (place != nullptr && !IsOnlyHere(*place));
   return found;

@@ -30,7 +30,7 @@ class WatermarkQuestion : public RoutedCall {
 
  private:
   std::variant<FoundPartition, CallError> Find() const override {
-    return WithTopicId(parts_, options(), topic_, id_.topic, LookUp(parts_, topic_, id_.index));
+    return LookUp(parts_, options(), topic_, id_.index, id_.topic);
   }
 
   MonoTime AttemptDeadline() const {

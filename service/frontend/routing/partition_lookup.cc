@@ -4,6 +4,8 @@
 #include <chrono>
 
 #include "absl/strings/str_cat.h"
+#include "service/base/plant.h"
+#include "service/frontend/routing/topic_ids.h"
 #include "service/rpc/call_error.h"
 
 namespace quorum::transport {
@@ -23,15 +25,26 @@ CallError UnknownTopic(const ClientParts& parts, const std::string& topic) {
       .With("topic", topic);
 }
 
-std::variant<FoundPartition, CallError> LookUp(const ClientParts& parts, const std::string& topic,
-                                               uint32_t partition) {
+CallError UnknownPartition(const std::string& topic, uint32_t partition, bool certain) {
+  const std::string text = absl::StrCat("the topic ", topic, " has no partition ", partition);
+  CallError error(v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION, text);
+  if (!certain && !Planted(Plant::kLaggingCatalogDeniesPartition)) {
+    error = CallError(v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
+                      text + " in this node's metadata, which may be stale: retry")
+                .WithRetryAfter(std::chrono::milliseconds(100));
+  }
+  return error.With("topic", topic).With("partition", partition);
+}
+
+std::variant<FoundPartition, CallError> LookUp(const ClientParts& parts, const CallOptions& options,
+                                               const std::string& topic, uint32_t partition,
+                                               std::optional<TopicId> wanted) {
   const std::shared_ptr<const controller::TopicView> view = parts.catalog.FindTopic(topic);
   if (view == nullptr) return UnknownTopic(parts, topic);
+  // The id comes first, because a new topic may have fewer partitions than the old one.
+  if (const auto error = CheckTopicId(options, *view, wanted)) return *error;
   if (partition >= view->partitions.size()) {
-    return CallError(v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION,
-                     absl::StrCat("the topic ", topic, " has no partition ", partition))
-        .With("topic", topic)
-        .With("partition", partition);
+    return UnknownPartition(topic, partition, options.catalog_current || view->internal);
   }
   FoundPartition found{PartitionId{view->id, partition}, {}, view->policy.kind};
   for (const ReplicaKey& key : view->partitions[partition].assignment) {
@@ -46,8 +59,10 @@ std::variant<FoundPartition, CallError> LookUp(const ClientParts& parts, const s
 }
 
 std::variant<FoundPartition, CallError> FindToAppend(const ClientParts& parts,
-                                                     const std::string& topic, uint32_t partition) {
-  std::variant<FoundPartition, CallError> found = LookUp(parts, topic, partition);
+                                                     const CallOptions& options,
+                                                     const std::string& topic, uint32_t partition,
+                                                     std::optional<TopicId> wanted) {
+  std::variant<FoundPartition, CallError> found = LookUp(parts, options, topic, partition, wanted);
   const auto* place = std::get_if<FoundPartition>(&found);
   if (place != nullptr && place->id.topic == kMetadataPartition.topic) {
     return CallError(

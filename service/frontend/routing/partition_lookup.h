@@ -19,6 +19,8 @@
 
 namespace quorum::transport {
 
+struct CallOptions;
+
 struct FoundPartition {
   PartitionId id;
   // The nodes that the catalog assigns, the preferred leader first. Then the nodes that are leaving
@@ -34,14 +36,21 @@ CallError CatalogNotRead();
 // all topics yet. Its error is LEADER_NOT_AVAILABLE, which asks the client to try again.
 CallError UnknownTopic(const ClientParts& parts, const std::string& topic);
 
-// Returns the partition, or the error for the client if there is none.
-std::variant<FoundPartition, CallError> LookUp(const ClientParts& parts, const std::string& topic,
-                                               uint32_t partition);
+// The error for a partition that a known topic lacks on this node. It is LEADER_NOT_AVAILABLE
+// unless that is `certain`, because the topic may have grown (topic_ids.h).
+CallError UnknownPartition(const std::string& topic, uint32_t partition, bool certain);
+
+// Returns the partition, or the client's error if there is none or the topic id is not `wanted`.
+std::variant<FoundPartition, CallError> LookUp(const ClientParts& parts, const CallOptions& options,
+                                               const std::string& topic, uint32_t partition,
+                                               std::optional<TopicId> wanted = std::nullopt);
 
 // Returns the partition, or an error if clients must not append to it. Only the controller appends
 // to the catalog's log, because a record there that the nodes cannot read would stop all of them.
 std::variant<FoundPartition, CallError> FindToAppend(const ClientParts& parts,
-                                                     const std::string& topic, uint32_t partition);
+                                                     const CallOptions& options,
+                                                     const std::string& topic, uint32_t partition,
+                                                     std::optional<TopicId> wanted = std::nullopt);
 
 // Returns true if this node's replica is no voter because the partition has moved. A replica that
 // joins may lack most of the log, and one that leaves is deleted soon, so new readers need another.

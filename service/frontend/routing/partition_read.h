@@ -70,8 +70,7 @@ class PartitionRead : public RoutedCall {
 
  private:
   std::variant<FoundPartition, CallError> Find() const override {
-    return WithTopicId(parts_, options(), topic_, topic_id_,
-                       LookUp(parts_, topic_, answer_->partition()));
+    return LookUp(parts_, options(), topic_, answer_->partition(), topic_id_);
   }
 
   void TryHere() override {
@@ -202,12 +201,9 @@ void ReadKnownPartitions(ClientParts& parts, const typename Traits::Request& req
       *topic->mutable_error() = UnknownTopic(parts, asked.topic()).ToRpc();
       continue;
     }
-    if constexpr (Traits::kForCursors) {
-      const std::optional<CallError> replaced = CheckTopicId(options, *view, TopicIdIn(asked));
-      if (replaced.has_value()) {
-        *topic->mutable_error() = replaced->ToRpc();
-        continue;
-      }
+    if (const auto replaced = CheckTopicId(options, *view, TopicIdIn(asked))) {
+      *topic->mutable_error() = replaced->ToRpc();
+      continue;
     }
     topic->set_topic_id(view->id.value());
     std::vector<uint32_t> indexes(asked.partitions().begin(), asked.partitions().end());
@@ -248,11 +244,7 @@ void ReadPartitions(ClientParts& parts, const typename Traits::Request& request,
                 const auto read = [&parts, &request, response, done](const CallOptions& resolved) {
                   ReadKnownPartitions<Traits>(parts, request, resolved, response, done);
                 };
-                if constexpr (Traits::kForCursors) {
-                  ResolveTopics(parts, options, request, read);
-                } else {
-                  read(options);
-                }
+                ResolveTopics(parts, options, request, read);
               });
 }
 

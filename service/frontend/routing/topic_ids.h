@@ -1,4 +1,4 @@
-// Compares the topic id that a client names with the one in this node's catalog.
+// Compares the topic id and the partitions that a client names with this node's catalog.
 //
 // TOPIC_REPLACED makes a client discard its offsets, so the error must be certain. Ids rise, so an
 // id below the one in the catalog is certainly not the present one. A higher id has two
@@ -7,15 +7,20 @@
 // has read that far. A call waits like that once: a RoutedCall by itself, and others in
 // ResolveTopic or ResolveTopics.
 //
+// Clients take UNKNOWN_TOPIC_OR_PARTITION as final too, and a topic can grow. So an index above the
+// known partitions waits in the same way.
+//
 // Thread: any.
 
 #pragma once
 
+#include <algorithm>
+#include <cstdint>
 #include <functional>
 #include <optional>
 #include <string>
+#include <type_traits>
 #include <utility>
-#include <variant>
 
 #include "service/base/ids.h"
 #include "service/frontend/routing/await_catalog.h"
@@ -26,28 +31,45 @@
 
 namespace quorum::transport {
 
-// Returns the field `topic_id` of a message, if it is set.
+template <typename Message, typename = void>
+struct HasTopicId : std::false_type {};
+template <typename Message>
+struct HasTopicId<Message, std::void_t<decltype(std::declval<Message>().has_topic_id())>>
+    : std::true_type {};
+
+// Returns the field `topic_id` of a message, if it has one and that is set.
 template <typename Message>
 std::optional<TopicId> TopicIdIn(const Message& message) {
-  if (!message.has_topic_id()) return std::nullopt;
-  return TopicId(message.topic_id());
+  if constexpr (HasTopicId<Message>::value) {
+    if (message.has_topic_id()) return TopicId(message.topic_id());
+  }
+  return std::nullopt;
 }
 
-// Whether this node knows the topic under a lower id than `wanted`.
-bool IsAheadOfCatalog(const ClientParts& parts, const std::string& topic,
+// Whether this node knows the topic under a lower id than `wanted`, or without the partition.
+bool IsAheadOfCatalog(const ClientParts& parts, const std::string& topic, uint32_t partition,
                       std::optional<TopicId> wanted);
 
-// Calls `run` with the options for CheckTopicId, when this node's catalog can judge the topic and
-// its id, or when the call has no time left.
+// Calls `run` with the options for LookUp, when this node's catalog can judge the partition and
+// the topic id, or when the call has no time left.
 void ResolveTopic(ClientParts& parts, const CallOptions& options, const std::string& topic,
-                  std::optional<TopicId> wanted, std::function<void(const CallOptions&)> run);
+                  uint32_t partition, std::optional<TopicId> wanted,
+                  std::function<void(const CallOptions&)> run);
 
-// The same for the ids of a batch, whose entries would otherwise each ask the controller.
+// The same for a batch, whose entries would otherwise each ask the controller.
 template <typename Request, typename Run>
 void ResolveTopics(ClientParts& parts, const CallOptions& options, const Request& request,
                    Run run) {
   for (const auto& topic : request.topics()) {
-    if (!IsAheadOfCatalog(parts, topic.topic(), TopicIdIn(topic))) continue;
+    uint32_t highest = 0;
+    for (const auto& entry : topic.partitions()) {
+      if constexpr (std::is_same_v<decltype(entry), const uint32_t&>) {
+        highest = std::max(highest, entry);
+      } else {
+        highest = std::max(highest, entry.partition());
+      }
+    }
+    if (!IsAheadOfCatalog(parts, topic.topic(), highest, TopicIdIn(topic))) continue;
     return AwaitCurrentCatalog(parts, options, std::move(run));
   }
   run(options);
@@ -58,13 +80,5 @@ void ResolveTopics(ClientParts& parts, const CallOptions& options, const Request
 std::optional<CallError> CheckTopicId(const CallOptions& options,
                                       const controller::TopicView& topic,
                                       std::optional<TopicId> wanted);
-
-// Returns `found`, the result of a lookup in `topic`, unless the topic has another id than
-// `wanted`.
-std::variant<FoundPartition, CallError> WithTopicId(const ClientParts& parts,
-                                                    const CallOptions& options,
-                                                    const std::string& topic,
-                                                    std::optional<TopicId> wanted,
-                                                    std::variant<FoundPartition, CallError> found);
 
 }  // namespace quorum::transport

@@ -33,8 +33,7 @@ AppendFlow::AppendFlow(ClientParts& parts, const AppendEntry& entry, const CallO
       done_(std::move(done)) {}
 
 std::variant<FoundPartition, CallError> AppendFlow::Find() const {
-  return WithTopicId(parts_, options(), entry_.topic, entry_.topic_id,
-                     FindToAppend(parts_, entry_.topic, *entry_.partition));
+  return FindToAppend(parts_, options(), entry_.topic, *entry_.partition, entry_.topic_id);
 }
 
 void AppendFlow::TryHere() {

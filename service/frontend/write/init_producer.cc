@@ -60,8 +60,8 @@ class NamedInit : public RoutedCall {
 
  private:
   std::variant<FoundPartition, CallError> Find() const override {
-    return WithTopicId(parts_, options(), request_.topic(), TopicIdIn(request_),
-                       FindToAppend(parts_, request_.topic(), request_.partition()));
+    return FindToAppend(parts_, options(), request_.topic(), request_.partition(),
+                        TopicIdIn(request_));
   }
 
   void TryHere() override {

@@ -30,8 +30,8 @@ class PieceUpload : public RoutedCall {
   const v1::UploadSnapshotRequest::Header& header() const { return piece_.header(); }
 
   std::variant<FoundPartition, CallError> Find() const override {
-    return WithTopicId(parts_, options(), header().topic(), TopicIdIn(header()),
-                       FindToAppend(parts_, header().topic(), header().partition()));
+    return FindToAppend(parts_, options(), header().topic(), header().partition(),
+                        TopicIdIn(header()));
   }
 
   void TryHere() override {

@@ -332,6 +332,33 @@ TEST_F(Recovery, C213_MoveIsLost_TheNodeThatHasThePartitionReportsIt) {
   EXPECT_TRUE(Await([&] { return !node(4).HasReplica(id); }));
 }
 
+TEST_F(Recovery, LostRecordsAddedPartitions_TheyAreFoundAndNeverCreatedAgain) {
+  Start(3, 1);
+  const TopicId id = CreateOn({1}).topic;
+  const std::string name = catalog().FindTopic(id)->name;
+  const auto grow = [this](const std::string& topic) {
+    return cluster().Ask(&ControllerApi::AlterTopic, TopicAlteration{topic, {}, {}, kNever, 4});
+  };
+  cluster().RunFor(seconds(1));
+  Stop({1});
+  cluster().RunFor(seconds(5));
+  const auto grown = grow(name).topic;
+  PartitionId added{id, 1};
+  while (grown->partitions.at(added.index).assignment.front() != node(4).key()) ++added.index;
+  const Offset end = Fill(added);
+  Stop({2, 3, 4});
+  Recover({1}, {2, 3});
+  EXPECT_EQ(grow(name).field, "partitions");
+  EXPECT_EQ(catalog().FindTopic(id)->partition_count, 1u);
+  Restart({4});
+  ASSERT_TRUE(Await([&] { return catalog().FindPartition(added) != nullptr; }));
+  EXPECT_EQ(MakeTopicView(catalog(), *catalog().FindTopic(name))->partitions.size(),
+            added.index + 1);
+  EXPECT_GE(node(4).Find(added)->log().end(), end);
+  ASSERT_EQ(cluster().Create("later", 1, 1).error, ControllerError::kNone);
+  EXPECT_EQ(grow("later").error, ControllerError::kNone);
+}
+
 // Node 1 misses everything that Diverge does, and its copy of the catalog is the one that survives.
 class OldCatalog : public Recovery {
  protected:

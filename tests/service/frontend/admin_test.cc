@@ -298,6 +298,7 @@ TEST_F(AdminTest, AQuorumIsDescribedByItsLeaderWithObservers) {
 }
 
 TEST_F(AdminTest, AnElectionIsHeldAtTheLeaderAndAwaited) {
+  one_.shards.confirms_catalog = true;
   std::atomic<bool> resigned{false};
   two_.shards.on_call = [&](shard::ShardCall call) {
     std::visit(

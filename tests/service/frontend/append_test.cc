@@ -131,6 +131,7 @@ struct BadInput {
 };
 
 TEST_F(AppendTest, BadInputIsRefusedBeforeAnythingIsDone) {
+  one_.shards.confirms_catalog = true;
   OnAppend(&one_, [](const shard::AppendCall& call) {
     ADD_FAILURE() << "the shard was asked";
     call.done(Committed(0, 1));
@@ -392,6 +393,7 @@ TEST_F(AppendTest, ANodeThatShutsDownRefuses) {
 }
 
 TEST_F(AppendTest, EachEntryOfABatchHasItsOwnOutcome) {
+  one_.shards.confirms_catalog = true;
   OnAppend(&one_, [](const shard::AppendCall& call) {
     shard::AppendResult result = Committed(40, 1);
     if (call.partition == Orders(1)) result.outcome = shard::AppendResult::Outcome::kUnknown;

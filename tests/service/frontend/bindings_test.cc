@@ -242,6 +242,7 @@ TEST_F(SilentLeaderTest, AnyAnswerEndsTheSilence) {
 }
 
 TEST_F(BindingsTest, RefusalsNameTheirReason) {
+  one_.shards.confirms_catalog = true;
   Play(&two_, [](uint32_t, const auto&) {
     shard::BindingResult result;
     result.error = raft::RaftError::kUnsupportedVersion;

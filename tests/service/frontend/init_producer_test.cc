@@ -167,6 +167,7 @@ TEST_F(InitProducerTest, AFullMailboxIsRefused) {
 }
 
 TEST_F(InitProducerTest, BadInputIsRefusedBeforeAnythingIsDone) {
+  one_.shards.confirms_catalog = true;
   OnBind(&one_, [](const shard::BindProducerCall& call) {
     ADD_FAILURE() << "the shard was asked";
     call.done(Bound(1));

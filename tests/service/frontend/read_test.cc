@@ -322,6 +322,7 @@ TEST_F(ReadTest, ARelayIsOneHopOnly) {
 }
 
 TEST_F(ReadTest, AMalformedOrUnknownTailIsRefused) {
+  one_.shards.confirms_catalog = true;
   v1::TailRequest request = Request();
   request.set_topic("nothing");
   EXPECT_EQ(Tail(&one_, request).status.error_code(), grpc::StatusCode::NOT_FOUND);
@@ -481,6 +482,7 @@ TEST_F(ReadTest, OffsetsOfAQuarantinedReplicaComeFromASoundOne) {
 }
 
 TEST_F(ReadTest, OffsetsComeFromTheLeaders) {
+  one_.shards.confirms_catalog = true;
   FakeLog log(Orders(0), 3);
   FakeLog other(Orders(1), 4);
   other.description().hint.leader = KeyOf(2);

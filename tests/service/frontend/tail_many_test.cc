@@ -25,6 +25,8 @@ class TailManyTest : public testing::Test {
 };
 
 TEST_F(TailManyTest, AnErrorEndsOnlyItsTail) {
+  world_.catalog(2).Add(1, "__metadata", 1, {2});
+  world_.shards(2).confirms_catalog = true;
   v1::TailRequest replaced = TailAt(0);
   replaced.set_topic_id(1);
   client_.Add(1, TailAt(0));

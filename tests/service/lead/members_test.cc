@@ -291,6 +291,37 @@ TEST(MembersTest, ANewTimeoutEndsTheStreamsAndMovesNothing) {
   EXPECT_THAT(m[1]->owns, SizeIs(2));
 }
 
+TEST(MembersTest, AddedPartitionsAreSharedAndTheOthersStay) {
+  Stage stage(2);
+  const std::vector<Actor*> m = stage.StartMany(2);
+  stage.Pass(seconds(30));
+  stage.Do(SettingsChanged{Settings(), 6});
+  for (Actor* actor : m) {
+    EXPECT_EQ(actor->ended, Reason::kSettingsChanged);
+    stage.Rejoin(actor);
+  }
+  stage.Pass(seconds(1));
+  for (const Actor* actor : m) EXPECT_THAT(actor->owns, SizeIs(3));
+  EXPECT_EQ(stage.writes, 6);
+}
+
+TEST(MembersTest, AnAddedPartitionWaitsForTheOwnerThatAnEarlierCoordinatorChose) {
+  Stage stage(1);
+  stage.Do(SettingsChanged{Settings(), 2});
+  std::vector<Actor*> m = stage.StartMany(2);
+  if (m[0]->owns.count(0) == 0) std::swap(m[0], m[1]);
+  // The new coordinator begins with one partition.
+  stage.Elect();
+  stage.Rejoin(m[0]);
+  stage.Do(SettingsChanged{Settings(), 2});
+  stage.Rejoin(m[0]);
+  stage.Pass(seconds(2));
+  stage.Rejoin(m[1]);
+  stage.Pass(seconds(30));
+  EXPECT_THAT(m[1]->owns, SizeIs(1));
+  EXPECT_EQ(stage.writes, 2);
+}
+
 TEST(MembersTest, LimitsRefuseOnlyTheNewcomer) {
   Stage stage(1);
   stage.holds_rounds = true;

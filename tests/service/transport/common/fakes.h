@@ -12,6 +12,7 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
@@ -56,6 +57,8 @@ class FakeShards : public shard::ShardDirectory, public shard::ShardApi {
   // Must be set before the first call. Without them, the fake refuses calls like a full mailbox.
   OnRequest on_request;
   OnCall on_call;
+  // The fake itself answers ReadIndex on `__metadata`, so that the catalog counts as current.
+  bool confirms_catalog = false;
 
   shard::ShardApi& ForPartition(PartitionId /*partition*/) override { return *this; }
   shard::ShardApi& ForLane(Lane /*lane*/) override { return *this; }
@@ -66,6 +69,13 @@ class FakeShards : public shard::ShardDirectory, public shard::ShardApi {
     return true;
   }
   bool Post(shard::ShardCall call) override {
+    const auto* describe = std::get_if<shard::DescribeCall>(&call);
+    if (confirms_catalog && describe != nullptr && describe->partition == kMetadataPartition) {
+      shard::PartitionDescription metadata;
+      metadata.high_watermark = Offset(0);
+      describe->done(metadata);
+      return true;
+    }
     if (!on_call) return false;
     on_call(std::move(call));
     return true;
