@@ -79,10 +79,28 @@ func (c *Client) CreateTopic(ctx context.Context, name string, options *TopicOpt
 func (c *Client) AlterTopic(
 	ctx context.Context, name string, config map[string]string, reset ...string,
 ) (Topic, error) {
-	answer, failure := change(ctx, c, c.admin.AlterTopic, &pb.AlterTopicRequest{
-		Name: name, ClusterId: c.clusterID, Config: config, RemoveConfig: reset})
+	return c.alter(ctx, &pb.AlterTopicRequest{Name: name, Config: config, RemoveConfig: reset})
+}
+
+// IncreasePartitions adds empty partitions until the topic has count. No record moves, so hashed
+// keys change their partition and lose their order. [Client.Lead] gets the new partitions, but an
+// existing [Producer] keeps the old count. A failure is [ErrRefused] or [ErrUnknown], and the call
+// is safe to repeat.
+func (c *Client) IncreasePartitions(ctx context.Context, name string, count uint32) (Topic, error) {
+	return c.alter(ctx, &pb.AlterTopicRequest{Name: name, Partitions: &count})
+}
+
+// IncreaseReplicas raises the replication factor to count. The new replicas catch up after the
+// call. A failure is [ErrRefused] or [ErrUnknown], and the call is safe to repeat.
+func (c *Client) IncreaseReplicas(ctx context.Context, name string, count uint32) (Topic, error) {
+	return c.alter(ctx, &pb.AlterTopicRequest{Name: name, Replicas: &count})
+}
+
+func (c *Client) alter(ctx context.Context, request *pb.AlterTopicRequest) (Topic, error) {
+	request.ClusterId = c.clusterID
+	answer, failure := change(ctx, c, c.admin.AlterTopic, request)
 	if failure != nil {
-		return Topic{}, failure.during("alter topic " + name)
+		return Topic{}, failure.during("alter topic " + request.Name)
 	}
 	return topicOf(answer.Topic), nil
 }
@@ -153,7 +171,8 @@ func change[Request, Answer any](
 				return nil, failure.with(ErrUnknown), false
 			}
 		}
-		return nil, failure.with(ErrRefused), failure.passing()
+		again := failure.passing() || failure.Reason == "PARTITION_CREATING"
+		return nil, failure.with(ErrRefused), again
 	})
 }
 

@@ -157,11 +157,26 @@ class ClientCore:
         self, name: str, config: Mapping[str, str | int | None], topic_id: int | None
     ) -> Topic:
         request = admin_pb2.AlterTopicRequest(
-            name=check_text("name", name),
-            topic_id=_check_topic_id(topic_id),
             config={key: str(value) for key, value in config.items() if value is not None},
             remove_config=[key for key, value in config.items() if value is None],
         )
+        return await self._alter(request, name, topic_id)
+
+    async def increase_partitions(self, name: str, count: int, topic_id: int | None) -> Topic:
+        request = admin_pb2.AlterTopicRequest(partitions=check_int("count", count, 1, 2**32 - 1))
+        return await self._alter(request, name, topic_id)
+
+    async def increase_replicas(self, name: str, count: int, topic_id: int | None) -> Topic:
+        request = admin_pb2.AlterTopicRequest(replicas=check_int("count", count, 1, 2**32 - 1))
+        return await self._alter(request, name, topic_id)
+
+    async def _alter(
+        self, change: admin_pb2.AlterTopicRequest, name: str, topic_id: int | None
+    ) -> Topic:
+        request = admin_pb2.AlterTopicRequest(
+            name=check_text("name", name), topic_id=_check_topic_id(topic_id)
+        )
+        request.MergeFrom(change)
         attempts = Attempts(Kind.CHANGE, self.timeout)
         return await self._nodes.call(ALTER_TOPIC, request, attempts, _topic_of)
 

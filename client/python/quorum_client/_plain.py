@@ -114,6 +114,18 @@ class Client:
         """Changes settings. The value None restores a default. `topic_id`: as in `delete_topic`."""
         return self._thread.run(self._core.alter_topic(name, config, topic_id))
 
+    def increase_partitions(self, name: str, count: int, *, topic_id: int | None = None) -> Topic:
+        """Adds empty partitions until the topic has `count`.
+
+        No record moves, so hashed keys change their partition and lose their order. `lead` gets
+        the new partitions, but a producer that has used the topic keeps the old count.
+        """
+        return self._thread.run(self._core.increase_partitions(name, count, topic_id))
+
+    def increase_replicas(self, name: str, count: int, *, topic_id: int | None = None) -> Topic:
+        """Raises the replication factor to `count`. The new replicas catch up after the call."""
+        return self._thread.run(self._core.increase_replicas(name, count, topic_id))
+
     def delete_topic(self, name: str, *, topic_id: int | None = None) -> None:
         """Deletes a topic with all its records. With `topic_id`, only a topic of that id."""
         self._thread.run(self._core.delete_topic(name, topic_id))

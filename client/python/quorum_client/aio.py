@@ -119,6 +119,18 @@ class Client(_Opens):
         """Changes settings. The value None restores a default."""
         return await self._core.alter_topic(name, config, topic_id)
 
+    async def increase_partitions(
+        self, name: str, count: int, *, topic_id: int | None = None
+    ) -> Topic:
+        """Adds empty partitions until the topic has `count`. Hashed keys lose their order."""
+        return await self._core.increase_partitions(name, count, topic_id)
+
+    async def increase_replicas(
+        self, name: str, count: int, *, topic_id: int | None = None
+    ) -> Topic:
+        """Raises the replication factor to `count`. The new replicas catch up after the call."""
+        return await self._core.increase_replicas(name, count, topic_id)
+
     async def delete_topic(self, name: str, *, topic_id: int | None = None) -> None:
         """Deletes a topic with all its records."""
         await self._core.delete_topic(name, topic_id)

@@ -1,41 +1,145 @@
+#include <algorithm>
+#include <cstdint>
+#include <optional>
 #include <string>
 
 #include "absl/strings/str_cat.h"
 #include "client/quorumctl/cli/entries.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/topics/topic_settings.h"
+#include "client/read.h"
 
 namespace quorum::client::quorumctl {
 namespace {
 
+constexpr uint32_t kSampledPartitionsMax = 100;
+
+// Whether the first page of records has a key.
+Result<bool> StartsWithKeys(ReadSpec spec, const Session& session) {
+  for (;;) {
+    const Result<v1::ReadResponse> page = ReadLog(session.client, spec, session.Call());
+    if (!page.ok()) return page.error();
+    bool has_records = false;
+    for (const v1::RecordBatch& batch : page.value().batches()) {
+      for (const v1::Record& record : batch.records()) {
+        if (record.has_key()) return true;
+        has_records = true;
+      }
+    }
+    if (has_records || !ContinueAfter(page.value(), &spec)) return false;
+  }
+}
+
+// Returns why the topic seems to be partitioned by key, or "".
+Result<std::string> FindSignOfKeys(const Topic& topic, const Session& session) {
+  const auto policy = topic.config().find("cleanup.policy");
+  if (policy != topic.config().end() &&
+      (policy->second == "compact" || policy->second == "snapshot")) {
+    return "the topic has cleanup.policy=" + policy->second;
+  }
+  const uint32_t samples = std::min(topic.partition_count(), kSampledPartitionsMax);
+  for (uint32_t index = 0; index < samples; ++index) {
+    session.ShowProgress("sampling partitions for keys", index, samples);
+    ReadSpec spec{{topic.name(), index}};
+    spec.linearizable = true;
+    spec.topic_id = topic.topic_id();
+    const Result<bool> keyed = StartsWithKeys(spec, session);
+    if (!keyed.ok()) return keyed.error();
+    if (keyed.value()) return absl::StrCat("partition ", index, " has records with keys");
+  }
+  return std::string();
+}
+
 struct TopicAlter : Command {
   std::string name;
   TopicConfig config;
+  std::optional<uint32_t> partitions;
+  std::optional<uint32_t> replicas;
+  bool force = false;
 
   void Declare(Options& options) override {
     options.Topic(&name, "The topic").Required();
-    DeclareSettings(options, &config).Required();
+    DeclareSettings(options, &config);
+    options.Number("--partitions", &partitions, 1, UINT32_MAX, "Raise the partition count to this")
+        .Excludes("--config");
+    options.Number("--replicas", &replicas, 1, UINT32_MAX, "Raise the replication factor to this")
+        .Excludes("--config")
+        .Excludes("--partitions");
+    options.Flag("--force", &force, "Add partitions although keys may lose their order")
+        .Needs("--partitions");
+  }
+  std::string Check(const Globals&) override {
+    const bool changes = !config.empty() || partitions.has_value() || replicas.has_value();
+    return changes ? "" : "topic alter needs --config, --partitions or --replicas";
   }
   Need Needs() const override { return {v1::ACCESS_ROLE_MANAGE, name}; }
 
   ExitCode Run(Session& session) override {
-    const Result<Topic> result = session.admin.AlterTopic(name, config, {}, session.Call());
+    if (partitions.has_value()) return AddPartitions(session);
+    if (replicas.has_value()) {
+      return Finish(session.admin.IncreaseReplicas(name, *replicas, session.Call()), session);
+    }
+    return Finish(session.admin.AlterTopic(name, config, {}, session.Call()), session);
+  }
+
+  ExitCode AddPartitions(const Session& session) const {
+    const std::string what = "alter topic " + name;
+    const std::string look = "quorumctl topic describe " + name;
+    const Result<Topic> before = session.admin.DescribeTopic(name, session.Call());
+    if (!before.ok()) return session.Fail(CallKind::kRead, what, before.error(), look);
+    const Topic& topic = before.value();
+    const bool grows = *partitions > topic.partition_count() && !topic.internal();
+    if (grows && !force) {
+      const Result<std::string> sign = FindSignOfKeys(topic, session);
+      session.ClearProgress();
+      if (!sign.ok()) {
+        return session.Fail(CallKind::kRead, "sample " + name + " for keys", sign.error(), look);
+      }
+      if (!sign.value().empty()) {
+        session.Explain(what + ": refused, nothing was changed",
+                        sign.value() + ", and hashed keys would lose their order",
+                        "repartition a backup with quorumctl rewrite, or add --force if your "
+                        "programs choose partitions themselves");
+        return ExitCode::kRefused;
+      }
+    }
+    const Result<Topic> after =
+        session.admin.IncreasePartitions(name, *partitions, topic.topic_id(), session.Call());
+    if (after.ok() && grows) {
+      session.Warn(
+          "running producers and readers keep the old partition count until they restart, so such "
+          "readers miss the new partitions; Lead members need no restart");
+    }
+    return Finish(after, session);
+  }
+
+  ExitCode Finish(const Result<Topic>& result, const Session& session) const {
     if (!result.ok()) return FailSettings("alter", name, result.error(), config, session);
     const Topic& topic = result.value();
-    session.Tell(ToJson(topic), absl::StrCat("altered ", topic.name(), " (topic id ",
-                                             topic.topic_id(), ")", SettingsOf(topic)));
+    const std::string counts = absl::StrCat(": partitions ", topic.partition_count(), ", replicas ",
+                                            topic.replica_count());
+    session.Tell(ToJson(topic),
+                 absl::StrCat("altered ", topic.name(), " (topic id ", topic.topic_id(), ")",
+                              config.empty() ? counts : SettingsOf(topic)));
     return ExitCode::kDone;
   }
 };
 
-const Verb<TopicAlter> kTopicAlter("topic alter", R"(Change the settings of a topic.
+const Verb<TopicAlter> kTopicAlter("topic alter", R"(Change settings, or add partitions or replicas.
 
 Examples:
   quorumctl topic alter events --config=retention.bytes=1GiB
   quorumctl topic alter events --config=retention.ms=
+  quorumctl topic alter events --partitions=12
+  quorumctl topic alter events --replicas=3
 
-An empty value restores the default. cleanup.policy cannot change to or from compact. quorumctl
-topic create --help lists the settings.)");
+An empty value restores the default. quorumctl topic create --help lists the settings.
+
+Added partitions are empty and no record moves, so a keyed topic is refused without --force. Use
+quorumctl rewrite to repartition such a topic, or to switch to cleanup.policy=compact.
+
+New replicas catch up in the background, which quorumctl status shows. To choose their nodes, or to
+lower the replication factor, use quorumctl quorum alter.)");
 
 }  // namespace
 }  // namespace quorum::client::quorumctl

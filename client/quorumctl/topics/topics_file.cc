@@ -97,16 +97,25 @@ absl::Status ReadTopicEntry(const FileJson& entry, TopicSpec* spec) {
 absl::Status CheckFixedCounts(const TopicSpec& wanted, const Topic& present) {
   if (wanted.partitions.value_or(present.partition_count()) != present.partition_count()) {
     return TopicsFault("it has ", present.partition_count(), " partitions and not ",
-                       *wanted.partitions, ", and that number cannot change");
+                       *wanted.partitions,
+                       *wanted.partitions < present.partition_count()
+                           ? ", and none can be removed"
+                           : "; add them with quorumctl topic alter --partitions, or for keyed "
+                             "records with quorumctl rewrite");
   }
-  // A topic keeps the count of its creation when `quorum alter` changes its assignments.
-  const uint32_t replicas = wanted.replicas.value_or(present.replica_count());
-  if (replicas == present.replica_count()) return absl::OkStatus();
+  // A reassignment does not invalidate the file that has created the topic.
+  const uint32_t configured = present.configured_replica_count() > 0
+                                  ? present.configured_replica_count()
+                                  : present.replica_count();
+  const uint32_t replicas = wanted.replicas.value_or(configured);
+  if (replicas == configured) return absl::OkStatus();
   for (const Topic::Partition& partition : present.partitions()) {
     if (static_cast<uint32_t>(partition.replicas_size()) == replicas) continue;
     return TopicsFault("partition ", partition.partition(), " has ", partition.replicas_size(),
                        " replicas and not ", replicas,
-                       ", and only quorumctl quorum alter changes that");
+                       replicas < present.replica_count()
+                           ? "; remove replicas with quorumctl quorum alter"
+                           : "; add them with quorumctl topic alter --replicas");
   }
   return absl::OkStatus();
 }

@@ -90,6 +90,8 @@ TEST(TopicsFileTest, TheStep_DependsOnThePresentTopic) {
   using testing::HasSubstr;
   EXPECT_THAT(fault(step({"a", 2})), HasSubstr("1 partitions and not 2"));
   EXPECT_THAT(fault(step({"a", 1, 2})), HasSubstr("quorum alter"));
+  EXPECT_THAT(fault(step({"a", 1, 4})), HasSubstr("topic alter --replicas"));
+  EXPECT_THAT(fault(step({"a", 2})), HasSubstr("topic alter --partitions"));
   EXPECT_THAT(fault(step({"a", 1, 3, {{"cleanup.policy", "compact"}}})),
               HasSubstr("cannot change"));
   EXPECT_THAT(fault(PlanTopicStep({"a", 1, 3, {{"retention.ms", "6"}}}, std::nullopt, 1)),
