@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "quorum/v1/lead.pb.h"
+#include "quorum/v1/log.pb.h"
 #include "service/rpc/call_error.h"
 #include "service/rpc/peer_calls.h"
 #include "tests/sim/world/sim_cluster.h"
@@ -207,6 +208,96 @@ TEST_F(LeadServiceTest, EachChangeOfTheTimeoutEndsTheStreamsOfMembers) {
         [](const controller::ControllerResult&) {});
     cluster_.RunFor(seconds(1));
     EXPECT_EQ(member.Reason(), "MEMBER_EXPIRED");
+  }
+}
+
+class LeadGrowthTest : public LeadServiceTest {
+ protected:
+  void Grow(uint32_t count) {
+    Controller().AlterTopic(
+        {"jobs", std::nullopt, {}, kNever, count}, [](const controller::ControllerResult& result) {
+          EXPECT_EQ(result.error, controller::ControllerError::kNone) << result.message;
+        });
+    cluster_.RunFor(seconds(1));
+  }
+  Member& JoinWithClaim(uint32_t partition) {
+    Member& member = Open<v1::LeadRequest>(*away_, &members_);
+    v1::LeadRequest request;
+    request.mutable_join()->set_topic("jobs");
+    request.mutable_join()->set_member("m");
+    request.mutable_join()->set_instance(1);
+    v1::Holding* claim = request.mutable_join()->add_claims();
+    claim->set_partition(partition);
+    claim->set_token(1);
+    claim->set_leader_epoch(1);
+    member.Send(request);
+    cluster_.RunFor(seconds(1));
+    return member;
+  }
+  // Stalls the catalog of the coordinator's node, which therefore must not be the controller.
+  void StallHome() {
+    while (&LeaderOf(kMetadataPartition) == &LeaderOf(first_)) {
+      shard::ResignCall resign;
+      resign.partition = kMetadataPartition;
+      resign.done = [](auto&&...) {};
+      ASSERT_TRUE(home_->Post(kMetadataPartition, resign));
+      cluster_.RunFor(seconds(10));
+    }
+    home_->StallController(seconds(60));
+  }
+};
+
+TEST_F(LeadGrowthTest, MembersAndWatchersLearnTheNewCount) {
+  const Watcher& watcher = Watch(*away_);
+  Grow(3);
+  EXPECT_EQ(watcher.got.back().owners().unowned_size(), 3);
+  const Member& member = Join(*away_);
+  Grow(5);
+  EXPECT_EQ(member.Reason(), "MEMBER_EXPIRED");
+  EXPECT_EQ(Join(*away_).got.at(0).joined().partition_count(), 5u);
+  cluster_.RunFor(seconds(5));
+  EXPECT_EQ(watcher.got.back().owners().members(0).partitions_size(), 5);
+}
+
+TEST_F(LeadGrowthTest, ALaggingCoordinatorDeniesAClaimOnlyWhenItIsCertain) {
+  StallHome();
+  Grow(4);
+  const Member& early = JoinWithClaim(3);
+  cluster_.RunFor(seconds(3));
+  EXPECT_EQ(early.Reason(), "LEADER_NOT_AVAILABLE");
+  const Member& right = JoinWithClaim(3);
+  const Member& wrong = JoinWithClaim(4);
+  home_->WakeController();
+  cluster_.RunFor(seconds(5));
+  EXPECT_EQ(right.got.at(0).joined().partition_count(), 4u);
+  EXPECT_EQ(wrong.Reason(), "UNKNOWN_TOPIC_OR_PARTITION");
+}
+
+TEST_F(LeadGrowthTest, ALaggingNodeServesAnAddedPartitionOnceItHasCaughtUp) {
+  StallHome();
+  Grow(4);
+  std::vector<grpc::StatusCode> codes;
+  const auto send = [&](auto request, auto response) {
+    request.set_topic("jobs");
+    request.set_partition(3);
+    transport::CallUnary<decltype(response)>(*cluster_.world().calls.Dial(home_->id()), "", request,
+                                             seconds(20),
+                                             [&codes](const grpc::Status& status, const auto&) {
+                                               codes.push_back(status.error_code());
+                                             });
+  };
+  v1::ReadRequest read;
+  read.set_earliest(true);
+  v1::InitProducerRequest init;
+  init.set_name("writer");
+  for (const bool wakes : {false, true}) {
+    send(read, v1::ReadResponse());
+    send(init, v1::InitProducerResponse());
+    cluster_.RunFor(seconds(1));
+    if (wakes) home_->WakeController();
+    cluster_.RunFor(seconds(20));
+    EXPECT_EQ(codes, std::vector(2, wakes ? grpc::StatusCode::OK : grpc::StatusCode::UNAVAILABLE));
+    codes.clear();
   }
 }
 

@@ -34,6 +34,7 @@ constexpr char kHelp[] = R"(Simulates clusters, one per seed, on one thread and 
   --seeds=N       how many seeds; 100 if not given
   --from=S        the first one; 1 if not given
   --members       seeds with members of Lead: adds 10^18 to the first seed
+  --growth        seeds whose topics get more partitions and replicas: adds 5 * 10^17
   --jobs=N        that many processes share the seeds; 1 if not given
   --with=WORD     only seeds whose options contain the word, such as lost-majority or wipe
   --plant=WatermarkShowsAtEpochStart     with this planted bug: the run is expected to fail
@@ -53,6 +54,7 @@ struct Flags {
   std::string plant;
   std::string with;
   bool members = false;
+  bool growth = false;
   bool verbose = false;
   bool keep_going = false;
   bool hashes = false;
@@ -89,6 +91,7 @@ bool ParseFlag(absl::string_view argument, Flags* flags) {
            FindSeed(kFirstMemberSeed, flags->with).has_value();
   }
   if (argument == "--members") return flags->members = true;
+  if (argument == "--growth") return flags->growth = true;
   if (argument == "--verbose") return flags->verbose = true;
   if (argument == "--keep-going") return flags->keep_going = true;
   if (argument == "--hashes") return flags->hashes = true;
@@ -116,7 +119,8 @@ int RunSeeds(const Flags& flags) {
   });
   std::cout << "seen in " << result.statistics.Get(Counter::kSeeds) << " seeds:\n";
   result.statistics.Print(std::cout);
-  if (flags.plant.empty() && flags.with.empty()) {
+  // The expected frequencies of events are those of seeds without growth.
+  if (flags.plant.empty() && flags.with.empty() && !DrawOptions(flags.from).grows()) {
     for (const std::string& name : NotSeen(result)) {
       std::cout << "FAILED: this must happen in so many seeds, but did not: " << name << '\n';
       result.failed = 1;
@@ -149,6 +153,7 @@ int Main(int argc, char** argv) {
     return 2;
   }
   if (flags.members && flags.from < kFirstMemberSeed) flags.from += kFirstMemberSeed;
+  if (flags.growth && !DrawOptions(flags.from).grows()) flags.from += kFirstGrowthSeed;
   if (!flags.with.empty() && !FindSeed(flags.from, flags.with).has_value()) {
     std::cerr << "no seed of this kind has " << flags.with << "; add or remove --members\n";
     return 2;

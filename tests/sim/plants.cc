@@ -111,6 +111,10 @@ constexpr KnownPlant kKnownPlants[] = {
     {"LostRelayCountsAsClose", kFirstMemberSeed + 6},
     {"RelayInventsClose", kFirstMemberSeed + 2},
     {"NewCoordinatorDoesNotWait", kFirstMemberSeed + 16},
+    {"LaggingCatalogDeniesPartition", kFirstGrowthSeed + 1},
+    {"AddedPartitionsStayForgotten", kFirstGrowthSeed + 1},
+    {"TopicGrowsAfterRecovery", kFirstGrowthSeed + 1},
+    {"GrowthReplacesCoordinator", kFirstMemberSeed + kFirstGrowthSeed + 1},
 };
 
 }  // namespace
@@ -135,9 +139,9 @@ int FindPlants(uint64_t from, uint64_t seeds, const std::string& only) {
   int missing = 0;
   for (const KnownPlant& plant : KnownPlants()) {
     if (!only.empty() && only != plant.name) continue;
-    // Only seeds with members can find a bug of Lead.
-    const uint64_t first =
-        plant.seed >= kFirstMemberSeed && from < kFirstMemberSeed ? from + kFirstMemberSeed : from;
+    // Some bugs need members or growth, so the search stays in the range of the known seed.
+    const uint64_t range = plant.seed - plant.seed % kFirstGrowthSeed;
+    const uint64_t first = from < kFirstGrowthSeed ? from + range : from;
     const std::optional<uint64_t> seed = FindPlant(plant.name, first, seeds);
     if (seed.has_value()) {
       std::cout << plant.name << ": found after " << *seed - first + 1 << " seeds, by seed "

@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/rpc/call_error.h"
+#include "tests/sim/clients/growers.h"
 
 namespace quorum::sim {
 namespace {
@@ -189,6 +190,14 @@ void LeadMember::OnEnd(lead::StreamId stream, const grpc::Status& status) {
   (stream == attempt_ ? attempt_ : stream_) = 0;
   if (transport::HasReason(transport::RpcStatusOf(status), v1::ERROR_REASON_MEMBER_REPLACED)) {
     world_.statistics.Add(Counter::kMembersReplaced);
+    return Exit(true);
+  }
+  if (world_.options.grows() && DeniesPartition(transport::RpcStatusOf(status))) {
+    // Members name only committed partitions, but a recovery may have lost one.
+    if (!world_.oracle.IsBeforeRecovery(kMetadataPartition, Epoch(1))) {
+      world_.failure.Report("growth", identity_.id, " is told: ", status.error_message());
+    }
+    around_.coordinators.Disturb(Now());
     return Exit(true);
   }
   if (status.ok()) {

@@ -42,8 +42,10 @@ LeadWorkload::LeadWorkload(World* world, const std::vector<std::unique_ptr<SimNo
 size_t LeadWorkload::pending() const {
   // Each node may coordinate. It has a subscription, a ReadIndex, and a question and a binding for
   // each group and partition. It may have given up an earlier one of each.
-  const size_t places =
-      static_cast<size_t>(options_.groups) * static_cast<size_t>(world_.options.topics.partitions);
+  const size_t partitions = world_.options.grows()
+                                ? kGrownPartitionsMax
+                                : static_cast<size_t>(world_.options.topics.partitions);
+  const size_t places = static_cast<size_t>(options_.groups) * partitions;
   return calls_.size() + nodes_.size() * 2 * (2 + 2 * places);
 }
 
@@ -60,10 +62,18 @@ void LeadWorkload::OnRecovered(PartitionId partition) {
 std::optional<TopicId> LeadWorkload::OldestTopic() const {
   const auto first = world_.catalog.partitions().upper_bound(kMetadataPartition);
   if (first == world_.catalog.partitions().end()) return std::nullopt;
-  // A topic that a recovery has found again may lack its settings.
+  // A topic that a recovery has found again may lack partitions, or its settings.
+  for (uint32_t index = 0; index < PartitionCount(first->first.topic); ++index) {
+    if (world_.catalog.partitions().count({first->first.topic, index}) == 0) return std::nullopt;
+  }
   const controller::Topic* topic = world_.catalog.catalog().FindTopic(first->first.topic);
   const std::chrono::milliseconds timeout(topic == nullptr ? 0 : topic->policy.lead.timeout_ms);
   return timeout == options_.settings.timeout ? std::optional(topic->id) : std::nullopt;
+}
+
+uint32_t LeadWorkload::PartitionCount(TopicId topic) const {
+  const controller::Topic* known = world_.catalog.catalog().FindTopic(topic);
+  return known == nullptr ? 0 : known->partition_count;
 }
 
 std::vector<LeadMember*> LeadWorkload::Living() {
@@ -209,6 +219,10 @@ std::string LeadWorkload::WhatIsAstir(TopicId topic, std::vector<LeadOracle::Hel
   const auto coordinator = coordinators_.SoleCoordinator(topic, streams);
   if (coordinator == nullptr || groups.empty()) return "the members share no coordinator";
   if (coordinator->Count().members != streams.size()) return "a dead member is still counted";
+  if (coordinator->Describe("").unowned.size() < PartitionCount(topic)) {
+    coordinators_.Disturb(world_.queue.now());
+    return "the coordinator has not learned of the growth";
+  }
   for (const std::string& group : groups) {
     const std::string astir = WhatIsAstir(coordinator->Describe(group), group, holdings);
     if (!astir.empty()) return absl::StrCat(group, ": ", astir);
@@ -254,7 +268,8 @@ void LeadWorkload::CheckRest(TopicId topic) {
   astir_ = WhatIsAstir(topic, &holdings);
   if (astir_.empty()) {
     coordinators_.OnRest();
-    return oracle_.BeginRest(std::move(holdings), [this] {
+    return oracle_.BeginRest(std::move(holdings), [this, topic, count = PartitionCount(topic)] {
+      if (PartitionCount(topic) > count) return true;
       const std::vector<LeadMember*> living = Living();
       return !std::all_of(living.begin(), living.end(),
                           [](const LeadMember* member) { return member->HasLease(); });

@@ -5,8 +5,9 @@
 //       live owner, and the counts are even.
 //   L5  With leases, no two members believe at the same time that they own a partition.
 //
-// The groups stay *at rest* until a member ends, starts or leaves, or until its lease lapses. No
-// fault of a node ends the rest by itself, and LeadOracle reports each move during it (L4).
+// The groups stay *at rest* until the topic grows, a member ends, starts or leaves, or its lease
+// lapses. No fault of a node ends the rest by itself, and LeadOracle reports each move during it
+// (L4).
 //
 // Thread: the simulator's only one.
 
@@ -49,8 +50,10 @@ class LeadWorkload {
     WorldTime starts_at = WorldTime::zero();
   };
 
-  // Absent if there is no topic, or if it lacks the settings of the run.
+  // Absent if there is no topic, or if it lacks a partition or the settings of the run.
   std::optional<TopicId> OldestTopic() const;
+  // 0 for a deleted topic.
+  uint32_t PartitionCount(TopicId topic) const;
   std::vector<LeadMember*> Living();
   void Supervise();
   void Start(const Copy& copy, TopicId topic);

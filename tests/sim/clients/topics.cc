@@ -371,7 +371,7 @@ void Topics::Finish() {
     world_.failure.Report("liveness", topics_[attempt.topic].name, " a call was never answered");
   }
   for (const auto& [id, fact] : world_.catalog.topics()) {
-    if (!world_.catalog.catalog().WasFound(id)) ++counts[{fact.name, Wish::kExists}].committed;
+    if (!fact.found) ++counts[{fact.name, Wish::kExists}].committed;
     if (fact.deleted_at.has_value()) ++counts[{fact.name, Wish::kIsGone}].committed;
   }
   for (const auto& [what, count] : counts) {

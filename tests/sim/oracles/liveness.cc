@@ -185,7 +185,8 @@ std::string SimCluster::WhatMembersMiss() const {
   missing = producers_->WhatIsMissing();
   if (!missing.empty()) return missing;
   const size_t pending = workload_->pending() + tables_->pending() + movers_->pending() +
-                         operator_->pending() + applicants_->pending();
+                         operator_->pending() + applicants_->pending() +
+                         (growers_ == nullptr ? 0 : growers_->pending());
   if (pending == 0) return "";
   return absl::StrCat(pending, " calls of clients are not answered");
 }
@@ -303,6 +304,7 @@ void SimCluster::CheckLiveness() {
   faults_->Heal();
   if (tailers_ != nullptr) tailers_->Heal();
   if (lead_workload_ != nullptr) lead_workload_->Heal();
+  if (growers_ != nullptr) growers_->Stop();
   movers_->Stop();
   operator_->Stop();
   applicants_->Stop();

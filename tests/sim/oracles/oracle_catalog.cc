@@ -173,7 +173,7 @@ void CatalogOracle::Apply(Offset offset, const controller::CatalogRecord& record
                  [&](const controller::Broker& broker) { OnBroker(broker); },
                  [&](const controller::Directory& directory) { OnDirectory(offset, directory); },
                  [&](const controller::Topic& topic) { OnTopic(offset, topic); },
-                 [&](const controller::PartitionPlan& plan) { OnPlan(plan); },
+                 [&](const controller::PartitionPlan& plan) { OnPlan(offset, plan); },
                  [&](const controller::TopicDeletion& deletion) { OnDeletion(offset, deletion); },
                  [&](const controller::NodeRemoval&) { statistics_.Add(Counter::kNodesRemoved); },
                  [&](const controller::ClusterLevel& level) {
@@ -194,20 +194,21 @@ void CatalogOracle::OnTopic(Offset offset, const controller::Topic& topic) {
   }
   const bool found = catalog_.WasFound(topic.id);
   statistics_.Add(found ? Counter::kTopicsFound : Counter::kTopicsCreated);
-  if (!topics_.emplace(topic.id, TopicFact{topic.name, offset, std::nullopt}).second ||
+  if (!topics_.emplace(topic.id, TopicFact{topic.name, offset, std::nullopt, found}).second ||
       (topic.id <= highest_topic_ && !found)) {
     OnIdRepeated(offset, "topic", topic.id.value());
   }
   highest_topic_ = std::max(highest_topic_, topic.id);
 }
 
-void CatalogOracle::OnPlan(const controller::PartitionPlan& plan) {
+void CatalogOracle::OnPlan(Offset offset, const controller::PartitionPlan& plan) {
   const auto known = partitions_.find(plan.id);
   if (known != partitions_.end()) return OnLaterPlan(plan, known->second);
   PartitionFact fact;
   if (const auto forgotten = forgotten_.extract(plan.id)) {
     fact.voters = fact.plans[Offset(0)] = forgotten.mapped().first_voters();
     fact.created = plan.life == controller::PartitionLife::kCreated;
+    if (!fact.created) OnIdRepeated(offset, "partition", plan.id.index);
     return OnLaterPlan(plan, partitions_[plan.id] = fact);
   }
   fact.voters = fact.plans[Offset(0)] = plan.assignment;

@@ -17,7 +17,7 @@
 //   * A retired directory never registers again.
 //   * A generated node id has never belonged to another directory.
 //   * A recovered catalog gives out no id of the records that it has lost, and deletes no replica
-//     of a topic that they have created.
+//     of a topic that they have created. It creates none of their partitions again.
 //
 // Faults and clients also ask the CatalogOracle which partitions exist.
 //
@@ -66,6 +66,8 @@ struct TopicFact {
   // The catalog offsets of the records that created and deleted the topic.
   Offset created_at;
   std::optional<Offset> deleted_at;
+  // No administrator has created it: a recovered catalog has found it.
+  bool found = false;
 };
 
 class CatalogOracle {
@@ -132,7 +134,7 @@ class CatalogOracle {
   void Apply(Offset offset, const controller::CatalogRecord& record);
   void OnTopic(Offset offset, const controller::Topic& topic);
   void OnDeletion(Offset offset, const controller::TopicDeletion& deletion);
-  void OnPlan(const controller::PartitionPlan& plan);
+  void OnPlan(Offset offset, const controller::PartitionPlan& plan);
   void OnLaterPlan(const controller::PartitionPlan& plan, PartitionFact& fact);
   void OnBroker(const controller::Broker& broker);
   void OnDirectory(Offset offset, const controller::Directory& directory);

@@ -41,6 +41,10 @@ void CoordinatorOracle::OnStep(const SimNode& node, const transport::LeadStep& s
   Term& term = TermOf(node, step);
   const auto on = [&](const auto& kind) { On(term, kind); };
   std::visit(on, step.event);
+  if (world_.options.grows() && std::holds_alternative<lead::SettingsChanged>(step.event)) {
+    oracle_.EndRest("the topic has grown");
+    Disturb(Now());
+  }
   for (const lead::Effect& effect : step.effects) {
     world_.tracer.Mix(effect.index());
     std::visit(on, effect);

@@ -162,6 +162,7 @@ void SimCluster::CheckEverythingSometimes() {
                                   : node->Partitions().size() * options_.raft.appends_in_flight_max;
       node->CheckAll(2 * (workload_->calls_max() + producers_->calls_max() + fetches) + given_up +
                      tables_->pending() + movers_->pending() +
+                     (growers_ == nullptr ? 0 : growers_->pending()) +
                      (lead_workload_ == nullptr ? 0 : lead_workload_->pending()));
     }
     if (!faults_->awaits_recovery() && faults_->IsLost(kMetadataPartition.topic))
@@ -195,6 +196,10 @@ void SimCluster::Run() {
   if (options_.lead.members > 0) {
     lead_workload_ =
         std::make_unique<LeadWorkload>(&world_, &nodes_, Prng(options_.seed).Fork("troupe"));
+  }
+  if (options_.grows()) {
+    growers_ = std::make_unique<Growers>(&world_, &nodes_, faults_.get(),
+                                         Prng(options_.seed).Fork("growers"));
   }
   topics_->GoOn(options_.safety_length * 3 / 4);
   faults_->Start();

@@ -22,6 +22,7 @@
 
 #include "service/base/prng.h"
 #include "tests/sim/clients/applicants.h"
+#include "tests/sim/clients/growers.h"
 #include "tests/sim/clients/lead_workload.h"
 #include "tests/sim/clients/producers.h"
 #include "tests/sim/clients/start_movers.h"
@@ -151,6 +152,8 @@ class SimCluster {
   std::unique_ptr<StartMovers> movers_;
   std::unique_ptr<VoterMovers> operator_;
   std::unique_ptr<Applicants> applicants_;
+  // Null in a seed without growth.
+  std::unique_ptr<Growers> growers_;
   // Null in a seed without tails.
   std::unique_ptr<Tailers> tailers_;
   // Null in a seed without members.

@@ -382,6 +382,14 @@ void DrawLostMajority(Prng prng, SimOptions* options) {
   if (options->voter_nodes + options->observer_nodes < 3) ++options->observer_nodes;
 }
 
+// Topics begin small, and more seeds recover, because a recovery can lose added partitions.
+void DrawGrowth(Prng prng, SimOptions* options) {
+  options->topics.partitions = std::min(options->topics.partitions, 2);
+  options->topics.late_partitions = 0;
+  options->unsynced_bytes_max = 1 << 20;
+  if (!options->Has(FaultKind::kLostMajority)) DrawLostMajority(prng, options);
+}
+
 void DrawDiskFaults(Prng prng, SimOptions* options) {
   if (options->beyond_tolerance || options->voter_nodes + options->observer_nodes < 3) return;
   if (prng.Chance(150'000)) Enable(FaultKind::kDamageRow, prng, options);
@@ -484,6 +492,7 @@ SimOptions DrawOptions(uint64_t seed) {
   DrawSnapshots(Prng(seed).Fork("snapshots"), &options);
   DrawVoters(Prng(seed).Fork("voters"), &options);
   DrawLostMajority(Prng(seed).Fork("lost majority 177107"), &options);
+  if (options.grows()) DrawGrowth(Prng(seed).Fork("growth"), &options);
   DrawGeneratedIds(Prng(seed).Fork("generated ids 57948"), &options);
   DrawDiskFaults(Prng(seed).Fork("disk faults"), &options);
   DrawLines(Prng(seed).Fork("thin lines"), &options);
@@ -535,7 +544,7 @@ std::string Describe(const SimOptions& options) {
                   " balance=", ms(voters.balance_after), " return=", ms(voters.leader_return_after),
                   " moves<=", voters.moves_max, " aimed_ppm=", voters.disturb_ppm,
                   options.generated_ids ? " generated-ids" : "",
-                  options.workload.tails ? " tails" : "");
+                  options.workload.tails ? " tails" : "", options.grows() ? " growth" : "");
   if (const LeadOptions& lead = options.lead; lead.members > 0) {
     absl::StrAppend(
         &text, " members=", lead.members, " groups=", lead.groups,

@@ -223,6 +223,10 @@ struct VoterOptions {
 // topic and fewer other clients, and end earlier, so that they are cheap.
 inline constexpr uint64_t kFirstMemberSeed = 1'000'000'000'000'000'000;
 
+// Topics grow in the seeds from here on, and likewise from kFirstMemberSeed + kFirstGrowthSeed on.
+inline constexpr uint64_t kFirstGrowthSeed = kFirstMemberSeed / 2;
+inline constexpr uint32_t kGrownPartitionsMax = 7;
+
 struct LeadOptions {
   // Zero: the run does not use Lead.
   int members = 0;
@@ -284,6 +288,7 @@ struct SimOptions {
   // The length of the first phase, in which faults happen. Afterwards everything is healed.
   Duration safety_length = Duration::zero();
 
+  bool grows() const { return seed % kFirstMemberSeed >= kFirstGrowthSeed; }
   bool Has(FaultKind kind) const { return EveryOf(kind) != Duration::zero(); }
   // Whether the simulator may open and close observers of its own. Otherwise the controller could
   // give a node a replica while the simulator closes its observer.
