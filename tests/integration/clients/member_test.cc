@@ -114,6 +114,18 @@ TEST_F(MemberTest, BusyShard_DelaysNoOtherTable_AndMissesNoRecord) {
   EXPECT_EQ(changes.Take(), 17U);
 }
 
+TEST_F(MemberTest, AddedPartition_BecomesAShardWithoutARestart) {
+  Waiter<bool> began, wrote;
+  Member member(*client_, "jobs", {}, [&](Shard& shard) {
+    shard.Put("own", "x");
+    if (shard.grant().partition.index == 0) began.Give(true);
+    if (shard.grant().partition.index == 2) wrote.Give(shard.Find("own") != nullptr);
+  });
+  began.Take();
+  ASSERT_TRUE(client::Admin(*client_).IncreasePartitions("jobs", 3).ok());
+  EXPECT_TRUE(wrote.Take());
+}
+
 TEST_F(MemberTest, FullTable_EndsTheMemberOrOnlyItsShard) {
   Put(1, "large", std::string(2000, 'x'));
   LeadOptions options;
