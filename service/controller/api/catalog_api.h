@@ -332,8 +332,8 @@ inline constexpr size_t kRackMax = 255;
 
 // Why the controller refuses a directory whose starts do not continue those that it knows.
 inline constexpr char kForgetfulDirectory[] =
-    "this data directory has forgotten votes or records that it had acknowledged, because it was "
-    "copied, restored from an older image, or founded a second time";
+    "this data directory has lost acknowledged votes or records, because it was copied, restored "
+    "from an older disk image, or bootstrapped twice";
 
 struct BrokerRegistration {
   ReplicaKey key;

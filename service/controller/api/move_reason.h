@@ -32,11 +32,11 @@ inline const char* Explain(MoveReason reason) {
     case MoveReason::kDrain:
       return "a node is drained";
     case MoveReason::kSilentNode:
-      return "a node has been silent for too long";
+      return "a node has been unreachable for too long";
     case MoveReason::kBalance:
       return "a node gets its share of the replicas";
     case MoveReason::kTooFewVoters:
-      return "the catalog has too few voters";
+      return "the metadata log has too few voters";
     case MoveReason::kRecovery:
       return "it was recovered from a lost majority";
   }

@@ -172,7 +172,7 @@ Judgement Judge(const Facts& facts, const AccessAlteration& alteration) {
   if (auto refusal = RefuseCaller(facts, alteration.principal)) return *std::move(refusal);
   Judgement judgement = JudgeEntries(facts.catalog.access(), alteration.change);
   if (judgement.result.error != ControllerError::kNone) return judgement;
-  if (auto refusal = RefuseFeature(facts, Feature::kAccess, "grants, tokens and quotas")) {
+  if (auto refusal = RefuseFeature(facts, Feature::kAccess, "ACLs, bearer tokens and quotas")) {
     return *std::move(refusal);
   }
   // A founder that has not led yet may hold the revoked one among its first administrators.

@@ -266,7 +266,9 @@ void Arranger::ExplainHolds() {
   for (const auto& [id, count] : stranded_) {
     result_.holds[id] = absl::StrCat(
         "no live node can take ", count, " of its replicas; start a stopped node, or add one",
-        survey_.weak.empty() ? "" : ". Nodes that lack room, lag or cannot be reached take none");
+        survey_.weak.empty()
+            ? ""
+            : ". Nodes that are low on disk space, lagging or unreachable take none");
   }
   if (!IsFrozen()) return;
   const std::string nodes = absl::StrJoin(
@@ -274,8 +276,8 @@ void Arranger::ExplainHolds() {
   for (const NodeId id : silent_) {
     if (catalog_.FindDrain(id) != nullptr) continue;
     result_.holds[id] = absl::StrCat("the nodes ", nodes,
-                                     " are silent together, so nothing moves by itself; repair the "
-                                     "network, or drain the nodes that are lost");
+                                     " are all unreachable, so automatic reassignment is paused; "
+                                     "repair the network, or drain the nodes that are lost");
   }
 }
 

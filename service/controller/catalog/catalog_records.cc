@@ -331,7 +331,7 @@ absl::StatusOr<CatalogRecord> Read(const wire::PartitionRecord& message) {
 
 absl::StatusOr<CatalogRecord> Read(const wire::CatalogRecovery& message) {
   if (message.generation() < 1 || message.generation() > GenerationOf(kEpochLimit)) {
-    return absl::DataLossError("it recovers the catalog in an invalid generation");
+    return absl::DataLossError("it recovers the metadata log in an invalid generation");
   }
   return CatalogRecord(CatalogRecovery{message.generation(), TopicId(message.unknown_topic_begin()),
                                        TopicId(message.unknown_topic_end())});

@@ -108,7 +108,7 @@ Judgement RefuseUpgrade(uint32_t level, const std::set<NodeId>& blocking) {
       blocking, ", ", [](std::string* out, NodeId id) { absl::StrAppend(out, id.value()); });
   Judgement judgement = Refuse(
       ControllerError::kUpgradeBlocked,
-      absl::StrCat("these nodes have not registered with a program that supports format level ",
+      absl::StrCat("these nodes have not registered with a version that supports format level ",
                    level, ": ", nodes,
                    "; start them with this version, or name those that are lost with --without"));
   judgement.result.blocking_nodes.assign(blocking.begin(), blocking.end());
@@ -164,7 +164,7 @@ std::optional<Judgement> RefuseFeature(const Facts& facts, Feature feature, cons
 
 std::string ExplainUnsupportedLevel(ClusterLevel cluster, uint32_t supported) {
   return absl::StrCat("the cluster has format level ", cluster.level,
-                      ", and this program supports only level ", supported,
+                      ", and this version supports only level ", supported,
                       "; start a newer version");
 }
 
@@ -216,7 +216,7 @@ Judgement Judge(const Facts& facts, const ClusterUpgrade& upgrade) {
     return RefuseField(
         "format_level",
         absl::StrCat("must be in [", present, ", ", highest,
-                     "]: the level never falls, and needs a program that supports it"));
+                     "]: the level never falls, and needs a version that supports it"));
   }
   Judgement judgement = level == present ? Judgement() : JudgeHigherLevel(facts, upgrade, level);
   judgement.result.previous_format_level = present;

@@ -54,11 +54,11 @@ std::string ExplainRetirement(const Catalog& catalog, const Directory& directory
 std::string ExplainDuplicate(const Facts& facts, const ReplicaKey& present) {
   const auto limit =
       std::chrono::duration_cast<std::chrono::milliseconds>(facts.config.replace_after);
-  return absl::StrCat("node ", present.id.value(), " has the data directory ",
-                      present.directory.ToString(),
-                      ". This directory replaces it after it has been silent for ", limit.count(),
-                      " ms (--replace-after-ms). If that disk is not lost, stop this process and "
-                      "format its directory with another node id");
+  return absl::StrCat(
+      "node ", present.id.value(), " has the data directory ", present.directory.ToString(),
+      ". This directory replaces it after it has been unreachable for ", limit.count(),
+      " ms (--replace-after-ms). If that disk is not lost, stop this process and "
+      "format its directory with another node id");
 }
 
 // The node id that the directory belongs to; absent if it is new. A founder has its id before it

@@ -101,7 +101,7 @@ std::optional<Judgement> RefuseInUse(const Facts& facts, const RemovalRequest& r
   if (facts.knows_who_is_alive) return std::nullopt;
   return Refuse(ControllerError::kThrottled,
                 absl::StrCat("the controller is new and does not know yet whether node ", node,
-                             " is alive; ask again"));
+                             " is alive; retry"));
 }
 
 // The directories of the node that are not retired. That of a founder may have no record yet.

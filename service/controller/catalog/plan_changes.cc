@@ -110,12 +110,12 @@ std::optional<Fault> JudgeEntry(const Facts& facts, const PlanChange& entry, boo
   // sets could elect a leader of the same epoch.
   if (plan.life == PartitionLife::kCreating && !Planted(Plant::kAssignmentChangesWhileCreating)) {
     return Fault{ControllerError::kPartitionCreating,
-                 "it is being created; ask again when it has elected its first leader"};
+                 "it is being created; retry when it has elected its first leader"};
   }
   if (entry.expected_version.value_or(plan.version) != plan.version) {
     return Fault{ControllerError::kPlanChanged,
-                 absl::StrCat("its plan has the version ", plan.version.value(), ", not ",
-                              entry.expected_version->value(), "; describe it and ask again")};
+                 absl::StrCat("its assignment has the version ", plan.version.value(), ", not ",
+                              entry.expected_version->value(), "; describe it and retry")};
   }
   std::vector<ReplicaKey> target;
   if (auto fault = MakeTarget(catalog, plan, entry, &target)) return fault;
@@ -132,7 +132,7 @@ std::optional<Fault> JudgeEntry(const Facts& facts, const PlanChange& entry, boo
 }  // namespace
 
 std::optional<Judgement> RefuseVoterChanges(const Facts& facts) {
-  return RefuseFeature(facts, Feature::kVoterChanges, "changes of voters");
+  return RefuseFeature(facts, Feature::kVoterChanges, "reassignments");
 }
 
 Judgement Judge(const Facts& facts, const QuorumAlteration& alteration) {

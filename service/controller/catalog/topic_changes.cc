@@ -56,7 +56,7 @@ std::optional<Judgement> RefuseSettings(const Facts& facts, const CleanupPolicy&
   const Feature feature = topics::FeatureOf(policy);
   const char* what = "topic settings and restores";
   if (feature == Feature::kCompactionLag) what = "topics with max.compaction.lag.ms";
-  if (feature == Feature::kLead) what = "topics with settings of Lead";
+  if (feature == Feature::kLead) what = "topics with lead.* settings";
   return RefuseFeature(facts, feature, what);
 }
 

@@ -38,7 +38,7 @@ void NoteFolds(const RecordBatch& control, DeadRecords* dead) {
 absl::Status CatalogFollower::ApplyRecords(const RecordBatch& batch, std::set<TopicId>* changed) {
   absl::StatusOr<std::vector<DecodedRecord>> records = DecodeRecords(batch);
   if (!records.ok()) {
-    return absl::DataLossError(absl::StrCat("the catalog cannot be read at offset ",
+    return absl::DataLossError(absl::StrCat("the metadata log cannot be read at offset ",
                                             batch.base_offset().value(), ": ",
                                             records.status().message()));
   }

@@ -14,7 +14,7 @@ absl::StatusOr<std::optional<CatalogRecord>> ReadRecord(const ControllerConfig& 
   absl::StatusOr<std::optional<CatalogRecord>> decoded = DecodeCatalogRecord(record.fields);
   if (!decoded.ok()) {
     return absl::Status(decoded.status().code(),
-                        absl::StrCat("cannot decode the catalog record at offset ",
+                        absl::StrCat("cannot decode the metadata record at offset ",
                                      record.offset.value(), ": ", decoded.status().message()));
   }
   const auto* level = decoded->has_value() ? std::get_if<ClusterLevel>(&**decoded) : nullptr;

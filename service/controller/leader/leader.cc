@@ -133,7 +133,8 @@ void CatalogLeader::Expire() {
       ++change;
       continue;
     }
-    Answer(*change, Refusal(ControllerError::kThrottled, "its turn did not come in time"));
+    Answer(*change,
+           Refusal(ControllerError::kThrottled, "the request timed out in the controller's queue"));
     change = changes_.erase(change);
   }
 }

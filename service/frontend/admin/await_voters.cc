@@ -140,7 +140,7 @@ void AwaitVoters(ClientParts& parts, CallOptions options, VoterGoal goal, VoterR
                  VotersDone done) {
   if (static_cast<size_t>(results.size()) != goal.nodes.size()) {
     return done(CallError(v1::ERROR_REASON_INTERNAL,
-                          "the controller's answer does not have one entry for each one asked")
+                          "the controller's response has the wrong number of entries")
                     .ToGrpc(),
                 {});
   }

@@ -91,7 +91,7 @@ class ElectLeader : public PartitionChange<v1::ElectLeaderRequest, v1::ElectLead
     }
     const shard::SubscribeCall call{partition().id, subscriber};
     if (!parts_.shards.ForPartition(call.partition).Post(call) && EndWait()) {
-      Refuse(Throttled("this node has too much to do"));
+      Refuse(Throttled("this node is overloaded"));
     }
   }
 
@@ -103,10 +103,11 @@ class ElectLeader : public PartitionChange<v1::ElectLeaderRequest, v1::ElectLead
     Note(own.hint);
     if (succeeded) return Settle(own.hint);
     if (gone) return Ended(AttemptResult::kElsewhere);
-    Refuse(CallError(v1::ERROR_REASON_REQUEST_TIMED_OUT,
-                     absl::StrCat("node ", Wanted().value(),
-                                  " has not caught up in time, so the leader stays: ask again, or "
-                                  "name another voter")));
+    Refuse(CallError(
+        v1::ERROR_REASON_REQUEST_TIMED_OUT,
+        absl::StrCat(
+            "node ", Wanted().value(),
+            " has not caught up in time, so the leader stays: retry, or name another voter")));
   }
 
   // The lock keeps the call open while its options are used.

@@ -23,7 +23,7 @@ grpc::Status StatusOfVerdict(shard::RefillVerdict verdict,
                                  v1::ErrorReason reason = v1::ERROR_REASON_REFILL_REFUSED) {
     return CallError(reason,
                      absl::StrCat(request.topic(), ":", request.partition(),
-                                  " is not refilled on node ", request.node_id(), ": ", why))
+                                  " cannot be rebuilt on node ", request.node_id(), ": ", why))
         .ToGrpc();
   };
   switch (verdict) {
@@ -33,23 +33,22 @@ grpc::Status StatusOfVerdict(shard::RefillVerdict verdict,
       return refuse(
           "the node has no replica of it; `quorumctl quorum describe` names the replicas");
     case shard::RefillVerdict::kNotQuarantined:
-      return refuse("the replica is not quarantined, so it needs no refill");
+      return refuse("the replica is not quarantined, so it needs no rebuild");
     case shard::RefillVerdict::kElectionDamaged:
-      return refuse(
-          "the replica may have forgotten a vote; replace the data directory of the node");
+      return refuse("the replica may have lost a vote; replace the data directory of the node");
     case shard::RefillVerdict::kLevelTooLow:
-      return refuse("a refill needs format level 1; run `quorumctl cluster upgrade`",
+      return refuse("a rebuild needs format level 1; run `quorumctl cluster upgrade`",
                     v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW);
     case shard::RefillVerdict::kNoPeer:
       return refuse("there is no other replica to load from; restore the topic from a backup");
     case shard::RefillVerdict::kNoSource:
       return refuse(
           "no leader has answered, and no voter has shown a log that reaches the end of this "
-          "replica; start the missing voters and ask again, or use `quorumctl recover plan`");
+          "replica; start the missing voters and retry, or use `quorumctl recover plan`");
     case shard::RefillVerdict::kEndUnknown:
       return refuse(
-          "no leader has answered, and the damage hides the voters or the log end of this replica; "
-          "start the missing voters and ask again, or use `quorumctl recover plan`");
+          "no leader has answered, and corruption hides the voters or the log end of this replica; "
+          "start the missing voters and retry, or use `quorumctl recover plan`");
   }
   return grpc::Status::OK;
 }
@@ -91,7 +90,7 @@ class Refill : public RoutedCall {
                              End(StatusOfVerdict(verdict, request_));
                            }};
     if (parts_.shards.ForPartition(id).Post(std::move(call))) return;
-    End(Throttled("this node has too much to do").ToGrpc());
+    End(Throttled("this node is overloaded").ToGrpc());
   }
 
   void TryAt(NodeId /*target*/, const std::shared_ptr<PeerChannel>& channel) override {
@@ -120,7 +119,7 @@ class Refill : public RoutedCall {
     }
     answer_.Finish(
         CallError(error.reason(), absl::StrCat("node ", node().value(),
-                                               " was not reached in time: start it, and ask again"))
+                                               " was not reached in time: start it, and retry"))
             .ToGrpc());
   }
 

@@ -20,7 +20,7 @@ namespace {
 
 CallError OutcomeUnknown() {
   return CallError(v1::ERROR_REASON_REQUEST_TIMED_OUT,
-                   "the trim is not committed yet, and may still happen: ask again");
+                   "the trim is not committed yet, and may still happen: retry");
 }
 
 class PartitionTrim : public PartitionChange<v1::TrimTopicRequest, v1::TrimTopicResponse> {
@@ -44,7 +44,7 @@ class PartitionTrim : public PartitionChange<v1::TrimTopicRequest, v1::TrimTopic
     if (place == nullptr) return found;
     if (place->id == kMetadataPartition) {
       return CallError(v1::ERROR_REASON_INTERNAL_TOPIC,
-                       "the catalog compacts itself: clients cannot trim it");
+                       "the metadata log is compacted automatically: clients cannot trim it");
     }
     // The first lookup fixes the id, so that no later attempt trims a new topic of the same name.
     const TopicId meant =
@@ -67,7 +67,7 @@ class PartitionTrim : public PartitionChange<v1::TrimTopicRequest, v1::TrimTopic
         partition().id, before(), options().deadline,
         [this, self = shared_from_this()](const shard::StartResult& result) { OnResult(result); }};
     if (parts_.shards.ForPartition(partition().id).Post(std::move(call))) return;
-    FailEntry(Throttled("this node has too much to do"), AttemptResult::kRefused);
+    FailEntry(Throttled("this node is overloaded"), AttemptResult::kRefused);
   }
 
   void OnResult(const shard::StartResult& result) {
@@ -87,8 +87,9 @@ class PartitionTrim : public PartitionChange<v1::TrimTopicRequest, v1::TrimTopic
       return FailEntry(
           InvalidField(
               "before_offset",
-              absl::StrCat("lies inside an image, which can only be deleted whole: name at least ",
-                           result.image.end.value())),
+              absl::StrCat(
+                  "lies inside a snapshot, which can only be deleted whole: name at least ",
+                  result.image.end.value())),
           AttemptResult::kRefused);
     }
     entry_.outcome.clear_error();
@@ -115,11 +116,10 @@ class PartitionTrim : public PartitionChange<v1::TrimTopicRequest, v1::TrimTopic
 
   void OnAnswer(const google::rpc::Status& status, const Outcome& theirs) {
     if (status.code() == static_cast<int>(grpc::StatusCode::UNIMPLEMENTED)) {
-      return FailEntry(
-          CallError(v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW,
-                    "the leader runs a program that cannot trim: update all nodes, and run "
-                    "`quorumctl cluster upgrade`"),
-          AttemptResult::kRefused);
+      return FailEntry(CallError(v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW,
+                                 "the leader runs a version that cannot trim: update all nodes, "
+                                 "and run `quorumctl cluster upgrade`"),
+                       AttemptResult::kRefused);
     }
     OnForwarded(status, theirs);
   }

@@ -22,7 +22,7 @@ std::optional<CallError> CheckHoldings(const std::string& field, const Holdings&
       return InvalidField(field + ".partition", "is required, also when it is 0");
     }
     if (!holding.has_token() || holding.token() < 0) {
-      return InvalidField(field + ".token", "must be the token of the grant");
+      return InvalidField(field + ".token", "must be the grant's fencing token");
     }
   }
   return std::nullopt;

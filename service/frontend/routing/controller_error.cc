@@ -92,7 +92,7 @@ CallError ErrorOf(const controller::ControllerResult& result, const std::string&
                        WordsOf(result, "too few nodes are alive for that many replicas"))
           .With("live_nodes", result.live_nodes);
     case ControllerError::kThrottled:
-      return Throttled(WordsOf(result, "the controller has too much to do"));
+      return Throttled(WordsOf(result, "the controller is overloaded"));
     case ControllerError::kShuttingDown:
       return CallError(v1::ERROR_REASON_SHUTTING_DOWN,
                        WordsOf(result, "this node is shutting down"));
@@ -140,8 +140,8 @@ CallError ErrorOf(const controller::ControllerResult& result, const std::string&
 CallError OlderController(NodeId node) {
   return CallError(v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW,
                    absl::StrCat("the controller, node ", node.value(),
-                                ", has registered a program that does not know this change: update "
-                                "all nodes, and run `quorumctl cluster upgrade`"))
+                                ", runs a version that does not support this change: update all "
+                                "nodes, and run `quorumctl cluster upgrade`"))
       .With("node_ids", node.value());
 }
 

@@ -150,7 +150,7 @@ class EntryForwarder : public std::enable_shared_from_this<EntryForwarder<Reques
   static google::rpc::Status Malformed() {
     google::rpc::Status status;
     status.set_code(static_cast<int>(grpc::StatusCode::UNAVAILABLE));
-    status.set_message("the other node's answer does not have one entry for each one asked");
+    status.set_message("the other node's response has the wrong number of entries");
     return status;
   }
 

@@ -12,8 +12,8 @@ namespace quorum::transport {
 
 CallError CatalogNotRead() {
   return CallError(v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
-                   "this node has just started and has not read the whole catalog yet, so it "
-                   "cannot say which topics exist: ask again, or ask another node")
+                   "this node has just started and is still loading the metadata log, so it cannot "
+                   "say which topics exist: retry, or use another node")
       .WithRetryAfter(std::chrono::milliseconds(100));
 }
 

@@ -82,7 +82,7 @@ class PartitionRead : public RoutedCall {
       OnDescribed(own);
     };
     if (parts_.shards.ForPartition(partition().id).Post(std::move(call))) return;
-    error_ = Throttled("this node has too much to do").ToRpc();
+    error_ = Throttled("this node is overloaded").ToRpc();
     Ended(AttemptResult::kUnknown);
   }
 
@@ -154,7 +154,7 @@ class PartitionRead : public RoutedCall {
     error_ = error.ToRpc();
     if (quarantined_ && !options().may_forward) {
       error_ = CallError(v1::ERROR_REASON_STORAGE_FAILED,
-                         "this node's replica of the partition is quarantined: ask another node")
+                         "this node's replica of the partition is quarantined: use another node")
                    .ToRpc();
     }
     Answer();

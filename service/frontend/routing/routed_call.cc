@@ -117,7 +117,7 @@ void RoutedCall::Fail(const CallError& error, AttemptResult result) {
 
 void RoutedCall::PostOrRefuse(shard::ShardCall call) {
   if (parts_.shards.ForPartition(partition_.id).Post(std::move(call))) return;
-  Refuse(Throttled("this node has too much to do"));
+  Refuse(Throttled("this node is overloaded"));
 }
 
 void RoutedCall::Note(const shard::LeaderHint& hint) {

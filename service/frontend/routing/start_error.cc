@@ -58,8 +58,9 @@ std::optional<CallError> StartRefusalError(const shard::StartResult& result) {
                  "another upload to the partition is in progress: let it finish, or retry later")
           .With("log_start", start);
     case shard::StartRefusal::kStorageFull:
-      return CallError(v1::ERROR_REASON_STORAGE_FULL,
-                       "the disk of the leader has no room for the snapshot: try again when it has")
+      return CallError(
+                 v1::ERROR_REASON_STORAGE_FULL,
+                 "the leader has too little disk space for the snapshot: free some, and retry")
           .WithRetryAfter(std::chrono::seconds(1));
     case shard::StartRefusal::kRestoring:
       return Restoring();

@@ -14,11 +14,10 @@ std::optional<CallError> CheckTopicId(const CallOptions& options,
                                       std::optional<TopicId> wanted) {
   if (wanted.value_or(topic.id) == topic.id) return std::nullopt;
   if (topic.id < *wanted && !options.catalog_current) {
-    return CallError(
-               v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
-               absl::StrCat("this node does not know the topic ", topic.name, " under the id ",
-                            wanted->value(),
-                            ", but its catalog may be behind: ask again, or ask another node"))
+    return CallError(v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
+                     absl::StrCat("this node does not know the topic ", topic.name,
+                                  " under the id ", wanted->value(),
+                                  ", but its metadata may be stale: retry, or use another node"))
         .With("topic", topic.name)
         .WithRetryAfter(std::chrono::milliseconds(100));
   }

@@ -122,7 +122,7 @@ TEST_F(ArrangementTest, WeakNode_GetsNoReplicaByAMove) {
   Silence(4);
   survey_.weak = {NodeId(3), NodeId(5), NodeId(6)};
   EXPECT_THAT(Decide().plans, IsEmpty());
-  EXPECT_THAT(Decide().holds[NodeId(4)], HasSubstr("lack room"));
+  EXPECT_THAT(Decide().holds[NodeId(4)], HasSubstr("low on disk space"));
   survey_.weak.erase(NodeId(6));
   const std::vector<PartitionPlan> plans = Decide().plans;
   ASSERT_EQ(plans.size(), 1u);
@@ -221,7 +221,7 @@ TEST_F(ArrangementTest, C210_TwoSilentNodes_StopAllButCommands) {
   Silence(4);
   survey_.live.erase(NodeId(5));
   EXPECT_THAT(Decide().plans, IsEmpty());
-  EXPECT_THAT(Decide().holds[NodeId(4)], HasSubstr("the nodes 4, 5 are silent together"));
+  EXPECT_THAT(Decide().holds[NodeId(4)], HasSubstr("the nodes 4, 5 are all unreachable"));
   Write(NodeDrain{NodeId(5)});
   EXPECT_EQ(Converge(), 2u) << "node 4 is the only silent one when node 5 is empty";
   EXPECT_EQ(FindOn(Assigned(id), NodeId(4)), nullptr);

@@ -492,7 +492,7 @@ TEST(NodeControllerTest, Registration_RefusalIsReportedOnceAndTriedAgain) {
   node.Start();
   ASSERT_TRUE(cluster.RunUntil([&] { return cluster.AllRegistered(); }));
   EXPECT_THAT(node.refusals(),
-              testing::ElementsAre(testing::HasSubstr("after it has been silent for")));
+              testing::ElementsAre(testing::HasSubstr("it has been unreachable for")));
 }
 
 // The catalog keeps registrations permanently, so their size is limited.
