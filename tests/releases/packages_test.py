@@ -18,7 +18,9 @@ import unittest
 
 import case_report
 import generated_stubs
+import grpc
 from controller_scenario import ControllerScenario, Program
+from cut_cluster import CutCluster
 from local_cluster import WAIT_SECONDS, LocalCluster, wait_until
 from release import all_releases
 
@@ -103,6 +105,33 @@ class Examples:
         self.addCleanup(self.output, QUORUMCTL, "topic", "delete", "orders")
         member = self.spawn(self.build("lead"), self.nodes)
         wait_until("a decision in each partition", lambda: self.values("orders") == "v\nv\n")
+        self.stop(member)
+
+    def test_go_lead_gets_added_partitions_beside_a_lagging_node(self) -> None:
+        from quorum.v1 import log_pb2, log_pb2_grpc
+
+        program = self.build("lead")
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        cluster = self.enterContext(CutCluster(QUORUMD, folder))
+        cluster.start()
+
+        def ctl(line: str) -> str:
+            return self.output(QUORUMCTL, f"--bootstrap={cluster.addresses[1]}", *line.split())
+
+        def decisions() -> int:
+            return len(ctl("tail orders --until-end --linearizable -o raw").split())
+
+        ctl("topic create orders --partitions=3 --replicas=2 --config=cleanup.policy=compact")
+        # Node 3 gets no replica, so it only forwards the member's calls.
+        ctl("node drain 3 --reduce --wait")
+        member = self.spawn(program, cluster.addresses[3])
+        wait_until("3 decisions", lambda: decisions() == 3)
+        cluster.cut_off(3)
+        ctl("topic alter orders --partitions=12 --force")
+        request = log_pb2.AppendRequest(topic="orders", partition=11, records=[{"key": b"k"}])
+        with cluster.channel(3) as channel, self.assertRaisesRegex(grpc.RpcError, "may be stale"):
+            log_pb2_grpc.LogServiceStub(channel).Append(request, timeout=WAIT_SECONDS)
+        wait_until("12 decisions", lambda: decisions() == 12, 4 * WAIT_SECONDS, pause=0.2)
         self.stop(member)
 
     def test_go_scheduler(self):
