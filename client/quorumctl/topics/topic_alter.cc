@@ -93,7 +93,10 @@ struct TopicAlter : Command {
       const Result<std::string> sign = FindSignOfKeys(topic, session);
       session.ClearProgress();
       if (!sign.ok()) {
-        return session.Fail(CallKind::kRead, "sample " + name + " for keys", sign.error(), look);
+        const ExitCode code = ExitCodeOf(CallKind::kRead, sign.error());
+        session.Report("sample " + name + " for keys", sign.error(), code, look,
+                       "nothing was changed; retry, or skip the check with --force");
+        return code;
       }
       if (!sign.value().empty()) {
         session.Explain(what + ": refused, nothing was changed",
