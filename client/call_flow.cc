@@ -187,7 +187,9 @@ std::optional<Duration> CallFlow::DelayAfter(const Error& error) {
 Duration CallFlow::AttemptTime() const {
   const Duration time = std::min(core_.options.attempt_timeout, settings_.attempt_time_max);
   if (hurried_) return std::min(time, kHurriedAttempt);
-  if (settings_.kind != CallKind::kIdempotent) return time;
+  // A busy node may need more than the call's own short limit, so that limit grows too.
+  const bool shortened = time < core_.options.attempt_timeout;
+  if (settings_.kind != CallKind::kIdempotent && !shortened) return time;
   return time * (1 << std::min(timeouts_, kDoublingsMax));
 }
 

@@ -39,7 +39,7 @@ struct CallSettings {
   std::optional<PartitionName> partition;
   CallOptions options;
   // An upper limit, in addition to ClientOptions::attempt_timeout, for the time that one node has
-  // to answer a call that may be repeated.
+  // to answer a call that may be repeated. It doubles after each time-out.
   Duration attempt_time_max = std::chrono::hours(24);
   // Called after a failed attempt. If it returns false, the call ends with that failure even if
   // another attempt could help. Empty: always true.

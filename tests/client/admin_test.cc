@@ -152,6 +152,18 @@ TEST(AdminReadTest, SeveralTopicsInOneCall_EachWithItsOwnError) {
   EXPECT_EQ(node.describe_quorum.requests().size(), 2u) << "an empty list sends no request";
 }
 
+TEST(AdminReadTest, ABusyNode_GetsMoreTimeAfterEachTimeout) {
+  FakeNode node;
+  node.describe_quorum.Always([](grpc::ServerContext* context, const v1::DescribeQuorumRequest&,
+                                 v1::DescribeQuorumResponse* answer) {
+    answer->add_topics();
+    const bool enough = context->deadline() > std::chrono::system_clock::now() + milliseconds(3000);
+    return enough ? grpc::Status::OK : grpc::Status(grpc::StatusCode::DEADLINE_EXCEEDED, "");
+  });
+  const auto client = ClientOf({node.address()});
+  EXPECT_TRUE(Admin(*client).DescribeQuorums({"orders"}).ok());
+}
+
 // The next answer of the node is a page with one partition of one topic.
 void ThenPage(FakeNode* node, uint64_t topic_id, uint32_t partition, const std::string& next) {
   node->describe_quorum.Then([=](grpc::ServerContext*, const v1::DescribeQuorumRequest&,

@@ -102,12 +102,10 @@ std::optional<CallError> ReadOptions(const ClientParts& parts, ServerCall& conte
   return std::nullopt;
 }
 
-// Checks the topics of a call about many partitions: there must be at least one, and not more
-// entries than the limit. A topic without partitions counts with all of its partitions, because
-// some calls mean all of them then.
+// The topics and partitions of a call. A topic without partitions counts with all of its
+// partitions, because some calls mean all of them then. The count stops once it is above the limit.
 template <typename Request>
-std::optional<CallError> CheckTopics(const ClientParts& parts, const Request& request) {
-  if (request.topics().empty()) return InvalidField("topics", "at least one is required");
+size_t CountEntries(const ClientParts& parts, const Request& request) {
   size_t entries = 0;
   for (const auto& topic : request.topics()) {
     entries += 1 + static_cast<size_t>(topic.partitions_size());
@@ -116,7 +114,14 @@ std::optional<CallError> CheckTopics(const ClientParts& parts, const Request& re
     if (view != nullptr) entries += view->partitions.size();
     if (entries > parts.limits.entries_max) break;
   }
-  if (entries <= parts.limits.entries_max) return std::nullopt;
+  return entries;
+}
+
+// A call about many partitions must have at least one topic, and no more entries than the limit.
+template <typename Request>
+std::optional<CallError> CheckTopics(const ClientParts& parts, const Request& request) {
+  if (request.topics().empty()) return InvalidField("topics", "at least one is required");
+  if (CountEntries(parts, request) <= parts.limits.entries_max) return std::nullopt;
   return InvalidField("topics", absl::StrCat("at most ", parts.limits.entries_max, " entries"));
 }
 

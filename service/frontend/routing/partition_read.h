@@ -174,8 +174,9 @@ class PartitionRead : public RoutedCall {
 // Does the work of ReadPartitions after AwaitCatalog.
 template <typename Traits>
 void ReadKnownPartitions(ClientParts& parts, const typename Traits::Request& request,
-                         const CallOptions& options, typename Traits::Response* response,
+                         CallOptions options, typename Traits::Response* response,
                          std::function<void()> done) {
+  options = LeaveTimeToAnswer(options, CountEntries(parts, request), parts.clock.Now());
   using Read = PartitionRead<Traits>;
   using Forwarder = typename Read::Forwarder;
   // The answer needs at most a few reads or one round trip, so a node that takes longer hangs.

@@ -1,6 +1,7 @@
 #include "service/frontend/routing/routed_call.h"
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 #include <vector>
 
@@ -188,6 +189,15 @@ CallError RoutedCall::GivenUp() const {
   // hint.
   if (options_.may_forward || hint.leader == parts_.self.self) hint.leader.reset();
   return NotLeader(parts_, hint);
+}
+
+CallOptions LeaveTimeToAnswer(CallOptions options, size_t entries, MonoTime now) {
+  constexpr Duration kEntryTime = std::chrono::microseconds(250);
+  if (!options.may_forward || options.caller_deadline == kNever) return options;
+  const Duration reserve =
+      std::min(kEntryTime * static_cast<int64_t>(entries), (options.caller_deadline - now) / 3);
+  options.deadline = std::min(options.deadline, options.caller_deadline - reserve);
+  return options;
 }
 
 }  // namespace quorum::transport

@@ -3,12 +3,14 @@
 #include <gtest/gtest.h>
 
 #include <atomic>
+#include <chrono>
 #include <cstddef>
 #include <string>
 #include <variant>
 
 #include "absl/strings/str_cat.h"
 #include "quorum/v1/admin.grpc.pb.h"
+#include "service/base/system_clock.h"
 #include "tests/service/frontend/client_node.h"
 
 namespace quorum::transport {
@@ -24,6 +26,7 @@ class QuorumPagesTest : public testing::Test {
       own.role = raft::RoleKind::kLeader;
       own.hint = {KeyOf(1), Epoch(3)};
       own.alarm = std::string(alarm_bytes_.load(), 'a');
+      time_given_ = describe.deadline - SystemClock().Now();
       describe.done(own);
     };
     request_.add_topics()->set_topic("orders");
@@ -62,6 +65,7 @@ class QuorumPagesTest : public testing::Test {
   }
 
   std::atomic<size_t> alarm_bytes_{0};
+  std::atomic<Duration> time_given_{Duration::max()};
   ClientNode node_{1};
   v1::DescribeQuorumRequest request_;
 };
@@ -83,6 +87,15 @@ TEST_F(QuorumPagesTest, APageEndsBeforeItExceedsTheLimitOfAMessage) {
   EXPECT_EQ(Pages(), "0:0 0:1 |0:2 1:error 2:2 |2:0 |");
   alarm_bytes_ = size_t{3} << 20;
   EXPECT_EQ(Pages(), "0:0 |0:1 |0:2 1:error |2:2 |2:0 |");
+}
+
+TEST_F(QuorumPagesTest, ManyEntriesStopWaitingInTimeForTheResponse) {
+  for (int i = 0; i < 16'000; ++i) request_.mutable_topics(2)->add_partitions(0);
+  grpc::ClientContext context;
+  context.set_deadline(std::chrono::system_clock::now() + std::chrono::seconds(30));
+  v1::DescribeQuorumResponse response;
+  ASSERT_TRUE(node_.admin().DescribeQuorum(&context, request_, &response).ok());
+  EXPECT_LT(time_given_.load(), std::chrono::seconds(27));
 }
 
 TEST_F(QuorumPagesTest, AWrongSizeOrTokenIsRefused) {
