@@ -1,6 +1,7 @@
 #include "client/quorumctl/cli/json_file.h"
 
 #include <algorithm>
+#include <cmath>
 #include <optional>
 #include <string>
 
@@ -8,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "service/base/json/json_check.h"
 #include "service/base/text/line_reader.h"
+#include "service/base/text/quantities.h"
 #include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
@@ -19,6 +21,8 @@ absl::Status JsonFault(const Parts&... parts) {
 }
 
 constexpr size_t kJsonDepthMax = 16;
+// A value of two bytes takes up to 200 once parsed. A cluster's longest ACL has under half as many.
+constexpr size_t kJsonValuesMax = 500'000;
 
 absl::Status ExplainDefect(const JsonDefect& defect, absl::string_view text) {
   if (defect.kind == JsonDefect::Kind::kRepeatedMember) {
@@ -26,6 +30,10 @@ absl::Status ExplainDefect(const JsonDefect& defect, absl::string_view text) {
   }
   if (defect.kind == JsonDefect::Kind::kTooDeep) {
     return JsonFault("it nests deeper than ", kJsonDepthMax, " levels");
+  }
+  if (defect.kind == JsonDefect::Kind::kTooManyValues) {
+    return JsonFault(defect.member.empty() ? "it" : "\"" + text::Shown(defect.member) + "\"",
+                     " has too many entries: a file may hold ", kJsonValuesMax, " JSON values");
   }
   const absl::string_view before = text.substr(0, std::min(defect.position, text.size()) - 1);
   const size_t begin = before.rfind('\n') + 1;
@@ -51,8 +59,23 @@ absl::StatusOr<FileJson> ReadJsonFile(text::ByteSource& source, size_t bytes_max
   }
   if (!reader.status().ok()) return reader.status();
   if (text.find_first_not_of(" \t\r\n") == std::string::npos) return JsonFault("it is empty");
-  if (const auto defect = CheckJson(text, kJsonDepthMax)) return ExplainDefect(*defect, text);
+  const std::optional<JsonDefect> defect = CheckJson(text, kJsonDepthMax, kJsonValuesMax);
+  if (defect.has_value()) return ExplainDefect(*defect, text);
   return FileJson::parse(text, nullptr, /*allow_exceptions=*/false);
+}
+
+std::string PlainText(const FileJson& value) {
+  if (value.is_string()) return value.get<std::string>();
+  if (!value.is_number_float()) return value.dump();
+  const double number = value.get<double>();
+  const bool whole = std::abs(number) < 0x1p53 && number == std::floor(number);
+  return whole ? absl::StrCat(static_cast<int64_t>(number)) : value.dump();
+}
+
+std::optional<uint64_t> PositiveNumber(const FileJson& value, uint64_t max) {
+  const int64_t number = text::ParseSize(PlainText(value)).value_or(0);
+  if (number < 1 || static_cast<uint64_t>(number) > max) return std::nullopt;
+  return static_cast<uint64_t>(number);
 }
 
 }  // namespace quorum::client::quorumctl

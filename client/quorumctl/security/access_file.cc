@@ -31,14 +31,12 @@ class EntryReader {
     return "";
   }
 
-  // Protobuf's JSON has a 64-bit number as a string.
   std::optional<uint64_t> Limit(const std::string& name, uint64_t max) {
     const FileJson* const value = Take(name);
     if (value == nullptr) return std::nullopt;
-    const std::string text = value->is_string() ? value->get<std::string>() : value->dump();
-    const std::optional<uint64_t> limit = ParseRate(text);
-    if (limit.has_value() && *limit <= max) return limit;
-    Note(absl::StrCat("\"", name, "\" must be 1 to ", max, ", not ", text::Shown(text)));
+    if (const std::optional<uint64_t> limit = PositiveNumber(*value, max)) return limit;
+    Note(absl::StrCat("\"", name, "\" must be 1 to ", max, ", not ",
+                      text::Shown(PlainText(*value))));
     return std::nullopt;
   }
 

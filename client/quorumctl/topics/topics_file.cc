@@ -1,6 +1,5 @@
 #include "client/quorumctl/topics/topics_file.h"
 
-#include <cmath>
 #include <set>
 #include <string>
 #include <utility>
@@ -23,26 +22,14 @@ absl::Status TopicsFault(const Parts&... parts) {
   return absl::InvalidArgumentError(absl::StrCat(parts...));
 }
 
-// Helm writes a large whole number with an exponent.
-std::string PlainText(const FileJson& value) {
-  if (value.is_string()) return value.get<std::string>();
-  if (value.is_number_float()) {
-    const double number = value.get<double>();
-    if (std::abs(number) < 0x1p53 && number == std::floor(number)) {
-      return absl::StrCat(static_cast<int64_t>(number));
-    }
-  }
-  return value.dump();
-}
-
 absl::Status ReadTopicCount(const std::string& name, const FileJson& value, uint32_t max,
                             std::optional<uint32_t>* count) {
-  const double number = value.is_number() ? value.get<double>() : 0;
-  if (number < 1 || number > max || number != std::floor(number)) {
+  const std::optional<uint64_t> number = PositiveNumber(value, max);
+  if (!number.has_value()) {
     return TopicsFault(name, " must be a whole number in [1, ", max, "], not ",
                        text::Shown(value.dump()));
   }
-  *count = static_cast<uint32_t>(number);
+  *count = static_cast<uint32_t>(*number);
   return absl::OkStatus();
 }
 

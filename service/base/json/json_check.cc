@@ -11,20 +11,22 @@ namespace {
 // Follows the parser without building a value. A handler returns false to end the parse.
 class ShapeCheck final : public nlohmann::json_sax<nlohmann::json> {
  public:
-  explicit ShapeCheck(size_t depth_max) : depth_max_(depth_max) {}
+  ShapeCheck(size_t depth_max, size_t values_max)
+      : depth_max_(depth_max), values_max_(values_max) {}
 
-  bool null() override { return true; }
-  bool boolean(bool) override { return true; }
-  bool number_integer(number_integer_t) override { return true; }
-  bool number_unsigned(number_unsigned_t) override { return true; }
-  bool number_float(number_float_t, const string_t&) override { return true; }
-  bool string(string_t&) override { return true; }
-  bool binary(binary_t&) override { return true; }
-  bool start_object(size_t) override { return Enter(); }
+  bool null() override { return Count(); }
+  bool boolean(bool) override { return Count(); }
+  bool number_integer(number_integer_t) override { return Count(); }
+  bool number_unsigned(number_unsigned_t) override { return Count(); }
+  bool number_float(number_float_t, const string_t&) override { return Count(); }
+  bool string(string_t&) override { return Count(); }
+  bool binary(binary_t&) override { return Count(); }
+  bool start_object(size_t) override { return Count() && Enter(); }
   bool end_object() override { return Leave(); }
-  bool start_array(size_t) override { return Enter(); }
+  bool start_array(size_t) override { return Count() && Enter(); }
   bool end_array() override { return Leave(); }
   bool key(string_t& name) override {
+    if (names_.size() == 1) top_member_ = name;
     return names_.back().insert(name).second || Fail({Kind::kRepeatedMember, 0, name});
   }
   bool parse_error(size_t position, const std::string&, const nlohmann::json::exception&) override {
@@ -36,6 +38,7 @@ class ShapeCheck final : public nlohmann::json_sax<nlohmann::json> {
  private:
   using Kind = JsonDefect::Kind;
 
+  bool Count() { return ++values_ <= values_max_ || Fail({Kind::kTooManyValues, 0, top_member_}); }
   bool Enter() {
     names_.emplace_back();
     return names_.size() <= depth_max_ || Fail({Kind::kTooDeep});
@@ -50,6 +53,9 @@ class ShapeCheck final : public nlohmann::json_sax<nlohmann::json> {
   }
 
   const size_t depth_max_;
+  const size_t values_max_;
+  size_t values_ = 0;
+  std::string top_member_;
   // The members so far, for each open level.
   std::vector<std::set<std::string>> names_;
   std::optional<JsonDefect> defect_;
@@ -57,9 +63,24 @@ class ShapeCheck final : public nlohmann::json_sax<nlohmann::json> {
 
 }  // namespace
 
-std::optional<JsonDefect> CheckJson(absl::string_view text, size_t depth_max) {
-  ShapeCheck check(depth_max);
-  nlohmann::json::sax_parse(text.begin(), text.end(), &check);
+std::string WithPlainBlanks(absl::string_view text) {
+  std::string plain(text);
+  bool in_string = false;
+  for (size_t at = 0; at < plain.size(); ++at) {
+    if (plain[at] == '"') {
+      in_string = !in_string;
+    } else if (in_string) {
+      if (plain[at] == '\\') ++at;
+    } else if (plain[at] == '\t' || plain[at] == '\r' || plain[at] == '\n') {
+      plain[at] = ' ';
+    }
+  }
+  return plain;
+}
+
+std::optional<JsonDefect> CheckJson(absl::string_view text, size_t depth_max, size_t values_max) {
+  ShapeCheck check(depth_max, values_max);
+  nlohmann::json::sax_parse(WithPlainBlanks(text), &check);
   return check.defect();
 }
 

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <string>
 
@@ -13,16 +14,21 @@
 namespace quorum {
 
 struct JsonDefect {
-  enum class Kind { kSyntax, kRepeatedMember, kTooDeep };
+  enum class Kind { kSyntax, kRepeatedMember, kTooDeep, kTooManyValues };
 
   Kind kind = Kind::kSyntax;
   // For kSyntax. It counts from 1, and lies behind the text if that ends too early.
   size_t position = 0;
-  // For kRepeatedMember.
+  // The repeated member, or the top-level member in which the values exceed their limit.
   std::string member = {};
 };
 
 // The caller must refuse NUL bytes, because the parser takes one for the end of the text.
-std::optional<JsonDefect> CheckJson(absl::string_view text, size_t depth_max);
+std::optional<JsonDefect> CheckJson(absl::string_view text, size_t depth_max,
+                                    size_t values_max = SIZE_MAX);
+
+// Replaces tabs and line breaks outside of strings by spaces. For a syntax error, the parser makes
+// several copies of all text after the last string, with eight bytes for each control character.
+std::string WithPlainBlanks(absl::string_view text);
 
 }  // namespace quorum

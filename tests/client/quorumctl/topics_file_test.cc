@@ -53,7 +53,7 @@ TEST(TopicsFileTest, AFault_IsNamedWithItsPlace) {
       {FileOfTopic(R"("name":"b")"), "\"name\" twice"},
       {FileOfTopic(R"("partition":1)"), "\"partition\" is not known"},
       {FileOfTopic(R"("partitions":1.5)"), "[1, 10000], not 1.5"},
-      {FileOfTopic(R"("replicas":"3")"), "[1, 1000], not \"3\""},
+      {FileOfTopic(R"("replicas":"3x")"), "[1, 1000], not \"3x\""},
       {FileOfTopic(R"("config":{"retention":"1"})"), "no setting 'retention'"},
       {FileOfTopic(R"("config":{"retention.ms":"soon"})"), "such as 90s"},
       {FileOfTopic(R"("config":{"retention.ms":[]})"), "a string or a number"}};
