@@ -44,6 +44,7 @@ Examples:
   echo k1:NULL | quorumctl append orders:0 --key-separator=: --null-marker=NULL
   echo '{"keyText":"k1","valueText":"v1"}' | quorumctl append orders:0 --input=json
   quorumctl tail orders:0 --until-end -o json | quorumctl append copy:0 --input=json
+  quorumctl tail orders --until-end -o json | quorumctl append copy --input=json --keep-partitions
 
 Values on the command line form one atomic batch. Without them, each line of standard input is a
 record, and a batch ends after --batch lines, when the input pauses, or at the size limit. A batch
@@ -134,6 +135,8 @@ void AppendCommand::Declare(Options& options) {
       .Excludes("--null-marker");
   options.Flag("--keep-bytes", &lines.keep_bytes,
                "Keep carriage returns and byte order marks, and accept any encoding");
+  options.Flag("--keep-partitions", &keep_partitions,
+               "With --input=json: append each line to its \"partition\", whatever its key");
   options.Flag("--create", &create, "Create the topic with default settings if it does not exist");
   options.Number("--batch", &batch, 1, 10000, "The maximum number of lines per batch").Default("1");
   options.Flag("-v,--verbose", &verbose, "Print the offsets of each batch, not only a summary");
@@ -143,11 +146,14 @@ void AppendCommand::Declare(Options& options) {
 
 std::string AppendCommand::Check(const Globals&) {
   partition = {target.topic, target.partition.value_or(0)};
-  by_key = !target.partition.has_value();
+  to_topic = !target.partition.has_value();
   lines.json = input_format == "json";
   if (empty_as_tombstone) lines.null_marker = "";
   const bool splits = !lines.key_separator.empty();
   const bool marks = lines.null_marker.has_value();
+  if (keep_partitions && !(lines.json && to_topic)) {
+    return "--keep-partitions needs --input=json, and a TOPIC without a partition";
+  }
   if (lines.json && marks) return "with --input=json, a record without a value is a tombstone";
   if (reads_lines() && expected_offset.has_value()) {
     return "--expected-offset needs records on the command line";
@@ -165,7 +171,7 @@ std::string AppendCommand::Check(const Globals&) {
   }
   if (key.has_value() || splits || lines.json) return "";
   if (marks) return "a tombstone needs a key; add --key-separator or --key";
-  if (!by_key) return "";
+  if (!to_topic) return "";
   return "records without a key need TOPIC:PARTITION, such as orders:0; with --key, "
          "--key-separator or --input=json, the keys choose the partitions of a TOPIC";
 }
@@ -195,15 +201,14 @@ ExitCode FailValueFile(const AppendCommand& command, Session& session, const abs
   return unread ? ExitCode::kFailed : ExitCode::kRefused;
 }
 
-void AppendWords(const AppendCommand& command, uint32_t partition_count, Producer& producer,
-                 AppendReport& report) {
+void AppendWords(const AppendCommand& command, Producer& producer, AppendReport& report) {
   AppendSpec spec{command.partition, {}, command.expected_offset};
   for (const std::string& value : command.values) {
     spec.records.push_back(RecordFor(command));
     spec.records.back().set_value(value);
   }
   if (command.tombstone) spec.records.push_back(RecordFor(command));
-  spec.partition.index = PartitionFor(command, spec.records.front(), partition_count);
+  spec.partition.index = PartitionFor(command, spec.records.front());
   const AppendFacts facts{spec.partition.index, static_cast<int64_t>(spec.records.size())};
   producer.Append(std::move(spec), report.Expect(facts));
 }
@@ -225,7 +230,7 @@ ExitCode FailInput(const AppendCommand& command, Session& session, const absl::S
   return unread ? ExitCode::kFailed : ExitCode::kRefused;
 }
 
-// `topic` is needed only if the keys choose the partitions.
+// `topic` is needed only if the records choose their partitions.
 ExitCode AppendAll(const AppendCommand& command, const Topic& topic, Session& session,
                    text::ByteSource& input) {
   const StopSignals signals(input);
@@ -241,7 +246,7 @@ ExitCode AppendAll(const AppendCommand& command, const Topic& topic, Session& se
   // The report limits the memory instead, because a signal cannot end a wait of the producer.
   options.buffer_bytes_max = std::numeric_limits<size_t>::max() / 2;
   // Another topic of the same name may have another number of partitions.
-  if (command.by_key) options.topic_ids[command.partition.topic] = topic.topic_id();
+  if (command.to_topic) options.topic_ids[command.partition.topic] = topic.topic_id();
   if (call.on_retry) {
     options.on_retry = [&](const RetryNotice& notice) { report.NoteRetry(notice, call); };
   }
@@ -250,11 +255,11 @@ ExitCode AppendAll(const AppendCommand& command, const Topic& topic, Session& se
   {
     Producer producer(session.client, options);
     if (command.reads_lines()) {
-      Import import(command, topic.partition_count(), producer, report, signals);
+      Import import(command, producer, report, signals);
       status = import.Run(input);
       next_line = import.next_line();
     } else {
-      AppendWords(command, topic.partition_count(), producer, report);
+      AppendWords(command, producer, report);
     }
     // The loop ends, because each append has its outcome at its deadline at the latest.
     while (!producer.Flush(kSignalCheckPeriod) && !signals.came()) {
@@ -298,10 +303,10 @@ ExitCode AppendCommand::Run(Session& session) {
   Result<Topic> topic = Topic();
   if (create) {
     topic = FindOrCreate(partition, session);
-  } else if (by_key) {
+  } else if (to_topic) {
     topic = session.admin.DescribeTopic(partition.topic, session.Call());
   }
-  if (topic.ok() && by_key && topic.value().partition_count() == 0) {
+  if (topic.ok() && to_topic && topic.value().partition_count() == 0) {
     topic = ClientError(google::rpc::INTERNAL, "the node's answer has no number of partitions");
   }
   if (!topic.ok()) {
@@ -310,6 +315,7 @@ ExitCode AppendCommand::Run(Session& session) {
     session.streams.err << kNothingCounted;
     return code;
   }
+  partition_count = topic.value().partition_count();
   if (reads_lines() && session.streams.in_is_terminal) {
     session.streams.err << "type one record per line; Ctrl-D ends the input\n";
   }

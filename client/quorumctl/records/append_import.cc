@@ -6,7 +6,6 @@
 
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
-#include "client/partitioner.h"
 #include "service/base/text/line_reader.h"
 
 namespace quorum::client::quorumctl {
@@ -26,10 +25,6 @@ constexpr size_t kMessageMemory = 160;
 
 }  // namespace
 
-uint32_t PartitionFor(const Append& command, const v1::Record& record, uint32_t partition_count) {
-  return command.by_key ? PartitionOfKey(record.key(), partition_count) : command.partition.index;
-}
-
 absl::Status Import::Run(text::ByteSource& input) {
   text::LineReader reader(input, ReaderOptionsFor(command_.lines));
   LineParser parser(command_);
@@ -45,14 +40,15 @@ absl::Status Import::Run(text::ByteSource& input) {
     absl::StatusOr<std::optional<v1::Record>> parsed = parser.Parse(*line);
     for (const std::string& warning : parser.TakeWarnings()) report_.Warn(warning);
     wrong = parsed.status();
-    if (!parsed.ok() || (parsed->has_value() && !Add(**std::move(parsed), line->number))) break;
+    if (!parsed.ok()) break;
+    if (parsed->has_value() && !Add(**std::move(parsed), parser.partition(), line->number)) break;
     next_line_ = line->number + 1;
   }
   Send();
   return wrong.ok() ? reader.status() : wrong;
 }
 
-bool Import::Add(v1::Record record, int64_t line) {
+bool Import::Add(v1::Record record, uint32_t partition, int64_t line) {
   const size_t bytes = record.ByteSizeLong();
   const bool doubtful = bytes > kUsualRecordBytesMax;
   if (doubtful) {
@@ -61,7 +57,6 @@ bool Import::Add(v1::Record record, int64_t line) {
   }
   if (bytes_ + bytes + kRecordFrameBytes > kUsualBatchBytesMax) Send();
   if (records_ == 0) due_ = clock_.Now() + kGatherTimeMax;
-  const uint32_t partition = PartitionFor(command_, record, partition_count_);
   Batch& batch = gathered_[partition];
   if (batch.facts.records == 0) {
     batch.spec.partition = {command_.partition.topic, partition};

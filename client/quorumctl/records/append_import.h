@@ -28,19 +28,12 @@ namespace quorum::client::quorumctl {
 // How long a wait for outcomes may overlook a signal.
 inline constexpr Duration kSignalCheckPeriod = std::chrono::milliseconds(100);
 
-// The partition of a record, in a topic with that many partitions.
-uint32_t PartitionFor(const Append& command, const v1::Record& record, uint32_t partition_count);
-
 class Import {
  public:
   // All arguments must outlive the import.
-  Import(const Append& command, uint32_t partition_count, Producer& producer, AppendReport& report,
+  Import(const Append& command, Producer& producer, AppendReport& report,
          const StopSignals& signals)
-      : command_(command),
-        partition_count_(partition_count),
-        producer_(producer),
-        report_(report),
-        signals_(signals) {}
+      : command_(command), producer_(producer), report_(report), signals_(signals) {}
 
   // Gives the lines to the producer, until the input ends or fails, an append fails, or a signal
   // comes. Does not wait for the last outcomes. Returns the failure of the input: UNAVAILABLE if it
@@ -58,14 +51,13 @@ class Import {
 
   bool Stopped() const { return signals_.came() || report_.failed(); }
   // Returns false if the import has stopped, and has not taken the record.
-  bool Add(v1::Record record, int64_t line);
+  bool Add(v1::Record record, uint32_t partition, int64_t line);
   // Sends the gathered records.
   void Send();
   // Sends them, and waits for all outcomes.
   void Settle();
 
   const Append& command_;
-  const uint32_t partition_count_;
   Producer& producer_;
   AppendReport& report_;
   const StopSignals& signals_;

@@ -12,6 +12,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "service/base/json/json_check.h"
 #include "service/base/text/base64_names.h"
 #include "service/base/text/shown.h"
 
@@ -53,34 +54,17 @@ std::optional<std::string> FromBase64(const std::string& text) {
   return bytes;
 }
 
-// Puts blanks in place of the tabs and carriage returns outside of strings. For an error, the
-// parser makes several copies of all that follows the last string, with eight bytes for each of
-// these.
-std::string WithPlainBlanks(absl::string_view line) {
-  std::string plain(line);
-  bool in_string = false;
-  for (size_t at = 0; at < plain.size(); ++at) {
-    if (plain[at] == '"') {
-      in_string = !in_string;
-    } else if (in_string) {
-      if (plain[at] == '\\') ++at;
-    } else if (plain[at] == '\t' || plain[at] == '\r') {
-      plain[at] = ' ';
-    }
-  }
-  return plain;
-}
-
 // Takes the events of nlohmann's parser. A handler returns false to end the parse.
 class RecordEvents final : public nlohmann::json_sax<nlohmann::json> {
  public:
   absl::StatusOr<JsonRecord> Finish() && {
     if (!fault_.empty()) return absl::InvalidArgumentError(fault_);
     // The bytes of a line that `tail` has printed are meant, however they look.
-    if (!has_offset_ && !word_.empty()) {
-      read_.doubt = absl::StrCat("\"", word_, "\" looks like text, but \"key\" and \"value\" are ",
-                                 "base64, so it has become other bytes; the members \"keyText\" ",
-                                 "and \"valueText\" take text");
+    if (!from_tail_ && !word_.empty()) {
+      read_.doubt =
+          absl::StrCat("\"", word_, "\" looks like text, but \"key\" and \"value\" are ",
+                       "base64, so it was decoded to other bytes; the members \"keyText\" ",
+                       "and \"valueText\" take text");
     }
     return std::move(read_);
   }
@@ -91,13 +75,13 @@ class RecordEvents final : public nlohmann::json_sax<nlohmann::json> {
   bool binary(binary_t&) override { return Other(); }
 
   bool number_integer(int64_t number) override {
+    if (At(Member::kPartition) && number >= 0) read_.partition = static_cast<uint64_t>(number);
     if (!At(Member::kTimestamp)) return Other();
     read_.record.set_timestamp_ms(number);
     return true;
   }
 
   bool number_unsigned(uint64_t number) override {
-    if (At(Member::kPartition)) read_.partition = number;
     if (number > uint64_t{std::numeric_limits<int64_t>::max()}) return Other();
     return number_integer(static_cast<int64_t>(number));
   }
@@ -110,7 +94,9 @@ class RecordEvents final : public nlohmann::json_sax<nlohmann::json> {
   bool string(std::string& text) override {
     if (At(Member::kKey) || At(Member::kValue)) return TakeBase64(text);
     if (At(Member::kKeyText) || At(Member::kValueText)) return TakeBytes(std::move(text));
-    if (int64_t number = 0; At(Member::kTimestamp) && absl::SimpleAtoi(text, &number)) {
+    from_tail_ |= At(Member::kLeaderEpoch);
+    const bool numeric = At(Member::kTimestamp) || At(Member::kPartition);
+    if (int64_t number = 0; numeric && absl::SimpleAtoi(text, &number)) {
       return number_integer(number);
     }
     if (At(Member::kName)) {
@@ -133,10 +119,10 @@ class RecordEvents final : public nlohmann::json_sax<nlohmann::json> {
       return Fail(absl::StrCat("a header has no member \"", text::Shown(name),
                                "\", only name, value and valueText"));
     }
-    has_offset_ |= known && At(Member::kOffset);
     if (known && !At(Member::kName)) return true;
     return Fail(absl::StrCat("a record has no member \"", text::Shown(name),
-                             "\", only key, keyText, value, valueText, headers and timestampMs"));
+                             "\", only key, keyText, value, valueText, headers and timestampMs; "
+                             "docs/operations/import.md converts the exports of other tools"));
   }
 
   bool start_object(size_t) override {
@@ -287,7 +273,8 @@ class RecordEvents final : public nlohmann::json_sax<nlohmann::json> {
   std::optional<Member> key_from_;
   std::optional<Member> value_from_;
   std::optional<Member> header_value_from_;
-  bool has_offset_ = false;
+  // Other tools print offsets too, but only `tail` prints a leader epoch as a string.
+  bool from_tail_ = false;
   // The first base64 that looks like a word.
   std::string word_;
 };

@@ -7,7 +7,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "client/quorumctl/records/append_json.h"
+#include "client/partitioner.h"
 #include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
@@ -32,6 +32,11 @@ v1::Record RecordFor(const Append& command) {
     header->set_value(value);
   }
   return record;
+}
+
+uint32_t PartitionFor(const Append& command, const v1::Record& record) {
+  if (!command.to_topic) return command.partition.index;
+  return PartitionOfKey(record.key(), command.partition_count);
 }
 
 text::LineReader::Options ReaderOptionsFor(const LineFormat& format) {
@@ -90,6 +95,7 @@ absl::StatusOr<std::optional<v1::Record>> LineParser::ParseText(const text::Line
   }
   const std::optional<std::string>& marker = command_.lines.null_marker;
   if (!marker.has_value() || value != *marker) record.set_value(value.data(), value.size());
+  partition_ = PartitionFor(command_, record);
   return record;
 }
 
@@ -110,14 +116,39 @@ absl::StatusOr<std::optional<v1::Record>> LineParser::ParseJson(const text::Line
         "are incomplete or outdated; export again, or append the lines from here to an empty "
         "topic");
   }
-  if (command_.by_key && !read->record.has_key()) {
-    return absl::InvalidArgumentError(
-        "it has no key that could choose a partition; such records need TOPIC:PARTITION");
-  }
+  if (absl::Status status = ChoosePartition(*read, line); !status.ok()) return status;
   sources_.set(source);
   if (!read->doubt.empty())
     Warn(Warning::kBase64, line, absl::StrCat("is probably a mistake: ", read->doubt));
   return std::move(read->record);
+}
+
+absl::Status LineParser::ChoosePartition(const JsonRecord& read, const text::Line& line) {
+  if (command_.keep_partitions) {
+    if (!read.partition.has_value() || *read.partition >= command_.partition_count) {
+      return absl::InvalidArgumentError(
+          absl::StrCat("--keep-partitions needs a \"partition\" that the topic has: 0 to ",
+                       command_.partition_count - 1));
+    }
+    partition_ = static_cast<uint32_t>(*read.partition);
+    return absl::OkStatus();
+  }
+  if (command_.to_topic && !read.record.has_key()) {
+    return absl::InvalidArgumentError(
+        "it has no key that could choose a partition; such records need TOPIC:PARTITION or "
+        "--keep-partitions");
+  }
+  partition_ = PartitionFor(command_, read.record);
+  if (!read.partition.has_value()) return absl::OkStatus();
+  // A copy of one partition into a named one is intended, but a merge of several may not be.
+  if (!first_source_.has_value()) first_source_ = read.partition;
+  if (*read.partition != (command_.to_topic ? partition_ : *first_source_)) {
+    Warn(Warning::kPartition, line,
+         absl::StrCat("comes from partition ", *read.partition, " and ",
+                      command_.to_topic ? "its key moves it to" : "is merged with others in",
+                      " partition ", partition_, "; append TOPIC --keep-partitions prevents that"));
+  }
+  return absl::OkStatus();
 }
 
 void LineParser::Warn(Warning kind, const text::Line& line, absl::string_view message) {

@@ -235,7 +235,7 @@ std::string AppendReport::WayOn(const Failure& failure) const {
   if (unknown_ == 0 && last_committed_line_ < line) {
     return absl::StrCat(before, ", and no other; the rest of the input is: ", rest);
   }
-  if (!command_.by_key) {
+  if (!command_.to_topic) {
     return absl::StrCat(before, ", and perhaps the next ones, in order and without a gap");
   }
   return absl::StrCat(before, ", and each partition may have its next ones, without a gap; ", rest,

@@ -8,10 +8,15 @@
 
 namespace quorum::client::quorumctl {
 
-void StallNotices::Note(const RetryNotice& notice) {
-  if (!IsStall(notice.error)) return;
-  MutexLock lock(&mutex_);
-  untold_ = MessageLine(notice.error.ToString());
+ConsumerOptions StallNotices::OptionsFor(const Session& session) {
+  ConsumerOptions options;
+  options.timeout = session.timeout;
+  options.on_retry = [this](const RetryNotice& notice) {
+    if (!IsStall(notice.error)) return;
+    MutexLock lock(&mutex_);
+    untold_ = MessageLine(notice.error.ToString());
+  };
+  return options;
 }
 
 void StallNotices::Tell(const Session& session) {

@@ -1,7 +1,7 @@
 // StallNotices tells the user that a node may be stale. Without that, the output
 // of a tail or a table would look like that of an idle log.
 //
-// Thread: Note runs on the client's thread. Tell must run on the thread of the verb, because a
+// Thread: stalls arrive on the client's thread. Tell must run on the verb's thread, because a
 // write to standard error also flushes standard output.
 
 #pragma once
@@ -10,7 +10,7 @@
 #include <string>
 
 #include "absl/base/thread_annotations.h"
-#include "client/client_options.h"
+#include "client/consumer.h"
 #include "client/quorumctl/cli/session.h"
 #include "service/base/mutex.h"
 #include "service/base/time.h"
@@ -22,8 +22,8 @@ class StallNotices {
   // A verb calls Tell at least this often.
   static constexpr Duration kTellInterval = std::chrono::seconds(1);
 
-  // Ignores retries that have another cause.
-  void Note(const RetryNotice& notice);
+  // Options for a consumer that reports its stalls here. This object must outlive it.
+  ConsumerOptions OptionsFor(const Session& session);
   // Writes a line about the newest stall, but at most one in 10 s.
   void Tell(const Session& session);
 

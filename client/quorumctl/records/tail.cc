@@ -104,17 +104,12 @@ struct Tail : Reading {
 };
 
 ConsumerOptions TailOptionsOf(const Tail& command, const Session& session, StallNotices* stalls) {
-  const CallOptions call = session.Call();
-  ConsumerOptions options;
-  options.timeout = call.timeout;
+  ConsumerOptions options = stalls->OptionsFor(session);
   // Ends before the silence does, so that the user learns that no node serves the tail, instead of
   // only that no record came.
   if (command.silence_max.has_value()) options.timeout = *command.silence_max / 10 * 9;
-  options.on_retry = call.on_retry;
   // A terminal shows every retry.
-  if (!options.on_retry) {
-    options.on_retry = [stalls](const RetryNotice& notice) { stalls->Note(notice); };
-  }
+  if (const auto show = session.Call().on_retry) options.on_retry = show;
   return options;
 }
 
@@ -233,11 +228,15 @@ class TailRun {
     if (found == parts_.end()) return std::nullopt;
     Part& part = found->second;
     turns_.NoteEvent(index);
-    const std::optional<ExitCode> ended =
-        std::visit([this, &part](auto& event) { return Take(event, part); }, next->event);
+    if (const auto* failure = std::get_if<TailFailure>(&next->event)) {
+      return Fail(next->partition.ToString(), failure->error);
+    }
+    std::visit([this, &part](auto& event) { Take(event, part); }, next->event);
+    // The output fails if the program that read the pipe has ended.
+    if (!session_.streams.out || records_left_ == 0) return ExitCode::kDone;
     if (part.old_end.has_value() && part.cut.Reached(*part.old_end)) turns_.End(index);
     if (part.cut.ended() || std::holds_alternative<TailEnd>(next->event)) Close(index);
-    return ended;
+    return std::nullopt;
   }
 
   Duration WaitMax(MonoTime now) const {
@@ -298,7 +297,7 @@ class TailRun {
     parts_.erase(index);
   }
 
-  std::optional<ExitCode> Take(TailRecords& event, Part& part) {
+  void Take(TailRecords& event, Part& part) {
     part.cut.Take(&event);
     if (records_left_.has_value()) {
       event.records.resize(std::min(event.records.size(), static_cast<size_t>(*records_left_)));
@@ -306,12 +305,9 @@ class TailRun {
     }
     if (!event.records.empty()) part.printer.Print(event.records);
     RestartSilence();
-    // The output fails if the program that read the pipe has ended.
-    if (!session_.streams.out || records_left_ == 0) return ExitCode::kDone;
-    return std::nullopt;
   }
 
-  std::optional<ExitCode> Take(const TailProgress& event, Part& part) {
+  void Take(const TailProgress& event, Part& part) {
     part.cut.Take(event);
     if (!part.old_end.has_value() && event.high_watermark.has_value()) {
       part.old_end = event.high_watermark;
@@ -320,32 +316,21 @@ class TailRun {
     if (!event.stalled.empty()) turns_.End(part.printer.partition().index);
     NoteStall(event, part);
     ShowPosition(event);
-    return std::nullopt;
   }
 
-  std::optional<ExitCode> Take(const TailReplayed&, Part&) { return std::nullopt; }
-
-  std::optional<ExitCode> Take(const TailReset& event, Part& part) {
+  void Take(const TailReset& event, Part& part) {
     if (part.cut.Take(event)) part.printer.Print(event);
-    return std::nullopt;
   }
 
-  std::optional<ExitCode> Take(const TailSnapshotPiece&, Part& part) {
+  void Take(const TailSnapshotPiece&, Part& part) {
     part.printer.NotePiece();
     RestartSilence();
-    return std::nullopt;
   }
 
-  std::optional<ExitCode> Take(const TailSnapshotEnd& event, Part& part) {
-    part.cut.Take(event);
-    return std::nullopt;
-  }
+  void Take(const TailSnapshotEnd& event, Part& part) { part.cut.Take(event); }
 
-  std::optional<ExitCode> Take(const TailEnd&, Part&) { return std::nullopt; }
-
-  std::optional<ExitCode> Take(const TailFailure& failure, Part& part) {
-    return Fail(part.printer.partition().ToString(), failure.error);
-  }
+  // The other events print nothing.
+  void Take(const TailEvent&, Part&) {}
 
   ExitCode Fail(const std::string& name, const Error& error) const {
     return session_.Fail(CallKind::kRead, absl::StrCat("tail ", name), error,

@@ -177,8 +177,13 @@ TEST(LineParserTest, WordAsBase64_IsAppendedWithAWarningUnlessTailHasPrintedIt) 
       Parsed(kJsonLines, R"({"value":"name"})"),
       ElementsAre(AllOf(StartsWith("! line 1"), HasSubstr("base64"), HasSubstr("valueText")),
                   "-|\x9D\xA9\x9E"));
-  for (const char* line : {R"({"value":"name","offset":"1"})", R"({"value":"YWJj"})",
-                           R"({"value":"/w=="})", R"({"value":"x9Qz7KpL"})"}) {
+  for (const char* line :
+       {R"({"value":"name","offset":"1"})", R"({"value":"name","offset":1,"leaderEpoch":1})"}) {
+    EXPECT_THAT(Parsed(kJsonLines, line), ElementsAre(HasSubstr("base64"), StartsWith("-|")));
+  }
+  for (const char* line :
+       {R"({"value":"name","offset":"1","leaderEpoch":"1"})", R"({"value":"YWJj"})",
+        R"({"value":"/w=="})", R"({"value":"x9Qz7KpL"})"}) {
     EXPECT_THAT(Parsed(kJsonLines, line), ElementsAre(StartsWith("-|"))) << line;
   }
 }
