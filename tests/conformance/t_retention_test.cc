@@ -62,6 +62,39 @@ TEST_F(Retention, C125_AllReplicasKeepTheRetainedBytesAndLittleMore) {
   }
 }
 
+TEST_F(Retention, TheSizeOfALogWithoutAPolicyIsExactAfterARestart) {
+  view_.format_level = kLevelOfLogBytes;
+  Begin(Kind::kNone);
+  Fill(20);
+  Wait(kMinute);
+  Restart(3);
+  ExpectInStep(3);
+  size_t bytes = 0;
+  for (const RecordBatch& batch : Read(1, Offset(0)).batches) bytes += batch.size();
+  EXPECT_EQ(Describe(3).log_bytes, bytes);
+  EXPECT_FALSE(Describe(3).log_bytes_estimated);
+}
+
+TEST_F(Retention, TheSizeOfAnOlderLogStaysAnEstimateUntilItIsTrimmed) {
+  Begin(Kind::kNone);
+  for (const uint32_t level : {kLevelOfLogBytes - 1, kLevelOfLogBytes}) {
+    view_.format_level = level;
+    TellSettings();
+    Fill(20);
+    Wait(kMinute);
+    const std::optional<uint64_t> before = Describe(3).log_bytes;
+    Restart(3);
+    EXPECT_TRUE(Describe(3).log_bytes_estimated);
+    EXPECT_EQ(Describe(3).log_bytes == before, level == kLevelOfLogBytes);
+  }
+  policy_.kind = Kind::kDelete;
+  policy_.retention_bytes = kSegmentBytes;
+  TellSettings();
+  Fill(50);
+  ExpectInStep(3);
+  EXPECT_FALSE(Describe(3).log_bytes_estimated);
+}
+
 TEST_F(Retention, C114_BUG114_ATrimIsExactAndAReaderBelowItIsTold) {
   Begin(Kind::kDelete);
   Fill(20);

@@ -1,6 +1,7 @@
 #include "client/quorumctl/cli/messages.h"
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
 #include "client/quorumctl/cli/colour.h"
 #include "service/base/text/shown.h"
 
@@ -21,6 +22,15 @@ std::string FailureText(const std::string& what, const std::string& why, const s
                         bool red) {
   return absl::StrCat(Coloured("quorumctl: " + MessageLine(what), Colour::kRed, red),
                       "\n  why: ", MessageLine(why), "\n  do:  ", MessageLine(advice), "\n");
+}
+
+std::string RoughSize(double bytes) {
+  if (bytes < 1024) return absl::StrFormat("%.0f B", bytes);
+  for (const char* unit : {"KiB", "MiB", "GiB", "TiB"}) {
+    bytes /= 1024;
+    if (bytes < 1024) return absl::StrFormat("%.1f %s", bytes, unit);
+  }
+  return absl::StrFormat("%.1f PiB", bytes / 1024);
 }
 
 }  // namespace quorum::client::quorumctl

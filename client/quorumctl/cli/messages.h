@@ -19,4 +19,7 @@ std::string MessageLine(absl::string_view sentence);
 std::string FailureText(const std::string& what, const std::string& why, const std::string& advice,
                         bool red);
 
+// "512 B", "1.5 GiB".
+std::string RoughSize(double bytes);
+
 }  // namespace quorum::client::quorumctl

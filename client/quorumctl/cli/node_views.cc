@@ -5,6 +5,7 @@
 #include <iterator>
 #include <map>
 #include <memory>
+#include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -20,26 +21,38 @@ namespace {
 constexpr Duration kSpreadTimeMax = std::chrono::seconds(2);
 constexpr Duration kViewTimeMax = std::chrono::seconds(1);
 
-using NodeClients = std::map<int32_t, QuorumClient>;
-
-// Only the controller knows which nodes live. Without it, all count.
-NodeClients ClientsOfLiveNodes(const ClusterDescription& cluster, const Session& session) {
-  NodeClients clients;
-  const auto own_cluster = std::make_shared<const ClusterDescription>(cluster);
-  for (const ClusterDescription::Node& node : cluster.nodes()) {
-    const std::string address = AddressOf(node, /*peer=*/false);
-    if (address.empty() || (node.has_live() && !node.live())) continue;
-    ClientOptions options = session.OptionsFor(address);
-    options.cluster = own_cluster;
-    clients.try_emplace(node.node_id(), std::move(options));
-  }
-  return clients;
-}
+using NodeClients = std::map<int32_t, std::unique_ptr<QuorumClient>>;
 
 Result<v1::DescribeCallerResponse> ViewOf(const Admin& admin) {
   CallOptions call;
   call.timeout = kViewTimeMax;
   return admin.DescribeCaller(call);
+}
+
+// Only the controller knows which nodes live. Without it, all count.
+NodeClients ClientsOfLiveNodes(const ClusterDescription& cluster, const Session& session) {
+  NodeClients clients;
+  const auto own_cluster = std::make_shared<const ClusterDescription>(cluster);
+  const auto connect = [&](const std::string& address) {
+    ClientOptions options = session.OptionsFor(address);
+    options.cluster = own_cluster;
+    return std::make_unique<QuorumClient>(std::move(options));
+  };
+  std::set<std::string> others(session.options.bootstrap.begin(), session.options.bootstrap.end());
+  for (const ClusterDescription::Node& node : cluster.nodes()) {
+    const std::string address = AddressOf(node, /*peer=*/false);
+    others.erase(address);
+    if (address.empty() || (node.has_live() && !node.live())) continue;
+    clients[node.node_id()] = connect(address);
+  }
+  // Behind a port mapping, a node answers only at its bootstrap address.
+  for (const std::string& address : others) {
+    std::unique_ptr<QuorumClient> client = connect(address);
+    const auto view = ViewOf(Admin(*client));
+    if (!view.ok() || clients.count(view.value().node_id()) == 0) continue;
+    clients[view.value().node_id()] = std::move(client);
+  }
+  return clients;
 }
 
 void WarnOfExpiry(const Result<v1::DescribeCallerResponse>& view, const Session& session) {
@@ -67,11 +80,11 @@ std::string AddressOf(const ClusterDescription::Node& node, bool peer) {
 
 void AwaitNodes(const ClusterDescription& cluster, int64_t position, const Session& session) {
   if (session.options.direct) return;
-  Waiting pauses(session, kSpreadTimeMax);
   NodeClients waiting = ClientsOfLiveNodes(cluster, session);
+  Waiting pauses(session, kSpreadTimeMax);
   do {
     for (auto node = waiting.begin(); node != waiting.end();) {
-      const auto view = ViewOf(Admin(node->second));
+      const auto view = ViewOf(Admin(*node->second));
       // A node that refuses the caller knows that the caller has deleted its own token.
       const bool shows =
           view.ok() ? view.value().catalog_position() >= position : IsDenial(view.error());
@@ -91,7 +104,7 @@ void WarnOfExpiringCertificates(const ClusterDescription& cluster, const Session
   WarnOfDueFiles(ValiditiesOf(*session.options.credentials), session);
   if (session.options.direct) return WarnOfExpiry(ViewOf(session.admin), session);
   for (const auto& [node, client] : ClientsOfLiveNodes(cluster, session)) {
-    WarnOfExpiry(ViewOf(Admin(client)), session);
+    WarnOfExpiry(ViewOf(Admin(*client)), session);
   }
 }
 

@@ -134,6 +134,24 @@ void AddRows(TopicQuorums topic, std::vector<StatusRow>* rows) {
   }
 }
 
+void TopicSize::AddTo(Json* topic) const {
+  if (!bytes.has_value()) return;
+  (*topic)["sizeBytes"] = absl::StrCat(*bytes);
+  (*topic)["sizeEstimated"] = estimated;
+}
+
+std::map<std::string, TopicSize> SizesOf(const std::vector<StatusRow>& rows) {
+  std::map<std::string, TopicSize> sizes;
+  for (const StatusRow& row : rows) {
+    TopicSize& size = sizes.try_emplace(row.partition.topic, TopicSize{0}).first->second;
+    if (!row.quorum.has_log_bytes()) size.bytes.reset();
+    if (!size.bytes.has_value()) continue;
+    *size.bytes += static_cast<uint64_t>(row.quorum.log_bytes()) + row.quorum.image().size();
+    size.estimated |= row.quorum.log_bytes_estimated();
+  }
+  return sizes;
+}
+
 void SortRows(std::vector<StatusRow>* rows) {
   std::sort(rows->begin(), rows->end(), [](const StatusRow& a, const StatusRow& b) {
     return std::tie(a.state, a.partition) < std::tie(b.state, b.partition);

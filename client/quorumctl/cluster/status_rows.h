@@ -6,6 +6,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -13,6 +14,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/admin.h"
 #include "client/partition_name.h"
+#include "client/quorumctl/cli/json.h"
 
 namespace quorum::client::quorumctl {
 
@@ -63,6 +65,17 @@ std::optional<Error> AddAssignments(const Admin& admin, const CallOptions& call,
                                     std::vector<StatusRow>* rows);
 
 void AddRows(TopicQuorums topic, std::vector<StatusRow>* rows);
+
+// The logs and snapshots of a topic, counted on the leader of each partition.
+struct TopicSize {
+  // Empty if a partition reports no size: it has no leader, or one of an older version.
+  std::optional<uint64_t> bytes;
+  bool estimated = false;
+
+  // Adds sizeBytes and sizeEstimated, if the size is known.
+  void AddTo(Json* topic) const;
+};
+std::map<std::string, TopicSize> SizesOf(const std::vector<StatusRow>& rows);
 
 // Sorts by state, then by name.
 void SortRows(std::vector<StatusRow>* rows);

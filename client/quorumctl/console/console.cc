@@ -87,6 +87,7 @@ std::string ConsoleMistake(const char* why) { return Line(Json{{"error", why}});
 Json ConsoleTopics(const std::vector<StatusRow>& rows) {
   std::map<std::string, std::map<uint32_t, const StatusRow*>> topics;
   for (const StatusRow& row : rows) topics[row.partition.topic][row.partition.index] = &row;
+  const std::map<std::string, TopicSize> sizes = SizesOf(rows);
   Json all = Json::array();
   for (const auto& [name, partitions] : topics) {
     std::vector<std::string> states;
@@ -96,6 +97,7 @@ Json ConsoleTopics(const std::vector<StatusRow>& rows) {
       leaders.push_back(row->state == StatusRow::State::kLeaderless ? 0 : row->quorum.leader_id());
     }
     all.push_back({{"name", name}, {"states", states}, {"leaders", leaders}});
+    sizes.at(name).AddTo(&all.back());
   }
   return all;
 }
@@ -140,7 +142,7 @@ std::string ConsoleState(const Console& command, const Survey& survey) {
                 {"moves", std::move(moves)},
                 {"moveCount", move_count},
                 {"connection", command.connection}};
-  // A cluster always has the partition of its catalog.
+  // A cluster always has the partition of its metadata log.
   if (!survey.partitions.empty()) state["topics"] = ConsoleTopics(survey.partitions);
   return ConsoleValue(std::move(state));
 }
@@ -224,7 +226,7 @@ std::string ConsoleOwners(console::Query query, const Admin& admin, const CallOp
 }
 
 ExitCode Console::Run(Session& session) {
-  // A wrong address or a missing grant is told in the terminal.
+  // A wrong address or a missing ACL entry is reported in the terminal.
   const auto first = session.admin.DescribeNode(/*with_details=*/false, session.Call());
   session.ClearProgress();
   if (!first.ok() && first.error().code != google::rpc::UNIMPLEMENTED) {

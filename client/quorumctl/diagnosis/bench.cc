@@ -18,6 +18,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "client/producer.h"
+#include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/stop_signals.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/diagnosis/checks.h"

@@ -41,6 +41,7 @@ void CheckPacketLoss(const Survey& survey, Findings* found);
 
 // checks_of_partitions.cc
 void CheckPartitions(const Survey& survey, Findings* found);
+void CheckReplication(const Survey& survey, Findings* found);
 void CheckLogTimes(const Survey& survey, Findings* found);
 void CheckRacks(const Survey& survey, Findings* found);
 
@@ -56,14 +57,12 @@ bool SeemsToRun(const Survey& survey, const SurveyedNode& node);
 // The ids of all such nodes.
 std::set<int32_t> RunningNodes(const Survey& survey);
 
-// The time that three quarters of the node's recent syncs have not exceeded, in seconds. Empty if
+// The time that three quarters of the node's recent fsyncs have not exceeded, in seconds. Empty if
 // there are too few.
 std::optional<double> RecentSyncSeconds(const SurveyedNode& node);
 
 // "0.4 ms", "310 ms", "2.5 s", "12 minutes", "23 hours", "29 days".
 std::string RoughTime(double seconds);
-// "512 B", "1.5 GiB".
-std::string RoughSize(double bytes);
 // "node 1", "nodes 1, 2", and for many "nodes 1, ... and 7 more".
 std::string NodesNamed(const std::set<int32_t>& nodes);
 // "1 partition", "2 partitions".

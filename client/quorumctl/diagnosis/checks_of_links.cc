@@ -98,7 +98,8 @@ void AddSilent(const Survey& survey, const SurveyedNode& node, Findings* found) 
   }
   if (runs) {
     finding.Advise(
-        "check its --advertised-address and the firewall; behind a tunnel, give --direct",
+        "check its --advertised-address and the firewall; behind a tunnel or a port mapping, "
+        "add its local address to --bootstrap",
         "quorumctl cluster describe", "A node is not reached");
   } else {
     finding.Advise("start it; if its disk is lost, replace the disk or remove the node",

@@ -12,6 +12,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/roles.h"
 #include "client/quorumctl/diagnosis/checks.h"
 #include "service/base/tls/certificate.h"
@@ -24,12 +25,12 @@ constexpr char kBundleCommand[] = "quorumctl doctor --bundle=quorum-bundle.json"
 
 constexpr double kClockApartSeconds = 1;
 
-// A sync is slow above the first time. Above the second one, it is slow if the other nodes are
+// An fsync is slow above the first time. Above the second one, it is slow if the other nodes are
 // faster by the factor.
 constexpr double kSlowSyncSeconds = 0.128;
 constexpr double kSuspectSyncSeconds = 0.032;
 constexpr double kSuspectSyncFactor = 8;
-// With fewer syncs, a single slow one would decide.
+// With fewer fsyncs, a single slow one would decide.
 constexpr uint64_t kJudgedSyncsMin = 4;
 // The default of --fetch-timeout-ms, after which a node transfers its leaderships.
 constexpr int64_t kHangingSyncSeconds = 2;
@@ -206,7 +207,7 @@ void CheckClocks(const Survey& survey, Findings* found) {
     if (at_least <= kClockApartSeconds) continue;
     AddAbout(node, at_least > kClockFarApartSeconds ? Severity::kCritical : Severity::kWarning,
              "clocks", absl::StrCat("its clock is ", AheadOrBehind(apart), " the others"), found)
-        .Advise("fix NTP on its host: record timestamps, retention and token expiry depend on it",
+        .Advise("fix NTP on its host: record timestamps, retention and JWT expiry depend on it",
                 "timedatectl status", "A clock is wrong");
   }
   if (std::abs(InSeconds(middle)) - InSeconds(doubt) <= kClockApartSeconds) return;
@@ -248,8 +249,8 @@ void CheckSyncs(const Survey& survey, Findings* found) {
                          "iostat -dx 1 5", "A disk is slow");
     if (survey.cluster.controller_id() == node.entry.node_id() && survey.nodes.size() > 1) {
       found->back().advice +=
-          "; metadata changes wait for this disk until you move the controller with `quorumctl "
-          "elect __metadata:0 --to=NODE`";
+          "; metadata changes wait for this disk until you move the cluster controller with "
+          "`quorumctl elect __metadata:0 --to=NODE`";
     }
     OfferDrain(survey, node, &found->back());
   }
@@ -277,8 +278,8 @@ void CheckRoom(const Survey& survey, Findings* found) {
     } else {
       continue;
     }
-    found->back().Advise("enlarge the disk, or delete or trim topics", "quorumctl topic list",
-                         "STORAGE_FULL");
+    found->back().Advise("enlarge the disk, or delete or trim topics",
+                         "quorumctl topic list --sizes", "STORAGE_FULL");
     OfferDrain(survey, node, &found->back());
   }
 }

@@ -58,7 +58,7 @@ Finding* AddPartitionsIn(const Survey& survey, RowState state, Severity severity
   return &found->back();
 }
 
-// Only a replica can describe a quorum. If none runs, the catalog still names their nodes.
+// Only a replica can describe a quorum. If none runs, the metadata log still names their nodes.
 std::string CommandForLeaderless(const Survey& survey) {
   const StatusRow& row =
       *std::find_if(survey.partitions.begin(), survey.partitions.end(),
@@ -161,6 +161,28 @@ void CheckPartitions(const Survey& survey, Findings* found) {
   if (Finding* f = add(RowState::kMoving, Severity::kNote, "a reassignment is in progress in ")) {
     f->Advise("if it takes long, see what blocks it", "quorumctl status", "Voters do not change");
   }
+}
+
+// A cluster of fewer than three nodes gets no note, because no assignment would help it.
+void CheckReplication(const Survey& survey, Findings* found) {
+  const auto stays = [](const SurveyedNode& node) { return !node.entry.draining(); };
+  if (std::count_if(survey.nodes.begin(), survey.nodes.end(), stays) < 3) return;
+  std::vector<PartitionName> partitions;
+  std::set<std::string> topics;
+  for (const StatusRow& row : survey.partitions) {
+    if (row.quorum.target_replicas().empty() || row.quorum.target_replicas_size() >= 3) continue;
+    partitions.push_back(row.partition);
+    topics.insert(row.partition.topic);
+  }
+  if (topics.empty()) return;
+  AddFinding(found, Severity::kNote, "partitions",
+             absl::StrCat("one node failure would stop ", Counted(topics.size(), "topic"),
+                          " with a replication factor below 3: ", absl::StrJoin(topics, ", ")))
+      .Advise("raise the replication factor of each topic that must stay available",
+              topics.count("__metadata") > 0
+                  ? "quorumctl quorum alter __metadata:0 --nodes=NODE,NODE,NODE"
+                  : absl::StrCat("quorumctl topic alter ", *topics.begin(), " --replicas=3"))
+      .partitions = std::move(partitions);
 }
 
 // The metadata log is left out, because no user reads its times, and nothing could reset them.

@@ -120,7 +120,7 @@ ExitCode Doctor::Run(Session& session) {
   ExplainHandshakes(session, &survey);
   const std::vector<Finding> findings = Diagnose(survey);
   session.streams.out << (session.json
-                              ? Line(DoctorJson(survey, findings))
+                              ? Line(DoctorJson(survey, findings, /*with_details=*/false))
                               : DoctorText(survey, findings, session.streams.out_has_colour))
                       << std::flush;
   if (!bundle.has_value()) return DoctorExitCode(findings);

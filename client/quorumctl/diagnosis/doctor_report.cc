@@ -94,7 +94,9 @@ std::string LastLineOfDoctor(const std::vector<Finding>& findings) {
                       whole ? "" : "; some checks were skipped");
 }
 
-Json JsonOfSurvey(const Survey& survey, const std::vector<Finding>& findings, bool with_details) {
+}  // namespace
+
+Json DoctorJson(const Survey& survey, const std::vector<Finding>& findings, bool with_details) {
   Json json = {{"verdict", VerdictOn(findings)}, {"findings", Json::array()}};
   for (const Finding& finding : findings) json["findings"].push_back(FindingJson(finding));
   json["cluster"] = ToJson(survey.cluster);
@@ -113,8 +115,6 @@ Json JsonOfSurvey(const Survey& survey, const std::vector<Finding>& findings, bo
   return json;
 }
 
-}  // namespace
-
 std::string DoctorText(const Survey& survey, const std::vector<Finding>& findings,
                        bool has_colour) {
   std::string text = absl::StrCat("cluster ", text::Shown(survey.cluster.cluster_id()), ": ",
@@ -129,14 +129,10 @@ std::string DoctorText(const Survey& survey, const std::vector<Finding>& finding
   return absl::StrCat(text, LastLineOfDoctor(findings), "\n");
 }
 
-Json DoctorJson(const Survey& survey, const std::vector<Finding>& findings) {
-  return JsonOfSurvey(survey, findings, /*with_details=*/false);
-}
-
 Json BundleJson(const Survey& survey, const std::vector<Finding>& findings) {
   Json json = Merged({{"quorumctl", absl::StrCat(kVersion, " (commit ", BuildCommit(), ")")},
                       {"time", tls::ShownTime(survey.taken_ms)}},
-                     JsonOfSurvey(survey, findings, /*with_details=*/true));
+                     DoctorJson(survey, findings, /*with_details=*/true));
   json["partitions"] = Json::array();
   for (const StatusRow& row : survey.partitions) {
     json["partitions"].push_back(

@@ -17,8 +17,8 @@ namespace quorum::client::quorumctl {
 // A table of the nodes, the findings, and a last line with the verdict. Safe for a terminal.
 std::string DoctorText(const Survey& survey, const std::vector<Finding>& findings, bool has_colour);
 
-// {verdict, findings, cluster, nodes}. The reports of the nodes are without their details.
-Json DoctorJson(const Survey& survey, const std::vector<Finding>& findings);
+// {verdict, findings, cluster, nodes}. The details are those in the reports of the nodes.
+Json DoctorJson(const Survey& survey, const std::vector<Finding>& findings, bool with_details);
 
 // The same with the details, the partitions, and the version of this program.
 Json BundleJson(const Survey& survey, const std::vector<Finding>& findings);

@@ -14,9 +14,10 @@ namespace quorum::client::quorumctl {
 std::vector<Finding> Diagnose(const Survey& survey) {
   Findings found;
   // Causes come before their effects.
-  for (const auto check : {CheckAnswers, CheckLinks, CheckPacketLoss, CheckRoom, CheckSyncs,
-                           CheckCertificates, CheckClocks, CheckLogTimes, CheckVersions,
-                           CheckPartitions, CheckRacks, CheckReadiness, CheckRestoredDisks}) {
+  for (const auto check :
+       {CheckAnswers, CheckLinks, CheckPacketLoss, CheckRoom, CheckSyncs, CheckCertificates,
+        CheckClocks, CheckLogTimes, CheckVersions, CheckPartitions, CheckReplication, CheckRacks,
+        CheckReadiness, CheckRestoredDisks}) {
     check(survey, &found);
   }
   std::stable_sort(found.begin(), found.end(),
@@ -87,15 +88,6 @@ std::string RoughTime(double seconds) {
   if (seconds < 2 * 3600) return absl::StrFormat("%.0f minutes", seconds / 60);
   if (seconds < 2 * 86400) return absl::StrFormat("%.0f hours", seconds / 3600);
   return absl::StrFormat("%.0f days", seconds / 86400);
-}
-
-std::string RoughSize(double bytes) {
-  if (bytes < 1024) return absl::StrFormat("%.0f B", bytes);
-  for (const char* unit : {"KiB", "MiB", "GiB", "TiB"}) {
-    bytes /= 1024;
-    if (bytes < 1024) return absl::StrFormat("%.1f %s", bytes, unit);
-  }
-  return absl::StrFormat("%.1f PiB", bytes / 1024);
 }
 
 std::string NodesNamed(const std::set<int32_t>& nodes) {

@@ -52,7 +52,7 @@ inline constexpr const char* kChecks[] = {"nodes", "versions", "clocks",     "sy
 inline constexpr char kTroubleshootingPage[] = "docs/operations/troubleshooting.md";
 
 // The worst findings come first. A healthy cluster has none, or only notes. One survey is enough,
-// because the nodes report their recent syncs.
+// because the nodes report their recent fsyncs.
 std::vector<Finding> Diagnose(const Survey& survey);
 
 // "critical", "warning", "unchecked" or "note".

@@ -74,7 +74,7 @@ struct RecoverPlan : Command {
 
 constexpr char kFailure[] = "no recovery plan was made";
 
-// An inspection knows no names of topics, because only the catalog has them.
+// An inspection knows no names of topics, because only the metadata log has them.
 std::string NameOf(PartitionId partition) {
   return absl::StrCat(partition.topic.value(), ":", partition.index);
 }
@@ -224,9 +224,8 @@ ExitCode RecoverPlan::Run(Session& session) {
   }
   if (plan->partitions.front().partition == kMetadataPartition) {
     session.Warn(
-        "the metadata log may lose its last changes, so revoked ACL entries and deleted tokens may "
-        "return; "
-        "check quorumctl access list after the recovery");
+        "the metadata log may lose its last changes, so revoked ACL entries and deleted bearer "
+        "tokens may return; check quorumctl access list after the recovery");
   }
   session.Tell(PlanJson(*plan), PlanText(*plan, plan_file));
   return ExitCode::kDone;

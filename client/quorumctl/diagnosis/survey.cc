@@ -69,7 +69,7 @@ void RefuseStranger(const std::string& cluster_id, SurveyedNode* node) {
   if (!node->report.has_value()) return;
   const v1::DescribeNodeResponse& report = *node->report;
   // Another cluster may have the same ids. A node with a new disk has another directory too, but is
-  // not ready before the catalog names that.
+  // not ready before the metadata log names that.
   const bool is_twin =
       report.directory_id() != node->entry.directory_id() && report.not_ready_reasons().empty();
   if (report.node_id() == node->entry.node_id() && report.cluster_id() == cluster_id && !is_twin) {
@@ -82,22 +82,24 @@ void RefuseStranger(const std::string& cluster_id, SurveyedNode* node) {
   node->report.reset();
 }
 
-// Adds a node that has answered at an address of the bootstrap. The cluster may not list it, if the
-// node that was asked has not read the catalog.
-void AddAnswerOfBootstrap(SurveyedNode answer, std::vector<SurveyedNode>* nodes) {
-  const int32_t id = answer.report->node_id();
-  const auto known = std::find_if(nodes->begin(), nodes->end(), [id](const SurveyedNode& node) {
-    return node.entry.node_id() == id;
-  });
-  if (known == nodes->end()) {
-    answer.entry.set_node_id(id);
-    answer.entry.set_software_version(answer.report->software_version());
-    answer.entry.set_rack(answer.report->rack());
-    nodes->push_back(std::move(answer));
-  } else if (!known->report.has_value()) {
-    answer.entry = known->entry;
-    *known = std::move(answer);
+// Takes the report from a bootstrap address, which may be a mapped port, for a node that has none.
+// The cluster may not list the node, if the one that was asked has not read the metadata log.
+void AddAnswerOfBootstrap(SurveyedNode answer, const std::string& cluster_id, bool add_unlisted,
+                          std::vector<SurveyedNode>* nodes) {
+  if (!answer.report.has_value()) return;
+  if (!cluster_id.empty() && answer.report->cluster_id() != cluster_id) return;
+  for (SurveyedNode& known : *nodes) {
+    if (known.entry.node_id() != answer.report->node_id()) continue;
+    answer.entry = known.entry;
+    if (!known.address.empty()) RefuseStranger(cluster_id, &answer);
+    if (!known.report.has_value() && answer.report.has_value()) known = std::move(answer);
+    return;
   }
+  if (!add_unlisted) return;
+  answer.entry.set_node_id(answer.report->node_id());
+  answer.entry.set_software_version(answer.report->software_version());
+  answer.entry.set_rack(answer.report->rack());
+  nodes->push_back(std::move(answer));
 }
 
 // Takes the rows of `second` for the partitions in which only it knows a leader.
@@ -166,9 +168,7 @@ std::vector<SurveyedNode> Surveyor::AskNodes(const SurveyOptions& options) {
     lacks_address = lacks_address || node.address.empty();
     if (!node.address.empty()) calls.try_emplace(node.address);
   }
-  const std::vector<std::string> bootstrap =
-      lacks_address ? options_.bootstrap : std::vector<std::string>();
-  for (const std::string& address : bootstrap) calls.try_emplace(address);
+  for (const std::string& address : options_.bootstrap) calls.try_emplace(address);
   for (auto kept = node_clients_.begin(); kept != node_clients_.end();) {
     kept = calls.count(kept->first) == 0 ? node_clients_.erase(kept) : std::next(kept);
   }
@@ -188,12 +188,8 @@ std::vector<SurveyedNode> Surveyor::AskNodes(const SurveyOptions& options) {
     RefuseStranger(cluster_.cluster_id(), &answer);
     node = std::move(answer);
   }
-  for (const std::string& address : bootstrap) {
-    const SurveyedNode& answer = answers[address];
-    if (!answer.report.has_value()) continue;
-    if (cluster_.cluster_id().empty() || answer.report->cluster_id() == cluster_.cluster_id()) {
-      AddAnswerOfBootstrap(answer, &nodes);
-    }
+  for (const std::string& address : options_.bootstrap) {
+    AddAnswerOfBootstrap(answers[address], cluster_.cluster_id(), lacks_address, &nodes);
   }
   return nodes;
 }

@@ -31,7 +31,7 @@ struct SurveyedNode {
   bool IsOfEarlierRelease() const {
     return error.has_value() && error->code == google::rpc::UNIMPLEMENTED;
   }
-  // The entry is old if the catalog has had no leader since the node's start.
+  // The entry is old if the metadata log has had no leader since the node's start.
   const std::string& version() const {
     return report.has_value() ? report->software_version() : entry.software_version();
   }

@@ -251,7 +251,7 @@ TEST_F(FindingsTest, ADrainIsOfferedOnlyIfOtherNodesCanTakeTheReplicas) {
   Disk(3).set_room(Report::ROOM_NONE);
   EXPECT_EQ(First().command, "quorumctl node drain 3");
   Node(4).entry.set_draining(true);
-  EXPECT_EQ(First().command, "quorumctl topic list");
+  EXPECT_EQ(First().command, "quorumctl topic list --sizes");
 }
 
 TEST_F(FindingsTest, ACutLinkIsNamedOnceWithItsDirection) {
@@ -368,11 +368,23 @@ TEST_F(FindingsTest, PartitionsBlameTheirMissingNodes) {
   AddPartition("moves", {1}).state = StatusRow::State::kMoving;
   AddPartition("busy", {1}).state = StatusRow::State::kBehind;
   EXPECT_EQ(Found(), (Lines{"critical partitions 3", "critical partitions 3", "warning nodes 3",
-                            "warning partitions 2", "warning partitions", "note partitions"}));
+                            "warning partitions 2", "warning partitions", "note partitions",
+                            "note partitions"}));
   EXPECT_EQ(First().summary, "no leader in 1 partition (lonely:0)");
   EXPECT_EQ(First().command, "quorumctl topic describe lonely");
   survey_.partitions[1].quorum.add_target_replicas()->set_node_id(1);
   EXPECT_EQ(First().command, "quorumctl quorum describe lonely:0 --stale-ok");
+}
+
+TEST_F(FindingsTest, ANoteNamesEachTopicThatOneFailureWouldStop) {
+  AddPartition("single", {1});
+  AddPartition("pair", {1, 2});
+  EXPECT_EQ(Found(), Lines{"note partitions"});
+  EXPECT_TRUE(absl::EndsWith(First().summary, ": pair, single")) << First().summary;
+  EXPECT_EQ(First().command, "quorumctl topic alter pair --replicas=3");
+  EXPECT_EQ(Code(), ExitCode::kDone);
+  Grow(2);
+  EXPECT_EQ(Found(), Lines{});
 }
 
 TEST_F(FindingsTest, WithoutTheListTheNodesStillTellOfLostLeaders) {

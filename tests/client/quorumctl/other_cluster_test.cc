@@ -97,6 +97,17 @@ TEST_F(OtherClusterTest, Doctor_RejectsTheReportOfATwin) {
   EXPECT_THAT(finding.summary, testing::HasSubstr("node 3 of another cluster fake answers there"));
 }
 
+TEST_F(OtherClusterTest, Doctor_AcceptsANodeButNoTwinAtAMappedPort) {
+  ReplaceByTwin(3);
+  FakeNode mapped;
+  SetAnswer(mapped.describe_cluster, cluster_);
+  options_.bootstrap.push_back(mapped.address());
+  SetAnswer(mapped.describe_node, ReportOf(3, "other"));
+  EXPECT_FALSE(TakeSurvey().nodes.at(2).report.has_value());
+  SetAnswer(mapped.describe_node, ReportOf(3, "own-3"));
+  EXPECT_EQ(TakeSurvey().nodes.at(2).address, mapped.address());
+}
+
 TEST_F(OtherClusterTest, Doctor_AcceptsANewDiskThatIsNotRegisteredYet) {
   v1::DescribeNodeResponse report = ReportOf(3, "new");
   report.add_not_ready_reasons("not registered");

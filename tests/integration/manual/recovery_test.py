@@ -211,7 +211,7 @@ class RecoveryTest(unittest.TestCase):
         self.check_refusals_of_the_plan()
         self.check_loss_begins_at_the_committed_offset()
         table = self.shell.run(plan)
-        self.assertIn("revoked ACL entries and deleted tokens may return", table)
+        self.assertIn("revoked ACL entries and deleted bearer tokens may return", table)
         kept_end = int(re.search(rf"^{ledger} +1 +\d+ +(\d+)", table, re.MULTILINE).group(1))
         number = int(re.search(r"--accept-loss=(\d+)", table).group(1))
         self.assertEqual(number, 10, table)

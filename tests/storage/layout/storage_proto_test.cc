@@ -208,7 +208,7 @@ TEST(StorageProto, ProducerSummary) {
   EXPECT_EQ(*DecodeProducerSummary(kPlace, Sealed(message)), summary);
 }
 
-TEST(StorageProto, DigestAndBytesAreStoredOnlyTogether) {
+TEST(StorageProto, BytesAreStoredOnlyIfCounted) {
   ProducerSummary summary{Offset(9), Offset(8), 7};
   EXPECT_FALSE(
       ReadOurs<v1::ProducerSummary>(EncodeProducerSummary(kPlace, summary)).has_log_bytes());
