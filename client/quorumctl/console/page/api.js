@@ -62,6 +62,8 @@
  * @property {string} name
  * @property {string[]} states By partition, as `quorumctl status` names them.
  * @property {number[]} leaders By partition; 0 if there is none.
+ * @property {string} [sizeBytes] Logs and snapshots of one replica; absent if unknown.
+ * @property {boolean} [sizeEstimated]
  *
  * @typedef {{partition: string, route: string, reason: string, wait: string}} Move
  *
@@ -72,6 +74,7 @@
  * @property {string} [logStartOffset]
  * @property {string} [logEndOffset]
  * @property {string} [logBytes]
+ * @property {boolean} logBytesEstimated
  * @property {Replica[]} currentVoters
  * @property {Replica[]} observers
  * @property {{nodeId: number}[]} targetReplicas

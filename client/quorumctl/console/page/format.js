@@ -25,6 +25,10 @@ export function bytes(count) {
   return `${ROUGH.format(count)} ${units[unit]}`;
 }
 
+/** @type {(count?: string, estimated?: boolean) => string} Marked as in `topic list --sizes`. */
+export const storedSize = (count, estimated) =>
+  (count === undefined ? '?' : `${estimated ? '~' : ''}${bytes(Number(count))}`);
+
 /** @param {number} seconds */
 export function duration(seconds) {
   if (seconds < 1) return `${ROUGH.format(Math.round(seconds * 1e5) / 100)} ms`;

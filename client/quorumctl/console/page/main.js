@@ -77,7 +77,7 @@ async function loadPartition() {
   showPartition(asked.name, answer);
   shownAt.set('#partition', Date.now());
   const range = answer.value && newestRange(answer.value.quorum);
-  // The catalog has no records for people. Others are read again only if there are new ones.
+  // The metadata log has no records for people. Others are read again only if there are new ones.
   if (!range || asked.topic.startsWith('__')) {
     asked.recordsOf = '';
     return showRecords(asked.name);

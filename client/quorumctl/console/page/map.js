@@ -4,6 +4,7 @@
 import { empty, fill, make, nodeColour, part } from './dom.js';
 import { STATES, counted, whole } from './format.js';
 import { KEYS, cellAt, layOut } from './map_layout.js';
+import { showSizes } from './sizes.js';
 
 /** @import { PartitionName, Topic } from './api.js' */
 /** @import { Cell, Layout } from './map_layout.js' */
@@ -139,8 +140,9 @@ export function drawMap() {
   const wanted = filter.value.trim().toLowerCase();
   const width = map.clientWidth;
   context.font = font;
-  layout = layOut(topics.filter((topic) => topic.name.toLowerCase().includes(wanted)), width,
-    (text) => context.measureText(text).width);
+  const matching = topics.filter((topic) => topic.name.toLowerCase().includes(wanted));
+  showSizes(matching);
+  layout = layOut(matching, width, (text) => context.measureText(text).width);
   // A new size also erases the canvas, and resets its context.
   canvas.width = Math.round(width * devicePixelRatio);
   canvas.height = Math.round(layout.height * devicePixelRatio);

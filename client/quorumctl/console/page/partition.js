@@ -1,12 +1,12 @@
 // The chosen partition: its offsets, its image, and its voters with their lag.
 
 import { badge, command, empty, fact, fill, heading, make, nodeDot, part, table } from './dom.js';
-import { STATES, UNKNOWN, bytes, duration, enumWords, whole } from './format.js';
+import { STATES, UNKNOWN, bytes, duration, enumWords, storedSize, whole } from './format.js';
 
 /** @import { Answer, Partition, Quorum, Replica } from './api.js' */
 
 /** @type {Record<string, string>} */
-const IMAGE_WORDS = { IMAGE_KIND_FOLD: 'compacted', IMAGE_KIND_UPLOAD: 'snapshot' };
+const IMAGE_WORDS = { IMAGE_KIND_FOLD: 'compacted', IMAGE_KIND_UPLOAD: 'uploaded' };
 /** @type {Record<string, string>} */
 const SOUNDNESS_WORDS = { 'sound': 'healthy', 'no room': 'disk full', 'refilling': 'rebuilding' };
 
@@ -55,7 +55,8 @@ function bodyOf(name, { state, quorum }) {
       fact('Log start', whole(quorum.logStartOffset)),
       fact('High watermark', whole(quorum.highWatermark)),
       fact('Epoch', whole(quorum.leaderEpoch)),
-      fact('Image', replicas.length > 0 ? imageOf(quorum) : UNKNOWN)),
+      fact('Log size', storedSize(quorum.logBytes, quorum.logBytesEstimated)),
+      fact('Snapshot', replicas.length > 0 ? imageOf(quorum) : UNKNOWN)),
     replicas.length > 0 && table(['Node', 'Role', 'State', '#Log end', '#Lag', '#Last fetch'],
       replicas.map((replica) => rowOf(replica, quorum))),
     state !== 'well' && command(replicas.length > 0
