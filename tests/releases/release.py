@@ -10,7 +10,7 @@ FOLDER = pathlib.Path(__file__).resolve().parent
 # The parts of a release's tree that users copy or generate code from.
 SOURCES = ["buf.yaml", "proto", "client/examples", "client/service_config.json"]
 # The same for a release with client packages. The manual has the examples of the Python package.
-PACKAGES = ["client/go", "client/python/quorum_client", "docs/clients.md"]
+PACKAGES = ["client/go", "client/python/quorum_client", "docs/clients/python.md"]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -27,7 +27,7 @@ class Release:
     @property
     def has_packages(self) -> bool:
         with tarfile.open(self.folder / "source.tar.gz") as archive:
-            return set(PACKAGES) <= set(archive.getnames())
+            return "client/python/quorum_client" in archive.getnames()
 
     def read(self, part: str) -> Any:
         return json.loads((self.folder / f"{part}.json").read_text(encoding="utf-8"))

@@ -3,7 +3,7 @@
 
 usage: ./dev pack-go DIR
 
-A program then gets the module with GOPROXY=file://DIR,... (docs/clients.md, "Go").
+A program then gets the module with GOPROXY=file://DIR,... (docs/clients/go.md, "Install").
 """
 
 import json

@@ -16,7 +16,7 @@ from quorum_client import __version__
 from quorum_client.testing import DevNode
 from support import PACKAGE, ROOT, WAIT, until
 
-MANUAL = (ROOT / "docs/clients.md").read_text().split("\n## Python\n")[1].split("\n## ")[0]
+MANUAL = (ROOT / "docs/clients/python.md").read_text()
 PROGRAMS = re.findall(r"(?s)```python\n(.*?)```", MANUAL)
 COMMANDS = re.findall(r"(?m)^    (.*(?:venv|dist).*)$", MANUAL.split("```")[0])
 README = (PACKAGE / "README.md").read_text()
