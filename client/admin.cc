@@ -37,9 +37,8 @@ Result<Response> Change(const std::shared_ptr<ClientCore>& core, Request request
 }
 
 Error Incomplete() {
-  return ClientError(
-      google::rpc::INTERNAL,
-      "the server's answer is incomplete: it lacks topics or partitions of the request");
+  return ClientError(google::rpc::INTERNAL,
+                     "incomplete response: requested topics or partitions are missing");
 }
 
 // Returns all pages of a list as one answer.
@@ -184,8 +183,8 @@ Result<Topic> Admin::CreateTopic(const TopicSpec& spec, CallOptions options) con
   if ((!spec.config.empty() && topic.config().empty()) ||
       (!spec.origins.empty() && topic.origins().empty())) {
     return ClientError(google::rpc::UNIMPLEMENTED,
-                       "a node with an older program has created the topic as an empty one without "
-                       "settings; delete the topic, and update all nodes");
+                       "a node of an older version created the topic empty and without its "
+                       "settings; delete the topic, and upgrade all nodes");
   }
   return std::move(*result.value().mutable_topic());
 }

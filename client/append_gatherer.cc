@@ -193,7 +193,7 @@ void AppendGatherer::OnAnswer(uint64_t number, const Appends& appends,
                       entries[i]->partition() == appends[i]->request->partition();
     Deliver(appends[i].get(),
             fits ? ResultOfEntry(*entries[i])
-                 : ClientError(google::rpc::INTERNAL, "the server's answer has other partitions"));
+                 : ClientError(google::rpc::INTERNAL, "malformed response: wrong partitions"));
   }
 }
 

@@ -6,8 +6,7 @@ namespace quorum::client {
 
 AppendOutcome OutcomeOf(const v1::AppendResponse& response) {
   if (!response.has_base_offset() || response.base_offset() < 0) {
-    return Unknown{
-        ClientError(google::rpc::INTERNAL, "the server's answer to the append names no offset")};
+    return Unknown{ClientError(google::rpc::INTERNAL, "malformed append response: no base offset")};
   }
   Committed committed;
   committed.base_offset = Offset(response.base_offset());

@@ -46,7 +46,7 @@ Result<v1::AppendBatchResponse> ResponseIn(grpc_byte_buffer* buffer) {
     grpc_slice_unref(bytes);
     grpc_byte_buffer_reader_destroy(&reader);
   }
-  if (!parsed) return ClientError(google::rpc::INTERNAL, "the server's answer cannot be parsed");
+  if (!parsed) return ClientError(google::rpc::INTERNAL, "cannot parse the response");
   return response;
 }
 

@@ -15,7 +15,7 @@ namespace {
 // The fault of `entry`, as the end of a sentence; empty if it is a usable address.
 std::string Fault(const std::string& entry) {
   if (entry.find_first_of(" \t\r\n;") != std::string::npos) {
-    return "is not one address; put a comma between two addresses, and no blank into one";
+    return "is not one address; separate addresses with commas, not whitespace or semicolons";
   }
   const size_t scheme = entry.find("://");
   if (scheme != std::string::npos) {
@@ -55,10 +55,10 @@ absl::StatusOr<std::vector<std::string>> ParseBootstrap(const std::string& text)
       addresses.push_back(entry);
     }
   }
-  if (addresses.empty()) return absl::InvalidArgumentError("the bootstrap list names no node");
+  if (addresses.empty()) return absl::InvalidArgumentError("the bootstrap list is empty");
   if (addresses.size() > kBootstrapMax) {
     return absl::InvalidArgumentError(
-        absl::StrCat("the bootstrap list names more than ", kBootstrapMax, " nodes"));
+        absl::StrCat("the bootstrap list has more than ", kBootstrapMax, " nodes"));
   }
   return addresses;
 }

@@ -33,9 +33,9 @@ constexpr size_t kWitnessesMax = 4;
 Error StrangerError(const std::string& address, const v1::DescribeClusterResponse& answer) {
   Error error = ClientError(
       google::rpc::FAILED_PRECONDITION,
-      absl::StrCat(address, " leads to another cluster than the one that this client has used (id ",
+      absl::StrCat(address, " belongs to another cluster than the one that this client pinned (id ",
                    answer.cluster_id(), ", founding ", answer.founding_number(),
-                   "); check the address, or start the client again to use that cluster"));
+                   "); check the address, or restart the client to use that cluster"));
   error.origin = Error::Origin::kServer;
   error.reason = v1::ERROR_REASON_INCONSISTENT_CLUSTER_ID;
   error.reason_name = "INCONSISTENT_CLUSTER_ID";

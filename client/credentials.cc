@@ -76,11 +76,11 @@ absl::StatusOr<std::shared_ptr<Credentials>> Credentials::Load(const CredentialO
   const std::string& name = options.tls_server_name;
   if (!options.uses_tls()) {
     if (options.token_file.empty() && name.empty()) return std::shared_ptr<Credentials>();
-    return absl::InvalidArgumentError("a token or a server name needs TLS");
+    return absl::InvalidArgumentError("a bearer token or a server name needs TLS");
   }
   if (!std::all_of(name.begin(), name.end(), absl::ascii_isgraph)) {
     return absl::InvalidArgumentError(
-        absl::StrCat("the server name \"", text::Shown(name), "\" is no DNS name or URI"));
+        absl::StrCat("the server name \"", text::Shown(name), "\" is not a DNS name or URI"));
   }
   absl::StatusOr<tls::TlsFiles> files = ReadClientFiles(options.tls_dir);
   if (!files.ok()) return files.status();

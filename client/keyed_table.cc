@@ -18,10 +18,9 @@ namespace {
 constexpr int kWaitingEventsMax = 100;
 
 Error ReplacedError(const std::string& topic) {
-  Error error = ClientError(google::rpc::FAILED_PRECONDITION,
-                            absl::StrCat("the topic ", topic,
-                                         " has another id than the table, because it was restored "
-                                         "or created again; make a new table"));
+  Error error = ClientError(
+      google::rpc::FAILED_PRECONDITION,
+      absl::StrCat("the topic ", topic, " was restored or recreated; open a new table"));
   error.origin = Error::Origin::kServer;
   error.reason = v1::ERROR_REASON_TOPIC_REPLACED;
   error.reason_name = "TOPIC_REPLACED";
@@ -84,7 +83,7 @@ Result<Offset> KeyedTable::WaitFor(Offset offset, Epoch epoch, Duration time_max
           google::rpc::DEADLINE_EXCEEDED,
           absl::StrCat("the table of ", partition_.ToString(), " has not reached offset ",
                        offset.value(), " in time; it is at ", state().next_offset.value(),
-                       loading() ? " and loads a snapshot" : ""));
+                       loading() ? " and is loading a snapshot" : ""));
     }
     const Result<bool> polled = Poll(left);
     if (!polled.ok()) return polled.error();

@@ -76,8 +76,8 @@ void MemberCore::Start() {
                              absl::StrCat("\"", text::Shown(words), "\" is not UTF-8")));
   }
   Set(&limit_, options_.timeout, [this] {
-    Stop(last_failure_.value_or(
-        ClientError(google::rpc::DEADLINE_EXCEEDED, "no coordinator has answered in time")));
+    Stop(last_failure_.value_or(ClientError(google::rpc::DEADLINE_EXCEEDED,
+                                            "timed out waiting for the group coordinator")));
   });
   OpenFlow();
 }

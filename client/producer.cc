@@ -100,7 +100,7 @@ Result<ProducerIdentity> Producer::Init(const PartitionName& partition) {
     core->LaneOf(partition).Init(
         [&waiter](Result<ProducerIdentity> result) { waiter.Give(std::move(result)); });
   });
-  if (!posted) return NotSentError("the client has ended");
+  if (!posted) return NotSentError("the client is closed");
   return waiter.Take();
 }
 
@@ -133,8 +133,7 @@ void Producer::Append(AppendSpec spec, Done done) {
   // gRPC would fail such a message too, but its error would not prove that nothing was sent.
   const size_t wire_bytes = WireBytes(spec);
   if (wire_bytes > kAppendBytesMax) {
-    return refuse(google::rpc::INVALID_ARGUMENT,
-                  "the append is larger than 16 MiB, the limit of a message");
+    return refuse(google::rpc::INVALID_ARGUMENT, "the append exceeds the 16 MiB request limit");
   }
   const Duration timeout = spec.timeout.value_or(core_->options.timeout);
   auto append = std::make_shared<PendingAppend>();
@@ -148,7 +147,7 @@ void Producer::Append(AppendSpec spec, Done done) {
       core_->budget->Take(memory, client.loop.OnLoopThread() ? Duration(0) : timeout, client.clock);
   if (!taken) {
     return refuse(google::rpc::RESOURCE_EXHAUSTED,
-                  "the producer's buffer has no room (ProducerOptions::buffer_bytes_max)");
+                  "the producer's buffer is full (ProducerOptions::buffer_bytes_max)");
   }
   append->spec = std::move(spec);
   append->share.emplace(core_->budget, memory);
@@ -157,7 +156,7 @@ void Producer::Append(AppendSpec spec, Done done) {
   const bool posted = client.loop.Post(
       [core = core_, append] { core->LaneOf(append->spec.partition).Add(append); });
   if (posted) return;
-  append->done(Refused{NotSentError("the client has ended")});
+  append->done(Refused{NotSentError("the client is closed")});
   core_->budget->End(append->ticket);
 }
 

@@ -36,11 +36,10 @@ constexpr Duration kGatherLagMax = std::chrono::milliseconds(500);
 constexpr Duration kInitWait = std::chrono::milliseconds(50);
 
 Error EndedError(const std::string& name) {
-  return NotSentError(
-      google::rpc::FAILED_PRECONDITION,
-      absl::StrCat("producer ", name,
-                   " has ended, because the outcome of one of its appends is unknown; "
-                   "read the log, then make a new producer"));
+  return NotSentError(google::rpc::FAILED_PRECONDITION,
+                      absl::StrCat("producer ", name,
+                                   " stopped after an append with an unknown outcome; read the "
+                                   "log, then create a new producer"));
 }
 
 // True if the log refused the batch because an earlier one is missing. "Unknown producer" is such a
@@ -106,7 +105,7 @@ void ProducerLane::RefuseBehindFailure() {
 
 void ProducerLane::Close() {
   closed_ = true;
-  if (phase_ != Phase::kEnded) End(NotSentError("the producer or its client has ended"));
+  if (phase_ != Phase::kEnded) End(NotSentError("the producer or its client is closed"));
   // Otherwise a producer that no longer exists could still fence its successor of the same name.
   if (const std::shared_ptr<CallFlow> question = init_call_.lock()) question->Cancel();
   // A copy, because a cancelled call may decide its batch at once and remove it.
@@ -190,7 +189,7 @@ void ProducerLane::OnInit(const Result<v1::InitProducerResponse>& result) {
   if (!result.ok()) {
     error = result.error();
   } else if (!result.value().has_producer_id() || !result.value().has_producer_epoch()) {
-    error = ClientError(google::rpc::INTERNAL, "the server's answer has no producer id");
+    error = ClientError(google::rpc::INTERNAL, "malformed response: no producer id");
   }
   const std::vector<InitDone> waiters = std::exchange(init_waiters_, {});
   if (error.has_value()) {
@@ -467,10 +466,8 @@ void ProducerLane::OnDeadline(const PendingAppendPointer& append) {
   if (queued != queue_.end()) {
     queue_.erase(queued);
   } else if (!IsAbsent(append)) {
-    return Decide(append,
-                  Unknown{ClientError(
-                      google::rpc::DEADLINE_EXCEEDED,
-                      "no answer before the deadline told whether the append is in the log")});
+    return Decide(append, Unknown{ClientError(google::rpc::DEADLINE_EXCEEDED,
+                                              "timed out; the append may be committed")});
   }
   Error error = NotSentError("the append could not be sent before its deadline");
   if (error_.has_value()) error = *error_;

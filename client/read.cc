@@ -42,8 +42,7 @@ Result<v1::ReadResponse> ReadLog(const QuorumClient& client, const ReadSpec& spe
       client.core(), CallSettings{CallKind::kRead, spec.partition, std::move(options)},
       RequestOf(spec), std::move(steps));
   if (result.ok() && !result.value().has_next_offset() && result.value().resume_token().empty()) {
-    return ClientError(google::rpc::INTERNAL,
-                       "the server's answer to the read does not say where to continue");
+    return ClientError(google::rpc::INTERNAL, "malformed read response: no position");
   }
   return result;
 }

@@ -94,7 +94,7 @@ Result<bool> TableFold::Take(const TailReset& event) {
 Result<bool> TableFold::Take(const TailSnapshotPiece&) {
   return ClientError(google::rpc::FAILED_PRECONDITION,
                      absl::StrCat(partition_.ToString(),
-                                  " begins with the snapshot of an application, which has no keys; "
+                                  " begins with an uploaded snapshot, which has no keys; "
                                   "a table needs a topic with cleanup.policy=compact"));
 }
 

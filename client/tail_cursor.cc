@@ -127,7 +127,7 @@ std::optional<Error> TailCursor::AfterEnd(Error status) {
   }
   if (status.reason != v1::ERROR_REASON_RECORDS_LOST || !StepBack()) return status;
   return ClientError(google::rpc::UNAVAILABLE,
-                     "a recovery has given up records; checking whether any was delivered");
+                     "a disaster recovery lost records; checking whether any was delivered");
 }
 
 TailEvent TailCursor::LastEvent(const Error* error) const {
@@ -195,8 +195,8 @@ std::optional<TailEvent> TailCursor::AcceptSnapshotEnd() {
 std::optional<TailEvent> TailCursor::AcceptProgress(const v1::TailResponse::Progress& message) {
   if (!message.has_topic_id() && (spec_.linearizable || spec_.min_offset.has_value())) {
     failure_ = ClientError(google::rpc::UNIMPLEMENTED,
-                           "the node runs an older program, which ignores `linearizable` and "
-                           "`min_offset`; update all nodes");
+                           "the node runs an older version, which ignores `linearizable` and "
+                           "`min_offset`; upgrade all nodes");
     done_ = true;
     return std::nullopt;
   }

@@ -39,8 +39,7 @@ absl::StatusOr<std::string> TokenIn(const std::string& path) {
   if (!reader.status().ok()) return reader.status();
   if (token.empty()) return absl::InvalidArgumentError("it is empty");
   if (!std::all_of(token.begin(), token.end(), absl::ascii_isgraph)) {
-    return absl::InvalidArgumentError(
-        "it must hold only the token, which has no blank and is printable ASCII");
+    return absl::InvalidArgumentError("it must hold only the token: printable ASCII, no spaces");
   }
   return token;
 }

@@ -112,17 +112,16 @@ Result<Digest> UploadSnapshot(const QuorumClient& client, const UploadSpec& spec
                          "the leader cannot check the last epoch of an upload; upgrade all nodes");
     }
     if (answer.position() > spec.source.size) {
-      return ClientError(google::rpc::INTERNAL,
-                         "the server's answer names a position beyond the end of the snapshot");
+      return ClientError(google::rpc::INTERNAL, "malformed upload response: bad position");
     }
     if (answer.position() <= header.position()) ++setbacks;
     header.set_position(answer.position());
     if (answer.has_topic_id()) header.set_topic_id(answer.topic_id());
     if (spec.on_progress) spec.on_progress(answer.position());
   }
-  return ClientError(google::rpc::ABORTED,
-                     "the upload had to begin again too often; check whether the leader keeps "
-                     "changing, or another program uploads to the partition");
+  return ClientError(
+      google::rpc::ABORTED,
+      "the upload restarted too often; check for leader changes or a second uploader");
 }
 
 }  // namespace quorum::client

@@ -120,9 +120,9 @@ func TestCredentialsFromMemory(t *testing.T) {
 		"alice Bearer 2":      {config, next, WithTLSServerName(nodeURI)},
 		"unknown authority":   {WithTLSConfig(&tls.Config{})},
 		"not other":           {WithTLSConfig(&tls.Config{RootCAs: trusted, ServerName: "other"})},
-		"exclude each other":  {config, WithTLSDir(t.TempDir())},
+		"mutually exclusive":  {config, WithTLSDir(t.TempDir())},
 		"needs WithTLS":       {WithToken("secret")},
-		"one word":            {config, WithToken("two words")},
+		"one token":           {config, WithToken("two words")},
 		"get a token: EOF":    {config, WithTokenFunc(func() (string, error) { return "", io.EOF })},
 	} {
 		var answer *pb.AppendResponse

@@ -45,7 +45,7 @@ func parseNodes(nodes string) (nodeList, error) {
 		address := strings.TrimPrefix(node, "dns:///")
 		// gRPC reports no error for such an address. It would try to connect endlessly.
 		if _, port, err := net.SplitHostPort(address); err != nil || port == "" {
-			return list, fmt.Errorf("quorum: %q is not the address of a node; write HOST:PORT", node)
+			return list, fmt.Errorf("quorum: %q is not a node address; use HOST:PORT", node)
 		}
 		if address == node {
 			list.single = append(list.single, address)

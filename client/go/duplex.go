@@ -109,9 +109,9 @@ func (s *switchboard[Request, Answer]) run(d *duplex[Request, Answer]) *Error {
 		answer, err := stream.Recv()
 		switch d.heard(); {
 		case !inTime():
-			return &Error{Code: codes.Unavailable, Message: "the node sent nothing, not even a heartbeat"}
+			return &Error{Code: codes.Unavailable, Message: "timed out waiting for a heartbeat"}
 		case err == io.EOF:
-			return &Error{Code: codes.Unavailable, Message: "the node has ended the stream", cause: err}
+			return &Error{Code: codes.Unavailable, Message: "the node closed the stream", cause: err}
 		case err != nil:
 			return errorOf(d.statusOf(err))
 		}

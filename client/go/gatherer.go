@@ -297,7 +297,7 @@ func (s *appendStream) exchange(
 		r.heard()
 		late := !watch.Stop()
 		if late && failure != nil && failure.Code == codes.Canceled {
-			failure.Code, failure.Message = codes.DeadlineExceeded, "no answer in time: "+failure.Message
+			failure.Code, failure.Message = codes.DeadlineExceeded, "timed out: "+failure.Message
 		}
 		if late || failure != nil {
 			s.close()
@@ -341,5 +341,5 @@ func resultOf(entry *pb.AppendBatchResponse_Partition) result {
 		return result{failure: errorOf(status.FromProto(entry.GetUnknown())).with(ErrUnknown)}
 	}
 	return result{failure: &Error{
-		Code: codes.Internal, Message: "the node's answer has no outcome", outcome: ErrUnknown}}
+		Code: codes.Internal, Message: "malformed response: no outcome", outcome: ErrUnknown}}
 }

@@ -16,13 +16,13 @@ import (
 var (
 	// ErrRevoked means that the shard moves. Appends still succeed until the function returns, if
 	// they get a context that has not ended.
-	ErrRevoked = errors.New("the shard moves to another member")
+	ErrRevoked = errors.New("the shard was revoked by a rebalance")
 	// ErrLost means that the shard may have another owner already.
 	ErrLost = errors.New("the shard is lost")
 )
 
 // ErrHung means that a function still runs one lead.timeout.ms after its shard has ended.
-var ErrHung = errors.New("the function has not returned although its shard has ended")
+var ErrHung = errors.New("the function is still running after its shard ended")
 
 // The timeout of a shard's appends, unless the program sets one.
 const shardAppendTimeout = 100 * 365 * 24 * time.Hour

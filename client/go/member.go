@@ -26,9 +26,9 @@ const (
 	formerStreamsMax   = 8
 )
 
-var errLeaseOver = fmt.Errorf("%w, because no coordinator has answered in time", ErrLost)
+var errLeaseOver = fmt.Errorf("%w, because its lease expired", ErrLost)
 
-var errGoexit = errors.New("a function of the program has ended without returning")
+var errGoexit = errors.New("a callback exited without returning (runtime.Goexit)")
 
 type leadStream = duplex[pb.LeadRequest, pb.LeadResponse]
 
@@ -184,7 +184,7 @@ func (m *member) act(life context.Context, now time.Time) time.Time {
 
 func (m *member) join(life context.Context, now time.Time) {
 	if m.stream != nil && m.broken == nil {
-		late := &Error{Code: codes.Unavailable, Message: "no coordinator answers"}
+		late := &Error{Code: codes.Unavailable, Message: "the coordinator is unreachable"}
 		m.client.tell(m.describe(late), max(m.failures, failuresBeforeWarning-1))
 		if m.former = append(m.former, m.stream); len(m.former) > formerStreamsMax {
 			m.former[0].close()
@@ -297,7 +297,7 @@ func (m *member) fail(failure *Error) {
 func (m *member) onJoined(joined *pb.LeadResponse_Joined) {
 	m.timeout, m.interval = joined.Timeout.AsDuration(), joined.HeartbeatInterval.AsDuration()
 	if m.timeout <= 0 || m.interval <= 0 {
-		m.stop(&Error{Code: codes.Unknown, Message: "the node's answer lacks the times"})
+		m.stop(&Error{Code: codes.Unknown, Message: "malformed join response: no timeouts"})
 		return
 	}
 	for _, stream := range m.former {

@@ -170,7 +170,7 @@ func (w *ownersWatch) read(ctx context.Context) (heard bool, _ *Error) {
 		}
 	}
 	if err == io.EOF {
-		err = status.Error(codes.Unavailable, "the node has ended the stream")
+		err = status.Error(codes.Unavailable, "the node closed the stream")
 	}
 	return heard, errorOf(r.statusOf(err))
 }

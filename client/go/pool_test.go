@@ -61,7 +61,7 @@ func describing(id string, number uint32, directories ...string) *pb.DescribeClu
 	return answer
 }
 
-const silenceWarning = "WARN quorum: a node does not answer; using the others"
+const silenceWarning = "WARN quorum: a node is unresponsive; failing over"
 
 var ours = describing("c", 5, "a", "b", "c")
 

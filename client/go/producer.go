@@ -31,7 +31,7 @@ type ProducerOptions struct {
 func (o *ProducerOptions) complete() (ProducerOptions, *Error) {
 	full := orZero(o)
 	if full.BufferBytes < 0 || full.Timeout < 0 || full.BatchBytes < 0 || full.BatchBytes > 4<<20 {
-		return full, invalid("no option may be negative, and BatchBytes may be 4 MiB at most")
+		return full, invalid("options must not be negative, and BatchBytes must not exceed 4 MiB")
 	}
 	full.BufferBytes = cmp.Or(full.BufferBytes, 32<<20)
 	full.BatchBytes = cmp.Or(full.BatchBytes, 512<<10)
@@ -67,7 +67,7 @@ type Producer struct {
 func (c *Client) Producer(
 	ctx context.Context, topic string, options *ProducerOptions,
 ) (*Producer, error) {
-	action := "make a producer for " + topic
+	action := "create a producer for " + topic
 	o, failure := options.complete()
 	if failure != nil {
 		return nil, failure.during(action)
@@ -79,7 +79,7 @@ func (c *Client) Producer(
 	}
 	topicID, partitions := described.Topic.GetTopicId(), described.Topic.GetPartitionCount()
 	if partitions == 0 {
-		return nil, &Error{Code: codes.Unknown, action: action, Message: "the node names no partition"}
+		return nil, &Error{Code: codes.Unknown, action: action, Message: "the topic has no partitions"}
 	}
 	id, _, failure := c.initProducer(ctx, &pb.InitProducerRequest{})
 	if failure != nil {
@@ -97,7 +97,7 @@ func (c *Client) initProducer(
 	request.ClusterId, request.Timeout = c.clusterID, attemptTime()
 	answer, failure := ask(ctx, c, c.log.InitProducer, request)
 	if failure == nil && (answer.ProducerId == nil || answer.ProducerEpoch == nil) {
-		failure = &Error{Code: codes.Unknown, Message: "the node's answer has no producer id"}
+		failure = &Error{Code: codes.Unknown, Message: "malformed response: no producer id"}
 	}
 	id := identity{answer.GetProducerId(), answer.GetProducerEpoch(), request.Name != ""}
 	return id, answer.GetTopicId(), failure
@@ -181,7 +181,7 @@ func (c *Client) NamedProducer(
 	ctx context.Context, topic string, partition uint32, name string, options *ProducerOptions,
 ) (*NamedProducer, error) {
 	at := partitionName{topic, partition}
-	action := "make the producer " + name + " for " + at.String()
+	action := "create the producer " + name + " for " + at.String()
 	o, failure := options.complete()
 	if name == "" {
 		failure = invalid("the name is empty")

@@ -182,7 +182,7 @@ func TestDialRefusesFilesThatItCannotUse(t *testing.T) {
 		"tls.key":             {damaged("tls.key", "")},
 		"needs WithTLS":       {token("secret")},
 		"must hold":           {WithTLS(), token("\n")},
-		"one word":            {WithTLS(), token("secret\nsecret")},
+		"one token":           {WithTLS(), token("secret\nsecret")},
 		"16 KiB":              {WithTLS(), token(strings.Repeat("secret", 3000))},
 		"use the token file:": {WithTLS(), WithTokenFile(t.TempDir())},
 	} {

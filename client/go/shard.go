@@ -86,7 +86,7 @@ func (s *Shard) append(ctx context.Context, p *Pending, records ...Record) (Comm
 		// A writer that gives a batch up ends the shard itself, under this mutex, and names the cause.
 		s.writer.buffer.mutex.Lock()
 		if s.writer.ended == nil {
-			s.lose(fmt.Errorf("%w, because an append has no outcome: %v", ErrLost, err))
+			s.lose(fmt.Errorf("%w, because an append's outcome is unknown: %v", ErrLost, err))
 		}
 		s.writer.buffer.mutex.Unlock()
 	} else if err == nil && s.table != nil {
@@ -112,7 +112,7 @@ func (s *Shard) awaitTable(ctx context.Context, goal Position) {
 		err = s.table.await(ctx, goal, writing.Done())
 	}
 	if err != nil && writing.Err() == nil {
-		s.lose(fmt.Errorf("%w, because its table lacks an append: %w", ErrLost, err))
+		s.lose(fmt.Errorf("%w, because its table has not applied an append: %w", ErrLost, err))
 	}
 }
 
@@ -165,7 +165,7 @@ func (s *Shard) run(needs start, work func(context.Context, *Shard) error) error
 	if ended || err == nil && (flushed == nil || s.ended()) {
 		return nil
 	}
-	return fmt.Errorf("quorum: the work on %s has failed: %w", s.writer.at, cmp.Or(err, flushed))
+	return fmt.Errorf("quorum: the function for %s failed: %w", s.writer.at, cmp.Or(err, flushed))
 }
 
 // ended takes the mutex because a writer fails its appends before it ends the context.

@@ -32,7 +32,7 @@ const (
 	electionAttemptTimeout = 500 * time.Millisecond
 )
 
-var errSilent = errors.New("the node does not answer")
+var errSilent = errors.New("the node is unresponsive")
 
 // watch checks a new connection, and then probes it on demand until the connection ends.
 func (p *pool) watch(ctx context.Context, l *link, stub pb.AdminServiceClient) {
@@ -148,7 +148,7 @@ func (p *pool) leaveOverdue(began time.Time) {
 		p.electionUntil = time.Now().Add(electionTime)
 		address := l.address.Addr
 		p.client.note(func() {
-			p.client.logger().Warn("quorum: a node does not answer; using the others", "address", address)
+			p.client.logger().Warn("quorum: a node is unresponsive; failing over", "address", address)
 		})
 		for r := range l.routes {
 			r.leave()

@@ -100,7 +100,7 @@ func (c *Client) Tail(
 
 var (
 	errLeft     = errors.New("the caller has left the loop")
-	errUploaded = errors.New("the log begins with a snapshot that an application has uploaded")
+	errUploaded = errors.New("the log begins with an uploaded snapshot")
 )
 
 // loop is the reader of a Tail.
@@ -216,9 +216,9 @@ func (s *streams) read(ctx context.Context) *Error {
 		case err == io.EOF && s.cursor.end != nil && s.cursor.snapshotEnd == nil:
 			return nil
 		case err == io.EOF:
-			return &Error{Code: codes.Unavailable, Message: "the stream has ended too early"}
+			return &Error{Code: codes.Unavailable, Message: "the stream ended too early"}
 		case err != nil && silent:
-			return &Error{Code: codes.Unavailable, Message: "the node sent nothing, not even a heartbeat"}
+			return &Error{Code: codes.Unavailable, Message: "timed out waiting for a heartbeat"}
 		case err != nil:
 			return errorOf(r.statusOf(err))
 		}

@@ -77,7 +77,7 @@ func (t *Tails) remove(at partitionName) {
 func (t *Tails) All(ctx context.Context) iter.Seq2[PartitionEntry, error] {
 	return func(yield func(PartitionEntry, error) bool) {
 		if t.looped.Swap(true) {
-			yield(PartitionEntry{}, invalid("the set has had its loop; make a new one"))
+			yield(PartitionEntry{}, invalid("All was already called; create a new set"))
 			return
 		}
 		ctx, release := t.multiplexer.client.bind(ctx)

@@ -38,7 +38,7 @@ func readTLSFiles(s settings) (files tlsFiles, err error) {
 	if text, err := os.ReadFile(caFile); err == nil {
 		files.cas = x509.NewCertPool()
 		if !files.cas.AppendCertsFromPEM(text) {
-			return files, fmt.Errorf("%s has no certificate in PEM", caFile)
+			return files, fmt.Errorf("%s has no PEM certificate", caFile)
 		}
 	} else if !s.systemCAs || !errors.Is(err, fs.ErrNotExist) {
 		return files, err
@@ -48,7 +48,7 @@ func readTLSFiles(s settings) (files tlsFiles, err error) {
 		return files, nil
 	}
 	if files.own, err = tls.LoadX509KeyPair(chain, key); err != nil {
-		return files, fmt.Errorf("%s and %s are no certificate with its key: %w", chain, key, err)
+		return files, fmt.Errorf("%s and %s are not a valid key pair: %w", chain, key, err)
 	}
 	return files, nil
 }
@@ -70,7 +70,7 @@ type reloadingTLS struct {
 
 func newReloadingTLS(s settings) (*reloadingTLS, error) {
 	if s.tlsConfig != nil && s.tlsDir != "" {
-		return nil, errors.New("quorum: WithTLSConfig and WithTLSDir exclude each other")
+		return nil, errors.New("quorum: WithTLSConfig and WithTLSDir are mutually exclusive")
 	}
 	files, err := readTLSFiles(s)
 	if err != nil {
@@ -159,7 +159,7 @@ func explainHandshake(err error) error {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return fmt.Errorf("%w; put the cluster's CA into ca.crt of WithTLSDir, or into RootCAs", err)
 	case errors.As(err, new(x509.HostnameError)), errors.Is(err, errOtherURI):
-		return fmt.Errorf("%w; give one of its names to WithTLSServerName", err)
+		return fmt.Errorf("%w; pass one of its names to WithTLSServerName", err)
 	case errors.As(err, new(tls.RecordHeaderError)):
 		return fmt.Errorf("%w; the node probably runs without TLS", err)
 	}

@@ -61,7 +61,7 @@ func parseToken(origin, text string) (string, error) {
 	token := strings.TrimSpace(text)
 	if token == "" || len(token) > tokenBytesMax ||
 		strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
-		return "", fmt.Errorf("%s must hold one word of at most 16 KiB of printable ASCII", origin)
+		return "", fmt.Errorf("%s must hold one token of at most 16 KiB of printable ASCII", origin)
 	}
 	return token, nil
 }

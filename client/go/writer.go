@@ -134,13 +134,13 @@ func (p *Pending) fill(records []Record) *Error {
 	}
 	for _, record := range records {
 		if slices.ContainsFunc(record.Headers, func(h Header) bool { return !utf8.ValidString(h.Name) }) {
-			return invalid("the name of a header is not UTF-8")
+			return invalid("a header name is not UTF-8")
 		}
 		message := record.message()
 		p.records = append(p.records, message)
 		if p.bytes += proto.Size(message) + recordFraming; p.bytes > appendBytesMax {
 			return &Error{Code: codes.InvalidArgument, Reason: "RECORD_TOO_LARGE",
-				Message: "the append does not fit into a request of 16 MiB"}
+				Message: "the append exceeds the 16 MiB request limit"}
 		}
 	}
 	return nil

@@ -55,7 +55,7 @@ int FinishOutput(int code, text::CheckedOutput* output, const Streams& streams) 
   if (status.ok()) return code;
   streams.err << FailureText(
       "the output is incomplete", std::string(status.message()),
-      "free some space, or write elsewhere; an append or a change is not rolled back",
+      "free disk space, or write elsewhere; appends and changes are not rolled back",
       streams.err_has_colour);
   // The other codes tell a script what has happened to its records, which matters more.
   const bool keeps_code = code != static_cast<int>(ExitCode::kDone) &&

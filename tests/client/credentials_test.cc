@@ -125,7 +125,7 @@ TEST_F(DeniedVerbTest, AnAppendStaysUnknownAfterAnUnknownAttempt) {
   Fail(node_.append, DenialOf("write", "orders"));
   const quorumctl::Output unknown = Run({"append", "orders:0", "v"});
   EXPECT_EQ(unknown.code, ExitCode::kUnknown) << unknown.err;
-  EXPECT_TRUE(absl::StrContains(unknown.err, "check what happened")) << unknown.err;
+  EXPECT_TRUE(absl::StrContains(unknown.err, "check the outcome")) << unknown.err;
   const quorumctl::Output denied = Run({"append", "orders:0", "v"});
   EXPECT_EQ(denied.code, ExitCode::kDenied) << denied.err;
   EXPECT_EQ(node_.append.requests().size(), 3u);

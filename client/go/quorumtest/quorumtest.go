@@ -66,7 +66,7 @@ func Start(t testing.TB, flags ...string) *Node {
 func Run(ctx context.Context, flags ...string) (*Node, error) {
 	program, err := exec.LookPath(cmp.Or(os.Getenv("QUORUMD"), "quorumd"))
 	if err != nil {
-		return nil, fmt.Errorf("quorumtest: put quorumd into PATH, or its path into QUORUMD: %w", err)
+		return nil, fmt.Errorf("quorumtest: add quorumd to PATH, or set QUORUMD: %w", err)
 	}
 	life, stop := context.WithCancel(context.Background())
 	node := &Node{stop: stop, ended: make(chan struct{})}

@@ -78,7 +78,7 @@ class Barrier:
                     raise Failure.of_status(end.error)
                 self._nodes.leaders[self._topic, self._partition] = end.leader_id
                 return Position(end.latest_offset, end.leader_epoch, topic.topic_id or None)
-        raise Failure("the answer names no partition", grpc.StatusCode.INTERNAL)
+        raise Failure("malformed response: no partition", grpc.StatusCode.INTERNAL)
 
 
 def _decide(callers: list[asyncio.Future[Position]], outcome: Position | QuorumError) -> None:

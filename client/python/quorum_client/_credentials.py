@@ -77,7 +77,7 @@ class Credentials:
         try:
             self._tls = self._load_tls()
         except Exception as error:
-            _LOG.warning("the last good certificates stay in use: %s", error)
+            _LOG.warning("reload failed, keeping the previous certificates: %s", error)
         if self._server_name is not None:
             options = [*options, ("grpc.ssl_target_name_override", self._server_name)]
         return grpc.aio.secure_channel(target, self._tls, options)
@@ -97,7 +97,7 @@ class Credentials:
         try:
             self._token = self._load_token()
         except Exception as error:
-            _LOG.warning("the last good token stays in use: %s", error)
+            _LOG.warning("reload failed, keeping the previous token: %s", error)
         return True
 
     def _load_token(self) -> str | None:
@@ -129,19 +129,19 @@ def _check_options(
     token: Token | None,
 ) -> None:
     if tls_dir == "":
-        raise ValueError("tls_dir is empty; name a folder, or pass None")
+        raise ValueError("tls_dir is empty; pass a directory or None")
     if tls_dir is not None and (isinstance(tls, Pem) or callable(tls)):
-        raise ValueError("both tls and tls_dir give certificates; pass only one")
+        raise ValueError("tls and tls_dir are mutually exclusive; pass only one")
     if token_file is not None and token is not None:
-        raise ValueError("both token and token_file give a token; pass only one")
+        raise ValueError("token and token_file are mutually exclusive; pass only one")
     for option, value in {"token_file": token_file, "token": token,
                           "tls_server_name": server_name}.items():
         if value is not None and not tls and tls_dir is None:
             raise ValueError(f"{option} needs TLS; add tls_dir, or tls=True for the system's CAs")
     if server_name is not None and not re.fullmatch(r"[\w.-]+", server_name, re.ASCII):
         raise ValueError(
-            f"tls_server_name {server_name!r} is no DNS name; gRPC for Python cannot check a "
-            "URI, so name a DNS name of the nodes' certificates"
+            f"tls_server_name {server_name!r} is not a DNS name; gRPC for Python cannot check a "
+            "URI, so pass a DNS name from the nodes' certificates"
         )
 
 
@@ -169,7 +169,7 @@ def _read_pem(source: Tls) -> dict[str, bytes]:
     if not isinstance(source, Pem) and not callable(source):
         return {}
     if not isinstance(pem := source() if callable(source) else source, Pem):
-        raise TypeError(f"the function of tls must return a Pem, not {type(pem).__name__}")
+        raise TypeError(f"the tls callable must return a Pem, not {type(pem).__name__}")
     if (pem.cert is None) != (pem.key is None):
         raise ValueError("a Pem must have both cert and key, or neither")
     parts = {"ca.crt": pem.ca, "tls.crt": pem.cert, "tls.key": pem.key}
@@ -183,7 +183,7 @@ def _check_parts(parts: dict[str, bytes], where: str, folder: pathlib.Path | Non
         if "ca.crt" in parts:
             check.load_verify_locations(cadata=parts["ca.crt"].decode("ascii", "ignore"))
     except (ssl.SSLError, ValueError):
-        raise ValueError(f"ca.crt in {where} holds no certificate in PEM") from None
+        raise ValueError(f"ca.crt in {where} has no PEM certificate") from None
     try:
         if "tls.crt" in parts and folder is not None:
             check.load_cert_chain(folder / "tls.crt", folder / "tls.key", password="")

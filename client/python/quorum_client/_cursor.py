@@ -182,7 +182,7 @@ class Cursor:
             self._snapshot = Position(reset.snapshot.end_offset, epoch, self._topic_id)
             return Reset(self._snapshot.offset, snapshot=True)
         if not reset.HasField("start_offset"):
-            text = "the node has sent a reset of an unknown kind; update this client"
+            text = "the node sent an unknown kind of reset; upgrade this client"
             raise Failure(text, grpc.StatusCode.UNIMPLEMENTED)
         self._snapshot = None
         self.position = self._delivered = Position(reset.start_offset, epoch, self._topic_id)

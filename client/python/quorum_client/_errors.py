@@ -97,7 +97,7 @@ class Failure(QuorumError):
 
     @classmethod
     def late(cls) -> Self:
-        return cls("no answer came in time", grpc.StatusCode.DEADLINE_EXCEEDED)
+        return cls("timed out", grpc.StatusCode.DEADLINE_EXCEEDED)
 
     @classmethod
     def other_cluster(cls, message: str) -> Self:

@@ -78,7 +78,7 @@ class _Outcomes:
             failure = Failure.of_status(entry.unknown)
             failure.metadata.pop("outcome", None)
         else:
-            failure = Failure("the answer names no outcome", grpc.StatusCode.INTERNAL)
+            failure = Failure("malformed response: no outcome", grpc.StatusCode.INTERNAL)
         raise failure
 
 
@@ -115,7 +115,7 @@ class _Stream:
                 await self._call.write(request)
                 answer = await self._call.read()
         if not isinstance(answer, AppendBatchResponse):
-            raise Failure.lost("the stream ended without an answer")
+            raise Failure.lost("the stream ended without a response")
         return answer
 
 

@@ -35,6 +35,6 @@ class Identity:
         if not same and can_tell:
             raise Failure.other_cluster(f"another cluster with the same id {self.cluster_id}")
         if not same:
-            raise Failure.not_sent("the node cannot tell its cluster yet")
+            raise Failure.not_sent("the node has not loaded the metadata log yet")
         self.cluster_id, self._founding_number = answer.cluster_id, number
         self._nodes = nodes or self._nodes

@@ -213,7 +213,7 @@ class Lane:
 
     def _adopt(self, answer: log_pb2.InitProducerResponse) -> None:
         if not answer.HasField("producer_id"):
-            raise Failure("the answer has no producer id", grpc.StatusCode.INTERNAL)
+            raise Failure("malformed response: no producer id", grpc.StatusCode.INTERNAL)
         if answer.HasField("topic_id"):
             self._shared.topic_ids.setdefault(self._topic, answer.topic_id)
         self._init_error = None
@@ -307,8 +307,8 @@ class Lane:
             self._end = refused(error)
         elif named and not absent:
             self._end = RefusedError(
-                f"producer {self._shared.name} has ended on {self._topic}:{self._partition}, "
-                "because the outcome of one of its appends is unknown; read the log, then make a "
+                f"producer {self._shared.name} stopped on {self._topic}:{self._partition}, "
+                "because the outcome of one of its appends is unknown; read the log, then open a "
                 "new producer",
                 grpc.StatusCode.FAILED_PRECONDITION,
             )

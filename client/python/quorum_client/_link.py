@@ -93,7 +93,7 @@ def failures() -> Iterator[None]:
     except TimeoutError:
         raise Failure.late() from None
     except (asyncio.InvalidStateError, grpc.aio.UsageError):
-        raise Failure.lost("the connection has ended") from None
+        raise Failure.lost("the connection was lost") from None
     except asyncio.CancelledError:
         # gRPC raises this also if the channel was closed, although nobody has cancelled the task.
         task = asyncio.current_task()
@@ -167,7 +167,7 @@ class _Wait:
             await self._timeout.__aexit__(kind, error, trace)
         except TimeoutError as late:
             _forget_call(late)
-            silent = Failure.lost(f"the node at {self._link.address} is silent")
+            silent = Failure.lost(f"the node at {self._link.address} is unresponsive")
             raise silent if self._aborted else Failure.late() from None
 
 
@@ -299,12 +299,12 @@ class Link:
 
     def _check_usable(self) -> None:
         if not self.is_usable():
-            raise Failure.not_sent(f"the connection to {self.address} has ended")
+            raise Failure.not_sent(f"the connection to {self.address} was lost")
 
     async def _call(self, method: Method[Answer], request: Message, seconds: float) -> Answer:
         with failures():
             call = self._channel.unary_unary(method.path, _serialize, method.answer.FromString)
             answer = await call(request, timeout=seconds, metadata=self._credentials.headers())
         if not isinstance(answer, method.answer):
-            raise Failure("the answer is malformed", grpc.StatusCode.INTERNAL)
+            raise Failure("malformed response", grpc.StatusCode.INTERNAL)
         return answer

@@ -47,7 +47,7 @@ def parse_bootstrap(bootstrap: str | Iterable[str]) -> list[str]:
     text = bootstrap if isinstance(bootstrap, str) else ",".join(bootstrap)
     entries = [entry.strip().removeprefix("dns:///") for entry in text.split(",") if entry.strip()]
     if not entries:
-        raise ValueError("the bootstrap list names no node")
+        raise ValueError("the bootstrap list is empty")
     for entry in entries:
         if not _is_address(entry):
             raise ValueError(
@@ -139,7 +139,7 @@ class Links:
                 # A node has refused the credentials, for example.
                 return failure.unsent_copy()
         tried = ", ".join(
-            f"{address} ({failure.message if failure else 'no answer came in time'})"
+            f"{address} ({failure.message if failure else 'timed out'})"
             for address, failure in failures.items()
         )
         if foreign.issuperset(self._bootstrap) and foreign.issuperset(opening):
@@ -266,7 +266,7 @@ class Links:
         await asyncio.wait([probe], timeout=link.silence_seconds)
         while not probe.done() and not link.silent:
             if await self._another_replies(link) and not probe.done():
-                _LOG.warning("the node at %s is silent, so its calls go to others", link.address)
+                _LOG.warning("the node at %s is unresponsive; failing over", link.address)
                 self.silence_at = time.monotonic()
                 self.demote(link.address)
                 link.fall_silent()

@@ -273,7 +273,7 @@ class Member:
 
     def _on_lease_over(self) -> None:
         if any(shard.work and not shard.ended.is_set() for shard in self._shards.values()):
-            _LOG.warning("%s: the coordinator is silent, so all shards end", self._join.topic)
+            _LOG.warning("%s: the lease expired, so all shards are lost", self._join.topic)
         for shard in self._shards.values():
             if shard.work is not None or self._leaving.is_set():
                 shard.lose()
@@ -367,7 +367,7 @@ class Member:
         """The function or the table of a partition has failed."""
         pause = self._pauses.note_failure(partition)
         if may_restart and self._options.restart_on_error:
-            _LOG.error("%s:%d has failed, and starts again after %g s", self._join.topic, partition,
+            _LOG.error("%s:%d failed; restarting in %g s", self._join.topic, partition,
                        pause, exc_info=error)
             self._tell(partition, error)
             return

@@ -151,7 +151,7 @@ class ProducerCore:
             size += record.ByteSize()
         if size > _APPEND_BYTES_MAX:
             raise RefusedError(
-                f"the append has {size} bytes, and no request takes more than {_APPEND_BYTES_MAX}",
+                f"the append has {size} bytes, above the request limit of {_APPEND_BYTES_MAX}",
                 grpc.StatusCode.INVALID_ARGUMENT,
                 "RECORD_TOO_LARGE",
                 {"limit": str(_APPEND_BYTES_MAX), "size": str(size)},
@@ -229,7 +229,7 @@ class ProducerCore:
                 await wait()
         except TimeoutError:
             raise RefusedError(
-                f"the producer had no room for the append within {self._shared.timeout} s",
+                f"the producer's buffer stayed full for {self._shared.timeout} s",
                 grpc.StatusCode.DEADLINE_EXCEEDED,
             ) from None
 

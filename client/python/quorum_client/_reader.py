@@ -205,7 +205,7 @@ class TailBase:
             event = pending[0]
             # The event stays, so that the error repeats, and `events` can go on from here.
             if isinstance(event, SnapshotPiece):
-                raise self._gone("begins with the snapshot of an application")
+                raise self._gone("begins with an uploaded snapshot")
             if isinstance(event, Reset) and not self._may_reset:
                 raise self._gone(f"no longer has the records below offset {event.offset}")
             self._place.passed(pending.popleft())

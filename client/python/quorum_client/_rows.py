@@ -53,7 +53,7 @@ class Rows:
         self, saved: TableState | None, on_change: OnChange | None, bytes_max: int = TABLE_BYTES
     ) -> None:
         if inspect.iscoroutinefunction(on_change):
-            raise TypeError("on_change must be a plain function; let it put its work into a queue")
+            raise TypeError("on_change must be a plain function; hand its work to a queue")
         self.on_change = on_change
         self._bytes_max = check_bytes_max("bytes_max", bytes_max)
         # The keys and values that wait for the next Position.
@@ -89,7 +89,7 @@ class Rows:
             self._batch, self._aside, self._aside_bytes = [], {}, 0
         elif isinstance(event, SnapshotPiece):
             raise RefusedError(
-                "the partition begins with the snapshot of an application, which has no keys; a "
+                "the partition begins with an uploaded snapshot, which has no keys; a "
                 "table needs a topic with cleanup.policy=compact",
                 grpc.StatusCode.FAILED_PRECONDITION,
             )

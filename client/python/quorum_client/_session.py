@@ -63,7 +63,7 @@ class Session:
                     await self._serve(stream, await self._join(stream))
                 if self._listener.has_left():
                     return
-                raise Failure.lost("the coordinator has ended the stream")
+                raise Failure.lost("the coordinator closed the stream")
             except Failure as failure:
                 if failure.reason == "MEMBER_EXPIRED":
                     # The late join of a silent stream may have won, and that stream is closed now.

@@ -77,7 +77,7 @@ class TableCore:
             self._check_open()
             if None not in (at.topic_id, end.topic_id) and at.topic_id != end.topic_id:
                 raise RefusedError(
-                    f"the topic {self._topic} was restored or created again; make a new table",
+                    f"the topic {self._topic} was restored or recreated; open a new table",
                     grpc.StatusCode.FAILED_PRECONDITION,
                     "TOPIC_REPLACED",
                 )

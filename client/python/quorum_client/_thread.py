@@ -49,7 +49,7 @@ class LoopThread:
         if threading.current_thread() is self._thread:
             raise RuntimeError(
                 "a callback must not wait for the client, because it runs in the client's thread; "
-                "let it put its work into a queue"
+                "hand its work to a queue"
             )
 
     def run(self, work: Coroutine[Any, Any, Result]) -> Result:

@@ -46,7 +46,7 @@ class DevNode:
         program = shutil.which(name)
         if program is None:
             raise FileNotFoundError(
-                f"there is no program {name}; put quorumd into PATH, or name it in QUORUMD"
+                f"{name} was not found; add quorumd to PATH, or set QUORUMD"
             )
         words = [program, "dev", "--listen-address=127.0.0.1:0", *flags]
         # A file, because a pipe that nobody reads would block the node.
@@ -65,7 +65,7 @@ class DevNode:
                 self.close()
                 log.seek(0)
                 text = log.read()[-4000:].decode(errors="replace").strip()
-                raise RuntimeError(f"{' '.join(words)} did not get ready: {text}")
+                raise RuntimeError(f"{' '.join(words)} did not become ready: {text}")
         self.address = ready[1].decode()
 
     def close(self) -> None:

@@ -316,7 +316,7 @@ class OptionsTest(unittest.TestCase):
 
         check("token_file needs TLS", token_file=self.token)
         check("tls_server_name needs TLS", server_name="quorum")
-        check("no DNS name", tls=True, server_name="urn:quorum:test:nodes")
+        check("not a DNS name", tls=True, server_name="urn:quorum:test:nodes")
         check("No such file", tls=True, token_file=self.token)
         for content in (b"", b"secret\nsecret", b"secret\xff", b"secret" * 3000):
             self.token.write_bytes(content)
@@ -326,12 +326,12 @@ class OptionsTest(unittest.TestCase):
         check("only one", tls=True, token="secret", token_file=self.token)
         check("only one", tls=quorum.Pem(), tls_dir=self.folder)
         check("both cert and key", tls=quorum.Pem(key="secret"))
-        check("no certificate", tls=quorum.Pem(ca=""))
+        check("no PEM certificate", tls=quorum.Pem(ca=""))
         check("its unencrypted key", tls=lambda: quorum.Pem(cert="secret", key="secret"))
         self.assertNotIn("secret", repr(quorum.Pem(key="secret")))
         check("must hold ca.crt", tls_dir=self.folder)
         for name, text in [("tls.key", "must hold"), ("tls.crt", "its unencrypted key"),
-                           ("ca.crt", "no certificate")]:
+                           ("ca.crt", "no PEM certificate")]:
             (self.folder / name).write_text("secret")
             check(text, tls_dir=self.folder)
 

@@ -71,7 +71,7 @@ class ChoiceTest(TwoNodes):
         self.first.describes += [Hold() for _ in range(9)]
         with self.assertLogs("quorum_client", "WARNING") as logs:
             self.pool.submit(client.producer().append, "t", "a", partition=0).result(WAIT)
-        self.assertIn(f"{self.first.address} is silent", logs.output[0])
+        self.assertIn(f"{self.first.address} is unresponsive", logs.output[0])
         self.assertEqual(self.first.batches(), self.second.batches())
         self.assertEqual(reading.result(WAIT).offset, 0)
 

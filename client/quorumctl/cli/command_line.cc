@@ -216,7 +216,7 @@ std::string Parser::CheckLine() {
   if (std::string fault = line_.command->Check(globals); !fault.empty()) return fault;
   if (std::string fault = TakeConnection(); !fault.empty()) return fault;
   if (globals.format != Format::kRaw || line_.command->HasRawOutput()) return "";
-  return "-o raw is for tail, read, table and topic list; use -o json";
+  return "-o raw works only with tail, read, table and topic list; use -o json";
 }
 
 ExitCode Parser::UsageError(const std::string& why, const std::string& verb) {

@@ -88,7 +88,7 @@ absl::StatusOr<std::string> ContextVerb::Change(Contexts* contexts) const {
     return absl::StrCat("context ", name, " is set",
                         contexts->current == name
                             ? ", and is the current one"
-                            : "; make it the current one with quorumctl context use " + name);
+                            : "; switch to it with quorumctl context use " + name);
   }
   if (const auto found = contexts->Find(name); !found.ok()) return found.status();
   if (action == Action::kUse) {
@@ -113,8 +113,7 @@ ExitCode ContextVerb::Run(Session& session) {
   if (!lists) {
     Result<File> opened = LockFolder(folder);
     if (!opened.ok()) {
-      return session.GiveUp(what, opened.error(),
-                            "try again, or name another directory in XDG_CONFIG_HOME");
+      return session.GiveUp(what, opened.error(), "retry, or change XDG_CONFIG_HOME");
     }
     lock.emplace(std::move(opened.value()));
   }
@@ -128,7 +127,7 @@ ExitCode ContextVerb::Run(Session& session) {
   if (!done.ok()) {
     const bool sets = action == Action::kSet;
     session.Explain(what + ": failed, nothing was changed", std::string(done.status().message()),
-                    sets ? "name files that exist and are valid" : "quorumctl context list");
+                    sets ? "pass valid credential files" : "quorumctl context list");
     return sets ? ExitCode::kUsage : ExitCode::kNotFound;
   }
   // The file may be a link into a repository of dot files.
@@ -138,7 +137,7 @@ ExitCode ContextVerb::Run(Session& session) {
       ContextsJson(*contexts).dump(2, ' ', false, Json::error_handler_t::replace) + "\n";
   if (const auto error =
           ReplaceFile(target.empty() ? path : target.string(), text, File::Mode::kWritePrivate)) {
-    return session.GiveUp(what, *error, "name another directory in XDG_CONFIG_HOME");
+    return session.GiveUp(what, *error, "set XDG_CONFIG_HOME to a writable directory");
   }
   return session.Done({{"name", name}, {"current", contexts->current}}, *done);
 }

@@ -95,7 +95,7 @@ absl::StatusOr<Connection> ContextIn(const FileJson& object) {
       (name == "tls" ? files.tls : connection.direct) = value.get<bool>();
     } else {
       return absl::InvalidArgumentError(
-          absl::StrCat("\"", text::Shown(name), "\" is not known, or has the wrong type"));
+          absl::StrCat("\"", text::Shown(name), "\" is unknown or has the wrong type"));
     }
   }
   if (const auto list = ParseBootstrap(connection.bootstrap); !list.ok()) return list.status();
@@ -159,7 +159,7 @@ absl::StatusOr<Contexts> ReadContexts() {
 // check, and the user would reach another cluster than the intended one.
 void DeclareConnection(Options& options) {
   const auto any = [](const std::string&) { return std::string(); };
-  options.Add("--bootstrap", "Some nodes of the cluster: HOST:PORT,... (Env:QUORUM_BOOTSTRAP)", any)
+  options.Add("--bootstrap", "Seed nodes of the cluster: HOST:PORT,... (Env:QUORUM_BOOTSTRAP)", any)
       .Default(kBootstrapDefault);
   options.Flag("--tls", nullptr, "Use TLS, and trust the system's CAs (Env:QUORUM_TLS)");
   options

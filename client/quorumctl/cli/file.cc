@@ -112,7 +112,7 @@ Result<std::string> File::Read(uint64_t position, size_t count) const {
         pread(descriptor_, bytes.data() + done, count - done, static_cast<off_t>(position + done));
     if (got < 0 && errno == EINTR) continue;
     if (got < 0) return Cannot("read", path_);
-    if (got == 0) return Cannot("read", path_, "it has become shorter");
+    if (got == 0) return Cannot("read", path_, "it was truncated while being read");
     done += static_cast<size_t>(got);
   }
   return bytes;

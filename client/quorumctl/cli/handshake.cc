@@ -89,17 +89,17 @@ HandshakeFault FaultOfChain(const std::string& address, long verdict, const tls:
   const std::string subject = absl::StrCat("the certificate of ", address);
   const std::string detail = absl::StrCat(" (", X509_verify_cert_error_string(verdict), ")");
   if (verdict == X509_V_ERR_CERT_HAS_EXPIRED || verdict == X509_V_ERR_CERT_NOT_YET_VALID) {
-    return {absl::StrCat(subject, " or of its CA is out of date", detail),
-            "compare the clocks, and renew the certificate: quorumctl certs node --renew"};
+    return {absl::StrCat(subject, " or of its CA is expired or not yet valid", detail),
+            "check for clock skew, or renew the certificate: quorumctl certs node --renew"};
   }
   if (verdict == X509_V_ERR_INVALID_PURPOSE) {
-    return {absl::StrCat(subject, " is not one for a server", detail),
+    return {absl::StrCat(subject, " is not a server certificate", detail),
             "give the node a certificate with serverAuth: quorumctl certs node"};
   }
   const std::string known =
       files.authorities.empty() ? "the system's CAs" : files.PathOf(tls::kAuthoritiesFile);
   return {absl::StrCat(subject, " is from an unknown CA: it fails against ", known, detail),
-          "name a directory with the cluster's ca.crt in --tls-dir"};
+          "pass the cluster's ca.crt with --tls-dir"};
 }
 
 std::optional<HandshakeFault> FaultAt(const std::string& address, Credentials* credentials) {
@@ -115,7 +115,7 @@ std::optional<HandshakeFault> FaultAt(const std::string& address, Credentials* c
   const Handshake seen = ShakeHands(address, options.names_uri() ? host : name, files, true);
   if (seen.foreign) {
     return HandshakeFault{address + " speaks plaintext, and this command used TLS",
-                          "check the port, or leave out --tls, --tls-dir and the context"};
+                          "check the port, or drop --tls, --tls-dir and the context"};
   }
   const auto parsed = tls::ParseCertificates(seen.certificate);
   if (!parsed.ok()) return std::nullopt;
@@ -126,18 +126,16 @@ std::optional<HandshakeFault> FaultAt(const std::string& address, Credentials* c
     return HandshakeFault{
         absl::StrCat("the certificate of ", address, " lacks the name ", name, "; it has ",
                      absl::StrJoin(AlternativeNames(names), ", ")),
-        "give one of its names in --tls-server-name, or add the host: quorumctl certs node --host"};
+        "pass one of them as --tls-server-name, or add the host: quorumctl certs node --host"};
   }
   if (!seen.turned_away) return std::nullopt;
   if (files.certificate.empty()) {
-    return HandshakeFault{address +
-                              " ends the handshake, probably because it requires a client "
-                              "certificate",
-                          "name a directory with tls.crt and tls.key in --tls-dir"};
+    return HandshakeFault{address + " aborted the handshake; it probably requires mTLS",
+                          "pass a client certificate (tls.crt and tls.key) with --tls-dir"};
   }
   return HandshakeFault{
       absl::StrCat(address, " refuses the client certificate ", files.PathOf(tls::kCertificateFile),
-                   ", probably because it does not know its CA"),
+                   ", probably because it does not trust its CA"),
       "quorumctl certs check " + ShellWord(files.directory) +
           " shows the certificate; compare its CA with the node's"};
 }

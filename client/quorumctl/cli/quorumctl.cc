@@ -27,7 +27,7 @@ int RunQuorumctl(const std::vector<std::string>& words, Streams& streams) {
   if (!credentials.ok() && !line.command->RunsWithoutCredentials(line.bootstrap)) {
     streams.err << FailureText("the credentials cannot be used, so nothing was sent",
                                std::string(credentials.status().message()),
-                               "correct that file, or name another with --tls-dir or --token-file",
+                               "fix that file, or pass another with --tls-dir or --token-file",
                                streams.err_has_colour);
     return static_cast<int>(ExitCode::kUsage);
   }

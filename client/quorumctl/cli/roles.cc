@@ -63,14 +63,13 @@ std::string GrantWords(const v1::AccessGrant& grant) {
 
 std::string DenialAdvice(const Error& error, const Need& need, bool has_token) {
   if (error.origin != Error::Origin::kServer) {
-    return "this may be the peer port, which takes only a node's certificate; name the client port "
+    return "this may be the peer port, which accepts only node certificates; use the client port "
            "in --bootstrap, or a node's directory in --tls-dir";
   }
   if (error.code == google::rpc::UNAUTHENTICATED) {
-    return has_token
-               ? "put a valid token into the file of --token-file; an administrator makes "
-                 "one with quorumctl token create NAME"
-               : "name a valid client certificate with --tls-dir, or a token with --token-file";
+    return has_token ? "pass a valid bearer token with --token-file; an administrator can issue "
+                       "one with quorumctl token create NAME"
+                     : "authenticate with mTLS (--tls-dir) or a bearer token (--token-file)";
   }
   if (error.Detail("role") == "node") {
     return "only nodes may make this call, on their peer port";

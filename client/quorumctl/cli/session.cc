@@ -33,26 +33,25 @@ std::string Verdict(ExitCode code) {
 
 std::string Advice(const Error& error, ExitCode code, const std::string& look) {
   if (code == ExitCode::kUnreachable && error.origin == Error::Origin::kNotSent) {
-    return "nothing was sent; check --bootstrap, and that the nodes run";
+    return "nothing was sent; check --bootstrap, and that the nodes are up";
   }
   if (code == ExitCode::kUnknown) {
-    return absl::StrCat("check what happened before you repeat it: ", look);
+    return absl::StrCat("check the outcome before you retry: ", look);
   }
   switch (error.reason) {
     case v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION:
       return "see which topics exist: quorumctl topic list";
     case v1::ERROR_REASON_NOT_LEADER:
     case v1::ERROR_REASON_LEADER_NOT_AVAILABLE:
-      return absl::StrCat("wait longer with --timeout, or see which node is missing: ", look);
+      return absl::StrCat("raise --timeout, or see which node is down: ", look);
     case v1::ERROR_REASON_THROTTLED:
-      return "send less at a time, or wait longer with --timeout";
+      return "reduce the load, or raise --timeout";
     case v1::ERROR_REASON_STORAGE_FULL:
-      return "free space on the disks of the partition's nodes, for example with quorumctl topic "
-             "delete";
+      return "free disk space on the partition's nodes, for example with quorumctl topic delete";
     case v1::ERROR_REASON_RECORD_TOO_LARGE:
-      return "make the records smaller, or the batch shorter with --batch";
+      return "send smaller records, or lower --batch";
     case v1::ERROR_REASON_OFFSET_OUT_OF_RANGE:
-      return absl::StrCat("name an offset that the log has, or read with --from=earliest: ", look);
+      return absl::StrCat("use an offset within the log, or read with --from=earliest: ", look);
     case v1::ERROR_REASON_TOPIC_REPLACED:
       return "discard the offsets and the state that came from the old topic, and start over";
     case v1::ERROR_REASON_RECORDS_LOST:
@@ -67,10 +66,9 @@ std::string Advice(const Error& error, ExitCode code, const std::string& look) {
       return absl::StrCat("read the new records, then use the new end as --expected-offset: ",
                           look);
     case v1::ERROR_REASON_PRODUCER_FENCED:
-      return absl::StrCat("a newer producer of that name has fenced this one; see what it did: ",
-                          look);
+      return absl::StrCat("a newer producer with this name has fenced it; see its records: ", look);
     case v1::ERROR_REASON_MEMBER_REPLACED:
-      return absl::StrCat("give each running copy its own --member; see the others: ", look);
+      return absl::StrCat("give each instance its own --member; see the others: ", look);
     case v1::ERROR_REASON_TOPIC_ALREADY_EXISTS:
       return absl::StrCat("see the existing topic: ", look);
     case v1::ERROR_REASON_NOT_ENOUGH_NODES:
@@ -81,7 +79,7 @@ std::string Advice(const Error& error, ExitCode code, const std::string& look) {
     case v1::ERROR_REASON_NODE_IN_USE:
       return "move its replicas away first: quorumctl node drain NODE --wait";
     case v1::ERROR_REASON_QUOTA_EXCEEDED:
-      return "ask for fewer --partitions, or raise the limit with quorumctl quota set --topic";
+      return "lower --partitions, or raise the quota with quorumctl quota set --topic";
     default:
       return absl::StrCat("see the current state: ", look);
   }

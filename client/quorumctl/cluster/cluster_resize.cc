@@ -95,11 +95,10 @@ class Resizing {
       // --wait has no limit of its own, but a wrong address must not be tried without an end.
       const bool hopeless = !answered_ && waiting_.elapsed() >= session_.timeout;
       if (!hopeless && waiting_.Pause(step.why)) continue;
-      session_.Explain(absl::StrCat(what_, begun_ ? kStillInProgress
-                                                  : ": no answer in time, nothing was changed"),
-                       step.error,
-                       answered_ ? kSeeReassignments : "check --bootstrap, and that the nodes run",
-                       step.why);
+      session_.Explain(
+          absl::StrCat(what_, begun_ ? kStillInProgress : ": timed out, nothing was changed"),
+          step.error,
+          answered_ ? kSeeReassignments : "check --bootstrap, and that the nodes are up", step.why);
       return begun_ ? ExitCode::kUnknown : ExitCode::kUnreachable;
     }
   }
@@ -120,10 +119,10 @@ class Resizing {
     const bool reached = !plan.changes() && (plan.left.empty() || !command_.wait);
     // A cluster without a controller must not block the upgrade that repairs it.
     if (reached && (current || !begun_)) {
-      if (!current) session_.Warn("the controller does not answer, so this view may be stale");
+      if (!current) session_.Warn("the controller is unreachable, so this view may be stale");
       return Done(plan);
     }
-    if (!current) return {{}, "the controller does not answer"};
+    if (!current) return {{}, "the controller is unreachable"};
     if (plan.changes()) return Change(plan);
     begun_ = true;
     return {{}, plan.left};
@@ -206,8 +205,8 @@ class Resizing {
   }
 
   Standing Refuse(const std::string& why, const std::string& advice) const {
-    session_.Explain(what_ + (begun_ ? ": failed halfway" : ": refused, nothing was changed"), why,
-                     advice);
+    session_.Explain(what_ + (begun_ ? ": partially applied" : ": refused, nothing was changed"),
+                     why, advice);
     return {begun_ ? ExitCode::kFailed : ExitCode::kRefused};
   }
 
@@ -215,7 +214,7 @@ class Resizing {
     if (MayPass(error)) return {{}, WhyLine(error), error};
     const std::string look = "quorumctl cluster describe";
     if (!begun_) return {session_.Fail(kind, what_, error, look)};
-    session_.Explain(what_ + ": failed halfway", error, Advice(error, ExitCode::kFailed, look));
+    session_.Explain(what_ + ": partially applied", error, Advice(error, ExitCode::kFailed, look));
     return {ExitCode::kFailed};
   }
 

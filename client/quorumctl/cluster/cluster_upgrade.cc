@@ -21,7 +21,7 @@ struct ClusterUpgrade : Command {
   std::vector<NodeId> without;
 
   void Declare(Options& options) override {
-    options.Value("--without", &without, ParseNodes, "a list of different node ids, such as 4,5",
+    options.Value("--without", &without, ParseNodes, "a list of distinct node ids, such as 4,5",
                   "Ignore these lost nodes: 4,5; may be repeated");
   }
   Need Needs() const override { return {v1::ACCESS_ROLE_OPERATE}; }

@@ -62,13 +62,13 @@ Standing LookAtDrain(NodeId id, const std::string& what, const Session& session)
   const Result<ClusterDescription> cluster = session.admin.DescribeCluster(session.Call());
   if (!cluster.ok()) return AfterFailedLook(what, cluster.error(), session);
   // Another node's copy of the metadata log may be older than the drain.
-  if (!IsFromController(cluster.value())) return {{}, "the controller does not answer"};
+  if (!IsFromController(cluster.value())) return {{}, "the controller is unreachable"};
   const auto& nodes = cluster.value().nodes();
   const auto node = absl::c_find_if(nodes, [id](auto& one) { return one.node_id() == id.value(); });
   if (node == nodes.end() || !node->draining()) {
     return {session.Abort(ExitCode::kFailed, what,
-                          node == nodes.end() ? "the node was removed meanwhile"
-                                              : "the drain was cancelled meanwhile",
+                          node == nodes.end() ? "the node was removed during the drain"
+                                              : "another command cancelled the drain",
                           "see the current state: quorumctl cluster describe")};
   }
   if (!node->drained()) return {{}, DrainLine(*node), {}, node->replica_count()};

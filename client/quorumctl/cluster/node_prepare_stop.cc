@@ -191,7 +191,7 @@ class StopPreparation {
     const auto left = session_.admin.DrainNode(NodeId(self_), Drain::kMove, waiting_.Call());
     if (!left.ok() && IsDenial(left.error())) shut_out_ = left.error();
     if ((!left.ok() && !MayHaveHappened(left.error())) || std::exchange(drains_, true)) return;
-    session_.streams.err << "a higher node is gone, so node " << self_
+    session_.streams.err << "a node with a higher id is down, so node " << self_
                          << " is drained until it may stop\n";
   }
 

@@ -60,7 +60,7 @@ struct QuorumAlter : Command {
     options.TopicOrPartition(&target).Required();
     const auto list = [&](const char* name, const char* help) -> Option& {
       Option& option = options.Value(name, &replicas, ParseNodes,
-                                     "a list of different node ids, such as 1,2,4", help);
+                                     "a list of distinct node ids, such as 1,2,4", help);
       option.repeated = false;
       return option.Excludes("--cancel");
     };

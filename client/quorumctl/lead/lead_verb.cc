@@ -63,8 +63,8 @@ struct LeadCommand : GroupCommand {
     GroupCommand::Declare(options);
     options.Text("COMMAND", &words, "The program and its arguments, after --").Required();
     ShortText(options, "--member", &member, 255,
-              "The member id, which replaces a member with the same id; default: a new one");
-    ShortText(options, "--address", &address, 1024, "Any text, which quorumctl owners shows");
+              "The member id, which fences an older member with that id; default: random");
+    ShortText(options, "--address", &address, 1024, "The address that quorumctl owners shows");
     options.Time("--kill-after", &kill_after, "The time between SIGTERM and SIGKILL").Default("5s");
     options.Time("--give-up-after", &give_up_after,
                  "Exit if others own all partitions for this long; default: wait");
@@ -160,7 +160,7 @@ void LeadRun::Own(Shard& shard) {
       if (failure_.has_value()) return;
       session_.Explain(absl::StrCat("lead ", command_.topic, ": the command did not start"),
                        absl::StrCat(command_.words.front(), ": ", std::strerror(end.start_error)),
-                       "name an executable program; for a shell command, use sh -c '...'");
+                       "pass an executable; for a shell command, use sh -c '...'");
     } else if (end.stopped) {
       has_stopped_ = true;
       if (stopping_) return;

@@ -29,7 +29,7 @@ struct ShowOwners : GroupCommand {
 
   void Declare(Options& options) override {
     GroupCommand::Declare(options);
-    options.Flag("--watch", &watch, "Show them again after each change");
+    options.Flag("--watch", &watch, "Print the owners again after each rebalance");
   }
   Need Needs() const override { return {v1::ACCESS_ROLE_READ, topic}; }
   ExitCode Run(Session& session) override;

@@ -34,8 +34,7 @@ struct AccessApply : Command {
   void Declare(Options& options) override {
     options.NonEmpty("FILE", &path, "The JSON file; - is standard input").PathOrDash().Required();
     options.Flag("--prune", &prune, "Delete ACL entries and quotas that the file lacks");
-    options.Flag("--prune-tokens", &prune_tokens,
-                 "Delete static tokens that its list of tokens lacks");
+    options.Flag("--prune-tokens", &prune_tokens, "Delete bearer tokens that the file lacks");
     options.Flag("--dry-run", &dry_run, "Show the changes without applying them");
   }
   Need Needs() const override { return {v1::ACCESS_ROLE_ADMIN}; }
@@ -104,10 +103,8 @@ ExitCode AccessApply::Run(Session& session) {
   }
   if (changes.empty() && !session.json) session.Tell({}, "nothing to change");
   if (prune && !prune_tokens && !unlisted.empty()) {
-    session.Warn(
-        absl::StrCat("--prune-tokens would delete the tokens that the file lacks, and they "
-                     "stay valid without it: ",
-                     absl::StrJoin(unlisted, ", ")));
+    session.Warn(absl::StrCat("tokens that the file lacks stay valid without --prune-tokens: ",
+                              absl::StrJoin(unlisted, ", ")));
   }
   for (const v1::StaticToken& token : wanted.tokens()) {
     if (HasToken(present.value(), token.name())) continue;

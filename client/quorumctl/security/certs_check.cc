@@ -132,7 +132,7 @@ ExitCode CertsCheck::Run(Session& session) {
     session.Explain(absl::StrCat("check ", dir, use.empty() ? "" : " as ", use, ": failed"),
                     std::string(checked.status().message()),
                     "copy the files again, or reissue them with quorumctl certs node or client; "
-                    "--as names another use of the directory");
+                    "--as checks them for another use");
     return ExitCode::kFailed;
   }
   WarnOfDueFiles(*checked, session);
@@ -141,7 +141,7 @@ ExitCode CertsCheck::Run(Session& session) {
                  ShellWord(files->PathOf(tls::kKeyFile)));
   }
   if (guessed && use == "client-port") {
-    session.Warn("tls.crt lacks the usage clientAuth, so it fits only --client-tls-dir");
+    session.Warn("tls.crt lacks clientAuth, so it is valid only for --client-tls-dir");
   } else if (guessed && files->authorities.empty()) {
     session.Warn("there is no ca.crt, so the chain is not checked; a node's --tls-dir needs one");
   }

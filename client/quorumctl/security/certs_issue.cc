@@ -114,7 +114,7 @@ std::string FindClientNameFault(const std::string& name) {
   int32_t node = 0;
   const bool of_node = absl::StartsWith(name, "node-") && absl::SimpleAtoi(name.substr(5), &node);
   if (name != "ca" && name != "nodes" && !of_node) return "";
-  return absl::StrCat("\"", name, "\" is the folder of the CA or of nodes; choose another name");
+  return absl::StrCat("\"", name, "\" is reserved for the CA and the nodes; choose another name");
 }
 
 struct CertsIssue : Command {
@@ -152,7 +152,7 @@ class Issuing {
     if (const std::string taken = FindTaken(has_ca); !taken.empty()) {
       return Refuse(
           taken + " exists",
-          "replace the certificates with --renew, which keeps the CA, or name another --dir");
+          "replace the certificates with --renew, which keeps the CA, or use another --dir");
     }
     const bool makes_ca = command_.cluster_id.has_value() && !has_ca;
     const absl::StatusOr<KeyPair> ca = makes_ca ? Authority::Make(*command_.cluster_id) : ReadCa();
@@ -164,17 +164,18 @@ class Issuing {
     const std::string& cluster_id = authority->cluster_id();
     if (command_.cluster_id.value_or(cluster_id) != cluster_id) {
       return Refuse(absl::StrCat("the CA in ", ca_, " belongs to the cluster \"", cluster_id, "\""),
-                    "correct --cluster-id, or name another --dir");
+                    "correct --cluster-id, or use another --dir");
     }
     std::vector<Holder> holders = command_.holders;
     for (Holder& holder : holders) {
       if (!holder.client.empty()) continue;
       if (cluster_id.empty()) {
-        return Refuse("the CA is not from quorumctl certs init, so it names no cluster",
+        return Refuse("the CA is not from quorumctl certs init, so it has no cluster id",
                       "issue the node certificates with that CA's own tools");
       }
       if (const absl::Status kept = KeepHosts(&holder); !kept.ok()) {
-        return Refuse(absl::StrCat("the hosts are not known: ", kept.message()), "give --host");
+        return Refuse(absl::StrCat("cannot read the previous hosts: ", kept.message()),
+                      "pass --host");
       }
     }
     std::optional<Error> error;

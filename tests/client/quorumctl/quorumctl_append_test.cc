@@ -257,7 +257,7 @@ TEST_F(QuorumctlTest, Append_WithoutAnAnswerIsUnknownAtTheTimeout) {
   EXPECT_THAT(
       output.err,
       ::testing::EndsWith(
-          "\n  do:  check what happened before you repeat it: quorumctl tail orders:0 --until-end\n"
+          "\n  do:  check the outcome before you retry: quorumctl tail orders:0 --until-end\n"
           "  log: all lines before line 1 are committed, and perhaps the next ones, in order and "
           "without a gap\n"
           "0 committed, 0 refused, 3 unknown\n"));
@@ -298,7 +298,7 @@ TEST_F(QuorumctlTest, Append_AsANamedProducer) {
                                 {{"producer_epoch", "3"}}}));
   const Output output = Run({"append", "orders:0", "v", "--producer=controller"});
   EXPECT_EQ(output.code, ExitCode::kRefused);
-  EXPECT_THAT(output.err, HasSubstr("a newer producer of that name has fenced this one"));
+  EXPECT_THAT(output.err, HasSubstr("a newer producer with this name has fenced it"));
   ASSERT_EQ(node_.init_producer.requests().size(), 1u);
   EXPECT_EQ(node_.init_producer.requests()[0].name(), "controller");
 }
@@ -343,7 +343,7 @@ TEST_F(QuorumctlTest, Append_NoNodeReachable) {
             "quorumctl: append to orders:0: timed out\n"
             "  why: UNAVAILABLE: no node could be reached at " +
                 node_.address() +
-                "\n  do:  nothing was sent; check --bootstrap, and that the nodes run\n"
+                "\n  do:  nothing was sent; check --bootstrap, and that the nodes are up\n"
                 "0 committed, 1 refused, 0 unknown\n");
 }
 

@@ -116,7 +116,7 @@ TEST_F(QuorumctlTest, ADrainThatIsCancelledElsewhereIsNoSuccess) {
   node_.describe_cluster.Always(Cluster("live: true replica_count: 8"));
   const Output output = Run({"node", "drain", "4", "--wait"});
   EXPECT_EQ(output.code, ExitCode::kFailed);
-  EXPECT_THAT(output.err, HasSubstr("the drain was cancelled"));
+  EXPECT_THAT(output.err, HasSubstr("cancelled the drain"));
 }
 
 TEST_F(QuorumctlTest, StatusNamesARemovedNodeWhoseReplicasWait) {

@@ -75,7 +75,7 @@ TEST_F(QuorumctlTest, TopicCreate_LostConnectionIsUnknown) {
   EXPECT_EQ(output.err,
             "quorumctl: create topic orders: outcome unknown, it may have been done\n"
             "  why: UNAVAILABLE: Socket closed\n"
-            "  do:  check what happened before you repeat it: quorumctl topic describe orders\n");
+            "  do:  check the outcome before you retry: quorumctl topic describe orders\n");
 }
 
 TEST_F(QuorumctlTest, TopicDelete) {
@@ -195,7 +195,7 @@ TEST_F(QuorumctlTest, Tail_Failures) {
   EXPECT_EQ(output.err,
             "quorumctl: tail orders:0: failed\n"
             "  why: OFFSET_OUT_OF_RANGE: the log ends at 3\n"
-            "  do:  name an offset that the log has, or read with --from=earliest: quorumctl "
+            "  do:  use an offset within the log, or read with --from=earliest: quorumctl "
             "offsets orders:0\n");
   error = {google::rpc::NOT_FOUND, "UNKNOWN_TOPIC_OR_PARTITION", "no"};
   node_.tail.Always(FailWith(error));
@@ -310,7 +310,7 @@ TEST_F(QuorumctlTest, QuorumDescribe_TopicShowsPartitionsWithoutLeader) {
   EXPECT_EQ(output.err,
             "quorumctl: describe quorum orders:1: timed out\n"
             "  why: LEADER_NOT_AVAILABLE: no leader\n"
-            "  do:  wait longer with --timeout, or see which node is missing: "
+            "  do:  raise --timeout, or see which node is down: "
             "quorumctl quorum describe orders:1 --stale-ok\n");
   EXPECT_EQ(node_.describe_quorum.requests().size(), 1u) << "a diagnosis does not wait";
 }

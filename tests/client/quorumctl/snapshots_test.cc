@@ -269,10 +269,10 @@ TEST_F(QuorumctlTest, Tail_TellsAResetInJsonUnlessItBeginsThere) {
 TEST_F(QuorumctlTest, OlderServer_DoesNotIgnoreOptionsSilently) {
   node_.tail.Always(Sends({"progress { high_watermark: 0 next_offset: 0 }"}));
   EXPECT_THAT(Run({"tail", "orders:0", "--until-end", "--linearizable"}).err,
-              HasSubstr("older program"));
+              HasSubstr("older version"));
   node_.create_topic.Always(Says("topic { name: 't' }"));
   EXPECT_THAT(Run({"topic", "create", "t", "--config=cleanup.policy=delete"}).err,
-              HasSubstr("older program"));
+              HasSubstr("older version"));
 }
 
 TEST_F(QuorumctlTest, Read_EndsAtTheWatermarkOfTheFirstAnswer) {

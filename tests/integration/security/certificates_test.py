@@ -188,7 +188,7 @@ class FolderTest(NodeCase):
         public = Certificate("CN=Public")
         served = node_certificate(public, ["a.example"], usages=[SERVER])
         front = self.save(served.files(self.root.pem))
-        self.refuses(f"certs check {front}", 0, "lacks the usage clientAuth")
+        self.refuses(f"certs check {front}", 0, "lacks clientAuth")
         self.refuses(f"certs check {front} --as=node", 1, "fails against ca.crt")
         client = self.save(Certificate("CN=api", self.root).files(public.pem))
         self.refuses(f"certs check {client}", 1, "fails against ca.crt")

@@ -56,7 +56,7 @@ class CertsTest(QuorumctlCase):
             ("init --cluster-id=a --node=1=", 2, "host is missing"),
             ("node 1 --host=a", 5, "pki/node-1 exists"),
             ("node 2", 2, "needs --host"),
-            ("node 2 --renew", 5, "give --host"),
+            ("node 2 --renew", 5, "pass --host"),
             ("node --host=a", 2, "--shared"),
             ("node 2 --host=a:7101", 2, "without a port"),
             ("node 2 --host=10.0.0.256", 2, "IP address"),

@@ -193,7 +193,7 @@ class HandshakeTest(QuorumctlCase):
         self.explains(f"status --tls-dir={stranger}", "unknown CA")
         self.explains("status --tls-server-name=wrong", f"name wrong; it has {node_uri(1)}")
         self.explains(f"status --tls-server-name={node_uri(2)}", "lacks the name")
-        self.explains("status --tls-dir=pki", "requires a client certificate")
+        self.explains("status --tls-dir=pki", "requires mTLS")
         shutil.copy(self.folder / "pki/ca.crt", stranger)
         self.explains(f"status --tls-dir={stranger}", "refuses the client certificate")
         os.mkdir(self.folder / "plain")
