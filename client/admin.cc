@@ -1,5 +1,6 @@
 #include "client/admin.h"
 
+#include <type_traits>
 #include <utility>
 
 #include "client/calls.h"
@@ -26,14 +27,22 @@ Result<Response> Read(const std::shared_ptr<ClientCore>& core, Request request, 
                                  StepsOf<Request, Response>());
 }
 
+// Also tells the server how long it may take.
 template <typename Response, typename Request>
-Result<Response> Change(const std::shared_ptr<ClientCore>& core, Request request,
-                        CallOptions options) {
+Result<Response> Send(const std::shared_ptr<ClientCore>& core, const Request& request,
+                      CallOptions options, CallKind kind = CallKind::kChange) {
   auto steps = StepsOf<Request, Response>();
   steps.set_timeout = &SetTimeout<Request>;
-  return Call<Request, Response>(core,
-                                 CallSettings{CallKind::kChange, std::nullopt, std::move(options)},
-                                 std::move(request), std::move(steps));
+  return Call<Request, Response>(core, {kind, std::nullopt, std::move(options)}, request, steps);
+}
+
+// Sends a change, and returns one field of the response.
+template <typename Request, typename Response, typename Field>
+Result<std::decay_t<Field>> Change(const std::shared_ptr<ClientCore>& core, const Request& request,
+                                   CallOptions options, Field (Response::*field)() const) {
+  const Result<Response> result = Send<Response>(core, request, std::move(options));
+  if (!result.ok()) return result.error();
+  return (result.value().*field)();
 }
 
 Error Incomplete() {
@@ -148,20 +157,12 @@ Result<std::vector<v1::VoterChangeResult>> ChangeVoters(const std::shared_ptr<Cl
   // A timeout of 0 tells the server not to wait for the voters.
   SetTimeout(&request, Duration(0));
   if (wait == Wait::kCommitted) steps.set_timeout = &SetTimeout<Request>;
-  const auto result = Call<Request, Response>(
-      core, CallSettings{CallKind::kChange, std::nullopt, std::move(options)}, std::move(request),
-      std::move(steps));
+  const auto result =
+      Call<Request, Response>(core, {CallKind::kChange, {}, std::move(options)}, request, steps);
   if (!result.ok()) return result.error();
   results.assign(result.value().results().begin(), result.value().results().end());
   if (results.size() != changes.size()) return Incomplete();
   return results;
-}
-
-Result<Topic> SendAlteration(const std::shared_ptr<ClientCore>& core, v1::AlterTopicRequest request,
-                             CallOptions options) {
-  auto result = Change<v1::AlterTopicResponse>(core, std::move(request), std::move(options));
-  if (!result.ok()) return result.error();
-  return std::move(*result.value().mutable_topic());
 }
 
 }  // namespace
@@ -177,7 +178,7 @@ Result<Topic> Admin::CreateTopic(const TopicSpec& spec, CallOptions options) con
   for (const v1::PartitionOrigin& origin : spec.origins) *request.add_origins() = origin;
   if (spec.replace_topic_id.has_value()) request.set_replace_topic_id(*spec.replace_topic_id);
   request.set_after_epoch(spec.after_epoch.value());
-  auto result = Change<v1::CreateTopicResponse>(core_, request, std::move(options));
+  auto result = Send<v1::CreateTopicResponse>(core_, request, std::move(options));
   if (!result.ok()) return result.error();
   const Topic& topic = result.value().topic();
   if ((!spec.config.empty() && topic.config().empty()) ||
@@ -194,9 +195,7 @@ Result<uint64_t> Admin::DeleteTopic(const std::string& name, std::optional<uint6
   v1::DeleteTopicRequest request;
   request.set_name(name);
   if (topic_id.has_value()) request.set_topic_id(*topic_id);
-  const auto result = Change<v1::DeleteTopicResponse>(core_, request, std::move(options));
-  if (!result.ok()) return result.error();
-  return result.value().topic_id();
+  return Change(core_, request, std::move(options), &v1::DeleteTopicResponse::topic_id);
 }
 
 Result<std::vector<Topic>> Admin::ListTopics(bool internal, CallOptions options) const {
@@ -284,11 +283,8 @@ Result<v1::Owners> Admin::DescribeOwners(const std::string& topic, const std::st
   v1::DescribeOwnersRequest request;
   request.set_topic(topic);
   request.set_name(name);
-  auto steps = StepsOf<v1::DescribeOwnersRequest, v1::DescribeOwnersResponse>();
-  steps.set_timeout = &SetTimeout<v1::DescribeOwnersRequest>;
-  auto result = Call<v1::DescribeOwnersRequest, v1::DescribeOwnersResponse>(
-      core_, CallSettings{CallKind::kRead, std::nullopt, std::move(options)}, std::move(request),
-      std::move(steps));
+  auto result =
+      Send<v1::DescribeOwnersResponse>(core_, request, std::move(options), CallKind::kRead);
   if (!result.ok()) return result.error();
   return std::move(*result.value().mutable_owners());
 }
@@ -302,7 +298,7 @@ Result<Leadership> Admin::ElectLeader(const PartitionName& partition, std::optio
   v1::ElectLeaderRequest request;
   auto* asked = AddEntry(partition, &request);
   if (node.has_value()) asked->set_node_id(node->value());
-  const auto result = Change<v1::ElectLeaderResponse>(core_, request, std::move(options));
+  const auto result = Send<v1::ElectLeaderResponse>(core_, request, std::move(options));
   if (!result.ok()) return result.error();
   const v1::ElectLeaderResponse& response = result.value();
   if (response.topics_size() != 1 || response.topics(0).partitions_size() != 1) return Incomplete();
@@ -315,7 +311,7 @@ Result<std::vector<Result<Leadership>>> Admin::ElectPreferredLeaders(
   if (partitions.empty()) return leaderships;
   v1::ElectLeaderRequest request;
   for (const PartitionName& partition : partitions) AddEntry(partition, &request);
-  const auto result = Change<v1::ElectLeaderResponse>(core_, request, std::move(options));
+  const auto result = Send<v1::ElectLeaderResponse>(core_, request, std::move(options));
   if (!result.ok()) return result.error();
   for (const auto& topic : result.value().topics()) {
     for (const auto& entry : topic.partitions()) leaderships.push_back(LeadershipIn(entry));
@@ -330,7 +326,7 @@ Result<Topic> Admin::AlterTopic(const std::string& name, const TopicConfig& conf
   request.set_name(name);
   request.mutable_config()->insert(config.begin(), config.end());
   for (const std::string& setting : remove) request.add_remove_config(setting);
-  return SendAlteration(core_, std::move(request), std::move(options));
+  return Change(core_, request, std::move(options), &v1::AlterTopicResponse::topic);
 }
 
 Result<Topic> Admin::IncreasePartitions(const std::string& name, uint32_t count,
@@ -340,7 +336,7 @@ Result<Topic> Admin::IncreasePartitions(const std::string& name, uint32_t count,
   request.set_name(name);
   request.set_partitions(count);
   if (topic_id.has_value()) request.set_topic_id(*topic_id);
-  return SendAlteration(core_, std::move(request), std::move(options));
+  return Change(core_, request, std::move(options), &v1::AlterTopicResponse::topic);
 }
 
 Result<Topic> Admin::IncreaseReplicas(const std::string& name, uint32_t count,
@@ -348,7 +344,7 @@ Result<Topic> Admin::IncreaseReplicas(const std::string& name, uint32_t count,
   v1::AlterTopicRequest request;
   request.set_name(name);
   request.set_replicas(count);
-  return SendAlteration(core_, std::move(request), std::move(options));
+  return Change(core_, request, std::move(options), &v1::AlterTopicResponse::topic);
 }
 
 Result<Offset> Admin::Trim(const PartitionName& partition, Offset before,
@@ -357,7 +353,7 @@ Result<Offset> Admin::Trim(const PartitionName& partition, Offset before,
   auto* asked = AddEntry(partition, &request);
   asked->set_before_offset(before.value());
   if (topic_id.has_value()) asked->set_topic_id(*topic_id);
-  const auto result = Change<v1::TrimTopicResponse>(core_, request, std::move(options));
+  const auto result = Send<v1::TrimTopicResponse>(core_, request, std::move(options));
   if (!result.ok()) return result.error();
   const v1::TrimTopicResponse& response = result.value();
   if (response.topics_size() != 1 || response.topics(0).partitions_size() != 1) return Incomplete();
@@ -371,9 +367,7 @@ Result<uint32_t> Admin::UpgradeCluster(const std::vector<NodeId>& without,
                                        CallOptions options) const {
   v1::UpgradeClusterRequest request;
   for (const NodeId node : without) request.add_without_node_ids(node.value());
-  const auto result = Change<v1::UpgradeClusterResponse>(core_, request, std::move(options));
-  if (!result.ok()) return result.error();
-  return result.value().format_level();
+  return Change(core_, request, std::move(options), &v1::UpgradeClusterResponse::format_level);
 }
 
 Result<int64_t> Admin::AlterQuorum(const std::vector<Reassignment>& changes, bool validate_only,
@@ -388,9 +382,7 @@ Result<int64_t> Admin::AlterQuorum(const std::vector<Reassignment>& changes, boo
       asked->set_expected_plan_version(*change.expected_version);
     }
   }
-  const auto result = Change<v1::AlterQuorumResponse>(core_, request, std::move(options));
-  if (!result.ok()) return result.error();
-  return result.value().plan_version();
+  return Change(core_, request, std::move(options), &v1::AlterQuorumResponse::plan_version);
 }
 
 Result<std::vector<v1::VoterChangeResult>> Admin::AddVoters(const std::vector<VoterChange>& changes,
@@ -410,7 +402,7 @@ Result<uint32_t> Admin::DrainNode(NodeId node, Drain drain, CallOptions options)
   request.set_node_id(node.value());
   request.set_reduce(drain == Drain::kMoveOrReduce);
   request.set_cancel(drain == Drain::kCancel);
-  const auto result = Change<v1::DrainNodeResponse>(core_, request, std::move(options));
+  const auto result = Send<v1::DrainNodeResponse>(core_, request, std::move(options));
   if (!result.ok()) return result.error();
   // An absent number must not look like a drained node.
   if (!result.value().has_replica_count()) return Incomplete();
@@ -422,7 +414,7 @@ Result<v1::RemoveNodeResponse> Admin::RemoveNode(NodeId node, bool lost,
   v1::RemoveNodeRequest request;
   request.set_node_id(node.value());
   request.set_lost(lost);
-  return Change<v1::RemoveNodeResponse>(core_, request, std::move(options));
+  return Send<v1::RemoveNodeResponse>(core_, request, std::move(options));
 }
 
 Result<v1::RefillReplicaResponse> Admin::RefillReplica(const PartitionName& partition, NodeId node,
@@ -431,13 +423,11 @@ Result<v1::RefillReplicaResponse> Admin::RefillReplica(const PartitionName& part
   request.set_topic(partition.topic);
   request.set_partition(partition.index);
   request.set_node_id(node.value());
-  return Change<v1::RefillReplicaResponse>(core_, request, std::move(options));
+  return Send<v1::RefillReplicaResponse>(core_, request, std::move(options));
 }
 
 Result<int64_t> Admin::AlterAccess(v1::AlterAccessRequest change, CallOptions options) const {
-  const auto result = Change<v1::AlterAccessResponse>(core_, change, std::move(options));
-  if (!result.ok()) return result.error();
-  return result.value().catalog_position();
+  return Change(core_, change, std::move(options), &v1::AlterAccessResponse::catalog_position);
 }
 
 Result<v1::DescribeAccessResponse> Admin::DescribeAccess(const CallOptions& options) const {

@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "absl/strings/str_format.h"
 #include "client/quorumctl/cli/colour.h"
 #include "client/quorumctl/cli/entries.h"
 #include "client/quorumctl/cli/table.h"
@@ -20,10 +21,6 @@ constexpr char kClusterDescribeHelp[] = R"(Show the cluster controller and the n
 
 Examples:
   quorumctl cluster describe)";
-
-struct ClusterDescribe : Command {
-  ExitCode Run(Session& session) override;
-};
 
 std::string LiveOf(const ClusterDescription::Node& node, bool has_colour) {
   if (!node.has_live()) return "";
@@ -44,48 +41,36 @@ std::string AddressesOf(const ClusterDescription::Node& node) {
   return text::Escaped(addresses);
 }
 
-ExitCode ClusterDescribe::Run(Session& session) {
-  const Result<ClusterDescription> result = session.admin.DescribeCluster(session.Call());
-  if (!result.ok()) {
-    return session.Fail(CallKind::kRead, "describe cluster", result.error(),
-                        "quorumctl cluster describe --help");
-  }
-  session.ClearProgress();
-  const ClusterDescription& cluster = result.value();
-  if (session.json) {
-    session.streams.out << Line(ToJson(cluster));
-    return ExitCode::kDone;
-  }
-  Table table({{"NODE", Table::Align::kRight},
-               {"LIVE"},
-               {"STATE"},
-               {"RACK"},
-               {"REPLICAS", Table::Align::kRight},
-               {"ADDRESS"},
-               {"VERSION"},
-               {"MAX LEVEL", Table::Align::kRight},
-               {"DIRECTORY"}});
+std::string ClusterText(const ClusterDescription& cluster, bool has_colour) {
+  Table table({Numeric("NODE"), "LIVE", "STATE", "RACK", Numeric("REPLICAS"), "ADDRESS", "VERSION",
+               Numeric("MAX LEVEL"), "DIRECTORY"});
   for (const auto& node : cluster.nodes()) {
-    table.AddRow({absl::StrCat(node.node_id()), LiveOf(node, session.streams.out_has_colour),
-                  StateOf(node), text::Escaped(node.rack()),
-                  Cell(node.has_replica_count(), node.replica_count()), AddressesOf(node),
-                  text::Escaped(node.software_version()),
+    table.AddRow({absl::StrCat(node.node_id()), LiveOf(node, has_colour), StateOf(node),
+                  text::Escaped(node.rack()), Cell(node.has_replica_count(), node.replica_count()),
+                  AddressesOf(node), text::Escaped(node.software_version()),
                   Cell(node.has_format_level_max(), node.format_level_max()), node.directory_id()});
   }
-  session.streams.out << "cluster " << text::Escaped(cluster.cluster_id()) << FoundingText(cluster)
-                      << "  controller "
-                      << CellOrDash(cluster.has_controller_id(), cluster.controller_id())
-                      << "  epoch "
-                      << CellOrDash(cluster.has_controller_epoch(), cluster.controller_epoch())
-                      << "  topics " << cluster.topic_count() << "  partitions "
-                      << cluster.partition_count() << "  format level " << cluster.format_level()
-                      << (cluster.moving_partition_count() == 0
-                              ? ""
-                              : absl::StrCat("  moving ", cluster.moving_partition_count()))
-                      << "\n\n"
-                      << table.ToString();
-  return ExitCode::kDone;
+  const auto moving = cluster.moving_partition_count();
+  return absl::StrFormat(
+      "cluster %s%s  controller %s  epoch %s  topics %d  partitions %d  format level %d%s\n\n%s",
+      text::Escaped(cluster.cluster_id()), FoundingText(cluster),
+      CellOrDash(cluster.has_controller_id(), cluster.controller_id()),
+      CellOrDash(cluster.has_controller_epoch(), cluster.controller_epoch()), cluster.topic_count(),
+      cluster.partition_count(), cluster.format_level(),
+      moving == 0 ? "" : absl::StrCat("  moving ", moving), table.ToString());
 }
+
+struct ClusterDescribe : Command {
+  ExitCode Run(Session& session) override {
+    const Result<ClusterDescription> result = session.admin.DescribeCluster(session.Call());
+    if (!result.ok()) {
+      return session.Fail(CallKind::kRead, "describe cluster", result.error(),
+                          "quorumctl cluster describe --help");
+    }
+    const ClusterDescription& cluster = result.value();
+    return session.Show(ToJson(cluster), ClusterText(cluster, session.streams.out_has_colour));
+  }
+};
 
 const VerbGroup kClusterGroup("cluster", kClusterHelp);
 const Verb<ClusterDescribe> kClusterDescribe("cluster describe", kClusterDescribeHelp);

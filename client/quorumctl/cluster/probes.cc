@@ -2,13 +2,11 @@
 
 #include <grpcpp/channel.h>
 #include <grpcpp/client_context.h>
-#include <grpcpp/completion_queue.h>
 #include <grpcpp/support/channel_arguments.h>
 #include <httplib.h>
 
-#include <algorithm>
 #include <chrono>
-#include <list>
+#include <future>
 #include <map>
 #include <memory>
 #include <utility>
@@ -28,24 +26,9 @@ namespace {
 using grpc::health::v1::Health;
 using grpc::health::v1::HealthCheckResponse;
 
-// One health name of one node.
-struct HealthQuestion {
-  int32_t node = 0;
-  // The node has reached this stage if the answer is no. kStays asks whether that is authorized.
-  Neighbour stage = Neighbour::kStays;
-  grpc::ClientContext context;
-  std::unique_ptr<grpc::ClientAsyncResponseReader<HealthCheckResponse>> reader;
-  HealthCheckResponse response;
-  grpc::Status status;
+struct ProbeContext : grpc::ClientContext {
+  ProbeContext() { set_deadline(TimeSpan(std::chrono::seconds(kProbeSeconds))); }
 };
-
-Neighbour AnswerOf(const HealthQuestion& question) {
-  // An older program does not know the name.
-  if (question.status.error_code() == grpc::StatusCode::NOT_FOUND) return Neighbour::kStays;
-  if (!question.status.ok()) return Neighbour::kDown;
-  const bool yes = question.response.status() == HealthCheckResponse::SERVING;
-  return yes ? Neighbour::kStays : question.stage;
-}
 
 // A new channel for each round looks the name up again, and has no back-off.
 std::shared_ptr<grpc::Channel> FreshChannel(const std::string& address, Credentials* credentials) {
@@ -60,8 +43,7 @@ std::shared_ptr<grpc::Channel> FreshChannel(const std::string& address, Credenti
 // replaces a disk or enables ACLs would wait for its own nodes.
 bool LeadsToOtherCluster(const std::shared_ptr<grpc::Channel>& channel,
                          const ClusterDescription& cluster) {
-  grpc::ClientContext context;
-  context.set_deadline(TimeSpan(std::chrono::seconds(kProbeSeconds)));
+  ProbeContext context;
   v1::DescribeClusterRequest request;
   request.set_no_forward(true);
   ClusterDescription answer;
@@ -71,51 +53,47 @@ bool LeadsToOtherCluster(const std::shared_ptr<grpc::Channel>& channel,
          identity.Compare(answer) == ClusterIdentity::Match::kOther;
 }
 
+// Returns the node's stage, and whether it lacks an authorized stop notice.
+std::pair<Neighbour, bool> AskNeighbour(const std::shared_ptr<grpc::Channel>& channel,
+                                        const ClusterDescription& cluster) {
+  Neighbour state = Neighbour::kStays;
+  bool unauthorized = false;
+  // The node has reached a stage if it does not serve that health name.
+  for (const auto& [stage, name] : {std::pair(Neighbour::kStays, "no-stop-authorized"),
+                                    std::pair(Neighbour::kWantsToStop, "no-stop-wanted"),
+                                    std::pair(Neighbour::kStops, "no-stop-begun")}) {
+    ProbeContext context;
+    grpc::health::v1::HealthCheckRequest request;
+    request.set_service(name);
+    HealthCheckResponse response;
+    const grpc::Status status = Health::NewStub(channel)->Check(&context, request, &response);
+    // An older version does not know the name.
+    if (status.error_code() == grpc::StatusCode::NOT_FOUND) continue;
+    if (!status.ok()) return {Neighbour::kDown, unauthorized};
+    const bool serving = response.status() == HealthCheckResponse::SERVING;
+    if (stage == Neighbour::kStays) unauthorized = serving;
+    if (!serving) state = stage;
+  }
+  return {LeadsToOtherCluster(channel, cluster) ? Neighbour::kDown : state, unauthorized};
+}
+
 }  // namespace
 
 Neighbourhood AskNeighbours(const ClusterDescription& cluster, int32_t self,
                             const ClientOptions& options) {
-  grpc::CompletionQueue queue;
-  std::list<HealthQuestion> questions;
-  std::map<int32_t, std::shared_ptr<grpc::Channel>> channels;
   Neighbourhood around;
-  Neighbours& neighbours = around.states;
+  std::map<int32_t, std::future<std::pair<Neighbour, bool>>> answers;
   for (const ClusterDescription::Node& node : cluster.nodes()) {
     if (node.node_id() == self || node.drained()) continue;
-    neighbours[node.node_id()] = node.endpoints().empty() ? Neighbour::kDown : Neighbour::kStays;
+    around.states[node.node_id()] = Neighbour::kDown;
     if (node.endpoints().empty()) continue;
-    channels[node.node_id()] =
-        FreshChannel(AddressOf(node, options.direct), options.credentials.get());
-    const auto stub = Health::NewStub(channels[node.node_id()]);
-    for (const auto& [stage, name] : {std::pair(Neighbour::kStays, "no-stop-authorized"),
-                                      std::pair(Neighbour::kWantsToStop, "no-stop-wanted"),
-                                      std::pair(Neighbour::kStops, "no-stop-begun")}) {
-      HealthQuestion& question = questions.emplace_back();
-      question.node = node.node_id();
-      question.stage = stage;
-      question.context.set_deadline(TimeSpan(std::chrono::seconds(kProbeSeconds)));
-      grpc::health::v1::HealthCheckRequest request;
-      request.set_service(name);
-      question.reader = stub->AsyncCheck(&question.context, request, &queue);
-      question.reader->Finish(&question.response, &question.status, &question);
-    }
+    const auto channel = FreshChannel(AddressOf(node, options.direct), options.credentials.get());
+    answers[node.node_id()] = std::async(std::launch::async, AskNeighbour, channel, cluster);
   }
-  void* tag = nullptr;
-  bool ok = false;
-  for (size_t i = 0; i < questions.size(); ++i) CHECK(queue.Next(&tag, &ok));
-  queue.Shutdown();
-  CHECK(!queue.Next(&tag, &ok));
-  for (const HealthQuestion& question : questions) {
-    neighbours[question.node] = std::max(neighbours[question.node], AnswerOf(question));
-    if (question.stage == Neighbour::kStays &&
-        question.response.status() == HealthCheckResponse::SERVING) {
-      around.unauthorized.insert(question.node);
-    }
-  }
-  for (const auto& [node, channel] : channels) {
-    Neighbour& state = neighbours[node];
-    if (state != Neighbour::kDown && LeadsToOtherCluster(channel, cluster))
-      state = Neighbour::kDown;
+  for (auto& [node, answer] : answers) {
+    const auto [state, unauthorized] = answer.get();
+    around.states[node] = state;
+    if (unauthorized) around.unauthorized.insert(node);
   }
   return around;
 }
@@ -141,8 +119,7 @@ Noticed CallStopNotice(const ClusterDescription& cluster, const std::string& add
   auto parsed = v1::SetStopNoticeRequest::STAGE_UNSPECIFIED;
   CHECK(v1::SetStopNoticeRequest::Stage_Parse("STAGE_" + absl::AsciiStrToUpper(stage), &parsed));
   request.set_stage(parsed);
-  grpc::ClientContext context;
-  context.set_deadline(TimeSpan(std::chrono::seconds(kProbeSeconds)));
+  ProbeContext context;
   v1::SetStopNoticeResponse response;
   const auto stub = v1::AdminService::NewStub(channel);
   const grpc::StatusCode code = stub->SetStopNotice(&context, request, &response).error_code();

@@ -119,7 +119,6 @@ void AddReplica(const PartitionQuorum& partition, const ReplicaState& replica, c
 
 // Facts in one line, and a table of the replicas.
 std::string OnePartition(const std::string& topic, const PartitionQuorum& partition) {
-  using Align = Table::Align;
   std::string text = absl::StrCat(
       topic, ":", partition.partition(), "  leader ",
       CellOrDash(partition.has_leader_id(), partition.leader_id()), "  epoch ",
@@ -129,14 +128,8 @@ std::string OnePartition(const std::string& topic, const PartitionQuorum& partit
       CellOrDash(partition.has_log_end_offset(), partition.log_end_offset()),
       partition.stale() ? "  (stale: not the leader's view)" : "", "\n", StartOf(partition),
       MoveOf(partition), "\n");
-  Table table({{"NODE", Align::kRight},
-               {"KIND"},
-               {"ROLE"},
-               {"LOG END", Align::kRight},
-               {"LAG", Align::kRight},
-               {"FETCHED", Align::kRight},
-               {"CAUGHT UP", Align::kRight},
-               {"DIRECTORY"}});
+  Table table({Numeric("NODE"), "KIND", "ROLE", Numeric("LOG END"), Numeric("LAG"),
+               Numeric("FETCHED"), Numeric("CAUGHT UP"), "DIRECTORY"});
   for (const auto& replica : partition.current_voters()) {
     AddReplica(partition, replica, "voter", &table);
   }
@@ -148,16 +141,8 @@ std::string OnePartition(const std::string& topic, const PartitionQuorum& partit
 
 // A table with a line per partition.
 std::string ManyPartitions(const TopicQuorums& topic, bool has_colour) {
-  using Align = Table::Align;
-  Table table({{"PARTITION"},
-               {"LEADER", Align::kRight},
-               {"EPOCH", Align::kRight},
-               {"START", Align::kRight},
-               {"HIGH WATERMARK", Align::kRight},
-               {"LOG END", Align::kRight},
-               {"VOTERS"},
-               {"OBSERVERS"},
-               {"ERROR"}});
+  Table table({"PARTITION", Numeric("LEADER"), Numeric("EPOCH"), Numeric("START"),
+               Numeric("HIGH WATERMARK"), Numeric("LOG END"), "VOTERS", "OBSERVERS", "ERROR"});
   std::string moves;
   for (const PartitionQuorum& partition : topic.partitions()) {
     const std::string error = partition.has_error()
