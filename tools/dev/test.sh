@@ -94,6 +94,7 @@ needs_namespaces() {
 integration() {
   local jobs=$(($(nproc) + 2))
   needs_namespaces
+  install_packages jq || return
   bazel_tests integration,-default "--jobs=${jobs}" "--local_test_jobs=${jobs}" -- "${TESTS[@]}"
 }
 
