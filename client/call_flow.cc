@@ -54,7 +54,7 @@ void CallFlow::LeaveSilent(const std::string& address) {
   // A change that is cancelled would have an unknown outcome, so it waits for the node.
   if (settings_.kind == CallKind::kChange) return;
   Leave(ClientError(google::rpc::UNAVAILABLE,
-                    absl::StrCat("the node at ", address, " is silent, while others answer")));
+                    absl::StrCat("the node at ", address, " is unresponsive; failing over")));
 }
 
 void CallFlow::Leave(Error why) {
@@ -129,7 +129,7 @@ void CallFlow::OnConnected(NodeStubs* node) {
   core_.cache.NoteReachable(address_);
   core_.reached = true;
   if (Left() < SendTimeMin()) {
-    return AttemptFailed(NotSentError("too little time was left to send the call"));
+    return AttemptFailed(NotSentError("the deadline was too close to send the call"));
   }
   state_ = State::kSending;
   ++attempts_;

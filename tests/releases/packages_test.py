@@ -156,8 +156,9 @@ class Examples:
         self.stop(second)
 
     def test_python_manual(self):
-        page = (self.folder / "docs/clients.md").read_text()
-        section = page.split("\n## Python\n")[1].split("\n## ")[0]
+        page = self.folder / "docs/clients/python.md"
+        # Version 0.2.0 had one page for all languages.
+        section = (page if page.exists() else self.folder / "docs/clients.md").read_text()
         plain, with_asyncio, test, controller, election = re.findall(
             r"(?s)```python\n(.*?)```", section.replace("127.0.0.1:7101", self.nodes))
         self.assertEqual(self.output(PYTHON, "-Bc", plain), "b'order-7' b'paid'\nb'paid'\n")

@@ -170,8 +170,7 @@ ExitCode ExtendSeries(const BackupCommand& command, const Session& session) {
   if (!topics.ok()) return session.Fail(CallKind::kRead, what, topics.error(), "quorumctl status");
   if (topics.value().empty()) {
     WarnOfHiddenTopics(session);
-    session.Tell({{"outcome", "empty"}}, "the cluster has no topic, so no backup was made");
-    return ExitCode::kDone;
+    return session.Done({{"outcome", "empty"}}, "the cluster has no topic, so no backup was made");
   }
   const std::string made =
       PathInSeries(command, NextBackupName(series.value(), SystemClock().WallTimeMs()));

@@ -151,8 +151,7 @@ ExitCode SnapshotUpload::Run(Session& session) {
     const bool open = error.attempts > 0 && (error.earlier_unproven ||
                                              RetryPolicy::MayRepeat(CallKind::kIdempotent, error));
     const ExitCode code = open ? ExitCode::kUnknown : ExitCodeOf(CallKind::kIdempotent, error);
-    session.Report(what, error, code, look);
-    return code;
+    return session.Report(what, error, code, look);
   }
   Tell("uploaded", partition, {end, spec.source.size, digest.value()}, session);
   return ExitCode::kDone;
@@ -196,8 +195,7 @@ struct SnapshotDownload : Command {
       const ExitCode code = error->code == google::rpc::NOT_FOUND
                                 ? ExitCode::kNotFound
                                 : ExitCodeOf(CallKind::kRead, *error);
-      session.Report(what, *error, code, absl::StrCat("quorumctl quorum describe ", name));
-      return code;
+      return session.Report(what, *error, code, absl::StrCat("quorumctl quorum describe ", name));
     }
     Tell("downloaded", partition, facts.value(), session);
     return ExitCode::kDone;

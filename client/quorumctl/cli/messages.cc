@@ -2,7 +2,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
-#include "client/quorumctl/cli/colour.h"
+#include "client/quorumctl/cli/messages.h"
 #include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {

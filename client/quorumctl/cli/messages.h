@@ -6,9 +6,19 @@
 
 #include <string>
 
+#include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 
 namespace quorum::client::quorumctl {
+
+// Colour marks problems. It is used only on a terminal, and not if NO_COLOR is set (no-color.org).
+enum class Colour { kNone, kYellow, kRed };
+
+// The text in that colour; unchanged if `on` is false.
+inline std::string Coloured(const std::string& text, Colour colour, bool on) {
+  if (!on || colour == Colour::kNone || text.empty()) return text;
+  return absl::StrCat(colour == Colour::kRed ? "\033[31m" : "\033[33m", text, "\033[0m");
+}
 
 // Makes a sentence safe for one line of a terminal, whichever parts of it come from a user or a
 // server. Each word is escaped and cut by text::Shown. Backslashes stay, so that a part which is

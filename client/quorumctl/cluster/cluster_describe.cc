@@ -3,8 +3,8 @@
 #include <string>
 
 #include "absl/strings/str_format.h"
-#include "client/quorumctl/cli/colour.h"
 #include "client/quorumctl/cli/entries.h"
+#include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/table.h"
 #include "client/quorumctl/cli/verb.h"
 #include "service/base/text/shown.h"

@@ -8,8 +8,9 @@
 #include <utility>
 #include <vector>
 
-#include "client/quorumctl/cli/colour.h"
+#include "absl/algorithm/container.h"
 #include "client/quorumctl/cli/entries.h"
+#include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/node_views.h"
 #include "client/quorumctl/cli/table.h"
 #include "client/quorumctl/cli/verb.h"
@@ -103,8 +104,7 @@ Result<Look> LookAt(const StatusCommand& command, const Session& session) {
 using State = StatusRow::State;
 
 int64_t Count(const Look& look, State state) {
-  return std::count_if(look.rows.begin(), look.rows.end(),
-                       [state](const StatusRow& row) { return row.state == state; });
+  return absl::c_count_if(look.rows, [state](const StatusRow& row) { return row.state == state; });
 }
 
 int64_t CountShort(const Look& look) {
@@ -135,10 +135,8 @@ std::string NameSilent(const ClusterDescription& cluster) {
 std::string Summary(const Look& look) {
   const ClusterDescription& cluster = look.cluster;
   // Only a controller knows which nodes are alive.
-  const auto live = std::count_if(cluster.nodes().begin(), cluster.nodes().end(),
-                                  [](const auto& node) { return node.live(); });
-  const auto expected = cluster.nodes_size() - std::count_if(cluster.nodes().begin(),
-                                                             cluster.nodes().end(), IsSwitchedOff);
+  const auto live = absl::c_count_if(cluster.nodes(), [](const auto& node) { return node.live(); });
+  const auto expected = cluster.nodes_size() - absl::c_count_if(cluster.nodes(), IsSwitchedOff);
   // Only a leader knows which voters are alive. Two zeros alone would hide a lost majority.
   const auto leaderless = Count(look, State::kLeaderless);
   const std::string uncounted =
@@ -163,16 +161,8 @@ Colour ColourOf(State state) {
 }
 
 std::string RowsTable(const Look& look, size_t rows_max, bool has_colour) {
-  using Align = Table::Align;
-  Table table({{"PARTITION"},
-               {"STATE"},
-               {"LEADER", Align::kRight},
-               {"EPOCH", Align::kRight},
-               {"START", Align::kRight},
-               {"HIGH WATERMARK", Align::kRight},
-               {"LAG", Align::kRight},
-               {"VOTERS"},
-               {"OBSERVERS"}});
+  Table table({"PARTITION", "STATE", Numeric("LEADER"), Numeric("EPOCH"), Numeric("START"),
+               Numeric("HIGH WATERMARK"), Numeric("LAG"), "VOTERS", "OBSERVERS"});
   for (size_t i = 0; i < std::min(rows_max, look.rows.size()); ++i) {
     const StatusRow& row = look.rows[i];
     const PartitionQuorum& quorum = row.quorum;
@@ -254,8 +244,8 @@ std::string JsonOf(const Look& look) {
   Json json;
   json["partitionsShortOfVoters"] = CountShort(look);
   json["partitionsAtLastMajority"] = Count(look, State::kAtLastMajority);
-  json["partitionsMoving"] = std::count_if(
-      look.rows.begin(), look.rows.end(), [](const StatusRow& row) { return row.quorum.moving(); });
+  json["partitionsMoving"] =
+      absl::c_count_if(look.rows, [](const StatusRow& row) { return row.quorum.moving(); });
   json["cluster"] = ToJson(look.cluster);
   json["partitions"] = std::move(partitions);
   return Line(json);

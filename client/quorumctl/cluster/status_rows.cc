@@ -1,6 +1,7 @@
 #include "client/quorumctl/cluster/status_rows.h"
 
 #include <algorithm>
+#include <array>
 #include <map>
 #include <tuple>
 #include <utility>
@@ -159,25 +160,10 @@ void SortRows(std::vector<StatusRow>* rows) {
 }
 
 std::string StateName(const StatusRow& row) {
-  switch (row.state) {
-    case StatusRow::State::kLeaderless:
-      return "leaderless";
-    case StatusRow::State::kAtLastMajority:
-      return "last-majority";
-    case StatusRow::State::kShortOfVoters:
-      return "short-of-voters";
-    case StatusRow::State::kRestoring:
-      return "restoring";
-    case StatusRow::State::kAlarm:
-      return "alarm";
-    case StatusRow::State::kMoving:
-      return "moving";
-    case StatusRow::State::kBehind:
-      return "behind";
-    case StatusRow::State::kWell:
-      return "well";
-  }
-  return "";
+  constexpr std::array kNames = {"leaderless", "last-majority", "short-of-voters", "restoring",
+                                 "alarm",      "moving",        "behind",          "well"};
+  static_assert(kNames.size() == static_cast<size_t>(StatusRow::State::kWell) + 1);
+  return kNames.at(static_cast<size_t>(row.state));
 }
 
 }  // namespace quorum::client::quorumctl

@@ -1,7 +1,6 @@
 // The checks of who reaches whom. Nobody reaches a node that is down, so a link counts as cut only
 // if both of its ends seem to run.
 
-#include <algorithm>
 #include <cstddef>
 #include <map>
 #include <tuple>

@@ -9,6 +9,7 @@
 #include <numeric>
 #include <utility>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -42,7 +43,7 @@ constexpr int64_t kAssumedLifetimeSeconds = int64_t{35} * 86400;
 
 // The lower one of an even number. `values` is not empty.
 double MiddleValue(std::vector<double> values) {
-  std::sort(values.begin(), values.end());
+  absl::c_sort(values);
   return values[(values.size() - 1) / 2];
 }
 
@@ -61,22 +62,20 @@ Finding& AddAbout(const SurveyedNode& node, Severity severity, const char* check
 
 bool HasReplicaOn(const StatusRow& row, const SurveyedNode& node) {
   const auto& replicas = row.quorum.target_replicas();
-  return std::any_of(replicas.begin(), replicas.end(), [&node](const v1::ReplicaName& replica) {
+  return absl::c_any_of(replicas, [&node](const v1::ReplicaName& replica) {
     return replica.node_id() == node.entry.node_id();
   });
 }
 
 // The cluster refuses a drain if the other nodes cannot hold all replicas.
 bool OthersCanTakeOver(const Survey& survey, const SurveyedNode& node) {
-  const auto others =
-      std::count_if(survey.nodes.begin(), survey.nodes.end(), [&](const SurveyedNode& other) {
-        return &other != &node && !other.entry.draining() && SeemsToRun(survey, other);
-      });
+  const auto others = absl::c_count_if(survey.nodes, [&](const SurveyedNode& other) {
+    return &other != &node && !other.entry.draining() && SeemsToRun(survey, other);
+  });
   const auto fits = [&](const StatusRow& row) {
     return !HasReplicaOn(row, node) || row.quorum.target_replicas_size() <= others;
   };
-  return !survey.partitions.empty() &&
-         std::all_of(survey.partitions.begin(), survey.partitions.end(), fits);
+  return !survey.partitions.empty() && absl::c_all_of(survey.partitions, fits);
 }
 
 // Replaces the command of a finding about a disk, if a drain would work.
@@ -157,7 +156,7 @@ void AddRefusal(const SurveyedNode& node, Findings* found) {
 std::optional<double> RecentSyncSeconds(const SurveyedNode& node) {
   if (!node.report.has_value()) return std::nullopt;
   const v1::DurationHistogram& times = node.report->disk().recent_sync_times();
-  const uint64_t syncs = std::accumulate(times.counts().begin(), times.counts().end(), uint64_t{0});
+  const uint64_t syncs = absl::c_accumulate(times.counts(), uint64_t{0});
   return syncs < kJudgedSyncsMin ? std::nullopt : QuantileOf(times, 0.75);
 }
 
@@ -194,7 +193,7 @@ std::pair<Duration, Duration> MiddleClock(const Survey& survey) {
     if (node.report.has_value()) clocks.emplace_back(node.clock_offset, node.clock_doubt);
   }
   if (clocks.size() % 2 == 0) clocks.emplace_back(Duration::zero(), Duration::zero());
-  std::sort(clocks.begin(), clocks.end());
+  absl::c_sort(clocks);
   return clocks[clocks.size() / 2];
 }
 

@@ -8,7 +8,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "client/quorumctl/cli/colour.h"
 #include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/table.h"
 #include "client/quorumctl/diagnosis/checks.h"
@@ -42,16 +41,8 @@ std::vector<std::string> CellsOfReport(const SurveyedNode& node, int64_t now_ms)
 }
 
 std::string TableOfNodes(const Survey& survey) {
-  constexpr Table::Align kRight = Table::Align::kRight;
-  Table table({{"NODE", kRight},
-               {"ADDRESS"},
-               {"VERSION"},
-               {"RACK"},
-               {"CLOCK", kRight},
-               {"SYNC", kRight},
-               {"FREE", kRight},
-               {"REACHES", kRight},
-               {"CERTIFICATE", kRight}});
+  Table table({Numeric("NODE"), "ADDRESS", "VERSION", "RACK", Numeric("CLOCK"), Numeric("SYNC"),
+               Numeric("FREE"), Numeric("REACHES"), Numeric("CERTIFICATE")});
   for (const SurveyedNode& node : survey.nodes) {
     std::vector<std::string> cells = {absl::StrCat(node.entry.node_id()), text::Shown(node.address),
                                       text::Shown(node.version()), text::Shown(node.entry.rack())};

@@ -1,6 +1,7 @@
 #include "client/quorumctl/diagnosis/findings.h"
 
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <utility>
 
@@ -39,17 +40,9 @@ Finding& Finding::Advise(std::string new_advice, std::string new_command, std::s
 }
 
 const char* SeverityName(Severity severity) {
-  switch (severity) {
-    case Severity::kCritical:
-      return "critical";
-    case Severity::kWarning:
-      return "warning";
-    case Severity::kUnchecked:
-      return "unchecked";
-    case Severity::kNote:
-      return "note";
-  }
-  return "";
+  constexpr std::array kNames = {"critical", "warning", "unchecked", "note"};
+  static_assert(kNames.size() == static_cast<size_t>(Severity::kNote) + 1);
+  return kNames.at(static_cast<size_t>(severity));
 }
 
 Json FindingJson(const Finding& finding) {

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "client/quorumctl/cli/file.h"
@@ -123,14 +124,8 @@ Json PlanJson(const RecoveryPlan& plan) {
 }
 
 std::string PlanText(const RecoveryPlan& plan, const std::string& path) {
-  constexpr Table::Align kRight = Table::Align::kRight;
-  Table table({{"PARTITION"},
-               {"BASE", kRight},
-               {"LOST FROM", kRight},
-               {"KEPT END", kRight},
-               {"NEWEST KEPT"},
-               {"FOLLOWERS"},
-               {"SUPERSEDED"}});
+  Table table({"PARTITION", Numeric("BASE"), Numeric("LOST FROM"), Numeric("KEPT END"),
+               "NEWEST KEPT", "FOLLOWERS", "SUPERSEDED"});
   for (const PlannedRecovery& planned : plan.partitions) {
     table.AddRow({NameOf(planned.partition), absl::StrCat(planned.base.id.value()),
                   absl::StrCat(planned.committed.value()), absl::StrCat(planned.end.offset.value()),
@@ -175,11 +170,9 @@ std::string AdviceForSnapshots(const RecoverPlan& command, const std::vector<Ins
       if (is_sound(replica) && replica.end == greatest[replica.partition]) ++count;
     }
   }
-  const auto newest =
-      static_cast<size_t>(std::max_element(leads.begin(), leads.end()) - leads.begin());
+  const auto newest = static_cast<size_t>(absl::c_max_element(leads) - leads.begin());
   const std::vector<InspectedReplica>& kept = disks[newest].replicas;
-  const size_t lacked =
-      greatest.size() - static_cast<size_t>(std::count_if(kept.begin(), kept.end(), is_sound));
+  const size_t lacked = greatest.size() - static_cast<size_t>(absl::c_count_if(kept, is_sound));
   std::string text = absl::StrCat(
       "start the nodes. If they run and refuse each other, as after a restore of volume "
       "snapshots, keep only the newest disk, that of node ",
@@ -227,8 +220,7 @@ ExitCode RecoverPlan::Run(Session& session) {
         "the metadata log may lose its last changes, so revoked ACL entries and deleted bearer "
         "tokens may return; check quorumctl access list after the recovery");
   }
-  session.Tell(PlanJson(*plan), PlanText(*plan, plan_file));
-  return ExitCode::kDone;
+  return session.Done(PlanJson(*plan), PlanText(*plan, plan_file));
 }
 
 const VerbGroup kRecoverGroup("recover", kRecoverHelp);

@@ -30,11 +30,7 @@ ClientOptions WithShortAttempts(ClientOptions options) {
   return options;
 }
 
-CallOptions SurveyCall(const SurveyOptions& options) {
-  CallOptions call;
-  call.timeout = options.timeout;
-  return call;
-}
+CallOptions SurveyCall(const SurveyOptions& options) { return {options.timeout, nullptr}; }
 
 // Gives `answered` a node without its entry.
 void AskForReport(const QuorumClient& client, const std::string& address,

@@ -1,6 +1,5 @@
 #include <chrono>
 #include <limits>
-#include <memory>
 #include <string>
 #include <utility>
 

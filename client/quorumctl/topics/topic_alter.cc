@@ -94,16 +94,14 @@ struct TopicAlter : Command {
       session.ClearProgress();
       if (!sign.ok()) {
         const ExitCode code = ExitCodeOf(CallKind::kRead, sign.error());
-        session.Report("sample " + name + " for keys", sign.error(), code, look,
-                       "nothing was changed; retry, or skip the check with --force");
-        return code;
+        return session.Report("sample " + name + " for keys", sign.error(), code, look,
+                              "nothing was changed; retry, or skip the check with --force");
       }
       if (!sign.value().empty()) {
-        session.Explain(what + ": refused, nothing was changed",
-                        sign.value() + ", and hashed keys would lose their order",
-                        "repartition a backup with quorumctl rewrite, or add --force if your "
-                        "programs choose partitions themselves");
-        return ExitCode::kRefused;
+        return session.Abort(ExitCode::kRefused, what,
+                             sign.value() + ", and hashed keys would lose their order",
+                             "repartition a backup with quorumctl rewrite, or add --force if your "
+                             "programs choose partitions themselves");
       }
     }
     const Result<Topic> after =
@@ -121,10 +119,9 @@ struct TopicAlter : Command {
     const Topic& topic = result.value();
     const std::string counts = absl::StrCat(": partitions ", topic.partition_count(), ", replicas ",
                                             topic.replica_count());
-    session.Tell(ToJson(topic),
-                 absl::StrCat("altered ", topic.name(), " (topic id ", topic.topic_id(), ")",
-                              config.empty() ? counts : SettingsOf(topic)));
-    return ExitCode::kDone;
+    return session.Done(ToJson(topic),
+                        absl::StrCat("altered ", topic.name(), " (topic id ", topic.topic_id(), ")",
+                                     config.empty() ? counts : SettingsOf(topic)));
   }
 };
 

@@ -2,7 +2,6 @@
 // changes nothing unless all of them can be done. If another command creates a topic first, or an
 // outcome is unknown, the next round finds out.
 
-#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -10,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/algorithm/container.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "client/quorumctl/cli/verb.h"
@@ -132,9 +132,8 @@ class TopicApplication {
 
   std::optional<Obstacle> CheckNodes(const ClusterDescription& cluster,
                                      const std::vector<TopicStep>& steps) const {
-    const auto live =
-        std::count_if(cluster.nodes().begin(), cluster.nodes().end(),
-                      [](const auto& node) { return node.live() && !node.draining(); });
+    const auto live = absl::c_count_if(
+        cluster.nodes(), [](const auto& node) { return node.live() && !node.draining(); });
     for (size_t i = 0; i < steps.size(); ++i) {
       const TopicSpec spec = WithDefault(wanted_[done_ + i]);
       const uint32_t replicas = spec.replicas.value_or(1);

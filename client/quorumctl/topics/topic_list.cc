@@ -55,10 +55,9 @@ struct TopicList : Command {
       for (const Topic& topic : topics) session.streams.out << topic.name() << "\n";
       return ExitCode::kDone;
     }
-    constexpr Table::Align kRight = Table::Align::kRight;
-    std::vector<Table::Column> columns = {
-        {"TOPIC"}, {"PARTITIONS", kRight}, {"REPLICAS", kRight}, {"ID", kRight}};
-    if (with_sizes) columns.push_back({"SIZE", kRight});
+    std::vector<Table::Column> columns = {"TOPIC", Numeric("PARTITIONS"), Numeric("REPLICAS"),
+                                          Numeric("ID")};
+    if (with_sizes) columns.push_back(Numeric("SIZE"));
     Table table(columns);
     for (const Topic& topic : topics) {
       std::vector<std::string> cells = {topic.name(), absl::StrCat(topic.partition_count()),
