@@ -2,7 +2,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
-#include "client/quorumctl/cli/messages.h"
 #include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
