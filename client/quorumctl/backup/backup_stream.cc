@@ -36,10 +36,10 @@ volatile std::sig_atomic_t staging_descriptor = -1;
 // Makes only system calls, because it runs in a signal handler.
 void RemoveStaged(int descriptor, const char* path) {
   dirent64 entry = {};
-  while (syscall(SYS_getdents64, descriptor, &entry, sizeof(entry)) > 0) {
+  // A call may return several entries, so each one seeks behind the last entry that was used.
+  while (lseek(descriptor, entry.d_off, SEEK_SET) >= 0 &&
+         syscall(SYS_getdents64, descriptor, &entry, sizeof(entry)) > 0) {
     unlinkat(descriptor, entry.d_name, 0);
-    // The call may have returned several entries.
-    lseek(descriptor, entry.d_off, SEEK_SET);
   }
   rmdir(path);
 }

@@ -189,7 +189,8 @@ Epoch EpochAbove(const Topic& topic, const Restore& command, const Session& sess
     }
   }
   if (!certain && command.after_epoch == Epoch(0)) {
-    session.Warn(warning + "not all of its leaders answer; see --after-epoch");
+    session.Warn(absl::StrCat(
+        warning, "not all of its leaders answer; assuming --after-epoch=", highest + kEpochMargin));
   }
   return std::max(command.after_epoch, Epoch(highest + kEpochMargin));
 }
@@ -209,6 +210,12 @@ Result<Destination> Prepare(const Restore& command, const CheckedTopic& checked,
   } else {
     const auto earlier = Recognise(existing.value(), checked, session);
     if (!earlier.ok()) return earlier.error();
+    if (earlier.value().has_value() && command.after_epoch > Epoch(0)) {
+      session.Warn(absl::StrCat(spec.name,
+                                " keeps the epochs of its earlier restore; to apply another "
+                                "--after-epoch, use --replace-id=",
+                                existing.value().topic_id()));
+    }
     if (earlier.value().has_value()) return *earlier.value();
     if (command.replace) spec.replace_topic_id = existing.value().topic_id();
   }

@@ -42,6 +42,7 @@ class ChangingClusterTest(BackupCase):
         self.assertGreater(self.epoch("t"), second)
         self.ctl(f"restore t --from=saved --as=elsewhere --after-epoch={10**15}")
         self.assertGreater(self.epoch("elsewhere"), 10**15)
+        self.assertIn("keeps the epochs", self.outputs("restore --from=saved --after-epoch=5")[1])
 
     def test_all_saves_the_readable_topics_and_prunes_nothing(self) -> None:
         self.ctl("topic create orders --replicas=3")
