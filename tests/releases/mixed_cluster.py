@@ -13,6 +13,7 @@ import pathlib
 import random
 import re
 import shlex
+import shutil
 import signal
 import subprocess
 import sys
@@ -162,6 +163,13 @@ class MixedCluster:
                             f"--directory-id={directory_id(node)} {self.format_flags()}")
         self.start(programs)
 
+    def replace_disk(self, programs: Programs, node: int) -> None:
+        """Returns when the empty disk has replaced the old one as a voter."""
+        self.kill([node])
+        shutil.rmtree(self._folder / f"node{node}")
+        programs.output(f"quorumd format {self.identity(node)} --join")
+        self.start(programs, [node])
+
     def serve_words(self, node: int) -> list[str]:
         return ["serve", *self.identity(node).split(), *QUICK, f"--bootstrap={BOOTSTRAP}",
                 f"--listen-address={address(node)}", f"--http-address=127.0.0.1:720{node}"]
@@ -170,7 +178,7 @@ class MixedCluster:
         words = self.serve_words(node)
         if programs.has_format_levels:
             # The catalog is folded early, so that its images are tested too.
-            words.append("--metadata-segment-bytes=1024")
+            words += ["--metadata-segment-bytes=1024", "--replace-after-ms=3000"]
         with (self._folder / f"node{node}.log").open("ab") as log:
             self._processes[node] = subprocess.Popen(
                 [programs.quorumd, *words], cwd=self._folder, env=self._environment,

@@ -158,6 +158,12 @@ class UpgradeTest(unittest.TestCase):
                 self.new.insist(f"quorumctl elect {partition} --to={node}")
             self.work(f"node {node} {direction}")
 
+    def replace_disk(self, programs, node):
+        """In a mixed cluster, the empty node replicates from a leader of the other build."""
+        self.cluster.await_page(node, "/stoppable")
+        self.cluster.replace_disk(programs, node)
+        self.work(f"disk of node {node} replaced")
+
     def level(self):
         return json.loads(self.new.insist("quorumctl cluster describe -o json")).get("formatLevel")
 
@@ -191,8 +197,12 @@ class UpgradeTest(unittest.TestCase):
             self.work("old programs")
             if self.rolls:
                 level = self.level()
-                self.roll(self.new, "forward", NODES)
-                self.roll(self.old, "back", NODES, killed=2)
+                self.roll(self.new, "forward", NODES[:1])
+                self.replace_disk(self.old, 3)
+                self.roll(self.new, "forward", NODES[1:])
+                self.roll(self.old, "back", NODES[:1])
+                self.replace_disk(self.new, 3)
+                self.roll(self.old, "back", NODES[1:], killed=2)
                 self.roll(self.new, "forward again", NODES[::-1], killed=1)
                 self.assertEqual(self.level(), level, "only cluster upgrade raises the level")
             else:
