@@ -1,4 +1,4 @@
-"""Draws the rates of the run `load` as an SVG picture, with one panel for each load.
+"""Draws the rates of the run `writers` as an SVG picture, with one panel for each load.
 
 The picture has no background, and its colours can be read on a white and on a dark page.
 """
@@ -9,7 +9,7 @@ from html import escape
 from processes import Run
 from tables import by_load, by_player, median, of_kind
 
-COLUMNS, PANEL_WIDTH, LABEL_WIDTH, BAR_WIDTH_MAX, ROW_HEIGHT = 3, 290, 120, 104, 20
+COLUMNS, PANEL_WIDTH, LABEL_WIDTH, BAR_WIDTH_MAX, ROW_HEIGHT = 3, 300, 138, 100, 20
 TEXT, OURS, PEER = "#737d88", "#2f81f7", "#9aa3ad"
 
 
@@ -24,7 +24,7 @@ def _panel(x: int, y: int, title: str, rates: dict[str, float]) -> Iterator[str]
         width = max(1, BAR_WIDTH_MAX * rate / max(rates.values()))
         is_ours = who.startswith("Quorum")
         colour = f' fill="{OURS}"' if is_ours else ""
-        yield _text(x, top + 11, who, colour)
+        yield _text(x, top + 11, who.replace("`", ""), colour)
         yield (f'<rect x="{x + LABEL_WIDTH}" y="{top}" width="{width:.1f}" height="14" rx="2" '
                f'fill="{OURS if is_ours else PEER}"/>')
         yield _text(x + LABEL_WIDTH + width + 5, top + 11, f"{rate:,.0f}", colour)
@@ -34,7 +34,7 @@ def draw(runs: Sequence[Run]) -> str:
     """Returns an empty text if the runs have no loads."""
     panels = {
         title: {who: median(group, "records_per_second") for who, group in by_player(loads).items()}
-        for title, loads in by_load(of_kind(runs, "load")).items()
+        for title, loads in by_load(of_kind(runs, "writers")).items()
     }
     if not panels:
         return ""

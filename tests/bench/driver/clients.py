@@ -14,8 +14,6 @@ from session import Session
 
 # Writers and partitions.
 SHAPES = ((1, 1), (16, 1), (16, 16), (100, 100))
-# JetStream needs longer to create more streams than the whole run takes.
-STREAMS_MAX = 16
 # A writer learns the leaders, and a shard's table catches up, with the first appends.
 WARMUP_SECONDS = 0.5
 # Longer than an election, and than the timeout of Lead.
@@ -33,9 +31,12 @@ class Bench:
         self.program = session.place.folder / "client_load"
         self.python = ""
 
-    def build(self) -> None:
+    def build_go(self) -> None:
         self.members.build()
         lead.build_go("tests/bench/client_load.go", self.program)
+
+    def build(self) -> None:
+        self.build_go()
         done = subprocess.run(["tools/install/python_client_tools.sh"], stdout=subprocess.PIPE,
                               text=True, check=False)
         if done.returncode:
@@ -51,7 +52,7 @@ class Bench:
                           f" {load.client}, {load.outstanding} on {load.partitions}: "
                           f"{run['records'] / run['seconds']:,.0f} records/s")
 
-    def rate(self, cluster: Quorum, load: Load) -> None:
+    def load(self, cluster: Cluster, load: Load) -> Run:
         topic = f"{load.client}-{load.outstanding}-{load.partitions}"
         self.members.create(cluster, topic, load.partitions)
         command: list[object] = [
@@ -61,20 +62,19 @@ class Bench:
                        "tests/bench/client_load.py", cluster.addresses(0), topic, load.partitions]
         command += [load.outstanding, WARMUP_SECONDS, self.session.options.seconds]
         with cluster.spawn(load.client, command, True) as client:
-            self.note_rate(cluster, load, cluster.follow(client))
+            return cluster.follow(client)
 
     def rates(self, player: str) -> None:
         loads = [Load(player, writers, partitions=partitions) for writers, partitions in SHAPES]
         if player not in self.session.peers:
             with self.quorum() as cluster:
                 for load in loads:
-                    self.rate(cluster, load)
+                    self.note_rate(cluster, load, self.load(cluster, load))
             return
         with self.session.peer(player) as peer:
             for load in loads:
-                if player != "nats" or load.partitions <= STREAMS_MAX:
-                    run = peer.load(load, WARMUP_SECONDS, self.session.options.seconds)
-                    self.note_rate(peer, load, run)
+                run = peer.load(load, WARMUP_SECONDS, self.session.options.seconds)
+                self.note_rate(peer, load, run)
 
     def control(self, cluster: Quorum, line: str, node: int = 1) -> None:
         """Repeats a command of quorumctl, because a new node or replica needs a moment."""

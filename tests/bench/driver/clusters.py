@@ -17,8 +17,6 @@ NODES = (1, 2, 3)
 PORTS = 60
 # An open loop has at most so many calls open.
 OPEN_CALLS_MAX = 1000
-# No step of a run is silent for longer.
-SILENCE_SECONDS_MAX = 1800
 
 
 @dataclass(frozen=True)
@@ -58,6 +56,8 @@ class Cluster:
     client_ports, page_ports = 0, 10
     # The HTTP page that says whether a node is ready. If empty, an open port says so.
     ready_page = ""
+    # No step of a run is silent for more seconds.
+    silence_max = 1800.0
 
     def __init__(self, name: str, place: Place) -> None:
         self.name = name
@@ -126,6 +126,10 @@ class Cluster:
                 raise self.nodes[node].failure("is not ready after three minutes")
             time.sleep(0.025)
 
+    def signal(self, number: int) -> None:
+        for node in self.nodes.values():
+            node.popen.send_signal(number)
+
     def usage(self, clients: Sequence[Process]) -> Usage:
         for server in self.nodes.values():
             if server.popen.poll() is not None:
@@ -146,9 +150,9 @@ class Cluster:
                 for reader in readers:
                     reader.close_input()
 
-        result = client.result(on_event, SILENCE_SECONDS_MAX)
+        result = client.result(on_event, self.silence_max)
         for reader in readers:
-            result |= reader.result(on_event, SILENCE_SECONDS_MAX)
+            result |= reader.result(on_event, self.silence_max)
         return result | (usages[1].since(usages[0]) if usages else {})
 
     def generator_command(self, generator: Path, verb: str, **flags: object) -> list[object]:
@@ -225,7 +229,7 @@ class Quorum(Cluster):
             if load.tails:
                 command = self.generator_command(generator, "tails", tails=load.tails, **topic)
                 readers.append(stack.enter_context(self.spawn("tails", command, True)))
-                readers[0].hear(SILENCE_SECONDS_MAX)
+                readers[0].hear(self.silence_max)
             return self.generate(
                 generator, "load", readers, client=load.client, outstanding=load.outstanding,
                 records=load.records, rate=load.rate, warmup_seconds=warmup, seconds=seconds,
@@ -282,6 +286,8 @@ class Peer(Cluster):
 
 class Etcd(Peer):
     ready_page = "/health"
+    # The default of etcd.
+    timeout_ms = 1000
 
     def command(self, node: int) -> Sequence[object]:
         members = ",".join(f"etcd{n}=http://{self.address(self.peer_ports + n)}" for n in NODES)
@@ -292,7 +298,9 @@ class Etcd(Peer):
                 "--quota-backend-bytes=8589934592", f"--initial-cluster={members}",
                 f"--listen-client-urls={client}", f"--advertise-client-urls={client}",
                 f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls={peer}",
-                f"--listen-client-http-urls={page}", "--log-level=error"]
+                f"--listen-client-http-urls={page}", "--log-level=error",
+                f"--election-timeout={self.timeout_ms}",
+                f"--heartbeat-interval={self.timeout_ms // 10}"]
 
 
 class Nats(Peer):
@@ -357,14 +365,6 @@ class Kafka(Peer):
         # A broker works on one request of a connection at a time. More requests on their way would
         # only make the batches smaller, and each of them costs a sync.
         return "acks=all linger.ms=0 batch.size=524288 max.in.flight.requests.per.connection=1"
-
-    def await_rest(self) -> None:
-        """The JVMs go on compiling after a load, which would slow down the next system."""
-        for _ in range(20):
-            before = self.usage([])
-            time.sleep(0.25)
-            if sum(self.usage([]).since(before)["cpu_share_by_node"]) < 0.15:
-                return
 
 
 PEERS: dict[str, Callable[[str, Path, Place], Peer]] = {"etcd": Etcd, "nats": Nats, "kafka": Kafka}

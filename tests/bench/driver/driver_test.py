@@ -30,8 +30,8 @@ class OptionsTest(FolderTest):
         self.assertEqual(options.parse(["--load=rate=5"]).load, [Load(outstanding=1000, rate=5)])
 
     def test_a_given_flag_wins_over_quick(self):
-        parsed = options.parse(["--rounds=4", "--quick"])
-        self.assertEqual((parsed.rounds, parsed.seconds), (4, 1))
+        parsed = options.parse(["--kills=4", "--quick"])
+        self.assertEqual((parsed.kills, parsed.seconds), (4, 1))
 
     def test_bad_values_are_refused_with_the_name_of_their_flag(self):
         for flag in ("--rounds=0", "--seconds=nan", "--runs=load,", "--shapes=1x129", "--report",

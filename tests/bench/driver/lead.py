@@ -196,33 +196,43 @@ class Bench:
         self.note("restart", shards=group.shards, members=10, moved=len(group.ends))
         group.close()
 
-    def idle_without_tables(self, cluster: Quorum) -> None:
-        self.idle(cluster, tables=False)
-
-    def idle(self, cluster: Quorum, tables: bool = True) -> None:
+    def idle(self, cluster: Quorum, tables: bool) -> None:
         options = self.session.options
-        members = max(1, options.many // 100)
-        group = self.create(cluster, "idle", options.many)
+        group = Group(cluster, "idle", options.many)
+        # The log also has the lines of earlier members.
+        group.forget()
         command = self.command(group, "idle" if tables else "bare")
-        group.start(command, *(f"m{n}" for n in range(members)))
+        group.start(command, *(f"m{n}" for n in range(max(1, options.many // 100))))
         group.wait(group.is_even)
-        time.sleep(options.settle)
+        time.sleep(options.settle / 2)
         group.forget()
         before = cluster.usage([])
-        time.sleep(2 * options.settle)
-        used = cluster.usage([]).since(before)
+        time.sleep(options.settle)
+        share = max(cluster.usage([]).since(before)["cpu_share_by_node"])
         group.read()
-        self.note("idle", shards=group.shards, members=members, seconds=2 * options.settle,
-                  cpu_share=max(used["cpu_share_by_node"]), moved=len(group.ends), tables=tables,
-                  written_bytes=round(used["written_bytes_per_second"] * 2 * options.settle))
+        group.close()
+        if group.ends:
+            raise Failure(f"{len(group.ends)} idle shards have lost their owner")
+        run = {"run": "tables", "shards": group.shards, "tables": tables, "cpu_share": share}
+        self.session.note("tables", cluster.name, run, f": {share:.2%} of a core")
+
+
+def idle_tables(session: Session) -> None:
+    """The run `tables`: the cost of idle shards, without and with their tables."""
+    bench = Bench(session)
+    bench.build()
+    with Quorum(session.sides[0], session.place) as cluster:
+        bench.create(cluster, "idle", session.options.many)
+        for tables in (False, True):
+            with session.attempt("tables"):
+                bench.idle(cluster, tables)
 
 
 def lead(session: Session) -> None:
     bench = Bench(session)
     if "quorum" in session.options.systems:
         bench.build()
-        for part in (bench.kill, bench.move, bench.join_and_restart, bench.idle_without_tables,
-                     bench.idle):
+        for part in (bench.kill, bench.move, bench.join_and_restart):
             with (session.attempt(f"lead, {part.__name__}"),
                   Quorum(session.sides[0], session.place) as cluster):
                 part(cluster)

@@ -21,6 +21,7 @@ import results
 import runs
 import scenarios
 import secure
+import writers
 from clusters import PEERS, Place, Programs, require_free_ports
 from processes import Failure, Run
 from session import Session
@@ -29,6 +30,7 @@ PAGE = Path("docs/benchmarks.md")
 CHART = Path("docs/throughput.svg")
 GENERATOR = "tests/bench/quorum_bench"
 RUNS = {
+    "writers": writers.writers,
     "load": runs.loads, "open": runs.loads, "pair": runs.pair, "spread": runs.spread,
     "tails": runs.tails, "catchup": runs.catchup, "kills": runs.kills, "many": runs.many,
     "instructions": instructions.instructions,
@@ -36,10 +38,11 @@ RUNS = {
     "compact": scenarios.compact, "space": scenarios.space, "install": scenarios.install,
     "catalog": scenarios.catalog, "voters": scenarios.voters, "secure": secure.secure,
     "relayed": scenarios.relayed, "lead": lead.lead, "clients": clients.clients,
+    "tables": lead.idle_tables, "overload": runs.overload,
 }
 # The runs that measure peers, with these peers.
 PEERS_OF = {"load": PEERS, "open": PEERS, "syncs": PEERS, "kills": ("etcd",), "lead": ("etcd",),
-            "clients": ("etcd", "nats")}
+            "clients": ("etcd", "nats"), "writers": PEERS}
 
 
 def _output(*command: object) -> str:
@@ -65,7 +68,7 @@ def _sides(options: argparse.Namespace) -> list[Programs]:
         _output("tools/dev/build.sh", "//tests/bench:quorum_bench", "//service/server:quorumd",
                 "//tests/integration/harness:libstuck_sync.so", "//client/quorumctl")
     # These runs have clients of their own.
-    unused = set(options.runs) <= {"lead", "clients"}
+    unused = set(options.runs) <= {"lead", "clients", "tables"}
     generator = options.generator or (Path(GENERATOR) if unused else
                                       _program(GENERATOR, options.bin, Path("bazel-bin")))
     quorumd = _program("service/server/quorumd", options.bin)
@@ -156,15 +159,15 @@ def main() -> int:
     try:
         failures = [] if options.report else _measure(options)
         measured = results.read(options.results)
-        sections = report.sections(measured)
-        print(report.render(sections), end="")
-        if options.save and not failures:
-            PAGE.write_text(report.save(PAGE.read_text(encoding="utf-8"), sections), "utf-8")
-            if picture := chart.draw(measured):
+        print(report.render(report.sections(measured)), end="")
+        if options.save:
+            own = [run for run in measured if run["system"] != "against"]
+            PAGE.write_text(report.save(PAGE.read_text("utf-8"), report.sections(own)), "utf-8")
+            if picture := chart.draw(own):
                 CHART.write_text(picture, "utf-8")
             print(f"dev: saved in {PAGE}", file=sys.stderr)
-        elif options.save:
-            failures.append(f"nothing is saved; measure the missing rows into {options.results}")
+        if failures:
+            failures.append(f"measure the missing rows with --results={options.results}")
     except (Failure, OSError) as failure:
         failures = [str(failure)]
     for text in failures:

@@ -11,20 +11,20 @@ from clusters import OPEN_CALLS_MAX, Load
 from processes import Run
 
 SYSTEMS = ("quorum", "etcd", "nats", "kafka", "floors")
-DEFAULT_RUNS = ("load", "open", "spread", "tails", "catchup", "kills", "many")
-OTHER_RUNS = ("syncs", "secure", "instructions", "idle", "busy", "compact", "space", "install",
-              "catalog", "voters", "relayed", "lead", "clients")
+DEFAULT_RUNS = ("writers", "kills", "many", "relayed", "tables", "overload")
+OTHER_RUNS = ("load", "open", "spread", "tails", "catchup", "syncs", "secure", "instructions",
+              "idle", "busy", "compact", "space", "install", "catalog", "voters", "lead", "clients")
 CLIENTS = ("append", "producer", "batch", "idempotent")
 # The value of each flag without and with --quick.
-DEFAULTS = {"rounds": (3, 1), "seconds": (1.2, 1), "kafka_warmup": (40, 5), "kills": (0, 3),
+DEFAULTS = {"seconds": (10, 1), "kafka_warmup": (60, 5), "kills": (0, 2),
             "lag": (500_000, 100_000), "many": (10_000, 1000), "starts": (20, 2), "settle": (10, 2)}
 EXAMPLES = """\
-  ./dev bench --against=13b958d --save    all rows in about ten minutes, saved in the manual
-  ./dev bench --quick                     one short round; its figures are only rough
+  ./dev bench --save                      the default runs, saved in docs/benchmarks.md
+  ./dev bench --quick                     short runs, whose figures are only rough
   ./dev bench --bin=NEW --against=OLD --load=client=producer,outstanding=16
                                           one load for two folders of programs, in turns
-  ./dev bench --results=FILE --runs=load --shapes=16x1
-                                          measures one row of FILE again
+  ./dev bench --results=FILE --runs=writers --systems=etcd
+                                          measures some rows of FILE again
   ./dev bench --results=FILE --report     the report of FILE, without measuring
 
 Close other programs first. The report says how much CPU time they have used."""
@@ -94,12 +94,12 @@ def _add_runs(add: Callable[..., object]) -> None:
         help=f"measures this load of Quorum instead; may be repeated. Names: client "
         f"({', '.join(CLIENTS)}), outstanding, records, partitions, tails, and rate for an open "
         "loop")
-    add("--quick", action="store_true", help="one round, with short and small runs")
-    add("--rounds", type=_whole(1, 99), metavar="N", help="default 3")
-    add("--seconds", type=_seconds, metavar="S", help="measured time of each load (default 1.2)")
+    add("--quick", action="store_true", help="short and small runs")
+    add("--rounds", type=_whole(1, 99), default=1, metavar="N", help="default 1")
+    add("--seconds", type=_seconds, metavar="S", help="measured time of each load (default 10)")
     add("--warmup", type=_seconds, default=0.3, metavar="S", help="time before it (default 0.3)")
     add("--kafka-warmup", type=_seconds, metavar="S",
-        help="load on Kafka before the first round (default 40)")
+        help="load on Kafka before the first round (default 60)")
     add("--shapes", type=_shapes, default="1,16,100,1000,1x100,16x100", metavar="LIST",
         help="OUTSTANDINGxRECORDS of the run load (default %(default)s)")
     add("--single", dest="shapes", action="store_const", const=[(1, 1)], help="--shapes=1x1")
@@ -112,10 +112,9 @@ def _add_runs(add: Callable[..., object]) -> None:
     add("--lag", type=_whole(100, 10**9), metavar="N",
         help="records that a node lacks in catchup (default 500000)")
     add("--kills", type=_whole(1, 999), metavar="N",
-        help="kills of the leader (default 8, and 100 in busy); etcd gets half as many. In lead, "
-        "kills of a member (default 5)")
+        help="kills of the leader or of a member (default 5; 8 in idle, and 100 in busy)")
     add("--many", type=_whole(1, 10_000), metavar="N",
-        help="partitions of many, idle shards of lead, and topics of catalog; relayed has four "
+        help="partitions of many, idle shards of tables, and topics of catalog; relayed has four "
         "fifths as many tails (default 10000)")
     add("--settle", type=_seconds, metavar="S",
         help="scale of the pauses and of the idle times (default 10)")
@@ -136,7 +135,8 @@ def parse(arguments: Sequence[str]) -> argparse.Namespace:
     add("--generator", type=Path, metavar="FILE",
         help="quorum_bench (default: that of --bin, or else of bazel-bin)")
     add("--against", metavar="COMMIT|DIR",
-        help="another quorumd for spread, tails, catchup, kills, many, instructions and --load")
+        help="another quorumd for writers, kills, many, overload, spread, tails, catchup, "
+        "instructions and --load")
     add("--against-generator", type=Path, metavar="FILE",
         help="another quorum_bench for that side, to compare two clients")
     add("--quorumd", type=str.split, default=[], metavar="FLAGS",
@@ -155,6 +155,8 @@ def parse(arguments: Sequence[str]) -> argparse.Namespace:
         parser.error("--report needs --results=FILE")
     if options.load and (options.runs or options.save):
         parser.error("--load does not go with --runs or --save")
+    if options.save and options.runs and not options.results:
+        parser.error("--save rewrites all figures, so --runs needs the --results of a full run")
     options.runs = ["pair"] if options.load else options.runs or DEFAULT_RUNS
     for name, values in DEFAULTS.items():
         if getattr(options, name) is None:

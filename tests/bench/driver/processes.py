@@ -127,6 +127,7 @@ class Usage:
         self.stolen_cpu = int(ticks[8]) / os.sysconf("SC_CLK_TCK")
         folders = [Path(f"/proc/{pid}") for pid in servers]
         self.rss_mib = max(_fields(one / "status").get("VmRSS", 0) for one in folders) / 1024
+        self.peak_mib = max(_fields(one / "status").get("VmHWM", 0) for one in folders) / 1024
         self.written = sum(_fields(one / "io").get("write_bytes", 0) for one in folders)
         tasks = [task for one in folders for task in (one / "task").iterdir()]
         self.switches = {
@@ -153,4 +154,5 @@ class Usage:
             "switches_per_second": sum(switches) / seconds,
             "written_bytes_per_second": (self.written - before.written) / seconds,
             "rss_mib": self.rss_mib,
+            "peak_mib": self.peak_mib,
         }

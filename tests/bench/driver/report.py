@@ -1,7 +1,6 @@
 """Makes the sections of the report from the runs, and puts them into a page.
 
-A measured section of the page stands between two markers. Saving replaces only the sections that
-the runs have figures for. All other text stays.
+A measured section of the page stands between two markers. All other text stays.
 """
 
 import re
@@ -9,28 +8,25 @@ import textwrap
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
-import aims
 import report_clients
 import report_lead
+import report_page
 import report_scenarios
 from processes import Run
 from tables import (
     CLIENTS,
     NAMES,
-    best,
     by_load,
     by_player,
+    cell,
     median,
     number,
     of_kind,
-    percentiles,
     spread,
     table,
 )
 
-END = "<!-- end of what was measured -->"
-# New sections go before the next section of the report, or else before this heading.
-METHOD = "## How it was measured"
+END = "<!-- end -->"
 # The name, the header and the digits of each figure of a load, after its rate.
 FIGURES = [("p50_ms", "p50 ms", 2), ("p99_ms", "p99 ms", 2), ("cpu_us", "CPU µs a call", 1),
            ("switches", "switches a call", 2), ("client_cpu_us", "client's CPU µs", 1),
@@ -38,7 +34,7 @@ FIGURES = [("p50_ms", "p50 ms", 2), ("p99_ms", "p99 ms", 2), ("cpu_us", "CPU µs
 BEHIND = [("behind_p50_ms", "ms behind, p50", 0), ("behind_p99_ms", "p99", 0),
           ("behind_max_ms", "most", 0)]
 # If other processes use more than this share of a core, the figures cannot be trusted. It leaves
-# room for the idle nodes of Kafka, and for the kernel's own threads.
+# room for the kernel's own threads.
 FOREIGN_CPU_MAX = 0.25
 STOLEN_CPU_MAX = 0.05
 Figures = Sequence[tuple[str, str, int]]
@@ -57,7 +53,7 @@ def _load_table(runs: Sequence[Run], figures: Figures, with_ratio: bool = False)
             shown = [one for one in figures if one not in BEHIND or loads[0]["load"]["tails"]]
             blank = [""] * (len(figures) - len(shown))
             for who, group in by_player(loads).items():
-                cells = [number(median(group, name), digits) for name, _, digits in shown]
+                cells = [cell(group, name, digits) for name, _, digits in shown]
                 yield [label, who, spread(group, "records_per_second"), *cells, *blank]
                 label = ""
             for client in sorted({run["load"]["client"] for run in loads}) if with_ratio else ():
@@ -109,50 +105,10 @@ def _instructions(runs: Sequence[Run]) -> list[str]:
         for who, group in by_player(runs).items()))
 
 
-def _losses(runs: Sequence[Run]) -> list[str]:
-    """A row for each load and client of Quorum at which any peer has a better figure."""
-    rows, compared = [], False
-    for label, loads in by_load(run for run in runs if "load" in run).items():
-        peers = [run for run in loads if run["system"] != "quorum"]
-        # In an open loop, the rate is given.
-        figures = [("records_per_second", "records/s", 0)] * (not loads[0]["load"]["rate"])
-        for who, group in by_player(run for run in loads if run["system"] == "quorum").items():
-            lost = []
-            for name, header, digits in figures + FIGURES[:3]:
-                ours, theirs = median(group, name), best(peers, name)
-                compared |= bool(theirs)
-                if theirs and (ours < theirs[0] if name.endswith("second") else ours > theirs[0]):
-                    lost.append(f"{header} {number(ours, digits)} "
-                                f"({theirs[1]} {number(theirs[0], digits)})")
-            rows += [[label, who.removeprefix("Quorum, "), "; ".join(lost)]] if lost else []
-    nowhere = ["No peer has a better rate, p50, p99 or CPU time at any load."] if compared else []
-    return table(["load", "client", "Quorum's figure, and the best peer's"], rows) or nowhere
-
-
 def _catchup(runs: Sequence[Run]) -> list[str]:
     return table(["system", "MiB of keys and values", "MiB/s, start included"], (
         [who, spread(group[:1], "mib"), spread(group, "mib_per_second")]
         for who, group in by_player(runs).items()))
-
-
-def _kills(runs: Sequence[Run]) -> list[str]:
-    return table(["system", "from `kill -9` of the leader to the next commit"], (
-        [who, percentiles([run["next_commit_ms"] for run in group])]
-        for who, group in by_player(runs).items()))
-
-
-def _many(runs: Sequence[Run]) -> list[str]:
-    rows = []
-    for who, group in by_player(runs).items():
-        idle, ready = of_kind(group, "many"), of_kind(group, "ready")
-        rows.append([who, spread(idle, "partitions"),
-                     number(median(idle, "created_and_led_ms") / 1000, 1),
-                     number(idle[0].get("leaderships_lost"), 0), number(aims.idle_percent(idle), 2),
-                     number(aims.replica_kib(idle), 1),
-                     spread(ready, "seconds", 2) if ready else "-"])
-    return table(["system", "partitions", "s until all are led", "leaderships lost",
-                  "idle: % of a core a node", "KiB a replica", "s until ready after `kill -9`"],
-                 rows)
 
 
 def _syncs(runs: Sequence[Run]) -> list[str]:
@@ -172,15 +128,15 @@ def _syncs(runs: Sequence[Run]) -> list[str]:
 # The name of each section, its title, the first words of its rows, and the function for its lines.
 SECTIONS: list[tuple[str, str, str, Callable[[Sequence[Run]], Iterable[str]]]] = [
     ("pair", "The load", "pair", _pair),
-    ("aims", "Aims", "load spread tails catchup kills many", aims.lines),
+    ("writers", "Writers", "writers", report_page.writers),
+    ("ratios", "Ratios", "writers", report_page.ratios),
     ("load", "Throughput and latency", "load", _throughput),
     ("open", "Latency at a fixed rate", "open", lambda runs: _load_table(runs, FIGURES[:3])),
-    ("losses", "Where Quorum is behind", "load open", _losses),
     ("spread", "Many active partitions", "spread", lambda runs: _load_table(runs, FIGURES[:3])),
     ("tails", "Many readers", "tails", lambda runs: _load_table(runs, FIGURES[:2] + BEHIND)),
     ("catchup", "Catch-up", "catchup", _catchup),
-    ("kills", "Failover", "kills", _kills),
-    ("many", "Many idle partitions", "many", _many),
+    ("kills", "Failover", "kills", report_page.kills),
+    ("costs", "Idle cost and overload", "many tables relayed overload", report_page.costs),
     ("lead", "Lead", "lead", report_lead.lines),
     ("clients", "The Go and Python libraries", "clients", report_clients.lines),
     ("secure", "The price of security", "secure", _secure),
@@ -198,18 +154,17 @@ def _origin(runs: Sequence[Run]) -> Iterator[str]:
         versions = ", ".join(f"{name} {facts['versions'][system]}" for system, name in NAMES.items()
                              if system in systems and system in facts["versions"])
         yield f"`{facts['command']}` on {facts['date']}: {versions}; {facts['machine']}."
-        rows = {run["row"].split()[0] for run in runs}
-        if facts["missing"] and rows & {"load", "open", "syncs", "lead", "clients"}:
+        if facts["missing"]:
             missing = ", ".join(NAMES[system] for system in facts["missing"])
             yield f"Not installed, and left out: {missing}."
     loads = [run for run in runs if "load" in run]
     if noisy := [run for run in loads if run["foreign_cpu_share"] > FOREIGN_CPU_MAX]:
-        yield (f"NOT QUIET: in {len(noisy)} of {len(loads)} loads, other processes used more than "
+        yield (f"In {len(noisy)} of {len(loads)} loads, other processes used more than "
                f"{FOREIGN_CPU_MAX:.0%} of a core, and at most "
                f"{max(run['foreign_cpu_share'] for run in noisy):.0%}.")
     stolen = [run for run in loads if "stolen_cpu_share" in run]
     if stolen and (share := median(stolen, "stolen_cpu_share")) > STOLEN_CPU_MAX:
-        yield (f"NOT QUIET: the host of this virtual machine withheld {share:.0%} of a core, in "
+        yield (f"The host of this virtual machine withheld {share:.0%} of a core, in "
                "the median.")
     if kafka := [run for run in loads if run["system"] == "kafka"]:
         yield (f"The compilers of Kafka's JVMs still used "
@@ -224,8 +179,10 @@ def sections(runs: Sequence[Run]) -> list[Section]:
     for name, title, rows, make_lines in SECTIONS:
         own = [run for run in runs if run["row"].split()[0] in rows.split()]
         if own and (lines := list(make_lines(own))):
-            origin = textwrap.wrap(" ".join(_origin(own)), 140, break_on_hyphens=False)
-            found.append(Section(name, title, "\n".join([*lines, "", *origin]).strip()))
+            found.append(Section(name, title, "\n".join(lines).strip()))
+    if runs:
+        origin = textwrap.fill(" ".join(_origin(runs)), 140, break_on_hyphens=False)
+        found.append(Section("origin", "Command and hardware", origin))
     return found
 
 
@@ -233,22 +190,9 @@ def render(measured: Sequence[Section]) -> str:
     return "".join(f"\n## {section.title}\n\n{section.text}\n" for section in measured)
 
 
-def _place_for(page: str, name: str) -> int:
-    names = [section[0] for section in SECTIONS]
-    for later in names[names.index(name) + 1:]:
-        if (marker := page.find(f"<!-- measured: {later} -->")) >= 0:
-            return max(0, page.rfind("\n## ", 0, marker))
-    return page.index(f"\n{METHOD}") if f"\n{METHOD}" in page else len(page)
-
-
 def save(page: str, measured: Sequence[Section]) -> str:
-    for section in measured:
-        begin = f"<!-- measured: {section.name} -->"
-        block = f"{begin}\n\n{section.text}\n\n{END}"
-        # A section whose end marker is lost must not take the next section with it.
-        if old := re.search(f"{begin}(?:(?!<!-- measured: ).)*?{END}", page, re.DOTALL):
-            page = page[:old.start()] + block + page[old.end():]
-        else:
-            at = _place_for(page, section.name)
-            page = f"{page[:at]}\n## {section.title}\n\n{block}\n{page[at:]}"
-    return page
+    """Replaces all measured sections, so that no figure of an earlier run stays."""
+    texts = {section.name: section.text for section in measured}
+    # A section whose end marker is lost must not take the next section with it.
+    return re.sub(rf"(?s)(<!-- measured: (\w+) -->)(?:(?!<!-- measured: ).)*?{END}",
+                  lambda old: f"{old[1]}\n\n{texts.get(old[2], 'Not measured.')}\n\n{END}", page)

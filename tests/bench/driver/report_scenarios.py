@@ -4,24 +4,13 @@ import statistics
 from collections.abc import Iterable, Sequence
 
 from processes import Run
-from tables import number, of_kind, percentiles, spread, table
-
-AIM_COMPACT_MIB = 1024
-AIM_VOTERS_GAP_MS = 300
-AIM_START_PERCENT = 110
-AIM_RELAYED_PERCENT = 150
-
-
-def aim(what: str, value: float, limit: int, unit: str) -> str:
-    verdict = "met" if value <= limit else "MISSED"
-    digits = 0 if limit >= 1000 else 1
-    return f"* {verdict}: {what}: {number(value, digits)}{unit}; aim: at most {limit:,}{unit}."
+from tables import number, of_kind, spread, table
 
 
 def busy_lines(runs: Sequence[Run]) -> Iterable[str]:
     yield (
         "From `kill -9` of a busy leader to the next commit, with 16 calls outstanding and each "
-        f"sync 10 ms longer: {percentiles([run['next_commit_ms'] for run in runs])}."
+        f"sync 10 ms longer: {spread(runs, 'next_commit_ms')} ms, n = {len(runs)}."
     )
 
 
@@ -45,8 +34,8 @@ def idle_lines(runs: Sequence[Run]) -> Iterable[str]:
         )
     if gaps := of_kind(runs, "gap"):
         for name, what in (("next_commit_ms", "the next commit"), ("all_led_ms", "all leaders")):
-            if values := [run[name] for run in gaps if name in run]:
-                yield f"* From `kill -9` of a leader to {what}: {percentiles(values)}."
+            if kills := [run for run in gaps if name in run]:
+                yield f"* From `kill -9` of a leader to {what}: {spread(kills, name)} ms."
 
 
 def compact_lines(runs: Sequence[Run]) -> Iterable[str]:
@@ -60,9 +49,8 @@ def compact_lines(runs: Sequence[Run]) -> Iterable[str]:
             f"{run['return_seconds']:.1f} s after its start. Resets of the paused Tail: "
             f"{run['paused_resets']}."
         )
-        yield aim("largest directory", max(run["peak_mib_by_node"]), AIM_COMPACT_MIB, " MiB")
         for reader, same in run["same_table"].items():
-            yield f"* {'met' if same else 'MISSED'}: {reader} ends with the table that was written."
+            yield f"* {reader} ends with {'the written' if same else 'A WRONG'} table."
 
 
 def space_lines(runs: Sequence[Run]) -> Iterable[str]:
@@ -120,8 +108,7 @@ def catalog_lines(runs: Sequence[Run]) -> Iterable[str]:
         )
         pairs = zip(many, ten, strict=False)
         share = statistics.median(a["ready_ms"] / b["ready_ms"] for a, b in pairs)
-        what = f"start of {what}, median of the pairs"
-        yield aim(what, 100 * share, AIM_START_PERCENT, " %")
+        yield f"* Start of {what}, median ratio of the pairs: {share:.2f}."
 
 
 def voters_lines(runs: Sequence[Run]) -> Iterable[str]:
@@ -142,19 +129,6 @@ def voters_lines(runs: Sequence[Run]) -> Iterable[str]:
         for step in steps
     ]
     yield from table(["voters"] + [name.replace("_", " ") for name in columns], rows)
-    yield ""
-    longest = max(one["gap_ms"] for step in steps for one in step)
-    yield aim("longest gap of all steps and rounds", longest, AIM_VOTERS_GAP_MS, " ms")
-
-
-def relayed_lines(runs: Sequence[Run]) -> Iterable[str]:
-    alone, beside = (statistics.median(run[phase]["p99_ms"] for run in runs)
-                     for phase in ("without", "with"))
-    yield (f"Another topic gets 100 appends a second. Their p99 is {alone:.1f} ms alone, and "
-           f"{beside:.1f} ms while one node relays {runs[0]['tails']:,} idle tails.")
-    yield ""
-    yield aim("tails that ended", sum(run["ended"] for run in runs), 0, "")
-    yield aim("p99 with the tails, of that alone", 100 * beside / alone, AIM_RELAYED_PERCENT, " %")
 
 
 # The name of each section, its title, and the function for its lines.
@@ -166,5 +140,4 @@ SECTIONS = [
     ("install", "Appends while snapshots are installed", install_lines),
     ("catalog", "Start after many deleted topics", catalog_lines),
     ("voters", "Appends while voters change", voters_lines),
-    ("relayed", "Idle relayed tails", relayed_lines),
 ]

@@ -2,7 +2,7 @@
 
 Each start of the benchmark appends a line of facts, and then its runs. A run belongs to a row of
 the report. Only the last start that has measured a row counts for it, so a row can be measured
-again, and no ratio mixes two starts.
+again.
 """
 
 import json

@@ -3,15 +3,19 @@
 import contextlib
 import itertools
 import shutil
+import signal
 import time
 from collections.abc import Iterator
 from dataclasses import replace
 
-from clusters import NODES, OPEN_CALLS_MAX, Cluster, Echo, Kafka, Load, Quorum
+from clusters import NODES, OPEN_CALLS_MAX, Cluster, Echo, Etcd, Load, Quorum
 from processes import Failure
 from session import Session
 
 SYNC_DELAY_MS = 100
+# The default of quorumd.
+FETCH_TIMEOUT_MS = 2000
+MEMORY_MAX_MIB = 96
 
 
 def _loads(session: Session, cluster: Cluster, client: str) -> None:
@@ -36,14 +40,11 @@ def _floor(session: Session) -> None:
     session.note("load 1x1", "floors", floor)
 
 
-def _warm_kafka(session: Session, stack: contextlib.ExitStack) -> Kafka:
-    """Kafka runs through all rounds, because its code is slow until the JVM has compiled it."""
-    session.tell("Kafka starts and warms up")
-    kafka = stack.enter_context(Kafka("kafka", session.peers["kafka"], session.place))
-    for share, load in ((0.05, Load("", 16, 100)), (0.5, Load("", 16)), (0.45, Load("", 1))):
-        kafka.load(load, 0, max(1, share * session.options.kafka_warmup))
-    kafka.await_rest()
-    return kafka
+def warm_kafka(session: Session, kafka: Cluster) -> None:
+    """Kafka's code is slow until the JVM has compiled it, which takes many requests."""
+    session.tell("Kafka warms up")
+    for share, load in ((0.1, Load("", 16, 100)), (0.45, Load("", 16)), (0.45, Load("", 1))):
+        kafka.load(load, 0, max(2, share * session.options.kafka_warmup))
 
 
 def loads(session: Session) -> None:
@@ -58,7 +59,11 @@ def loads(session: Session) -> None:
         kafka = None
         if "kafka" in players:
             with session.attempt("kafka"), contextlib.ExitStack() as starting:
-                kafka = _warm_kafka(session, starting)
+                started = starting.enter_context(session.peer("kafka"))
+                warm_kafka(session, started)
+                # Its compilers would take CPU time from the other systems.
+                started.signal(signal.SIGSTOP)
+                kafka = started
                 stack.push(starting.pop_all())
         for player in session.turns(players):
             with session.attempt(f"loads of {player}"):
@@ -71,8 +76,13 @@ def loads(session: Session) -> None:
                     with session.peer(player) as peer:
                         _loads(session, peer, "own")
                 elif kafka:
-                    _loads(session, kafka, "own")
-                    kafka.await_rest()
+                    kafka.signal(signal.SIGCONT)
+                    try:
+                        # The brokers' sessions have expired during the pause.
+                        kafka.load(Load(), 0, 10)
+                        _loads(session, kafka, "own")
+                    finally:
+                        kafka.signal(signal.SIGSTOP)
 
 
 def _sides(session: Session, rounds: int = 0) -> Iterator[Quorum]:
@@ -110,26 +120,42 @@ def catchup(session: Session) -> None:
             session.note("catchup", cluster.name, run, f": {run['mib_per_second']:.0f} MiB/s")
 
 
-def kill_leader(session: Session, cluster: Cluster, row: str, **flags: object) -> None:
-    """Kills the leader, and starts it again."""
-    run = cluster.generate(session.sides[0].generator, "gap", (), **flags)
-    session.note(row, cluster.name, run, f": {run['next_commit_ms']:.0f} ms")
+def kill_leader(session: Session, cluster: Cluster, row: str, timeout_ms: int = FETCH_TIMEOUT_MS,
+                frozen: bool = False, **flags: object) -> None:
+    """Kills or freezes the leader, and starts it again."""
+    run = cluster.generate(session.sides[0].generator, "gap", (), freeze=frozen, **flags)
+    session.note(row, cluster.name, run | {"timeout_ms": timeout_ms, "frozen": frozen},
+                 f"{', frozen' * frozen}: {run['next_commit_ms']:.0f} ms")
     cluster.start(run["victim"])
     cluster.await_ready(run["victim"])
     time.sleep(0.5)
 
 
 def kills(session: Session) -> None:
-    count = session.options.kills or 8
+    """A frozen process closes no connection, like a machine that has lost its power."""
+    count = session.options.kills or 5
+    faults = [False] * count + [True] * count
     for cluster in _sides(session, 1) if "quorum" in session.options.systems else ():
         with session.attempt("kills"), cluster:
-            for _ in range(count):
-                kill_leader(session, cluster, "kills", topic="killed")
-    if "etcd" in session.peers:
-        with session.attempt("kills of etcd"), session.peer("etcd") as etcd:
-            # Each of these takes seconds.
-            for _ in range((count + 1) // 2):
-                kill_leader(session, etcd, "kills", system="etcd")
+            for frozen in faults if cluster.name == "quorum" else faults[:count]:
+                kill_leader(session, cluster, "kills", frozen=frozen, topic="killed")
+    for timeout_ms in (Etcd.timeout_ms, FETCH_TIMEOUT_MS) if "etcd" in session.peers else ():
+        etcd = Etcd("etcd", session.peers["etcd"], session.place)
+        etcd.timeout_ms = timeout_ms
+        with session.attempt("kills of etcd"), etcd:
+            for frozen in faults:
+                kill_leader(session, etcd, "kills of etcd", timeout_ms, frozen, system="etcd")
+
+
+def overload(session: Session) -> None:
+    """The open appends hold more bytes than a node may use. Refused ones are repeated at once."""
+    facts = {"run": "overload", "outstanding": 1000, "limit_mib": MEMORY_MAX_MIB}
+    for side in session.sides:
+        limited = replace(side, flags=[*side.flags, f"--memory-max={MEMORY_MAX_MIB << 20}"])
+        with session.attempt("overload"), Quorum(limited, session.place) as cluster:
+            run = cluster.run("load", outstanding=facts["outstanding"], value_bytes=10**6,
+                              errors_max=10**9, seconds=max(2, session.options.settle / 2))
+            session.note("overload", cluster.name, run | facts, f": {run['peak_mib']:.0f} MiB")
 
 
 def many(session: Session) -> None:

@@ -43,7 +43,7 @@ class Session:
         """A failure inside is noted, and the benchmark goes on with its next part."""
         try:
             yield
-        except Failure as failure:
+        except (Failure, OSError, ValueError, ZeroDivisionError) as failure:
             self.failures.append(f"{what}: {failure}")
             self.tell(f"FAILED: {self.failures[-1]}")
 

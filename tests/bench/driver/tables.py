@@ -1,6 +1,5 @@
 """Selects runs, and writes their figures as text."""
 
-import math
 import statistics
 from collections.abc import Iterable, Sequence
 
@@ -8,9 +7,11 @@ from processes import Run
 
 NAMES = {"quorum": "Quorum", "etcd": "etcd", "nats": "JetStream", "kafka": "Kafka",
          "secure": "Quorum secured"}
-CLIENTS = {"append": "Append", "producer": "Producer", "batch": "AppendBatch",
+CLIENTS = {"append": "Append", "producer": "C++ Producer", "batch": "AppendBatch",
            "idempotent": "idempotent Append", "go-producer": "Go Producer",
            "go-shard": "`Shard.Put`", "python-producer": "Python producer"}
+# A 99th percentile needs ten samples above it.
+P99_SAMPLES_MIN = 1000
 
 
 def of_kind(runs: Iterable[Run], kind: str, **wanted: object) -> list[Run]:
@@ -27,6 +28,7 @@ def figure(run: Run, name: str) -> float:
     return float({
         "records_per_second": records,
         "cpu_us": sum(run["cpu_share_by_node"]) / calls * 1e6,
+        "record_cpu_us": sum(run["cpu_share_by_node"]) / records * 1e6,
         "client_cpu_us": run["client_cpu_share"] / calls * 1e6,
         "switches": run["switches_per_second"] / calls,
         "written_bytes": run["written_bytes_per_second"] / records,
@@ -35,11 +37,6 @@ def figure(run: Run, name: str) -> float:
 
 def median(runs: Sequence[Run], name: str) -> float:
     return statistics.median(figure(run, name) for run in runs)
-
-
-def percentile(values: Sequence[float], share: float) -> float:
-    """The smallest value that is not exceeded by at least this share of the values."""
-    return sorted(values)[math.ceil(share * len(values)) - 1]
 
 
 def number(value: float | None, digits: int) -> str:
@@ -55,9 +52,10 @@ def spread(runs: Sequence[Run], name: str, digits: int = 0) -> str:
     return text
 
 
-def percentiles(values: Sequence[float]) -> str:
-    return (f"p50 {percentile(values, 0.5):,.0f} ms, p99 {percentile(values, 0.99):,.0f} ms "
-            f"({min(values):,.0f}-{max(values):,.0f}, {len(values)} kills)")
+def cell(runs: Sequence[Run], name: str, digits: int) -> str:
+    """The median of the runs as text, or a dash for a percentile of too few calls."""
+    too_few = name == "p99_ms" and min(run["calls"] for run in runs) < P99_SAMPLES_MIN
+    return number(None if too_few else median(runs, name), digits)
 
 
 def table(header: Sequence[str], body: Iterable[Sequence[str]]) -> list[str]:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -11,16 +12,36 @@ import (
 )
 
 // The open connections, by address.
-var natsConnections = map[string]*nats.Conn{}
+var (
+	natsConnections = map[string]*nats.Conn{}
+	natsMutex       sync.Mutex
+)
+
+func dialNats(address string) (_ *nats.Conn, err error) {
+	natsMutex.Lock()
+	defer natsMutex.Unlock()
+	if natsConnections[address] == nil {
+		natsConnections[address], err = nats.Connect(address)
+	}
+	return natsConnections[address], err
+}
 
 // connectStreams divides the open calls evenly among the streams.
 func connectStreams(addresses []string, streams, outstanding int) writer {
 	writers := make([]writer, streams)
+	// Each new stream waits for its election, so several are created at a time.
+	var creating sync.WaitGroup
+	slots := make(chan struct{}, 16)
 	for i := range writers {
-		writers[i] = connect(func(addresses []string) (writer, error) {
-			return connectNats(addresses, fmt.Sprint("bench", i))
-		}, addresses)
+		slots <- struct{}{}
+		creating.Go(func() {
+			writers[i] = connect(func(addresses []string) (writer, error) {
+				return connectNats(addresses, fmt.Sprint("bench", i))
+			}, addresses)
+			<-slots
+		})
 	}
+	creating.Wait()
 	if streams == 1 {
 		return writers[0]
 	}
@@ -38,16 +59,12 @@ func connectStreams(addresses []string, streams, outstanding int) writer {
 func connectNats(addresses []string, subject string) (writer, error) {
 	config := jetstream.StreamConfig{Name: subject, Storage: jetstream.FileStorage, Replicas: 3}
 	for _, address := range addresses {
-		if natsConnections[address] == nil {
-			connection, err := nats.Connect(address)
-			if err != nil {
-				return nil, err
-			}
-			natsConnections[address] = connection
+		connection, err := dialNats(address)
+		if err != nil {
+			return nil, err
 		}
 		// The loop limits the open calls, so the library need not.
-		js, err := jetstream.New(natsConnections[address],
-			jetstream.WithPublishAsyncMaxPending(1<<30))
+		js, err := jetstream.New(connection, jetstream.WithPublishAsyncMaxPending(1<<30))
 		if err != nil {
 			return nil, err
 		}
@@ -57,7 +74,7 @@ func connectNats(addresses []string, subject string) (writer, error) {
 		if err != nil {
 			return nil, err
 		}
-		if stream.CachedInfo().Cluster.Leader == natsConnections[address].ConnectedServerName() {
+		if stream.CachedInfo().Cluster.Leader == connection.ConnectedServerName() {
 			return natsWriter(js, subject), nil
 		}
 	}

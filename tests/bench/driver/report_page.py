@@ -1,0 +1,92 @@
+"""The sections of the report for the default runs, most of which docs/benchmarks.md shows."""
+
+import statistics
+from collections.abc import Iterator, Sequence
+
+from processes import Run
+from tables import best, by_load, by_player, cell, median, number, of_kind, spread, table
+
+RATE = "records_per_second"
+# The name, the header and the digits of each figure that is compared.
+FIGURES = [(RATE, "records/s", 0), ("p50_ms", "p50 ms", 1), ("p99_ms", "p99 ms", 1),
+           ("record_cpu_us", "CPU µs", 0), ("rss_mib", "MiB", 0)]
+SIDES = ("quorum", "against")
+
+
+def writers(runs: Sequence[Run]) -> list[str]:
+    """A figure of Quorum is bold if a peer has a better one."""
+    rows = []
+    for label, loads in by_load(runs).items():
+        peers = [run for run in loads if run["system"] not in SIDES]
+        for who, group in by_player(loads).items():
+            cells = []
+            for name, _, digits in FIGURES:
+                text, rival = cell(group, name, digits), best(peers, name)
+                if rival and group[0]["system"] == "quorum" and text != "-":
+                    ours = median(group, name)
+                    lost = ours < rival[0] if name == RATE else ours > rival[0]
+                    text = f"**{text}**" if lost else text
+                cells.append(text)
+            rows.append([label, who, *cells])
+            label = ""
+    return table(["load", "system", *(header for _, header, _ in FIGURES)], rows)
+
+
+def ratios(runs: Sequence[Run]) -> list[str]:
+    def ratio(ours: Sequence[Run], theirs: Sequence[Run], name: str = RATE) -> str:
+        return number(median(ours, name) / median(theirs, name) if theirs else None, 2)
+
+    rows = []
+    for label, loads in by_load(runs).items():
+        peers = [of_kind(loads, "writers", system=name) for name in ("etcd", "nats", "kafka")]
+        for who, group in by_player(run for run in loads if run["system"] in SIDES).items():
+            other = of_kind(loads, "writers", system="against", client=group[0]["load"]["client"])
+            other = other if group[0]["system"] == "quorum" else []
+            rows.append([label, who, *(ratio(group, one) for one in [*peers, other]),
+                         ratio(group, other, "p99_ms")])
+            label = ""
+    return table(["load", "system", "rate / etcd", "/ JetStream", "/ Kafka", "/ --against",
+                  "p99 / --against"], rows)
+
+
+def kills(runs: Sequence[Run]) -> list[str]:
+    rows = []
+    for who, group in by_player(runs).items():
+        for timeout in sorted({run["timeout_ms"] for run in group}):
+            faults = [of_kind(group, "gap", timeout_ms=timeout, frozen=one) for one in (False, True)]
+            rows.append([who, f"{timeout:,}", *(
+                f"{spread(gaps, 'next_commit_ms')}, n={len(gaps)}" if gaps else "-"
+                for gaps in faults)])
+    return table(["system", "timeout ms", "killed process, ms", "silent machine, ms"], rows)
+
+
+def _costs(runs: Sequence[Run]) -> Iterator[tuple[str, str]]:
+    for run in of_kind(runs, "many"):
+        sizes = zip(run["rss_mib_by_node"], run["rss_mib_by_node_empty"], strict=True)
+        kib = 1024 * statistics.fmean(full - empty for full, empty in sizes) / run["partitions"]
+        case = f"{run['partitions']:,} idle partitions"
+        yield case, (f"{statistics.fmean(run['cpu_share_by_node']):.2%} of a core per node, "
+                     f"{kib:.1f} KiB per replica")
+        yield "creating them", f"{run['created_and_led_ms'] / 1000:.1f} s"
+    if ready := of_kind(runs, "ready"):
+        yield "restarting one of their nodes", f"{spread(ready, 'seconds', 1)} s"
+    for run in of_kind(runs, "tables"):
+        yield (f"{run['shards']:,} idle Lead shards, {'with' if run['tables'] else 'no'} tables",
+               f"{run['cpu_share']:.2%} of a core on the busiest node")
+    if relayed := of_kind(runs, "relayed"):
+        alone, beside = (cell([run[phase] for run in relayed], "p99_ms", 1)
+                         for phase in ("without", "with"))
+        yield (f"{relayed[0]['tails']:,} idle relayed tails",
+               f"{sum(run['ended'] for run in relayed)} ended; another topic's p99 is {beside} ms, "
+               f"and {alone} ms without them")
+    for run in of_kind(runs, "overload"):
+        yield (f"{run['outstanding']:,} concurrent 1 MB appends, `--memory-max` of "
+               f"{run['limit_mib']} MiB",
+               f"peak RSS {run['peak_mib']:.0f} MiB, {run['calls'] / run['seconds']:.0f} commits/s")
+
+
+def costs(runs: Sequence[Run]) -> list[str]:
+    sides = {who: dict(_costs(group)) for who, group in by_player(runs).items()}
+    cases = dict.fromkeys(case for side in sides.values() for case in side)
+    return table(["case", *sides],
+                 ([case, *(side.get(case, "-") for side in sides.values())] for case in cases))
