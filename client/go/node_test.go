@@ -118,6 +118,37 @@ func TestRecordsComeBackAsTheyWere(t *testing.T) {
 	}
 }
 
+func TestAMemberGetsAddedPartitionsAndKeepsItsShard(t *testing.T) {
+	client := quorumtest.Start(t).Connect(t)
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	check(client.CreateTopic(ctx, "t", nil))
+	written, ended := make(chan error, 10), make(chan error)
+	go func() {
+		ended <- client.Lead(ctx, "t", func(ctx context.Context, shard *quorum.Shard) error {
+			_, err := shard.Put(ctx, "k", []byte("v"))
+			written <- err
+			<-ctx.Done()
+			return nil
+		})
+	}()
+	check(<-written)
+	if topic := must(client.IncreasePartitions(ctx, "t", 3)); topic.Partitions != 3 {
+		t.Errorf("got %v", topic)
+	}
+	check(errors.Join(<-written, <-written))
+	for partition := range uint32(3) {
+		if entries := must(readAll(t, client, partition, quorum.Start{})); len(entries) != 1 {
+			t.Errorf("partition %d has %d records", partition, len(entries))
+		}
+	}
+	if _, err := client.IncreaseReplicas(ctx, "t", 2); quorum.Reason(err) != "NOT_ENOUGH_NODES" {
+		t.Errorf("got %v", err)
+	}
+	stop()
+	<-ended
+}
+
 func TestBadInputIsRefusedAndTheWriterGoesOn(t *testing.T) {
 	client, ctx := quorumtest.Start(t).Connect(t), t.Context()
 	compact := &quorum.TopicOptions{Config: map[string]string{"cleanup.policy": "compact"}}

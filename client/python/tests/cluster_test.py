@@ -44,6 +44,23 @@ class WithCluster(unittest.TestCase):
 
 
 class LeadTest(WithCluster):
+    def test_a_member_gets_added_partitions_and_keeps_its_shard(self) -> None:
+        self.client.create_topic(self.topic, replicas=1)
+        # The partition is still being created, so the call must retry.
+        self.assertEqual(self.client.increase_replicas(self.topic, 2).replicas, 2)
+        pool, stop, signed = self.enterContext(ThreadPoolExecutor()), threading.Event(), []
+        self.addCleanup(stop.set)
+
+        def sign(shard: quorum.Shard) -> None:
+            shard.put("k", "v")
+            signed.append(shard.partition)
+
+        pool.submit(self.client.lead, self.topic, sign, stop=stop)
+        until("the first shard", lambda: signed)
+        self.assertEqual(self.client.increase_partitions(self.topic, 3).partitions, 3)
+        until("each shard starts once", lambda: sorted(signed) == [0, 1, 2])
+        self.assertRaises(RefusedError, self.client.increase_partitions, self.topic, 2)
+
     def test_the_owners_follow_a_hand_over_and_a_new_coordinator(self) -> None:
         self.client.create_topic(self.topic, 2, config={"lead.timeout.ms": 60_000})
         pool, stops = self.enterContext(ThreadPoolExecutor()), [threading.Event() for _ in "ab"]
