@@ -286,7 +286,7 @@ func (DescribeQuorumResponse_PendingChange_Kind) EnumDescriptor() ([]byte, []int
 	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{16, 4, 0}
 }
 
-// The room on a disk.
+// The free space on a disk.
 type DescribeNodeResponse_Room int32
 
 const (
@@ -528,7 +528,7 @@ type TopicDescription struct {
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	// The number of partitions.
 	PartitionCount uint32 `protobuf:"varint,3,opt,name=partition_count,json=partitionCount,proto3" json:"partition_count,omitempty"`
-	// The number of replicas that each partition had when it was created.
+	// The replication factor: the size of the largest assignment among the partitions.
 	ReplicaCount uint32 `protobuf:"varint,4,opt,name=replica_count,json=replicaCount,proto3" json:"replica_count,omitempty"`
 	// True for topics of the system, such as `__metadata`.
 	Internal bool `protobuf:"varint,5,opt,name=internal,proto3" json:"internal,omitempty"`
@@ -538,9 +538,12 @@ type TopicDescription struct {
 	Config map[string]string `protobuf:"bytes,7,rep,name=config,proto3" json:"config,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// For a restored topic: the origins that it was created with, by partition. ListTopics leaves
 	// them out.
-	Origins       []*PartitionOrigin `protobuf:"bytes,8,rep,name=origins,proto3" json:"origins,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Origins []*PartitionOrigin `protobuf:"bytes,8,rep,name=origins,proto3" json:"origins,omitempty"`
+	// The replication factor that CreateTopic or AlterTopic has set, if reassignments have made
+	// `replica_count` differ from it. Otherwise 0.
+	ConfiguredReplicaCount uint32 `protobuf:"varint,9,opt,name=configured_replica_count,json=configuredReplicaCount,proto3" json:"configured_replica_count,omitempty"`
+	unknownFields          protoimpl.UnknownFields
+	sizeCache              protoimpl.SizeCache
 }
 
 func (x *TopicDescription) Reset() {
@@ -629,6 +632,13 @@ func (x *TopicDescription) GetOrigins() []*PartitionOrigin {
 	return nil
 }
 
+func (x *TopicDescription) GetConfiguredReplicaCount() uint32 {
+	if x != nil {
+		return x.ConfiguredReplicaCount
+	}
+	return 0
+}
+
 // Creates a topic.
 type CreateTopicRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -666,8 +676,12 @@ type CreateTopicRequest struct {
 	// one gets a new id. Errors: TOPIC_ALREADY_EXISTS if the name has another id,
 	// UNKNOWN_TOPIC_OR_PARTITION if it has none.
 	ReplaceTopicId *uint64 `protobuf:"varint,10,opt,name=replace_topic_id,json=replaceTopicId,proto3,oneof" json:"replace_topic_id,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// For a restore: all leaders of the partitions with an origin get a higher epoch than this, so
+	// that their fencing tokens exceed those of an earlier topic. Range [0, 2^61]. Any value but 0
+	// needs format level 3. A node whose program is older ignores the field.
+	AfterEpoch    int64 `protobuf:"varint,11,opt,name=after_epoch,json=afterEpoch,proto3" json:"after_epoch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CreateTopicRequest) Reset() {
@@ -766,6 +780,13 @@ func (x *CreateTopicRequest) GetOrigins() []*PartitionOrigin {
 func (x *CreateTopicRequest) GetReplaceTopicId() uint64 {
 	if x != nil && x.ReplaceTopicId != nil {
 		return *x.ReplaceTopicId
+	}
+	return 0
+}
+
+func (x *CreateTopicRequest) GetAfterEpoch() int64 {
+	if x != nil {
+		return x.AfterEpoch
 	}
 	return 0
 }
@@ -958,7 +979,8 @@ func (x *DeleteTopicResponse) GetTopicId() uint64 {
 	return 0
 }
 
-// Changes settings of a topic. Settings that the request does not name stay.
+// Changes exactly one of a topic's settings, partition count and replication factor. Settings that
+// the request does not name stay. Repeating a request changes nothing.
 type AlterTopicRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The name.
@@ -980,7 +1002,15 @@ type AlterTopicRequest struct {
 	ForwardedBy *int32 `protobuf:"varint,7,opt,name=forwarded_by,json=forwardedBy,proto3,oneof" json:"forwarded_by,omitempty"`
 	// The id of the cluster that the caller means. A node of another cluster refuses the call with
 	// INCONSISTENT_CLUSTER_ID. Empty: not checked.
-	ClusterId     string `protobuf:"bytes,8,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	ClusterId string `protobuf:"bytes,8,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	// The new partition count, from the current count to 10,000. The added partitions are empty, and
+	// no record moves. So hashed keys change their partition and lose their order; the server does
+	// not check for keys. Needs format level 3. A topic that predates a recovery of the metadata log
+	// cannot grow.
+	Partitions *uint32 `protobuf:"varint,9,opt,name=partitions,proto3,oneof" json:"partitions,omitempty"`
+	// The new replication factor, from the current one to 15. Each smaller assignment is extended,
+	// and keeps its preferred leader. The new replicas catch up after the response.
+	Replicas      *uint32 `protobuf:"varint,10,opt,name=replicas,proto3,oneof" json:"replicas,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1071,10 +1101,24 @@ func (x *AlterTopicRequest) GetClusterId() string {
 	return ""
 }
 
+func (x *AlterTopicRequest) GetPartitions() uint32 {
+	if x != nil && x.Partitions != nil {
+		return *x.Partitions
+	}
+	return 0
+}
+
+func (x *AlterTopicRequest) GetReplicas() uint32 {
+	if x != nil && x.Replicas != nil {
+		return *x.Replicas
+	}
+	return 0
+}
+
 // A changed topic.
 type AlterTopicResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The topic with its new settings.
+	// The topic after the change.
 	Topic         *TopicDescription `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2825,8 +2869,8 @@ type DescribeClusterResponse struct {
 	ControllerEpoch *int64 `protobuf:"varint,4,opt,name=controller_epoch,json=controllerEpoch,proto3,oneof" json:"controller_epoch,omitempty"`
 	// The registered nodes, by id.
 	Nodes []*DescribeClusterResponse_Node `protobuf:"bytes,5,rep,name=nodes,proto3" json:"nodes,omitempty"`
-	// The number of lanes of the cluster, which is fixed when the cluster is founded. A lane is a
-	// group of partitions whose messages between nodes travel together.
+	// The number of lanes of the cluster, which is fixed when the cluster is bootstrapped. A lane is
+	// a group of partitions whose messages between nodes travel together.
 	LaneCount uint32 `protobuf:"varint,6,opt,name=lane_count,json=laneCount,proto3" json:"lane_count,omitempty"`
 	// The number of topics, without those of the system.
 	TopicCount *uint32 `protobuf:"varint,7,opt,name=topic_count,json=topicCount,proto3,oneof" json:"topic_count,omitempty"`
@@ -2838,9 +2882,10 @@ type DescribeClusterResponse struct {
 	// The number of partitions whose voters are not yet those of their assignment, as far as the
 	// catalog knows.
 	MovingPartitionCount *uint32 `protobuf:"varint,10,opt,name=moving_partition_count,json=movingPartitionCount,proto3,oneof" json:"moving_partition_count,omitempty"`
-	// A random number that the cluster has drawn when it was founded. A cluster that is founded again
-	// under the same id has another one. Topic ids begin with its digits. Absent if the cluster was
-	// founded below format level 2, or if the node has not read the catalog yet.
+	// A random number that the cluster has drawn when it was bootstrapped. A cluster that is
+	// bootstrapped again under the same id has another one. Topic ids begin with its digits. Absent
+	// if the cluster was bootstrapped below format level 2, or if the node has not read the catalog
+	// yet.
 	FoundingNumber *uint32 `protobuf:"varint,15,opt,name=founding_number,json=foundingNumber,proto3,oneof" json:"founding_number,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -3104,7 +3149,7 @@ func (x *UpgradeClusterResponse) GetPreviousFormatLevel() uint32 {
 	return 0
 }
 
-// Refills a quarantined replica.
+// Rebuilds a quarantined replica.
 type RefillReplicaRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The topic's name.
@@ -3207,7 +3252,7 @@ func (x *RefillReplicaRequest) GetClusterId() string {
 	return ""
 }
 
-// A refill that has begun.
+// A rebuild that has begun.
 type RefillReplicaResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -3393,8 +3438,8 @@ type AccessGrant struct {
 	Principal string `protobuf:"bytes,1,opt,name=principal,proto3" json:"principal,omitempty"`
 	// The role.
 	Role AccessRole `protobuf:"varint,2,opt,name=role,proto3,enum=quorum.v1.AccessRole" json:"role,omitempty"`
-	// The name of a topic, which may end in `*`; empty for a role of the cluster. No pattern matches a
-	// name that begins with `__`.
+	// The name of a topic, which may end in `*`; empty for a role of the cluster. No pattern matches
+	// a name that begins with `__`.
 	Topic         string `protobuf:"bytes,3,opt,name=topic,proto3" json:"topic,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5150,8 +5195,8 @@ type DescribeQuorumResponse_Partition struct {
 	// True when the first record of the leader's epoch is committed, so that its high watermark is
 	// valid.
 	EpochCommitted bool `protobuf:"varint,15,opt,name=epoch_committed,json=epochCommitted,proto3" json:"epoch_committed,omitempty"`
-	// The end of `image` if that is a fold. Below it, the partition has only the last value of each
-	// key. Absent until the log is compacted.
+	// The end of `image` if compaction made it. Below it, the partition has only the last value of
+	// each key. Absent until the log is compacted.
 	CompactionHorizon *int64 `protobuf:"varint,16,opt,name=compaction_horizon,json=compactionHorizon,proto3,oneof" json:"compaction_horizon,omitempty"`
 	// True when the answer comes from a replica that does not lead the partition.
 	Stale bool `protobuf:"varint,17,opt,name=stale,proto3" json:"stale,omitempty"`
@@ -5160,14 +5205,14 @@ type DescribeQuorumResponse_Partition struct {
 	// The number of committed offsets above the end of `image`, which a new reader gets from the
 	// log. Absent without `image` or `high_watermark`.
 	ImageDistance *int64 `protobuf:"varint,19,opt,name=image_distance,json=imageDistance,proto3,oneof" json:"image_distance,omitempty"`
-	// The bytes of the log above `log_start_offset`. Absent for a log that never had a cleanup
-	// policy.
+	// The bytes of the log above `log_start_offset`, on one replica and without `image`. Nodes
+	// older than 0.3.0 omit it for a log that never had a cleanup policy.
 	LogBytes *int64 `protobuf:"varint,20,opt,name=log_bytes,json=logBytes,proto3,oneof" json:"log_bytes,omitempty"`
 	// Why the start of the log cannot move, for people. Empty when nothing is wrong.
 	Alarm string `protobuf:"bytes,21,opt,name=alarm,proto3" json:"alarm,omitempty"`
 	// True while a restored partition waits for the upload of its records.
 	Restoring bool `protobuf:"varint,22,opt,name=restoring,proto3" json:"restoring,omitempty"`
-	// True when the replica that answers is far behind: it loads a snapshot, is being refilled, or
+	// True when the replica that answers is far behind: it loads a snapshot, is being rebuilt, or
 	// waits for restored records.
 	Loading bool `protobuf:"varint,23,opt,name=loading,proto3" json:"loading,omitempty"`
 	// True until the committed voters are those of `target_replicas`, and the catalog knows that.
@@ -5179,9 +5224,12 @@ type DescribeQuorumResponse_Partition struct {
 	// The time of the log, in milliseconds since the Unix epoch: the latest time that a leader has
 	// given a batch. It never falls, so no later record gets an earlier time from its leader.
 	// Absent from nodes older than 0.3.0.
-	LogTimeMs     *int64 `protobuf:"varint,27,opt,name=log_time_ms,json=logTimeMs,proto3,oneof" json:"log_time_ms,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	LogTimeMs *int64 `protobuf:"varint,27,opt,name=log_time_ms,json=logTimeMs,proto3,oneof" json:"log_time_ms,omitempty"`
+	// True if `log_bytes` is an estimate, because part of the log was written before format level 3
+	// and its size was not stored.
+	LogBytesEstimated bool `protobuf:"varint,28,opt,name=log_bytes_estimated,json=logBytesEstimated,proto3" json:"log_bytes_estimated,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *DescribeQuorumResponse_Partition) Reset() {
@@ -5401,6 +5449,13 @@ func (x *DescribeQuorumResponse_Partition) GetLogTimeMs() int64 {
 		return *x.LogTimeMs
 	}
 	return 0
+}
+
+func (x *DescribeQuorumResponse_Partition) GetLogBytesEstimated() bool {
+	if x != nil {
+		return x.LogBytesEstimated
+	}
+	return false
 }
 
 // The reason why a leader does not change its voters at the moment.
@@ -6665,7 +6720,7 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x14\n" +
 	"\x05epoch\x18\x03 \x01(\x03R\x05epochB\f\n" +
 	"\n" +
-	"_partition\"\xb1\x05\n" +
+	"_partition\"\xeb\x05\n" +
 	"\x10TopicDescription\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\x04R\atopicId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12'\n" +
@@ -6676,7 +6731,8 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"partitions\x18\x06 \x03(\v2%.quorum.v1.TopicDescription.PartitionR\n" +
 	"partitions\x12?\n" +
 	"\x06config\x18\a \x03(\v2'.quorum.v1.TopicDescription.ConfigEntryR\x06config\x124\n" +
-	"\aorigins\x18\b \x03(\v2\x1a.quorum.v1.PartitionOriginR\aorigins\x1a9\n" +
+	"\aorigins\x18\b \x03(\v2\x1a.quorum.v1.PartitionOriginR\aorigins\x128\n" +
+	"\x18configured_replica_count\x18\t \x01(\rR\x16configuredReplicaCount\x1a9\n" +
 	"\vConfigEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a\x8a\x02\n" +
@@ -6690,7 +6746,7 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"_partitionB\f\n" +
 	"\n" +
 	"_leader_idB\x0f\n" +
-	"\r_leader_epoch\"\xae\x04\n" +
+	"\r_leader_epoch\"\xcf\x04\n" +
 	"\x12CreateTopicRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12#\n" +
 	"\n" +
@@ -6706,7 +6762,9 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\x06config\x18\b \x03(\v2).quorum.v1.CreateTopicRequest.ConfigEntryR\x06config\x124\n" +
 	"\aorigins\x18\t \x03(\v2\x1a.quorum.v1.PartitionOriginR\aorigins\x12-\n" +
 	"\x10replace_topic_id\x18\n" +
-	" \x01(\x04H\x03R\x0ereplaceTopicId\x88\x01\x01\x1a9\n" +
+	" \x01(\x04H\x03R\x0ereplaceTopicId\x88\x01\x01\x12\x1f\n" +
+	"\vafter_epoch\x18\v \x01(\x03R\n" +
+	"afterEpoch\x1a9\n" +
 	"\vConfigEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\r\n" +
@@ -6728,7 +6786,7 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\t_topic_idB\x0f\n" +
 	"\r_forwarded_by\"0\n" +
 	"\x13DeleteTopicResponse\x12\x19\n" +
-	"\btopic_id\x18\x01 \x01(\x04R\atopicId\"\xa2\x03\n" +
+	"\btopic_id\x18\x01 \x01(\x04R\atopicId\"\x84\x04\n" +
 	"\x11AlterTopicRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1e\n" +
 	"\btopic_id\x18\x02 \x01(\x04H\x00R\atopicId\x88\x01\x01\x12@\n" +
@@ -6739,12 +6797,19 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"no_forward\x18\x06 \x01(\bR\tnoForward\x12&\n" +
 	"\fforwarded_by\x18\a \x01(\x05H\x01R\vforwardedBy\x88\x01\x01\x12\x1d\n" +
 	"\n" +
-	"cluster_id\x18\b \x01(\tR\tclusterId\x1a9\n" +
+	"cluster_id\x18\b \x01(\tR\tclusterId\x12#\n" +
+	"\n" +
+	"partitions\x18\t \x01(\rH\x02R\n" +
+	"partitions\x88\x01\x01\x12\x1f\n" +
+	"\breplicas\x18\n" +
+	" \x01(\rH\x03R\breplicas\x88\x01\x01\x1a9\n" +
 	"\vConfigEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\v\n" +
 	"\t_topic_idB\x0f\n" +
-	"\r_forwarded_by\"G\n" +
+	"\r_forwarded_byB\r\n" +
+	"\v_partitionsB\v\n" +
+	"\t_replicas\"G\n" +
 	"\x12AlterTopicResponse\x121\n" +
 	"\x05topic\x18\x01 \x01(\v2\x1b.quorum.v1.TopicDescriptionR\x05topic\"\x87\x04\n" +
 	"\x10TrimTopicRequest\x129\n" +
@@ -6815,7 +6880,7 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\x02 \x03(\rR\n" +
 	"partitionsB\x0f\n" +
-	"\r_forwarded_by\"\xcf\x18\n" +
+	"\r_forwarded_by\"\xff\x18\n" +
 	"\x16DescribeQuorumResponse\x12?\n" +
 	"\x06topics\x18\x01 \x03(\v2'.quorum.v1.DescribeQuorumResponse.TopicR\x06topics\x12.\n" +
 	"\x05nodes\x18\x02 \x03(\v2\x18.quorum.v1.NodeEndpointsR\x05nodes\x12&\n" +
@@ -6828,7 +6893,7 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\x04 \x03(\v2+.quorum.v1.DescribeQuorumResponse.PartitionR\n" +
 	"partitionsB\v\n" +
-	"\t_topic_id\x1a\xa2\v\n" +
+	"\t_topic_id\x1a\xd2\v\n" +
 	"\tPartition\x12!\n" +
 	"\tpartition\x18\x01 \x01(\rH\x00R\tpartition\x88\x01\x01\x12(\n" +
 	"\x05error\x18\x02 \x01(\v2\x12.google.rpc.StatusR\x05error\x12 \n" +
@@ -6859,7 +6924,8 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\vmove_reason\x18\x1a \x01(\tR\n" +
 	"moveReason\x12#\n" +
 	"\vlog_time_ms\x18\x1b \x01(\x03H\n" +
-	"R\tlogTimeMs\x88\x01\x01B\f\n" +
+	"R\tlogTimeMs\x88\x01\x01\x12.\n" +
+	"\x13log_bytes_estimated\x18\x1c \x01(\bR\x11logBytesEstimatedB\f\n" +
 	"\n" +
 	"_partitionB\f\n" +
 	"\n" +

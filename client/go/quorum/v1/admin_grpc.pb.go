@@ -70,9 +70,10 @@ type AdminServiceClient interface {
 	// nodes delete the records after that. Errors: UNKNOWN_TOPIC_OR_PARTITION, INTERNAL_TOPIC,
 	// REQUEST_TIMED_OUT.
 	DeleteTopic(ctx context.Context, in *DeleteTopicRequest, opts ...grpc.CallOption) (*DeleteTopicResponse, error)
-	// Changes settings of a topic. The answer comes once the change is committed in the catalog, as
-	// for CreateTopic. A longer retention protects all records that still exist 10 s after the
-	// answer. Errors: UNKNOWN_TOPIC_OR_PARTITION, INTERNAL_TOPIC, FORMAT_LEVEL_TOO_LOW,
+	// Changes a topic's settings, adds partitions, or raises its replication factor. It returns once
+	// the change is committed in the metadata log, like CreateTopic. A longer retention protects all
+	// records that still exist 10 s after the response. Errors: UNKNOWN_TOPIC_OR_PARTITION,
+	// INTERNAL_TOPIC, FORMAT_LEVEL_TOO_LOW, NOT_ENOUGH_NODES, PARTITION_CREATING, QUOTA_EXCEEDED,
 	// REQUEST_TIMED_OUT.
 	AlterTopic(ctx context.Context, in *AlterTopicRequest, opts ...grpc.CallOption) (*AlterTopicResponse, error)
 	// Deletes the records below an offset from partitions with `cleanup.policy=delete`. The answer
@@ -135,9 +136,9 @@ type AdminServiceClient interface {
 	// block are never used. Errors: INVALID_REQUEST, INCONSISTENT_CLUSTER_ID, NOT_LEADER,
 	// LEADER_NOT_AVAILABLE, THROTTLED, REQUEST_TIMED_OUT, SHUTTING_DOWN.
 	AllocateProducerIds(ctx context.Context, in *AllocateProducerIdsRequest, opts ...grpc.CallOption) (*AllocateProducerIdsResponse, error)
-	// Puts and deletes grants, static tokens and quotas, all or none. The answer comes once the change
-	// is committed in the catalog, as for CreateTopic. Repeating the call is harmless. It needs TLS on
-	// every hop. Errors: FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT.
+	// Puts and deletes grants, static tokens and quotas, all or none. The answer comes once the
+	// change is committed in the catalog, as for CreateTopic. Repeating the call is harmless. It
+	// needs TLS on every hop. Errors: FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT.
 	AlterAccess(ctx context.Context, in *AlterAccessRequest, opts ...grpc.CallOption) (*AlterAccessResponse, error)
 	// Lists grants, static tokens and quotas, page by page (AIP-158). The node that receives the call
 	// answers from its own copy of the catalog.
@@ -150,7 +151,8 @@ type AdminServiceClient interface {
 	DescribeNode(ctx context.Context, in *DescribeNodeRequest, opts ...grpc.CallOption) (*DescribeNodeResponse, error)
 	// Announces that the node that receives the call is about to stop, as `quorumctl node
 	// prepare-stop` does. The node only publishes the notice, for 20 s. The call is never forwarded,
-	// and is answered without a leader. It needs OPERATE. Nodes older than 0.3.0 answer UNIMPLEMENTED.
+	// and is answered without a leader. It needs OPERATE. Nodes older than 0.3.0 answer
+	// UNIMPLEMENTED.
 	SetStopNotice(ctx context.Context, in *SetStopNoticeRequest, opts ...grpc.CallOption) (*SetStopNoticeResponse, error)
 }
 
@@ -405,9 +407,10 @@ type AdminServiceServer interface {
 	// nodes delete the records after that. Errors: UNKNOWN_TOPIC_OR_PARTITION, INTERNAL_TOPIC,
 	// REQUEST_TIMED_OUT.
 	DeleteTopic(context.Context, *DeleteTopicRequest) (*DeleteTopicResponse, error)
-	// Changes settings of a topic. The answer comes once the change is committed in the catalog, as
-	// for CreateTopic. A longer retention protects all records that still exist 10 s after the
-	// answer. Errors: UNKNOWN_TOPIC_OR_PARTITION, INTERNAL_TOPIC, FORMAT_LEVEL_TOO_LOW,
+	// Changes a topic's settings, adds partitions, or raises its replication factor. It returns once
+	// the change is committed in the metadata log, like CreateTopic. A longer retention protects all
+	// records that still exist 10 s after the response. Errors: UNKNOWN_TOPIC_OR_PARTITION,
+	// INTERNAL_TOPIC, FORMAT_LEVEL_TOO_LOW, NOT_ENOUGH_NODES, PARTITION_CREATING, QUOTA_EXCEEDED,
 	// REQUEST_TIMED_OUT.
 	AlterTopic(context.Context, *AlterTopicRequest) (*AlterTopicResponse, error)
 	// Deletes the records below an offset from partitions with `cleanup.policy=delete`. The answer
@@ -470,9 +473,9 @@ type AdminServiceServer interface {
 	// block are never used. Errors: INVALID_REQUEST, INCONSISTENT_CLUSTER_ID, NOT_LEADER,
 	// LEADER_NOT_AVAILABLE, THROTTLED, REQUEST_TIMED_OUT, SHUTTING_DOWN.
 	AllocateProducerIds(context.Context, *AllocateProducerIdsRequest) (*AllocateProducerIdsResponse, error)
-	// Puts and deletes grants, static tokens and quotas, all or none. The answer comes once the change
-	// is committed in the catalog, as for CreateTopic. Repeating the call is harmless. It needs TLS on
-	// every hop. Errors: FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT.
+	// Puts and deletes grants, static tokens and quotas, all or none. The answer comes once the
+	// change is committed in the catalog, as for CreateTopic. Repeating the call is harmless. It
+	// needs TLS on every hop. Errors: FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT.
 	AlterAccess(context.Context, *AlterAccessRequest) (*AlterAccessResponse, error)
 	// Lists grants, static tokens and quotas, page by page (AIP-158). The node that receives the call
 	// answers from its own copy of the catalog.
@@ -485,7 +488,8 @@ type AdminServiceServer interface {
 	DescribeNode(context.Context, *DescribeNodeRequest) (*DescribeNodeResponse, error)
 	// Announces that the node that receives the call is about to stop, as `quorumctl node
 	// prepare-stop` does. The node only publishes the notice, for 20 s. The call is never forwarded,
-	// and is answered without a leader. It needs OPERATE. Nodes older than 0.3.0 answer UNIMPLEMENTED.
+	// and is answered without a leader. It needs OPERATE. Nodes older than 0.3.0 answer
+	// UNIMPLEMENTED.
 	SetStopNotice(context.Context, *SetStopNoticeRequest) (*SetStopNoticeResponse, error)
 	mustEmbedUnimplementedAdminServiceServer()
 }

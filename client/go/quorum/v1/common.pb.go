@@ -25,7 +25,7 @@ const (
 )
 
 // Whether a replica would carry the majority of its partition now, as its leader judges. Treat a
-// value that you do not know as "not sound".
+// value that you do not know as "not healthy".
 type Soundness int32
 
 const (
@@ -587,15 +587,16 @@ type Envelope struct {
 	// The intended receiver. The sender leaves out the fields that it does not know, and these match
 	// every receiver.
 	To *PeerIdentity `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
-	// A hash of the voters that founded the sender's cluster. It distinguishes two clusters that were
-	// founded under the same id. The hash is FNV-1a with 64 bits over the node id (8 bytes) and the
-	// directory id (16 bytes) of each voter, big endian. The voters are sorted by node id and then
-	// directory id. Absent while the sender does not know these voters. A receiver that was founded
-	// by other voters refuses the call with FAILED_PRECONDITION and the reason INCONSISTENT_FOUNDING.
+	// A hash of the voters that bootstrapped the sender's cluster. It distinguishes two clusters that
+	// were bootstrapped under the same id. The hash is FNV-1a with 64 bits over the node id (8 bytes)
+	// and the directory id (16 bytes) of each voter, big endian. The voters are sorted by node id and
+	// then directory id. Absent while the sender does not know these voters. A receiver that was
+	// bootstrapped by other voters refuses the call with FAILED_PRECONDITION and the reason
+	// INCONSISTENT_FOUNDING.
 	Founding *uint64 `protobuf:"fixed64,5,opt,name=founding,proto3,oneof" json:"founding,omitempty"`
 	// The lane of all partitions of this message: a hash of the partition id chooses one. Range [0,
 	// lane count of the cluster). The entry of a partition of another lane fails with
-	// INVALID_REQUEST.
+	// INVALID_REQUEST, unless its fetch session carries that lane too (`lane_stride`).
 	Lane          *uint32 `protobuf:"varint,4,opt,name=lane,proto3,oneof" json:"lane,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

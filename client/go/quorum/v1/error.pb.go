@@ -218,8 +218,8 @@ const (
 	// far as known. The error proves that nothing was executed: retry at once at `leader_endpoint`.
 	ErrorReason_ERROR_REASON_NOT_LEADER ErrorReason = 4
 	// UNAVAILABLE: no leader is known, and none was elected within the time of the call. Retry with
-	// back-off. With the metadata `stray`, this node was founded alone by mistake and serves nobody,
-	// so ask another node.
+	// back-off. With the metadata `stray`, this node was bootstrapped alone by mistake and serves
+	// nobody, so ask another node.
 	ErrorReason_ERROR_REASON_LEADER_NOT_AVAILABLE ErrorReason = 5
 	// FAILED_PRECONDITION: the leader epoch that the client named is not the current one. Metadata:
 	// leader_id, leader_epoch.
@@ -233,7 +233,7 @@ const (
 	ErrorReason_ERROR_REASON_THROTTLED ErrorReason = 9
 	// RESOURCE_EXHAUSTED: the disks of a majority of the partition's voters are nearly full. Retry
 	// after the wait in RetryInfo, and tell an operator. Appends succeed again once the disks have
-	// room, for example because a topic was deleted.
+	// free space, for example because a topic was deleted.
 	ErrorReason_ERROR_REASON_STORAGE_FULL ErrorReason = 10
 	// UNAVAILABLE: the partition's data cannot be read or written on this node.
 	ErrorReason_ERROR_REASON_STORAGE_FAILED ErrorReason = 11
@@ -265,8 +265,8 @@ const (
 	// ALREADY_EXISTS: the node is a voter of the partition already, or is assigned to become one
 	// (KIP-853).
 	ErrorReason_ERROR_REASON_DUPLICATE_VOTER ErrorReason = 19
-	// NOT_FOUND: the replica is not a voter of the partition, or is the last one (KIP-853). ElectLeader:
-	// the node is no voter, or does not answer its leader.
+	// NOT_FOUND: the replica is not a voter of the partition, or is the last one (KIP-853).
+	// ElectLeader: the node is no voter, or does not answer its leader.
 	ErrorReason_ERROR_REASON_VOTER_NOT_FOUND ErrorReason = 20
 	// UNIMPLEMENTED: this version does not support the call. The message names what is missing.
 	ErrorReason_ERROR_REASON_NOT_IMPLEMENTED ErrorReason = 21
@@ -283,12 +283,13 @@ const (
 	ErrorReason_ERROR_REASON_INTERNAL_TOPIC ErrorReason = 25
 	// FAILED_PRECONDITION, only between nodes: the responder knows of a start or a write of the
 	// sender's data directory that the sender does not remember, so the directory was copied,
-	// restored or founded again. The responder ignored the whole request. The sender stays unready
-	// and asks again. It ends only if the catalog's leader refuses it too (RegisterBroker).
+	// restored or bootstrapped again. The responder ignored the whole request. The sender stays
+	// unready and asks again. It ends only if the catalog's leader refuses it too (RegisterBroker).
 	ErrorReason_ERROR_REASON_FENCED_INCARNATION ErrorReason = 26
 	// FAILED_PRECONDITION, only between nodes: the sender's cluster has the same id as the
-	// responder's, but was founded by other voters. One of the two nodes was formatted by mistake.
-	// Metadata: voters (those that founded the responder's cluster).
+	// responder's, but was bootstrapped by other voters. One of the two nodes was formatted by
+	// mistake.
+	// Metadata: voters (those that bootstrapped the responder's cluster).
 	ErrorReason_ERROR_REASON_INCONSISTENT_FOUNDING ErrorReason = 27
 	// DATA_LOSS: a Tail has reached a record that is malformed in the log of every replica. Metadata:
 	// offset (the first one of its batch). A reader that does not need the batch continues after it.
@@ -306,10 +307,10 @@ const (
 	// FAILED_PRECONDITION: the topic's `cleanup.policy` does not allow the call, or the partition
 	// awaits no restore.
 	ErrorReason_ERROR_REASON_WRONG_CLEANUP_POLICY ErrorReason = 32
-	// ABORTED: the partition has another snapshot at this offset or above, or another upload has
-	// begun. Metadata: log_start (the end of the snapshot in force).
+	// ABORTED: the partition has another snapshot at this offset or above, or another upload is in
+	// progress. Metadata: log_start (the end of the snapshot in force).
 	ErrorReason_ERROR_REASON_SNAPSHOT_SUPERSEDED ErrorReason = 33
-	// FAILED_PRECONDITION: the replica cannot be refilled. The message says why, and what to do
+	// FAILED_PRECONDITION: the replica cannot be rebuilt. The message says why, and what to do
 	// instead.
 	ErrorReason_ERROR_REASON_REFILL_REFUSED ErrorReason = 34
 	// UNAVAILABLE: the replica is loading a snapshot, is joining or leaving its partition, has not

@@ -1152,7 +1152,8 @@ type LeadResponse_Joined struct {
 	Grace *durationpb.Duration `protobuf:"bytes,4,opt,name=grace,proto3" json:"grace,omitempty"`
 	// The id of the topic. Tokens and producers are valid only together with it.
 	TopicId *uint64 `protobuf:"varint,5,opt,name=topic_id,json=topicId,proto3,oneof" json:"topic_id,omitempty"`
-	// The number of partitions of the topic.
+	// The number of partitions of the topic. Adding partitions ends the stream, so a later
+	// `joined` may have another count.
 	PartitionCount uint32 `protobuf:"varint,6,opt,name=partition_count,json=partitionCount,proto3" json:"partition_count,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache

@@ -878,12 +878,12 @@ type TailRequest struct {
 	// own append, name the offset after its last record. Range [0, 2^62).
 	MinOffset *int64 `protobuf:"varint,18,opt,name=min_offset,json=minOffset,proto3,oneof" json:"min_offset,omitempty"`
 	// With `offset`: the epoch of the record before it. That is the `leader_epoch` of the reader's
-	// last record if `offset` follows that record directly, and in any case the `last_epoch` that came
-	// with the `next_offset`. With `resume_token`: the `last_epoch` of the `reset`.
+	// last record if `offset` follows that record directly, and in any case the `last_epoch` that
+	// came with the `next_offset`. With `resume_token`: the `last_epoch` of the `reset`.
 	//
 	// If a recovery from a lost majority has given up records that the reader has seen, the result is
-	// RECORDS_LOST, or a `reset` if the log no longer has that part. Range [0, 2^62). Absent or 0: not
-	// checked, so the reader may keep lost records and miss the new ones at their offsets.
+	// RECORDS_LOST, or a `reset` if the log no longer has that part. Range [0, 2^62). Absent or 0:
+	// not checked, so the reader may keep lost records and miss the new ones at their offsets.
 	LastEpoch *int64 `protobuf:"varint,19,opt,name=last_epoch,json=lastEpoch,proto3,oneof" json:"last_epoch,omitempty"`
 	// True: the stream stays with a replica that cannot vouch for being current, and only says so in
 	// `stalled`. It may then lack committed records for any time.
@@ -1721,8 +1721,8 @@ type ReadResponse struct {
 	SnapshotData []byte `protobuf:"bytes,8,opt,name=snapshot_data,json=snapshotData,proto3" json:"snapshot_data,omitempty"`
 	// Set if the snapshot has more content. The next Read must start at this token.
 	ResumeToken []byte `protobuf:"bytes,9,opt,name=resume_token,json=resumeToken,proto3" json:"resume_token,omitempty"`
-	// The epoch that belongs to `next_offset` or `resume_token`, for ReadRequest.last_epoch. Absent if
-	// the node does not know it, or runs an older program.
+	// The epoch that belongs to `next_offset` or `resume_token`, for ReadRequest.last_epoch. Absent
+	// if the node does not know it, or runs an older program.
 	LastEpoch     *int64 `protobuf:"varint,10,opt,name=last_epoch,json=lastEpoch,proto3,oneof" json:"last_epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1846,9 +1846,9 @@ type ListOffsetsRequest struct {
 	// INCONSISTENT_CLUSTER_ID. Empty: not checked.
 	ClusterId string `protobuf:"bytes,5,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	// True: `latest_offset` covers every record whose append was acknowledged before this call. The
-	// leader first proves that it still leads, which takes one round trip to a majority of the voters.
-	// Without it, a leader that was replaced and does not know it yet may answer with an older offset.
-	// Cannot be combined with `stale_ok`.
+	// leader first proves that it still leads, which takes one round trip to a majority of the
+	// voters. Without it, a leader that was replaced and does not know it yet may answer with an
+	// older offset. Cannot be combined with `stale_ok`.
 	Linearizable bool `protobuf:"varint,6,opt,name=linearizable,proto3" json:"linearizable,omitempty"`
 	// Also asks for `timestamp_offset`. In milliseconds since 1970 UTC, at least 0. The time of a
 	// batch is the one at which its leader appended it (`base_timestamp_ms`). The timestamps that
@@ -2245,7 +2245,9 @@ type UploadSnapshotResponse struct {
 	// The leader has the bytes below this position.
 	Position *uint64 `protobuf:"varint,2,opt,name=position,proto3,oneof" json:"position,omitempty"`
 	// The id of the topic. Offsets and producers are valid only together with it.
-	TopicId       *uint64 `protobuf:"varint,3,opt,name=topic_id,json=topicId,proto3,oneof" json:"topic_id,omitempty"`
+	TopicId *uint64 `protobuf:"varint,3,opt,name=topic_id,json=topicId,proto3,oneof" json:"topic_id,omitempty"`
+	// The header's `last_epoch`, if the leader has checked it. An older leader leaves it out.
+	LastEpoch     *int64 `protobuf:"varint,4,opt,name=last_epoch,json=lastEpoch,proto3,oneof" json:"last_epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2297,6 +2299,13 @@ func (x *UploadSnapshotResponse) GetPosition() uint64 {
 func (x *UploadSnapshotResponse) GetTopicId() uint64 {
 	if x != nil && x.TopicId != nil {
 		return *x.TopicId
+	}
+	return 0
+}
+
+func (x *UploadSnapshotResponse) GetLastEpoch() int64 {
+	if x != nil && x.LastEpoch != nil {
+		return *x.LastEpoch
 	}
 	return 0
 }
@@ -3684,7 +3693,12 @@ type UploadSnapshotRequest_Header struct {
 	ForwardedBy *int32 `protobuf:"varint,12,opt,name=forwarded_by,json=forwardedBy,proto3,oneof" json:"forwarded_by,omitempty"`
 	// The id of the cluster that the caller means. A node of another cluster refuses the call with
 	// INCONSISTENT_CLUSTER_ID. Empty: not checked.
-	ClusterId     string `protobuf:"bytes,13,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	ClusterId string `protobuf:"bytes,13,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	// The epoch that came with `end_offset`, as in TailRequest. If a recovery from a lost majority
+	// has discarded records that the snapshot includes, the result is RECORDS_LOST. An older node
+	// ignores this field, so first send a header without data, and look for `last_epoch` in the
+	// response. Range [0, 2^62). Absent or 0: not checked. Not allowed with `restore`.
+	LastEpoch     *int64 `protobuf:"varint,14,opt,name=last_epoch,json=lastEpoch,proto3,oneof" json:"last_epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3808,6 +3822,13 @@ func (x *UploadSnapshotRequest_Header) GetClusterId() string {
 		return x.ClusterId
 	}
 	return ""
+}
+
+func (x *UploadSnapshotRequest_Header) GetLastEpoch() int64 {
+	if x != nil && x.LastEpoch != nil {
+		return *x.LastEpoch
+	}
+	return 0
 }
 
 var File_quorum_v1_log_proto protoreflect.FileDescriptor
@@ -4178,10 +4199,10 @@ const file_quorum_v1_log_proto_rawDesc = "" +
 	"\btopic_id\x18\x04 \x01(\x04H\x02R\atopicId\x88\x01\x01B\x0e\n" +
 	"\f_producer_idB\x11\n" +
 	"\x0f_producer_epochB\v\n" +
-	"\t_topic_id\"\x81\x05\n" +
+	"\t_topic_id\"\xb4\x05\n" +
 	"\x15UploadSnapshotRequest\x12?\n" +
 	"\x06header\x18\x01 \x01(\v2'.quorum.v1.UploadSnapshotRequest.HeaderR\x06header\x12\x12\n" +
-	"\x04data\x18\x02 \x01(\fR\x04data\x1a\x92\x04\n" +
+	"\x04data\x18\x02 \x01(\fR\x04data\x1a\xc5\x04\n" +
 	"\x06Header\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12!\n" +
 	"\tpartition\x18\x02 \x01(\rH\x00R\tpartition\x88\x01\x01\x12\"\n" +
@@ -4200,19 +4221,25 @@ const file_quorum_v1_log_proto_rawDesc = "" +
 	"no_forward\x18\v \x01(\bR\tnoForward\x12&\n" +
 	"\fforwarded_by\x18\f \x01(\x05H\x04R\vforwardedBy\x88\x01\x01\x12\x1d\n" +
 	"\n" +
-	"cluster_id\x18\r \x01(\tR\tclusterIdB\f\n" +
+	"cluster_id\x18\r \x01(\tR\tclusterId\x12\"\n" +
+	"\n" +
+	"last_epoch\x18\x0e \x01(\x03H\x05R\tlastEpoch\x88\x01\x01B\f\n" +
 	"\n" +
 	"_partitionB\r\n" +
 	"\v_end_offsetB\r\n" +
 	"\v_size_bytesB\v\n" +
 	"\t_topic_idB\x0f\n" +
-	"\r_forwarded_by\"\x8d\x01\n" +
+	"\r_forwarded_byB\r\n" +
+	"\v_last_epoch\"\xc0\x01\n" +
 	"\x16UploadSnapshotResponse\x12\x18\n" +
 	"\aadopted\x18\x01 \x01(\bR\aadopted\x12\x1f\n" +
 	"\bposition\x18\x02 \x01(\x04H\x00R\bposition\x88\x01\x01\x12\x1e\n" +
-	"\btopic_id\x18\x03 \x01(\x04H\x01R\atopicId\x88\x01\x01B\v\n" +
+	"\btopic_id\x18\x03 \x01(\x04H\x01R\atopicId\x88\x01\x01\x12\"\n" +
+	"\n" +
+	"last_epoch\x18\x04 \x01(\x03H\x02R\tlastEpoch\x88\x01\x01B\v\n" +
 	"\t_positionB\v\n" +
-	"\t_topic_id*\x82\x01\n" +
+	"\t_topic_idB\r\n" +
+	"\v_last_epoch*\x82\x01\n" +
 	"\fSnapshotKind\x12\x1d\n" +
 	"\x19SNAPSHOT_KIND_UNSPECIFIED\x10\x00\x12\x1b\n" +
 	"\x17SNAPSHOT_KIND_COMPACTED\x10\x01\x12\x1a\n" +

@@ -100,7 +100,7 @@ type LogServiceClient interface {
 	// then its status in `end`. Tails take turns, so the error or the backlog of one does not stop
 	// the others. An idle tail sends nothing: one `progress` stands for all.
 	//
-	// If a tail ends with an error that a new Tail would mend, add it again at its last position. If
+	// If a tail ends with an error that a new Tail would fix, add it again at its last position. If
 	// the error has the metadata `stalled`, do that at another node. If the stream itself ends, open
 	// a new one and add all tails at their last positions.
 	//
@@ -140,11 +140,15 @@ type LogServiceClient interface {
 	// next call must go on, so a call with a header and no data asks for that position. The same
 	// upload may be repeated after any error.
 	//
+	// A partition takes one upload at a time. While it makes progress and its producer is not fenced,
+	// uploads of other producers get SNAPSHOT_SUPERSEDED.
+	//
 	// Errors: INVALID_REQUEST (also for a wrong size or digest, and an offset inside a batch),
 	// INCONSISTENT_CLUSTER_ID, UNKNOWN_TOPIC_OR_PARTITION, TOPIC_REPLACED, INTERNAL_TOPIC,
 	// WRONG_CLEANUP_POLICY, FORMAT_LEVEL_TOO_LOW, OFFSET_OUT_OF_RANGE, SNAPSHOT_SUPERSEDED,
 	// PRODUCER_FENCED, UNKNOWN_PRODUCER, RESTORING, NOT_LEADER, LEADER_NOT_AVAILABLE, THROTTLED,
-	// STORAGE_FULL, SHUTTING_DOWN, REQUEST_TIMED_OUT (also after 30 s without a message).
+	// STORAGE_FULL, SHUTTING_DOWN, RECORDS_LOST, REQUEST_TIMED_OUT (also after 30 s without a
+	// message).
 	UploadSnapshot(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[UploadSnapshotRequest, UploadSnapshotResponse], error)
 }
 
@@ -330,7 +334,7 @@ type LogServiceServer interface {
 	// then its status in `end`. Tails take turns, so the error or the backlog of one does not stop
 	// the others. An idle tail sends nothing: one `progress` stands for all.
 	//
-	// If a tail ends with an error that a new Tail would mend, add it again at its last position. If
+	// If a tail ends with an error that a new Tail would fix, add it again at its last position. If
 	// the error has the metadata `stalled`, do that at another node. If the stream itself ends, open
 	// a new one and add all tails at their last positions.
 	//
@@ -370,11 +374,15 @@ type LogServiceServer interface {
 	// next call must go on, so a call with a header and no data asks for that position. The same
 	// upload may be repeated after any error.
 	//
+	// A partition takes one upload at a time. While it makes progress and its producer is not fenced,
+	// uploads of other producers get SNAPSHOT_SUPERSEDED.
+	//
 	// Errors: INVALID_REQUEST (also for a wrong size or digest, and an offset inside a batch),
 	// INCONSISTENT_CLUSTER_ID, UNKNOWN_TOPIC_OR_PARTITION, TOPIC_REPLACED, INTERNAL_TOPIC,
 	// WRONG_CLEANUP_POLICY, FORMAT_LEVEL_TOO_LOW, OFFSET_OUT_OF_RANGE, SNAPSHOT_SUPERSEDED,
 	// PRODUCER_FENCED, UNKNOWN_PRODUCER, RESTORING, NOT_LEADER, LEADER_NOT_AVAILABLE, THROTTLED,
-	// STORAGE_FULL, SHUTTING_DOWN, REQUEST_TIMED_OUT (also after 30 s without a message).
+	// STORAGE_FULL, SHUTTING_DOWN, RECORDS_LOST, REQUEST_TIMED_OUT (also after 30 s without a
+	// message).
 	UploadSnapshot(grpc.ClientStreamingServer[UploadSnapshotRequest, UploadSnapshotResponse]) error
 	mustEmbedUnimplementedLogServiceServer()
 }

@@ -90,7 +90,7 @@ type ExchangeBindingsRequest struct {
 	ForwardedBy *int32 `protobuf:"varint,2,opt,name=forwarded_by,json=forwardedBy,proto3,oneof" json:"forwarded_by,omitempty"`
 	// Has no effect, because the call is never forwarded.
 	NoForward bool `protobuf:"varint,3,opt,name=no_forward,json=noForward,proto3" json:"no_forward,omitempty"`
-	// How long the node may wait for commits and for read rounds.
+	// How long the node may wait for commits and for ReadIndex.
 	Timeout *durationpb.Duration `protobuf:"bytes,4,opt,name=timeout,proto3" json:"timeout,omitempty"`
 	// The name of the producer. 1 to 255 bytes.
 	Name string `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`
@@ -284,8 +284,8 @@ func (x *DescribeVoterMarginRequest) GetNodeId() int32 {
 }
 
 // The state of the voters, as the leaders on one node see it. A voter is live while it is
-// SOUNDNESS_SOUND. It is missing while it is silent, refilling or loading, and weak in the other
-// states. Nodes that send no `age_ms` count weak voters as live.
+// SOUNDNESS_SOUND. It is missing while it is silent, rebuilding or loading, and degraded in the
+// other states. Nodes that send no `age_ms` count degraded voters as live.
 type DescribeVoterMarginResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The node that answers.
@@ -390,7 +390,7 @@ type ReportPlansRequest struct {
 	Finished []*ReportPlansRequest_Plan `protobuf:"bytes,4,rep,name=finished,proto3" json:"finished,omitempty"`
 	// The old form of `lead`. Read only without a `subject`.
 	WantedLead *ReportPlansRequest_Plan `protobuf:"bytes,5,opt,name=wanted_lead,json=wantedLead,proto3" json:"wanted_lead,omitempty"`
-	// Nodes of commit 13b958d send and read only the old forms, in which an empty report is `alive`.
+	// Nodes of version 0.1.0 send and read only the old forms, in which an empty report is `alive`.
 	//
 	// Types that are valid to be assigned to Subject:
 	//
@@ -971,9 +971,9 @@ type DescribeVoterMarginResponse_Node struct {
 	// Partitions that lose their majority when the node stops. Partitions of one or two voters
 	// count only while they are short of voters, or while their voters change.
 	Live uint32 `protobuf:"varint,3,opt,name=live,proto3" json:"live,omitempty"`
-	// Partitions in which the voter on this node is weak, while a majority is live.
+	// Partitions in which the voter on this node is degraded, while a majority is live.
 	Weak uint32 `protobuf:"varint,4,opt,name=weak,proto3" json:"weak,omitempty"`
-	// The state of one of these weak voters.
+	// The state of one of these degraded voters.
 	Weakness      Soundness `protobuf:"varint,5,opt,name=weakness,proto3,enum=quorum.v1.Soundness" json:"weakness,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -29,10 +29,10 @@ const (
 type FetchRequest_Session_DiskRoom int32
 
 const (
-	// The disk has enough room.
+	// The disk has enough free space.
 	FetchRequest_Session_DISK_ROOM_UNSPECIFIED FetchRequest_Session_DiskRoom = 0
 	// The node still takes records. A leader refuses appends unless a majority of the voters has
-	// enough room.
+	// enough free space.
 	FetchRequest_Session_DISK_ROOM_LOW FetchRequest_Session_DiskRoom = 1
 	// The node takes only the records of `__metadata`. Of other partitions, a leader sends it
 	// only the few records that an election needs.
@@ -80,11 +80,11 @@ func (FetchRequest_Session_DiskRoom) EnumDescriptor() ([]byte, []int) {
 	return file_quorum_v1_observer_proto_rawDescGZIP(), []int{1, 0, 0}
 }
 
-// The steps of a refill.
+// The steps of a rebuild.
 type FetchRequest_Partition_Refill int32
 
 const (
-	// The log of the replica is sound.
+	// The log of the replica is intact.
 	FetchRequest_Partition_REFILL_UNSPECIFIED FetchRequest_Partition_Refill = 0
 	// The replica is quarantined, and asks whether it may give up its log. Its position has no
 	// meaning. The answer always has an error, and `leader_end` if the leader allows it.
@@ -840,8 +840,8 @@ type DiscoverBrokersResponse struct {
 	DialedBack bool `protobuf:"varint,4,opt,name=dialed_back,json=dialedBack,proto3" json:"dialed_back,omitempty"`
 	// Why `dial_back` has failed, for people.
 	DialBackFailure string `protobuf:"bytes,5,opt,name=dial_back_failure,json=dialBackFailure,proto3" json:"dial_back_failure,omitempty"`
-	// The voters that founded the responder's cluster (Envelope.founding). Only if the request names
-	// no founding, and the responder knows them.
+	// The voters that bootstrapped the responder's cluster (Envelope.founding). Only if the request
+	// names no `founding`, and the responder knows them.
 	Founders      []*ReplicaKey `protobuf:"bytes,6,rep,name=founders,proto3" json:"founders,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -919,11 +919,12 @@ func (x *DiscoverBrokersResponse) GetFounders() []*ReplicaKey {
 	return nil
 }
 
-// One request of a node to the controller. Nodes of commit 13b958d send and read only the old forms,
+// One request of a node to the controller. Nodes of version 0.1.0 send and read only the old forms,
 // which a receiver reads only if there is no `subject`.
 type RegisterBrokerRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Cluster, sender and receiver; the lane is not used. `node_id_request` needs only the cluster id.
+	// Cluster, sender and receiver; the lane is not used. `node_id_request` needs only the cluster
+	// id.
 	Envelope *Envelope `protobuf:"bytes,1,opt,name=envelope,proto3" json:"envelope,omitempty"`
 	// The old form of this field of `registration`.
 	Endpoints []*Endpoint `protobuf:"bytes,2,rep,name=endpoints,proto3" json:"endpoints,omitempty"`
@@ -1299,21 +1300,25 @@ type FetchRequest_Session struct {
 	// The highest `answer_number` of this session that the sender has received; 0 for none. A
 	// request that names an answer was sent after that answer. So the leader knows that the sender
 	// still followed it after that answer, which helps to prove that no other leader had replaced
-	// it (docs/internals/protocol.md, "Read rounds"). A number that the leader never sent fails
+	// it (docs/internals/protocol.md, "ReadIndex"). A number that the leader never sent fails
 	// with INVALID_FETCH_SESSION_EPOCH.
 	NewestAnswerSeen uint64 `protobuf:"varint,3,opt,name=newest_answer_seen,json=newestAnswerSeen,proto3" json:"newest_answer_seen,omitempty"`
 	// The sender's lane count. Required in the request that opens the session. If the receiver has
 	// another number of lanes, the session fails with INCONSISTENT_LANE_COUNT.
 	LaneCount uint32 `protobuf:"varint,4,opt,name=lane_count,json=laneCount,proto3" json:"lane_count,omitempty"`
-	// How much room the sender's disk has left. A receiver treats a value that it does not know as
-	// DISK_ROOM_LOW.
+	// How much free space the sender's disk has left. A receiver treats a value that it does not
+	// know as DISK_ROOM_LOW.
 	DiskRoom FetchRequest_Session_DiskRoom `protobuf:"varint,5,opt,name=disk_room,json=diskRoom,proto3,enum=quorum.v1.FetchRequest_Session_DiskRoom" json:"disk_room,omitempty"`
 	// The sender's clock, in milliseconds since the Unix epoch. Retention by time needs a majority
 	// of clocks that agree. A value outside [0, 2^62) counts as absent.
 	WallTimeMs *int64 `protobuf:"varint,6,opt,name=wall_time_ms,json=wallTimeMs,proto3,oneof" json:"wall_time_ms,omitempty"`
 	// The most bytes of records that the line to the sender carries in time. A larger batch comes
 	// in pieces of this size (FetchResponse.piece). Zero asks for whole batches.
-	PieceBytes    uint64 `protobuf:"varint,7,opt,name=piece_bytes,json=pieceBytes,proto3" json:"piece_bytes,omitempty"`
+	PieceBytes uint64 `protobuf:"varint,7,opt,name=piece_bytes,json=pieceBytes,proto3" json:"piece_bytes,omitempty"`
+	// Read in the request that opens the session. If this is a positive multiple of the receiver's
+	// `shard_count`, the session carries the lane of the envelope and every `lane_stride`-th lane
+	// above it, and ends the sender's earlier sessions on those lanes. Otherwise it has one lane.
+	LaneStride    uint32 `protobuf:"varint,8,opt,name=lane_stride,json=laneStride,proto3" json:"lane_stride,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1393,6 +1398,13 @@ func (x *FetchRequest_Session) GetWallTimeMs() int64 {
 func (x *FetchRequest_Session) GetPieceBytes() uint64 {
 	if x != nil {
 		return x.PieceBytes
+	}
+	return 0
+}
+
+func (x *FetchRequest_Session) GetLaneStride() uint32 {
+	if x != nil {
+		return x.LaneStride
 	}
 	return 0
 }
@@ -1767,7 +1779,10 @@ type FetchResponse_Session struct {
 	Error ErrorCode `protobuf:"varint,4,opt,name=error,proto3,enum=quorum.v1.ErrorCode" json:"error,omitempty"`
 	// True: the leader has no news that this answer leaves out. So the answer confirms the high
 	// watermarks of all partitions of the session.
-	Complete      bool `protobuf:"varint,5,opt,name=complete,proto3" json:"complete,omitempty"`
+	Complete bool `protobuf:"varint,5,opt,name=complete,proto3" json:"complete,omitempty"`
+	// Lanes that are equal modulo this number have the same thread at the responder, so they can
+	// share a session (`lane_stride`). 0 with an error, and from a node that cannot share sessions.
+	ShardCount    uint32 `protobuf:"varint,6,opt,name=shard_count,json=shardCount,proto3" json:"shard_count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1835,6 +1850,13 @@ func (x *FetchResponse_Session) GetComplete() bool {
 		return x.Complete
 	}
 	return false
+}
+
+func (x *FetchResponse_Session) GetShardCount() uint32 {
+	if x != nil {
+		return x.ShardCount
+	}
+	return 0
 }
 
 // The partitions of one topic.
@@ -1925,7 +1947,7 @@ type FetchResponse_Partition struct {
 	// `high_watermark` is absent. A replica that copies a long log in that time uses it to know
 	// which states of producers it may forget.
 	CommittedOffset *int64 `protobuf:"varint,11,opt,name=committed_offset,json=committedOffset,proto3,oneof" json:"committed_offset,omitempty"`
-	// Only for a replica that refills or asks to: the end of the leader's log. Everything that the
+	// Only for a replica that rebuilds or asks to: the end of the leader's log. Everything that the
 	// replica has ever acknowledged lies below it.
 	LeaderEnd *EpochEndOffset `protobuf:"bytes,12,opt,name=leader_end,json=leaderEnd,proto3" json:"leader_end,omitempty"`
 	// Set when the replica has reported another digest than the leader and a majority of the
@@ -3106,14 +3128,14 @@ const file_quorum_v1_observer_proto_rawDesc = "" +
 	"\x18quorum/v1/observer.proto\x12\tquorum.v1\x1a\x16quorum/v1/common.proto\x1a\x15quorum/v1/error.proto\x1a\x16quorum/v1/record.proto\"=\n" +
 	"\vPointDigest\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x03R\x06offset\x12\x16\n" +
-	"\x06digest\x18\x02 \x01(\x06R\x06digest\"\x89\r\n" +
+	"\x06digest\x18\x02 \x01(\x06R\x06digest\"\xaa\r\n" +
 	"\fFetchRequest\x12/\n" +
 	"\benvelope\x18\x01 \x01(\v2\x13.quorum.v1.EnvelopeR\benvelope\x12\x1e\n" +
 	"\vmax_wait_ms\x18\x02 \x01(\x05R\tmaxWaitMs\x12\x1b\n" +
 	"\tmax_bytes\x18\x03 \x01(\x05R\bmaxBytes\x129\n" +
 	"\asession\x18\x04 \x01(\v2\x1f.quorum.v1.FetchRequest.SessionR\asession\x125\n" +
 	"\x06topics\x18\x05 \x03(\v2\x1d.quorum.v1.FetchRequest.TopicR\x06topics\x128\n" +
-	"\freading_node\x18\x06 \x01(\v2\x15.quorum.v1.ReplicaKeyR\vreadingNode\x1a\x8a\x03\n" +
+	"\freading_node\x18\x06 \x01(\v2\x15.quorum.v1.ReplicaKeyR\vreadingNode\x1a\xab\x03\n" +
 	"\aSession\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12%\n" +
@@ -3125,7 +3147,9 @@ const file_quorum_v1_observer_proto_rawDesc = "" +
 	"\fwall_time_ms\x18\x06 \x01(\x03H\x00R\n" +
 	"wallTimeMs\x88\x01\x01\x12\x1f\n" +
 	"\vpiece_bytes\x18\a \x01(\x04R\n" +
-	"pieceBytes\"L\n" +
+	"pieceBytes\x12\x1f\n" +
+	"\vlane_stride\x18\b \x01(\rR\n" +
+	"laneStride\"L\n" +
 	"\bDiskRoom\x12\x19\n" +
 	"\x15DISK_ROOM_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rDISK_ROOM_LOW\x10\x01\x12\x12\n" +
@@ -3164,7 +3188,7 @@ const file_quorum_v1_observer_proto_rawDesc = "" +
 	"\x14known_high_watermarkB\f\n" +
 	"\n" +
 	"_partitionB\x11\n" +
-	"\x0f_applied_offset\"\xfd\v\n" +
+	"\x0f_applied_offset\"\x9e\f\n" +
 	"\rFetchResponse\x125\n" +
 	"\tresponder\x18\x01 \x01(\v2\x17.quorum.v1.PeerIdentityR\tresponder\x12:\n" +
 	"\asession\x18\x02 \x01(\v2 .quorum.v1.FetchResponse.SessionR\asession\x126\n" +
@@ -3177,14 +3201,16 @@ const file_quorum_v1_observer_proto_rawDesc = "" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x1a\n" +
 	"\bposition\x18\x03 \x01(\x04R\bposition\x12\x12\n" +
 	"\x04size\x18\x04 \x01(\x04R\x04size\x12\x14\n" +
-	"\x05bytes\x18\x05 \x01(\fR\x05bytes\x1a\xbc\x01\n" +
+	"\x05bytes\x18\x05 \x01(\fR\x05bytes\x1a\xdd\x01\n" +
 	"\aSession\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12#\n" +
 	"\ranswer_number\x18\x02 \x01(\x04R\fanswerNumber\x12%\n" +
 	"\x0erequest_number\x18\x03 \x01(\x04R\rrequestNumber\x12*\n" +
 	"\x05error\x18\x04 \x01(\x0e2\x14.quorum.v1.ErrorCodeR\x05error\x12\x1a\n" +
-	"\bcomplete\x18\x05 \x01(\bR\bcomplete\x1af\n" +
+	"\bcomplete\x18\x05 \x01(\bR\bcomplete\x12\x1f\n" +
+	"\vshard_count\x18\x06 \x01(\rR\n" +
+	"shardCount\x1af\n" +
 	"\x05Topic\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\x04R\atopicId\x12B\n" +
 	"\n" +

@@ -1018,8 +1018,8 @@ func (x *LogPoint) GetBytesBefore() uint64 {
 	return 0
 }
 
-// The bytes of a folded or restored image. An image may be larger than the memory, so read it one
-// field at a time. No field is larger than 16 MiB, and no other fields are allowed.
+// The bytes of a compacted or restored image. An image may be larger than the memory, so read it
+// one field at a time. No field is larger than 16 MiB, and no other fields are allowed.
 type RecordImage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The records by rising offset, with their original offsets, epochs, timestamps and headers. The
@@ -1080,9 +1080,10 @@ func (x *RecordImage) GetApplication() [][]byte {
 // Asks the replicas to build or load an image.
 type LogPoint_Offer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Required, and never empty. A fold ends at the point of this record and has no digest yet.
+	// Required, and never empty. A compacted image ends at the point of this record and has no
+	// digest yet.
 	Image *ImageId `protobuf:"bytes,1,opt,name=image,proto3" json:"image,omitempty"`
-	// The rules of a fold, from 1. It is 0 for other kinds.
+	// The version of the compaction rules, from 1. It is 0 for other kinds.
 	FoldVersion   uint32 `protobuf:"varint,2,opt,name=fold_version,json=foldVersion,proto3" json:"fold_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -83,7 +83,7 @@ class PartitionOrigin(_message.Message):
     def __init__(self, partition: _Optional[int] = ..., offset: _Optional[int] = ..., epoch: _Optional[int] = ...) -> None: ...
 
 class TopicDescription(_message.Message):
-    __slots__ = ("topic_id", "name", "partition_count", "replica_count", "internal", "partitions", "config", "origins")
+    __slots__ = ("topic_id", "name", "partition_count", "replica_count", "internal", "partitions", "config", "origins", "configured_replica_count")
     class ConfigEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -112,6 +112,7 @@ class TopicDescription(_message.Message):
     PARTITIONS_FIELD_NUMBER: _ClassVar[int]
     CONFIG_FIELD_NUMBER: _ClassVar[int]
     ORIGINS_FIELD_NUMBER: _ClassVar[int]
+    CONFIGURED_REPLICA_COUNT_FIELD_NUMBER: _ClassVar[int]
     topic_id: int
     name: str
     partition_count: int
@@ -120,10 +121,11 @@ class TopicDescription(_message.Message):
     partitions: _containers.RepeatedCompositeFieldContainer[TopicDescription.Partition]
     config: _containers.ScalarMap[str, str]
     origins: _containers.RepeatedCompositeFieldContainer[PartitionOrigin]
-    def __init__(self, topic_id: _Optional[int] = ..., name: _Optional[str] = ..., partition_count: _Optional[int] = ..., replica_count: _Optional[int] = ..., internal: _Optional[bool] = ..., partitions: _Optional[_Iterable[_Union[TopicDescription.Partition, _Mapping]]] = ..., config: _Optional[_Mapping[str, str]] = ..., origins: _Optional[_Iterable[_Union[PartitionOrigin, _Mapping]]] = ...) -> None: ...
+    configured_replica_count: int
+    def __init__(self, topic_id: _Optional[int] = ..., name: _Optional[str] = ..., partition_count: _Optional[int] = ..., replica_count: _Optional[int] = ..., internal: _Optional[bool] = ..., partitions: _Optional[_Iterable[_Union[TopicDescription.Partition, _Mapping]]] = ..., config: _Optional[_Mapping[str, str]] = ..., origins: _Optional[_Iterable[_Union[PartitionOrigin, _Mapping]]] = ..., configured_replica_count: _Optional[int] = ...) -> None: ...
 
 class CreateTopicRequest(_message.Message):
-    __slots__ = ("name", "partitions", "replicas", "timeout", "no_forward", "forwarded_by", "cluster_id", "config", "origins", "replace_topic_id")
+    __slots__ = ("name", "partitions", "replicas", "timeout", "no_forward", "forwarded_by", "cluster_id", "config", "origins", "replace_topic_id", "after_epoch")
     class ConfigEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -141,6 +143,7 @@ class CreateTopicRequest(_message.Message):
     CONFIG_FIELD_NUMBER: _ClassVar[int]
     ORIGINS_FIELD_NUMBER: _ClassVar[int]
     REPLACE_TOPIC_ID_FIELD_NUMBER: _ClassVar[int]
+    AFTER_EPOCH_FIELD_NUMBER: _ClassVar[int]
     name: str
     partitions: int
     replicas: int
@@ -151,7 +154,8 @@ class CreateTopicRequest(_message.Message):
     config: _containers.ScalarMap[str, str]
     origins: _containers.RepeatedCompositeFieldContainer[PartitionOrigin]
     replace_topic_id: int
-    def __init__(self, name: _Optional[str] = ..., partitions: _Optional[int] = ..., replicas: _Optional[int] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ..., config: _Optional[_Mapping[str, str]] = ..., origins: _Optional[_Iterable[_Union[PartitionOrigin, _Mapping]]] = ..., replace_topic_id: _Optional[int] = ...) -> None: ...
+    after_epoch: int
+    def __init__(self, name: _Optional[str] = ..., partitions: _Optional[int] = ..., replicas: _Optional[int] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ..., config: _Optional[_Mapping[str, str]] = ..., origins: _Optional[_Iterable[_Union[PartitionOrigin, _Mapping]]] = ..., replace_topic_id: _Optional[int] = ..., after_epoch: _Optional[int] = ...) -> None: ...
 
 class CreateTopicResponse(_message.Message):
     __slots__ = ("topic",)
@@ -182,7 +186,7 @@ class DeleteTopicResponse(_message.Message):
     def __init__(self, topic_id: _Optional[int] = ...) -> None: ...
 
 class AlterTopicRequest(_message.Message):
-    __slots__ = ("name", "topic_id", "config", "remove_config", "timeout", "no_forward", "forwarded_by", "cluster_id")
+    __slots__ = ("name", "topic_id", "config", "remove_config", "timeout", "no_forward", "forwarded_by", "cluster_id", "partitions", "replicas")
     class ConfigEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -198,6 +202,8 @@ class AlterTopicRequest(_message.Message):
     NO_FORWARD_FIELD_NUMBER: _ClassVar[int]
     FORWARDED_BY_FIELD_NUMBER: _ClassVar[int]
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    PARTITIONS_FIELD_NUMBER: _ClassVar[int]
+    REPLICAS_FIELD_NUMBER: _ClassVar[int]
     name: str
     topic_id: int
     config: _containers.ScalarMap[str, str]
@@ -206,7 +212,9 @@ class AlterTopicRequest(_message.Message):
     no_forward: bool
     forwarded_by: int
     cluster_id: str
-    def __init__(self, name: _Optional[str] = ..., topic_id: _Optional[int] = ..., config: _Optional[_Mapping[str, str]] = ..., remove_config: _Optional[_Iterable[str]] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ...) -> None: ...
+    partitions: int
+    replicas: int
+    def __init__(self, name: _Optional[str] = ..., topic_id: _Optional[int] = ..., config: _Optional[_Mapping[str, str]] = ..., remove_config: _Optional[_Iterable[str]] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ..., partitions: _Optional[int] = ..., replicas: _Optional[int] = ...) -> None: ...
 
 class AlterTopicResponse(_message.Message):
     __slots__ = ("topic",)
@@ -339,7 +347,7 @@ class DescribeQuorumResponse(_message.Message):
         partitions: _containers.RepeatedCompositeFieldContainer[DescribeQuorumResponse.Partition]
         def __init__(self, topic: _Optional[str] = ..., topic_id: _Optional[int] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., partitions: _Optional[_Iterable[_Union[DescribeQuorumResponse.Partition, _Mapping]]] = ...) -> None: ...
     class Partition(_message.Message):
-        __slots__ = ("partition", "error", "leader_id", "leader_directory_id", "leader_epoch", "high_watermark", "log_start_offset", "log_end_offset", "current_voters", "observers", "committed_voters", "pending_change", "target_replicas", "plan_version", "epoch_committed", "compaction_horizon", "stale", "image", "image_distance", "log_bytes", "alarm", "restoring", "loading", "moving", "plan_wait", "move_reason", "log_time_ms")
+        __slots__ = ("partition", "error", "leader_id", "leader_directory_id", "leader_epoch", "high_watermark", "log_start_offset", "log_end_offset", "current_voters", "observers", "committed_voters", "pending_change", "target_replicas", "plan_version", "epoch_committed", "compaction_horizon", "stale", "image", "image_distance", "log_bytes", "alarm", "restoring", "loading", "moving", "plan_wait", "move_reason", "log_time_ms", "log_bytes_estimated")
         PARTITION_FIELD_NUMBER: _ClassVar[int]
         ERROR_FIELD_NUMBER: _ClassVar[int]
         LEADER_ID_FIELD_NUMBER: _ClassVar[int]
@@ -367,6 +375,7 @@ class DescribeQuorumResponse(_message.Message):
         PLAN_WAIT_FIELD_NUMBER: _ClassVar[int]
         MOVE_REASON_FIELD_NUMBER: _ClassVar[int]
         LOG_TIME_MS_FIELD_NUMBER: _ClassVar[int]
+        LOG_BYTES_ESTIMATED_FIELD_NUMBER: _ClassVar[int]
         partition: int
         error: _status_pb2.Status
         leader_id: int
@@ -394,7 +403,8 @@ class DescribeQuorumResponse(_message.Message):
         plan_wait: DescribeQuorumResponse.PlanWait
         move_reason: str
         log_time_ms: int
-        def __init__(self, partition: _Optional[int] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., leader_id: _Optional[int] = ..., leader_directory_id: _Optional[str] = ..., leader_epoch: _Optional[int] = ..., high_watermark: _Optional[int] = ..., log_start_offset: _Optional[int] = ..., log_end_offset: _Optional[int] = ..., current_voters: _Optional[_Iterable[_Union[DescribeQuorumResponse.ReplicaState, _Mapping]]] = ..., observers: _Optional[_Iterable[_Union[DescribeQuorumResponse.ReplicaState, _Mapping]]] = ..., committed_voters: _Optional[_Iterable[_Union[ReplicaName, _Mapping]]] = ..., pending_change: _Optional[_Union[DescribeQuorumResponse.PendingChange, _Mapping]] = ..., target_replicas: _Optional[_Iterable[_Union[ReplicaName, _Mapping]]] = ..., plan_version: _Optional[int] = ..., epoch_committed: _Optional[bool] = ..., compaction_horizon: _Optional[int] = ..., stale: _Optional[bool] = ..., image: _Optional[_Union[_record_pb2.ImageId, _Mapping]] = ..., image_distance: _Optional[int] = ..., log_bytes: _Optional[int] = ..., alarm: _Optional[str] = ..., restoring: _Optional[bool] = ..., loading: _Optional[bool] = ..., moving: _Optional[bool] = ..., plan_wait: _Optional[_Union[DescribeQuorumResponse.PlanWait, _Mapping]] = ..., move_reason: _Optional[str] = ..., log_time_ms: _Optional[int] = ...) -> None: ...
+        log_bytes_estimated: bool
+        def __init__(self, partition: _Optional[int] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., leader_id: _Optional[int] = ..., leader_directory_id: _Optional[str] = ..., leader_epoch: _Optional[int] = ..., high_watermark: _Optional[int] = ..., log_start_offset: _Optional[int] = ..., log_end_offset: _Optional[int] = ..., current_voters: _Optional[_Iterable[_Union[DescribeQuorumResponse.ReplicaState, _Mapping]]] = ..., observers: _Optional[_Iterable[_Union[DescribeQuorumResponse.ReplicaState, _Mapping]]] = ..., committed_voters: _Optional[_Iterable[_Union[ReplicaName, _Mapping]]] = ..., pending_change: _Optional[_Union[DescribeQuorumResponse.PendingChange, _Mapping]] = ..., target_replicas: _Optional[_Iterable[_Union[ReplicaName, _Mapping]]] = ..., plan_version: _Optional[int] = ..., epoch_committed: _Optional[bool] = ..., compaction_horizon: _Optional[int] = ..., stale: _Optional[bool] = ..., image: _Optional[_Union[_record_pb2.ImageId, _Mapping]] = ..., image_distance: _Optional[int] = ..., log_bytes: _Optional[int] = ..., alarm: _Optional[str] = ..., restoring: _Optional[bool] = ..., loading: _Optional[bool] = ..., moving: _Optional[bool] = ..., plan_wait: _Optional[_Union[DescribeQuorumResponse.PlanWait, _Mapping]] = ..., move_reason: _Optional[str] = ..., log_time_ms: _Optional[int] = ..., log_bytes_estimated: _Optional[bool] = ...) -> None: ...
     class PlanWait(_message.Message):
         __slots__ = ("kind", "node_id", "text")
         KIND_FIELD_NUMBER: _ClassVar[int]

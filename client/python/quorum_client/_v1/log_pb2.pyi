@@ -515,7 +515,7 @@ class InitProducerResponse(_message.Message):
 class UploadSnapshotRequest(_message.Message):
     __slots__ = ("header", "data")
     class Header(_message.Message):
-        __slots__ = ("topic", "partition", "end_offset", "producer", "size_bytes", "sha256", "restore", "position", "topic_id", "timeout", "no_forward", "forwarded_by", "cluster_id")
+        __slots__ = ("topic", "partition", "end_offset", "producer", "size_bytes", "sha256", "restore", "position", "topic_id", "timeout", "no_forward", "forwarded_by", "cluster_id", "last_epoch")
         TOPIC_FIELD_NUMBER: _ClassVar[int]
         PARTITION_FIELD_NUMBER: _ClassVar[int]
         END_OFFSET_FIELD_NUMBER: _ClassVar[int]
@@ -529,6 +529,7 @@ class UploadSnapshotRequest(_message.Message):
         NO_FORWARD_FIELD_NUMBER: _ClassVar[int]
         FORWARDED_BY_FIELD_NUMBER: _ClassVar[int]
         CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+        LAST_EPOCH_FIELD_NUMBER: _ClassVar[int]
         topic: str
         partition: int
         end_offset: int
@@ -542,7 +543,8 @@ class UploadSnapshotRequest(_message.Message):
         no_forward: bool
         forwarded_by: int
         cluster_id: str
-        def __init__(self, topic: _Optional[str] = ..., partition: _Optional[int] = ..., end_offset: _Optional[int] = ..., producer: _Optional[_Union[ProducerStamp, _Mapping]] = ..., size_bytes: _Optional[int] = ..., sha256: _Optional[bytes] = ..., restore: _Optional[bool] = ..., position: _Optional[int] = ..., topic_id: _Optional[int] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ...) -> None: ...
+        last_epoch: int
+        def __init__(self, topic: _Optional[str] = ..., partition: _Optional[int] = ..., end_offset: _Optional[int] = ..., producer: _Optional[_Union[ProducerStamp, _Mapping]] = ..., size_bytes: _Optional[int] = ..., sha256: _Optional[bytes] = ..., restore: _Optional[bool] = ..., position: _Optional[int] = ..., topic_id: _Optional[int] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ..., last_epoch: _Optional[int] = ...) -> None: ...
     HEADER_FIELD_NUMBER: _ClassVar[int]
     DATA_FIELD_NUMBER: _ClassVar[int]
     header: UploadSnapshotRequest.Header
@@ -550,11 +552,13 @@ class UploadSnapshotRequest(_message.Message):
     def __init__(self, header: _Optional[_Union[UploadSnapshotRequest.Header, _Mapping]] = ..., data: _Optional[bytes] = ...) -> None: ...
 
 class UploadSnapshotResponse(_message.Message):
-    __slots__ = ("adopted", "position", "topic_id")
+    __slots__ = ("adopted", "position", "topic_id", "last_epoch")
     ADOPTED_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
     TOPIC_ID_FIELD_NUMBER: _ClassVar[int]
+    LAST_EPOCH_FIELD_NUMBER: _ClassVar[int]
     adopted: bool
     position: int
     topic_id: int
-    def __init__(self, adopted: _Optional[bool] = ..., position: _Optional[int] = ..., topic_id: _Optional[int] = ...) -> None: ...
+    last_epoch: int
+    def __init__(self, adopted: _Optional[bool] = ..., position: _Optional[int] = ..., topic_id: _Optional[int] = ..., last_epoch: _Optional[int] = ...) -> None: ...

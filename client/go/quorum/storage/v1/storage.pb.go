@@ -619,7 +619,7 @@ type KnownPeers struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The directory that wrote the file, 16 bytes.
 	DirectoryId []byte `protobuf:"bytes,1,opt,name=directory_id,json=directoryId,proto3" json:"directory_id,omitempty"`
-	// The voters that founded the cluster; empty if they are not known.
+	// The voters that bootstrapped the cluster; empty if they are not known.
 	Founders []*v1.ReplicaKey `protobuf:"bytes,2,rep,name=founders,proto3" json:"founders,omitempty"`
 	// The known addresses of other nodes. Of one node, the best address comes last.
 	Addresses     []*KnownPeers_Address `protobuf:"bytes,3,rep,name=addresses,proto3" json:"addresses,omitempty"`
@@ -763,7 +763,7 @@ type QuorumState struct {
 	// Present with `promised_epoch`. The highest value, 2^62, stands for all records of that epoch.
 	PromisedOffset *int64 `protobuf:"varint,6,opt,name=promised_offset,json=promisedOffset,proto3,oneof" json:"promised_offset,omitempty"`
 	// True: the partition was recovered without this replica, and `epoch` is of that generation. The
-	// replica stays quarantined until it is refilled. Only from format level 1 on.
+	// replica stays quarantined until it is rebuilt. Only from format level 1 on.
 	Superseded    bool `protobuf:"varint,7,opt,name=superseded,proto3" json:"superseded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1143,10 +1143,14 @@ type ProducerSummary struct {
 	TimestampMs *int64 `protobuf:"varint,3,opt,name=timestamp_ms,json=timestampMs,proto3,oneof" json:"timestamp_ms,omitempty"`
 	// The running digest of the log below `offset`. Absent before the first point of the log.
 	Digest *uint64 `protobuf:"fixed64,4,opt,name=digest,proto3,oneof" json:"digest,omitempty"`
-	// The size of all batches below `offset`, in bytes. Present with `digest`.
-	LogBytes      *uint64 `protobuf:"varint,5,opt,name=log_bytes,json=logBytes,proto3,oneof" json:"log_bytes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// The size of all batches below `offset`, in bytes. Below format level 3 it is present only with
+	// `digest`, because older versions treat it as corruption otherwise.
+	LogBytes *uint64 `protobuf:"varint,5,opt,name=log_bytes,json=logBytes,proto3,oneof" json:"log_bytes,omitempty"`
+	// True if `log_bytes` includes an estimate for batches from before format level 3. Only from
+	// that level on.
+	LogBytesEstimated bool `protobuf:"varint,6,opt,name=log_bytes_estimated,json=logBytesEstimated,proto3" json:"log_bytes_estimated,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *ProducerSummary) Reset() {
@@ -1212,6 +1216,13 @@ func (x *ProducerSummary) GetLogBytes() uint64 {
 		return *x.LogBytes
 	}
 	return 0
+}
+
+func (x *ProducerSummary) GetLogBytesEstimated() bool {
+	if x != nil {
+		return x.LogBytesEstimated
+	}
+	return false
 }
 
 // The state of a producer at the offset of the partition's ProducerSummary. Column family
@@ -1661,7 +1672,7 @@ type CatalogRecord_FormatLevel struct {
 }
 
 type CatalogRecord_Founding struct {
-	// Key `founding`. Only in a cluster that was born at format level 2 or above.
+	// Key `founding`. Only in a cluster that was bootstrapped at format level 2 or above.
 	Founding *FoundingRecord `protobuf:"bytes,20,opt,name=founding,proto3,oneof"`
 }
 
@@ -1959,8 +1970,8 @@ func (x *FormatLevelRecord) GetLevel() uint32 {
 	return 0
 }
 
-// Tells apart the clusters that were founded under one cluster id. The first batch of the catalog
-// has this record, after the format level.
+// Tells apart the clusters that were bootstrapped under one cluster id. The first batch of the
+// catalog has this record, after the format level.
 type FoundingRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Drawn at random from [10^8, 9 * 10^8). Producer ids begin at `number` * 10^7, and topic ids 2
@@ -2248,9 +2259,10 @@ type TopicRecord struct {
 	TopicId uint64 `protobuf:"varint,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
 	// The topic's name; unique among the topics that exist.
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	// The number of partitions.
+	// The number of partitions. It never falls. Below format level 3, only that of a FoundTopic
+	// rises.
 	PartitionCount uint32 `protobuf:"varint,3,opt,name=partition_count,json=partitionCount,proto3" json:"partition_count,omitempty"`
-	// The number of replicas that each partition had when it was created.
+	// The replication factor that CreateTopic or AlterTopic has set. Assignments may differ from it.
 	ReplicaCount uint32 `protobuf:"varint,4,opt,name=replica_count,json=replicaCount,proto3" json:"replica_count,omitempty"`
 	// Absent when all settings have their defaults, as always at format level 0.
 	Settings *TopicSettings `protobuf:"bytes,5,opt,name=settings,proto3" json:"settings,omitempty"`
@@ -2456,8 +2468,11 @@ type PartitionRecord struct {
 	// The epoch that the newest recovery of the partition began with; 0 if there was none. Replicas
 	// of an earlier generation are superseded.
 	RecoveredEpoch int64 `protobuf:"varint,12,opt,name=recovered_epoch,json=recoveredEpoch,proto3" json:"recovered_epoch,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// With `origin_offset`: the log starts in this epoch if it exceeds `origin_epoch`. Any value but
+	// 0 needs format level 3.
+	AfterEpoch    int64 `protobuf:"varint,13,opt,name=after_epoch,json=afterEpoch,proto3" json:"after_epoch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PartitionRecord) Reset() {
@@ -2570,6 +2585,13 @@ func (x *PartitionRecord) GetPinned() bool {
 func (x *PartitionRecord) GetRecoveredEpoch() int64 {
 	if x != nil {
 		return x.RecoveredEpoch
+	}
+	return 0
+}
+
+func (x *PartitionRecord) GetAfterEpoch() int64 {
+	if x != nil {
+		return x.AfterEpoch
 	}
 	return 0
 }
@@ -3336,13 +3358,14 @@ const file_quorum_storage_v1_storage_proto_rawDesc = "" +
 	"\x05Voter\x125\n" +
 	"\x03key\x18\x01 \x01(\v2#.quorum.storage.v1.StoredReplicaKeyR\x03key\x12\x1f\n" +
 	"\bendpoint\x18\x02 \x01(\tH\x00R\bendpoint\x88\x01\x01B\v\n" +
-	"\t_endpoint\"\xf7\x01\n" +
+	"\t_endpoint\"\xa7\x02\n" +
 	"\x0fProducerSummary\x12\x1b\n" +
 	"\x06offset\x18\x01 \x01(\x03H\x00R\x06offset\x88\x01\x01\x12\x1e\n" +
 	"\bdata_end\x18\x02 \x01(\x03H\x01R\adataEnd\x88\x01\x01\x12&\n" +
 	"\ftimestamp_ms\x18\x03 \x01(\x03H\x02R\vtimestampMs\x88\x01\x01\x12\x1b\n" +
 	"\x06digest\x18\x04 \x01(\x06H\x03R\x06digest\x88\x01\x01\x12 \n" +
-	"\tlog_bytes\x18\x05 \x01(\x04H\x04R\blogBytes\x88\x01\x01B\t\n" +
+	"\tlog_bytes\x18\x05 \x01(\x04H\x04R\blogBytes\x88\x01\x01\x12.\n" +
+	"\x13log_bytes_estimated\x18\x06 \x01(\bR\x11logBytesEstimatedB\t\n" +
 	"\a_offsetB\v\n" +
 	"\t_data_endB\x0f\n" +
 	"\r_timestamp_msB\t\n" +
@@ -3458,7 +3481,7 @@ const file_quorum_storage_v1_storage_proto_rawDesc = "" +
 	"\x0fPOLICY_SNAPSHOT\x10\x03B\x0f\n" +
 	"\r_retention_msB\x12\n" +
 	"\x10_retention_bytesB\x14\n" +
-	"\x12_compaction_lag_ms\"\xe3\x05\n" +
+	"\x12_compaction_lag_ms\"\x84\x06\n" +
 	"\x0fPartitionRecord\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\x04R\atopicId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\rR\x05index\x125\n" +
@@ -3475,7 +3498,9 @@ const file_quorum_storage_v1_storage_proto_rawDesc = "" +
 	"\x04move\x18\n" +
 	" \x01(\x0e2'.quorum.storage.v1.PartitionRecord.MoveR\x04move\x12\x16\n" +
 	"\x06pinned\x18\v \x01(\bR\x06pinned\x12'\n" +
-	"\x0frecovered_epoch\x18\f \x01(\x03R\x0erecoveredEpoch\"\xa7\x01\n" +
+	"\x0frecovered_epoch\x18\f \x01(\x03R\x0erecoveredEpoch\x12\x1f\n" +
+	"\vafter_epoch\x18\r \x01(\x03R\n" +
+	"afterEpoch\"\xa7\x01\n" +
 	"\x04Move\x12\x14\n" +
 	"\x10MOVE_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rMOVE_OPERATOR\x10\x01\x12\x12\n" +
