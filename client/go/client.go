@@ -305,6 +305,8 @@ func askAt[Request, Answer any](
 type logEnd struct {
 	Position
 	leader int32
+	// The first offset of the log, where its snapshot ends.
+	start int64
 }
 
 // endOf asks the leader, if it is known. The ids of the topic and of the leader may be 0.
@@ -327,7 +329,7 @@ func (c *Client) endOf(
 			}
 			for _, p := range topic.Partitions {
 				end := Position{topic.GetTopicId(), p.GetLatestOffset(), p.GetLeaderEpoch()}
-				return &logEnd{end, p.GetLeaderId()}, status.ErrorProto(p.Error)
+				return &logEnd{end, p.GetLeaderId(), p.GetEarliestOffset()}, status.ErrorProto(p.Error)
 			}
 		}
 		return nil, status.Error(codes.Unknown, "the node's answer lacks the partition")

@@ -31,6 +31,8 @@ type cursor struct {
 	// Nil outside of a snapshot.
 	snapshotEnd *int64
 	resumeToken []byte
+	// The content of the last snapshot.
+	snapshotKind pb.SnapshotKind
 	// The offset before which the reader stops; nil if it never does.
 	end *int64
 	// The header of the last batch, while the next message may bring more of its records.
@@ -205,7 +207,7 @@ func (c *cursor) acceptReset(message *pb.TailResponse_Reset, epoch int64, to rea
 	c.delivered, c.open = c.next, nil
 	if snapshot := message.GetSnapshot(); snapshot != nil {
 		reset = Reset{Offset: snapshot.GetEndOffset(), Snapshot: true}
-		c.snapshotEnd = &reset.Offset
+		c.snapshotEnd, c.snapshotKind = &reset.Offset, message.Kind
 	}
 	return to.reset(reset)
 }

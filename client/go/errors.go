@@ -64,7 +64,7 @@ func (r reasonError) Error() string { return string(r) }
 type Error struct {
 	// Code is the status of gRPC.
 	Code codes.Code
-	// Reason is one of the table in docs/api.md, such as "THROTTLED". It is empty if no node has
+	// Reason is one of the table in docs/errors.md, such as "THROTTLED". It is empty if no node has
 	// given one.
 	Reason string
 	// Message is for people.

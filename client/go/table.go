@@ -9,11 +9,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
-	"sync"
-	"sync/atomic"
 	"time"
-
-	"google.golang.org/grpc/codes"
 )
 
 // ErrTableFull means that the rows of a table need more than [TableOptions.BytesMax].
@@ -51,24 +47,11 @@ type TableState struct {
 //
 // A table that has failed keeps its last rows, which then grow stale. Watch [Table.Done].
 type Table struct {
-	client  *Client
-	at      partitionName
+	tracker
 	options TableOptions
-	done    chan struct{}
-	// The table of a shard has only the second one, and every other table only the first.
-	end     context.CancelCauseFunc
-	hurry   func(offset int64)
-	barrier barrier
 
-	// The table's goroutine is the only one that writes these, so it reads them without the mutex.
-	mutex sync.RWMutex
+	// The tracker's mutex guards the rows. Its position moves after OnChange has been called.
 	shown rows
-	// The position up to which OnChange has been called.
-	told Position
-	// Closed and replaced when told moves.
-	moved chan struct{}
-	err   error
-
 	// The rows after a reset, until they are as new as the shown ones.
 	aside *rows
 	// The records of the batch that is being read, and the position behind them.
@@ -137,9 +120,7 @@ func (c *Client) Table(
 func newTable(c *Client, at partitionName, options TableOptions) *Table {
 	saved := options.Saved
 	options.Saved, options.BytesMax = TableState{}, cmp.Or(options.BytesMax, 4<<30)
-	t := &Table{client: c, at: at, options: options, told: saved.Position,
-		done: make(chan struct{}), moved: make(chan struct{})}
-	t.barrier.turn = make(chan struct{}, 1)
+	t := &Table{tracker: newTracker(c, "table", at, saved.Position), options: options}
 	t.shown.TableState = TableState{saved.Position, make(map[string][]byte, len(saved.Rows))}
 	for key, value := range saved.Rows {
 		// Some encodings, such as gob, turn an empty value into nil.
@@ -188,33 +169,7 @@ func (t *Table) State() TableState {
 
 // Sync waits until the table has every append that was acknowledged before the call. It needs a
 // leader. Concurrent calls share their requests to it.
-func (t *Table) Sync(ctx context.Context) error {
-	t.mutex.RLock()
-	topicID, err := t.told.TopicID, t.err
-	t.mutex.RUnlock()
-	if err != nil {
-		return err
-	}
-	asking, release := t.client.limit(ctx)
-	defer release()
-	end, failure := t.barrier.pass(asking, func(leader int32) (logEnd, *Error) {
-		end, failure := t.client.endOf(asking, t.at, topicID, leader)
-		if failure == nil && t.hurry != nil && t.position().Offset < end.Offset {
-			t.hurry(end.Offset)
-		}
-		return end, failure
-	})
-	if failure != nil {
-		return t.describe(failure)
-	}
-	return t.await(ctx, end, nil)
-}
-
-func (t *Table) position() Position {
-	t.mutex.RLock()
-	defer t.mutex.RUnlock()
-	return t.told
-}
+func (t *Table) Sync(ctx context.Context) error { return t.sync(ctx) }
 
 // Changed returns a channel that is closed when the table has read on. Get it before you look at
 // the rows, so that you miss no change.
@@ -232,52 +187,12 @@ func (t *Table) WaitFor(ctx context.Context, own Committed) error {
 	return t.await(ctx, own.Next, nil)
 }
 
-// await needs the epoch too. After a recovery, the table may be beyond the offset with records that
-// are lost. It then reads on until it is told so. The wait also ends with abort, which may be nil.
-func (t *Table) await(ctx context.Context, goal Position, abort <-chan struct{}) error {
-	var late *time.Ticker
-	for {
-		t.mutex.RLock()
-		at, moved, err := t.told, t.moved, t.err
-		t.mutex.RUnlock()
-		switch {
-		case err != nil:
-			return err
-		case at.TopicID != goal.TopicID && at.TopicID != 0 && goal.TopicID != 0:
-			return t.describe(&Error{Code: codes.FailedPrecondition, Reason: "TOPIC_REPLACED",
-				Message: "the topic was restored or created again; make a new table"})
-		case at.Offset >= goal.Offset && (at.LastEpoch == 0 || at.LastEpoch >= goal.LastEpoch):
-			return nil
-		}
-		if late == nil {
-			late = time.NewTicker(probeDelay)
-			defer late.Stop()
-		}
-		select {
-		case <-moved:
-		case <-late.C:
-			t.client.nodes.suspectBusy()
-		case <-t.done:
-		case <-abort:
-			return ErrLost
-		case <-ctx.Done():
-			failure := interrupted(ctx, nil)
-			failure.Message = fmt.Sprintf("it is at offset %d, and needs %d", at.Offset, goal.Offset)
-			return t.describe(failure)
-		}
-	}
-}
-
 // Done returns a channel that is closed when the table no longer follows the log.
 func (t *Table) Done() <-chan struct{} { return t.done }
 
 // Err returns nil while the table follows the log, and then the reason why it has stopped. After
 // [ErrTopicReplaced] or [ErrRecordsLost], make a new table without a saved state.
-func (t *Table) Err() error {
-	t.mutex.RLock()
-	defer t.mutex.RUnlock()
-	return t.err
-}
+func (t *Table) Err() error { return t.failure() }
 
 // Close stops the table, and waits for its goroutine. The rows can still be read. It does
 // nothing to the table of a [Shard].
@@ -288,15 +203,9 @@ func (t *Table) Close() {
 	}
 }
 
-func (t *Table) describe(failure *Error) error {
-	return failure.during("table of " + t.at.String())
-}
-
 func (t *Table) fail(failure *Error) {
-	t.mutex.Lock()
-	defer t.mutex.Unlock()
-	t.err, t.aside, t.batch = t.describe(failure), nil, nil
-	close(t.done)
+	t.aside, t.batch = nil, nil
+	t.finish(failure)
 }
 
 func (t *Table) entry(entry Entry) error {
@@ -380,9 +289,8 @@ func (t *Table) reached(position Position) error {
 	t.mutex.Lock()
 	defer t.mutex.Unlock()
 	if position != t.told {
-		t.shown.Position, t.told = position, position
-		close(t.moved)
-		t.moved = make(chan struct{})
+		t.shown.Position = position
+		t.move(position)
 	}
 	return nil
 }
@@ -407,40 +315,4 @@ func (t *Table) swap(position Position) {
 			t.options.OnChange(key, value)
 		}
 	}
-}
-
-// barrier lets concurrent callers share one question for the end of the log. An answer serves only
-// the callers that came before its question was sent, because an earlier question may miss an
-// append that they know of. The callers take turns, and one that finds no such answer asks itself.
-type barrier struct {
-	// Has a value while a caller has its turn.
-	turn chan struct{}
-	// The number of questions so far.
-	asked atomic.Uint64
-
-	// Only the caller whose turn it is uses these.
-	answered uint64
-	end      logEnd
-}
-
-// pass gives ask the leader of the last answer.
-func (b *barrier) pass(
-	ctx context.Context, ask func(leader int32) (logEnd, *Error),
-) (Position, *Error) {
-	before := b.asked.Load()
-	select {
-	case b.turn <- struct{}{}:
-	case <-ctx.Done():
-		return Position{}, interrupted(ctx, nil)
-	}
-	defer func() { <-b.turn }()
-	if b.answered <= before {
-		number := b.asked.Add(1)
-		end, failure := ask(b.end.leader)
-		if failure != nil {
-			return Position{}, failure
-		}
-		b.answered, b.end = number, end
-	}
-	return b.end.Position, nil
 }
