@@ -1,5 +1,5 @@
-"""Runs docs/tutorial.md as it is written, and the controller of the README. The test has a network
-of its own, so Go's modules must be downloaded already.
+"""Runs docs/tutorial.md and docs/machine.md as written, and the controller of the README. The test
+has a network of its own, so Go's modules must be downloaded already.
 
 usage: tutorial_test.py QUORUMD QUORUMCTL
 """
@@ -48,8 +48,16 @@ class TutorialTest(unittest.TestCase):
         founding = operations_document.sections("security.md")["Ten commands to a secured cluster"]
         self.follow(founding[:1] + SECTIONS[SECURED])
 
+    def test_the_lock_service_outside_the_checkout(self) -> None:
+        shell = self.shell()
+        shell.run(Block("export GOPROXY=file://$(go env GOMODCACHE)/cache/download GOSUMDB=off "
+                        "no_proxy=127.0.0.1", []))
+        for block in operations_document.blocks("../machine.md"):
+            shell.run(block)
+
     def test_quoted_code_is_that_of_the_programs(self) -> None:
-        for page, program in (("README.md", "lead"), ("docs/tutorial.md", "scheduler")):
+        for page, program in (("README.md", "lead"), ("docs/tutorial.md", "scheduler"),
+                              ("docs/machine.md", "locks")):
             source = Path(ROOT, "client/examples/go", program, "main.go").read_text()
             quotes = re.findall(r"(?s)```go\n(.*?)```", Path(ROOT, page).read_text())
             self.assertTrue(quotes)
