@@ -1,11 +1,12 @@
 // The Go library in the run `clients` of ./dev bench.
 //
-//	client_load HOST:PORT,... TOPIC (producer | shard | copies) WRITERS WARMUP_SECONDS SECONDS
+//	client_load HOST:PORT,... TOPIC CLIENT WRITERS WARMUP_SECONDS SECONDS
 //
 // Each writer puts one record after the other, and the writers take the partitions in turn. They
-// share one Producer, or the shards of one member. With "copies", each writer has its own client,
-// and owns a shard in a group of its own. The program prints "begin", "end" and a line of JSON, as
-// quorum_bench does.
+// share one Producer (the client "producer"), or the shards of one member ("shard"). With "copies",
+// each writer has its own client, and owns a shard in a group of its own. With "machines", each has
+// its own client and Machine, and calls Propose and Sync in turn. The program prints "begin", "end"
+// and a line of JSON, as quorum_bench does.
 package main
 
 import (
@@ -13,6 +14,7 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
+	"io"
 	"log"
 	"os"
 	"slices"
@@ -58,6 +60,24 @@ func shards(ctx context.Context, group string) (putters []putter) {
 		putters = append(putters, (<-owned).Put)
 	}
 	return putters
+}
+
+type stateless struct{}
+
+func (stateless) Apply([]byte, time.Time) any     { return nil }
+func (stateless) Snapshot() func(io.Writer) error { return func(io.Writer) error { return nil } }
+func (stateless) Restore(io.Reader) error         { return nil }
+
+func machine(ctx context.Context) putter {
+	m := must(must(quorum.Connect(ctx, nodes)).Machine(ctx, topic, 0, stateless{}, nil))
+	proposes := false
+	return func(ctx context.Context, _ string, value []byte) (quorum.Committed, error) {
+		if proposes = !proposes; !proposes {
+			return quorum.Committed{}, m.Sync(ctx)
+		}
+		_, err := m.Propose(ctx, value)
+		return quorum.Committed{}, err
+	}
 }
 
 // measure counts the puts that end in the measured part. The longest one may also end after it.
@@ -111,6 +131,10 @@ func main() {
 	case "copies":
 		for group := range writers {
 			putters = append(putters, shards(ctx, fmt.Sprint("copy", group))[0])
+		}
+	case "machines":
+		for range writers {
+			putters = append(putters, machine(ctx))
 		}
 	default:
 		log.Fatalf("%q is no client", os.Args[3])

@@ -216,6 +216,15 @@ class CallsTest(WithCluster):
         with self.assertRaisesRegex(RefusedError, "RESOURCE_EXHAUSTED"):
             self.client.table(self.topic, 0, bytes_max=1 << 20)
 
+    def test_sync_behind_a_control_record_needs_no_heartbeat(self) -> None:
+        self.client.create_topic(self.topic, replicas=1)
+        with mock.patch("quorum_client._table._HEARTBEAT_SECONDS", 3600):
+            table = self.client.table(self.topic, 0)
+        before = table.position.offset
+        self.client.producer("fence").init(self.topic, 0)
+        table.sync()
+        self.assertGreater(table.position.offset, before)
+
     def test_records_come_back_as_they_were_given(self) -> None:
         self.client.create_topic(self.topic)
         producer = self.client.producer()
