@@ -37,6 +37,8 @@ QUORUMD=bazel-bin/service/server/quorumd
 QUORUMCTL=bazel-bin/client/quorumctl/quorumctl
 # The seeds from here on have members of Lead.
 MEMBER_SEEDS=$((10 ** 18))
+# In the upper half of both ranges, topics grow.
+GROWTH_SEEDS=$((MEMBER_SEEDS / 2))
 # ./dev lint runs the last two.
 TESTS=(//tests/... -//tests/tidy/... -//tests/layering/...)
 # Unit tests have none of these tags. The tag "default" marks those with real processes that
@@ -77,6 +79,8 @@ default_seeds() {
 more_seeds() {
   simulate 1000 500
   simulate $((MEMBER_SEEDS + 1000)) 200
+  simulate $((GROWTH_SEEDS + 1)) 50
+  simulate $((MEMBER_SEEDS + GROWTH_SEEDS + 1)) 50
 }
 
 # Probes once. Ubuntu 24.04 and plain containers restrict namespaces.
@@ -145,7 +149,7 @@ console() {
 
 computing_stages() {
   run_stage lint counted tools/dev/lint.sh
-  run_stage "700 more seeds" more_seeds
+  run_stage "800 more seeds" more_seeds
   run_stage checkers checkers
 }
 
