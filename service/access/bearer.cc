@@ -25,7 +25,8 @@ absl::StatusOr<Identity> IdentifyBearer(absl::string_view header, const Table* t
         "the static token is cut or changed: it must be qrm_ and 43 characters of base64url");
   }
   if (table == nullptr) {
-    return absl::UnavailableError("this node has not read the catalog, which lists the tokens");
+    return absl::UnavailableError(
+        "this node has not read the metadata log, which lists the bearer tokens");
   }
   return table->IdentifyToken(DigestOf(token), now_ms);
 }

@@ -49,7 +49,8 @@ std::string FindFault(const AclEntry& grant) {
   if (std::string fault = FindPrincipalPatternFault(grant.principal); !fault.empty()) return fault;
   const char* role = NameOf(grant.role);
   if (!RoleNamed(role).has_value()) {
-    return "a grant needs one of the roles read, write, fence, manage, observe, operate and admin";
+    return "an ACL entry needs one of the roles read, write, fence, manage, observe, operate and "
+           "admin";
   }
   if (!IsTopicRole(grant.role)) {
     if (grant.topic.empty()) return "";
@@ -80,7 +81,7 @@ std::string FindFault(const Token& token) {
 std::string FindFault(const Quota& quota) {
   if (quota.write_bytes_per_second == 0U || quota.read_bytes_per_second == 0U ||
       quota.calls_max == 0U) {
-    return "a quota of 0 is not valid: leave the limit out for no limit, or revoke the grants";
+    return "a quota of 0 is not valid: omit the limit for no limit, or revoke the ACL entries";
   }
   return FindPrincipalPatternFault(quota.principal);
 }

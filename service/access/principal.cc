@@ -81,7 +81,7 @@ absl::StatusOr<std::string> PrincipalOfCertificate(absl::Span<const std::string>
 std::string FindPrincipalPatternFault(absl::string_view pattern) {
   if (pattern == kAnyone || pattern == kAnonymous) return "";
   if (pattern == kNode) {
-    return "'node' stands for the callers of the peer port, who have every right and no quota";
+    return "'node' stands for the callers of the peer port, who have all permissions and no quota";
   }
   // A token in the place of its name must not reach a log by way of this message.
   if (absl::StartsWith(absl::StripPrefix(pattern, kTokenKind), kStaticTokenPrefix)) {

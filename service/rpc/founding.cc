@@ -65,7 +65,8 @@ bool Founding::Accepts(NodeId from, uint64_t sender) {
   }
   LOG_IF(ERROR, IsWorthALine(++refusals_))
       << "node " << from
-      << " is refused: it belongs to another cluster with the same id. This node was founded by "
+      << " is refused: it belongs to another cluster with the same id. This node was bootstrapped "
+         "with "
       << "the voters " << voters() << ", and that node by others";
   return false;
 }
@@ -75,7 +76,7 @@ void Founding::OnRefused(const std::string& answer, const std::string& voters) {
   // Only this line names both foundings. So the first one is written even if this node has refused
   // many requests before.
   LOG_IF(ERROR, IsWorthALine(++refusals_) || refused_by_.empty())
-      << "this node was founded by the voters " << voters_ << ", and is refused: " << answer;
+      << "this node was bootstrapped with the voters " << voters_ << ", and is refused: " << answer;
   refused_by_ = answer;
   const bool among_others = voters != voters_ && absl::StrContains(absl::StrCat(" ", voters, " "),
                                                                    absl::StrCat(" ", voters_, " "));
@@ -112,7 +113,8 @@ std::string Founding::Fault() const {
   if (served_) return "";
   MutexLock lock(&mutex_);
   if (refused_by_.empty()) return "";
-  return absl::StrCat("this node was founded by the voters ", voters_, ", and ", refused_by_);
+  return absl::StrCat("this node was bootstrapped with the voters ", voters_, ", and ",
+                      refused_by_);
 }
 
 }  // namespace quorum::transport

@@ -136,7 +136,7 @@ std::optional<FatalError> MakeDirectory(const std::string& directory) {
 std::optional<FatalError> SyncDirectory(const std::string& directory) {
   const OpenFile file(directory, O_RDONLY | O_DIRECTORY);
   if (file.descriptor < 0) return ErrnoError("Cannot open", directory);
-  if (fsync(file.descriptor) != 0) return ErrnoError("Cannot sync", directory);
+  if (fsync(file.descriptor) != 0) return ErrnoError("Cannot fsync", directory);
   return std::nullopt;
 }
 

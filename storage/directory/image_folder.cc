@@ -98,7 +98,7 @@ absl::Status ImageFolder::Write(const std::string& name, uint64_t position,
 absl::Status ImageFolder::Sync(const std::string& name) {
   const std::string path = PathOf(name);
   const OpenFile file(path, O_WRONLY);
-  if (file.descriptor < 0 || fdatasync(file.descriptor) != 0) return Failure("Cannot sync", path);
+  if (file.descriptor < 0 || fdatasync(file.descriptor) != 0) return Failure("Cannot fsync", path);
   if (auto error = SyncDirectory(folder_)) return absl::UnavailableError(error->message);
   if (folder_synced_) return absl::OkStatus();
   // Another thread or an earlier process may have made the folder and not synced its name.

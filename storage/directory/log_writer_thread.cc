@@ -121,7 +121,7 @@ void LogWriterThread::Commit(const std::vector<Queued>& group, AtomicWrite* writ
   const absl::Status status = write->Commit();
   if (!status.ok()) {
     options_.fatal(
-        DamageError(kIoError, absl::StrCat("A synced write failed: ", status.message())));
+        DamageError(kIoError, absl::StrCat("A write or its fsync failed: ", status.message())));
     LOG(FATAL) << "The fatal handler returned after a failed write.";
   }
   watchdog_->End();

@@ -296,8 +296,8 @@ std::optional<double> GarbageCollector::NextCutoff(bool settled) const {
   while (count < worth && moved < wanted && moved + files[count].live <= room) {
     moved += files[count++].live;
   }
-  LOG_IF(WARNING, count == 0 && to_erase > 0)
-      << "The disk lacks the room to erase deleted values, so max.compaction.lag.ms is not kept.";
+  LOG_IF(WARNING, count == 0 && to_erase > 0) << "The disk lacks the free space to erase deleted "
+                                                 "values, so max.compaction.lag.ms is not kept.";
   if (count == 0) return std::nullopt;
   // Half a file is added, because RocksDB rounds the number of files down.
   return std::min((static_cast<double>(count) + 0.5) / static_cast<double>(files.size()), 1.0);

@@ -64,7 +64,8 @@ std::optional<FatalError> RocksStore::Open(const StoreOptions& options,
   FoundStore recovered;
   if (auto error = found->Recover(options.expected, options.recovery, &recovered)) return error;
   for (const DamagedKeys& keys : recovered.damage) {
-    LOG(ERROR) << keys.reason << " A refill does not remove a damaged table, so replace the disk.";
+    LOG(ERROR) << keys.reason
+               << " Rebuilding a replica does not remove a damaged table, so replace the disk.";
   }
   if (recovered.store.node.node == NodeId(0)) {
     if (auto error = ObtainNodeId(options, &recovered.store.node)) return error;

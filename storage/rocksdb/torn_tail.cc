@@ -336,7 +336,7 @@ std::optional<FatalError> SettleLogFiles(rocksdb::Env* env, const std::string& p
     if (status.ok()) status = file->Fsync();
     if (status.ok()) status = file->Close();
     if (!status.ok()) {
-      return DamageError(kIoError, absl::StrCat("Cannot sync the database: ", status.ToString()));
+      return DamageError(kIoError, absl::StrCat("Cannot fsync the database: ", status.ToString()));
     }
   }
   return std::nullopt;

@@ -52,8 +52,8 @@ std::optional<CallError> RefusalByLog(const shard::AppendResult& result) {
           .With("log_end", result.committed_end.value());
     case shard::AppendRefusal::kStorageFull:
       return CallError(v1::ERROR_REASON_STORAGE_FULL,
-                       "the disks of most nodes that hold this partition are nearly full; records "
-                       "are taken again when there is room")
+                       "the disks of most nodes that hold this partition are nearly full; appends "
+                       "resume when there is free space")
           .WithRetryAfter(kRoomLookedForAfter);
     case shard::AppendRefusal::kRestoring:
       return Restoring();
@@ -79,7 +79,7 @@ CallError RefusalOf(const ClientParts& parts, const shard::AppendResult& result)
       return Throttled("too many appends wait for this partition");
     case raft::RaftError::kRequestTimedOut:
       return CallError(v1::ERROR_REASON_REQUEST_TIMED_OUT,
-                       "the time-out passed before the append reached the log: it is not in the "
+                       "the timeout expired before the append reached the log: it is not in the "
                        "log, and can be sent again");
     case raft::RaftError::kInvalidRequest:
       return CallError(v1::ERROR_REASON_INVALID_REQUEST, "the log cannot take these records");

@@ -55,8 +55,8 @@ std::optional<FatalError> LoadAdminFlags(const Flags& flags, FormatConfig* confi
   if (flags.admin.empty() && flags.admin_token_file.empty()) return std::nullopt;
   if (flags.join) {
     return ConfigError(kBadFlag,
-                       "--admin and --admin-token-file are not for --join, because a cluster that "
-                       "exists has its grants. Use `quorumctl access grant`.");
+                       "--admin and --admin-token-file are not for --join, because an existing "
+                       "cluster has its ACLs. Use `quorumctl access grant`.");
   }
   SecurityFile& file = config->security;
   if (!flags.admin.empty()) {

@@ -86,39 +86,37 @@ std::vector<Flag> FormatFlags(Flags* flags) {
           "Default: drawn at random, because an empty disk must never look like the one that "
           "it replaces."),
       TextFlag("initial_voters", &flags->initial_voters,
-               "[stable] format: founds a new cluster with these voters, ID@HOST:PORT:DIRECTORY "
-               "separated by commas. Use it only for the first start of a cluster. A node with a "
-               "new disk in a running cluster must use --join."),
+               "[stable] format: bootstraps a new cluster with these voters, "
+               "ID@HOST:PORT:DIRECTORY separated by commas. Use it only for the first start of a "
+               "cluster. A node with a new disk in a running cluster must use --join."),
       TextFlag("admin", &flags->admin,
                "[stable] format: the first administrators of a new cluster, separated by commas, "
-               "such as cn:admin. Give the same to all founders. Not with --join."),
-      TextFlag("admin_token_file", &flags->admin_token_file,
-               "[stable] format: a file with the output of `quorumctl token new`. Its holder is "
-               "the first administrator token:admin. A founder keeps only the hash. Not with "
-               "--join."),
+               "such as cn:admin. Use the same on all initial voters. Not with --join."),
+      TextFlag(
+          "admin_token_file", &flags->admin_token_file,
+          "[stable] format: a file with the output of `quorumctl token new`. Its holder is the "
+          "first administrator token:admin. The node stores only the hash. Not with --join."),
       BoolFlag("join", &flags->join,
                "[stable] format: the node joins a running cluster, with an empty log."),
       BoolFlag("unprintable_cluster_id", &flags->unprintable_cluster_id,
-               "[advanced] format --join: takes a cluster id that is not printable, to join a "
-               "cluster that an earlier release has founded with one."),
+               "[advanced] format --join: accepts an unprintable cluster id, which an earlier "
+               "release may have bootstrapped a cluster with."),
       NumberFlag("lanes", &flags->request.lanes, 1, 1024,
                  "[advanced] format: number of lanes of the cluster. It must be the same on all "
-                 "nodes, and can never change. 16 leaves room for 16 shards per node; each lane "
-                 "costs an idle connection with long polls between two nodes."),
-      ParsedFlag(
-          "founder", &flags->founder, ParseFounder,
-          "[stable] format: ID@HOST:PORT of the one node that may found the cluster. It does "
-          "so only if no witness has met the cluster and there is no mark. All other nodes "
-          "join. So every node may run the same command before each start."),
+                 "nodes, and can never change. A node runs at most one shard per lane."),
+      ParsedFlag("founder", &flags->founder, ParseFounder,
+                 "[stable] format: ID@HOST:PORT of the one node that may bootstrap the cluster. It "
+                 "does so only if no peer has joined one and no bootstrap marker exists. All other "
+                 "nodes join. So every node may run the same command before each start."),
       ParsedFlag("found_with", &flags->found_with, ParseAddresses,
-                 "[stable] format --founder: the --http-address of each witness, separated by "
-                 "commas. The founder waits until all have answered. Name the other first nodes."),
+                 "[stable] format --founder: the --http-address of the other initial nodes, "
+                 "separated by commas. Bootstrap waits until all have answered."),
       ParsedFlag("also_ask", &flags->also_ask, ParseAddresses,
                  "[stable] format --founder: further HTTP addresses, separated by commas. Each IP "
-                 "address of a name may prevent a founding, but its silence does not matter."),
+                 "address of a name may veto the bootstrap, but need not answer."),
       TextFlag("founding_mark", &flags->founding_mark, IsKubernetesNameOrEmpty,
-               "[stable] format --founder: the name of a ConfigMap that the founder creates in "
-               "its namespace. It prevents a second founding after all volumes are lost. "
+               "[stable] format --founder: the name of a ConfigMap that marks the namespace as "
+               "bootstrapped. It prevents a second bootstrap after all volumes are lost. "
                "Lower-case letters, digits, - and . only."),
       ParsedFlag("kube_api", &flags->kube_api, ParseHttpsUrl,
                  "[stable] format --founding-mark: the apiserver, as https://HOST:PORT."),
@@ -132,7 +130,7 @@ std::vector<Flag> OfflineFlags(Flags* flags) {
   return {
       ParsedFlag(
           "partition", &flags->dump.partition, ParsePartition,
-          "[stable] dump: the partition as TOPICID:INDEX; required for dump log. The catalog "
+          "[stable] dump: the partition as TOPICID:INDEX; required for dump log. The metadata log "
           "is 1:0. The last seven digits of a topic id are enough, so the first topic is 2."),
       NumberFlag("from_offset", &flags->dump.from, 0, int64_t{1} << 62,
                  "[stable] dump log: start with the batch that contains this offset."),
@@ -163,9 +161,9 @@ std::vector<Flag> AddressFlags(Flags* flags) {
           "listen address. Required if that is 0.0.0.0 or [::]. An IPv6 address may lack its "
           "brackets."),
       ParsedFlag("bootstrap", &serve.bootstrap, ParseAddresses,
-                 "[stable] Addresses of other nodes, separated by commas. A node that joins finds "
-                 "its cluster through them. A founder knows the other founders already, and a node "
-                 "that restarts knows the addresses that the others had."),
+                 "[stable] Addresses of other nodes, separated by commas. A joining node discovers "
+                 "its cluster through them. Initial voters know each other, and a restarted node "
+                 "remembers its peers."),
       TextFlag("http_address", &serve.http_address, IsListenAddressOrEmpty,
                "[stable] HOST:PORT of the pages /metrics, /livez, /readyz and /stoppable. "
                "Default: off, because everybody who can reach the port can read the pages."),
@@ -174,9 +172,9 @@ std::vector<Flag> AddressFlags(Flags* flags) {
                  "more replicas than this. 100 replicas make 800 rows, which any Prometheus can "
                  "handle. Also the number of topics that get rows of their own."),
       TextFlag("tls_dir", &flags->security.tls_dir,
-               "[stable] A directory with tls.crt, tls.key and ca.crt, which the node reads again "
-               "each second. It turns on TLS and grants, and the other flags of security need it. "
-               "Default: the node serves everybody without TLS, on one port."),
+               "[stable] A directory with tls.crt, tls.key and ca.crt, reloaded every second. It "
+               "enables mTLS and ACLs, and the other security flags need it. Default: the node "
+               "serves everybody without TLS, on one port."),
   };
 }
 
@@ -197,17 +195,15 @@ std::vector<Flag> SizeFlags(Flags* flags) {
                  "followers that keep up cause no reads from the disk."),
       NumberFlag(
           "unsynced_bytes_max", &serve.shard.unsynced_bytes_max, kMiB, kTiB,
-          "[stable] Largest number of appended bytes that are not synced yet, for all shards "
-          "together. Above it, appends are refused. The same limit applies separately to "
-          "records that followers fetch, and four times the limit to records that wait for "
-          "their commit. A disk syncs 64 MiB in less than the fetch timeout."),
+          "[stable] Limit of appended bytes that await their fsync, for all shards together. Above "
+          "it, appends are refused. The same limit applies separately to fetched records, and four "
+          "times the limit to uncommitted ones. A disk fsyncs 64 MiB within the fetch timeout."),
       NumberFlag("disk_free_min_bytes", &serve.disk_free_min, 256 * kMiB, kPiB,
-                 "[stable] If the disk has fewer free bytes than this, the node hands over its "
-                 "leaderships, and a partition refuses records if most of its nodes are in this "
-                 "state. Half of the value is reserved for votes, the catalog and deletions, and "
-                 "must hold the write-ahead log and the data that is on its way. 512 MiB are twice "
-                 "as much as needed. If the flag is not given, it is at least four times "
-                 "--unsynced-bytes-max."),
+                 "[stable] With less free disk space, the node transfers its leaderships, and a "
+                 "partition refuses appends if most of its nodes are in this state. Half is "
+                 "reserved for votes, the metadata log and deletions, and must hold the WAL and "
+                 "the data in flight. 512 MiB are twice as much as needed. If the flag is not "
+                 "given, it is at least four times --unsynced-bytes-max."),
       NumberFlag(
           "memory_max", &serve.limits.memory_max, 0, kTiB,
           "[stable] Bytes of memory that all calls of clients may use together, from the "
@@ -256,10 +252,10 @@ std::vector<Flag> SnapshotFlags(Flags* flags) {
       NumberFlag("scrub_rate", &serve.shard.snapshots.scrub_rate, 64 * kKiB, kTiB,
                  "[stable] The most bytes a second that the scrub reads, in equal parts for the "
                  "shards. 16 MiB are enough for 1.3 TiB a day."),
-      NumberFlag("metadata_segment_bytes", &serve.controller.metadata_segment_bytes, kKiB, kGiB,
-                 "[advanced] The catalog is compacted after its log has grown by at least so many "
-                 "bytes. The value of the controller counts. A node reads 4 MiB at its start in a "
-                 "fraction of a second."),
+      NumberFlag(
+          "metadata_segment_bytes", &serve.controller.metadata_segment_bytes, kKiB, kGiB,
+          "[advanced] The metadata log is compacted after it has grown by this many bytes. The "
+          "cluster controller's value applies. A node replays 4 MiB in a fraction of a second."),
   };
 }
 
@@ -271,8 +267,8 @@ std::vector<Flag> PlacementFlags(Flags* flags) {
                "printable ASCII characters, no spaces. The replicas of a partition are spread "
                "over the racks. Default: the node is a domain of its own."),
       NumberFlag("metadata_voters", &controller.metadata_voters, 1, 15,
-                 "[stable] The catalog gets more voters while it has fewer than this and nodes are "
-                 "free. The value of the controller counts. With 3, one node may fail."),
+                 "[stable] Target replication factor of the metadata log, which gains voters as "
+                 "nodes join. The cluster controller's value applies. With 3, one node may fail."),
       NumberFlag("move_after_ms", &controller.move_after, 0, kYearMs,
                  "[stable] The replicas of a node move to other nodes when it has been silent for "
                  "so long; 0: never. The value of the controller counts. Half an hour is longer "
@@ -337,9 +333,9 @@ std::vector<Flag> TimeFlags(Flags* flags) {
                  "[stable] The longest time that a call of a client can wait, even if it asks for "
                  "more. 30000 is enough for an election and a retry."),
       NumberFlag("disk_stuck_exit_after_ms", &serve.disk_stuck_exit_after, 100, 86'400'000,
-                 "[stable] If one sync of the disk takes longer than this, the process ends with "
-                 "exit code 4. Busy network disks have been seen to take 60000. This is far above "
-                 "the fetch timeout, after which the node hands over its leaderships."),
+                 "[stable] If one fsync takes longer than this, the process ends with exit code 4. "
+                 "Busy network disks have been seen to take 60000. This is far above the fetch "
+                 "timeout, after which the node transfers its leaderships."),
       NumberFlag("shutdown_timeout_ms", &serve.shutdown_timeout, 0, 600'000,
                  "[stable] A stop ends after this time, even if it still waits for something. A "
                  "value below 2000 counts as 2000. Most of the time is for finding new leaders for "
@@ -423,8 +419,8 @@ std::vector<Flag> TlsFlags(Flags* flags) {
                "[stable] With --tls-dir: the audience that the claim aud of a JWT must contain."),
       ChoiceFlag("access", &security.access,
                  {{"enforce", AccessMode::kEnforce}, {"audit", AccessMode::kAudit}},
-                 "[stable] With --tls-dir: enforce or audit. audit serves the calls that no grant "
-                 "allows, and logs them."),
+                 "[stable] With --tls-dir: enforce or audit. audit serves the calls that no ACL "
+                 "entry allows, and logs them."),
       ChoiceFlag(
           "tls_mode", &security.tls_mode,
           {{"accept", TlsMode::kAccept},

@@ -100,11 +100,12 @@ class Founder {
       }
       if (step.kind == FoundingStep::Kind::kWait) {
         LOG_IF(WARNING, notice.IsDue(clock_.Now(), step.why))
-            << "this blank directory neither founds nor joins yet: " << step.why;
+            << "this empty directory neither bootstraps nor joins yet: " << step.why;
         continue;
       }
       const bool founds = step.kind == FoundingStep::Kind::kFound;
-      LOG(INFO) << "this node " << (founds ? "founds" : "joins") << " the cluster: " << step.why;
+      LOG(INFO) << "this node " << (founds ? "bootstraps" : "joins")
+                << " the cluster: " << step.why;
       if (founds) RequestFounding();
       return std::nullopt;
     }

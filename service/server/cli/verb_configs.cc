@@ -205,10 +205,9 @@ std::optional<FatalError> LoadFormatConfig(const Flags& flags, FormatConfig* con
   if (auto error = CheckIdentityFlags(flags)) return error;
   if (auto error = CheckNewClusterId(flags)) return error;
   if (flags.join + !flags.initial_voters.empty() + flags.founder.has_value() != 1) {
-    return ConfigError(
-        kBadFlag,
-        "format needs either --initial-voters, which founds a cluster, or --join, which "
-        "joins one, or --founder, which finds out what is right.");
+    return ConfigError(kBadFlag,
+                       "format needs either --initial-voters, which bootstraps a cluster, or "
+                       "--join, which joins one, or --founder, which decides between the two.");
   }
   config->data_dir = flags.serve.data_dir;
   if (auto error = LoadAdminFlags(flags, config)) return error;
@@ -259,7 +258,7 @@ std::optional<FatalError> LoadFounderConfig(const Flags& flags,
                   [&](const std::string& node) { return node != founder.endpoint; });
   if (flags.found_with.empty() && (has_others || flags.IsGiven("found_with"))) {
     return ConfigError(kBadFlag,
-                       "--found-with names no witness, so this node could found a second cluster "
+                       "--found-with names no peer, so this node could bootstrap a second cluster "
                        "beside the others. Name their HTTP addresses, or use --join. A cluster of "
                        "one node needs neither --found-with nor --bootstrap.");
   }

@@ -21,14 +21,14 @@ void DoubtWitnesses(const std::vector<Testimony>& witnesses, std::vector<std::st
   std::map<NodeId, std::string> heard_at;
   for (const Testimony& heard : witnesses) {
     if (heard.kind == Testimony::Kind::kSilent) {
-      doubts->push_back(absl::StrCat("the witness ", heard.address,
+      doubts->push_back(absl::StrCat("the peer ", heard.address,
                                      " has not said whether the cluster exists: ", heard.failure));
       continue;
     }
     // A DNS cache may hold an address that another pod has taken over.
     const auto [first, is_new] = heard_at.emplace(heard.node, heard.address);
     if (is_new) continue;
-    doubts->push_back(absl::StrCat("the witnesses ", first->second, " and ", heard.address,
+    doubts->push_back(absl::StrCat("the peers ", first->second, " and ", heard.address,
                                    " both lead to node ", heard.node.value()));
   }
 }
@@ -57,7 +57,7 @@ FoundingStep DecideFounding(const FoundingEvidence& evidence) {
   DoubtWitnesses(evidence.witnesses, &doubts);
   if (evidence.mark.has_value()) DoubtMark(*evidence.mark, evidence.claimed, &doubts);
   if (!doubts.empty()) return {Kind::kWait, absl::StrJoin(doubts, "; ")};
-  const char* why = evidence.witnesses.empty() ? "it has no witnesses" : "no witness has met it";
+  const char* why = evidence.witnesses.empty() ? "it has no peers" : "no peer has met it";
   if (!evidence.mark.has_value()) return {Kind::kFound, why};
   if (evidence.mark->kind == MarkReading::Kind::kAbsent) return {Kind::kMakeMark, why};
   return {Kind::kFound,

@@ -63,18 +63,19 @@ void DiskSpaceMonitor::Log(shard::DiskRoom room) const {
   const uint64_t size = size_ / kMiB;
   switch (room) {
     case shard::DiskRoom::kPlenty:
-      LOG(WARNING) << "the disk has room again: " << free << " of " << size << " MiB are free";
+      LOG(WARNING) << "the disk has free space again: " << free << " of " << size
+                   << " MiB are free";
       return;
     case shard::DiskRoom::kLow:
-      LOG(WARNING) << "the disk is nearly full: " << free << " of " << size
-                   << " MiB are free, below " << low_water_mark() / kMiB
-                   << " (--disk-free-min-bytes, and " << largest_fold_ / kMiB
-                   << " for a compaction); this node hands over its leaderships to nodes with room";
+      LOG(WARNING)
+          << "the disk is nearly full: " << free << " of " << size << " MiB are free, below "
+          << low_water_mark() / kMiB << " (--disk-free-min-bytes, and " << largest_fold_ / kMiB
+          << " for a compaction); this node transfers its leaderships to nodes with free space";
       return;
     case shard::DiskRoom::kNone:
       LOG(WARNING)
           << "the disk is full: " << free << " of " << size
-          << " MiB are free; this node takes no records until there is room. Delete topics, "
+          << " MiB are free; this node takes no records until space is freed. Delete topics, "
           << "or enlarge the disk";
       return;
   }

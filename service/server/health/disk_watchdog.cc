@@ -47,9 +47,9 @@ void DiskWatchdog::Tell() {
   const bool stalled = stalled_;
   const uint64_t stalls = stalls_;
   if (stalls > told_stalls_) {
-    LOG(ERROR) << "the disk does not answer: a sync has taken more than "
+    LOG(ERROR) << "the disk does not answer: an fsync has taken more than "
                << Milliseconds(limits_.resign)
-               << " ms so far; handing over everything that this node leads";
+               << " ms so far; transferring all leaderships of this node";
     told_stalled_ = true;
   }
   told_stalls_ = stalls;

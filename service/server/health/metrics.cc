@@ -166,13 +166,13 @@ void AddLatencies(const NodeStats& stats, Page* page) {
   for (size_t i = 0; i < shard::kAppendStages; ++i) {
     page->Row(stats.meters.stages[i], {{"stage", kStages[i]}});
   }
-  page->Durations("quorum_sync_duration_seconds", "Writes with their sync, by file.");
+  page->Durations("quorum_sync_duration_seconds", "Writes including their fsync, by file.");
   page->Row(stats.writer.sync_times, {{"file", "log"}});
   page->Row(stats.writer.floor_sync_times, {{"file", "acked_floor"}});
-  page->Gauge("quorum_sync_outstanding_seconds", "How long the present sync has taken so far.");
+  page->Gauge("quorum_sync_outstanding_seconds", "How long the current fsync has taken so far.");
   page->Row(SecondsOf(stats.sync_outstanding));
   page->Durations("quorum_fetch_duration_seconds",
-                  "From sending records to a follower until it has acknowledged their sync.");
+                  "From sending records to a follower until it acknowledges their fsync.");
   for (const auto& [peer, counts] : stats.meters.fetches) page->Row(counts, {{"peer", peer}});
   page->Durations("quorum_call_duration_seconds",
                   "Calls and streams that have ended, by method and gRPC code.");
@@ -280,7 +280,7 @@ uint64_t DiskRoomNumber(shard::DiskRoom room) {
 }
 
 void AddDisk(const NodeStats& stats, Page* page) {
-  page->Counter("quorum_fsyncs_total", "Syncs of this node's files, by file.");
+  page->Counter("quorum_fsyncs_total", "Fsyncs of this node's files, by file.");
   page->Row(stats.writer.syncs, {{"file", "log"}});
   page->Row(stats.writer.floor_syncs, {{"file", "acked_floor"}});
   page->Counter("quorum_write_sets_total", "Rounds of shards that had something to write.");
@@ -305,7 +305,7 @@ void AddDisk(const NodeStats& stats, Page* page) {
   page->Gauge("quorum_disk_room",
               "2: enough; 1: below the low-water mark; 0: no records are taken.");
   page->Row(DiskRoomNumber(stats.disk_room));
-  page->Counter("quorum_disk_stalls_total", "Syncs that took longer than the fetch timeout.");
+  page->Counter("quorum_disk_stalls_total", "Fsyncs that took longer than the fetch timeout.");
   page->Row(stats.disk_stalls);
   page->Counter("quorum_rocksdb_stall_seconds_total",
                 "How long writes have waited for flushes and compactions.");
@@ -337,12 +337,12 @@ void AddState(const NodeStats& stats, Page* page) {
               "Partitions of the cluster that would lose their majority with one more node.");
   page->Row(stats.margin.at_last_majority);
   page->Gauge("quorum_catching_up_replicas",
-              "Voters that have not been in step with their leader since the start.");
+              "Voters that have not caught up with their leader since startup.");
   page->Row(Sum(stats, &ShardStats::catching_up));
   page->Gauge("quorum_replica_lag_seconds_max",
               "How long the worst voter has been behind its leader's high watermark.");
   page->Row(MostSeconds(stats, &ShardStats::lag_ms));
-  page->Gauge("quorum_unsynced_bytes", "Bytes of records that are not synced yet.");
+  page->Gauge("quorum_unsynced_bytes", "Bytes of records that await their fsync.");
   page->Row(Sum(stats, &ShardStats::unsynced_bytes));
   page->Gauge("quorum_call_memory_bytes", "Memory that calls of clients hold, by use.");
   for (const NodeStats::Memory& row : stats.memory) page->Row(row.held, {{"use", row.use}});
@@ -427,7 +427,7 @@ void AddPartitions(const NodeStats& stats, Page* page) {
         [](Facts facts) { return static_cast<double>(facts.lag.count()) / 1e9; });
   gauge("quorum_partition_voters", "The number of voters, by this replica's log.",
         [](Facts facts) { return facts.voters == 0 ? std::nullopt : std::optional(facts.voters); });
-  gauge("quorum_partition_assigned_replicas", "The number of voters that the catalog wants.",
+  gauge("quorum_partition_assigned_replicas", "The assigned replication factor.",
         [](Facts facts) { return facts.assigned; });
 }
 
@@ -461,8 +461,7 @@ void AddCredentials(const CredentialStats& credentials, Page* page) {
   for (const auto& [path, validity] : credentials.validities) {
     page->Row(validity.renewal_ms() / 1000, {{"file", text::Escaped(path)}});
   }
-  page->Counter("quorum_access_decisions_total",
-                "Requests of clients, by the check of their rights.");
+  page->Counter("quorum_access_decisions_total", "Client requests, by authorization decision.");
   for (const auto& [name, count] : credentials.decisions) page->Row(count, {{"decision", name}});
   page->Counter("quorum_plaintext_calls_total", "Requests that came without TLS, by their caller.");
   for (const auto& [name, count] : credentials.plaintext_calls)

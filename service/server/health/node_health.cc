@@ -50,7 +50,7 @@ void NodeHealth::JudgeServing(const HealthInputs& inputs, std::vector<std::strin
   if (!live_) why->push_back("an event loop of the process hangs");
   if (inputs.draining) why->push_back("the node is stopping");
   if (!inputs.refusal.empty()) why->push_back(inputs.refusal);
-  if (inputs.catalog_failed) why->push_back("this node cannot use the catalog; see the log");
+  if (inputs.catalog_failed) why->push_back("this node cannot apply the metadata log; see the log");
   if (inputs.fenced) {
     why->push_back("a peer does not count this start of the data directory; see the log");
   }
@@ -59,15 +59,14 @@ void NodeHealth::JudgeServing(const HealthInputs& inputs, std::vector<std::strin
   if (!inputs.has_met_cluster) {
     why->push_back(
         "this node was formatted to join a cluster, and has found none through --bootstrap yet. It "
-        "never founds one; if the cluster is new, see the log of its founder");
+        "never bootstraps one; if the cluster is new, see the log of its first node");
   } else if (!inputs.caught_up) {
     why->push_back(
-        "this node has not read the catalog yet, or the catalog has not registered this process "
-        "yet");
+        "this node has not read the metadata log yet, or this process is not registered there yet");
   } else if (!in_step) {
     why->push_back(absl::StrCat(inputs.in_step, " of ", inputs.assigned,
-                                " assigned replicas are open and in step with their leaders since "
-                                "the start; still catching up: ",
+                                " assigned replicas are open and have caught up with their leaders "
+                                "since startup; still catching up: ",
                                 inputs.catching_up));
   }
 }
@@ -113,7 +112,7 @@ bool NodeHealth::Update(const HealthInputs& inputs) {
     why.push_back(absl::StrCat("replicas that are loading a snapshot: ", inputs.loading));
   }
   if (inputs.refilling > 0) {
-    why.push_back(absl::StrCat("replicas that are being refilled: ", inputs.refilling));
+    why.push_back(absl::StrCat("replicas that are being rebuilt: ", inputs.refilling));
   }
   JudgeWeakness(inputs, &why);
   JudgeStart(inputs, &why);

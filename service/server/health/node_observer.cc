@@ -197,8 +197,8 @@ void NodeObserver::EndQuarantine(PartitionId partition) {
   });
   // This line is never left out, because a short quarantine may have no line of its own.
   LOG(WARNING) << Prefix(partition)
-               << " refill begun: the replica has given up its log, and loads that of its leader. "
-                  "It was quarantined: "
+               << " rebuild begun: the replica has discarded its log, and copies the leader's. It "
+                  "was quarantined: "
                << reason;
 }
 
@@ -206,7 +206,7 @@ void NodeObserver::OnFolded(PartitionId partition, const ImageId& image) {
   Add(&stats_.folds, 1);
   Add(&stats_.folded_bytes, image.size);
   if (!AllowLine()) return;
-  LOG(INFO) << Prefix(partition) << " log folded: image_end=" << image.end
+  LOG(INFO) << Prefix(partition) << " log compacted: image_end=" << image.end
             << " image_bytes=" << image.size << " digest=" << image.digest.ToHex();
 }
 

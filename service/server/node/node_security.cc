@@ -219,7 +219,7 @@ void NodeSecurity::WatchJwtKeys(std::function<absl::Status(const std::string&)> 
       });
   const absl::Status loaded = jwt_set_->Load();
   if (loaded.ok()) return;
-  LOG(WARNING) << "this node refuses all JWTs until their keys are mended: " << loaded.message();
+  LOG(WARNING) << "this node refuses all JWTs until their keys are fixed: " << loaded.message();
   PublishFaults();
 }
 

@@ -234,8 +234,8 @@ void Server::Node::MakeTransport() {
                       channels, addresses,
                       [this](const std::string& reason) {
                         catalog_failed = true;
-                        LOG(ERROR) << "this node no longer acts on the catalog, and hands over "
-                                      "__metadata if it leads it: "
+                        LOG(ERROR) << "this node no longer applies the metadata log, and resigns "
+                                      "if it leads __metadata: "
                                    << reason
                                    << ". If other nodes run a newer version, install it here too.";
                       },

@@ -106,7 +106,7 @@ void EndWith(const FatalError& error) {
 void EndOfStuckDisk(Duration outstanding) {
   const auto out = std::chrono::duration_cast<std::chrono::milliseconds>(outstanding);
   EndWith(DamageError(kDiskStuck,
-                      absl::StrCat("The disk has not answered a sync for ", out.count(),
+                      absl::StrCat("The disk has not completed an fsync for ", out.count(),
                                    " ms. Check the disk before you start the node again.")));
 }
 

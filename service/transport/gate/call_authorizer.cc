@@ -199,7 +199,8 @@ std::optional<CallError> CallAuthorizer::Postpone() {
     waived_ = true;
     return std::nullopt;
   }
-  return AskAgain("this node has not read the whole catalog yet, so it does not know the grants");
+  return AskAgain(
+      "this node has not read the whole metadata log yet, so it does not know the ACLs");
 }
 
 bool CallAuthorizer::Holds(const Need& need) const {

@@ -53,7 +53,7 @@ std::string ExplainLack(const Need& need) {
   std::string lack = absl::StrCat("lacks the role ", name);
   if (on_topic) absl::StrAppend(&lack, " on ", need.topic.value_or("any topic"));
   if (need.right == Right::kAnyGrant || need.right == Right::kDescribe) {
-    lack = need.topic.has_value() ? "has no role on " + *need.topic : "has no grant";
+    lack = need.topic.has_value() ? "has no role on " + *need.topic : "has no ACL entry";
   }
   // Only quorumctl composes the command, because it quotes the names for a shell.
   return absl::StrCat(lack, ": ask an administrator to grant the role ", name);
@@ -89,8 +89,8 @@ CallError DenialOf(const std::string& principal, bool has_a_grant, const Need& n
       principal == access::kAnonymous && !has_a_grant
           ? CallError(
                 v1::ERROR_REASON_UNAUTHENTICATED,
-                absl::StrCat("the call has neither a token nor a certificate, and anonymous "
-                             "has no grant: send the credentials of a principal with the role ",
+                absl::StrCat("the call has neither a token nor a certificate, and anonymous has no "
+                             "ACL entry: send the credentials of a principal with the role ",
                              RoleFor(need)))
           : CallError(v1::ERROR_REASON_ACCESS_DENIED,
                       absl::StrCat(principal, " ", ExplainLack(need)));

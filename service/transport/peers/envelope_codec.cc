@@ -96,7 +96,7 @@ absl::Status CheckFounding(const v1::Envelope& message, const Receiver& receiver
   if (receiver.founding == nullptr || from == receiver.self.id) return absl::OkStatus();
   if (receiver.founding->Accepts(from, message.founding())) return absl::OkStatus();
   NoteAddressee(message, receiver, /*by_leader=*/false);
-  return absl::AbortedError("the sender's cluster was founded by other voters");
+  return absl::AbortedError("the sender's cluster was bootstrapped with other voters");
 }
 
 void NoteAddressee(const v1::Envelope& message, const Receiver& receiver, bool by_leader) {

@@ -6,11 +6,12 @@ namespace quorum::transport {
 
 CallError OtherFounding(const Receiver& receiver) {
   const std::string voters = receiver.founding->voters();
-  return CallError(v1::ERROR_REASON_INCONSISTENT_FOUNDING,
-                   absl::StrCat("node ", receiver.self.id.value(), " belongs to a cluster ",
-                                receiver.cluster_id, " that was founded by the voters ", voters,
-                                ". The node that was formatted with other --initial-voters has to "
-                                "be formatted again, with --join"))
+  return CallError(
+             v1::ERROR_REASON_INCONSISTENT_FOUNDING,
+             absl::StrCat("node ", receiver.self.id.value(), " belongs to a cluster ",
+                          receiver.cluster_id, " that was bootstrapped with the voters ", voters,
+                          ". The node that was formatted with other --initial-voters has to "
+                          "be formatted again, with --join"))
       .With("voters", voters);
 }
 

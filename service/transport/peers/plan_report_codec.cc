@@ -72,7 +72,7 @@ absl::StatusOr<std::vector<controller::NodeReport>> DecodeNodeReports(
     const int count = named.plans_finished().plans_size();
     if (static_cast<size_t>(count) > controller::kFinishedPlansMax) {
       return absl::InvalidArgumentError(absl::StrCat("a report names ", count,
-                                                     " finished plans; send at most ",
+                                                     " finished reassignments; send at most ",
                                                      controller::kFinishedPlansMax, " at a time"));
     }
     reports.push_back(ReportOf(ReplicaKey{NodeId(message.node_id()), *directory}, named));

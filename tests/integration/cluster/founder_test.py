@@ -19,7 +19,7 @@ MARK = "demo-founded"
 WITNESSES = "--found-with=127.0.0.2:7201,127.0.0.3:7201"
 FOREIGN = {"data": {"directory-id": "3f2a41bd-9b0e-4c55-a6f5-1d1c8e0f9a01"}}
 EXISTED = "Bring back a volume, or delete the mark to begin empty"
-FOUNDS = "this node founds the cluster"
+FOUNDS = "this node bootstraps the cluster"
 JOINS = "this node joins the cluster"
 
 
@@ -67,7 +67,7 @@ class FounderTest(ProgramsTest):
 
     def test_life_of_a_cluster(self) -> None:
         founder = self.format(1, WITNESSES)
-        founder.await_log("the witness 127.0.0.2:7201")
+        founder.await_log("the peer 127.0.0.2:7201")
         nodes = {2: self.start_witness(2)}
         nodes[2].await_log("not ready: this node was formatted to join a cluster")
         self.assertIn("has found none", page("127.0.0.2:7201", "/readyz")[1])
@@ -193,7 +193,7 @@ class FounderTest(ProgramsTest):
 
     def test_waits_end_on_sigterm_in_process_one(self) -> None:
         founder = self.start(AS_PROCESS_ONE + self.words(1) + [WITNESSES])
-        founder.await_log("neither founds nor joins")
+        founder.await_log("neither bootstraps nor joins")
         self.assertEqual(founder.stop(), 3)
         self.assertIn("FATAL reason=INTERRUPTED", founder.log())
         idle = self.start(AS_PROCESS_ONE + [QUORUMD, "idle"])

@@ -79,8 +79,8 @@ TEST_F(FoundingTest, ANodeThatWasFoundedAloneIsRefusedAndNotReady) {
   EXPECT_TRUE(Await("it is refused", [&]() -> std::string {
     const std::string log = ReadFile(node(3).log_path());
     const bool names_both =
-        log.find("this node was founded by the voters 3@") != std::string::npos &&
-        log.find("that was founded by the voters 1@") != std::string::npos;
+        log.find("this node was bootstrapped with the voters 3@") != std::string::npos &&
+        log.find("that was bootstrapped with the voters 1@") != std::string::npos;
     return names_both ? Missing("readiness", 3, false) : "its log does not name both foundings";
   }));
   for (const size_t id : {size_t{1}, size_t{2}}) {

@@ -81,7 +81,7 @@ TEST_F(HealthTest, ADamagedFile_IsNamedAndItsReplicaIsRefilled) {
   const fs::path name = fs::path(file).filename();
   EXPECT_TRUE(Await("the log names partition and file", [&]() -> std::string {
     const std::string log = ReadFile(cluster_.node(3).log_path());
-    const size_t line = log.find("[p=orders:0] refill begun");
+    const size_t line = log.find("[p=orders:0] rebuild begun");
     if (line == std::string::npos) return "no line about orders:0";
     const std::string text = log.substr(line, log.find('\n', line) - line);
     return text.find(name.string()) == std::string::npos ? text : "";
@@ -105,8 +105,8 @@ TEST_F(HealthTest, ADeletedFile_TakesReadinessUntilItsReplicasAreRefilled) {
   EXPECT_TRUE(Await("the log names the partition", [&]() -> std::string {
     const std::string log = ReadFile(cluster_.node(3).log_path());
     // The file has also held the catalog, so the node may know only the id of the topic.
-    const bool named = log.find("[p=orders:0] refill begun") != std::string::npos ||
-                       log.find("0000002:0] refill begun") != std::string::npos;
+    const bool named = log.find("[p=orders:0] rebuild begun") != std::string::npos ||
+                       log.find("0000002:0] rebuild begun") != std::string::npos;
     return named ? "" : "not yet";
   }));
   EXPECT_TRUE(cluster_.AwaitHealth(3, kReady));

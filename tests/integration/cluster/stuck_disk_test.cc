@@ -74,7 +74,7 @@ TEST_F(StuckDiskTest, ANodeWhoseDiskHangsHandsOverAndThenEnds) {
   Hang(before.leader);
   EXPECT_TRUE(workload.AwaitAcks(10)) << "somebody else leads";
   EXPECT_EQ(victim.AwaitExit(), 4);
-  EXPECT_THAT(ReadFile(victim.log_path()), HasSubstr("handing over everything"));
+  EXPECT_THAT(ReadFile(victim.log_path()), HasSubstr("transferring all leaderships"));
   EXPECT_THAT(ReadFile(victim.log_path()), HasSubstr("FATAL reason=DISK_STUCK"));
   EXPECT_TRUE(workload.AwaitAcks(10));
 

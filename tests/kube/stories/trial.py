@@ -46,7 +46,7 @@ def tell(story: Story) -> None:
                      helm install quorum deploy/chart -f values.yaml \
                        --set profile=small,founding=never""")
         for node in (1, 2, 3):
-            space.await_log(f"quorum-{node}", "never founds")
+            space.await_log(f"quorum-{node}", "never bootstraps")
         expect(not first.ready(), "a pod is ready")
     with story.step("begin again, with the command of the README"):
         (install,) = re.findall(r"^helm install .*", (ROOT / "README.md").read_text(), re.MULTILINE)

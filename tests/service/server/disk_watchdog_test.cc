@@ -118,7 +118,7 @@ TEST_F(DiskWatchdogTest, OnlyTellWritesToTheLog) {
   clock_.Advance(std::chrono::milliseconds(2001));
   EXPECT_EQ(said(round), "");
   EXPECT_EQ(resigned_, 1);
-  EXPECT_THAT(said(tell), HasSubstr("handing over everything"));
+  EXPECT_THAT(said(tell), HasSubstr("transferring all leaderships"));
   EXPECT_EQ(said(tell), "") << "the message comes once";
   syncs_.End();
   EXPECT_EQ(said(round), "");

@@ -195,8 +195,8 @@ TEST_F(PeerAddressesTest, NodesThatWereFoundedDifferentlyRefuseEachOther) {
         shard::LaneRequestBody(shard::EndBatch{}), shard::LaneRequestBody(shard::FetchBatch{})}) {
     EXPECT_FALSE(Send(2, body).has_value());
   }
-  EXPECT_THAT(our_founding_.Fault(), testing::HasSubstr("founded by the voters 1@"));
-  EXPECT_THAT(our_founding_.Fault(), testing::HasSubstr("founded by the voters 2@"));
+  EXPECT_THAT(our_founding_.Fault(), testing::HasSubstr("bootstrapped with the voters 1@"));
+  EXPECT_THAT(our_founding_.Fault(), testing::HasSubstr("bootstrapped with the voters 2@"));
   EXPECT_EQ(their_founding_.Fault(), "") << "nobody has refused node 2";
 }
 
