@@ -332,7 +332,7 @@ func (c *Client) endOf(
 				return &logEnd{end, p.GetLeaderId(), p.GetEarliestOffset()}, status.ErrorProto(p.Error)
 			}
 		}
-		return nil, status.Error(codes.Unknown, "the node's answer lacks the partition")
+		return nil, status.Error(codes.Unknown, "malformed response: the partition is missing")
 	}
 	end, failure := askAt(ctx, c, leader, list, request)
 	return orZero(end), failure

@@ -49,7 +49,7 @@ var (
 	ErrRecordsGone = errors.New("the log no longer has the next record")
 	// ErrEnded means that an earlier failure has ended the [Writer]. Read the log, then make a new
 	// producer.
-	ErrEnded = errors.New("the producer has ended after an earlier failure")
+	ErrEnded = errors.New("the producer stopped after an earlier failure")
 	// ErrClosed means that the client, the producer or the table is closed.
 	ErrClosed = errors.New("closed")
 )

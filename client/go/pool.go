@@ -268,7 +268,7 @@ func (p *pool) plan(leader int32) (node int32, limit time.Duration) {
 
 var (
 	errOtherCluster = errors.New("the node belongs to another cluster")
-	errNoMetadata   = errors.New("the node has not read its cluster's metadata yet")
+	errNoMetadata   = errors.New("the node has not loaded the metadata log yet")
 )
 
 // clusterIdentity recognizes the nodes of the cluster that has answered first. The cluster id alone

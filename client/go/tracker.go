@@ -101,7 +101,7 @@ func (t *tracker) await(ctx context.Context, goal Position, abort <-chan struct{
 			return err
 		case at.TopicID != goal.TopicID && at.TopicID != 0 && goal.TopicID != 0:
 			return t.describe(&Error{Code: codes.FailedPrecondition, Reason: "TOPIC_REPLACED",
-				Message: "the topic was restored or created again; make a new " + t.kind})
+				Message: "the topic was restored or recreated; open a new " + t.kind})
 		case at.Offset >= goal.Offset && (at.LastEpoch == 0 || at.LastEpoch >= goal.LastEpoch):
 			return nil
 		}
