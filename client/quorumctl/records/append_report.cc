@@ -211,7 +211,10 @@ void AppendReport::Explain(const Failure& failure) {
   const std::string look = read_back ? absl::StrCat("quorumctl tail ", partition, " --until-end")
                                      : absl::StrCat("quorumctl quorum describe ", partition);
   const std::string what = absl::StrCat("append to ", partition);
-  if (facts.first_line == 0) return session_.Report(what, error, code, look);
+  if (facts.first_line == 0) {
+    session_.Report(what, error, code, look);
+    return;
+  }
   const bool one = facts.records == 1;
   const std::string lines =
       one ? absl::StrCat("line ", facts.first_line)
