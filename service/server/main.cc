@@ -16,11 +16,8 @@
 #include "service/base/text/checked_output.h"
 #include "service/base/text/shown.h"
 #include "service/server/cli/command_line.h"
-#include "service/server/cli/dev.h"
 #include "service/server/cli/flag_values.h"
 #include "service/server/cli/flags.h"
-#include "service/server/cli/founder.h"
-#include "service/server/cli/serve.h"
 #include "service/server/cli/verb_configs.h"
 #include "service/server/cli/verbs.h"
 #include "service/server/process/exit.h"
@@ -29,76 +26,73 @@
 namespace quorum::server {
 namespace {
 
-int CheckedOnly() {
+std::optional<FatalError> CheckedOnly() {
   std::cout << "the configuration can be served" << std::endl;
-  return kExitStopped;
+  return std::nullopt;
 }
 
-int RunRecover(const Flags& flags, const std::vector<std::string>& words) {
+std::optional<FatalError> RunRecover(const Flags& flags, const std::vector<std::string>& words) {
   const bool inspects = words.size() == 1 && words[0] == "inspect";
   const bool unfences = words.size() == 1 && words[0] == "unfence";
   if (!inspects && !unfences && (words.size() != 2 || words[0] != "apply")) {
-    return Report(ConfigError(kUsage,
-                              "recover takes \"inspect\", \"unfence\", or \"apply\" and a plan "
-                              "file; see quorumd --help."));
+    return ConfigError(kUsage,
+                       "recover takes \"inspect\", \"unfence\", or \"apply\" and a plan "
+                       "file; see quorumd --help.");
   }
-  RecoverConfig config;
-  if (auto error = LoadRecoverConfig(flags, &config)) return Report(*error);
+  if (auto error = RequireDataDir(flags)) return error;
   if (flags.check_config) return CheckedOnly();
-  if (inspects) return RunInspect(config);
-  if (unfences) return RunUnfence(config);
-  config.plan_file = words[1];
-  return RunApply(config);
+  const std::string& data_dir = flags.serve.data_dir;
+  if (inspects) return RunInspect(data_dir);
+  if (unfences) return RunUnfence(data_dir, flags.accept_loss);
+  return RunApply(data_dir, words[1], flags.accept_loss);
 }
 
-int RunFormatOrFounder(const Flags& flags) {
+std::optional<FatalError> RunFormatOrFounder(const Flags& flags) {
   FormatConfig config;
   std::optional<FounderConfig> founder;
-  if (auto error = LoadFormatConfig(flags, &config)) return Report(*error);
-  if (auto error = LoadFounderConfig(flags, &founder)) return Report(*error);
+  if (auto error = LoadFormatConfig(flags, &config)) return error;
+  if (auto error = LoadFounderConfig(flags, &founder)) return error;
   if (flags.check_config) return CheckedOnly();
   return founder.has_value() ? RunFounder(config, *founder) : RunFormat(config);
 }
 
-int Run(const CommandLine& line, const Flags& flags) {
+std::optional<FatalError> Run(const CommandLine& line, const Flags& flags) {
   if (line.help) std::cout << HelpText();
   if (line.version) {
     std::cout << "quorumd " << kSoftwareVersion << " (commit " << BuildCommit() << ")\n";
   }
-  if (line.help || line.version) return kExitStopped;
+  if (line.help || line.version) return std::nullopt;
   if (line.verb == "recover") return RunRecover(flags, line.arguments);
   const bool wants_argument = line.verb == "dump";
   if (line.arguments.size() != (wants_argument ? 1 : 0)) {
-    return Report(ConfigError(
+    return ConfigError(
         kUsage,
         absl::StrCat("\"", text::Shown(line.verb), "\" takes ", wants_argument ? "one" : "no",
-                     " argument in addition to its flags; see quorumd --help.")));
+                     " argument in addition to its flags; see quorumd --help."));
   }
-  std::optional<FatalError> error;
   if (line.verb == "serve") {
     ServeConfig config;
-    if ((error = LoadServeConfig(flags, &config))) return Report(*error);
+    if (auto error = LoadServeConfig(flags, &config)) return error;
     return flags.check_config ? CheckedOnly() : RunServe(config);
   }
   if (line.verb == "dev") {
     ServeConfig config;
-    if ((error = LoadDevConfig(flags, &config))) return Report(*error);
+    if (auto error = LoadDevConfig(flags, &config)) return error;
     return flags.check_config ? CheckedOnly() : RunDev(config);
   }
   if (line.verb == "idle") return flags.check_config ? CheckedOnly() : RunIdle();
   if (line.verb == "format") return RunFormatOrFounder(flags);
   if (line.verb == "dump") {
     DumpConfig config;
-    if ((error = LoadDumpConfig(flags, line.arguments.front(), &config))) return Report(*error);
+    if (auto error = LoadDumpConfig(flags, line.arguments.front(), &config)) return error;
     return RunDump(config);
   }
   if (line.verb == "verify") {
-    VerifyConfig config;
-    if ((error = LoadVerifyConfig(flags, &config))) return Report(*error);
-    return RunVerify(config);
+    if (auto error = RequireDataDir(flags)) return error;
+    return RunVerify(flags.serve.data_dir, FormatFlag(flags));
   }
-  return Report(ConfigError(kUsage, absl::StrCat("There is no verb \"", text::Shown(line.verb),
-                                                 "\"; see quorumd --help.")));
+  return ConfigError(kUsage, absl::StrCat("There is no verb \"", text::Shown(line.verb),
+                                          "\"; see quorumd --help."));
 }
 
 // A verb whose output was lost has failed, unless its reader has left.
@@ -106,10 +100,11 @@ int RunWithCheckedOutput(const CommandLine& line, const Flags& flags) {
   text::CheckedOutput output(STDOUT_FILENO);
   std::streambuf* const unchecked = std::cout.rdbuf(&output);
   if (isatty(STDOUT_FILENO) != 0) std::cout << std::unitbuf;
-  const int code = Run(line, flags);
+  const std::optional<FatalError> failure = Run(line, flags);
   std::cout.rdbuf(unchecked);
   const absl::Status written = output.Finish();
-  if (written.ok() || code != kExitStopped) return code;
+  if (failure.has_value()) return Report(*failure);
+  if (written.ok()) return kExitStopped;
   return Report(DamageError(storage::kIoError, absl::StrCat("quorumd ", written.message(), ".")));
 }
 

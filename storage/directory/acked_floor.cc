@@ -75,10 +75,7 @@ std::optional<FatalError> AckedFloor::Open(const std::string& path,
   if (descriptor < 0 && errno == ENOENT) {
     return DamageError(
         kAckedFloorMissing,
-        absl::StrCat(path,
-                     " is missing, so the database may have lost acknowledged writes. "
-                     "When the other nodes serve all its partitions, empty the directory and run "
-                     "`quorumd format --join`."));
+        path + " is missing, so the database may have lost acknowledged writes. " + kRejoinAdvice);
   }
   if (descriptor < 0) return ErrnoError("Cannot open", path);
   std::unique_ptr<AckedFloor> opened(new AckedFloor(path, descriptor));
@@ -96,13 +93,7 @@ std::optional<FatalError> AckedFloor::Open(const std::string& path,
         kUnknownVersion,
         absl::StrCat(path, " was written by a newer version of quorumd. Start that version."));
   }
-  if (!first && !second) {
-    return DamageError(kCorrupt,
-                       absl::StrCat(path,
-                                    " is damaged. "
-                                    "When the other nodes serve all its partitions, empty the "
-                                    "directory and run `quorumd format --join`."));
-  }
+  if (!first && !second) return DamageError(kCorrupt, path + " is damaged. " + kRejoinAdvice);
   *floor = std::move(opened);
   return std::nullopt;
 }

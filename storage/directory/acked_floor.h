@@ -39,6 +39,11 @@
 
 namespace quorum::storage {
 
+// The advice at the end of each error about lost writes.
+inline constexpr char kRejoinAdvice[] =
+    "When the other nodes serve all its partitions, empty the directory and run "
+    "`quorumd format --join`.";
+
 class AckedFloor {
  public:
   static constexpr size_t kSlotSize = 4096;

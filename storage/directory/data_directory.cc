@@ -25,11 +25,6 @@ std::string ParentOf(const std::string& path) {
   return slash == 0 ? "/" : path.substr(0, slash);
 }
 
-bool IsDirectory(const std::string& path) {
-  struct stat info;
-  return stat(path.c_str(), &info) == 0 && S_ISDIR(info.st_mode);
-}
-
 }  // namespace
 
 std::string LockPath(const std::string& directory) { return directory + "/lock"; }
@@ -64,10 +59,7 @@ bool WriteAll(int descriptor, absl::string_view bytes, size_t position) {
   return true;
 }
 
-bool FileExists(const std::string& path) {
-  struct stat info;
-  return stat(path.c_str(), &info) == 0;
-}
+bool FileExists(const std::string& path) { return access(path.c_str(), F_OK) == 0; }
 
 std::optional<FatalError> ReplaceFile(const std::string& directory, const std::string& name,
                                       const std::string& content) {
@@ -124,7 +116,8 @@ std::optional<FatalError> InspectDirectory(const std::string& directory, Directo
 }
 
 std::optional<FatalError> MakeDirectory(const std::string& directory) {
-  if (IsDirectory(directory)) return std::nullopt;
+  std::error_code ignored;
+  if (std::filesystem::is_directory(directory, ignored)) return std::nullopt;
   const std::string parent = ParentOf(directory);
   if (auto error = MakeDirectory(parent)) return error;
   if (mkdir(directory.c_str(), 0700) != 0 && errno != EEXIST) {
@@ -159,12 +152,10 @@ std::optional<FatalError> DirectoryLock::Take(const std::string& directory,
     lock->reset(new DirectoryLock(descriptor));
     return std::nullopt;
   }
-  std::optional<FatalError> error;
-  if (errno == EWOULDBLOCK) {
-    error = ConfigError(kLocked, absl::StrCat("Another process uses ", directory, "."));
-  } else {
-    error = ErrnoError("Cannot lock", path);
-  }
+  FatalError error =
+      errno == EWOULDBLOCK
+          ? ConfigError(kLocked, absl::StrCat("Another process uses ", directory, "."))
+          : ErrnoError("Cannot lock", path);
   close(descriptor);
   return error;
 }

@@ -1,6 +1,10 @@
 #include "storage/directory/log_writer_thread.h"
 
+#include <unistd.h>
+
 #include <algorithm>
+#include <sstream>
+#include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -10,6 +14,17 @@
 #include "storage/layout/write_encoder.h"
 
 namespace quorum::storage {
+
+void DieOf(const FatalError& error) {
+  std::ostringstream line;
+  line << "FATAL " << error << "\n";
+  const std::string text = line.str();
+  // Written directly, because _exit does not flush buffers. If the write fails, there is no place
+  // left to report that.
+  const ssize_t written = write(STDERR_FILENO, text.data(), text.size());
+  static_cast<void>(written);
+  _exit(error.exit_code);
+}
 
 LogWriterThread::LogWriterThread(Options options, Database* database,
                                  std::unique_ptr<AckedFloor> floor, uint64_t synced_number,

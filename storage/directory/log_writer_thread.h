@@ -43,10 +43,21 @@
 #include "storage/api/sync_watchdog.h"
 #include "storage/directory/acked_floor.h"
 #include "storage/directory/engine.h"
-#include "storage/directory/fatal_handler.h"
 #include "storage/directory/worker_thread.h"
+#include "storage/layout/store_error.h"
 
 namespace quorum::storage {
+
+// DieOf ends the process after its store has failed while it was in use. A failed sync cannot be
+// repeated, because the kernel drops the pages that it could not write and reports success for the
+// next sync. So the process must not go on, not even to clean up.
+//
+// Prints `FATAL reason=<reason> <message>` to standard error and ends the process at once with the
+// error's exit code. Does not return.
+[[noreturn]] void DieOf(const FatalError& error);
+
+// Called when the store must no longer be used. It must not return. The default is DieOf.
+using FatalHandler = std::function<void(const FatalError&)>;
 
 // A synced write has deleted the records of a partition below `end`, its tombstone, or an image.
 struct Deletion {

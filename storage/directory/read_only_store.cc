@@ -81,12 +81,11 @@ std::optional<FatalError> ReadOnlyStore::CheckFloor(const FoundStore& found) con
     return DamageError(kCorrupt, "The file acked_floor belongs to another data directory.");
   }
   if (found.synced_number < floor_->number()) {
-    return DamageError(kBehindAckedFloor,
-                       absl::StrCat("The newest write in the database has the number ",
-                                    found.synced_number, ", but write ", floor_->number(),
-                                    " was already acknowledged, so writes are lost. "
-                                    "When the other nodes serve all its partitions, empty the "
-                                    "directory and run `quorumd format --join`."));
+    return DamageError(
+        kBehindAckedFloor,
+        absl::StrCat("The newest write in the database has the number ", found.synced_number,
+                     ", but write ", floor_->number(),
+                     " was already acknowledged, so writes are lost. ", kRejoinAdvice));
   }
   return std::nullopt;
 }
@@ -105,10 +104,9 @@ std::optional<FatalError> ReadOnlyStore::ReadNode(FoundStore* result) const {
   if (error->reason != kHalfFormatted) return Judge(*error);
   if (IsUnfinished()) return Unfinished(directory_);
   if (floor_error_.has_value()) return floor_error_;
-  return DamageError(kBehindAckedFloor,
-                     "The database has lost everything that was written to it. "
-                     "When the other nodes serve all its partitions, empty the directory and run "
-                     "`quorumd format --join`.");
+  return DamageError(
+      kBehindAckedFloor,
+      absl::StrCat("The database has lost everything that was written to it. ", kRejoinAdvice));
 }
 
 std::optional<FatalError> ReadOnlyStore::Recover(const ExpectedIdentity& expected,

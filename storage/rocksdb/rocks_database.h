@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "storage/directory/engine.h"
-#include "storage/directory/fatal_handler.h"
+#include "storage/directory/log_writer_thread.h"
 #include "storage/layout/image.h"
 #include "storage/layout/store_error.h"
 #include "storage/rocksdb/background_pace.h"

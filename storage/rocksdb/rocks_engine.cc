@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "storage/directory/data_directory.h"
-#include "storage/directory/fatal_handler.h"
 #include "storage/rocksdb/rocks_database.h"
 
 namespace quorum::storage {

@@ -13,7 +13,7 @@
 #include <cstddef>
 #include <vector>
 
-#include "storage/directory/fatal_handler.h"
+#include "storage/directory/log_writer_thread.h"
 
 namespace quorum::storage {
 

@@ -10,6 +10,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "absl/strings/strip.h"
 #include "service/base/net/address.h"
 #include "service/base/text/paths.h"
@@ -128,9 +129,7 @@ Flag RangeFlag(const char* name, int64_t initial, std::function<void(int64_t)> s
 }
 
 std::string DashedName(const std::string& name) {
-  std::string shown = text::Shown(name);
-  std::replace(shown.begin(), shown.end(), '_', '-');
-  return absl::StrCat("--", shown);
+  return "--" + absl::StrReplaceAll(text::Shown(name), {{"_", "-"}});
 }
 
 bool FlagNeedsValue(const std::string& name, const std::vector<Flag>& table) {

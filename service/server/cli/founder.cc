@@ -1,3 +1,5 @@
+// Gathers the evidence for the bootstrap rule (service/server/founding/rule.h), and executes it.
+//
 // A founding has three steps, and the process may end after each:
 //
 //   1. The file `claim` in the data directory gets a new directory id.
@@ -6,8 +8,6 @@
 //
 // The mark comes before the formatting, because a formatted directory serves at its next start
 // without a look at the mark. The file comes first, so that the next run knows its own mark.
-
-#include "service/server/cli/founder.h"
 
 #include <atomic>
 #include <chrono>
@@ -172,21 +172,21 @@ void MarkExistingCluster(const MarkPlace& place, const storage::NodeIdentity& no
 
 }  // namespace
 
-int RunFounder(const FormatConfig& format, const FounderConfig& config) {
+std::optional<FatalError> RunFounder(const FormatConfig& format, const FounderConfig& config) {
   BlockStopSignals();
   Founder founder(format, config);
   storage::FormatResult result;
   std::optional<FatalError> error;
   RunUntilSignal([&] { error = founder.Format(&result); });
-  if (error.has_value()) return Report(*error);
+  if (error.has_value()) return error;
   PrintFormatted(result);
-  if (!config.mark.has_value() || founder.marked()) return kExitStopped;
+  if (!config.mark.has_value() || founder.marked()) return std::nullopt;
   RunUntilSignal([&] { MarkExistingCluster(*config.mark, result.node); }, kLateMarkTime,
                  [&] {
                    WarnOfMissingMark(*config.mark, "the apiserver does not answer");
                    EndOfStop();
                  });
-  return kExitStopped;
+  return std::nullopt;
 }
 
 }  // namespace quorum::server

@@ -4,14 +4,17 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <utility>
 
+#include "service/base/check.h"
 #include "service/base/fatal_error.h"
 #include "service/base/text/shown.h"
-#include "service/server/cli/admin_flags.h"
+#include "service/server/cli/formatted_cluster.h"
 #include "service/server/cli/verbs.h"
+#include "service/server/node/security_file.h"
+#include "service/server/node/server_config.h"
 #include "service/server/process/entropy.h"
 #include "service/server/process/exit.h"
+#include "storage/directory/data_directory.h"
 #include "storage/directory/format.h"
 #include "storage/directory/read_only_store.h"
 #include "storage/layout/dump.h"
@@ -19,6 +22,34 @@
 
 namespace quorum::server {
 namespace {
+
+bool HaveSameAdmins(const SecurityFile& a, const SecurityFile& b) {
+  return a.admins == b.admins && a.admin_token_sha256 == b.admin_token_sha256;
+}
+
+// Stores the first administrators in the file `security`, the token only as its hash.
+// Runs before the formatting, because a formatted directory never takes administrators again, and
+// the process may end between the two steps. A directory that joins gets none.
+std::optional<FatalError> StoreFirstAdmins(const FormatConfig& config) {
+  const SecurityFile wanted =
+      config.request.initial_voters.has_value() ? config.security : SecurityFile();
+  SecurityFile stored;
+  // `serve` reports a damaged file of a formatted directory, and a blank one gets a new file.
+  const bool whole = !LoadSecurityFile(config.data_dir, &stored).has_value();
+  // A repeated command ends here, so that it does not open the database once more.
+  if (whole && (HaveSameAdmins(stored, wanted) || HaveSameAdmins(stored, config.security))) {
+    return std::nullopt;
+  }
+  if (FindFormattedCluster(config.data_dir).formatted) {
+    LOG_IF(WARNING, !HaveSameAdmins(config.security, SecurityFile()))
+        << "--admin and --admin-token-file have no effect, because the directory is formatted "
+           "already. Use `quorumctl access grant`";
+    return std::nullopt;
+  }
+  std::unique_ptr<storage::DirectoryLock> lock;
+  if (auto error = storage::LockForFormat(config.data_dir, &lock)) return error;
+  return SaveSecurityFile(config.data_dir, wanted);
+}
 
 void PrintLine(const std::string& line) { std::cout << line << "\n"; }
 
@@ -30,14 +61,10 @@ std::optional<FatalError> Dump(const DumpConfig& config, const storage::ReadOnly
       return storage::DumpNode(store.database(), config.format, PrintLine);
     case DumpSubject::kQuorumState:
       return storage::DumpQuorumState(store.database(), partition, config.format, PrintLine);
-    case DumpSubject::kLog: {
-      storage::DumpLogRequest request;
-      request.partition = *partition;
-      request.from = config.from;
-      request.batches_max = config.batches_max;
-      request.records = config.records;
-      return storage::DumpLog(store.database(), request, config.format, PrintLine);
-    }
+    case DumpSubject::kLog:
+      return storage::DumpLog(store.database(),
+                              {*partition, config.from, config.batches_max, config.records},
+                              config.format, PrintLine);
   }
   return std::nullopt;
 }
@@ -58,36 +85,33 @@ void PrintFormatted(const storage::FormatResult& result) {
             << " directory_id=" << node.directory << " lanes=" << node.lanes << std::endl;
 }
 
-int RunFormat(const FormatConfig& config) {
+std::optional<FatalError> RunFormat(const FormatConfig& config) {
   storage::FormatResult result;
-  if (auto error = FormatDirectory(config, &result)) return Report(*error);
+  if (auto error = FormatDirectory(config, &result)) return error;
   PrintFormatted(result);
-  return kExitStopped;
+  return std::nullopt;
 }
 
-int RunDump(const DumpConfig& config) {
+std::optional<FatalError> RunDump(const DumpConfig& config) {
   std::unique_ptr<storage::ReadOnlyStore> store;
   if (auto error =
           storage::ReadOnlyStore::Salvage(config.data_dir, storage::RocksEngine(), &store)) {
-    return Report(*error);
+    return error;
   }
-  const std::optional<FatalError> error = Dump(config, *store);
+  std::optional<FatalError> error = Dump(config, *store);
   std::cout << std::flush;
   if (const std::optional<FatalError>& damage = store->damage()) {
-    return Report(DamageError(damage->reason, damage->message + " The output may be incomplete."));
+    return DamageError(damage->reason, damage->message + " The output may be incomplete.");
   }
   // The dump shows all that the database has, so a loss that only the floor shows is no failure.
   storage::FoundStore found;
   const auto lost = store->ReadNode(&found).has_value() ? std::nullopt : store->CheckFloor(found);
   if (lost.has_value()) std::cerr << "WARNING " << *lost << "\n";
-  return error.has_value() ? Report(*error) : kExitStopped;
+  return error;
 }
 
-int RunVerify(const VerifyConfig& config) {
-  const std::optional<FatalError> error =
-      storage::VerifyDirectory(config.data_dir, storage::RocksEngine(), config.format, PrintLine);
-  std::cout << std::flush;
-  return error.has_value() ? Report(*error) : kExitStopped;
+std::optional<FatalError> RunVerify(const std::string& data_dir, storage::DumpFormat format) {
+  return storage::VerifyDirectory(data_dir, storage::RocksEngine(), format, PrintLine);
 }
 
 }  // namespace quorum::server

@@ -55,21 +55,22 @@ std::optional<FatalError> OpenForWriting(const std::string& directory,
   return storage::RocksStore::Open(options, store);
 }
 
-std::optional<FatalError> ReadPlan(const RecoverConfig& config, RecoveryPlan* plan) {
-  const bool piped = config.plan_file == "-";
+std::optional<FatalError> ReadPlan(const std::string& plan_file, uint64_t accept_loss,
+                                   RecoveryPlan* plan) {
+  const bool piped = plan_file == "-";
   const absl::StatusOr<std::unique_ptr<text::DescriptorSource>> source =
       piped ? std::make_unique<text::DescriptorSource>(STDIN_FILENO)
-            : text::DescriptorSource::Open(config.plan_file);
+            : text::DescriptorSource::Open(plan_file);
   absl::StatusOr<RecoveryPlan> decoded = source.ok() ? ReadRecoveryPlan(**source) : source.status();
   if (!decoded.ok()) {
     const bool unread = absl::IsUnavailable(decoded.status());
     return ConfigError(
         kUsage,
-        absl::StrCat(piped ? "Standard input" : text::Shown(config.plan_file),
+        absl::StrCat(piped ? "Standard input" : text::Shown(plan_file),
                      unread ? " cannot be read: " : " is no plan: ", decoded.status().message(),
                      ". Give the file that `quorumctl recover plan` has written."));
   }
-  if (config.accept_loss != decoded->partitions.size()) {
+  if (accept_loss != decoded->partitions.size()) {
     return ConfigError(kLossNotAccepted,
                        "The plan gives up acknowledged records, and nothing was changed. If you "
                        "accept that, give --accept-loss with the number that `quorumctl recover "
@@ -81,19 +82,18 @@ std::optional<FatalError> ReadPlan(const RecoverConfig& config, RecoveryPlan* pl
 
 // The plan is checked before the store is opened for writing, so that a refusal changes nothing. It
 // is checked again afterwards, because the directory was not locked in between.
-std::optional<FatalError> Apply(const RecoverConfig& config, storage::RecoveryWrite* write) {
-  RecoveryPlan plan;
-  if (auto error = ReadPlan(config, &plan)) return error;
+std::optional<FatalError> Apply(const std::string& data_dir, const RecoveryPlan& plan,
+                                storage::RecoveryWrite* write) {
   const SystemClock clock;
   storage::FoundStore found;
-  if (auto error = ReadStore(config.data_dir, &found)) return error;
+  if (auto error = ReadStore(data_dir, &found)) return error;
   if (auto error = storage::PrepareRecovery(found.store, plan, clock.WallTimeMs(), write))
     return error;
   // The store is opened even without writes, because an interrupted run may not have synced its
   // own.
   bool durable = false;
   std::unique_ptr<storage::RocksStore> store;
-  if (auto error = OpenForWriting(config.data_dir, found.store.node, clock, &store)) return error;
+  if (auto error = OpenForWriting(data_dir, found.store.node, clock, &store)) return error;
   if (auto error = storage::PrepareRecovery(store->recovered(), plan, clock.WallTimeMs(), write)) {
     return error;
   }
@@ -124,44 +124,44 @@ FatalError RiskOfUnfencing(const std::set<ReplicaKey>& voters) {
 
 }  // namespace
 
-int RunInspect(const RecoverConfig& config) {
+std::optional<FatalError> RunInspect(const std::string& data_dir) {
   storage::FoundStore found;
-  if (auto error = ReadStore(config.data_dir, &found)) {
-    if (const auto rest =
-            storage::SalvageReplicas(config.data_dir, storage::RocksEngine(), *error)) {
+  if (auto error = ReadStore(data_dir, &found)) {
+    if (const auto rest = storage::SalvageReplicas(data_dir, storage::RocksEngine(), *error)) {
       std::cout << EncodeInspection(storage::Inspect(*rest)) << std::flush;
     }
-    return Report(*error);
+    return error;
   }
   std::cout << EncodeInspection(storage::Inspect(found.store));
-  return kExitStopped;
+  return std::nullopt;
 }
 
-int RunApply(const RecoverConfig& config) {
+std::optional<FatalError> RunApply(const std::string& data_dir, const std::string& plan_file,
+                                   uint64_t accept_loss) {
+  RecoveryPlan plan;
+  if (auto error = ReadPlan(plan_file, accept_loss, &plan)) return error;
   storage::RecoveryWrite write;
-  if (auto error = Apply(config, &write)) return Report(*error);
+  if (auto error = Apply(data_dir, plan, &write)) return error;
   std::cout << "applied: bases=" << write.bases << " followers=" << write.followers
             << " superseded=" << write.superseded << " done_before=" << write.done_before
             << std::endl;
-  return kExitStopped;
+  return std::nullopt;
 }
 
-int RunUnfence(const RecoverConfig& config) {
+std::optional<FatalError> RunUnfence(const std::string& data_dir, uint64_t accept_loss) {
   storage::FoundStore found;
-  if (auto error = ReadStore(config.data_dir, &found)) return Report(*error);
+  if (auto error = ReadStore(data_dir, &found)) return error;
   const std::set<ReplicaKey>& voters = found.starts.refused_by;
   if (!voters.empty()) {
-    if (config.accept_loss != voters.size()) return Report(RiskOfUnfencing(voters));
+    if (accept_loss != voters.size()) return RiskOfUnfencing(voters);
     const SystemClock clock;
     std::unique_ptr<storage::RocksStore> store;
-    if (auto error = OpenForWriting(config.data_dir, found.store.node, clock, &store)) {
-      return Report(*error);
-    }
+    if (auto error = OpenForWriting(data_dir, found.store.node, clock, &store)) return error;
     // The store syncs the change when it closes.
     for (const ReplicaKey& voter : voters) store->recovered().starts->SetRefusedBy(voter, false);
   }
   std::cout << "unfenced: refusals=" << voters.size() << std::endl;
-  return kExitStopped;
+  return std::nullopt;
 }
 
 }  // namespace quorum::server

@@ -51,7 +51,7 @@ void RemoveIfAbandoned(const std::string& path) {
 
 }  // namespace
 
-std::optional<FatalError> TemporaryDirectory::Make(std::unique_ptr<TemporaryDirectory>* made) {
+std::optional<FatalError> TemporaryDirectory::Make() {
   const char* const set = std::getenv("TMPDIR");
   const std::string parent = set != nullptr && *set != '\0' ? set : "/tmp";
   std::error_code error;
@@ -68,16 +68,14 @@ std::optional<FatalError> TemporaryDirectory::Make(std::unique_ptr<TemporaryDire
                                     std::strerror(errno), ". Give --data-dir, or set TMPDIR."));
   }
   // Without flock, no other process can hold the directory either, so none removes it.
-  made->reset(new TemporaryDirectory(path, HoldDirectory(path)));
+  held_ = HoldDirectory(path);
+  path_ = std::move(path);
   return std::nullopt;
 }
 
-TemporaryDirectory::TemporaryDirectory(std::string path, int held)
-    : path_(std::move(path)), held_(held) {}
-
 TemporaryDirectory::~TemporaryDirectory() {
   std::error_code ignored;
-  std::filesystem::remove_all(path_, ignored);
+  if (!path_.empty()) std::filesystem::remove_all(path_, ignored);
   if (held_ >= 0) close(held_);
 }
 

@@ -7,7 +7,6 @@
 
 #pragma once
 
-#include <memory>
 #include <optional>
 #include <string>
 
@@ -18,7 +17,9 @@ namespace quorum::server {
 class TemporaryDirectory {
  public:
   // Makes an empty directory in $TMPDIR, or else in /tmp.
-  static std::optional<FatalError> Make(std::unique_ptr<TemporaryDirectory>* made);
+  std::optional<FatalError> Make();
+
+  TemporaryDirectory() = default;
   // Removes it.
   ~TemporaryDirectory();
   TemporaryDirectory(const TemporaryDirectory&) = delete;
@@ -27,11 +28,9 @@ class TemporaryDirectory {
   const std::string& path() const { return path_; }
 
  private:
-  TemporaryDirectory(std::string path, int held);
-
-  const std::string path_;
+  std::string path_;
   // The directory itself, locked with flock. The store's own lock is free between format and start.
-  const int held_;
+  int held_ = -1;
 };
 
 }  // namespace quorum::server

@@ -5,27 +5,44 @@
 #include <algorithm>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "absl/status/statusor.h"
+#include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "absl/strings/str_split.h"
+#include "absl/strings/strip.h"
+#include "service/access/entries.h"
+#include "service/access/static_token.h"
+#include "service/base/digest.h"
+#include "service/base/fatal_error.h"
 #include "service/base/net/address.h"
 #include "service/base/text/shown.h"
-#include "service/server/cli/admin_flags.h"
-#include "service/server/cli/dev.h"
+#include "service/base/tls/peer_names.h"
+#include "service/base/tls/tls_files.h"
+#include "service/rpc/security_config.h"
 #include "service/server/cli/flag_values.h"
+#include "service/server/cli/flags.h"
 #include "service/server/cli/formatted_cluster.h"
 #include "service/server/cli/initial_voters.h"
-#include "service/server/cli/security_flags.h"
+#include "service/server/cli/verbs.h"
 #include "service/server/node/node_security.h"
+#include "service/server/node/security_file.h"
+#include "service/server/node/server_config.h"
 #include "service/server/process/exit.h"
 #include "service/server/process/limits.h"
+#include "storage/directory/format.h"
 
 namespace quorum::server {
 namespace {
+
+using transport::AccessMode;
+using transport::SecurityConfig;
 
 std::optional<FatalError> Missing(const char* flag) {
   return ConfigError(kBadFlag, absl::StrCat(flag, " is required."));
@@ -41,7 +58,7 @@ std::optional<FatalError> RefuseFlags(const Flags& flags, const std::vector<cons
 }
 
 std::optional<FatalError> CheckIdentityFlags(const Flags& flags) {
-  if (flags.serve.data_dir.empty()) return Missing("--data-dir");
+  if (auto error = RequireDataDir(flags)) return error;
   if (flags.serve.cluster_id.empty()) return Missing("--cluster-id");
   return std::nullopt;
 }
@@ -70,24 +87,24 @@ uint64_t DiskFreeNeeded(const ServeConfig& config) { return 4 * config.shard.uns
 // disk nor a reader that has stopped can stop the node.
 std::optional<FatalError> CheckLogFlags(const Flags& flags) {
   // The default may be a directory that the environment names for other programs, so it is ignored.
-  if (FLAGS_log_dir.empty() || !flags.IsGiven("log_dir")) {
-    return std::nullopt;
-  }
+  if (FLAGS_log_dir.empty() || !flags.IsGiven("log_dir")) return std::nullopt;
   return ConfigError(kBadFlag,
                      "--log-dir is not supported, because serve logs to standard error. Redirect "
                      "standard error instead.");
+}
+
+std::optional<FatalError> RefuseWildcard(const std::string& advertised, const char* flag) {
+  const std::optional<Address> address = ParseAddress(advertised);
+  if (!address.has_value() || !address->IsWildcard()) return std::nullopt;
+  return ConfigError(kBadConfig, absl::StrCat("Other nodes cannot reach ", advertised, ". Set ",
+                                              flag, " to an address of this node."));
 }
 
 // Checks that concern several flags together.
 std::optional<FatalError> CheckServe(const Flags& flags, const ServeConfig& config) {
   const std::string broken = raft::Validate(config.shard.raft);
   if (!broken.empty()) return ConfigError(kBadConfig, broken);
-  const std::optional<Address> advertised = ParseAddress(config.advertised_address);
-  if (advertised.has_value() && advertised->IsWildcard()) {
-    return ConfigError(kBadConfig,
-                       absl::StrCat("Other nodes cannot reach ", config.advertised_address,
-                                    ". Set --advertised-address to an address of this node."));
-  }
+  if (auto error = RefuseWildcard(config.advertised_address, "--advertised-address")) return error;
   if (config.limits.record_bytes_max > config.limits.batch_bytes_max) {
     return ConfigError(
         kBadConfig,
@@ -109,18 +126,143 @@ std::optional<FatalError> CheckServe(const Flags& flags, const ServeConfig& conf
         kBadConfig,
         "--http-address and --listen-address are the same. Give one of them another port.");
   }
-  const std::optional<Address> peer = ParseAddress(config.peer_address());
-  if (peer.has_value() && peer->IsWildcard()) {
-    return ConfigError(kBadConfig,
-                       absl::StrCat("Other nodes cannot reach ", config.peer_address(),
-                                    ". Set --peer-advertised-address to an address of this node."));
-  }
+  if (auto error = RefuseWildcard(config.peer_address(), "--peer-advertised-address")) return error;
   return flags.check_config ? CheckSecurityFiles(config) : std::nullopt;
 }
 
-storage::DumpFormat FormatFlag(const Flags& flags) {
-  return absl::EqualsIgnoreCase(flags.format, "json") ? storage::DumpFormat::kJson
-                                                      : storage::DumpFormat::kText;
+// Such a flag suggests a protection that the node would not have.
+std::optional<FatalError> RefuseFlagsOfTls(Flags flags) {
+  if (flags.IsGiven("tls_dir")) {
+    return ConfigError(kBadFlag, "--tls-dir is empty. Leave it out to serve without TLS.");
+  }
+  for (const Flag& flag : TlsFlags(&flags)) {
+    if (!flags.IsGiven(flag.name)) continue;
+    return ConfigError(kBadFlag, absl::StrCat(DashedName(flag.name), " needs --tls-dir."));
+  }
+  return std::nullopt;
+}
+
+std::optional<FatalError> ReadJwtFlags(const Flags& flags, ServeConfig* config,
+                                       SecurityConfig* security) {
+  const bool from_kube = flags.jwt_kube_api.has_value();
+  if (from_kube && !security->jwt_keys_file.empty()) {
+    return ConfigError(kBadFlag, "--jwt-keys-file and --jwt-kube-api exclude each other.");
+  }
+  const bool has_keys = from_kube || !security->jwt_keys_file.empty();
+  if (security->jwt_issuer.empty() == has_keys || security->jwt_audience.empty() == has_keys) {
+    return ConfigError(kBadFlag,
+                       absl::StrCat(from_kube ? "--jwt-kube-api" : "--jwt-keys-file",
+                                    ", --jwt-issuer and --jwt-audience need each other."));
+  }
+  if (from_kube) {
+    config->kube_keys = {*flags.jwt_kube_api, flags.kube_account_dir,
+                         std::exchange(security->jwt_issuer, ""),
+                         std::exchange(security->jwt_audience, "")};
+  }
+  return std::nullopt;
+}
+
+std::optional<FatalError> CheckSecurityModes(const SecurityConfig& security) {
+  if (security.client_certificates_required && security.TakesPlaintextOfClients()) {
+    return ConfigError(kBadConfig,
+                       "--client-certificates=required needs --tls-mode=all, because a client "
+                       "without a certificate could use plaintext instead.");
+  }
+  if (security.TakesPlaintextOfNodes() && security.access == AccessMode::kEnforce) {
+    return ConfigError(kBadConfig,
+                       absl::StrCat("--tls-mode=", Name(security.tls_mode),
+                                    " needs --access=audit, because everybody may still act as a "
+                                    "node in this mode."));
+  }
+  return std::nullopt;
+}
+
+bool SharePort(const std::string& first, const std::string& second) {
+  const std::optional<Address> a = ParseAddress(first);
+  const std::optional<Address> b = ParseAddress(second);
+  return a.has_value() && b.has_value() && a->port == b->port &&
+         (a->host == b->host || a->IsWildcard() || b->IsWildcard());
+}
+
+std::optional<FatalError> CheckPeerPort(const ServeConfig& config, const SecurityConfig& security) {
+  const std::string& listen = security.peer_listen_address;
+  if (listen.empty()) {
+    return ConfigError(kBadFlag,
+                       "--tls-dir needs --peer-listen-address, the port for other nodes.");
+  }
+  for (const auto& [flag, other] : {std::pair{"--listen-address", config.listen_address},
+                                    std::pair{"--http-address", config.http_address}}) {
+    if (!SharePort(listen, other)) continue;
+    return ConfigError(kBadConfig, absl::StrCat("--peer-listen-address and ", flag,
+                                                " have the same port. Give one of them another."));
+  }
+  const std::string& peer =
+      security.peer_advertised_address.empty() ? listen : security.peer_advertised_address;
+  if (SharePort(peer, config.advertised_address)) {
+    return ConfigError(kBadConfig, absl::StrCat("Both ports are advertised as ", peer,
+                                                ". Give --peer-advertised-address another port."));
+  }
+  return std::nullopt;
+}
+
+// Sets `config->security` if --tls-dir is given, and reads no file. The rest of `config` must be
+// filled. Leaves the advertised peer address empty if it is not given.
+std::optional<FatalError> ReadSecurityFlags(const Flags& flags, ServeConfig* config) {
+  SecurityConfig security = flags.security;
+  if (security.tls_dir.empty()) return RefuseFlagsOfTls(flags);
+  security.peer_names = flags.peer_names.empty() ? tls::PeerNames::DefaultOf(config->cluster_id)
+                                                 : *tls::PeerNames::Parse(flags.peer_names);
+  if (auto error = CheckPeerPort(*config, security)) return error;
+  if (auto error = ReadJwtFlags(flags, config, &security)) return error;
+  if (auto error = CheckSecurityModes(security)) return error;
+  config->security = std::move(security);
+  return std::nullopt;
+}
+
+// No message shows the content of the file, or a token in the place of its name.
+std::optional<FatalError> HashAdminToken(const std::string& path, std::string* sha256) {
+  if (access::IsStaticToken(path)) {
+    return ConfigError(kBadFlag, "--admin-token-file takes the name of a file, not the token.");
+  }
+  const absl::StatusOr<std::string> content = tls::ReadCredentialFile(path);
+  if (!content.ok()) {
+    return ConfigError(kBadFlag,
+                       absl::StrCat("--admin-token-file: ", content.status().message(), "."));
+  }
+  const absl::string_view token =
+      absl::StripAsciiWhitespace(absl::StripPrefix(*content, "\xEF\xBB\xBF"));
+  if (!access::IsStaticToken(token)) {
+    return ConfigError(kBadFlag,
+                       absl::StrCat("--admin-token-file: ", text::Shown(path),
+                                    " must hold one token, which is qrm_ and 43 characters of "
+                                    "base64url. `quorumctl token new` prints one."));
+  }
+  *sha256 = std::string(DigestOf(token).bytes());
+  return std::nullopt;
+}
+
+// Reads --admin and --admin-token-file, the first administrators of a new cluster.
+std::optional<FatalError> LoadAdminFlags(const Flags& flags, FormatConfig* config) {
+  if (flags.admin.empty() && flags.admin_token_file.empty()) return std::nullopt;
+  if (flags.join) {
+    return ConfigError(kBadFlag,
+                       "--admin and --admin-token-file are not for --join, because an existing "
+                       "cluster has its ACLs. Use `quorumctl access grant`.");
+  }
+  SecurityFile& file = config->security;
+  if (!flags.admin.empty()) {
+    for (const absl::string_view admin : absl::StrSplit(flags.admin, ',')) {
+      file.admins.emplace_back(absl::StripAsciiWhitespace(admin));
+    }
+  }
+  if (!flags.admin_token_file.empty()) {
+    auto error = HashAdminToken(flags.admin_token_file, &file.admin_token_sha256);
+    // Scripts repeat `format` at each start, also after the token's file was destroyed.
+    if (error.has_value() && !FindFormattedCluster(config->data_dir).formatted) return error;
+  }
+  const std::optional<access::ChangeFault> fault = access::FindFault(FirstAdminsOf(file));
+  if (!fault.has_value()) return std::nullopt;
+  return ConfigError(kBadFlag, absl::StrCat("--admin: ", fault->why, "."));
 }
 
 std::vector<Address> ParsedAddresses(const std::vector<std::string>& texts) {
@@ -271,7 +413,7 @@ std::optional<FatalError> LoadFounderConfig(const Flags& flags,
 
 std::optional<FatalError> LoadDumpConfig(const Flags& flags, const std::string& subject,
                                          DumpConfig* config) {
-  if (flags.serve.data_dir.empty()) return Missing("--data-dir");
+  if (auto error = RequireDataDir(flags)) return error;
   *config = flags.dump;
   config->data_dir = flags.serve.data_dir;
   config->format = FormatFlag(flags);
@@ -289,18 +431,13 @@ std::optional<FatalError> LoadDumpConfig(const Flags& flags, const std::string& 
   return std::nullopt;
 }
 
-std::optional<FatalError> LoadVerifyConfig(const Flags& flags, VerifyConfig* config) {
-  if (flags.serve.data_dir.empty()) return Missing("--data-dir");
-  config->data_dir = flags.serve.data_dir;
-  config->format = FormatFlag(flags);
-  return std::nullopt;
+std::optional<FatalError> RequireDataDir(const Flags& flags) {
+  return flags.serve.data_dir.empty() ? Missing("--data-dir") : std::nullopt;
 }
 
-std::optional<FatalError> LoadRecoverConfig(const Flags& flags, RecoverConfig* config) {
-  if (flags.serve.data_dir.empty()) return Missing("--data-dir");
-  config->data_dir = flags.serve.data_dir;
-  config->accept_loss = flags.accept_loss;
-  return std::nullopt;
+storage::DumpFormat FormatFlag(const Flags& flags) {
+  return absl::EqualsIgnoreCase(flags.format, "json") ? storage::DumpFormat::kJson
+                                                      : storage::DumpFormat::kText;
 }
 
 }  // namespace quorum::server

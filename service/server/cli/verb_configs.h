@@ -10,7 +10,7 @@
 
 #include "service/base/fatal_error.h"
 #include "service/server/cli/flags.h"
-#include "service/server/cli/founder.h"
+#include "service/server/cli/verbs.h"
 #include "service/server/node/server_config.h"
 
 namespace quorum::server {
@@ -27,8 +27,7 @@ std::optional<FatalError> LoadFounderConfig(const Flags& flags,
 // `subject` is the word after the verb: node, quorum-state or log.
 std::optional<FatalError> LoadDumpConfig(const Flags& flags, const std::string& subject,
                                          DumpConfig* config);
-std::optional<FatalError> LoadVerifyConfig(const Flags& flags, VerifyConfig* config);
-// Leaves `plan_file` alone.
-std::optional<FatalError> LoadRecoverConfig(const Flags& flags, RecoverConfig* config);
+std::optional<FatalError> RequireDataDir(const Flags& flags);
+storage::DumpFormat FormatFlag(const Flags& flags);
 
 }  // namespace quorum::server

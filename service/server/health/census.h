@@ -110,7 +110,7 @@ class CensusTaker {
   const ReplicaKey self_;
   const size_t facts_max_;
   Board<Census> census_;
-  PartitionFactsBoard facts_;
+  Board<std::vector<PartitionFacts>> facts_;
   // The newest event of AskFor.
   std::atomic<MonoTime> wanted_{MonoTime()};
   // The time of the published census, and of the last walk.

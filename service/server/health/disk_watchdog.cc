@@ -13,10 +13,6 @@ namespace {
 // less. It looks so often only while a sync is near a limit or over it.
 constexpr Duration kPeriodMax = std::chrono::milliseconds(100);
 
-int64_t Milliseconds(Duration duration) {
-  return std::chrono::duration_cast<std::chrono::milliseconds>(duration).count();
-}
-
 }  // namespace
 
 DiskWatchdog::DiskWatchdog(const Clock* clock, const storage::SyncWatchdog* syncs,
@@ -48,7 +44,7 @@ void DiskWatchdog::Tell() {
   const uint64_t stalls = stalls_;
   if (stalls > told_stalls_) {
     LOG(ERROR) << "the disk does not answer: an fsync has taken more than "
-               << Milliseconds(limits_.resign)
+               << limits_.resign / std::chrono::milliseconds(1)
                << " ms so far; transferring all leaderships of this node";
     told_stalled_ = true;
   }

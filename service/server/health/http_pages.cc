@@ -66,49 +66,43 @@ MHD_Result SendPage(MHD_Connection* connection, HttpAnswer answer) {
   return queued;
 }
 
-}  // namespace
-
-struct HttpPages::Impl {
-  Pages pages;
-  MHD_Daemon* server = nullptr;
-
-  static MHD_Result Handle(void* data, MHD_Connection* connection, const char* path,
-                           const char* method, const char* /*version*/, const char* /*body*/,
-                           size_t* /*body_size*/, void** /*state*/) {
-    if (std::strcmp(method, "GET") != 0 && std::strcmp(method, "HEAD") != 0) {
-      return SendPage(connection, HttpAnswer{405, "GET only\n"});
-    }
-    const Impl& impl = *static_cast<const Impl*>(data);
-    const auto found = impl.pages.find(path);
-    if (found == impl.pages.end()) return SendPage(connection, HttpAnswer{404, "no such page\n"});
-    return SendPage(connection, found->second());
+MHD_Result HandlePageRequest(void* data, MHD_Connection* connection, const char* path,
+                             const char* method, const char* /*version*/, const char* /*body*/,
+                             size_t* /*body_size*/, void** /*state*/) {
+  if (std::strcmp(method, "GET") != 0 && std::strcmp(method, "HEAD") != 0) {
+    return SendPage(connection, HttpAnswer{405, "GET only\n"});
   }
-};
+  const auto& pages = *static_cast<const HttpPages::Pages*>(data);
+  const auto found = pages.find(path);
+  if (found == pages.end()) return SendPage(connection, HttpAnswer{404, "no such page\n"});
+  return SendPage(connection, found->second());
+}
 
-HttpPages::HttpPages(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+}  // namespace
 
 std::optional<FatalError> HttpPages::Start(const std::string& address, Pages pages,
                                            std::unique_ptr<HttpPages>* started) {
   int listener = -1;
   if (auto error = OpenPageListener(address, &listener)) return error;
-  auto impl = std::make_unique<Impl>();
-  impl->pages = std::move(pages);
+  std::unique_ptr<HttpPages> made(new HttpPages(std::move(pages)));
   // The library owns the socket from here on.
-  impl->server = MHD_start_daemon(
-      MHD_USE_EPOLL_INTERNAL_THREAD | MHD_USE_ITC, /*port=*/0, nullptr, nullptr, &Impl::Handle,
-      impl.get(), MHD_OPTION_LISTEN_SOCKET, listener, MHD_OPTION_THREAD_POOL_SIZE, kPageThreads,
+  made->server_ = MHD_start_daemon(
+      MHD_USE_EPOLL_INTERNAL_THREAD | MHD_USE_ITC, /*port=*/0, nullptr, nullptr, &HandlePageRequest,
+      &made->pages_, MHD_OPTION_LISTEN_SOCKET, listener, MHD_OPTION_THREAD_POOL_SIZE, kPageThreads,
       MHD_OPTION_CONNECTION_LIMIT, kPageConnectionsMax, MHD_OPTION_PER_IP_CONNECTION_LIMIT,
       kPageConnectionsOfAHostMax, MHD_OPTION_CONNECTION_TIMEOUT, kPageSilenceSecondsMax,
       MHD_OPTION_END);
-  if (impl->server == nullptr) {
+  if (made->server_ == nullptr) {
     return ConfigError(kBadConfig,
                        absl::StrCat("Cannot serve --http-address ", address,
                                     ". Raise the limits of this process for threads and files."));
   }
-  started->reset(new HttpPages(std::move(impl)));
+  *started = std::move(made);
   return std::nullopt;
 }
 
-HttpPages::~HttpPages() { MHD_stop_daemon(impl_->server); }
+HttpPages::~HttpPages() {
+  if (server_ != nullptr) MHD_stop_daemon(server_);
+}
 
 }  // namespace quorum::server

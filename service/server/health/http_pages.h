@@ -12,8 +12,11 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "service/base/fatal_error.h"
+
+struct MHD_Daemon;
 
 namespace quorum::server {
 
@@ -37,10 +40,10 @@ class HttpPages {
   HttpPages& operator=(const HttpPages&) = delete;
 
  private:
-  struct Impl;
-  explicit HttpPages(std::unique_ptr<Impl> impl);
+  explicit HttpPages(Pages pages) : pages_(std::move(pages)) {}
 
-  std::unique_ptr<Impl> impl_;
+  Pages pages_;
+  MHD_Daemon* server_ = nullptr;
 };
 
 }  // namespace quorum::server

@@ -12,7 +12,6 @@
 #include <fstream>
 #include <limits>
 #include <optional>
-#include <sstream>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -40,15 +39,14 @@ class Page {
 
   template <typename Number>
   void Row(Number value, Labels labels = {}) {
-    ClientMetric metric;
+    ClientMetric& metric = families_.back().metric.emplace_back();
     metric.label = std::move(labels);
     metric.counter.value = static_cast<double>(value);
     metric.gauge.value = static_cast<double>(value);
-    families_.back().metric.push_back(std::move(metric));
   }
 
   void Row(const Histogram::Counts& counts, Labels labels) {
-    ClientMetric metric;
+    ClientMetric& metric = families_.back().metric.emplace_back();
     metric.label = std::move(labels);
     metric.histogram.sample_sum = counts.seconds;
     for (size_t i = 0; i < counts.buckets.size(); ++i) {
@@ -57,22 +55,13 @@ class Page {
       bucket.upper_bound = i < Histogram::kBounds ? SecondsOf(Histogram::Bound(i))
                                                   : std::numeric_limits<double>::infinity();
     }
-    families_.back().metric.push_back(std::move(metric));
   }
 
-  std::string Text() const {
-    std::ostringstream out;
-    prometheus::TextSerializer().Serialize(out, families_);
-    return out.str();
-  }
+  std::string Text() const { return prometheus::TextSerializer().Serialize(families_); }
 
  private:
   void Open(const char* name, const char* help, MetricType type) {
-    MetricFamily family;
-    family.name = name;
-    family.help = help;
-    family.type = type;
-    families_.push_back(std::move(family));
+    families_.push_back({name, help, type, {}});
   }
 
   std::vector<MetricFamily> families_;
@@ -268,15 +257,8 @@ void AddVoters(const NodeStats& stats, Page* page) {
 }
 
 uint64_t DiskRoomNumber(shard::DiskRoom room) {
-  switch (room) {
-    case shard::DiskRoom::kPlenty:
-      return 2;
-    case shard::DiskRoom::kLow:
-      return 1;
-    case shard::DiskRoom::kNone:
-      return 0;
-  }
-  return 0;
+  if (room == shard::DiskRoom::kPlenty) return 2;
+  return room == shard::DiskRoom::kLow ? 1 : 0;
 }
 
 void AddDisk(const NodeStats& stats, Page* page) {

@@ -15,8 +15,8 @@
 
 #include "service/base/ids.h"
 #include "service/base/time.h"
+#include "service/base/tls/certificate.h"
 #include "service/rpc/lead_stats.h"
-#include "service/server/health/credential_stats.h"
 #include "service/server/health/node_meters.h"
 #include "service/server/health/partition_facts.h"
 #include "service/server/health/shard_stats.h"
@@ -28,6 +28,18 @@
 #include "storage/directory/log_writer_thread.h"
 
 namespace quorum::server {
+
+// The state of the certificates and keys of a node with TLS, and how it has judged its callers.
+struct CredentialStats {
+  // Each names a file that the node has refused, or that lacks a host, and says why.
+  std::vector<std::string> faults;
+  tls::Validities validities;
+  // Why the node has refused the credentials of callers in the last minutes.
+  std::vector<std::string> refusals;
+  // By the value of their label.
+  std::map<std::string, uint64_t> decisions;
+  std::map<std::string, uint64_t> plaintext_calls;
+};
 
 struct NodeStats {
   std::string cluster_id;

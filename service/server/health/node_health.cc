@@ -4,6 +4,7 @@
 
 #include "service/server/health/node_health.h"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -34,11 +35,10 @@ NodeHealth::NodeHealth(Publish publish) : publish_(std::move(publish)) {}
 
 // The names are taken from an update, so that this list cannot differ from what is published.
 std::vector<std::string> NodeHealth::Names() {
-  std::map<std::string, bool> said;
-  NodeHealth health([&said](const std::string& service, bool serving) { said[service] = serving; });
-  (void)health.Update(HealthInputs());
   std::vector<std::string> names;
-  for (const auto& [name, serving] : said) names.push_back(name);
+  NodeHealth health([&names](const std::string& service, bool) { names.push_back(service); });
+  (void)health.Update(HealthInputs());
+  std::sort(names.begin(), names.end());
   return names;
 }
 

@@ -30,15 +30,8 @@ void ReportTimes(const Histogram::Counts& counts, v1::DurationHistogram* times) 
 }
 
 NodeAnswer::Room ReportedRoom(shard::DiskRoom room) {
-  switch (room) {
-    case shard::DiskRoom::kPlenty:
-      return NodeAnswer::ROOM_PLENTY;
-    case shard::DiskRoom::kLow:
-      return NodeAnswer::ROOM_LOW;
-    case shard::DiskRoom::kNone:
-      return NodeAnswer::ROOM_NONE;
-  }
-  return NodeAnswer::ROOM_UNSPECIFIED;
+  if (room == shard::DiskRoom::kPlenty) return NodeAnswer::ROOM_PLENTY;
+  return room == shard::DiskRoom::kLow ? NodeAnswer::ROOM_LOW : NodeAnswer::ROOM_NONE;
 }
 
 void ReportDisk(const NodeStats& stats, NodeAnswer::Disk* disk) {

@@ -69,6 +69,4 @@ class Board {
   T value_ ABSL_GUARDED_BY(mutex_);
 };
 
-using PartitionFactsBoard = Board<std::vector<PartitionFacts>>;
-
 }  // namespace quorum::server

@@ -9,19 +9,37 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "service/base/fatal_error.h"
 #include "service/base/ids.h"
 #include "service/base/time.h"
 #include "service/controller/api/catalog_api.h"
+#include "service/frontend/admin/admin_service.h"
+#include "service/frontend/lead/bindings.h"
+#include "service/frontend/lead/lead_service.h"
+#include "service/frontend/log_service.h"
+#include "service/frontend/routing/client_parts.h"
+#include "service/rpc/connection_ages.h"
 #include "service/rpc/founding.h"
 #include "service/rpc/leader_hints.h"
 #include "service/server/health/metrics.h"
 #include "service/server/health/stop_notice.h"
+#include "service/server/node/kube_keys.h"
 #include "service/server/node/node_security.h"
 #include "service/server/node/server_config.h"
 #include "service/shard/api/shard_api.h"
+#include "service/transport/gate/gate.h"
+#include "service/transport/listener/error_counts.h"
+#include "service/transport/listener/grpc_server.h"
+#include "service/transport/listener/health_service.h"
+#include "service/transport/listener/reflection_service.h"
 #include "service/transport/peers/margin_report.h"
+#include "service/transport/peers/node_service.h"
+#include "service/transport/peers/observer_service.h"
+#include "service/transport/peers/voter_service.h"
+#include "service/transport/runtime/call_meter.h"
+#include "service/transport/runtime/grpc_peers.h"
 #include "service/transport/runtime/peer_channels.h"
 #include "storage/api/recovery.h"
 
@@ -47,32 +65,61 @@ class Front {
     std::function<NodeStats()> stats;
   };
 
-  // Starts to answer calls. Returns PORT_IN_USE if an address cannot be bound.
-  static std::optional<FatalError> Start(const ServeConfig& config, const Parts& parts,
-                                         std::unique_ptr<Front>* front);
+  Front(const ServeConfig& config, const Parts& parts);
   // Like Shutdown without a grace period.
   ~Front();
   Front(const Front&) = delete;
   Front& operator=(const Front&) = delete;
 
+  // Starts to answer calls. Returns PORT_IN_USE if an address cannot be bound.
+  std::optional<FatalError> Start(const ServeConfig& config);
+
   // Sets the answer of grpc.health.v1 for a name (node_health.h).
-  void SetHealth(const std::string& name, bool serving);
+  void SetHealth(const std::string& name, bool serving) { health_service_.Set(name, serving); }
 
   // Adds the calls, their errors and memory, and the credentials.
   NodeStats AddStats(NodeStats stats) const;
 
   // From now on, new calls of clients are refused, and calls that wait give up.
-  void Drain();
+  void Drain() { client_parts_.shutting_down = true; }
 
   // Takes no new calls, and cancels those that run longer than `grace`. Returns when the last call
   // has been answered, so the shards and the controller must still run.
   void Shutdown(Duration grace);
 
  private:
-  struct Impl;
-  explicit Front(std::unique_ptr<Impl> impl);
+  std::vector<transport::Service*> Services();
+  std::optional<FatalError> Listen(const transport::GrpcServerOptions& options,
+                                   std::unique_ptr<transport::GrpcServer>* listening);
+  v1::DescribeNodeResponse Describe(const ServeConfig& config, const NodeStats& stats,
+                                    bool with_details) const;
 
-  std::unique_ptr<Impl> impl_;
+  // The order of the members matters: the services outlive the gRPC server, and the objects that
+  // they share outlive the services.
+  transport::ErrorCounts errors_;
+  transport::GrpcPeers peers_;
+  transport::ClientParts client_parts_;
+  transport::VoterService voter_service_;
+  transport::ObserverService observer_service_;
+  transport::NodeService node_service_;
+  transport::BindingService binding_service_;
+  transport::LogService log_service_;
+  // Null without TLS.
+  const std::unique_ptr<transport::ConnectionAges> ages_;
+  transport::LeadService lead_service_;
+  transport::AdminService admin_service_;
+  transport::HealthService health_service_;
+  transport::CallMeter calls_;
+  transport::ReflectionV1 reflection_v1_;
+  transport::ReflectionV1Alpha reflection_v1alpha_;
+  // Both are null without TLS.
+  const NodeSecurity* const security_;
+  const std::shared_ptr<transport::Gate> gate_;
+  // Null without --jwt-kube-api.
+  std::unique_ptr<KubeKeys> kube_keys_;
+  std::unique_ptr<transport::GrpcServer> server_;
+  // Null without TLS.
+  std::unique_ptr<transport::GrpcServer> peer_server_;
 };
 
 }  // namespace quorum::server

@@ -84,19 +84,16 @@ std::optional<FatalError> NodeSecurity::Load(const ServeConfig& config, const Cl
 
 absl::Status NodeSecurity::LoadDirectories(const Pause& pause) {
   MutexLock lock(&mutex_);
-  const std::string& own = config().tls_dir;
-  node_set_.emplace(
-      own, [&own] { return tls::ReadTlsDirectory(own); },
-      [this](const tls::TlsFiles& files)
-          ABSL_NO_THREAD_SAFETY_ANALYSIS { return TakeFiles(files, &node_files_); });
-  const absl::Status loaded = LoadOrWait(*node_set_, pause);
-  const std::string& other = config().client_tls_dir;
-  if (!loaded.ok() || other.empty()) return loaded;
-  client_set_.emplace(
-      other, [&other] { return tls::ReadTlsDirectory(other); },
-      [this](const tls::TlsFiles& files)
-          ABSL_NO_THREAD_SAFETY_ANALYSIS { return TakeFiles(files, &client_files_); });
-  return LoadOrWait(*client_set_, pause);
+  const auto load = [&](const std::string& directory, auto* set, tls::TlsFiles* in_use) {
+    set->emplace(
+        directory, [&directory] { return tls::ReadTlsDirectory(directory); },
+        [this, in_use](const tls::TlsFiles& files)
+            ABSL_NO_THREAD_SAFETY_ANALYSIS { return TakeFiles(files, in_use); });
+    return LoadOrWait(**set, pause);
+  };
+  absl::Status loaded = load(config().tls_dir, &node_set_, &node_files_);
+  if (!loaded.ok() || config().client_tls_dir.empty()) return loaded;
+  return load(config().client_tls_dir, &client_set_, &client_files_);
 }
 
 absl::Status NodeSecurity::CheckNames(const tls::TlsFiles& files) const {

@@ -22,7 +22,7 @@
 #include "service/base/tls/certificate.h"
 #include "service/base/tls/tls_files.h"
 #include "service/rpc/security_config.h"
-#include "service/server/health/credential_stats.h"
+#include "service/server/health/metrics.h"
 #include "service/server/node/reloaded_set.h"
 #include "service/server/node/server_config.h"
 #include "service/server/process/loop_thread.h"

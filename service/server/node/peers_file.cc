@@ -11,9 +11,10 @@
 #include "absl/strings/string_view.h"
 #include "quorum/storage/v1/storage.pb.h"
 #include "service/base/check.h"
+#include "service/base/cluster/key_message.h"
 #include "service/base/cluster/known_address.h"
-#include "service/base/crc32c.h"
 #include "service/base/fatal_error.h"
+#include "service/base/crc32c.h"
 #include "service/base/little_endian.h"
 #include "service/transport/peers/discover_brokers.h"
 #include "storage/directory/data_directory.h"
@@ -35,8 +36,7 @@ bool Parse(absl::string_view bytes, KnownPeers* message) {
 }
 
 void Encode(const KnownAddress& known, KnownPeers::Address* message) {
-  message->mutable_key()->set_node_id(known.key.id.value());
-  message->mutable_key()->set_directory_id(known.key.directory.ToBytes());
+  StoreKey(known.key, message->mutable_key());
   message->set_incarnation(known.incarnation.value());
   message->set_version(known.version);
   message->set_address(known.address);

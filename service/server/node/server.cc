@@ -16,15 +16,20 @@
 #include <algorithm>
 #include <atomic>
 #include <chrono>
+#include <cstddef>
+#include <cstdint>
 #include <cstdlib>
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "service/base/check.h"
 #include "service/base/system_clock.h"
 #include "service/base/text/shown.h"
+#include "service/controller/api/catalog_api.h"
 #include "service/controller/node_controller.h"
 #include "service/rpc/address_book.h"
 #include "service/rpc/founding.h"
@@ -44,7 +49,6 @@
 #include "service/server/node/part_configs.h"
 #include "service/server/node/peers_file.h"
 #include "service/server/node/shard_pool.h"
-#include "service/server/node/stop_reasons.h"
 #include "service/server/node/topic_names.h"
 #include "service/server/process/entropy.h"
 #include "service/server/process/exit.h"
@@ -80,6 +84,29 @@ constexpr Duration kDrainGrace = std::chrono::milliseconds(1000);
 constexpr Duration kStopTimeMin = std::chrono::milliseconds(2000);
 // How often the node checks whether files of the store are lost, and measures their sizes.
 constexpr Duration kFilesPeriod = std::chrono::seconds(10);
+constexpr size_t kReasonsNamedMax = 5;
+
+// The partitions that have no known successor yet. Names some of them.
+std::string DescribeLed(const ShardPool& shards, const controller::CatalogView& catalog) {
+  std::vector<std::string> names;
+  for (const PartitionFacts& facts : shards.facts()) {
+    const bool waits =
+        facts.role == raft::RoleKind::kLeader || facts.role == raft::RoleKind::kResigned;
+    if (!waits || names.size() == kReasonsNamedMax) continue;
+    names.push_back(
+        absl::StrCat(TopicName(catalog, facts.partition.topic), ":", facts.partition.index));
+  }
+  return absl::StrCat("successors of partitions that were led here",
+                      names.empty() ? "" : ", such as ", absl::StrJoin(names, ", "));
+}
+
+// The calls of clients and peers that are not answered yet.
+std::string DescribeCalls(const ShardPool& shards) {
+  uint64_t waiters = 0;
+  for (const ShardStats* stats : shards.stats()) waiters += stats->waiters.load();
+  return absl::StrCat("calls that are being answered, among them ", waiters,
+                      " appends and fetches");
+}
 
 }  // namespace
 
@@ -95,11 +122,9 @@ struct Server::Node {
   void MakeTransport();
   void MakeShards();
   void MakeController();
-  void MakeHealth();
   std::string NameTopic(TopicId id) const;
   void OpenReplicas();
   std::optional<FatalError> Listen();
-  std::optional<FatalError> StartPages();
   void StartThreads();
   MonoTime RunController();
   MonoTime KeepFiles();
@@ -171,7 +196,6 @@ struct Server::Node {
   std::atomic<bool> catalog_failed{false};
   std::atomic<bool> draining{false};
   FencedNotice fenced;
-  bool stopped = false;
   // Used only by files_thread.
   MonoTime look_at_files_at;
 
@@ -299,9 +323,6 @@ void Server::Node::MakeController() {
             for (const auto& node : controller->view().Nodes()) keys.push_back(node.key);
             return keys;
           }});
-}
-
-void Server::Node::MakeHealth() {
   health_watch = std::make_unique<HealthWatch>(
       HealthWatch::Self{identity().cluster_id, self(), config.await_voters},
       HealthWatch::Parts{clock, *shards, controller->view(), channels, margins, health,
@@ -344,14 +365,11 @@ void Server::Node::OpenReplicas() {
 }
 
 std::optional<FatalError> Server::Node::Listen() {
-  return Front::Start(config,
-                      Front::Parts{identity(), *shards, controller->view(), *controller, hints,
-                                   channels, founding, margins, health.stop_notice(), clock,
-                                   security.get(), [this] { return Stats(); }},
-                      &front);
-}
-
-std::optional<FatalError> Server::Node::StartPages() {
+  front = std::make_unique<Front>(
+      config, Front::Parts{identity(), *shards, controller->view(), *controller, hints, channels,
+                           founding, margins, health.stop_notice(), clock, security.get(),
+                           [this] { return Stats(); }});
+  if (auto error = front->Start(config)) return error;
   if (config.http_address.empty()) return std::nullopt;
   HttpPages::Pages made = HealthPages(health, /*secured=*/security != nullptr);
   made["/metrics"] = [this] { return HttpAnswer{200, MetricsPage(front->AddStats(Stats()))}; };
@@ -508,12 +526,10 @@ std::optional<FatalError> Server::Start(const ServeConfig& config,
   node->MakeTransport();
   node->MakeShards();
   node->MakeController();
-  node->MakeHealth();
   const size_t replicas = node->store_state.replicas.size();
   node->OpenReplicas();
   std::unique_ptr<Server> made(new Server(std::move(node)));
   if (auto error = made->node_->Listen()) return error;
-  if (auto error = made->node_->StartPages()) return error;
   // After Listen, because the first answers would be lost without the front that publishes them.
   made->node_->UpdateHealth();
   made->node_->StartThreads();
@@ -531,13 +547,10 @@ std::optional<FatalError> Server::Start(const ServeConfig& config,
 
 Server::Server(std::unique_ptr<Node> node) : node_(std::move(node)) {}
 
-Server::~Server() { Stop(); }
-
 bool Server::serves() const { return node_->health.serves(); }
 
-void Server::Stop() {
+Server::~Server() {
   Node& node = *node_;
-  if (std::exchange(node.stopped, true)) return;
   const Duration limit = std::max(node.config.shutdown_timeout, kStopTimeMin);
   StopGuard guard(node.clock, node.clock.Now() + limit, [&node] { node.GiveUpStop(); });
   // First, because UpdateHealth below must not run in two threads.
@@ -550,10 +563,8 @@ void Server::Stop() {
       std::make_unique<storage::WorkerThread>("http-stop", [&node] { node.pages.reset(); });
   node.HandOver(&guard);
   guard.WaitFor([&node] { return DescribeCalls(*node.shards); });
-  if (node.front != nullptr) {
-    node.front->Drain();
-    node.front->Shutdown(kDrainGrace);
-  }
+  node.front->Drain();
+  node.front->Shutdown(kDrainGrace);
   guard.WaitFor([] { return "answers of other nodes"; });
   node.controller_thread.Stop();
   node.health_watch->Shutdown();

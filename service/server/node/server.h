@@ -2,9 +2,9 @@
 // controller, transport, pages. It decides nothing itself.
 //
 //   std::unique_ptr<Server> server;
-//   if (auto error = Server::Start(config, &server)) return Report(*error);
+//   if (auto error = Server::Start(config, &server)) return error;
 //   ... until asked to stop ...
-//   server->Stop();
+//   server.reset();
 //
 // Scripts can wait for two log lines: `serving node=1 ...` when the port is open, and `ready node=1
 // ...` when the node has caught up with its cluster.
@@ -27,17 +27,14 @@ class Server {
   // keeps running. The error is PORT_IN_USE, TRACE_FILE, or one of RocksStore::Open.
   static std::optional<FatalError> Start(const ServeConfig& config,
                                          std::unique_ptr<Server>* server);
-  // Like Stop.
+  // Reports that the node is not ready, hands over leadership within the shutdown timeout, answers
+  // the calls that are running, and closes the store.
   ~Server();
   Server(const Server&) = delete;
   Server& operator=(const Server&) = delete;
 
   // True while the node takes the calls of clients, as its health name LogService says.
   bool serves() const;
-
-  // Reports that the node is not ready, hands over leadership within the shutdown timeout, answers
-  // the calls that are running, and closes the store.
-  void Stop();
 
  private:
   struct Node;

@@ -116,16 +116,4 @@ struct DumpConfig {
   bool records = false;
 };
 
-struct RecoverConfig {
-  std::string data_dir;
-  // Only for apply; "-" is standard input. The number must be that of the partitions in the plan.
-  std::string plan_file;
-  uint64_t accept_loss = 0;
-};
-
-struct VerifyConfig {
-  std::string data_dir;
-  storage::DumpFormat format = storage::DumpFormat::kText;
-};
-
 }  // namespace quorum::server

@@ -5,8 +5,9 @@
 #include <algorithm>
 #include <atomic>
 #include <cstdint>
-#include <utility>
+#include <iterator>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
 #include "service/base/prng.h"
@@ -155,9 +156,7 @@ void ShardPool::AskForCensus(MonoTime event) {
 std::vector<QuarantinedReplica> ShardPool::Quarantined() const {
   std::vector<QuarantinedReplica> all;
   for (const auto& runner : runners_) {
-    for (QuarantinedReplica& replica : runner->observer.Quarantined()) {
-      all.push_back(std::move(replica));
-    }
+    absl::c_move(runner->observer.Quarantined(), std::back_inserter(all));
   }
   return all;
 }
@@ -165,9 +164,7 @@ std::vector<QuarantinedReplica> ShardPool::Quarantined() const {
 std::vector<PartitionFacts> ShardPool::facts() const {
   std::vector<PartitionFacts> all;
   if (replica_count() > parts_.facts_max) return all;
-  for (const auto& runner : runners_) {
-    for (const PartitionFacts& row : runner->taker.facts()) all.push_back(row);
-  }
+  for (const auto& runner : runners_) absl::c_move(runner->taker.facts(), std::back_inserter(all));
   return all;
 }
 

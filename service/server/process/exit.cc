@@ -19,7 +19,7 @@
 #include "service/server/process/log_format.h"
 #include "service/server/process/log_output.h"
 #include "service/server/process/loop_thread.h"
-#include "storage/directory/fatal_handler.h"
+#include "storage/directory/log_writer_thread.h"
 #include "storage/directory/worker_thread.h"
 
 namespace quorum::server {

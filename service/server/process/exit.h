@@ -49,7 +49,7 @@ int Report(const FatalError& error);
 // help.
 [[noreturn]] void EndOfStuckDisk(Duration outstanding);
 
-// Ends the process at once, because its store has failed (storage/directory/fatal_handler.h).
+// Ends the process at once, because its store has failed (see storage::DieOf).
 [[noreturn]] void EndOfStore(const FatalError& error);
 
 // Ends a stop that took too long. The exit code is 0, because the stop was requested, and the log

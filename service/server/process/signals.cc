@@ -5,6 +5,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include <csignal>
+
 #include "service/base/check.h"
 #include "service/server/process/exit.h"
 
@@ -37,9 +39,7 @@ void ExitNow(int) { _exit(kExitStopped); }
 void BlockStopSignals() {
   const sigset_t signals = StopSignals();
   CHECK_EQ(pthread_sigmask(SIG_BLOCK, &signals, nullptr), 0);
-  struct sigaction ignore {};
-  ignore.sa_handler = SIG_IGN;
-  CHECK_EQ(sigaction(SIGPIPE, &ignore, nullptr), 0);
+  CHECK(std::signal(SIGPIPE, SIG_IGN) != SIG_ERR);
 }
 
 int WaitForStopSignal() {
@@ -57,10 +57,7 @@ bool WaitForStopSignal(Duration limit) {
 }
 
 void ExitAtNextStopSignal() {
-  struct sigaction exit_now {};
-  exit_now.sa_handler = &ExitNow;
-  CHECK_EQ(sigaction(SIGTERM, &exit_now, nullptr), 0);
-  CHECK_EQ(sigaction(SIGINT, &exit_now, nullptr), 0);
+  for (const int number : {SIGTERM, SIGINT}) CHECK(std::signal(number, &ExitNow) != SIG_ERR);
   const sigset_t signals = UrgentSignals();
   CHECK_EQ(pthread_sigmask(SIG_UNBLOCK, &signals, nullptr), 0);
 }

@@ -54,9 +54,9 @@ void TraceFile::Write(PartitionId partition, const raft::TraceEvent& event) {
       ",\"partition\":", partition.index, ",", EventFields(event), "}\n");
   MutexLock lock(&mutex_);
   const ssize_t written = write(descriptor_, line.data(), line.size());
-  if (written == static_cast<ssize_t>(line.size()) || failed_) return;
-  failed_ = true;
-  LOG(WARNING) << "a line could not be written to the trace file: " << std::strerror(errno);
+  if (written == static_cast<ssize_t>(line.size())) return;
+  LOG_FIRST_N(WARNING, 1) << "a line could not be written to the trace file: "
+                          << std::strerror(errno);
 }
 
 }  // namespace quorum::server

@@ -52,7 +52,6 @@ class TraceFile {
   NodeId node_;
   Incarnation incarnation_;
   Mutex mutex_;
-  bool failed_ ABSL_GUARDED_BY(mutex_) = false;
 };
 
 }  // namespace quorum::server

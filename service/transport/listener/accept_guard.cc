@@ -114,8 +114,7 @@ void SetConnectionFilesMax(int number) { g_files_max = number; }
 
 bool DropIfOverClientShare(int connection) {
   if (connection < g_files_max / 4 * 3) return false;
-  close(connection);
-  ++g_dropped;
+  CloseAndCount(connection);
   return true;
 }
 

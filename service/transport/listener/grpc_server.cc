@@ -87,22 +87,15 @@ absl::StatusOr<std::unique_ptr<GrpcServer>> GrpcServer::Start(
     served.handlers.insert(service->handlers().begin(), service->handlers().end());
   }
   std::unique_ptr<GrpcServer> self(new GrpcServer());
-  const bool listens = options.secured.has_value()
-                           ? self->ServeSecured(*options.secured, options.ages, std::move(served))
-                           : self->ServeShared(std::move(served));
-  if (!listens) {
-    return absl::UnavailableError(absl::StrCat(
-        "cannot listen on ", options.address,
-        ": another process uses the port, or the address does not belong to this machine"));
+  if (options.secured.has_value()) {
+    if (self->ServeSecured(*options.secured, options.ages, std::move(served))) return self;
+  } else if (self->server_ = CallServer::Start(std::move(served)); self->server_ != nullptr) {
+    self->port_ = self->server_->port();
+    return self;
   }
-  return self;
-}
-
-bool GrpcServer::ServeShared(CallServer::Options served) {
-  server_ = CallServer::Start(std::move(served));
-  if (server_ == nullptr) return false;
-  port_ = server_->port();
-  return true;
+  return absl::UnavailableError(absl::StrCat(
+      "cannot listen on ", options.address,
+      ": another process uses the port, or the address does not belong to this machine"));
 }
 
 bool GrpcServer::ServeSecured(const SecuredPort& secured, ConnectionAges* ages,

@@ -75,8 +75,7 @@ class GrpcServer {
 
  private:
   GrpcServer() = default;
-  // Both return false if they cannot listen.
-  bool ServeShared(CallServer::Options served);
+  // Returns false if it cannot listen.
   bool ServeSecured(const SecuredPort& secured, ConnectionAges* ages, CallServer::Options served);
 
   int port_ = 0;

@@ -78,11 +78,15 @@ HealthService::~HealthService() = default;
 void HealthService::Set(const std::string& name, bool serving) {
   const ServingStatus status =
       serving ? HealthCheckResponse::SERVING : HealthCheckResponse::NOT_SERVING;
+  std::vector<std::shared_ptr<Watcher>> affected;
   {
     MutexLock lock(&mutex_);
     if (std::exchange(statuses_[name], status) == status) return;
+    for (const std::shared_ptr<Watcher>& watcher : watchers_) {
+      if (watcher->name() == name) affected.push_back(watcher);
+    }
   }
-  for (const std::shared_ptr<Watcher>& watcher : WatchersOf(name)) watcher->Refresh();
+  for (const std::shared_ptr<Watcher>& watcher : affected) watcher->Refresh();
 }
 
 void HealthService::Check(const ServedCall<HealthCheckRequest, HealthCheckResponse>& call) {
@@ -97,7 +101,10 @@ void HealthService::Check(const ServedCall<HealthCheckRequest, HealthCheckRespon
 
 void HealthService::Watch(ServerCall& call, const HealthCheckRequest& request) {
   const auto watcher = std::make_shared<Watcher>(*this, call, request.service());
-  Add(watcher);
+  {
+    MutexLock lock(&mutex_);
+    watchers_.insert(watcher);
+  }
   watcher->Refresh();
 }
 
@@ -105,21 +112,6 @@ HealthService::ServingStatus HealthService::Find(const std::string& name) const 
   MutexLock lock(&mutex_);
   const auto found = statuses_.find(name);
   return found == statuses_.end() ? HealthCheckResponse::SERVICE_UNKNOWN : found->second;
-}
-
-std::vector<std::shared_ptr<HealthService::Watcher>> HealthService::WatchersOf(
-    const std::string& name) const {
-  std::vector<std::shared_ptr<Watcher>> found;
-  MutexLock lock(&mutex_);
-  for (const std::shared_ptr<Watcher>& watcher : watchers_) {
-    if (watcher->name() == name) found.push_back(watcher);
-  }
-  return found;
-}
-
-void HealthService::Add(const std::shared_ptr<Watcher>& watcher) {
-  MutexLock lock(&mutex_);
-  watchers_.insert(watcher);
 }
 
 void HealthService::Remove(const std::shared_ptr<Watcher>& watcher) {

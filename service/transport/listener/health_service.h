@@ -42,8 +42,6 @@ class HealthService : public Service {
 
   // Returns SERVICE_UNKNOWN for an unknown name.
   ServingStatus Find(const std::string& name) const;
-  std::vector<std::shared_ptr<Watcher>> WatchersOf(const std::string& name) const;
-  void Add(const std::shared_ptr<Watcher>& watcher);
   void Remove(const std::shared_ptr<Watcher>& watcher);
 
   mutable Mutex mutex_;

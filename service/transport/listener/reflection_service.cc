@@ -6,7 +6,6 @@
 #include <set>
 #include <utility>
 
-#include "absl/strings/str_cat.h"
 #include "grpc/reflection/v1/reflection.pb.h"
 #include "grpc/reflection/v1alpha/reflection.pb.h"
 #include "service/rpc/scheduler.h"
@@ -37,18 +36,15 @@ std::string Serialize(const FileDescriptor* file) {
 }
 
 template <typename Response>
-void FillError(const std::string& message, Response* response) {
+void FillNotFound(const std::string& asked, Response* response) {
   response->mutable_error_response()->set_error_code(grpc::StatusCode::NOT_FOUND);
-  response->mutable_error_response()->set_error_message(message);
+  response->mutable_error_response()->set_error_message("not found: " + asked.substr(0, 200));
 }
 
 // The requested file comes first, because callers expect that.
 template <typename Response>
 void FillFiles(const FileDescriptor* file, const std::string& asked, Response* response) {
-  if (file == nullptr) {
-    FillError(absl::StrCat("not found: ", asked.substr(0, 200)), response);
-    return;
-  }
+  if (file == nullptr) return FillNotFound(asked, response);
   std::set<const FileDescriptor*> seen;
   std::vector<const FileDescriptor*> files;
   Collect(file, &seen, &files);
@@ -69,10 +65,7 @@ const FileDescriptor* FindExtension(const Extension& asked) {
 template <typename Response>
 void FillExtensionNumbers(const std::string& type_name, Response* response) {
   const Descriptor* type = Pool().FindMessageTypeByName(type_name);
-  if (type == nullptr) {
-    FillError(absl::StrCat("not found: ", type_name.substr(0, 200)), response);
-    return;
-  }
+  if (type == nullptr) return FillNotFound(type_name, response);
   std::vector<const FieldDescriptor*> extensions;
   Pool().FindAllExtensions(type, &extensions);
   auto* filled = response->mutable_all_extension_numbers_response();
@@ -84,25 +77,20 @@ void FillExtensionNumbers(const std::string& type_name, Response* response) {
 
 template <typename Request, typename Response>
 void Answer(const std::vector<std::string>& services, const Request& request, Response* response) {
-  response->Clear();
   response->set_valid_host(request.host());
   *response->mutable_original_request() = request;
   switch (request.message_request_case()) {
     case Request::kFileByFilename:
-      FillFiles(Pool().FindFileByName(request.file_by_filename()), request.file_by_filename(),
-                response);
-      return;
+      return FillFiles(Pool().FindFileByName(request.file_by_filename()),
+                       request.file_by_filename(), response);
     case Request::kFileContainingSymbol:
-      FillFiles(Pool().FindFileContainingSymbol(request.file_containing_symbol()),
-                request.file_containing_symbol(), response);
-      return;
+      return FillFiles(Pool().FindFileContainingSymbol(request.file_containing_symbol()),
+                       request.file_containing_symbol(), response);
     case Request::kFileContainingExtension:
-      FillFiles(FindExtension(request.file_containing_extension()),
-                request.file_containing_extension().containing_type(), response);
-      return;
+      return FillFiles(FindExtension(request.file_containing_extension()),
+                       request.file_containing_extension().containing_type(), response);
     case Request::kAllExtensionNumbersOfType:
-      FillExtensionNumbers(request.all_extension_numbers_of_type(), response);
-      return;
+      return FillExtensionNumbers(request.all_extension_numbers_of_type(), response);
     case Request::kListServices:
       for (const std::string& name : services) {
         response->mutable_list_services_response()->add_service()->set_name(name);

@@ -50,7 +50,7 @@ class CommandLineTest : public testing::Test {
     config.data_dir = data_dir;
     config.request.cluster_id = cluster_id;
     config.request.lanes = 1;
-    ASSERT_EQ(RunFormat(config), 0);
+    ASSERT_FALSE(RunFormat(config).has_value());
   }
 
   static auto Has(const std::string& part) { return testing::HasSubstr(part); }
