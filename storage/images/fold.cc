@@ -25,6 +25,7 @@
 
 #include "absl/container/btree_map.h"
 #include "absl/status/status.h"
+#include "absl/status/status_macros.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "service/base/format_level.h"
@@ -155,16 +156,15 @@ class Fold {
     const bool in_base = window->begin < base_records_;
     // A restored base holds a part of a log, with repeated keys and tombstones.
     const bool unique = request_.base.kind == ImageKind::kFold;
-    absl::Status status = in_base && !unique ? ScanBase(note) : absl::OkStatus();
-    if (status.ok()) status = ScanLog(OffsetOf(window->begin), request_.end, note);
-    if (!status.ok()) return status;
+    if (in_base && !unique) ABSL_RETURN_IF_ERROR(ScanBase(note));
+    ABSL_RETURN_IF_ERROR(ScanLog(OffsetOf(window->begin), request_.end, note));
     if (Planted(Plant::kFoldLooksAboveThePoint)) {
       ScanLog(request_.end, kOffsetLimit, note).IgnoreError();
     }
     for (const auto& [key, last] : table->keys()) {
       if (last.live) window->Mark(last.number, last.bytes);
     }
-    if (!in_base || !unique) return status;
+    if (!in_base || !unique) return absl::OkStatus();
     return ScanBase([table, window](uint64_t number, const RecordView& record) {
       if (table->Covers(record) && !table->keys().contains(*record.key)) {
         window->Mark(number, BytesOf(record));
@@ -180,8 +180,7 @@ class Fold {
       if (!status.ok() || builder_.ready_bytes() < kPieceBytes) return status;
       return seams_.write(builder_.Take());
     };
-    absl::Status status = window.first_marked < base_records_ ? ScanBase(copy) : absl::OkStatus();
-    if (!status.ok()) return status;
+    if (window.first_marked < base_records_) ABSL_RETURN_IF_ERROR(ScanBase(copy));
     return ScanLog(OffsetOf(window.first_marked), OffsetOf(window.end), copy);
   }
 
@@ -189,12 +188,11 @@ class Fold {
     RecordImageParser parser(request_.base.end);
     uint64_t number = 0;
     for (uint64_t at = 0; at < request_.base.size && parser.status().ok(); at += kPieceBytes) {
-      const absl::StatusOr<std::string> piece = seams_.read_base(at, kPieceBytes);
-      if (!piece.ok()) return piece.status();
-      parser.Feed(*piece);
+      ABSL_ASSIGN_OR_RETURN(const std::string piece, seams_.read_base(at, kPieceBytes));
+      parser.Feed(piece);
       while (const ImageEntry* entry = parser.Next()) {
         if (entry->application) {
-          return absl::InvalidArgumentError("The snapshot of an application cannot be folded.");
+          return absl::InvalidArgumentError("The snapshot of an application cannot be compacted.");
         }
         for (const RecordView& record : entry->records) {
           if (absl::Status status = visit(number++, record); !status.ok()) return status;
@@ -225,8 +223,7 @@ class Fold {
         }
         for (const RecordView& record : records) {
           if (record.offset < from || record.offset >= end) continue;
-          absl::Status status = visit(NumberOf(record.offset), record);
-          if (!status.ok()) return status;
+          ABSL_RETURN_IF_ERROR(visit(NumberOf(record.offset), record));
         }
       }
       next = batches->back().next_offset();
@@ -246,12 +243,12 @@ class Fold {
 
 absl::Status RunFold(const FoldRequest& request, size_t memory, const FoldSeams& seams) {
   if (request.version != kFoldVersion) {
-    return absl::InvalidArgumentError(absl::StrCat("Fold version ", request.version,
+    return absl::InvalidArgumentError(absl::StrCat("Compaction version ", request.version,
                                                    " is unknown. This program has version ",
                                                    kFoldVersion, "."));
   }
   if (request.base.kind == ImageKind::kUpload) {
-    return absl::InvalidArgumentError("The snapshot of an application cannot be folded.");
+    return absl::InvalidArgumentError("The snapshot of an application cannot be compacted.");
   }
   if (request.from < request.base.end || request.end < request.from) {
     return absl::InvalidArgumentError(

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "absl/status/status.h"
+#include "absl/status/status_macros.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
@@ -34,14 +35,13 @@ void ImageKeeper::SetOptions(const ImageOptions& options) {
 }
 
 absl::StatusOr<WriteSet> ImageKeeper::Open(RecoveredStore* store) {
-  absl::StatusOr<FoundImages> found = RecoverImages(seams_.database, &seams_.files, store);
-  if (!found.ok()) return found.status();
+  ABSL_ASSIGN_OR_RETURN(FoundImages found, RecoverImages(seams_.database, &seams_.files, store));
   Forget();
   incarnation_ = store->node.incarnation;
-  for (const auto& [key, manifest] : found->kept) {
+  for (const auto& [key, manifest] : found.kept) {
     Add({key.partition, key.image}, manifest).has_manifest = true;
   }
-  return std::move(found->deletions);
+  return std::move(found.deletions);
 }
 
 void ImageKeeper::EndClose() {
@@ -66,7 +66,8 @@ void ImageKeeper::Fold(const FoldRequest& request,
     Change([this, request, done, last_read, folded = std::move(built)] {
       if (absl::IsNotFound(folded.status()) &&
           ReadAgain({request.partition, request.base}, last_read).ok()) {
-        return done(absl::UnavailableError("The base of the fold could not be read at first."));
+        return done(
+            absl::UnavailableError("The base of the compaction could not be read at first."));
       }
       if (!folded.ok()) return done(folded.status());
       TakeFold({request.partition, folded->image}, folded->manifest,

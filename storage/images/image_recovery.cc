@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "absl/status/status_macros.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
@@ -44,9 +45,9 @@ absl::Status CheckSize(const Manifest& manifest, const std::map<std::string, uin
 absl::Status CheckBytes(const ImageFiles& files, const Manifest& manifest, const ImageId& image) {
   Sha256 hash;
   for (uint64_t at = 0; at < manifest.size; at += kCheckedPieceBytes) {
-    const absl::StatusOr<std::string> piece = ReadStored(files, manifest, at, kCheckedPieceBytes);
-    if (!piece.ok()) return piece.status();
-    hash.Add(*piece);
+    ABSL_ASSIGN_OR_RETURN(const std::string piece,
+                          ReadStored(files, manifest, at, kCheckedPieceBytes));
+    hash.Add(piece);
   }
   if (!manifest.held || hash.Finish() == image.digest) return absl::OkStatus();
   return absl::DataLossError("The bytes have another digest.");
@@ -66,15 +67,13 @@ absl::StatusOr<std::vector<ParsedManifestKey>> ListManifests(const Image& databa
 
 absl::StatusOr<FoundImages> RecoverImages(const Image& database, ImageFiles* files,
                                           RecoveredStore* store) {
-  const absl::StatusOr<std::vector<ParsedManifestKey>> keys = ListManifests(database);
-  if (!keys.ok()) return keys.status();
-  absl::StatusOr<std::map<std::string, uint64_t>> unnamed = files->List();
-  if (!unnamed.ok()) return unnamed.status();
+  ABSL_ASSIGN_OR_RETURN(const std::vector<ParsedManifestKey> keys, ListManifests(database));
+  ABSL_ASSIGN_OR_RETURN(auto unnamed, files->List());
   FoundImages found;
-  for (const ParsedManifestKey& key : *keys) {
+  for (const ParsedManifestKey& key : keys) {
     RecoveredReplica* replica = FindLiving(key.partition, store);
     absl::StatusOr<Manifest> manifest = ReadManifest(database, key.partition, key.image);
-    absl::Status status = manifest.ok() ? CheckSize(*manifest, *unnamed) : manifest.status();
+    absl::Status status = manifest.ok() ? CheckSize(*manifest, unnamed) : manifest.status();
     if (!status.ok() && !absl::IsDataLoss(status)) return status;
     if (replica == nullptr || !status.ok()) {
       LOG_IF(WARNING, replica != nullptr) << "[p=" << key.partition << "] The image that ends at "
@@ -82,12 +81,12 @@ absl::StatusOr<FoundImages> RecoverImages(const Image& database, ImageFiles* fil
       found.deletions.writes.emplace_back(PutManifest{key.partition, key.image, std::nullopt});
       continue;
     }
-    unnamed->erase(manifest->file);
+    unnamed.erase(manifest->file);
     replica->images.push_back(RecoveredImage{key.image, manifest->held});
     manifest->content.clear();
     found.kept.emplace_back(key, *manifest);
   }
-  for (const auto& [name, size] : *unnamed) files->Remove(name);
+  for (const auto& [name, size] : unnamed) files->Remove(name);
   return found;
 }
 

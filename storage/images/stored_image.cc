@@ -6,6 +6,7 @@
 #include <string>
 
 #include "absl/status/status.h"
+#include "absl/status/status_macros.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
@@ -53,11 +54,8 @@ absl::StatusOr<Manifest> ReadManifest(const Image& database, PartitionId partiti
                                       const ImageId& image) {
   const std::string key = ManifestKey(partition, image);
   const ValuePlace place{ColumnFamily::kSnapshots, key};
-  std::string value;
-  if (absl::Status status = database.Get(place.family, key, &value); !status.ok()) return status;
-  const absl::StatusOr<std::string> payload = OpenValue(place, value);
-  if (!payload.ok()) return payload.status();
-  wire::FieldSequence fields(*payload);
+  ABSL_ASSIGN_OR_RETURN(const std::string payload, ReadValue(database, place, OpenValue));
+  wire::FieldSequence fields(payload);
   Manifest manifest;
   manifest.held = fields.Number<bool>(1);
   manifest.size = fields.Number(2, image.size);
@@ -80,12 +78,11 @@ absl::StatusOr<std::string> ReadStored(const ImageFiles& files, const Manifest& 
   const uint64_t step = manifest.block_bytes;
   const uint64_t begin = position / step * step;
   const uint64_t end = std::min(manifest.size, (position + wanted + step - 1) / step * step);
-  const absl::StatusOr<std::string> raw =
-      files.Read(manifest.file, FileBytes(begin, step), FileBytes(end - begin, step));
-  if (!raw.ok()) return raw.status();
+  ABSL_ASSIGN_OR_RETURN(const std::string raw, files.Read(manifest.file, FileBytes(begin, step),
+                                                          FileBytes(end - begin, step)));
   std::string bytes;
   bytes.reserve(wanted);
-  absl::string_view rest = *raw;
+  absl::string_view rest = raw;
   for (uint64_t at = begin; at < end; at += step) {
     const absl::string_view block = rest.substr(0, std::min(step, end - at));
     const uint64_t crc = ReadLittleEndian(rest.substr(block.size(), kCrcBytes));
@@ -122,7 +119,7 @@ absl::Status ImageWriter::CheckRoom(uint64_t bytes) const {
   const uint64_t room = files_.Room();
   if (needed <= room) return absl::OkStatus();
   return absl::ResourceExhaustedError(absl::StrCat("The image needs ", needed,
-                                                   " more bytes, but the disk has room for ", room,
+                                                   " more bytes, but the free space is ", room,
                                                    ". Free some space."));
 }
 
@@ -138,9 +135,8 @@ absl::Status ImageWriter::Append(absl::string_view bytes) {
 
 absl::StatusOr<Manifest> ImageWriter::Finish() {
   if (FitsManifest(0)) return Manifest{true, size(), "", 0, pending_};
-  absl::Status status = Flush(pending_.size());
-  if (status.ok() && !Planted(Plant::kImageIsHeldBeforeSync)) status = files_.Sync(synced_.file);
-  if (!status.ok()) return status;
+  ABSL_RETURN_IF_ERROR(Flush(pending_.size()));
+  if (!Planted(Plant::kImageIsHeldBeforeSync)) ABSL_RETURN_IF_ERROR(files_.Sync(synced_.file));
   synced_.held = true;
   synced_.size = written_;
   return synced_;

@@ -18,6 +18,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/status/status_macros.h"
 #include "absl/strings/str_cat.h"
 #include "service/base/log/snapshot_codec.h"
 #include "storage/layout/key_codec.h"
@@ -28,28 +29,18 @@
 namespace quorum::storage {
 namespace {
 
-// The summary is the first value of the partition, because its key is the partition alone.
-absl::Status ReadSummary(const Cursor& cursor, RecoveredReplica* replica) {
-  absl::StatusOr<ProducerSummary> summary =
-      DecodeProducerSummary({ColumnFamily::kProducers, cursor.key()}, cursor.value());
-  if (!summary.ok()) return summary.status();
-  replica->producers.summary = *summary;
-  return absl::OkStatus();
-}
-
 absl::Status ReadProducer(const Cursor& cursor, RecoveredReplica* replica) {
   const std::optional<ParsedProducerKey> key = ParseProducerKey(cursor.key());
   if (!key.has_value()) return absl::DataLossError("A key of producers is malformed.");
-  absl::StatusOr<ProducerState> producer =
-      DecodeProducer({ColumnFamily::kProducers, cursor.key()}, cursor.value());
-  if (!producer.ok()) return producer.status();
-  producer->id = key->producer_id;
-  if (producer->last_offset >= replica->producers.summary.offset) {
-    return absl::DataLossError(absl::StrCat("Producer ", producer->id, " is newer than offset ",
+  ABSL_ASSIGN_OR_RETURN(ProducerState producer,
+                        DecodeProducer({ColumnFamily::kProducers, cursor.key()}, cursor.value()));
+  producer.id = key->producer_id;
+  if (producer.last_offset >= replica->producers.summary.offset) {
+    return absl::DataLossError(absl::StrCat("Producer ", producer.id, " is newer than offset ",
                                             replica->producers.summary.offset.value(),
                                             ", which the producers are stored for."));
   }
-  replica->producers.producers.push_back(*std::move(producer));
+  replica->producers.producers.push_back(std::move(producer));
   return absl::OkStatus();
 }
 
@@ -64,12 +55,14 @@ absl::Status ReadStored(const Image& image, RecoveredReplica* replica) {
   if (cursor->key().size() != kPartitionKeySize) {
     return absl::DataLossError("There are producers, but not up to which offset.");
   }
-  absl::Status status = ReadSummary(*cursor, replica);
-  for (cursor->Next(); status.ok() && AtPartition(*cursor, replica->partition); cursor->Next()) {
-    status = ReadProducer(*cursor, replica);
+  // The summary is the first value of the partition, because its key is the partition alone.
+  ABSL_ASSIGN_OR_RETURN(
+      replica->producers.summary,
+      DecodeProducerSummary({ColumnFamily::kProducers, cursor->key()}, cursor->value()));
+  for (cursor->Next(); AtPartition(*cursor, replica->partition); cursor->Next()) {
+    ABSL_RETURN_IF_ERROR(ReadProducer(*cursor, replica));
   }
-  status.Update(cursor->status());
-  return status;
+  return cursor->status();
 }
 
 // A committed batch without a producer or a binding. Several of these in a row have the same effect
@@ -100,9 +93,8 @@ absl::Status ReadPoints(const Image& image, RecoveredReplica* replica) {
       CursorOf(image, ColumnFamily::kSnapshots, replica->partition);
   for (cursor->Seek(range.begin); AtPartition(*cursor, replica->partition); cursor->Next()) {
     const ValuePlace place{ColumnFamily::kSnapshots, cursor->key()};
-    const absl::StatusOr<std::string> payload = OpenValue(place, cursor->value());
-    if (!payload.ok()) return payload.status();
-    absl::StatusOr<PointState> state = DecodePointState(*payload);
+    ABSL_ASSIGN_OR_RETURN(const std::string payload, OpenValue(place, cursor->value()));
+    absl::StatusOr<PointState> state = DecodePointState(payload);
     if (!state.ok() || place.key != PointKey(replica->partition, state->offset())) {
       return Malformed(place);
     }
@@ -125,17 +117,15 @@ absl::Status ReadHeaders(const Image& image, RecoveredReplica* replica) {
   bool digested = replica->producers.summary.digest.has_value();
   for (cursor->Seek(OffsetKey(replica->partition, next)); AtPartition(*cursor, replica->partition);
        cursor->Next()) {
-    const absl::StatusOr<RecordBatch> batch = BatchAt(*cursor, replica->partition);
-    if (!batch.ok()) return batch.status();
-    if (batch->base_offset() != next) break;
-    absl::StatusOr<BatchHeader> header = HeaderOf(*batch);
-    if (!header.ok()) return header.status();
-    next = batch->next_offset();
-    digested = digested || header->point != nullptr;
+    ABSL_ASSIGN_OR_RETURN(const RecordBatch batch, BatchAt(*cursor, replica->partition));
+    if (batch.base_offset() != next) break;
+    ABSL_ASSIGN_OR_RETURN(BatchHeader header, HeaderOf(batch));
+    next = batch.next_offset();
+    digested = digested || header.point != nullptr;
     if (digested) {
-      replica->batches_above.push_back(*std::move(header));
+      replica->batches_above.push_back(std::move(header));
     } else {
-      AddHeader(*std::move(header), replica->high_watermark_bound, &replica->batches_above);
+      AddHeader(std::move(header), replica->high_watermark_bound, &replica->batches_above);
     }
   }
   if (!cursor->status().ok()) return cursor->status();
@@ -148,8 +138,7 @@ absl::Status ReadHeaders(const Image& image, RecoveredReplica* replica) {
 }  // namespace
 
 absl::Status RecoverProducers(const Image& image, RecoveredReplica* replica) {
-  const absl::Status status = ReadStored(image, replica);
-  if (!status.ok()) return status;
+  ABSL_RETURN_IF_ERROR(ReadStored(image, replica));
   const Offset stored = replica->producers.summary.offset;
   if (stored < replica->log_start || stored > replica->log_end) {
     return absl::DataLossError(absl::StrCat("The producers are stored for offset ", stored.value(),

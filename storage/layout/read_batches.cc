@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/status/status_macros.h"
 #include "absl/strings/str_cat.h"
 #include "storage/layout/key_codec.h"
 #include "storage/layout/value_codec.h"
@@ -65,28 +66,25 @@ ReadResult ReadBatches(const Image& image, const ReadRequest& request) {
   Offset next = request.from;
   size_t bytes = 0;
   while (AtPartition(*cursor, request.partition) && cursor->key() < end) {
-    absl::StatusOr<RecordBatch> batch = BatchAt(*cursor, request.partition);
-    if (!batch.ok()) return batch.status();
+    ABSL_ASSIGN_OR_RETURN(RecordBatch batch, BatchAt(*cursor, request.partition));
     cursor->Next();
     // The cursor may start at the batch before the requested ones, and only that one can end at or
     // below `from`.
-    if (batches.empty() && batch->next_offset() <= request.from) continue;
+    if (batches.empty() && batch.next_offset() <= request.from) continue;
     const bool continues =
-        batches.empty() ? batch->base_offset() <= next : batch->base_offset() == next;
+        batches.empty() ? batch.base_offset() <= next : batch.base_offset() == next;
     if (!continues) {
       return absl::DataLossError(absl::StrCat("The batch that holds offset ", next.value(),
                                               " is missing; the next one starts at ",
-                                              batch->base_offset().value(), "."));
+                                              batch.base_offset().value(), "."));
     }
-    if (!batches.empty() && bytes + batch->size() > request.max_bytes) break;
-    bytes += batch->size();
-    next = batch->next_offset();
-    batches.push_back(*std::move(batch));
+    if (!batches.empty() && bytes + batch.size() > request.max_bytes) break;
+    bytes += batch.size();
+    next = batch.next_offset();
+    batches.push_back(std::move(batch));
   }
   if (!cursor->status().ok()) return cursor->status();
-  if (batches.empty()) {
-    if (absl::Status status = CheckNotTrimmed(image, request); !status.ok()) return status;
-  }
+  if (batches.empty()) ABSL_RETURN_IF_ERROR(CheckNotTrimmed(image, request));
   return batches;
 }
 

@@ -17,6 +17,7 @@
 #include <variant>
 #include <vector>
 
+#include "absl/status/status_macros.h"
 #include "absl/strings/str_cat.h"
 #include "service/base/log/control_record.h"
 #include "storage/layout/key_codec.h"
@@ -38,19 +39,19 @@ absl::Status ReadLeaderEpochs(const Image& image, RecoveredReplica* replica) {
   auto& epochs = replica->leader_epochs;
   for (cursor->Seek(PartitionKey(replica->partition)); AtPartition(*cursor, replica->partition);
        cursor->Next()) {
-    const absl::StatusOr<int64_t> epoch =
-        DecodeNumber({ColumnFamily::kLeaderEpochs, cursor->key()}, cursor->value());
-    if (!epoch.ok()) return epoch.status();
+    ABSL_ASSIGN_OR_RETURN(
+        const int64_t epoch,
+        DecodeNumber({ColumnFamily::kLeaderEpochs, cursor->key()}, cursor->value()));
     const std::optional<ParsedOffsetKey> key = ParseOffsetKey(cursor->key());
-    if (!key.has_value() || (!epochs.empty() && Epoch(*epoch) <= epochs.back().first)) {
-      return absl::DataLossError(absl::StrCat("The leader epochs do not rise at ", *epoch, "."));
+    if (!key.has_value() || (!epochs.empty() && Epoch(epoch) <= epochs.back().first)) {
+      return absl::DataLossError(absl::StrCat("The leader epochs do not rise at ", epoch, "."));
     }
     if (key->offset < replica->log_start ||
-        (replica->start.state != nullptr && Epoch(*epoch) <= replica->start.state->epoch)) {
+        (replica->start.state != nullptr && Epoch(epoch) <= replica->start.state->epoch)) {
       return absl::DataLossError(
-          absl::StrCat("Leader epoch ", *epoch, " lies below the log start."));
+          absl::StrCat("Leader epoch ", epoch, " lies below the log start."));
     }
-    epochs.emplace_back(Epoch(*epoch), key->offset);
+    epochs.emplace_back(Epoch(epoch), key->offset);
   }
   return cursor->status();
 }
@@ -59,15 +60,14 @@ absl::Status ReadVoters(const Image& image, RecoveredReplica* replica) {
   const std::unique_ptr<Cursor> cursor = CursorOf(image, ColumnFamily::kVoters, replica->partition);
   for (cursor->Seek(PartitionKey(replica->partition)); AtPartition(*cursor, replica->partition);
        cursor->Next()) {
-    absl::StatusOr<VoterSet> voters =
-        DecodeVoters({ColumnFamily::kVoters, cursor->key()}, cursor->value());
-    if (!voters.ok()) return voters.status();
+    ABSL_ASSIGN_OR_RETURN(VoterSet voters,
+                          DecodeVoters({ColumnFamily::kVoters, cursor->key()}, cursor->value()));
     const std::optional<ParsedOffsetKey> key = ParseOffsetKey(cursor->key());
     if (!key.has_value()) return absl::DataLossError("A key of voters is malformed.");
     if (key->offset < replica->log_start) {
       return absl::DataLossError("A voter set lies below the log start.");
     }
-    replica->voters.Append(key->offset, *std::move(voters));
+    replica->voters.Append(key->offset, std::move(voters));
   }
   return cursor->status();
 }
@@ -86,10 +86,9 @@ Epoch EpochAt(const RecoveredReplica& replica, Offset offset) {
 // the votes of an older set, so the set of each checked batch must have its row.
 absl::Status CheckVoterRows(const RecoveredReplica& replica, const RecordBatch& batch) {
   if (!batch.control()) return absl::OkStatus();
-  const absl::StatusOr<std::vector<ControlRecord>> records = DecodeControlBatch(batch);
-  if (!records.ok()) return records.status();
+  ABSL_ASSIGN_OR_RETURN(const std::vector<ControlRecord> records, DecodeControlBatch(batch));
   const VotersRecord* last = nullptr;
-  for (const ControlRecord& record : *records) {
+  for (const ControlRecord& record : records) {
     if (const auto* set = std::get_if<VotersRecord>(&record)) last = set;
   }
   if (last == nullptr || replica.voters.At(batch.next_offset()) == last->voters) {
@@ -128,22 +127,20 @@ absl::Status CheckTail(const Image& image, size_t tail_bytes, RecoveredReplica* 
   size_t bytes = 0;
   for (cursor->SeekForPrev(OffsetKey(replica->partition, kOffsetLimit));
        AtPartition(*cursor, replica->partition) && bytes < tail_bytes; cursor->Prev()) {
-    const absl::StatusOr<RecordBatch> batch = BatchAt(*cursor, replica->partition);
-    if (!batch.ok()) return batch.status();
+    ABSL_ASSIGN_OR_RETURN(const RecordBatch batch, BatchAt(*cursor, replica->partition));
     // The batch has a sound checksum, so the replica has been in that epoch.
-    if (batch->epoch() > replica->election.epoch) replica->election_damaged = true;
+    if (batch.epoch() > replica->election.epoch) replica->election_damaged = true;
     if (!next.has_value()) {
-      replica->log_end = batch->next_offset();
-      replica->last_timestamp_ms = batch->max_timestamp_ms();
+      replica->log_end = batch.next_offset();
+      replica->last_timestamp_ms = batch.max_timestamp_ms();
     }
-    const absl::Status rows = CheckVoterRows(*replica, *batch);
+    const absl::Status rows = CheckVoterRows(*replica, batch);
     if (!rows.ok()) replica->voters_unknown = true;
-    absl::Status checked = CheckBatch(*replica, *batch, next);
-    checked.Update(rows);
-    if (!checked.ok()) return checked;
+    ABSL_RETURN_IF_ERROR(CheckBatch(*replica, batch, next));
+    ABSL_RETURN_IF_ERROR(rows);
     *last_is_sound = true;
-    next = batch->base_offset();
-    bytes += std::max(batch->size(), kBatchCostMin);
+    next = batch.base_offset();
+    bytes += std::max(batch.size(), kBatchCostMin);
   }
   return cursor->status();
 }

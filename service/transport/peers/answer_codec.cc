@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/status/status_macros.h"
 #include "service/base/digest.h"
 #include "service/transport/peers/envelope_codec.h"
 #include "service/transport/peers/error_code.h"
@@ -60,8 +61,7 @@ void Encode(const PeerIdentity& responder, const shard::SnapshotAnswer& answer,
 }
 
 absl::StatusOr<LaneResponse> Decode(const v1::FetchSnapshotResponse& message) {
-  absl::StatusOr<PeerIdentity> responder = DecodeIdentity(message.responder());
-  if (!responder.ok()) return responder.status();
+  ABSL_ASSIGN_OR_RETURN(PeerIdentity responder, DecodeIdentity(message.responder()));
   shard::SnapshotAnswer answer;
   const absl::Status status =
       DecodeEntries(message, [&answer](PartitionId id, const auto& partition) {
@@ -69,7 +69,7 @@ absl::StatusOr<LaneResponse> Decode(const v1::FetchSnapshotResponse& message) {
         return DecodePiece(partition, &answer.entries.back());
       });
   if (!status.ok()) return status;
-  return LaneResponse{*responder, std::move(answer)};
+  return LaneResponse{responder, std::move(answer)};
 }
 
 }  // namespace quorum::transport

@@ -49,14 +49,11 @@ absl::StatusOr<shard::LaneResponse> Decode(const Message& message) {
       message, [&answer](PartitionId id, const typename Message::Partition& partition) {
         absl::StatusOr<std::optional<ReplicaKey>> leader = DecodeLeader(partition);
         if (!leader.ok()) return leader.status();
-        shard::HeaderEntry entry;
+        shard::HeaderEntry& entry = answer.entries.emplace_back();
         entry.partition = id;
-        entry.header.error = ToRaftError(partition.error());
-        entry.header.leader = *leader;
-        entry.header.epoch = Epoch(partition.leader_epoch());
+        entry.header = {ToRaftError(partition.error()), Epoch(partition.leader_epoch()), *leader};
         entry.has_epoch = partition.has_leader_epoch();
         if constexpr (kGrants<Message>) entry.granted = partition.vote_granted();
-        answer.entries.push_back(std::move(entry));
         return absl::OkStatus();
       });
   if (!status.ok()) return status;

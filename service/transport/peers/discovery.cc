@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "service/base/check.h"
+#include "service/base/cluster/key_message.h"
 #include "service/rpc/call_error.h"
 #include "service/transport/peers/discover_brokers.h"
 #include "service/transport/peers/envelope_codec.h"
@@ -57,8 +58,7 @@ Discovered ReadDiscovered(const v1::DiscoverBrokersResponse& response, const std
     }
   }
   found.addresses = DecodeBrokers(response.known());
-  const v1::PeerIdentity& responder = response.responder();
-  const std::optional<ReplicaKey> key = CheckedKey(responder.node_id(), responder.directory_id());
+  const std::optional<ReplicaKey> key = LoadKey(response.responder());
   if (key.has_value()) found.addresses.push_back({*key, Incarnation(0), asked});
   if (!found.peers.empty()) return found;
   AddPeer(key, &found.peers);
@@ -235,7 +235,7 @@ void Discovery::OnAnswer(const v1::DiscoverBrokersResponse& response, const std:
   }
   if (leader.has_value()) {
     const std::vector<ReplicaKey> witnesses = Witnesses(*leader);
-    const std::optional<ReplicaKey> key = CheckedKey(responder.node_id(), responder.directory_id());
+    const std::optional<ReplicaKey> key = LoadKey(responder);
     if (std::find(witnesses.begin(), witnesses.end(), key) != witnesses.end()) {
       parts_.founding.Learn(DecodeFounders(response.founders()));
     }

@@ -2,7 +2,9 @@
 
 #include <utility>
 
+#include "absl/status/status_macros.h"
 #include "absl/strings/str_cat.h"
+#include "service/base/cluster/key_message.h"
 
 namespace quorum::transport {
 namespace {
@@ -33,10 +35,7 @@ absl::StatusOr<shard::PeerIdentity> DecodeTo(const v1::PeerIdentity& message,
 
 }  // namespace
 
-void EncodeKey(const ReplicaKey& key, v1::ReplicaKey* message) {
-  message->set_node_id(key.id.value());
-  message->set_directory_id(key.directory.ToBytes());
-}
+void EncodeKey(const ReplicaKey& key, v1::ReplicaKey* message) { StoreKey(key, message); }
 
 void EncodeIdentity(const shard::PeerIdentity& identity, v1::PeerIdentity* message) {
   message->set_node_id(identity.key.id.value());
@@ -73,7 +72,7 @@ ReplicaKey UncheckedKey(const v1::ReplicaKey& message) {
 }
 
 absl::StatusOr<shard::PeerIdentity> DecodeIdentity(const v1::PeerIdentity& message) {
-  const std::optional<ReplicaKey> key = CheckedKey(message.node_id(), message.directory_id());
+  const std::optional<ReplicaKey> key = LoadKey(message);
   if (!key.has_value()) {
     return absl::InvalidArgumentError("an identity needs a node id and a directory id of 16 bytes");
   }
@@ -119,14 +118,12 @@ absl::StatusOr<shard::Envelope> DecodeEnvelope(const v1::Envelope& message,
   if (*from->incarnation >= shard::kIncarnationLimit) {
     return absl::InvalidArgumentError("envelope.from.incarnation is out of range");
   }
-  const absl::Status founding = CheckFounding(message, receiver);
-  if (!founding.ok()) return founding;
-  absl::StatusOr<shard::PeerIdentity> to = DecodeTo(message.to(), receiver);
-  if (!to.ok()) return to.status();
+  ABSL_RETURN_IF_ERROR(CheckFounding(message, receiver));
+  ABSL_ASSIGN_OR_RETURN(shard::PeerIdentity to, DecodeTo(message.to(), receiver));
   if (!message.has_lane() || message.lane() >= receiver.lane_count) {
     return absl::InvalidArgumentError("envelope.lane is missing or out of range");
   }
-  return shard::Envelope{message.cluster_id(), *from, *to, Lane(message.lane())};
+  return shard::Envelope{message.cluster_id(), *from, to, Lane(message.lane())};
 }
 
 absl::StatusOr<shard::Envelope> DecodeLanelessEnvelope(v1::Envelope message,
@@ -149,8 +146,7 @@ void EncodeAddresses(const std::vector<KnownAddress>& addresses,
                      google::protobuf::RepeatedPtrField<v1::NodeEndpoints>* message) {
   for (const KnownAddress& known : addresses) {
     v1::NodeEndpoints* node = message->Add();
-    node->set_node_id(known.key.id.value());
-    node->set_directory_id(known.key.directory.ToBytes());
+    StoreKey(known.key, node);
     if (known.incarnation > Incarnation(0)) node->set_incarnation(known.incarnation.value());
     node->add_endpoints()->set_address(known.address);
   }
@@ -160,7 +156,7 @@ std::vector<KnownAddress> DecodeAddresses(
     const google::protobuf::RepeatedPtrField<v1::NodeEndpoints>& message) {
   std::vector<KnownAddress> addresses;
   for (const v1::NodeEndpoints& node : message) {
-    const std::optional<ReplicaKey> key = CheckedKey(node.node_id(), node.directory_id());
+    const std::optional<ReplicaKey> key = LoadKey(node);
     const Incarnation incarnation(node.incarnation());
     std::string address = PeerAddressOf(node.endpoints());
     if (!key.has_value() || address.empty()) continue;

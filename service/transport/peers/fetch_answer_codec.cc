@@ -18,6 +18,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/status/status_macros.h"
 #include "quorum/v1/observer.pb.h"
 #include "service/base/log/record_batch.h"
 #include "service/base/log/record_check.h"
@@ -158,18 +159,15 @@ absl::Status DecodeStartFields(const v1::FetchResponse::Partition& head, bool ha
 absl::StatusOr<FetchAnswerEntry> DecodeEntry(TopicId topic, absl::string_view bytes) {
   std::vector<absl::string_view> batches;
   v1::FetchResponse::Partition head;
-  absl::Status status = Split(bytes, kPartitionRecords, &batches, &head);
-  if (!status.ok()) return status;
+  ABSL_RETURN_IF_ERROR(Split(bytes, kPartitionRecords, &batches, &head));
   if (!head.has_partition()) return absl::InvalidArgumentError("an entry has no partition index");
-  absl::StatusOr<std::optional<ReplicaKey>> leader = DecodeLeader(head);
-  if (!leader.ok()) return leader.status();
+  ABSL_ASSIGN_OR_RETURN(std::optional<ReplicaKey> leader, DecodeLeader(head));
   FetchAnswerEntry entry;
   entry.partition = PartitionId{topic, head.partition()};
-  entry.header = {ToRaftError(head.error()), Epoch(head.leader_epoch()), *leader};
+  entry.header = {ToRaftError(head.error()), Epoch(head.leader_epoch()), leader};
   entry.has_epoch = head.has_leader_epoch();
-  status = DecodePositions(head, &entry);
-  if (status.ok()) status = DecodeStartFields(head, !batches.empty(), &entry);
-  if (!status.ok()) return status;
+  ABSL_RETURN_IF_ERROR(DecodePositions(head, &entry));
+  ABSL_RETURN_IF_ERROR(DecodeStartFields(head, !batches.empty(), &entry));
   for (absl::string_view batch_bytes : batches) {
     absl::StatusOr<RecordBatch> batch = RecordBatch::Parse(entry.partition, batch_bytes);
     if (!batch.ok() || !IsReadable(*batch)) {
@@ -184,13 +182,11 @@ absl::StatusOr<FetchAnswerEntry> DecodeEntry(TopicId topic, absl::string_view by
 absl::Status DecodeTopic(absl::string_view bytes, FetchAnswer* answer) {
   std::vector<absl::string_view> partitions;
   v1::FetchResponse::Topic head;
-  absl::Status status = Split(bytes, kTopicPartitions, &partitions, &head);
-  if (!status.ok()) return status;
+  ABSL_RETURN_IF_ERROR(Split(bytes, kTopicPartitions, &partitions, &head));
   if (head.topic_id() == 0) return absl::InvalidArgumentError("topic_id is missing");
   for (absl::string_view partition : partitions) {
-    absl::StatusOr<FetchAnswerEntry> entry = DecodeEntry(TopicId(head.topic_id()), partition);
-    if (!entry.ok()) return entry.status();
-    answer->entries.push_back(*std::move(entry));
+    ABSL_ASSIGN_OR_RETURN(FetchAnswerEntry entry, DecodeEntry(TopicId(head.topic_id()), partition));
+    answer->entries.push_back(std::move(entry));
   }
   return absl::OkStatus();
 }
@@ -240,10 +236,8 @@ grpc::ByteBuffer EncodeFetchAnswer(const shard::PeerIdentity& responder, const F
 absl::StatusOr<LaneResponse> DecodeFetchAnswer(absl::string_view bytes) {
   std::vector<absl::string_view> topics;
   v1::FetchResponse head;
-  absl::Status status = Split(bytes, kResponseTopics, &topics, &head);
-  if (!status.ok()) return status;
-  absl::StatusOr<shard::PeerIdentity> responder = DecodeIdentity(head.responder());
-  if (!responder.ok()) return responder.status();
+  ABSL_RETURN_IF_ERROR(Split(bytes, kResponseTopics, &topics, &head));
+  ABSL_ASSIGN_OR_RETURN(shard::PeerIdentity responder, DecodeIdentity(head.responder()));
   FetchAnswer answer;
   if (head.has_session()) {
     const v1::FetchResponse::Session& session = head.session();
@@ -258,11 +252,8 @@ absl::StatusOr<LaneResponse> DecodeFetchAnswer(absl::string_view bytes) {
         shard::BatchPiece{PartitionId{TopicId(piece.topic_id()), piece.partition()},
                           piece.position(), piece.size(), std::move(*piece.mutable_bytes())};
   }
-  for (absl::string_view topic : topics) {
-    status = DecodeTopic(topic, &answer);
-    if (!status.ok()) return status;
-  }
-  return LaneResponse{*responder, std::move(answer), DecodeAddresses(head.node_endpoints())};
+  for (absl::string_view topic : topics) ABSL_RETURN_IF_ERROR(DecodeTopic(topic, &answer));
+  return LaneResponse{responder, std::move(answer), DecodeAddresses(head.node_endpoints())};
 }
 
 absl::StatusOr<LaneResponse> DecodeFetchAnswer(const grpc::ByteBuffer& buffer) {

@@ -38,11 +38,7 @@ void GrpcControllerLink::AskController(
       timeout,
       [done = std::move(done)](const grpc::Status& status,
                                const v1::RegisterBrokerResponse& response) {
-        if (status.ok()) {
-          done(DecodeResult(response));
-        } else {
-          done(std::nullopt);
-        }
+        done(status.ok() ? std::optional(DecodeResult(response)) : std::nullopt);
       });
 }
 

@@ -7,6 +7,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "service/base/cluster/key_message.h"
 #include "service/base/ids.h"
 #include "service/base/overloaded.h"
 #include "service/transport/peers/old_forms.h"
@@ -41,8 +42,7 @@ v1::ReportPlansRequest EncodeNodeReport(const std::string& cluster_id,
                                         const controller::NodeReport& report) {
   v1::ReportPlansRequest message;
   message.set_cluster_id(cluster_id);
-  message.set_node_id(report.from.id.value());
-  message.set_directory_id(report.from.directory.ToBytes());
+  StoreKey(report.from, &message);
   std::visit(Overloaded{
                  [&](const controller::StillAlive&) { message.mutable_alive(); },
                  [&](const controller::PlansFinished& finished) {
@@ -62,8 +62,8 @@ v1::ReportPlansRequest EncodeNodeReport(const std::string& cluster_id,
 
 absl::StatusOr<std::vector<controller::NodeReport>> DecodeNodeReports(
     const v1::ReportPlansRequest& message) {
-  const std::optional<DirectoryId> directory = DirectoryId::FromBytes(message.directory_id());
-  if (message.node_id() < 1 || !directory.has_value() || directory->IsZero()) {
+  const std::optional<ReplicaKey> from = LoadKey(message);
+  if (!from.has_value()) {
     return absl::InvalidArgumentError(
         "a report must name its sender by a node id of at least 1 and a directory id of 16 bytes");
   }
@@ -75,7 +75,7 @@ absl::StatusOr<std::vector<controller::NodeReport>> DecodeNodeReports(
                                                      " finished reassignments; send at most ",
                                                      controller::kFinishedPlansMax, " at a time"));
     }
-    reports.push_back(ReportOf(ReplicaKey{NodeId(message.node_id()), *directory}, named));
+    reports.push_back(ReportOf(*from, named));
   }
   return reports;
 }

@@ -59,13 +59,9 @@ void Look(const std::shared_ptr<Attempt>& attempt) {
     int error = 0;
     socklen_t size = sizeof(error);
     const bool known = getsockopt(attempt->descriptor, SOL_SOCKET, SO_ERROR, &error, &size) == 0;
-    attempt->done(known && error == ECONNREFUSED);
-    return;
+    return attempt->done(known && error == ECONNREFUSED);
   }
-  if (attempt->wait > kLastWait) {
-    attempt->done(false);
-    return;
-  }
+  if (attempt->wait > kLastWait) return attempt->done(false);
   PollerScheduler().RunAfter(std::exchange(attempt->wait, 2 * attempt->wait),
                              [attempt] { Look(attempt); });
 }
@@ -79,15 +75,11 @@ void ProbeRefusal(const std::string& peer, std::function<void(bool refused)> don
   const int descriptor = address.has_value() ? socket(address->any.sa_family,
                                                       SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0)
                                              : -1;
-  if (descriptor < 0) {
-    done(false);
-    return;
-  }
+  if (descriptor < 0) return done(false);
   const auto attempt = std::make_shared<Attempt>(descriptor, std::move(done));
   const int result = connect(descriptor, &address->any, sizeof(*address));
   if (result == 0 || errno != EINPROGRESS) {
-    attempt->done(result != 0 && errno == ECONNREFUSED);
-    return;
+    return attempt->done(result != 0 && errno == ECONNREFUSED);
   }
   Look(attempt);
 }

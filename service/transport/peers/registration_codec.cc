@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "absl/status/status.h"
+#include "absl/status/status_macros.h"
 #include "service/rpc/endpoint_codec.h"
 #include "service/rpc/enum_table.h"
 #include "service/transport/peers/envelope_codec.h"
@@ -107,10 +108,9 @@ absl::StatusOr<controller::NodeRequest> DecodeNodeRequest(const v1::RegisterBrok
         DirectoryId::FromBytes(wish.directory_id()).value_or(DirectoryId()), wish.lane_count(),
         wish.format_level_max()});
   }
-  const absl::StatusOr<shard::Envelope> envelope =
-      DecodeLanelessEnvelope(named.envelope(), receiver);
-  if (!envelope.ok()) return envelope.status();
-  const shard::PeerIdentity& from = envelope->from;
+  ABSL_ASSIGN_OR_RETURN(const shard::Envelope envelope,
+                        DecodeLanelessEnvelope(named.envelope(), receiver));
+  const shard::PeerIdentity& from = envelope.from;
   const StartId start{from.incarnation.value_or(Incarnation(0)), from.nonce};
   if (named.has_recovery_report()) {
     return controller::NodeRequest(

@@ -6,6 +6,7 @@
 #include <utility>
 #include <variant>
 
+#include "absl/status/status_macros.h"
 #include "absl/strings/str_cat.h"
 #include "service/rpc/enum_table.h"
 #include "service/rpc/image_id_codec.h"
@@ -120,10 +121,7 @@ absl::Status AddSnapshotEntry(PartitionId id, const v1::FetchSnapshotRequest::Pa
 }
 
 void EncodeFetchEntry(const shard::FetchEntry& entry, v1::FetchRequest::Partition* partition) {
-  if (entry.withdraw) {
-    partition->set_withdraw(true);
-    return;
-  }
+  if (entry.withdraw) return partition->set_withdraw(true);
   partition->set_current_leader_epoch(entry.current_leader_epoch.value());
   partition->set_fetch_offset(entry.fetch_offset.value());
   partition->set_last_fetched_epoch(entry.last_fetched_epoch.value());
@@ -151,9 +149,8 @@ absl::StatusOr<shard::FetchEntry> DecodeFetchEntry(PartitionId id,
   entry.current_leader_epoch = Epoch(partition.current_leader_epoch());
   entry.fetch_offset = Offset(partition.fetch_offset());
   entry.last_fetched_epoch = Epoch(partition.last_fetched_epoch());
-  absl::Status status = DecodeRequestedStart(partition, &entry);
-  if (status.ok()) status = DecodeVoterFields(partition, &entry.report);
-  if (!status.ok()) return status;
+  ABSL_RETURN_IF_ERROR(DecodeRequestedStart(partition, &entry));
+  ABSL_RETURN_IF_ERROR(DecodeVoterFields(partition, &entry.report));
   if (partition.has_high_watermark()) {
     entry.known_high_watermark = KnownHighWatermark::kKnown;
     entry.high_watermark = Offset(partition.high_watermark());
@@ -205,9 +202,8 @@ absl::StatusOr<shard::Fetcher> DecodeFetcher(const Message& message) {
     return absl::InvalidArgumentError("a request names envelope.from or reading_node, not both");
   }
   if (!message.has_reading_node()) return shard::Fetcher(shard::AsAnybody{});
-  const absl::StatusOr<ReplicaKey> key = DecodeKey(message.reading_node());
-  if (!key.ok()) return key.status();
-  return shard::Fetcher(shard::AsNode{*key});
+  ABSL_ASSIGN_OR_RETURN(const ReplicaKey key, DecodeKey(message.reading_node()));
+  return shard::Fetcher(shard::AsNode{key});
 }
 
 // Also makes an envelope for a reader that is no replica.
@@ -218,8 +214,7 @@ absl::StatusOr<shard::Envelope> ReaderEnvelope(const v1::Envelope& message,
   if (!cluster_id.empty() && cluster_id != receiver.cluster_id) {
     return absl::FailedPreconditionError("this node belongs to another cluster");
   }
-  const absl::Status founding = CheckFounding(message, receiver);
-  if (!founding.ok()) return founding;
+  ABSL_RETURN_IF_ERROR(CheckFounding(message, receiver));
   shard::Envelope envelope;
   envelope.cluster_id = cluster_id;
   envelope.to.key = receiver.self;
@@ -319,8 +314,7 @@ v1::FetchSnapshotRequest EncodeFetchSnapshot(const shard::Envelope& envelope,
 
 absl::StatusOr<shard::LaneRequest> Decode(const v1::VoteRequest& message,
                                           const Receiver& receiver) {
-  absl::StatusOr<shard::Envelope> envelope = DecodeEnvelope(message.envelope(), receiver);
-  if (!envelope.ok()) return envelope.status();
+  ABSL_ASSIGN_OR_RETURN(shard::Envelope envelope, DecodeEnvelope(message.envelope(), receiver));
   shard::VoteBatch batch;
   absl::Status status =
       DecodeEntries(message, [&batch](PartitionId id, const v1::VoteRequest::Partition& partition) {
@@ -335,9 +329,9 @@ absl::StatusOr<shard::LaneRequest> Decode(const v1::VoteRequest& message,
   if (message.has_start_question() || IsOldStartQuestion(message)) {
     if (!batch.entries.empty())
       return absl::InvalidArgumentError("start_question takes no entries");
-    return shard::LaneRequest{*std::move(envelope), shard::StartQuestion{}};
+    return shard::LaneRequest{std::move(envelope), shard::StartQuestion{}};
   }
-  return shard::LaneRequest{*std::move(envelope), std::move(batch)};
+  return shard::LaneRequest{std::move(envelope), std::move(batch)};
 }
 
 absl::StatusOr<shard::LaneRequest> Decode(const v1::BeginQuorumEpochRequest& message,
@@ -360,22 +354,20 @@ absl::StatusOr<shard::LaneRequest> Decode(const v1::BeginQuorumEpochRequest& mes
 
 absl::StatusOr<shard::LaneRequest> Decode(const v1::EndQuorumEpochRequest& message,
                                           const Receiver& receiver) {
-  absl::StatusOr<shard::Envelope> envelope = DecodeEnvelope(message.envelope(), receiver);
-  if (!envelope.ok()) return envelope.status();
+  ABSL_ASSIGN_OR_RETURN(shard::Envelope envelope, DecodeEnvelope(message.envelope(), receiver));
   shard::EndBatch batch;
   absl::Status status = DecodeEntries(
       message, [&batch](PartitionId id, const v1::EndQuorumEpochRequest::Partition& partition) {
         shard::EndEntry entry{id, Epoch(partition.leader_epoch()), {}};
         for (const v1::ReplicaKey& candidate : partition.preferred_candidates()) {
-          absl::StatusOr<ReplicaKey> key = DecodeKey(candidate);
-          if (!key.ok()) return key.status();
-          entry.preferred_successors.push_back(*key);
+          ABSL_ASSIGN_OR_RETURN(ReplicaKey key, DecodeKey(candidate));
+          entry.preferred_successors.push_back(key);
         }
         batch.entries.push_back(std::move(entry));
         return absl::OkStatus();
       });
   if (!status.ok()) return status;
-  return shard::LaneRequest{*std::move(envelope), std::move(batch),
+  return shard::LaneRequest{std::move(envelope), std::move(batch),
                             PeerAddressOf(message.leader_endpoints())};
 }
 
@@ -385,16 +377,13 @@ absl::StatusOr<shard::LaneRequest> Decode(const v1::FetchRequest& message,
   if (message.max_bytes() < 0) return absl::InvalidArgumentError("max_bytes is negative");
   shard::FetchBatch batch;
   batch.session = DecodeSession(message);
-  const absl::StatusOr<shard::Fetcher> fetcher = DecodeFetcher(message);
-  if (!fetcher.ok()) return fetcher.status();
-  batch.fetcher = *fetcher;
+  ABSL_ASSIGN_OR_RETURN(batch.fetcher, DecodeFetcher(message));
   batch.max_wait = std::chrono::milliseconds(message.max_wait_ms());
   batch.max_bytes = static_cast<size_t>(message.max_bytes());
   absl::Status status = DecodeEntries(
       message, [&batch](PartitionId id, const v1::FetchRequest::Partition& partition) {
-        absl::StatusOr<shard::FetchEntry> entry = DecodeFetchEntry(id, partition);
-        if (!entry.ok()) return entry.status();
-        batch.entries.push_back(*entry);
+        ABSL_ASSIGN_OR_RETURN(shard::FetchEntry entry, DecodeFetchEntry(id, partition));
+        batch.entries.push_back(entry);
         return absl::OkStatus();
       });
   if (!status.ok()) return status;
@@ -403,21 +392,18 @@ absl::StatusOr<shard::LaneRequest> Decode(const v1::FetchRequest& message,
   if (!batch.session.has_value() && !head.has_lane() && !batch.entries.empty()) {
     head.set_lane(shard::LaneOf(batch.entries.front().partition, receiver.lane_count).value());
   }
-  absl::StatusOr<shard::Envelope> envelope = ReaderEnvelope(head, receiver);
-  if (!envelope.ok()) return envelope.status();
+  ABSL_ASSIGN_OR_RETURN(shard::Envelope envelope, ReaderEnvelope(head, receiver));
   if (!head.has_from() && batch.session.has_value()) {
     return absl::InvalidArgumentError("a fetch session needs an envelope with its sender");
   }
-  return shard::LaneRequest{*std::move(envelope), std::move(batch)};
+  return shard::LaneRequest{std::move(envelope), std::move(batch)};
 }
 
 absl::StatusOr<shard::LaneRequest> Decode(const v1::FetchSnapshotRequest& message,
                                           const Receiver& receiver) {
   if (message.max_bytes() < 1) return absl::InvalidArgumentError("max_bytes must be at least 1");
   shard::SnapshotBatch batch;
-  const absl::StatusOr<shard::Fetcher> fetcher = DecodeFetcher(message);
-  if (!fetcher.ok()) return fetcher.status();
-  batch.fetcher = *fetcher;
+  ABSL_ASSIGN_OR_RETURN(batch.fetcher, DecodeFetcher(message));
   batch.max_bytes = static_cast<size_t>(message.max_bytes());
   const absl::Status status =
       DecodeEntries(message, [&batch](PartitionId id, const auto& partition) {
@@ -429,14 +415,13 @@ absl::StatusOr<shard::LaneRequest> Decode(const v1::FetchSnapshotRequest& messag
   if (!head.has_lane() && !batch.entries.empty()) {
     head.set_lane(shard::LaneOf(batch.entries.front().partition, receiver.lane_count).value());
   }
-  absl::StatusOr<shard::Envelope> envelope = ReaderEnvelope(head, receiver);
-  if (!envelope.ok()) return envelope.status();
+  ABSL_ASSIGN_OR_RETURN(shard::Envelope envelope, ReaderEnvelope(head, receiver));
   for (const shard::SnapshotEntry& entry : batch.entries) {
-    if (shard::LaneOf(entry.partition, receiver.lane_count) == envelope->lane) continue;
+    if (shard::LaneOf(entry.partition, receiver.lane_count) == envelope.lane) continue;
     return absl::InvalidArgumentError(
         "a partition belongs to another lane: ask for it in a request of its own");
   }
-  return shard::LaneRequest{*std::move(envelope), std::move(batch)};
+  return shard::LaneRequest{std::move(envelope), std::move(batch)};
 }
 
 }  // namespace quorum::transport
