@@ -365,11 +365,12 @@ void Server::Node::OpenReplicas() {
 }
 
 std::optional<FatalError> Server::Node::Listen() {
-  front = std::make_unique<Front>(
+  auto listening = std::make_unique<Front>(
       config, Front::Parts{identity(), *shards, controller->view(), *controller, hints, channels,
                            founding, margins, health.stop_notice(), clock, security.get(),
                            [this] { return Stats(); }});
-  if (auto error = front->Start(config)) return error;
+  if (auto error = listening->Start(config)) return error;
+  front = std::move(listening);
   if (config.http_address.empty()) return std::nullopt;
   HttpPages::Pages made = HealthPages(health, /*secured=*/security != nullptr);
   made["/metrics"] = [this] { return HttpAnswer{200, MetricsPage(front->AddStats(Stats()))}; };
@@ -563,8 +564,10 @@ Server::~Server() {
       std::make_unique<storage::WorkerThread>("http-stop", [&node] { node.pages.reset(); });
   node.HandOver(&guard);
   guard.WaitFor([&node] { return DescribeCalls(*node.shards); });
-  node.front->Drain();
-  node.front->Shutdown(kDrainGrace);
+  if (node.front != nullptr) {
+    node.front->Drain();
+    node.front->Shutdown(kDrainGrace);
+  }
   guard.WaitFor([] { return "answers of other nodes"; });
   node.controller_thread.Stop();
   node.health_watch->Shutdown();
