@@ -14,10 +14,7 @@ namespace {
 // Shared, so that a read does not copy the path, and the path is valid after the file was closed.
 using Name = std::shared_ptr<const std::string>;
 
-Name& LastName() {
-  thread_local Name name;
-  return name;
-}
+thread_local Name last_name;
 
 constexpr uint64_t kCacheAgeSecondsMax = 600;
 
@@ -34,7 +31,7 @@ class NamedFile : public rocksdb::FSRandomAccessFileOwnerWrapper {
   rocksdb::IOStatus Read(uint64_t offset, size_t size, const rocksdb::IOOptions& options,
                          rocksdb::Slice* result, char* scratch,
                          rocksdb::IODebugContext* debug) const override {
-    LastName() = name_;
+    last_name = name_;
     if (cold_readers > 0) DropOldCache();
     return target()->Read(offset, size, options, result, scratch, debug);
   }
@@ -80,7 +77,7 @@ std::unique_ptr<rocksdb::Env> NameReads(rocksdb::Env* env) {
   return rocksdb::NewCompositeEnv(std::make_shared<NamingFileSystem>(env->GetFileSystem()));
 }
 
-std::string LastFileRead() { return LastName() == nullptr ? "" : *LastName(); }
+std::string LastFileRead() { return last_name == nullptr ? "" : *last_name; }
 
 ColdReads::ColdReads() { ++cold_readers; }
 

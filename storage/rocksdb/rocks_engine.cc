@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "storage/directory/data_directory.h"
+#include "storage/directory/log_writer_thread.h"
 #include "storage/rocksdb/rocks_database.h"
 
 namespace quorum::storage {

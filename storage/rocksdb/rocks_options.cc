@@ -97,10 +97,8 @@ rocksdb::ColumnFamilyOptions MetadataFamily(const RocksTuning& tuning,
 // GarbageCollector moves them.
 rocksdb::ColumnFamilyOptions LogFamily(const RocksTuning& tuning,
                                        const std::shared_ptr<rocksdb::TableFactory>& table) {
-  rocksdb::ColumnFamilyOptions options;
-  options.table_factory = table;
+  rocksdb::ColumnFamilyOptions options = MetadataFamily(tuning, table);
   options.write_buffer_size = tuning.log_memtable_bytes;
-  options.max_write_buffer_number = kMemtablesMax;
   options.level0_file_num_compaction_trigger = 8;
   // The tables hold only keys, so compactions keep up unless a damaged table blocks them. Writes
   // then go on for long enough to replace the disk.
@@ -109,7 +107,6 @@ rocksdb::ColumnFamilyOptions LogFamily(const RocksTuning& tuning,
   // A trim rewrites whole tables, so they are small.
   options.target_file_size_base = uint64_t{16} << 20;
   options.max_bytes_for_level_base = uint64_t{8} * tuning.log_memtable_bytes;
-  options.compression = rocksdb::kNoCompression;
   options.bottommost_compression = rocksdb::kLZ4Compression;
   options.enable_blob_files = true;
   options.min_blob_size = tuning.blob_bytes_min;

@@ -1,7 +1,6 @@
 #include "service/server/node/fence.h"
 
 #include <optional>
-#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"

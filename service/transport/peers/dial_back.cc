@@ -1,7 +1,6 @@
 #include "service/transport/peers/dial_back.h"
 
 #include <memory>
-#include <optional>
 
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
