@@ -203,6 +203,7 @@ class DataCase(unittest.TestCase):
             self.check_answers(note)
             self.check_producers(note)
             self.check_work_goes_on(note)
+            self.assertRegex(self.ctl("topic list --sizes"), r"\norders .* ~[\d.]+ \w*B\n")
             self.check_grant_replaces(nodes, fenced, owner)
             self.assertEqual(self.join_group(), "joined")
             if "grant" in note:

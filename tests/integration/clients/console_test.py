@@ -208,7 +208,10 @@ class ConsoleTest(QuorumctlCase):
             self.see(f"[data-node='{node}']", rf"ready rack zone-{node} · {address} .* free of .* "
                      r"Peers all reachable Certificate 29 days left")
         self.see("#partition",
-                 r"^orders:0 healthy Log start 0 High watermark \d+ Epoch \d+ Image none")
+                 r"^orders:0 healthy Log start 0 High watermark \d+ Epoch \d+ "
+                 r"Log size \d+ B Snapshot none")
+        self.see("#sizes tbody", r"\borders 4 [\d.]+ (Ki)?B")
+        self.see_problem("partitions", "replication factor below 3: single")
         self.see("#partition tbody", r"^(\d (leader|voter) healthy \d+ 0 (–|[\d.]+ m?s) ?){3}$")
         loaded = self.page.run("performance.getEntriesByType('resource').map((e) => e.name)")
         self.assertEqual([name for name in loaded if not name.startswith(self.url)], [])
@@ -241,7 +244,7 @@ class ConsoleTest(QuorumctlCase):
         end = self.json("append orders:0 last")["baseOffset"]
         (self.folder / "image").write_text("state")
         self.insist(f"snapshot upload orders:0 --from=image --before={end} --producer=p")
-        self.see("#partition", f" Image snapshot below {end}, 5 B ")
+        self.see("#partition", f" Snapshot uploaded below {end}, 5 B ")
         self.see("#records code", "^last$")
 
     def test_06_the_keyboard(self) -> None:
@@ -292,6 +295,7 @@ class ConsoleTest(QuorumctlCase):
         self.see("#partition", f"^orders:0 bare majority .* {victim} voter silent")
         self.see(f"[data-node='{victim}']", "silent")
         self.see("#legend", "^1 no leader 5 bare majority 2 healthy ")
+        self.see("#sizes tbody", r"single 3 \?$")
         self.see_problem("nodes", f"node {victim} is down")
         self.see_problem("partitions", "no leader in 1 partition")
         lost = f"single:{victim - 1}"
