@@ -86,8 +86,9 @@ void AwaitNodes(const ClusterDescription& cluster, int64_t position, const Sessi
     for (auto node = waiting.begin(); node != waiting.end();) {
       const auto view = ViewOf(Admin(*node->second));
       // A node that refuses the caller knows that the caller has deleted its own token.
-      const bool shows =
-          view.ok() ? view.value().catalog_position() >= position : IsDenial(view.error());
+      const bool shows = view.ok() ? view.value().node_id() == node->first &&
+                                         view.value().catalog_position() >= position
+                                   : IsDenial(view.error());
       node = shows ? waiting.erase(node) : std::next(node);
     }
     if (waiting.empty()) return;

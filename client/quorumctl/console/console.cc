@@ -232,8 +232,7 @@ ExitCode Console::Run(Session& session) {
   if (!first.ok() && first.error().code != google::rpc::UNIMPLEMENTED) {
     return session.Fail(CallKind::kRead, "console", first.error(), "quorumctl doctor");
   }
-  CallOptions call;
-  call.timeout = session.wait_limit.value_or(kConsoleCallTime);
+  const CallOptions call{session.wait_limit.value_or(kConsoleCallTime), nullptr};
   Mutex surveying;
   Surveyor surveyor(session.options);
   const auto state = [&](const console::Query&) {
@@ -254,9 +253,9 @@ ExitCode Console::Run(Session& session) {
     return !session.streams.out.flush().fail();
   });
   if (status.ok()) return ExitCode::kDone;
-  session.Explain(absl::StrCat("console: cannot serve port ", port, " of 127.0.0.1"),
-                  std::string(status.message()), "name another --port, or none for a free one");
-  return ExitCode::kFailed;
+  return session.Abort(
+      ExitCode::kFailed, absl::StrCat("console: cannot serve port ", port, " of 127.0.0.1"),
+      std::string(status.message()), "name another --port, or none for a free one");
 }
 
 const Verb<Console> kConsoleVerb("console", kConsoleHelp);

@@ -80,20 +80,6 @@ std::string NameOf(PartitionId partition) {
   return absl::StrCat(partition.topic.value(), ":", partition.index);
 }
 
-// Explains a failure itself.
-std::optional<Inspection> LoadInspection(const std::string& path, const Session& session) {
-  const auto source = text::DescriptorSource::Open(path);
-  absl::StatusOr<Inspection> inspection = source.ok() ? ReadInspection(**source) : source.status();
-  if (inspection.ok()) return *std::move(inspection);
-  const bool unread = absl::IsUnavailable(inspection.status());
-  session.Explain(
-      kFailure,
-      absl::StrCat(text::Shown(path), unread ? " cannot be read: " : " is not an inspection: ",
-                   inspection.status().message()),
-      "give the unchanged output of quorumd recover inspect");
-  return std::nullopt;
-}
-
 std::vector<int32_t> NodesOf(const PlannedRecovery& planned, bool superseded) {
   std::vector<int32_t> nodes;
   for (const Survivor& other : planned.others) {
@@ -190,26 +176,33 @@ std::string AdviceForSnapshots(const RecoverPlan& command, const std::vector<Ins
 ExitCode RecoverPlan::Run(Session& session) {
   std::vector<Inspection> inspections;
   for (const std::string& path : files) {
-    std::optional<Inspection> inspection = LoadInspection(path, session);
-    if (!inspection.has_value()) return ExitCode::kFailed;
+    const auto source = text::DescriptorSource::Open(path);
+    absl::StatusOr<Inspection> inspection =
+        source.ok() ? ReadInspection(**source) : source.status();
+    if (const absl::Status& status = inspection.status(); !status.ok()) {
+      const char* fault =
+          absl::IsUnavailable(status) ? " cannot be read: " : " is not an inspection: ";
+      return session.Abort(ExitCode::kFailed, kFailure,
+                           absl::StrCat(text::Shown(path), fault, status.message()),
+                           "give the unchanged output of quorumd recover inspect");
+    }
     inspections.push_back(*std::move(inspection));
   }
   const absl::StatusOr<RecoveryPlan> plan = PlanRecovery(inspections, lost);
   if (!plan.ok()) {
-    session.Explain(kFailure, text::Escaped(plan.status().message()),
-                    "see quorumctl recover plan --help");
-    return ExitCode::kRefused;
+    return session.Abort(ExitCode::kRefused, kFailure, text::Escaped(plan.status().message()),
+                         "see quorumctl recover plan --help");
   }
   for (const PartitionId id : plan->hopeless) {
     session.Warn(absl::StrCat("partition ", NameOf(id),
                               " has no intact replica; restore its topic from a backup"));
   }
   if (plan->partitions.empty()) {
-    session.Explain(kFailure, "each partition with an intact replica still has its majority",
-                    lost.empty() && inspections.size() > 1
-                        ? AdviceForSnapshots(*this, inspections)
-                        : "start the nodes, and replace the lost disks");
-    return ExitCode::kRefused;
+    return session.Abort(ExitCode::kRefused, kFailure,
+                         "each partition with an intact replica still has its majority",
+                         lost.empty() && inspections.size() > 1
+                             ? AdviceForSnapshots(*this, inspections)
+                             : "start the nodes, and replace the lost disks");
   }
   if (const std::optional<Error> error =
           ReplaceFile(plan_file, EncodeRecoveryPlan(*plan), File::Mode::kWrite)) {

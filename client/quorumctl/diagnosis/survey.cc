@@ -30,15 +30,13 @@ ClientOptions WithShortAttempts(ClientOptions options) {
   return options;
 }
 
-CallOptions SurveyCall(const SurveyOptions& options) { return {options.timeout, nullptr}; }
-
 // Gives `answered` a node without its entry.
 void AskForReport(const QuorumClient& client, const std::string& address,
                   const SurveyOptions& options, Waiter<SurveyedNode>* answered) {
   using Report = v1::DescribeNodeResponse;
   v1::DescribeNodeRequest request;
   request.set_with_details(options.with_details);
-  CallSettings settings{CallKind::kRead, std::nullopt, SurveyCall(options)};
+  CallSettings settings{CallKind::kRead, std::nullopt, {options.timeout, nullptr}};
   // A dead node must not cost the whole time-out. The first attempt may meet an old connection.
   settings.may_repeat = [repeated = false]() mutable { return !std::exchange(repeated, true); };
   const auto done = [address, answered, sent_ms = SystemClock().WallTimeMs()](Result<Report> got) {
@@ -132,7 +130,7 @@ Survey Surveyor::Take(const SurveyOptions& options) {
   survey.taken_ms = SystemClock().WallTimeMs();
   if (options_.credentials != nullptr)
     survey.own_certificates = ValiditiesOf(*options_.credentials);
-  Result<ClusterDescription> cluster = Admin(client_).DescribeCluster(SurveyCall(options));
+  Result<ClusterDescription> cluster = Admin(client_).DescribeCluster({options.timeout, nullptr});
   if (cluster.ok()) {
     cluster_ = std::move(cluster.value());
   } else {
@@ -154,38 +152,41 @@ const QuorumClient& Surveyor::ClientOf(const std::string& address) {
 }
 
 std::vector<SurveyedNode> Surveyor::AskNodes(const SurveyOptions& options) {
-  std::vector<SurveyedNode> nodes;
-  std::map<std::string, Waiter<SurveyedNode>> calls;
-  bool lacks_address = cluster_.nodes().empty();
-  for (const ClusterDescription::Node& entry : cluster_.nodes()) {
-    SurveyedNode& node = nodes.emplace_back();
-    node.entry = entry;
-    if (!options_.direct) node.address = AddressOf(entry, /*peer=*/false);
-    lacks_address = lacks_address || node.address.empty();
-    if (!node.address.empty()) calls.try_emplace(node.address);
-  }
-  for (const std::string& address : options_.bootstrap) calls.try_emplace(address);
-  for (auto kept = node_clients_.begin(); kept != node_clients_.end();) {
-    kept = calls.count(kept->first) == 0 ? node_clients_.erase(kept) : std::next(kept);
-  }
-  for (auto& [address, call] : calls) AskForReport(ClientOf(address), address, options, &call);
+  // Asks each address only once in a survey, and all of one call in parallel.
   std::map<std::string, SurveyedNode> answers;
-  for (auto& [address, call] : calls) {
-    const std::optional<Error>& error = (answers[address] = call.Take()).error;
-    // The cluster that this client has met first may have been the wrong one.
-    if (error.has_value() && error->reason == v1::ERROR_REASON_INCONSISTENT_CLUSTER_ID) {
-      node_clients_.erase(address);
+  const auto ask = [&](const std::vector<std::string>& addresses) {
+    std::map<std::string, Waiter<SurveyedNode>> calls;
+    for (const std::string& address : addresses) {
+      if (address.empty() || !answers.try_emplace(address).second) continue;
+      AskForReport(ClientOf(address), address, options, &calls[address]);
     }
+    for (auto& [address, call] : calls) answers[address] = call.Take();
+  };
+  std::vector<std::string> advertised;
+  for (const ClusterDescription::Node& entry : cluster_.nodes()) {
+    advertised.push_back(options_.direct ? "" : AddressOf(entry, /*peer=*/false));
   }
-  for (SurveyedNode& node : nodes) {
-    if (node.address.empty()) continue;
-    SurveyedNode answer = answers[node.address];
-    answer.entry = node.entry;
-    RefuseStranger(cluster_.cluster_id(), &answer);
-    node = std::move(answer);
+  ask(advertised);
+  std::vector<SurveyedNode> nodes;
+  bool lacks_address = advertised.empty();
+  bool lacks_report = advertised.empty();
+  for (const ClusterDescription::Node& entry : cluster_.nodes()) {
+    SurveyedNode& node = nodes.emplace_back(answers[advertised[nodes.size()]]);
+    node.entry = entry;
+    RefuseStranger(cluster_.cluster_id(), &node);
+    lacks_address |= node.address.empty();
+    lacks_report |= !node.report.has_value();
   }
+  if (lacks_report) ask(options_.bootstrap);
   for (const std::string& address : options_.bootstrap) {
     AddAnswerOfBootstrap(answers[address], cluster_.cluster_id(), lacks_address, &nodes);
+  }
+  for (auto kept = node_clients_.begin(); kept != node_clients_.end();) {
+    // The cluster that a client has met first may have been the wrong one.
+    const SurveyedNode& answer = answers[kept->first];
+    const bool misled = answer.error.has_value() &&
+                        answer.error->reason == v1::ERROR_REASON_INCONSISTENT_CLUSTER_ID;
+    kept = answer.address.empty() || misled ? node_clients_.erase(kept) : std::next(kept);
   }
   return nodes;
 }
@@ -204,11 +205,11 @@ void Surveyor::AskPartitions(const SurveyOptions& options, Survey* survey) {
   std::vector<StatusRow>& rows = survey->partitions;
   std::set<int32_t> covered;
   const auto take = [&](const QuorumClient& client) {
-    Result<std::vector<StatusRow>> read = ReadRows(Admin(client), {}, SurveyCall(options));
+    Result<std::vector<StatusRow>> read = ReadRows(Admin(client), {}, {options.timeout, nullptr});
     if (read.ok() && rows.empty()) {
       rows = std::move(read.value());
       // A failure only leaves the nodes at fault unnamed.
-      AddAssignments(Admin(client), SurveyCall(options), kLeaderlessTopicsMax, &rows);
+      AddAssignments(Admin(client), {options.timeout, nullptr}, kLeaderlessTopicsMax, &rows);
       survey->partitions_error.reset();
     } else if (read.ok()) {
       AddLeaders(std::move(read.value()), &rows);
