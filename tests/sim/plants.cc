@@ -111,10 +111,9 @@ constexpr KnownPlant kKnownPlants[] = {
     {"LostRelayCountsAsClose", kFirstMemberSeed + 6},
     {"RelayInventsClose", kFirstMemberSeed + 2},
     {"NewCoordinatorDoesNotWait", kFirstMemberSeed + 16},
-    {"LaggingCatalogDeniesPartition", kFirstGrowthSeed + 1},
-    {"AddedPartitionsStayForgotten", kFirstGrowthSeed + 1},
-    {"TopicGrowsAfterRecovery", kFirstGrowthSeed + 1},
-    {"GrowthReplacesCoordinator", kFirstMemberSeed + kFirstGrowthSeed + 1},
+    {"LaggingCatalogDeniesPartition", kFirstGrowthSeed + 2},
+    {"TopicGrowsAfterRecovery", kFirstMemberSeed + kFirstGrowthSeed + 92},
+    {"GrowthReplacesCoordinator", kFirstMemberSeed + kFirstGrowthSeed + 155},
 };
 
 }  // namespace

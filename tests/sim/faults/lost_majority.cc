@@ -103,6 +103,7 @@ class Script {
                                                                   controller::ControllerDone),
                                       const std::function<Request()>& make);
   std::optional<PartitionId> Create(uint32_t replicas);
+  std::optional<PartitionId> AddPartition();
   // Repeats an append until a leader of that generation acknowledges it.
   bool Append(PartitionId partition, int64_t generation);
 
@@ -115,7 +116,9 @@ class Script {
   // A partition of the founders, and one on node 4 alone, which the survivor has not heard of.
   PartitionId old_;
   PartitionId newer_;
-  // The preferred leader of the topic that was created last.
+  // In a seed with growth, `newer_` is added to this topic, which the survivor knows.
+  std::shared_ptr<const controller::TopicView> growing_;
+  // The preferred leader of the partition that was created last.
   NodeId placed_on_;
   int64_t producer_ = 0;
   int names_ = 0;
@@ -201,7 +204,19 @@ std::optional<PartitionId> Script::Create(uint32_t replicas) {
   });
   if (!created.has_value()) return std::nullopt;
   placed_on_ = created->topic->partitions.front().assignment.front().id;
+  if (world_.options.grows() && growing_ == nullptr) growing_ = created->topic;
   return PartitionId{created->topic->id, 0};
+}
+
+std::optional<PartitionId> Script::AddPartition() {
+  const auto index = static_cast<uint32_t>(growing_->partitions.size());
+  const auto grown = Ask<controller::TopicAlteration>(&ControllerApi::AlterTopic, [&] {
+    return controller::TopicAlteration{growing_->name, growing_->id, {}, kNever, index + 1};
+  });
+  if (!grown.has_value()) return std::nullopt;
+  growing_ = grown->topic;
+  placed_on_ = growing_->partitions.back().assignment.front().id;
+  return PartitionId{growing_->id, index};
 }
 
 bool Script::Append(PartitionId partition, int64_t generation) {
@@ -244,6 +259,7 @@ bool Script::Found() {
   }
   const auto registered = [&] { return catalog().brokers().size() == size_t{kJoiner - 1}; };
   if (!Await("the founders register", registered)) return false;
+  if (world_.options.grows() && !Create(1).has_value()) return false;
   const std::optional<PartitionId> created = Create(3);
   old_ = created.value_or(PartitionId());
   if (!created.has_value() || !Append(old_, 0)) return false;
@@ -261,7 +277,7 @@ bool Script::Diverge() {
   for (int64_t left = prng_.Between(1, 4); left > 0; --left) (void)Append(old_, 0);
   const auto is_on_joiner = [&] { return node(kJoiner).Find(newer_) != nullptr; };
   while (!is_on_joiner()) {
-    const std::optional<PartitionId> created = Create(1);
+    const std::optional<PartitionId> created = world_.options.grows() ? AddPartition() : Create(1);
     newer_ = created.value_or(PartitionId());
     if (!created.has_value()) return false;
     // The controller may not have noticed yet that the survivor is down.

@@ -11,6 +11,7 @@
 #include <string>
 
 #include "service/base/plant.h"
+#include "tests/sim/world/sim_options.h"
 
 namespace quorum::sim {
 namespace {
@@ -21,11 +22,11 @@ uint64_t Setting(const char* name, uint64_t otherwise) {
 }
 
 // Returns the first violation of the first ten seeds, which all pass without a planted bug.
-std::string FindWith(Plant plant) {
+std::string FindWith(Plant plant, uint64_t range = 0) {
   plants::SetPlant(plant);
   std::string violation;
   for (uint64_t seed = 1; seed <= 10 && violation.empty(); ++seed) {
-    violation = RunLostMajority(seed, nullptr);
+    violation = RunLostMajority(range + seed, nullptr);
   }
   plants::SetPlant(Plant::kNone);
   return violation;
@@ -40,6 +41,17 @@ TEST(LostMajority, EachSeedPasses) {
     SCOPED_TRACE(seed);
     EXPECT_NO_THROW(EXPECT_EQ(RunLostMajority(seed, nullptr), ""));
   }
+}
+
+TEST(LostMajority, EachSeedWithAnAddedPartitionPasses) {
+  for (uint64_t seed = 1; seed <= Setting("QUORUM_SEEDS", 50); ++seed) {
+    EXPECT_EQ(RunLostMajority(kFirstGrowthSeed + seed, nullptr), "") << kFirstGrowthSeed + seed;
+  }
+}
+
+TEST(LostMajority, AddedPartitionsStayForgotten_IsFound) {
+  EXPECT_EQ(FindWith(Plant::kAddedPartitionsStayForgotten, kFirstGrowthSeed),
+            "liveness: in vain: the catalog has the newer topic");
 }
 
 // Node 4 was assigned before the catalog knew of the partition's recovery. Its new replica loaded
