@@ -55,6 +55,35 @@ class TutorialTest(unittest.TestCase):
         for block in operations_document.blocks("../machine.md"):
             shell.run(block)
 
+    def test_the_stopped_scheduler_gets_more_partitions_through_a_backup(self) -> None:
+        shell = self.shell()
+        for block in SECTIONS["Build it"] + SECTIONS[PLAIN]:
+            shell.run(block)
+
+        def schedule(member: str) -> tuple[int, list[int]]:
+            """Returns the number of decided jobs, and the epochs of the fencing tokens."""
+            printed = shell.run(Block(f"""
+                ./scheduler run {member} 2>{member}.log & member=$!
+                ./scheduler await {member}
+                for job in $(seq 30); do echo {member}$job:; done | quorumctl append jobs -K :
+                until ./scheduler audit; do sleep 0.2; done
+                kill $member && wait $member
+                quorumctl lead jobs -- sh -c 'echo "fenced in $QUORUM_LEAD_EPOCH"'
+            """, ["decided twice: 0"]))
+            return (int(re.findall(r"decided once: (\d+)", printed)[0]),
+                    [int(epoch) for epoch in re.findall(r"fenced in (\d+)", printed)])
+
+        _, before = schedule("a")
+        shell.run(Block("""
+            quorumctl backup jobs --to=before
+            quorumctl rewrite jobs --from=before --to=after --partitions=12 || echo "exit code $?"
+            quorumctl rewrite jobs --from=before --to=after --partitions=12 --key-delimiter=/
+            quorumctl restore jobs --from=after --replace
+        """, ["exit code 5", "partitions 12"]))
+        decided, after = schedule("b")
+        self.assertEqual(decided, 60)
+        self.assertGreater(min(after), max(before))
+
     def test_quoted_code_is_that_of_the_programs(self) -> None:
         for page, program in (("README.md", "lead"), ("docs/tutorial.md", "scheduler"),
                               ("docs/machine.md", "locks")):
