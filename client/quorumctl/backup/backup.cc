@@ -194,7 +194,7 @@ ExitCode BackupCommand::Run(Session& session) {
   if (single.folder != "-") return CopyTopics(single, session);
   Streams& streams = session.streams;
   if (streams.out_is_terminal) {
-    return session.Abort(ExitCode::kUsage, "backup: refused", "standard output is a terminal",
+    return session.Abort(ExitCode::kUsage, "backup", "standard output is a terminal",
                          "redirect or pipe it");
   }
   const Result<std::string> staged = staging.Create();

@@ -428,8 +428,7 @@ ExitCode CopyTopics(const Backup& command, const Session& session) {
                           "start the missing nodes, or save a surviving replica with --stale-ok");
   }
   if (manifest.value().topics.empty()) {
-    return session.Abort(ExitCode::kNotFound, absl::StrCat(what, ": not found, nothing was saved"),
-                         "the cluster has no topic",
+    return session.Abort(ExitCode::kNotFound, what, "the cluster has no topic",
                          "check that --bootstrap names the right cluster");
   }
   std::optional<Error> error = run.Run();

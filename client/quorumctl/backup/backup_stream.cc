@@ -183,7 +183,7 @@ void BackupSource::Declare(const std::string& name, Options& options) {
 ExitCode BackupSource::Open(const std::string& verb, const std::vector<std::string>& topics,
                             const Session& session) {
   if (path == "-" && session.streams.in_is_terminal) {
-    return session.Abort(ExitCode::kUsage, verb + ": refused", "standard input is a terminal",
+    return session.Abort(ExitCode::kUsage, verb, "standard input is a terminal",
                          "pipe a backup into it");
   }
   std::error_code failure;
@@ -206,8 +206,7 @@ ExitCode BackupSource::Open(const std::string& verb, const std::vector<std::stri
       manifest.topics.push_back(std::move(topic));
   }
   if (missing.empty()) return ExitCode::kDone;
-  return session.Abort(ExitCode::kNotFound, verb + ": not found, nothing was changed",
-                       "the backup has no topic " + *missing.begin(),
+  return session.Abort(ExitCode::kNotFound, verb, "the backup has no topic " + *missing.begin(),
                        "see its topics: quorumctl verify " + path);
 }
 

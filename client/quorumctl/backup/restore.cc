@@ -352,8 +352,7 @@ ExitCode RestoreTopic(const Restore& command, const CheckedTopic& checked, const
       return session.Fail(CallKind::kChange, what, error, "quorumctl status");
     }
     return session.Abort(
-        ExitCode::kRefused, absl::StrCat(what, ": refused, the topic was not changed"),
-        WhyLine(error),
+        ExitCode::kRefused, what, WhyLine(error),
         "choose another name with --as, or delete the existing topic with --replace");
   }
   if (const auto error = Fill(command, checked, destination.value(), session)) {
@@ -417,8 +416,7 @@ ExitCode Restore::Run(Session& session) {
     return session.Fail(CallKind::kRead, "restore", cluster.error(), "quorumctl status");
   can_raise_epochs = LevelAllows(cluster.value().format_level(), Feature::kRestoreAfterEpoch);
   if (after_epoch > Epoch(0) && !can_raise_epochs) {
-    return session.Abort(ExitCode::kRefused, "restore: refused, nothing was changed",
-                         "--after-epoch needs format level 3",
+    return session.Abort(ExitCode::kRefused, "restore", "--after-epoch needs format level 3",
                          "upgrade quorumd on all nodes, then run quorumctl cluster upgrade");
   }
   for (const CheckedTopic& topic : checked) {

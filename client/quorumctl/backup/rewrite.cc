@@ -172,8 +172,7 @@ ExitCode Rewrite::Run(Session& session) {
     return code;
   const std::string what = "rewrite " + name;
   const auto refuse = [&](const std::string& why) {
-    return session.Abort(ExitCode::kRefused, what + ": refused, no backup was written", why,
-                         "see quorumctl rewrite --help");
+    return session.Abort(ExitCode::kRefused, what, why, "see quorumctl rewrite --help");
   };
   if (count() % old_count() != 0 || count() > kRewritePartitionsMax) {
     return refuse(absl::StrCat("--partitions must be a multiple of the current count, ",

@@ -37,8 +37,9 @@ class StreamTest(BackupCase):
 
     def test_tar_converts_between_a_stream_and_a_directory(self) -> None:
         self.assertIn("saved t", self.messages)
-        (self.folder / "files").mkdir()
-        names = subprocess.check_output(["tar", "-xv"], input=self.stream, cwd=self.folder / "files")
+        files = self.folder / "files"
+        files.mkdir()
+        names = subprocess.check_output(["tar", "-xv"], input=self.stream, cwd=files)
         self.assertEqual(names.split()[-1], b"manifest")
         for form in ("gnu", "pax"):
             subprocess.check_call(f"tar -H {form} -C files -cf t.tar .".split(), cwd=self.folder)

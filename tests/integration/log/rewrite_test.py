@@ -92,7 +92,7 @@ class RewriteTest(BackupCase):
             ("t", 2, "needs --partitions or --compact"),
             ("t --compact --key-delimiter=/", 2, "--partitions"),
             ("absent --compact", 3, "no topic absent"),
-            ("t --partitions=1", 5, "multiple"),
+            ("t --partitions=1", 5, "rewrite t: refused, nothing was changed\n.*multiple"),
             ("t --partitions=3", 5, "multiple"),
             ("t --partitions=10002", 5, "10000"),
             ("t --partitions=4", 5, r"offset \d+ of t:\d hashes.*--key-delimiter"),
