@@ -226,7 +226,10 @@ func (m *Machine) apply(from *snapshot, end Position) error {
 			if err := m.state.Restore(from.body); err != nil {
 				return fmt.Errorf("restore the snapshot at offset %d: %w", from.End, err)
 			}
-			m.nowMs, m.growth = from.NowMs, growth{since: end.Offset, snapshotBytes: m.incoming.size}
+			m.nowMs = from.NowMs
+		}
+		if m.incoming != nil {
+			m.growth = growth{since: end.Offset, snapshotBytes: m.incoming.size}
 		}
 		for _, entry := range m.pending {
 			m.nowMs = max(m.nowMs, entry.Time.UnixMilli())
