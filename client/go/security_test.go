@@ -119,7 +119,7 @@ func TestHandshakesSucceedOrNameTheirFault(t *testing.T) {
 		{node, "", alice, "alice"},
 		{byName, "quorum", alice, "alice"},
 		{node, nodeURI, alice, "alice"},
-		{byName, "", alice, "not localhost; give one of its names to WithTLSServerName"},
+		{byName, "", alice, "not localhost; pass one of its names to WithTLSServerName"},
 		{node, "other", alice, "WithTLSServerName"},
 		{node, nodeURI + "0", alice, "WithTLSServerName"},
 		{node, "", stranger, "the cluster's CA"},

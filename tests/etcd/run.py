@@ -94,7 +94,7 @@ class Stage(contextlib.ExitStack):
 
 
 def check_history(stage: Stage, traffic: str, stale: bool) -> dict[str, object]:
-    flags = ["--progress=500ms", "--snapshot-bytes=20000", f"--stale-reads={stale}"]
+    flags = ["--progress=500ms", "--snapshot-bytes=5000", f"--stale-reads={stale}"]
     stage.adapters("abc", *flags)
     checker = stage.launch("checker", stage.options.programs / "checker", stage.cluster.bootstrap(),
                            "etcd", ",".join(stage.addresses.values()), traffic)

@@ -280,7 +280,7 @@ class LostRecordsTest(unittest.TestCase):
         (FOLDER / "state").write_text("a state")
         # The log first ends below the state, and then has other records at its offsets.
         for _ in range(2):
-            with self.assertRaisesRegex(AssertionError, "(?s)exit 1 .*RECORDS_LOST"):
+            with self.assertRaisesRegex(AssertionError, "(?s)exit 5 .*RECORDS_LOST"):
                 upload(**self.lost["state"])
             for _ in LOST_KEYS:
                 _, end = append("state", ["new"])
