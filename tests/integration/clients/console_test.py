@@ -368,7 +368,7 @@ class ConsoleTest(QuorumctlCase):
             part.showPartition('a:0', {json.dumps({"value": {"state": "well", "quorum": quorum}})});
             return [...document.querySelectorAll('#partition :is(dd, td.number)')]
               .map((element) => element.textContent) }})""")
-        self.assertEqual((shown[1], shown[4], shown[5]), (f"{end:,}", f"{end - 1:,}", "1"))
+        self.assertEqual((shown[1], shown[5], shown[6]), (f"{end:,}", f"{end - 1:,}", "1"))
 
 
 if __name__ == "__main__":
