@@ -11,6 +11,7 @@ import os
 import pathlib
 import re
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
@@ -20,7 +21,6 @@ import case_report
 import generated_stubs
 import grpc
 from controller_scenario import ControllerScenario, Program
-from cut_cluster import CutCluster
 from local_cluster import WAIT_SECONDS, LocalCluster, wait_until
 from release import all_releases
 
@@ -112,25 +112,33 @@ class Examples:
 
         program = self.build("lead")
         folder = self.enterContext(tempfile.TemporaryDirectory())
-        cluster = self.enterContext(CutCluster(QUORUMD, folder))
+        cluster = self.enterContext(LocalCluster(QUORUMD, folder))
         cluster.start()
 
         def ctl(line: str) -> str:
-            return self.output(QUORUMCTL, f"--bootstrap={cluster.addresses[1]}", *line.split())
+            return self.output(QUORUMCTL, f"--bootstrap={cluster.addresses[1]}", "--direct",
+                               *line.split())
 
         def decisions() -> int:
             return len(ctl("tail orders --until-end --linearizable -o raw").split())
 
         ctl("topic create orders --partitions=3 --replicas=2 --config=cleanup.policy=compact")
-        # Node 3 gets no replica, so it only forwards the member's calls.
-        ctl("node drain 3 --reduce --wait")
+        # Node 3 only forwards the member's calls, and gets its metadata only from node 2.
+        ctl("quorum alter __metadata --nodes=2 --wait")
+        ctl("node drain 3 --wait")
         member = self.spawn(program, cluster.addresses[3])
         wait_until("3 decisions", lambda: decisions() == 3)
-        cluster.cut_off(3)
+        cluster.processes[3].send_signal(signal.SIGSTOP)
+        # These changes use up the Fetches that node 3 has sent, so that it misses the growth.
+        for size in (1, 2, 3):
+            ctl(f"topic alter orders --config=segment.bytes={size}MiB")
         ctl("topic alter orders --partitions=12 --force")
+        cluster.kill(2)
+        cluster.processes[3].send_signal(signal.SIGCONT)
         request = log_pb2.AppendRequest(topic="orders", partition=11, records=[{"key": b"k"}])
         with cluster.channel(3) as channel, self.assertRaisesRegex(grpc.RpcError, "may be stale"):
             log_pb2_grpc.LogServiceStub(channel).Append(request, timeout=WAIT_SECONDS)
+        cluster.start()
         wait_until("12 decisions", lambda: decisions() == 12, 4 * WAIT_SECONDS, pause=0.2)
         self.stop(member)
 
