@@ -253,9 +253,9 @@ ExitCode Console::Run(Session& session) {
     return !session.streams.out.flush().fail();
   });
   if (status.ok()) return ExitCode::kDone;
-  return session.Abort(
-      ExitCode::kFailed, absl::StrCat("console: cannot serve port ", port, " of 127.0.0.1"),
-      std::string(status.message()), "name another --port, or none for a free one");
+  session.Explain(absl::StrCat("console: cannot serve port ", port, " of 127.0.0.1"),
+                  std::string(status.message()), "name another --port, or none for a free one");
+  return ExitCode::kFailed;
 }
 
 const Verb<Console> kConsoleVerb("console", kConsoleHelp);

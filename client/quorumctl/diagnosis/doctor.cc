@@ -125,8 +125,8 @@ ExitCode Doctor::Run(Session& session) {
                       << std::flush;
   if (!bundle.has_value()) return DoctorExitCode(findings);
   if (const auto error = WriteBundle(*bundle, survey, findings, session)) {
-    return session.Abort(ExitCode::kFailed, "the bundle was not written", error->message,
-                         "name another file");
+    session.Explain("the bundle was not written", error->message, "name another file");
+    return ExitCode::kFailed;
   }
   session.ClearProgress();
   session.streams.err << "wrote " << MessageLine(*bundle)

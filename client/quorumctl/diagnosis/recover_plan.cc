@@ -182,27 +182,28 @@ ExitCode RecoverPlan::Run(Session& session) {
     if (const absl::Status& status = inspection.status(); !status.ok()) {
       const char* fault =
           absl::IsUnavailable(status) ? " cannot be read: " : " is not an inspection: ";
-      return session.Abort(ExitCode::kFailed, kFailure,
-                           absl::StrCat(text::Shown(path), fault, status.message()),
-                           "give the unchanged output of quorumd recover inspect");
+      session.Explain(kFailure, absl::StrCat(text::Shown(path), fault, status.message()),
+                      "give the unchanged output of quorumd recover inspect");
+      return ExitCode::kFailed;
     }
     inspections.push_back(*std::move(inspection));
   }
   const absl::StatusOr<RecoveryPlan> plan = PlanRecovery(inspections, lost);
   if (!plan.ok()) {
-    return session.Abort(ExitCode::kRefused, kFailure, text::Escaped(plan.status().message()),
-                         "see quorumctl recover plan --help");
+    session.Explain(kFailure, text::Escaped(plan.status().message()),
+                    "see quorumctl recover plan --help");
+    return ExitCode::kRefused;
   }
   for (const PartitionId id : plan->hopeless) {
     session.Warn(absl::StrCat("partition ", NameOf(id),
                               " has no intact replica; restore its topic from a backup"));
   }
   if (plan->partitions.empty()) {
-    return session.Abort(ExitCode::kRefused, kFailure,
-                         "each partition with an intact replica still has its majority",
-                         lost.empty() && inspections.size() > 1
-                             ? AdviceForSnapshots(*this, inspections)
-                             : "start the nodes, and replace the lost disks");
+    session.Explain(kFailure, "each partition with an intact replica still has its majority",
+                    lost.empty() && inspections.size() > 1
+                        ? AdviceForSnapshots(*this, inspections)
+                        : "start the nodes, and replace the lost disks");
+    return ExitCode::kRefused;
   }
   if (const std::optional<Error> error =
           ReplaceFile(plan_file, EncodeRecoveryPlan(*plan), File::Mode::kWrite)) {

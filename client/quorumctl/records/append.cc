@@ -223,10 +223,10 @@ ExitCode FailInput(const AppendCommand& command, Session& session, const absl::S
   if (absl::IsFailedPrecondition(status)) {
     advice = "convert the input, or add --keep-bytes if it is not text; nothing was sent";
   }
-  return session.Abort(unread ? ExitCode::kFailed : ExitCode::kRefused,
-                       absl::StrCat(AttemptOf(command),
-                                    unread ? ": standard input cannot be read" : ": invalid input"),
-                       std::string(status.message()), advice);
+  session.Explain(absl::StrCat(AttemptOf(command),
+                               unread ? ": standard input cannot be read" : ": invalid input"),
+                  std::string(status.message()), advice);
+  return unread ? ExitCode::kFailed : ExitCode::kRefused;
 }
 
 // `topic` is needed only if the records choose their partitions.

@@ -167,10 +167,11 @@ ExitCode ShowTable::Run(Session& session) {
     if (const auto error = printer.Poll(StallNotices::kTellInterval)) return fail(*error);
   }
   if (watch || !only_key.has_value() || printer.printed()) return ExitCode::kDone;
-  return session.Abort(
-      ExitCode::kNotFound, absl::StrCat("table ", target.ToString(), ": not found"),
+  session.Explain(
+      absl::StrCat("table ", target.ToString(), ": not found"),
       absl::StrCat("the key ", text::Escaped(*only_key), " has no value in that partition"),
       absl::StrCat("see all keys: quorumctl ", what));
+  return ExitCode::kNotFound;
 }
 
 const Verb<ShowTable> kTable("table", R"(Show the latest value of each key.

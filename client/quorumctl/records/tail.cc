@@ -373,10 +373,10 @@ class TailRun {
 
   ExitCode EndOfSilence() const {
     const std::string name = command_.target.ToString();
-    return session_.Abort(ExitCode::kUnreachable,
-                          absl::StrCat("tail ", name, ": ended by --timeout"),
-                          "no record arrived in that time",
-                          absl::StrCat("see where the log ends: quorumctl offsets ", name));
+    session_.Explain(absl::StrCat("tail ", name, ": ended by --timeout"),
+                     "no record arrived in that time",
+                     absl::StrCat("see where the log ends: quorumctl offsets ", name));
+    return ExitCode::kUnreachable;
   }
 
   const Tail& command_;
