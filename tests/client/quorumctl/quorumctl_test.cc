@@ -111,9 +111,11 @@ TEST_F(QuorumctlTest, TopicList_JoinsThePages) {
   EXPECT_EQ(Run({"topic", "list", "-o", "json"}).out,
             "{\"topics\":["
             "{\"topicId\":\"17\",\"name\":\"orders\",\"partitionCount\":2,\"replicaCount\":3,"
-            "\"internal\":false,\"partitions\":[],\"config\":{},\"origins\":[]},"
+            "\"internal\":false,\"partitions\":[],\"config\":{},\"origins\":[],"
+            "\"configuredReplicaCount\":0},"
             "{\"topicId\":\"118\",\"name\":\"stock\",\"partitionCount\":2,\"replicaCount\":3,"
-            "\"internal\":false,\"partitions\":[],\"config\":{},\"origins\":[]}],\"nextPageToken\":"
+            "\"internal\":false,\"partitions\":[],\"config\":{},\"origins\":[],"
+            "\"configuredReplicaCount\":0}],\"nextPageToken\":"
             "\"\"}\n");
 }
 
