@@ -60,8 +60,8 @@ Request::Header HeaderOf(const UploadSpec& spec, const Digest& digest) {
   return header;
 }
 
-Result<Response> Send(const QuorumClient& client, const UploadSpec& spec, const Request& request,
-                      CallOptions options) {
+Result<Response> SendPiece(const QuorumClient& client, const UploadSpec& spec,
+                           const Request& request, CallOptions options) {
   if (request.header().position() + request.data().size() == spec.source.size) {
     options.timeout =
         std::min(options.timeout, kTimeMax) + std::chrono::seconds(spec.source.size / kPieceBytes);
@@ -103,7 +103,7 @@ Result<Digest> UploadSnapshot(const QuorumClient& client, const UploadSpec& spec
     Result<std::string> piece = may_send ? PieceAt(spec.source, header.position()) : std::string();
     if (!piece.ok()) return piece.error();
     request.set_data(std::move(piece.value()));
-    const Result<Response> result = Send(client, spec, request, options);
+    const Result<Response> result = SendPiece(client, spec, request, options);
     if (!result.ok()) return result.error();
     const Response& answer = result.value();
     if (answer.adopted()) return digest;

@@ -157,7 +157,8 @@ TEST(AdminReadTest, ABusyNode_GetsMoreTimeAfterEachTimeout) {
   node.describe_quorum.Always([](grpc::ServerContext* context, const v1::DescribeQuorumRequest&,
                                  v1::DescribeQuorumResponse* answer) {
     answer->add_topics();
-    const bool enough = context->deadline() > std::chrono::system_clock::now() + milliseconds(3000);
+    const gpr_timespec deadline = context->raw_deadline();
+    const bool enough = gpr_time_sub(deadline, gpr_now(deadline.clock_type)).tv_sec >= 3;
     return enough ? grpc::Status::OK : grpc::Status(grpc::StatusCode::DEADLINE_EXCEEDED, "");
   });
   const auto client = ClientOf({node.address()});

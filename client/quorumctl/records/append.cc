@@ -135,7 +135,7 @@ void AppendCommand::Declare(Options& options) {
   options.Flag("--keep-bytes", &lines.keep_bytes,
                "Keep carriage returns and byte order marks, and accept any encoding");
   options.Flag("--keep-partitions", &keep_partitions,
-               "With --input=json: append each line to its \"partition\", whatever its key");
+               "With --input=json: append each line to its \"partition\", even with a key");
   options.Flag("--create", &create, "Create the topic with default settings if it does not exist");
   options.Number("--batch", &batch, 1, 10000, "The maximum number of lines per batch").Default("1");
   options.Flag("-v,--verbose", &verbose, "Print the offsets of each batch, not only a summary");

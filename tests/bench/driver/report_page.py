@@ -53,7 +53,8 @@ def kills(runs: Sequence[Run]) -> list[str]:
     rows = []
     for who, group in by_player(runs).items():
         for timeout in sorted({run["timeout_ms"] for run in group}):
-            faults = [of_kind(group, "gap", timeout_ms=timeout, frozen=one) for one in (False, True)]
+            faults = [of_kind(group, "gap", timeout_ms=timeout, frozen=one)
+                      for one in (False, True)]
             rows.append([who, f"{timeout:,}", *(
                 f"{spread(gaps, 'next_commit_ms')}, n={len(gaps)}" if gaps else "-"
                 for gaps in faults)])

@@ -78,7 +78,7 @@ func (s *store) Apply(command []byte, now time.Time) any {
 	case r.DeleteRange != nil:
 		return either(txn.DeleteRange(ctx, quiet, s.kv, r.DeleteRange))
 	case r.Compaction != nil:
-		_, err := s.kv.Compact(traceutil.TODO(), r.Compaction.Revision)
+		_, err := s.kv.Compact(traceutil.Get(context.Background()), r.Compaction.Revision)
 		return either(&pb.CompactionResponse{Header: s.header()}, nil, err)
 	case r.LeaseGrant != nil:
 		id := r.LeaseGrant.ID
@@ -147,7 +147,7 @@ func (s *store) Restore(image io.Reader) error {
 	line := must(from.ReadBytes('\n'))
 	s.deadlines, s.earliest, s.backend = nil, 0, scratch(from)
 	must(0, json.Unmarshal(line, &s.deadlines))
-	s.lessor.Recover(s.backend, func() lease.TxnDelete { return s.kv.Write(traceutil.TODO()) })
+	s.lessor.Recover(s.backend, func() lease.TxnDelete { return s.kv.Write(traceutil.Get(context.Background())) })
 	err := s.kv.Restore(s.backend)
 	// Close waits for a snapshot that is still being written.
 	go old.Close()

@@ -92,7 +92,7 @@ TEST_F(QuorumPagesTest, APageEndsBeforeItExceedsTheLimitOfAMessage) {
 TEST_F(QuorumPagesTest, ManyEntriesStopWaitingInTimeForTheResponse) {
   for (int i = 0; i < 16'000; ++i) request_.mutable_topics(2)->add_partitions(0);
   grpc::ClientContext context;
-  context.set_deadline(std::chrono::system_clock::now() + std::chrono::seconds(30));
+  context.set_deadline(gpr_time_from_seconds(30, GPR_TIMESPAN));
   v1::DescribeQuorumResponse response;
   ASSERT_TRUE(node_.admin().DescribeQuorum(&context, request_, &response).ok());
   EXPECT_LT(time_given_.load(), std::chrono::seconds(27));
