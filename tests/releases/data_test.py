@@ -42,6 +42,9 @@ NAME = "first"
 def part_of(found, recorded):
     """Returns `found` without the JSON members that the release did not know."""
     if isinstance(found, dict) and isinstance(recorded, dict):
+        # Before 0.3.0, replicaCount did not follow reassignments.
+        if found.get("configuredReplicaCount") and "configuredReplicaCount" not in recorded:
+            found = found | {"replicaCount": found["configuredReplicaCount"]}
         return {name: part_of(found[name], recorded[name]) for name in found if name in recorded}
     if isinstance(found, list) and isinstance(recorded, list):
         return [part_of(*pair) for pair in zip(found, recorded, strict=False)] + (
