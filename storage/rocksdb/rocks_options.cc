@@ -99,7 +99,9 @@ rocksdb::ColumnFamilyOptions LogFamily(const RocksTuning& tuning,
                                        const std::shared_ptr<rocksdb::TableFactory>& table) {
   rocksdb::ColumnFamilyOptions options = MetadataFamily(tuning, table);
   options.write_buffer_size = tuning.log_memtable_bytes;
-  options.level0_file_num_compaction_trigger = 8;
+  // A small WAL causes more flushes, which must not cause more rewrites of the next level.
+  const size_t flushes = std::max<size_t>(1, tuning.log_memtable_bytes / tuning.wal_bytes_max);
+  options.level0_file_num_compaction_trigger = static_cast<int>(8 * flushes);
   // The tables hold only keys, so compactions keep up unless a damaged table blocks them. Writes
   // then go on for long enough to replace the disk.
   options.level0_slowdown_writes_trigger = 4096;
