@@ -91,7 +91,7 @@ TEST_F(DirectoriesTest, ANewDirectoryWaitsUntilTheOldOneHasBeenSilentLongEnough)
   EXPECT_EQ(BrokerOf(4).key, old.key);
   EXPECT_THAT(cluster_.node(4).refusals(),
               testing::ElementsAre(AllOf(HasSubstr(old.key.directory.ToString()),
-                                         HasSubstr("silent for 20000 ms"))));
+                                         HasSubstr("unreachable for 20000 ms"))));
   cluster_.RunFor(seconds(5));
   EXPECT_EQ(BrokerOf(4).key.directory, kNew);
   const std::optional<Retirement>& retired = catalog().FindDirectory(old.key.directory)->retired;

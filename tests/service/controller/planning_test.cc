@@ -207,7 +207,7 @@ TEST_F(PlanningTest, C210_SilentNode_LosesItsReplicasOnlyIfItIsTheOnlyOne) {
   cluster().RunFor(seconds(12));
   EXPECT_THAT(Voters(first), ElementsAre(1, 2, 4));
   EXPECT_THAT(Voters(second), ElementsAre(1, 2, 5));
-  EXPECT_THAT(ViewOf(4).hold, HasSubstr("silent together"));
+  EXPECT_THAT(ViewOf(4).hold, HasSubstr("are all unreachable"));
   node(5).Start();
   cluster().RunFor(seconds(4));
   EXPECT_EQ(ViewOf(4).replicas, 1u) << "it may be about to return too";

@@ -273,7 +273,7 @@ TEST(ShardFollowingTest, TheWatermarkIsStoredEvenIfNoRecordFollows) {
   const Offset committed = shard.Replica(kLed).committed();
   EXPECT_EQ(committed, shard.Replica(kLed).log().end());
   shard.Advance(Ms(1'500));
-  EXPECT_EQ(shard.disk().PendingWriteSets(), 1u);
+  EXPECT_EQ(shard.disk().PendingWriteSets(), 2u) << "the watermark, and later the producers";
   shard.Sync();
   shard.Advance(Ms(10'000));
   EXPECT_EQ(shard.disk().PendingWriteSets(), 0u) << "the watermark has not changed";
@@ -287,7 +287,7 @@ TEST(ShardFollowingTest, WatermarksOfManyIdleLogsAreStoredTogether) {
   for (uint64_t topic = 1; topic <= 100; ++topic) (void)shard.Append(Id(topic));
   shard.Sync();
   shard.Advance(Ms(3'000));
-  EXPECT_EQ(shard.disk().PendingWriteSets(), 1u);
+  EXPECT_EQ(shard.disk().PendingWriteSets(), 2u) << "all watermarks, and later all producers";
 }
 
 // The batches of kA come first in the answer, and evict those of kB before kB is truncated.

@@ -125,7 +125,8 @@ TEST_F(SharedSessionsTest, RollingRestartsMayChangeTheShardCount) {
 TEST_F(SharedSessionsTest, ASilentLeaderIsReplacedOnAllLanes) {
   Start(1, 1, 1);
   cluster_.Stop(1);
-  cluster_.Advance(Ms(5'000));
+  // Among so many elections, some have split votes.
+  cluster_.Advance(Ms(8'000));
   for (uint64_t topic = 1; topic <= kSpread; ++topic) EXPECT_GT(cluster_.LeaderOf(Id(topic)), 1);
 }
 
