@@ -1,5 +1,6 @@
 #include "service/frontend/log_service.h"
 
+#include <algorithm>
 #include <map>
 #include <memory>
 #include <optional>
@@ -14,6 +15,7 @@
 #include "service/frontend/read/range_read.h"
 #include "service/frontend/read/tail_many.h"
 #include "service/frontend/read/tail_stream.h"
+#include "service/frontend/routing/await_catalog.h"
 #include "service/frontend/routing/call_options.h"
 #include "service/frontend/routing/partition_lookup.h"
 #include "service/frontend/routing/partition_read.h"
@@ -151,8 +153,20 @@ void ServeListOffsets(const ClientCall<v1::ListOffsetsRequest, v1::ListOffsetsRe
     error = InvalidField("timestamp_ms", "must be at least 0");
   }
   if (error.has_value()) return call.Fail(error->Refused());
-  ReadPartitions<ListOffsetsTraits>(call.parts, request, call.options, call.response,
-                                    call.Filled());
+  const auto read = [call](const CallOptions& /*confirmed*/) {
+    ReadPartitions<ListOffsetsTraits>(call.parts, call.request, call.options, call.response,
+                                      call.Filled());
+  };
+  const bool whole_topic =
+      std::any_of(request.topics().begin(), request.topics().end(),
+                  [](const auto& topic) { return topic.partitions().empty(); });
+  if (!request.linearizable() || !whole_topic) return read(call.options);
+  // Stale metadata would omit added partitions, for example from a backup. The wait is short,
+  // because topics must stay readable while the metadata log has no leader.
+  CallOptions brief = call.options;
+  const MonoTime now = call.parts.clock.Now();
+  brief.deadline = now + (brief.deadline - now) / 4;
+  AwaitCurrentCatalog(call.parts, brief, read);
 }
 
 // For the parts of a request that are not records, such as names and producer stamps.

@@ -481,6 +481,24 @@ TEST_F(ReadTest, OffsetsOfAQuarantinedReplicaComeFromASoundOne) {
   }
 }
 
+TEST_F(ReadTest, LinearizableOffsetsIncludePartitionsThatWereJustAdded) {
+  FakeLog log(Orders(0), 3);
+  one_.shards.on_call = [&](shard::ShardCall call) {
+    const shard::DescribeCall& describe = std::get<shard::DescribeCall>(call);
+    shard::PartitionDescription answer = log.description();
+    if (describe.partition == kMetadataPartition) {
+      one_.catalog.Add(2, "orders", 5, {1, 2});
+      answer.high_watermark = Offset(0);
+    }
+    describe.done(answer);
+  };
+  v1::ListOffsetsRequest request;
+  request.add_topics()->set_topic("orders");
+  EXPECT_EQ(ListOffsets(&one_, request).topics(0).partitions_size(), 3);
+  request.set_linearizable(true);
+  EXPECT_EQ(ListOffsets(&one_, request).topics(0).partitions_size(), 5);
+}
+
 TEST_F(ReadTest, OffsetsComeFromTheLeaders) {
   one_.shards.confirms_catalog = true;
   FakeLog log(Orders(0), 3);

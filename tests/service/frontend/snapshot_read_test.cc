@@ -464,6 +464,7 @@ TEST_F(SnapshotReadTest, ATimeThatMayLieInASnapshotLeadsToThatSnapshot) {
 }
 
 TEST_F(SnapshotReadTest, AMalformedReadIsRefused) {
+  one_.shards.confirms_catalog = true;
   const std::vector<std::function<void()>> cases = {
       [&] { read_.clear_topic(); },
       [&] { read_.clear_partition(); },
