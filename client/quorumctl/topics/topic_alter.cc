@@ -1,4 +1,3 @@
-#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -11,8 +10,6 @@
 
 namespace quorum::client::quorumctl {
 namespace {
-
-constexpr uint32_t kSampledPartitionsMax = 100;
 
 // Whether the first page of records has a key.
 Result<bool> StartsWithKeys(ReadSpec spec, const Session& session) {
@@ -37,9 +34,8 @@ Result<std::string> FindSignOfKeys(const Topic& topic, const Session& session) {
       (policy->second == "compact" || policy->second == "snapshot")) {
     return "the topic has cleanup.policy=" + policy->second;
   }
-  const uint32_t samples = std::min(topic.partition_count(), kSampledPartitionsMax);
-  for (uint32_t index = 0; index < samples; ++index) {
-    session.ShowProgress("sampling partitions for keys", index, samples);
+  for (uint32_t index = 0; index < topic.partition_count(); ++index) {
+    session.ShowProgress("sampling partitions for keys", index, topic.partition_count());
     ReadSpec spec{{topic.name(), index}};
     spec.linearizable = true;
     spec.topic_id = topic.topic_id();

@@ -50,6 +50,11 @@ class GrowthTest(QuorumctlCase):
             self.ctl(f"topic alter {topic} --partitions=6 --force")
             self.assertEqual(self.counts(topic), (6, 3))
 
+    def test_one_key_among_many_empty_partitions_is_found(self) -> None:
+        self.ctl("topic create sparse --partitions=120 --replicas=1")
+        self.ctl("append sparse:119 --key=k keyed")
+        self.refuses("topic alter sparse --partitions=240", 5, "partition 119 has records")
+
     def test_bad_input_changes_nothing(self) -> None:
         self.ctl("topic create fixed --partitions=2 --replicas=2")
         for flags, code, reason in [
