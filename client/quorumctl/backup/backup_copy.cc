@@ -23,6 +23,7 @@
 #include "client/read.h"
 #include "service/base/crc32c.h"
 #include "service/base/digest.h"
+#include "service/base/format_level.h"
 #include "service/base/log/record_image.h"
 #include "service/base/system_clock.h"
 
@@ -88,13 +89,34 @@ Result<BackupTopic> PlanTopic(const std::string& name, const Manifest& manifest,
     plan.partitions.push_back({Offset(entry.latest_offset()), Epoch(entry.leader_epoch())});
   }
   if (offsets.value().topic_id() != plan.id || plan.partitions.size() != topic.partition_count()) {
-    return ClientError(
-        google::rpc::ABORTED,
-        absl::StrCat(
-            "the offsets of ", name,
-            " do not fit its description; it was just replaced, or a node runs an older version"));
+    return ClientError(google::rpc::ABORTED,
+                       absl::StrCat("the offsets of ", name,
+                                    " do not fit its description; it was just replaced or "
+                                    "expanded, or a node runs an older version"));
   }
   return plan;
+}
+
+// A node that is cut off from the metadata log may report an old partition count. But only a node
+// with current metadata denies that the next partition exists.
+void WarnOfUnconfirmedCounts(const Manifest& manifest, const Session& session) {
+  CallOptions brief = session.Call();
+  brief.timeout = std::min<Duration>(brief.timeout, std::chrono::seconds(5));
+  const Result<ClusterDescription> cluster = session.admin.DescribeCluster(brief);
+  if (cluster.ok() && !LevelAllows(cluster.value().format_level(), Feature::kAddedPartitions))
+    return;
+  for (const BackupTopic& topic : manifest.topics) {
+    const auto count = static_cast<uint32_t>(topic.partitions.size());
+    // With a single partition, the client would first look for its leader.
+    const Result<TopicOffsets> next = session.admin.ListOffsets(topic.name, {0, count}, brief);
+    const std::optional<Error> error =
+        next.ok() ? EntryErrorOf(next.value().partitions(1)) : next.error();
+    if (error.has_value() && error->reason == v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION) continue;
+    session.Warn(
+        "cannot confirm the partition counts, so this backup may lack partitions that were added "
+        "recently");
+    return;
+  }
 }
 
 Result<Manifest> Resume(const Backup& command, const std::string& cluster_id) {
@@ -238,6 +260,7 @@ class BackupRun {
         return topic.error();
       }
     }
+    if (!manifest_.stale) WarnOfUnconfirmedCounts(manifest_, session_);
     return manifest_.topics.empty() ? omission_ : std::nullopt;
   }
 

@@ -352,6 +352,20 @@ class BackupTest : public QuorumctlTest {
   const std::string last_ = Batch(9, "k", "last") + "next_offset: 10";
 };
 
+TEST_F(BackupTest, WarnsUnlessTheNodeConfirmsThePartitionCount) {
+  node_.describe_cluster.Always(Says("cluster_id: 'test' format_level: 3"));
+  for (const bool confirmed : {true, false}) {
+    std::filesystem::remove_all(folder_);
+    node_.list_offsets.Then(Says(kOffsets));
+    node_.list_offsets.Always(
+        FailWith(confirmed ? FakeError{google::rpc::NOT_FOUND, "UNKNOWN_TOPIC_OR_PARTITION"}
+                           : FakeError{google::rpc::UNAVAILABLE, "LEADER_NOT_AVAILABLE"}));
+    const Output output = BackUp({first_, last_});
+    EXPECT_EQ(output.code, ExitCode::kDone);
+    EXPECT_EQ(output.err.find("cannot confirm") == std::string::npos, confirmed) << output.err;
+  }
+}
+
 TEST_F(BackupTest, Interrupted_ContinuesAfterTheSavedBytes) {
   EXPECT_EQ(BackUp({first_}).code, ExitCode::kFailed);
   ExpectUnusable("incomplete");
