@@ -147,7 +147,9 @@ func (s *store) Restore(image io.Reader) error {
 	line := must(from.ReadBytes('\n'))
 	s.deadlines, s.earliest, s.backend = nil, 0, scratch(from)
 	must(0, json.Unmarshal(line, &s.deadlines))
-	s.lessor.Recover(s.backend, func() lease.TxnDelete { return s.kv.Write(traceutil.Get(context.Background())) })
+	s.lessor.Recover(s.backend, func() lease.TxnDelete {
+		return s.kv.Write(traceutil.Get(context.Background()))
+	})
 	err := s.kv.Restore(s.backend)
 	// Close waits for a snapshot that is still being written.
 	go old.Close()
