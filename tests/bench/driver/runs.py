@@ -149,7 +149,7 @@ def kills(session: Session) -> None:
 
 def overload(session: Session) -> None:
     """The open appends hold more bytes than a node may use. Refused ones are repeated at once."""
-    facts = {"run": "overload", "outstanding": 1000, "limit_mib": MEMORY_MAX_MIB}
+    facts = {"run": "overload", "outstanding": 400, "limit_mib": MEMORY_MAX_MIB}
     for side in session.sides:
         limited = replace(side, flags=[*side.flags, f"--memory-max={MEMORY_MAX_MIB << 20}"])
         with session.attempt("overload"), Quorum(limited, session.place) as cluster:

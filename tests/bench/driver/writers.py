@@ -42,7 +42,9 @@ def _measure(session: Session, cluster: Cluster, load: Load) -> None:
     if load.client.startswith("go-"):
         run = clients.Bench(session).load(cluster, load)
     else:
-        run = cluster.load(load, WARMUP_SECONDS, session.options.seconds)
+        # A Producer first looks up the leader of each partition.
+        warmup = WARMUP_SECONDS + load.partitions / 500
+        run = cluster.load(load, warmup, session.options.seconds)
     session.note(f"writers {load_name(asdict(load))}, {load.client}", cluster.name,
                  run | {"run": "writers", "load": asdict(load)},
                  f": {run['records'] / run['seconds']:,.0f} records/s")
