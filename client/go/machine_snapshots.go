@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime/debug"
 	"time"
 
 	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
@@ -174,7 +175,14 @@ func (m *Machine) needsUpload(life context.Context, turn *snapshotTurn) (bool, e
 	return turn.log.start <= turn.since && turn.log.start < turn.at.Offset, nil
 }
 
-func (m *Machine) saveSnapshot(life context.Context, turn *snapshotTurn) error {
+func (m *Machine) saveSnapshot(life context.Context, turn *snapshotTurn) (err error) {
+	// The state's writer runs outside withState, so that it does not block Apply.
+	defer func() {
+		if value := recover(); value != nil {
+			err = fmt.Errorf("the state panicked in a snapshot: %v\n%s", value, debug.Stack())
+			m.end(err)
+		}
+	}()
 	id, _, failure := m.client.initProducer(life, &pb.InitProducerRequest{Name: "machine-" + m.name,
 		Topic: m.at.topic, Partition: &m.at.index, TopicId: new(turn.at.TopicID)})
 	if failure != nil {

@@ -34,6 +34,9 @@ func (j *journal) Apply(command []byte, now time.Time) any {
 func (j *journal) Snapshot() func(io.Writer) error {
 	text := j.text
 	return func(to io.Writer) error {
+		if strings.HasPrefix(text, "unwritable") {
+			panic("a bug")
+		}
 		_, err := io.WriteString(to, text)
 		return err
 	}
@@ -375,6 +378,16 @@ func TestMachineNeverMovesBack(t *testing.T) {
 		r.play(download("UPLOADED", 3, "")[0], command(6, 0, "", "b"))
 		r.shows("a@0 b@0 ")
 		r.starts.expect(t, "0@0", "6@1")
+	})
+}
+
+func TestMachineStopsIfItsSnapshotWriterPanics(t *testing.T) {
+	withRig(t, 1, func(t *testing.T, r *rig) {
+		r.play(command(1, 0, "", "unwritable"))
+		r.uploadsNothing()
+		if err := r.machine.Err(); !strings.Contains(fmt.Sprint(err), "a bug") {
+			t.Errorf("got %v, want the panic", err)
+		}
 	})
 }
 
