@@ -8,7 +8,6 @@ source "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 usage() {
   cat <<'TEXT'
 usage: ./dev etcd-test [--bin=DIR] [--kills=N] [--stale-reads] [CASE...]
-       ./dev etcd-test --lint
 
 Runs etcd's state machine on the Go Machine, under etcd's robustness checker and under Kubernetes.
 
@@ -16,16 +15,14 @@ Runs etcd's state machine on the Go Machine, under etcd's robustness checker and
   --bin=DIR      use the programs in DIR, which has the folders of bazel-bin, instead of building
   --kills=N      kill a leader and an adapter N times in each history (default: 6)
   --stale-reads  plant a bug in the adapter, so that the run must fail
-  --lint         only run go vet and staticcheck; ./dev lint skips this module
 TEXT
 }
 
-bin="" lint=false flags=() cases=()
+bin="" flags=() cases=()
 for word in "$@"; do
   case "${word}" in
     --bin=?*) bin="$(cd "${caller}" && realpath -m -- "${word#*=}")" ;;
     --kills=[1-9] | --kills=[1-9][0-9] | --stale-reads) flags+=("${word}") ;;
-    --lint) lint=true ;;
     transactions | leases | planted | kubernetes) cases+=("${word}") ;;
     -h | --help) usage && exit 0 ;;
     *)
@@ -38,12 +35,6 @@ done
 
 use go
 export GOFLAGS=-buildvcs=false
-if "${lint}"; then
-  staticcheck="$(tools/install/staticcheck.sh)"
-  cd tests/etcd
-  go vet ./...
-  exec "${staticcheck}" ./...
-fi
 [[ "${cases[*]:-kubernetes}" != *kubernetes* ]] || use kubernetes
 use_bazel
 use python

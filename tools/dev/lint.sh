@@ -113,8 +113,7 @@ check_new_files() {
   check_new ruff check_ruff '\.py$'
   check_new mypy check_mypy '\.py$' '^tests/|_test\.py$|^client/python/'
   check "mypy, the Python client" check_python_client
-  # etcd's packages take minutes to compile, so ./dev etcd-test --lint checks that module.
-  check_new "go vet and staticcheck" check_go '\.go$' '\.pb\.go$|^tests/etcd/'
+  check_new "go vet and staticcheck" check_go '\.go$' '\.pb\.go$'
   check_new eslint check_eslint '\.[cm]?js$'
   check "tsc, the page of the console" check_typescript client/quorumctl/console
   check_new clang-tidy check_clang_tidy '\.(cc|h)$'
