@@ -13,7 +13,8 @@ usage: ./dev sanitize [asan | tsan]
   asan   the tests of the parsers, the frontend and the transport, under AddressSanitizer and UBSan
   tsan   the tests of the frontend and the transport, under ThreadSanitizer
 
-Without a word, runs both. Each needs a build of its own.
+The default is asan. tsan is only a debugging aid: it reports false races, because the libraries are
+not instrumented (CONTRIBUTING.md). Each needs a build of its own.
 TEXT
 }
 
@@ -37,5 +38,5 @@ symbolizer="$(toolchain lint)/bin/llvm-symbolizer" || exit
 threaded=(//tests/service/frontend/... //tests/service/transport/...)
 [[ "$*" == tsan ]] ||
   run_stage "AddressSanitizer, UBSan" sanitized asan //tests/fuzz/... "${threaded[@]}"
-[[ "$*" == asan ]] || run_stage ThreadSanitizer sanitized tsan "${threaded[@]}"
+[[ "$*" != tsan ]] || run_stage ThreadSanitizer sanitized tsan "${threaded[@]}"
 summary
