@@ -191,6 +191,8 @@ class LeadTest(LeadCase):
         self.jobs(1)
         owner.send_signal(signal.SIGSTOP)
         wait_until("the command is gone", lambda: not any(map(Job.processes, self.jobs(1))))
+        # Until then, the member may resume with its old grant.
+        wait_until("the member has timed out", lambda: not self.members())
         before = self.jobs(1)
         owner.send_signal(signal.SIGCONT)
         self.assertGreater(self.jobs(len(before) + 1)[-1].token, before[-1].token)
