@@ -151,7 +151,9 @@ class LockTest(unittest.TestCase):
         for environment, wanted in locks.wanted().items():
             locked = dict(one.same_version.split(" ==") for one in locks.read(environment))
             for name, version in wanted.items():
-                self.assertTrue(f"{locked[name]}.".startswith(version.removesuffix("*")), name)
+                # A build string may follow the version.
+                prefix = version.split()[0].removesuffix("*")
+                self.assertTrue(f"{locked[name]}.".startswith(prefix), name)
 
     def test_bazelversion_names_the_locked_bazel(self):
         version = (ROOT / ".bazelversion").read_text().strip()
