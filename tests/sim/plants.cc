@@ -97,7 +97,7 @@ constexpr KnownPlant kKnownPlants[] = {
     {"OldPlanIsFollowed", 17},
     {"AdditionBeforeDeadVoterLeaves", 7},
     {"GenerationIsNotCompared", 38},
-    {"RecoveredCatalogBuries", 613},
+    {"RecoveredCatalogBuries", 3280},
     {"RecoveryRepeatsProducerEpochs", 29},
     {"RefillTrustsDamagedVoters", 1},
     {"RefusalExpires", 3},
