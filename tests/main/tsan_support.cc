@@ -5,7 +5,9 @@
 
 // Under ThreadSanitizer, Abseil's header expects this function in the library. It would only
 // discard debug state, which a release build does not keep.
+#ifdef ABSL_HAVE_THREAD_SANITIZER
 void absl::Mutex::Dtor() {}
+#endif
 
 // The inline code of gRPC's C++ client fills an operation after it has got the tag, and reads it
 // before the event runs. Event::tag cannot order these accesses. Nor does an event order the
