@@ -107,3 +107,6 @@ std::vector<Parser> Parsers() {
 }
 
 }  // namespace quorum::fuzz
+
+// libarchive leaks a short string when it rejects a pax header. quorumctl exits after that error.
+extern "C" const char* __lsan_default_suppressions() { return "leak:archive_string_ensure\n"; }
