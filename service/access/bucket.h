@@ -2,8 +2,9 @@
 // A call is let in while the bucket is not in debt and is charged afterwards, so no call is too
 // large for a quota.
 //
-//   if (const Duration wait = bucket.Wait(rate, now); wait > Duration::zero()) return
-//   Throttled(wait); bucket.Charge(CostOfCall(size), rate, now);
+//   const Duration wait = bucket.Wait(rate, now);
+//   if (wait > Duration::zero()) return Throttled(wait);
+//   bucket.Charge(CostOfCall(size), rate, now);
 //
 // Each method takes the rate, in bytes per second and at least 1, so that a changed quota holds at
 // once.

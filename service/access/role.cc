@@ -3,23 +3,10 @@
 namespace quorum::access {
 
 const char* NameOf(Role role) {
-  switch (role) {
-    case Role::kRead:
-      return "read";
-    case Role::kWrite:
-      return "write";
-    case Role::kFence:
-      return "fence";
-    case Role::kManage:
-      return "manage";
-    case Role::kObserve:
-      return "observe";
-    case Role::kOperate:
-      return "operate";
-    case Role::kAdmin:
-      return "admin";
-  }
-  return "";
+  constexpr std::array kNames = {"",       "read",    "write",   "fence",
+                                 "manage", "observe", "operate", "admin"};
+  static_assert(kNames.size() == kRoles.size() + 1);
+  return role <= kRoles.back() ? kNames[static_cast<uint8_t>(role)] : "";
 }
 
 std::optional<Role> RoleNamed(absl::string_view name) {

@@ -11,10 +11,8 @@
 #include "absl/strings/string_view.h"
 #include "quorum/v1/log.pb.h"
 #include "service/base/check.h"
+#include "service/frontend/read/handlers.h"
 #include "service/frontend/read/list_offsets.h"
-#include "service/frontend/read/range_read.h"
-#include "service/frontend/read/tail_many.h"
-#include "service/frontend/read/tail_stream.h"
 #include "service/frontend/routing/await_catalog.h"
 #include "service/frontend/routing/call_options.h"
 #include "service/frontend/routing/partition_lookup.h"
@@ -101,8 +99,8 @@ void ServeAppend(ClientParts& parts, const WithRecords<v1::AppendRequest>& reque
     EncodeCommitted(outcome.committed(), response);
     answer->Finish(grpc::Status::OK);
   };
-  AppendFlow::Run(parts, EntryOf(request.message, request.message, request.records[0]), options,
-                  /*forwarder=*/nullptr, std::move(done));
+  StartAppend(parts, EntryOf(request.message, request.message, request.records[0]), options,
+              /*forwarder=*/nullptr, std::move(done));
 }
 
 void AppendEntries(ClientParts& parts, const WithRecords<BatchRequest>& request,
@@ -123,11 +121,11 @@ void AppendEntries(ClientParts& parts, const WithRecords<BatchRequest>& request,
     }
     if (warns) AddWarning(*entry.records, entry.answer);
     countdown->Add();
-    AppendFlow::Run(parts, EntryOf(*entry.topic, *entry.partition, *entry.records), options,
-                    forwarder, [countdown, into = entry.answer](const AppendOutcome& outcome) {
-                      into->MergeFrom(outcome);
-                      countdown->End();
-                    });
+    StartAppend(parts, EntryOf(*entry.topic, *entry.partition, *entry.records), options, forwarder,
+                [countdown, into = entry.answer](const AppendOutcome& outcome) {
+                  into->MergeFrom(outcome);
+                  countdown->End();
+                });
   }
   forwarder->Flush();
   countdown->End();

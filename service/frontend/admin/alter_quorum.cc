@@ -18,6 +18,7 @@
 #include "service/frontend/admin/describe_quorum.h"
 #include "service/frontend/admin/handlers.h"
 #include "service/frontend/routing/catalog_change.h"
+#include "service/frontend/routing/partition_lookup.h"
 #include "service/rpc/call_deadline.h"
 #include "service/rpc/call_error.h"
 
@@ -55,9 +56,7 @@ std::optional<CallError> DecodeReplica(const std::string& field, const v1::Repli
 template <typename Entry>
 std::optional<CallError> AddChange(const std::string& prefix, const std::string& topic,
                                    const Entry& entry, NamedChanges* changes) {
-  if (!entry.has_partition()) {
-    return InvalidField(prefix + "partition", "is required, also when it is 0");
-  }
+  if (!entry.has_partition()) return MissingIndex(prefix + "partition");
   if (changes->size() == controller::kPlanChangesMax) {
     return InvalidField(prefix + "partition",
                         absl::StrCat("at most ", controller::kPlanChangesMax, " in one call"));
@@ -126,7 +125,7 @@ std::optional<CallError> DecodeVoters(const Request& request, ChangeKind kind,
                                       NamedChanges* changes) {
   if (request.changes().empty()) return DecodeVoter("", request, kind, changes);
   if (!request.topic().empty() || request.has_partition() || request.has_voter()) {
-    return InvalidField("changes", "cannot stand together with topic, partition and voter");
+    return InvalidField("changes", "cannot be combined with topic, partition and voter");
   }
   for (const v1::VoterChange& entry : request.changes()) {
     if (auto error = DecodeVoter("changes.", entry, kind, changes)) return error;

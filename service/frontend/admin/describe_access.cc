@@ -3,10 +3,8 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -90,50 +88,27 @@ void EncodeAccessEntry(const access::TopicQuota& quota, v1::TopicQuota* message)
   message->set_partitions_max(quota.partitions_max);
 }
 
-// Fills one page. Each Add returns false when the page is full and more follows.
-class AccessPage {
- public:
-  AccessPage(const AccessCursor& from, int32_t size, v1::DescribeAccessResponse* response)
-      : from_(from), room_(size), response_(response) {}
-
-  bool AddGrants(const std::set<access::AclEntry>& grants) {
-    if (from_.list != AccessList::kGrants) return true;
-    for (auto next = grants.lower_bound(from_.key); next != grants.end(); ++next) {
-      if (room_-- == 0) return EndBefore({AccessList::kGrants, *next});
-      EncodeAccessEntry(*next, response_->add_grants());
-    }
-    return true;
-  }
-
-  template <typename Entry, typename Messages>
-  bool Add(AccessList list, const std::map<std::string, Entry>& entries, Messages* messages) {
-    if (from_.list > list) return true;
-    auto next = from_.list == list ? entries.lower_bound(from_.key.principal) : entries.begin();
-    for (; next != entries.end(); ++next) {
-      if (room_-- == 0) return EndBefore({list, {next->first}});
-      EncodeAccessEntry(next->second, messages->Add());
-    }
-    return true;
-  }
-
- private:
-  bool EndBefore(const AccessCursor& next) {
-    response_->set_next_page_token(EncodeCursor(next));
-    return false;
-  }
-
-  const AccessCursor& from_;
-  int32_t room_;
-  v1::DescribeAccessResponse* const response_;
-};
-
+// Fills one page. The first entry that does not fit becomes the page token.
 void ListAccess(const access::Entries& entries, const AccessCursor& from, int32_t size,
                 v1::DescribeAccessResponse* response) {
-  AccessPage page(from, size == 0 ? kAccessPageDefault : std::min(size, kAccessPageMax), response);
-  if (!page.AddGrants(entries.grants)) return;
-  if (!page.Add(AccessList::kTokens, entries.tokens, response->mutable_tokens())) return;
-  if (!page.Add(AccessList::kQuotas, entries.quotas, response->mutable_quotas())) return;
-  page.Add(AccessList::kTopicQuotas, entries.topic_quotas, response->mutable_topic_quotas());
+  int32_t room = size == 0 ? kAccessPageDefault : std::min(size, kAccessPageMax);
+  if (from.list == AccessList::kGrants) {
+    for (auto next = entries.grants.lower_bound(from.key); next != entries.grants.end(); ++next) {
+      if (--room < 0) return response->set_next_page_token(EncodeCursor({from.list, *next}));
+      EncodeAccessEntry(*next, response->add_grants());
+    }
+  }
+  const auto add = [&](AccessList list, const auto& named, auto* messages) {
+    if (room < 0 || from.list > list) return;
+    auto next = from.list == list ? named.lower_bound(from.key.principal) : named.begin();
+    for (; next != named.end(); ++next) {
+      if (--room < 0) return response->set_next_page_token(EncodeCursor({list, {next->first}}));
+      EncodeAccessEntry(next->second, messages->Add());
+    }
+  };
+  add(AccessList::kTokens, entries.tokens, response->mutable_tokens());
+  add(AccessList::kQuotas, entries.quotas, response->mutable_quotas());
+  add(AccessList::kTopicQuotas, entries.topic_quotas, response->mutable_topic_quotas());
 }
 
 }  // namespace

@@ -15,6 +15,8 @@
 namespace quorum::transport {
 namespace {
 
+using ClusterCall = ClientCall<v1::DescribeClusterRequest, v1::DescribeClusterResponse>;
+
 // A controller that does not answer within this time is probably gone.
 constexpr Duration kForwardTimeout = std::chrono::milliseconds(500);
 
@@ -36,7 +38,9 @@ void EncodeNode(const controller::NodeView& view, v1::DescribeClusterResponse::N
   node->set_hold_reason(view.hold);
 }
 
-void DescribeHere(const ClientParts& parts, v1::DescribeClusterResponse* response) {
+void DescribeHere(const ClusterCall& call) {
+  const ClientParts& parts = call.parts;
+  v1::DescribeClusterResponse* response = call.response;
   response->set_cluster_id(parts.self.cluster_id);
   response->set_node_id(parts.self.self.id.value());
   const shard::LeaderHint hint = parts.hints.Find(kMetadataPartition);
@@ -53,12 +57,12 @@ void DescribeHere(const ClientParts& parts, v1::DescribeClusterResponse* respons
   response->set_topic_count(counts.topics);
   response->set_partition_count(counts.partitions);
   response->set_moving_partition_count(counts.moving);
+  call.Finish(grpc::Status::OK);
 }
 
 }  // namespace
 
-void ServeDescribeCluster(
-    const ClientCall<v1::DescribeClusterRequest, v1::DescribeClusterResponse>& call) {
+void ServeDescribeCluster(const ClusterCall& call) {
   ClientParts& parts = call.parts;
   const shard::LeaderHint hint = parts.hints.Find(kMetadataPartition);
   const bool elsewhere = hint.leader.has_value() && hint.leader->id != parts.self.self.id;
@@ -68,20 +72,12 @@ void ServeDescribeCluster(
       call.options.may_forward && elsewhere
           ? parts.peers.Find(hint.leader->id, ChannelUse::kForward)
           : nullptr;
-  if (channel == nullptr || left <= Duration::zero()) {
-    DescribeHere(parts, call.response);
-    return call.Finish(grpc::Status::OK);
-  }
+  if (channel == nullptr || left <= Duration::zero()) return DescribeHere(call);
   ForwardCall<v1::DescribeClusterResponse>(
       parts, call.options.caller.get(), *channel, v1::DescribeClusterRequest(),
       parts.clock.Now() + left,
       [call](const grpc::Status& status, v1::DescribeClusterResponse theirs) {
-        if (status.ok()) {
-          *call.response = std::move(theirs);
-        } else {
-          DescribeHere(call.parts, call.response);
-        }
-        call.Finish(grpc::Status::OK);
+        status.ok() ? call.Reply()(status, std::move(theirs)) : DescribeHere(call);
       });
 }
 

@@ -51,8 +51,7 @@ void EncodeInstant(MonoTime instant, MonoTime now, int64_t wall_ms,
 
 void EncodeRow(const raft::ReplicaDescription& row, const ClientParts& parts,
                const shard::PartitionDescription& own, ReplicaState* state) {
-  state->set_node_id(row.key.id.value());
-  state->set_directory_id(row.key.directory.ToString());
+  EncodeName(row.key, state);
   if (row.key == parts.self.self) {
     state->set_role(ToRole(own.role));
   } else if (!row.voter) {
@@ -84,8 +83,7 @@ void EncodeOwnView(const ClientParts& parts, const shard::PartitionDescription& 
                    v1::DescribeQuorumResponse::Partition* answer) {
   for (const Voter& voter : own.voters) {
     ReplicaState* state = answer->add_current_voters();
-    state->set_node_id(voter.key.id.value());
-    state->set_directory_id(voter.key.directory.ToString());
+    EncodeName(voter.key, state);
     if (voter.key == parts.self.self) {
       state->set_role(ToRole(own.role));
       state->set_log_end_offset(own.log_end.value());
@@ -154,11 +152,6 @@ void EncodePlan(const ClientParts& parts, const shard::PartitionDescription& own
 }
 
 }  // namespace
-
-void EncodeName(const ReplicaKey& key, v1::ReplicaName* name) {
-  name->set_node_id(key.id.value());
-  name->set_directory_id(key.directory.ToString());
-}
 
 bool DescribeQuorumTraits::Fill(const ClientParts& parts, const shard::PartitionDescription& own,
                                 bool stale, Response::Partition* answer) {

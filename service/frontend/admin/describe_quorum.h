@@ -27,6 +27,10 @@ struct DescribeQuorumTraits {
 };
 
 // Writes the name of a replica in the form that AdminService uses.
-void EncodeName(const ReplicaKey& key, v1::ReplicaName* name);
+template <typename Message>
+void EncodeName(const ReplicaKey& key, Message* name) {
+  name->set_node_id(key.id.value());
+  name->set_directory_id(key.directory.ToString());
+}
 
 }  // namespace quorum::transport

@@ -5,7 +5,6 @@
 #include <chrono>
 #include <memory>
 #include <utility>
-#include <variant>
 
 #include "absl/base/thread_annotations.h"
 #include "absl/strings/str_cat.h"
@@ -13,7 +12,6 @@
 #include "service/base/mutex.h"
 #include "service/frontend/admin/handlers.h"
 #include "service/frontend/admin/partition_change.h"
-#include "service/frontend/routing/partition_lookup.h"
 #include "service/rpc/call_error.h"
 
 namespace quorum::transport {
@@ -29,26 +27,17 @@ class ElectLeader : public PartitionChange<v1::ElectLeaderRequest, v1::ElectLead
       : PartitionChange(parts, options, std::move(entry), /*may_wait=*/options.may_forward) {}
 
  private:
-  std::variant<FoundPartition, CallError> Find() const override {
-    if (!entry_.asked.has_partition()) {
-      return InvalidField("partition", "is required, also when it is 0");
-    }
-    return LookUp(parts_, options(), entry_.topic, entry_.asked.partition());
-  }
-
   NodeId Wanted() const {
     if (entry_.asked.has_node_id()) return NodeId(entry_.asked.node_id());
     return partition().replicas.empty() ? NodeId() : partition().replicas.front();
   }
 
   void TryHere() override {
-    shard::DescribeCall call;
-    call.partition = partition().id;
-    call.done = [this, self = shared_from_this()](const shard::PartitionDescription& own) {
+    const auto done = [this, self = shared_from_this()](const shard::PartitionDescription& own) {
       Note(own.hint);
       own.role == raft::RoleKind::kLeader ? HandOver(own) : Ended(AttemptResult::kElsewhere);
     };
-    PostOrRefuse(std::move(call));
+    PostOrRefuse(shard::DescribeCall{partition().id, done});
   }
 
   void HandOver(const shard::PartitionDescription& own) {
@@ -133,17 +122,7 @@ class ElectLeader : public PartitionChange<v1::ElectLeaderRequest, v1::ElectLead
     return std::exchange(subscriber_, nullptr) != nullptr;
   }
 
-  void TryAt(NodeId target, const std::shared_ptr<PeerChannel>& channel) override {
-    entry_.forwarder->Add(
-        target, channel, entry_.topic,
-        [this](v1::ElectLeaderRequest::Topic* topic) {
-          Asked* partition = topic->add_partitions();
-          partition->set_partition(entry_.asked.partition());
-          partition->set_node_id(Wanted().value());
-        },
-        [this, self = shared_from_this()](const google::rpc::Status& status,
-                                          const Outcome& theirs) { OnForwarded(status, theirs); });
-  }
+  void Complete(Asked* forwarded) const override { forwarded->set_node_id(Wanted().value()); }
 
   void Settle(const shard::LeaderHint& hint) {
     entry_.outcome.clear_error();

@@ -19,7 +19,7 @@ void ServeDrainNode(const ClientCall<v1::DrainNodeRequest, v1::DrainNodeResponse
   using Kind = controller::DrainRequest::Kind;
   if (call.request.node_id() < 1) return call.Fail(NoNodeId());
   if (call.request.cancel() && call.request.reduce()) {
-    return call.Fail(InvalidField("reduce", "cannot stand together with cancel"));
+    return call.Fail(InvalidField("reduce", "cannot be combined with cancel"));
   }
   controller::DrainRequest drain{NodeId(call.request.node_id()), Kind::kMove};
   if (call.request.reduce()) drain.kind = Kind::kMoveOrReduce;

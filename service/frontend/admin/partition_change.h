@@ -9,10 +9,12 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "service/frontend/routing/client_service.h"
 #include "service/frontend/routing/entry_forwarder.h"
+#include "service/frontend/routing/partition_lookup.h"
 #include "service/frontend/routing/routed_call.h"
 #include "service/frontend/routing/topic_ids.h"
 #include "service/rpc/call_error.h"
@@ -76,8 +78,25 @@ class PartitionChange : public RoutedCall {
   PartitionChange(ClientParts& parts, const CallOptions& options, Entry entry, bool may_wait)
       : RoutedCall(parts, options, {may_wait, MayRepeat<Request>()}), entry_(std::move(entry)) {}
 
+  std::variant<FoundPartition, CallError> Find() const override {
+    if (!entry_.asked.has_partition()) return MissingIndex("partition");
+    return LookUp(parts_, options(), entry_.topic, entry_.asked.partition());
+  }
+
+  // Adds this node's own choices to an entry, so that another node makes the same change.
+  virtual void Complete(Asked* forwarded) const = 0;
+
+  void TryAt(NodeId target, const std::shared_ptr<PeerChannel>& channel) override {
+    const auto add = [this](typename Request::Topic* topic) {
+      Asked* forwarded = topic->add_partitions();
+      *forwarded = entry_.asked;
+      Complete(forwarded);
+    };
+    entry_.forwarder->Add(target, channel, entry_.topic, add, Then(&PartitionChange::OnForwarded));
+  }
+
   // Ends an attempt with the answer of another node.
-  void OnForwarded(const google::rpc::Status& status, const Outcome& theirs) {
+  virtual void OnForwarded(const google::rpc::Status& status, const Outcome& theirs) {
     Outcome& outcome = entry_.outcome;
     outcome = theirs;
     outcome.set_partition(entry_.asked.partition());

@@ -65,9 +65,7 @@ class Refill : public RoutedCall {
 
   // The result names no partition, so the route knows no leader, and tries only the one node.
   std::variant<FoundPartition, CallError> Find() const override {
-    if (!request_.has_partition()) {
-      return InvalidField("partition", "is required, also when it is 0");
-    }
+    if (!request_.has_partition()) return MissingIndex("partition");
     const auto found = LookUp(parts_, options(), request_.topic(), request_.partition());
     if (std::holds_alternative<CallError>(found)) return found;
     if (node() != parts_.self.self.id) {

@@ -1,6 +1,5 @@
 // TrimTopic has the leaders of partitions delete their oldest records. Each partition is routed by
 // itself. Asking twice is harmless, so an attempt with an unknown outcome is repeated.
-#include <memory>
 #include <optional>
 #include <utility>
 #include <variant>
@@ -18,11 +17,6 @@ namespace quorum::transport {
 
 namespace {
 
-CallError OutcomeUnknown() {
-  return CallError(v1::ERROR_REASON_REQUEST_TIMED_OUT,
-                   "the trim is not committed yet, and may still happen: retry");
-}
-
 class PartitionTrim : public PartitionChange<v1::TrimTopicRequest, v1::TrimTopicResponse> {
  public:
   PartitionTrim(ClientParts& parts, const CallOptions& options, Entry entry)
@@ -32,14 +26,11 @@ class PartitionTrim : public PartitionChange<v1::TrimTopicRequest, v1::TrimTopic
   Offset before() const { return Offset(entry_.asked.before_offset()); }
 
   std::variant<FoundPartition, CallError> Find() const override {
-    if (!entry_.asked.has_partition()) {
-      return InvalidField("partition", "is required, also when it is 0");
-    }
+    if (!entry_.asked.has_partition()) return MissingIndex("partition");
     if (!entry_.asked.has_before_offset() || before() < Offset(0) || before() >= kOffsetLimit) {
       return InvalidField("before_offset", "is required, and must be in [0, 2^62)");
     }
-    std::variant<FoundPartition, CallError> found =
-        LookUp(parts_, options(), entry_.topic, entry_.asked.partition());
+    std::variant<FoundPartition, CallError> found = PartitionChange::Find();
     const auto* place = std::get_if<FoundPartition>(&found);
     if (place == nullptr) return found;
     if (place->id == kMetadataPartition) {
@@ -63,65 +54,49 @@ class PartitionTrim : public PartitionChange<v1::TrimTopicRequest, v1::TrimTopic
   }
 
   void TryHere() override {
-    shard::TrimCall call{
-        partition().id, before(), options().deadline,
-        [this, self = shared_from_this()](const shard::StartResult& result) { OnResult(result); }};
-    if (parts_.shards.ForPartition(partition().id).Post(std::move(call))) return;
-    FailEntry(Throttled("this node is overloaded"), AttemptResult::kRefused);
+    PostOrRefuse(shard::TrimCall{partition().id, before(), options().deadline,
+                                 Then(&PartitionTrim::OnResult)});
   }
 
   void OnResult(const shard::StartResult& result) {
     Note(result.hint);
-    if (const std::optional<CallError> refusal = StartRefusalError(result)) {
-      return FailEntry(*refusal, AttemptResult::kRefused);
-    }
+    if (const auto refusal = StartRefusalError(result)) return FailEntry(*refusal);
     if (result.error == raft::RaftError::kThrottled) {
-      return FailEntry(Throttled("too many calls wait for this partition"),
-                       AttemptResult::kRefused);
+      return FailEntry(Throttled("too many calls wait for this partition"));
     }
     if (result.error == raft::RaftError::kRequestTimedOut) {
-      return FailEntry(OutcomeUnknown(), AttemptResult::kUnknown);
+      return FailEntry(CallError(v1::ERROR_REASON_REQUEST_TIMED_OUT,
+                                 "the trim is not committed yet, and may still happen: retry"),
+                       AttemptResult::kUnknown);
     }
     if (result.error != raft::RaftError::kNone) return Ended(AttemptResult::kElsewhere);
     if (result.image.kind != ImageKind::kEmpty && before() > Offset(0)) {
-      return FailEntry(
-          InvalidField(
-              "before_offset",
-              absl::StrCat(
-                  "lies inside a snapshot, which can only be deleted whole: name at least ",
-                  result.image.end.value())),
-          AttemptResult::kRefused);
+      return FailEntry(InvalidField(
+          "before_offset",
+          absl::StrCat("lies inside a snapshot, which can only be deleted whole: name at least ",
+                       result.image.end.value())));
     }
     entry_.outcome.clear_error();
     entry_.outcome.set_earliest_offset(result.image.end.value());
     Ended(AttemptResult::kDone);
   }
 
-  void FailEntry(const CallError& error, AttemptResult result) {
+  void FailEntry(const CallError& error, AttemptResult result = AttemptResult::kRefused) {
     *entry_.outcome.mutable_error() = error.ToRpc();
     Ended(result);
   }
 
-  void TryAt(NodeId target, const std::shared_ptr<PeerChannel>& channel) override {
-    entry_.forwarder->Add(
-        target, channel, entry_.topic,
-        [this](v1::TrimTopicRequest::Topic* topic) {
-          Asked* entry = topic->add_partitions();
-          *entry = entry_.asked;
-          entry->set_topic_id(partition().id.topic.value());
-        },
-        [this, self = shared_from_this()](const google::rpc::Status& status,
-                                          const Outcome& theirs) { OnAnswer(status, theirs); });
+  void Complete(Asked* forwarded) const override {
+    forwarded->set_topic_id(partition().id.topic.value());
   }
 
-  void OnAnswer(const google::rpc::Status& status, const Outcome& theirs) {
+  void OnForwarded(const google::rpc::Status& status, const Outcome& theirs) override {
     if (status.code() == static_cast<int>(grpc::StatusCode::UNIMPLEMENTED)) {
       return FailEntry(CallError(v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW,
                                  "the leader runs a version that cannot trim: update all nodes, "
-                                 "and run `quorumctl cluster upgrade`"),
-                       AttemptResult::kRefused);
+                                 "and run `quorumctl cluster upgrade`"));
     }
-    OnForwarded(status, theirs);
+    PartitionChange::OnForwarded(status, theirs);
   }
 };
 

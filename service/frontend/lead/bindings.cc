@@ -16,7 +16,6 @@
 #include "service/frontend/routing/entry_forwarder.h"
 #include "service/frontend/routing/partition_lookup.h"
 #include "service/frontend/routing/routed_call.h"
-#include "service/frontend/routing/topic_ids.h"
 #include "service/frontend/write/append_result.h"
 #include "service/rpc/entry_countdown.h"
 #include "service/rpc/scheduler.h"
@@ -123,9 +122,7 @@ class RoutedBinding : public RoutedCall {
   }
 
   void TryHere() override {
-    auto done = [this, self = shared_from_this()](const shard::BindingResult& result) {
-      OnResult(result);
-    };
+    auto done = Then(&RoutedBinding::OnResult);
     const MonoTime deadline = options().deadline;
     if (entry_.wish.has_value()) {
       PostOrRefuse(shard::BindIfCall{partition().id, target_->name, *entry_.wish, deadline, done});
@@ -287,8 +284,7 @@ void ExchangeBindings(ClientParts& parts, BindingsCall call,
   if (call.entries.empty()) return;
   std::shared_ptr<void> hold = parts.peers.Hold();
   if (hold == nullptr) {
-    const google::rpc::Status error =
-        CallError(v1::ERROR_REASON_SHUTTING_DOWN, "this node is shutting down").Refused().ToRpc();
+    const google::rpc::Status error = NodeShuttingDown().Refused().ToRpc();
     std::vector<BindingAnswer> answers;
     answers.reserve(call.entries.size());
     for (const BindingsCall::Entry& entry : call.entries) {

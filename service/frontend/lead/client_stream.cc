@@ -5,6 +5,7 @@
 
 #include "service/base/check.h"
 #include "service/frontend/lead/lead_requests.h"
+#include "service/frontend/routing/partition_lookup.h"
 #include "service/lead/values.h"
 #include "service/rpc/messages.h"
 #include "service/rpc/wire_limits.h"
@@ -93,10 +94,8 @@ void ClientStream::OnClientGone() {
   });
 }
 
-void ClientStream::OnCancel() { OnClientGone(); }
-
 void ClientStream::OnStop() {
-  Post([this] { Fail(CallError(v1::ERROR_REASON_SHUTTING_DOWN, "this node is shutting down")); });
+  Post([this] { Fail(NodeShuttingDown()); });
 }
 
 // After a failed write the queue still drains, and OnCancel tells the cause.
@@ -106,8 +105,6 @@ void ClientStream::OnWriteDone(bool /*ok*/) {
     WriteNext();
   });
 }
-
-void ClientStream::OnDone() {}
 
 void ClientStream::Take(const v1::LeadRequest& request) {
   if (over_) return;

@@ -77,9 +77,9 @@ class ClientStream final : public Reactor, public std::enable_shared_from_this<C
  private:
   void OnReadDone(bool ok) override;
   void OnWriteDone(bool ok) override;
-  void OnCancel() override;
+  void OnCancel() override { OnClientGone(); }
   void OnStop() override;
-  void OnDone() override;
+  void OnDone() override {}
 
   // These run on the poller.
   void Post(std::function<void()> work);

@@ -8,7 +8,6 @@
 #include <utility>
 #include <variant>
 
-#include "absl/strings/str_cat.h"
 #include "service/frontend/lead/bindings.h"
 #include "service/frontend/lead/lead_relay.h"
 #include "service/frontend/lead/lead_requests.h"
@@ -30,15 +29,15 @@ constexpr Duration kOwnersAttemptMax = std::chrono::seconds(2);
 
 class CoordinatorSearch : public RoutedCall {
  protected:
-  CoordinatorSearch(ClientParts& parts, std::shared_ptr<LeadDrivers> drivers,
-                    const CallOptions& options, std::string topic, std::optional<TopicId> id,
-                    ChannelUse channel_use)
-      : RoutedCall(parts, options,
+  template <typename Request>
+  CoordinatorSearch(std::shared_ptr<LeadDrivers> drivers, const CallOptions& options,
+                    const Request& request, ChannelUse channel_use)
+      : RoutedCall(drivers->parts().client, options,
                    {/*may_wait=*/options.may_forward, /*may_repeat=*/true, /*any_replica=*/false,
                     channel_use}),
         drivers_(std::move(drivers)),
-        topic_(std::move(topic)),
-        topic_id_(id) {}
+        topic_(request.topic()),
+        topic_id_(TopicIdIn(request)) {}
 
   // This node coordinates the topic. Runs on the lead thread.
   virtual void Use(LeadDriver& driver) = 0;
@@ -64,10 +63,9 @@ class CoordinatorSearch : public RoutedCall {
   }
 
   CallError CoordinatorLost() const {
-    return CallError(v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
-                     absl::StrCat("this node has lost its connection to the coordinator of the "
-                                  "topic ",
-                                  topic_, ": call again"));
+    return CallError(
+        v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
+        "this node has lost its connection to the coordinator of the topic " + topic_ + ": retry");
   }
 
   const std::shared_ptr<LeadDrivers> drivers_;
@@ -95,13 +93,10 @@ class CoordinatorSearch : public RoutedCall {
 
 class OwnersQuestion final : public CoordinatorSearch {
  public:
-  OwnersQuestion(ClientParts& parts, std::shared_ptr<LeadDrivers> drivers,
-                 const v1::DescribeOwnersRequest& request, const CallOptions& options,
-                 OwnersDone done)
-      : CoordinatorSearch(parts, std::move(drivers), options, request.topic(), TopicIdIn(request),
-                          ChannelUse::kForward),
-        request_(request),
-        done_(std::move(done)) {}
+  OwnersQuestion(std::shared_ptr<LeadDrivers> drivers, const OwnersCall& call)
+      : CoordinatorSearch(std::move(drivers), call.options, call.request, ChannelUse::kForward),
+        request_(call.request),
+        done_(call.Reply()) {}
 
  private:
   void Use(LeadDriver& driver) override {
@@ -124,7 +119,7 @@ class OwnersQuestion final : public CoordinatorSearch {
   void Refuse(const CallError& error) override { done_(error.ToGrpc(), {}); }
 
   const v1::DescribeOwnersRequest request_;
-  const OwnersDone done_;
+  const UnaryDone<v1::DescribeOwnersResponse> done_;
 };
 
 // The search may outlive the call of a stream, so its options must not refer to that.
@@ -140,10 +135,10 @@ CallOptions OptionsOfStream(ClientParts& parts, CallOptions options,
 template <typename Request>
 class StreamSearch final : public CoordinatorSearch {
  public:
-  StreamSearch(ClientParts& parts, std::shared_ptr<LeadDrivers> drivers, const Request& request,
+  StreamSearch(const std::shared_ptr<LeadDrivers>& drivers, const Request& request,
                const CallOptions& options, std::shared_ptr<ClientStream> stream)
-      : CoordinatorSearch(parts, std::move(drivers), OptionsOfStream(parts, options, stream),
-                          request.topic(), TopicIdIn(request), kChannelUse),
+      : CoordinatorSearch(drivers, OptionsOfStream(drivers->parts().client, options, stream),
+                          request, kChannelUse),
         request_(request),
         stream_(std::move(stream)) {}
 
@@ -215,24 +210,20 @@ class StreamSearch final : public CoordinatorSearch {
 
 }  // namespace
 
-void ConnectMember(ClientParts& parts, const std::shared_ptr<LeadDrivers>& drivers,
-                   const v1::LeadRequest::Join& join, const CallOptions& options,
-                   const std::shared_ptr<ClientStream>& stream) {
-  std::make_shared<StreamSearch<v1::LeadRequest::Join>>(parts, drivers, join, options, stream)
-      ->Start();
+void ConnectMember(const std::shared_ptr<LeadDrivers>& drivers, const v1::LeadRequest::Join& join,
+                   const CallOptions& options, const std::shared_ptr<ClientStream>& stream) {
+  std::make_shared<StreamSearch<v1::LeadRequest::Join>>(drivers, join, options, stream)->Start();
 }
 
-void ConnectWatcher(ClientParts& parts, const std::shared_ptr<LeadDrivers>& drivers,
+void ConnectWatcher(const std::shared_ptr<LeadDrivers>& drivers,
                     const v1::WatchOwnersRequest& request, const CallOptions& options,
                     const std::shared_ptr<ClientStream>& stream) {
-  std::make_shared<StreamSearch<v1::WatchOwnersRequest>>(parts, drivers, request, options, stream)
+  std::make_shared<StreamSearch<v1::WatchOwnersRequest>>(drivers, request, options, stream)
       ->Start();
 }
 
-void AskForOwners(ClientParts& parts, const std::shared_ptr<LeadDrivers>& drivers,
-                  const v1::DescribeOwnersRequest& request, const CallOptions& options,
-                  OwnersDone done) {
-  std::make_shared<OwnersQuestion>(parts, drivers, request, options, std::move(done))->Start();
+void AskForOwners(const std::shared_ptr<LeadDrivers>& drivers, const OwnersCall& call) {
+  std::make_shared<OwnersQuestion>(drivers, call)->Start();
 }
 
 }  // namespace quorum::transport

@@ -8,32 +8,26 @@
 
 #pragma once
 
-#include <grpcpp/support/status.h>
-
-#include <functional>
 #include <memory>
 
 #include "quorum/v1/lead.pb.h"
 #include "service/frontend/lead/client_stream.h"
 #include "service/frontend/lead/lead_drivers.h"
 #include "service/frontend/routing/call_options.h"
-#include "service/frontend/routing/client_parts.h"
+#include "service/frontend/routing/client_service.h"
 
 namespace quorum::transport {
 
-void ConnectMember(ClientParts& parts, const std::shared_ptr<LeadDrivers>& drivers,
-                   const v1::LeadRequest::Join& join, const CallOptions& options,
-                   const std::shared_ptr<ClientStream>& stream);
+void ConnectMember(const std::shared_ptr<LeadDrivers>& drivers, const v1::LeadRequest::Join& join,
+                   const CallOptions& options, const std::shared_ptr<ClientStream>& stream);
 
-void ConnectWatcher(ClientParts& parts, const std::shared_ptr<LeadDrivers>& drivers,
+void ConnectWatcher(const std::shared_ptr<LeadDrivers>& drivers,
                     const v1::WatchOwnersRequest& request, const CallOptions& options,
                     const std::shared_ptr<ClientStream>& stream);
 
-using OwnersDone = std::function<void(const grpc::Status&, v1::DescribeOwnersResponse)>;
+using OwnersCall = ClientCall<v1::DescribeOwnersRequest, v1::DescribeOwnersResponse>;
 
-// `done` runs once, on any thread.
-void AskForOwners(ClientParts& parts, const std::shared_ptr<LeadDrivers>& drivers,
-                  const v1::DescribeOwnersRequest& request, const CallOptions& options,
-                  OwnersDone done);
+// Finishes the call, on any thread.
+void AskForOwners(const std::shared_ptr<LeadDrivers>& drivers, const OwnersCall& call);
 
 }  // namespace quorum::transport

@@ -261,7 +261,7 @@ void LeadDriver::FollowCatalog() {
 void LeadDriver::Resign() {
   End(CallError(v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
                 absl::StrCat("the coordinator of the topic ", topic_.name,
-                             " changes, because its partition 0 gets a new leader: call again")));
+                             " changes, because its partition 0 gets a new leader: retry")));
 }
 
 void LeadDriver::End(const CallError& error) {

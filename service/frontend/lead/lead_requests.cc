@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
 #include "service/base/log/control_record.h"
+#include "service/frontend/routing/partition_lookup.h"
 
 namespace quorum::transport {
 namespace {
@@ -18,9 +19,7 @@ using Holdings = google::protobuf::RepeatedPtrField<v1::Holding>;
 
 std::optional<CallError> CheckHoldings(const std::string& field, const Holdings& holdings) {
   for (const v1::Holding& holding : holdings) {
-    if (!holding.has_partition()) {
-      return InvalidField(field + ".partition", "is required, also when it is 0");
-    }
+    if (!holding.has_partition()) return MissingIndex(field + ".partition");
     if (!holding.has_token() || holding.token() < 0) {
       return InvalidField(field + ".token", "must be the grant's fencing token");
     }

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "service/base/overloaded.h"
 #include "service/rpc/call_deadline.h"
+#include "service/rpc/call_error.h"
 
 namespace quorum::transport {
 namespace {

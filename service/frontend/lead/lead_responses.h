@@ -13,11 +13,10 @@
 #include "service/base/ids.h"
 #include "service/lead/effects.h"
 #include "service/lead/owners.h"
-#include "service/rpc/call_error.h"
 
 namespace quorum::transport {
 
-// The facts of a topic that never change.
+// The topic of a coordinator. Only its partition count can change.
 struct LedTopic {
   std::string name;
   TopicId id;

@@ -25,10 +25,10 @@ LeadService::LeadService(ClientParts& parts, const ConnectionAges* ages, LeadObs
   AddRequestStream<v1::LeadRequest>(
       "Lead", [this](ServerCall& call, const RequestReader& reader) { ServeLead(call, reader); });
   AddUnary("DescribeOwners", this, &LeadService::ServeDescribeOwners);
-  AddStream<v1::WatchOwnersRequest>(
-      "WatchOwners", [this](const v1::WatchOwnersRequest& request, const CallOptions& options) {
-        ServeWatchOwners(request, options);
-      });
+  AddStream<v1::WatchOwnersRequest>("WatchOwners",
+                                    [this](const auto& request, const auto& options) {
+                                      this->ServeWatchOwners(request, options);
+                                    });
 }
 
 LeadService::~LeadService() { Stop(); }
@@ -68,7 +68,7 @@ void LeadService::ServeLead(ServerCall& call, const RequestReader& reader) {
                                             const v1::LeadRequest::Join& join) {
     CallOptions options;
     const std::optional<CallError> error = ReadOptions(parts_, call, join, &options);
-    if (!error.has_value()) return ConnectMember(parts_, drivers_, join, options, stream);
+    if (!error.has_value()) return ConnectMember(drivers_, join, options, stream);
     drivers_->thread()->Post([stream, error] { stream->Fail(*error); });
   });
 }
@@ -83,7 +83,7 @@ void LeadService::ServeWatchOwners(const v1::WatchOwnersRequest& request,
   const std::shared_ptr<ClientStream> stream = Open(call, streams_max_ / 2);
   if (stream == nullptr) return;
   stream->StartWatcher();
-  ConnectWatcher(parts_, drivers_, request, options, stream);
+  ConnectWatcher(drivers_, request, options, stream);
 }
 
 void LeadService::ServeDescribeOwners(
@@ -92,11 +92,7 @@ void LeadService::ServeDescribeOwners(
   std::optional<CallError> error = ReadOptions(parts_, call.context, call.request, &options);
   if (!error.has_value()) error = CheckGroup("", call.request.topic(), call.request.name());
   if (error.has_value()) return call.Fail(*error);
-  AskForOwners(parts_, drivers_, call.request, options,
-               [call](const grpc::Status& status, v1::DescribeOwnersResponse response) {
-                 *call.response = std::move(response);
-                 call.Finish(status);
-               });
+  AskForOwners(drivers_, {call, parts_, options});
 }
 
 }  // namespace quorum::transport

@@ -81,8 +81,7 @@ std::string CutBatch(absl::string_view batch, int64_t first, int64_t count) {
   std::string cut;
   int64_t index = 0;
   wire::Reader reader(batch);
-  wire::Field field;
-  while (reader.Next(&field)) {
+  for (wire::Field field; reader.Next(&field);) {
     switch (field.number) {
       case v1::RecordBatch::kCrcFieldNumber:
         break;

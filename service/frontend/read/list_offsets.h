@@ -7,7 +7,6 @@
 #include "quorum/v1/log.pb.h"
 #include "service/frontend/routing/client_parts.h"
 #include "service/frontend/routing/partition_lookup.h"
-#include "service/raft/trace.h"
 #include "service/rpc/call_deadline.h"
 
 namespace quorum::transport {

@@ -115,7 +115,7 @@ void PartitionTail::Post(Call call, Done done) {
     if (watch->Claim(ticket)) done(std::move(result));
   };
   if (!parts_.shards.ForPartition(partition_).Post(std::move(call))) {
-    outlet_->End(Throttled("this node has too much to do").ToGrpc());
+    outlet_->End(Throttled("this node is overloaded").ToGrpc());
   }
 }
 

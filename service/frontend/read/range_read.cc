@@ -1,4 +1,10 @@
-#include "service/frontend/read/range_read.h"
+// Serves Read: one page of the log or of an image, from any replica.
+//
+// This node's own replica is asked first, by a PartitionTail that ends after one message with
+// records. If that replica cannot answer, the call is forwarded, with the leader's watermark as its
+// `min_offset`.
+//
+// Thread: a poller; an answer with records is made on a worker.
 
 #include <grpcpp/impl/codegen/proto_utils.h>
 
@@ -12,11 +18,11 @@
 #include <utility>
 #include <variant>
 
+#include "service/frontend/read/handlers.h"
 #include "service/frontend/read/reading.h"
 #include "service/frontend/read/tail_plan.h"
 #include "service/frontend/routing/forward_call.h"
 #include "service/frontend/routing/routed_call.h"
-#include "service/frontend/routing/topic_ids.h"
 #include "service/rpc/call_deadline.h"
 
 namespace quorum::transport {
@@ -115,22 +121,17 @@ class PageOutlet final : public TailOutlet {
 
 class RangeRead : public RoutedCall {
  public:
-  // The parts of the call that live until it is finished.
-  struct Call {
-    const v1::ReadRequest& request;
-    v1::ReadResponse& response;
-    UnaryAnswer& answer;
-    // Holds the memory of the answer until gRPC has sent it.
-    MemoryBudget::Charge& charge;
-  };
+  using Call = ClientCall<v1::ReadRequest, v1::ReadResponse>;
 
   // `start` comes from LocateReader.
-  RangeRead(ReadParts& shared, const CallOptions& options, Call call, const TailStart& start)
-      : RoutedCall(shared.parts, options,
-                   {/*may_wait=*/options.may_forward, MayRepeat<v1::ReadRequest>(),
+  RangeRead(ReadParts& shared, const Call& call, MemoryBudget::Charge& charge,
+            const TailStart& start)
+      : RoutedCall(shared.parts, call.options,
+                   {/*may_wait=*/call.options.may_forward, MayRepeat<v1::ReadRequest>(),
                     /*any_replica=*/true}),
         shared_(shared),
         call_(call),
+        charge_(charge),
         start_(start) {}
 
  private:
@@ -140,7 +141,7 @@ class RangeRead : public RoutedCall {
   }
 
   void TryHere() override {
-    call_.response.Clear();
+    call_.response->Clear();
     const auto done = [this, self = shared_from_this()](const grpc::Status& status) {
       const google::rpc::Status error = RpcStatusOf(status);
       // This node has no replica, which says less than the error of another node.
@@ -151,7 +152,7 @@ class RangeRead : public RoutedCall {
     v1::TailRequest request;
     request.set_topic(call_.request.topic());
     request.set_no_forward(true);
-    const auto outlet = std::make_shared<PageOutlet>(call_.response, options().cancelled, done);
+    const auto outlet = std::make_shared<PageOutlet>(*call_.response, options().cancelled, done);
     const auto tail = std::make_shared<PartitionTail>(shared_, request, options(), outlet);
     outlet->tail = tail;
     tail->Begin(start_);
@@ -164,14 +165,14 @@ class RangeRead : public RoutedCall {
     request.set_topic_id(partition().id.topic.value());
     const size_t bytes = std::clamp<size_t>(MessageBytesMax(parts_), 1, start_.page->bytes_max);
     request.set_max_bytes(static_cast<int64_t>(bytes));
-    call_.charge.Resize(bytes);
+    charge_.Resize(bytes);
     // The attempt is short, so that time is left for another one if the node hangs.
     const MonoTime deadline = std::min(options().deadline, parts_.clock.Now() + 2 * kPageWaitMax);
     ForwardCall<v1::ReadResponse>(
         parts_, options().caller.get(), *channel, std::move(request), deadline,
         [this, self = shared_from_this()](const grpc::Status& status, v1::ReadResponse response) {
           status_ = status;
-          call_.response = std::move(response);
+          *call_.response = std::move(response);
           if (status.ok()) return Ended(AttemptResult::kDone);
           Ended(ResultOfRepeatable(RpcStatusOf(status)));
         });
@@ -179,19 +180,21 @@ class RangeRead : public RoutedCall {
 
   // The answer is in memory twice: as a message, and as its bytes.
   void Answer() override {
-    call_.charge.Resize(call_.response.SpaceUsedLong() + call_.response.ByteSizeLong());
-    call_.answer.Finish(status_);
+    charge_.Resize(call_.response->SpaceUsedLong() + call_.response->ByteSizeLong());
+    call_.Finish(status_);
   }
 
   // A Read needs no leader, so the error of a replica says more than one about the leader.
   void Refuse(const CallError& error) override {
     const bool gave_up = error.reason() == v1::ERROR_REASON_NOT_LEADER ||
                          error.reason() == v1::ERROR_REASON_LEADER_NOT_AVAILABLE;
-    call_.answer.Finish(gave_up && !status_.ok() ? status_ : error.ToGrpc());
+    call_.Finish(gave_up && !status_.ok() ? status_ : error.ToGrpc());
   }
 
   ReadParts& shared_;
   const Call call_;
+  // Holds the memory of the answer until gRPC has sent it.
+  MemoryBudget::Charge& charge_;
   const TailStart start_;
 };
 
@@ -207,14 +210,14 @@ void ServeRead(ReadParts& shared, const ClientCall<v1::ReadRequest, v1::ReadResp
   std::optional<CallError> error = CheckRead(request, &start);
   if (!error.has_value() && !*charge) error = NoMemoryForReaders();
   if (error.has_value()) return served.Fail(*error);
-  const RangeRead::Call call{request, *served.response, *served.answer, *charge};
   start.page->deadline = options.deadline;
   start.page->may_forward = options.may_forward;
-  LocateReader(parts, options, request.topic(), start,
-               [&shared, options, call](const grpc::Status& status, const TailStart& located) {
-                 if (!status.ok()) return call.answer.Finish(status);
-                 std::make_shared<RangeRead>(shared, options, call, located)->Start();
-               });
+  LocateReader(
+      parts, options, request.topic(), start,
+      [&shared, served, &held = *charge](const grpc::Status& status, const TailStart& located) {
+        if (!status.ok()) return served.Finish(status);
+        std::make_shared<RangeRead>(shared, served, held, located)->Start();
+      });
 }
 
 }  // namespace quorum::transport

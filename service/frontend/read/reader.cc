@@ -1,7 +1,6 @@
 #include "service/frontend/read/reader.h"
 
 #include <algorithm>
-#include <chrono>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -9,6 +8,7 @@
 #include "service/frontend/read/reading.h"
 #include "service/frontend/read/tail_codec.h"
 #include "service/frontend/read/text_records.h"
+#include "service/frontend/routing/partition_lookup.h"
 #include "service/frontend/routing/start_error.h"
 #include "service/rpc/call_deadline.h"
 #include "service/rpc/messages.h"
@@ -22,21 +22,23 @@ using Phase = TailPlan::Phase;
 Action EndWith(const CallError& error) { return {Action::kEnd, nullptr, error.ToGrpc()}; }
 Action LeaveWith(const CallError& error) { return {Action::kLeave, nullptr, error.ToGrpc()}; }
 
-CallError TooManyReads() { return Throttled("this node has too many reads to do"); }
+CallError TooManyReads() { return Throttled("this node has too many pending reads"); }
+
+CallError Behind(const char* why) {
+  return RetrySoon(v1::ERROR_REASON_REPLICA_BEHIND,
+                   absl::StrCat("this node's replica ", why, ": retry, or use another node"));
+}
 
 // The error for a read whose replica has refused `position`; absent if it has not.
 std::optional<CallError> PositionError(const shard::ReadResult& read,
                                        const OffsetAndEpoch& position) {
   if (read.fate == shard::PositionFate::kUndecided) {
-    return CallError(v1::ERROR_REASON_REPLICA_BEHIND,
-                     "this node's replica cannot tell yet whether the log has the records of "
-                     "`last_epoch`: ask again later, or ask another node")
-        .WithRetryAfter(std::chrono::milliseconds(100));
+    return Behind("cannot tell yet whether the log has the records of `last_epoch`");
   }
   if (read.fate != shard::PositionFate::kLost) return std::nullopt;
   return CallError(
              v1::ERROR_REASON_RECORDS_LOST,
-             absl::StrCat("a recovery from a lost majority has given up records that this reader "
+             absl::StrCat("a recovery from a lost majority has discarded records that this reader "
                           "has seen below offset ",
                           position.offset.value(), ": discard its state, and read the log again"))
       .With("offset", position.offset.value())
@@ -49,18 +51,7 @@ CallError ReplicaFailed() {
 }
 
 // For a replica that loads a snapshot, is being refilled, or lacks its image.
-CallError ReplicaLoading() {
-  return CallError(v1::ERROR_REASON_REPLICA_BEHIND,
-                   "this node's replica of the partition is loading a snapshot: ask again later, "
-                   "or ask another node")
-      .WithRetryAfter(std::chrono::milliseconds(100));
-}
-
-CallError ReplicaOutside() {
-  return CallError(v1::ERROR_REASON_REPLICA_BEHIND,
-                   "this node's replica is joining or leaving the partition: ask another node")
-      .WithRetryAfter(std::chrono::milliseconds(100));
-}
+CallError ReplicaLoading() { return Behind("is loading a snapshot"); }
 
 // Returns null if the records cannot be turned into text.
 std::shared_ptr<const TailMessage> RecordsMessage(const grpc::ByteBuffer& records, bool as_text,
@@ -92,7 +83,7 @@ Action Reader::On(const Described& event) {
   }
   if (replica.loading) return LeaveOrHold(ReplicaLoading(), Action::kWait);
   if (plan_.phase() == Phase::kNew) {
-    if (event.outsider) return LeaveOrHold(ReplicaOutside(), Action::kWait);
+    if (event.outsider) return LeaveOrHold(Behind("is joining or leaving"), Action::kWait);
     if (start().from == TailStart::From::kTime && !searched_) return {Action::kSearch};
     if (!plan_.Begin(replica)) return AwaitStart();
   }
@@ -126,7 +117,7 @@ Action Reader::AwaitStart() {
       CallError(v1::ERROR_REASON_REPLICA_BEHIND,
                 absl::StrCat("the read needs the records below offset ", start().min_offset.value(),
                              ", and the replica has only those below ", replica_.exposed.value(),
-                             ": ask again later")));
+                             ": retry later")));
 }
 
 Action Reader::Reset(const shard::PartitionDescription& replica) {
@@ -136,7 +127,7 @@ Action Reader::Reset(const shard::PartitionDescription& replica) {
   if (is_page() && !message.reset().has_snapshot() && start().from != TailStart::From::kEarliest) {
     return EndWith(CallError(v1::ERROR_REASON_OFFSET_OUT_OF_RANGE,
                              absl::StrCat("the records below offset ", replica.image.end.value(),
-                                          " were deleted: read on from there"))
+                                          " were deleted: resume from there"))
                        .With("log_start", replica.image.end.value())
                        .With("log_end", CommittedEnd(replica).value()));
   }

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
-#include <optional>
 #include <utility>
 #include <variant>
 
@@ -53,11 +52,10 @@ google::rpc::ErrorInfo StallInfo(shard::Stall stall) {
 
 CallError StallError(shard::Stall stall) {
   const StallWords words = WordsOfStall(stall);
-  return CallError(v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
+  return RetrySoon(v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
                    absl::StrCat("the node may lack new records, because ", words.text,
-                                ": go on at another node, or ask for its own copy with stale_ok"))
-      .With(kStalledKey, words.name)
-      .WithRetryAfter(std::chrono::milliseconds(100));
+                                ": use another node, or ask for its own copy with stale_ok"))
+      .With(kStalledKey, words.name);
 }
 
 bool IsStallError(const google::rpc::Status& status) {
@@ -102,7 +100,7 @@ void LocateReader(ClientParts& parts, const CallOptions& options, const std::str
 }
 
 CallError NoMemoryForReaders() {
-  return Throttled("slow readers use all memory for records: try again later");
+  return Throttled("slow readers use all memory for records: retry later");
 }
 
 CallError Unreadable(Offset offset) {

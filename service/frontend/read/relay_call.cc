@@ -81,7 +81,6 @@ void RelayCall::TryHere() {
 }
 
 void RelayCall::TryAt(NodeId target, const std::shared_ptr<PeerChannel>& channel) {
-  const std::shared_ptr<RoutedCall> self = shared_from_this();
   const std::shared_ptr<PeerStream> stream =
       channel->NewStream(PathOf<v1::TailRequest>(), PrincipalOf(options().caller.get()));
   {
@@ -91,12 +90,11 @@ void RelayCall::TryAt(NodeId target, const std::shared_ptr<PeerChannel>& channel
     silent_ = false;
   }
   const MonoTime due = parts_.clock.Now() + first_wait_;
-  const bool started = stream->Start({[this, self, target, channel](grpc::ByteBuffer message) {
-                                        begun_ = true;
-                                        if (NoteAnswer())
-                                          hooks_.on_message(message, target, *channel);
-                                      },
-                                      [this, self](const grpc::Status& end) { OnStreamEnd(end); }});
+  const auto on_message = [this, self = shared_from_this(), target, channel](const auto& message) {
+    begun_ = true;
+    if (this->NoteAnswer()) hooks_.on_message(message, target, *channel);
+  };
+  const bool started = stream->Start({on_message, Then(&RelayCall::OnStreamEnd)});
   if (!started) return OnStreamEnd(ShuttingDownStatus());
   stream->Write(Serialized(request_));
   stream->CloseWrites();
@@ -157,7 +155,7 @@ void RelayCall::Refuse(const CallError& error) {
   }
   hooks_.on_end(
       CallError(v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
-                "this node reaches no replica of the partition: ask again, or ask another node")
+                "this node reaches no replica of the partition: retry, or use another node")
           .ToGrpc());
 }
 

@@ -1,8 +1,10 @@
+// ServeTailMany serves the gRPC call of a TailMany. Each of its tails is a PartitionTail, as the
+// one of a Tail is. The call opens and closes them, checks the right on their topics, lets them
+// take turns (tail_turns.h), and writes their messages in the order in which they came.
+//
 // Tails send and end on any thread, also in the middle of one of their steps. So these calls only
 // change the queue and the turns, under the lock. The stream calls a tail only without the lock:
 // the workers run the turns, and the poller of the call does everything else.
-
-#include "service/frontend/read/tail_many.h"
 
 #include <atomic>
 #include <chrono>
@@ -21,6 +23,7 @@
 #include "absl/strings/str_cat.h"
 #include "quorum/v1/log.pb.h"
 #include "service/base/mutex.h"
+#include "service/frontend/read/handlers.h"
 #include "service/frontend/read/partition_tail.h"
 #include "service/frontend/read/reading.h"
 #include "service/frontend/read/tail_codec.h"

@@ -6,6 +6,7 @@
 
 #include "service/base/log/record_check.h"
 #include "service/frontend/read/message_room.h"
+#include "service/frontend/routing/partition_lookup.h"
 #include "service/rpc/call_deadline.h"
 
 namespace quorum::transport {
@@ -19,7 +20,7 @@ std::optional<CallError> CheckRange(const char* field, int64_t value) {
   return InvalidField(field, "must be in [0, 2^62)");
 }
 
-std::optional<CallError> CheckToken(const v1::TailRequest& request) {
+std::optional<CallError> ReadToken(const v1::TailRequest& request, TailStart* start) {
   const std::optional<ImagePlace> place = DecodeResumeToken(request.resume_token());
   if (!place.has_value()) {
     return InvalidField("resume_token", "is damaged: pass it on unchanged, or start at earliest");
@@ -28,40 +29,39 @@ std::optional<CallError> CheckToken(const v1::TailRequest& request) {
       (request.has_topic_id() && place->partition.topic != TopicId(request.topic_id()))) {
     return InvalidField("resume_token", "belongs to another partition");
   }
+  start->from = TailStart::From::kToken;
+  start->place = *place;
+  start->topic_id = place->partition.topic;
   return std::nullopt;
 }
 
-std::optional<CallError> CheckStart(const v1::TailRequest& request) {
-  switch (request.start_case()) {
-    case v1::TailRequest::kOffset:
-      return CheckRange("offset", request.offset());
-    case v1::TailRequest::kEarliest:
-      if (!request.earliest()) return InvalidField("earliest", "must be true");
-      return std::nullopt;
-    case v1::TailRequest::kLatest:
-      if (!request.latest()) return InvalidField("latest", "must be true");
-      return std::nullopt;
-    case v1::TailRequest::kTimestampMs:
-      if (request.timestamp_ms() < 0) return InvalidField("timestamp_ms", "must be at least 0");
-      return std::nullopt;
-    case v1::TailRequest::kResumeToken:
-      return CheckToken(request);
-    case v1::TailRequest::START_NOT_SET:
-      break;
+std::optional<CallError> ReadStart(const v1::TailRequest& request, TailStart* start) {
+  if (request.has_resume_token()) return ReadToken(request, start);
+  if (request.has_offset()) {
+    if (auto error = CheckRange("offset", request.offset())) return error;
+    start->from = TailStart::From::kOffset;
+    start->offset = Offset(request.offset());
+  } else if (request.has_earliest()) {
+    if (!request.earliest()) return InvalidField("earliest", "must be true");
+  } else if (request.has_latest()) {
+    if (!request.latest()) return InvalidField("latest", "must be true");
+    start->from = TailStart::From::kLatest;
+  } else if (request.has_timestamp_ms()) {
+    if (request.timestamp_ms() < 0) return InvalidField("timestamp_ms", "must be at least 0");
+    start->from = TailStart::From::kTime;
+    start->timestamp_ms = request.timestamp_ms();
+  } else {
+    return InvalidField(
+        "start", "one of offset, earliest, latest, timestamp_ms and resume_token is required");
   }
-  return InvalidField("start",
-                      "one of offset, earliest, latest, timestamp_ms and resume_token is required");
+  return std::nullopt;
 }
 
-std::optional<CallError> CheckLastEpoch(const v1::TailRequest& request) {
+std::optional<CallError> CheckBounds(const v1::TailRequest& request) {
   if (auto error = CheckRange("last_epoch", request.last_epoch())) return error;
   if (request.last_epoch() > 0 && !request.has_offset() && !request.has_resume_token()) {
     return InvalidField("last_epoch", "needs the offset or the resume_token that it belongs to");
   }
-  return std::nullopt;
-}
-
-std::optional<CallError> CheckEnd(const v1::TailRequest& request) {
   if (request.has_max_records() && request.max_records() < 1) {
     return InvalidField("max_records", "must be at least 1");
   }
@@ -76,28 +76,14 @@ std::optional<CallError> CheckEnd(const v1::TailRequest& request) {
 
 std::optional<CallError> CheckTail(const v1::TailRequest& request, TailStart* start) {
   if (request.topic().empty()) return InvalidField("topic", "is required");
-  if (!request.has_partition()) return InvalidField("partition", "is required, also when it is 0");
-  for (const auto check : {CheckStart, CheckLastEpoch, CheckEnd}) {
-    if (auto error = check(request)) return error;
-  }
+  if (!request.has_partition()) return MissingIndex("partition");
+  if (auto error = ReadStart(request, start)) return error;
+  if (auto error = CheckBounds(request)) return error;
   if (request.has_progress_interval()) {
     start->progress_interval = DecodeDuration(request.progress_interval()).value_or(Duration(0));
     if (start->progress_interval < kProgressIntervalMin) {
       return InvalidField("progress_interval", "must be at least 0.1s");
     }
-  }
-  if (request.has_offset()) {
-    start->from = TailStart::From::kOffset;
-    start->offset = Offset(request.offset());
-  } else if (request.has_latest()) {
-    start->from = TailStart::From::kLatest;
-  } else if (request.has_timestamp_ms()) {
-    start->from = TailStart::From::kTime;
-    start->timestamp_ms = request.timestamp_ms();
-  } else if (request.has_resume_token()) {
-    start->from = TailStart::From::kToken;
-    start->place = *DecodeResumeToken(request.resume_token());
-    start->topic_id = start->place.partition.topic;
   }
   if (request.has_topic_id()) start->topic_id = TopicId(request.topic_id());
   start->last_epoch = Epoch(request.last_epoch());

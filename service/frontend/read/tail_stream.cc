@@ -1,10 +1,12 @@
-#include "service/frontend/read/tail_stream.h"
+// ServeTail serves the gRPC call of a Tail. It writes the messages of one PartitionTail, and ends
+// the call exactly once.
 
 #include <atomic>
 #include <memory>
 #include <utility>
 
 #include "service/base/mutex.h"
+#include "service/frontend/read/handlers.h"
 #include "service/rpc/server_call.h"
 
 namespace quorum::transport {

@@ -72,11 +72,7 @@ class CatalogChange : public RoutedCall {
     return catalog;
   }
 
-  void TryHere() override {
-    steps_.ask([this, self = shared_from_this()](const controller::ControllerResult& result) {
-      OnResult(result);
-    });
-  }
+  void TryHere() override { steps_.ask(Then(&CatalogChange::OnResult)); }
 
   void OnResult(const controller::ControllerResult& result) {
     Note(result.hint);
@@ -112,12 +108,8 @@ class CatalogChange : public RoutedCall {
                            leader == KeyOfNode(parts_.catalog, target);
       return certain ? Refuse(OlderController(target)) : Ended(AttemptResult::kNotSent);
     }
-    ForwardCall<Response>(
-        parts_, options().caller.get(), *channel, request_, options().deadline,
-        [this, self = shared_from_this()](const grpc::Status& status, Response response) {
-          OnForwarded(status, std::move(response));
-        },
-        &trailers_);
+    ForwardCall<Response>(parts_, options().caller.get(), *channel, request_, options().deadline,
+                          Then(&CatalogChange::OnForwarded), &trailers_);
   }
 
   void OnForwarded(const grpc::Status& status, Response response) {

@@ -9,7 +9,6 @@
 #include <chrono>
 #include <cstddef>
 #include <memory>
-#include <string>
 
 #include "service/base/time.h"
 #include "service/controller/api/catalog_api.h"

@@ -1,7 +1,5 @@
 #include "service/frontend/routing/controller_error.h"
 
-#include <utility>
-
 #include "absl/strings/str_cat.h"
 
 namespace quorum::transport {
@@ -9,17 +7,17 @@ namespace {
 
 using controller::ControllerError;
 
-// The controller's own message, or `ours` if it gave none.
-std::string WordsOf(const controller::ControllerResult& result, std::string ours) {
-  return result.message.empty() ? std::move(ours) : result.message;
+// The error with the controller's own message, or with `fallback` if it gave none.
+CallError Worded(v1::ErrorReason reason, const controller::ControllerResult& result,
+                 const std::string& fallback) {
+  return CallError(reason, result.message.empty() ? fallback : result.message);
 }
 
 CallError NotController(const controller::ControllerResult& result) {
   if (!result.hint.leader.has_value()) {
-    return CallError(v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
-                     WordsOf(result, "no controller is known"));
+    return Worded(v1::ERROR_REASON_LEADER_NOT_AVAILABLE, result, "no controller is known");
   }
-  CallError error(v1::ERROR_REASON_NOT_LEADER, WordsOf(result, "this node is not the controller"));
+  CallError error = Worded(v1::ERROR_REASON_NOT_LEADER, result, "this node is not the controller");
   error.With("leader_id", result.hint.leader->id.value());
   error.With("leader_epoch", result.hint.epoch.value());
   return error;
@@ -30,40 +28,17 @@ CallError UpgradeBlocked(const controller::ControllerResult& result) {
   for (const NodeId node : result.blocking_nodes) {
     absl::StrAppend(&nodes, nodes.empty() ? "" : ",", node.value());
   }
-  return CallError(v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW,
-                   WordsOf(result, absl::StrCat(
-                                       "the nodes ", nodes,
-                                       " do not support the next format level: update them first")))
+  return Worded(v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW, result,
+                "the nodes " + nodes + " do not support the next format level: update them first")
       .With("node_ids", nodes);
 }
 
 CallError TopicExists(const controller::ControllerResult& result, const std::string& topic) {
-  CallError error(v1::ERROR_REASON_TOPIC_ALREADY_EXISTS,
-                  WordsOf(result, absl::StrCat("there is already a topic ", topic)));
+  CallError error =
+      Worded(v1::ERROR_REASON_TOPIC_ALREADY_EXISTS, result, "there is already a topic " + topic);
   error.With("topic", topic);
   if (result.topic != nullptr) error.With("topic_id", absl::StrCat(result.topic->id.value()));
   return error;
-}
-
-CallError NoAdministrator(const controller::ControllerResult& result) {
-  return CallError(v1::ERROR_REASON_ACCESS_DENIED, result.message)
-      .With("principal", result.principal)
-      .With("role", "admin")
-      .Refused();
-}
-
-CallError QuotaExceeded(const controller::ControllerResult& result) {
-  return CallError(v1::ERROR_REASON_QUOTA_EXCEEDED, result.message)
-      .With("quota", result.quota.pattern)
-      .With("limit", result.quota.limit)
-      .With("size", absl::StrCat(result.quota.size));
-}
-
-CallError UnknownRefusal(const controller::ControllerResult& result) {
-  return CallError(v1::ERROR_REASON_INTERNAL,
-                   WordsOf(result,
-                           "the controller did not make the change, for a reason that this node "
-                           "does not know: report it with the server's log"));
 }
 
 }  // namespace
@@ -74,36 +49,30 @@ CallError ErrorOf(const controller::ControllerResult& result, const std::string&
       return NotController(result);
     case ControllerError::kInvalidRequest:
       if (!result.field.empty()) return InvalidField(result.field, result.message);
-      return CallError(v1::ERROR_REASON_INVALID_REQUEST,
-                       WordsOf(result, "the request is out of range"));
+      return Worded(v1::ERROR_REASON_INVALID_REQUEST, result, "the request is out of range");
     case ControllerError::kTopicAlreadyExists:
       return TopicExists(result, topic);
     case ControllerError::kUnknownTopic:
-      return CallError(v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION,
-                       WordsOf(result, absl::StrCat("there is no topic ", topic)))
+      return Worded(v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION, result,
+                    "there is no topic " + topic)
           .With("topic", topic);
     case ControllerError::kInternalTopic:
-      return CallError(v1::ERROR_REASON_INTERNAL_TOPIC,
-                       WordsOf(result, absl::StrCat("the topic ", topic,
-                                                    " belongs to the system: clients cannot "
-                                                    "change it")));
+      return Worded(v1::ERROR_REASON_INTERNAL_TOPIC, result,
+                    "the topic " + topic + " belongs to the system: clients cannot change it");
     case ControllerError::kNotEnoughNodes:
-      return CallError(v1::ERROR_REASON_NOT_ENOUGH_NODES,
-                       WordsOf(result, "too few nodes are alive for that many replicas"))
+      return Worded(v1::ERROR_REASON_NOT_ENOUGH_NODES, result,
+                    "too few nodes are alive for that many replicas")
           .With("live_nodes", result.live_nodes);
     case ControllerError::kThrottled:
-      return Throttled(WordsOf(result, "the controller is overloaded"));
+      return Throttled(result.message.empty() ? "the controller is overloaded" : result.message);
     case ControllerError::kShuttingDown:
-      return CallError(v1::ERROR_REASON_SHUTTING_DOWN,
-                       WordsOf(result, "this node is shutting down"));
+      return Worded(v1::ERROR_REASON_SHUTTING_DOWN, result, "this node is shutting down");
     case ControllerError::kOutcomeUnknown:
-      return CallError(v1::ERROR_REASON_REQUEST_TIMED_OUT,
-                       WordsOf(result, "the change may have been made: read it back"));
+      return Worded(v1::ERROR_REASON_REQUEST_TIMED_OUT, result,
+                    "the change may have been made: read it back");
     case ControllerError::kLevelTooLow:
-      return CallError(
-          v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW,
-          WordsOf(result,
-                  "the change needs a higher format level: run `quorumctl cluster upgrade`"));
+      return Worded(v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW, result,
+                    "the change needs a higher format level: run `quorumctl cluster upgrade`");
     case ControllerError::kUpgradeBlocked:
       return UpgradeBlocked(result);
       // In these cases, the controller's message names the partition or the node.
@@ -124,9 +93,15 @@ CallError ErrorOf(const controller::ControllerResult& result, const std::string&
     case ControllerError::kUnauthenticated:
       return CallError(v1::ERROR_REASON_UNAUTHENTICATED, result.message).Refused();
     case ControllerError::kAccessDenied:
-      return NoAdministrator(result);
+      return CallError(v1::ERROR_REASON_ACCESS_DENIED, result.message)
+          .With("principal", result.principal)
+          .With("role", "admin")
+          .Refused();
     case ControllerError::kQuotaExceeded:
-      return QuotaExceeded(result);
+      return CallError(v1::ERROR_REASON_QUOTA_EXCEEDED, result.message)
+          .With("quota", result.quota.pattern)
+          .With("limit", result.quota.limit)
+          .With("size", absl::StrCat(result.quota.size));
     case ControllerError::kNone:
     case ControllerError::kUnsupportedLevel:
     case ControllerError::kFencedIncarnation:
@@ -134,7 +109,9 @@ CallError ErrorOf(const controller::ControllerResult& result, const std::string&
     case ControllerError::kInconsistentLaneCount:
       break;
   }
-  return UnknownRefusal(result);
+  return Worded(v1::ERROR_REASON_INTERNAL, result,
+                "the controller did not make the change, for a reason that this node "
+                "does not know: report it with the server's log");
 }
 
 CallError OlderController(NodeId node) {

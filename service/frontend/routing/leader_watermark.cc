@@ -10,7 +10,6 @@
 #include "quorum/v1/log.pb.h"
 #include "service/frontend/routing/forward_call.h"
 #include "service/frontend/routing/routed_call.h"
-#include "service/frontend/routing/topic_ids.h"
 
 namespace quorum::transport {
 
@@ -38,20 +37,18 @@ class WatermarkQuestion : public RoutedCall {
   }
 
   void TryHere() override {
-    shard::DescribeCall call;
-    call.partition = id_;
-    call.linearizable = true;
-    call.deadline = AttemptDeadline();
-    call.done = [this, self = shared_from_this()](const shard::PartitionDescription& own) {
-      if (options().cancelled()) return Refuse(Cancelled());
-      Note(own.hint);
-      if (own.error != raft::RaftError::kNone || !own.high_watermark.has_value()) {
-        return Ended(AttemptResult::kElsewhere);
-      }
-      watermark_ = *own.high_watermark;
-      Ended(AttemptResult::kDone);
-    };
-    PostOrRefuse(std::move(call));
+    PostOrRefuse(shard::DescribeCall{id_, Then(&WatermarkQuestion::OnDescribed),
+                                     /*linearizable=*/true, AttemptDeadline()});
+  }
+
+  void OnDescribed(const shard::PartitionDescription& own) {
+    if (options().cancelled()) return Refuse(Cancelled());
+    Note(own.hint);
+    if (own.error != raft::RaftError::kNone || !own.high_watermark.has_value()) {
+      return Ended(AttemptResult::kElsewhere);
+    }
+    watermark_ = *own.high_watermark;
+    Ended(AttemptResult::kDone);
   }
 
   // The node asks with its own rights, because most clients may not describe the catalog.
@@ -62,12 +59,8 @@ class WatermarkQuestion : public RoutedCall {
     topic->set_topic(topic_);
     topic->set_topic_id(id_.topic.value());
     topic->add_partitions(id_.index);
-    ForwardCall<v1::ListOffsetsResponse>(
-        parts_, /*caller=*/nullptr, *channel, std::move(request), AttemptDeadline(),
-        [this, self = shared_from_this()](const grpc::Status& status,
-                                          const v1::ListOffsetsResponse& response) {
-          OnForwarded(status, response);
-        });
+    ForwardCall<v1::ListOffsetsResponse>(parts_, /*caller=*/nullptr, *channel, std::move(request),
+                                         AttemptDeadline(), Then(&WatermarkQuestion::OnForwarded));
   }
 
   // No failure is final here. If the topic is gone, this node's own catalog says so soon.

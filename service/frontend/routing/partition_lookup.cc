@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <memory>
 
 #include "absl/strings/str_cat.h"
 #include "service/base/plant.h"
@@ -10,11 +11,22 @@
 
 namespace quorum::transport {
 
+CallError RetrySoon(v1::ErrorReason reason, const std::string& message) {
+  return CallError(reason, message).WithRetryAfter(std::chrono::milliseconds(100));
+}
+
+CallError MissingIndex(const std::string& field) {
+  return InvalidField(field, "is required, also when it is 0");
+}
+
+CallError NodeShuttingDown() {
+  return CallError(v1::ERROR_REASON_SHUTTING_DOWN, "this node is shutting down");
+}
+
 CallError CatalogNotRead() {
-  return CallError(v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
+  return RetrySoon(v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
                    "this node has just started and is still loading the metadata log, so it cannot "
-                   "say which topics exist: retry, or use another node")
-      .WithRetryAfter(std::chrono::milliseconds(100));
+                   "say which topics exist: retry, or use another node");
 }
 
 CallError UnknownTopic(const ClientParts& parts, const std::string& topic) {
@@ -29,9 +41,8 @@ CallError UnknownPartition(const std::string& topic, uint32_t partition, bool ce
   const std::string text = absl::StrCat("the topic ", topic, " has no partition ", partition);
   CallError error(v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION, text);
   if (!certain && !Planted(Plant::kLaggingCatalogDeniesPartition)) {
-    error = CallError(v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
-                      text + " in this node's metadata, which may be stale: retry")
-                .WithRetryAfter(std::chrono::milliseconds(100));
+    error = RetrySoon(v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
+                      text + " in this node's metadata, which may be stale: retry");
   }
   return error.With("topic", topic).With("partition", partition);
 }
@@ -85,9 +96,8 @@ bool IsOutsider(const ClientParts& parts, const shard::PartitionDescription& own
 
 CallError NotLeader(const ClientParts& parts, const shard::LeaderHint& hint) {
   if (!hint.leader.has_value()) {
-    return CallError(v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
-                     "no leader of the partition is known, and none appeared in time")
-        .WithRetryAfter(std::chrono::milliseconds(100));
+    return RetrySoon(v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
+                     "no leader of the partition is known, and none appeared in time");
   }
   CallError error(v1::ERROR_REASON_NOT_LEADER,
                   absl::StrCat("node ", hint.leader->id.value(), " leads the partition"));
@@ -123,9 +133,7 @@ std::optional<shard::LeaderHint> HintIn(const ClientParts& parts,
 }
 
 std::optional<CallError> RefuseCall(const ClientParts& parts, const std::string& cluster_id) {
-  if (parts.shutting_down.load()) {
-    return CallError(v1::ERROR_REASON_SHUTTING_DOWN, "this node is shutting down");
-  }
+  if (parts.shutting_down.load()) return NodeShuttingDown();
   if (!cluster_id.empty() && cluster_id != parts.self.cluster_id) {
     return OtherCluster(parts.self.cluster_id);
   }

@@ -6,7 +6,6 @@
 #pragma once
 
 #include <cstdint>
-#include <memory>
 #include <optional>
 #include <string>
 #include <variant>
@@ -28,6 +27,12 @@ struct FoundPartition {
   std::vector<NodeId> replicas;
   CleanupPolicy::Kind policy = CleanupPolicy::Kind::kNone;
 };
+
+// An error with a short retry delay, for a condition that usually passes by itself.
+CallError RetrySoon(v1::ErrorReason reason, const std::string& message);
+// The error for a request that omits the partition index in `field`.
+CallError MissingIndex(const std::string& field);
+CallError NodeShuttingDown();
 
 // The error of a node that has just started, for a question about all topics.
 CallError CatalogNotRead();

@@ -74,13 +74,9 @@ class PartitionRead : public RoutedCall {
   }
 
   void TryHere() override {
-    shard::DescribeCall call;
-    call.partition = partition().id;
+    shard::DescribeCall call{partition().id, Then(&PartitionRead::OnDescribed)};
     if constexpr (Traits::kForCursors) call.linearizable = shared_.request.linearizable();
     call.deadline = options().deadline;
-    call.done = [this, self = shared_from_this()](const shard::PartitionDescription& own) {
-      OnDescribed(own);
-    };
     if (parts_.shards.ForPartition(partition().id).Post(std::move(call))) return;
     error_ = Throttled("this node is overloaded").ToRpc();
     Ended(AttemptResult::kUnknown);
@@ -122,10 +118,7 @@ class PartitionRead : public RoutedCall {
           if constexpr (Traits::kForCursors) topic->set_topic_id(topic_id_.value());
           topic->add_partitions(answer_->partition());
         },
-        [this, self = shared_from_this()](const google::rpc::Status& status,
-                                          const Partition& answer) {
-          OnForwarded(status, answer);
-        });
+        Then(&PartitionRead::OnForwarded));
   }
 
   void OnForwarded(const google::rpc::Status& status, const Partition& answer) {
@@ -240,13 +233,11 @@ template <typename Traits>
 void ReadPartitions(ClientParts& parts, const typename Traits::Request& request,
                     const CallOptions& options, typename Traits::Response* response,
                     std::function<void()> done) {
+  const auto read = [&parts, &request, response, done = std::move(done)](const auto& resolved) {
+    ReadKnownPartitions<Traits>(parts, request, resolved, response, done);
+  };
   AwaitTopics(parts, request, options,
-              [&parts, &request, options, response, done = std::move(done)] {
-                const auto read = [&parts, &request, response, done](const CallOptions& resolved) {
-                  ReadKnownPartitions<Traits>(parts, request, resolved, response, done);
-                };
-                ResolveTopics(parts, options, request, read);
-              });
+              [&parts, &request, options, read] { ResolveTopics(parts, options, request, read); });
 }
 
 }  // namespace quorum::transport

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "service/frontend/routing/await_catalog.h"
+#include "service/frontend/routing/partition_lookup.h"
 
 namespace quorum::transport {
 namespace {
@@ -180,9 +181,7 @@ CallError RoutedCall::Cancelled() {
 }
 
 CallError RoutedCall::GivenUp() const {
-  if (parts_.shutting_down.load()) {
-    return CallError(v1::ERROR_REASON_SHUTTING_DOWN, "this node is shutting down");
-  }
+  if (parts_.shutting_down.load()) return NodeShuttingDown();
   shard::LeaderHint hint = parts_.hints.Find(partition_.id);
   // If this node could forward the call, the hinted leader has refused it or was unreachable until
   // the deadline, so the client is not sent there. If it could not forward, the client needs the

@@ -28,6 +28,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -86,6 +87,14 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall> {
   // that ended as kUnknown may have been executed nevertheless.
   virtual void Answer() = 0;
   virtual void Refuse(const CallError& error) = 0;
+
+  // Returns a completion that keeps this call alive, and passes its arguments to `method`.
+  template <typename Derived, typename... Args>
+  auto Then(void (Derived::*method)(Args...)) {
+    return [self = shared_from_this(), method](Args... args) {
+      (static_cast<Derived&>(*self).*method)(std::forward<Args>(args)...);
+    };
+  }
 
   void Ended(AttemptResult result);
   // Ends the attempt with `error` as its status.

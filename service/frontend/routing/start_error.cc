@@ -27,7 +27,7 @@ std::optional<CallError> StartRefusalError(const shard::StartResult& result) {
           "cleanup.policy=snapshot, and a restore needs a partition that was created for it");
     case shard::StartRefusal::kLevelTooLow:
       return CallError(v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW,
-                       "the format level of the cluster keeps logs whole: update all nodes, and "
+                       "the format level of the cluster is too low: update all nodes, and "
                        "run `quorumctl cluster upgrade`");
     case shard::StartRefusal::kAboveWatermark:
       return CallError(v1::ERROR_REASON_OFFSET_OUT_OF_RANGE,

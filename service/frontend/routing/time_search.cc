@@ -12,14 +12,12 @@ namespace {
 // Without one the result is 0, because a replica that still has the records as a log would skip
 // some of them at any other offset. The snapshot is looked up last, because it may have changed.
 void EndSearch(shard::ShardApi& shard, const TimeSearch& search) {
-  shard::DescribeCall call;
-  call.partition = search.partition;
-  call.done = [search](const shard::PartitionDescription& own) {
+  const auto done = [search](const shard::PartitionDescription& own) {
     if (own.error != raft::RaftError::kNone) return search.done(std::nullopt);
     const bool in_snapshot = own.image.kind != ImageKind::kEmpty && search.low <= own.image.end;
     search.done(in_snapshot ? Offset(0) : search.low);
   };
-  if (!shard.Post(std::move(call))) search.done(std::nullopt);
+  if (!shard.Post(shard::DescribeCall{search.partition, done})) search.done(std::nullopt);
 }
 
 }  // namespace

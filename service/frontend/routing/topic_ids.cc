@@ -1,11 +1,11 @@
 #include "service/frontend/routing/topic_ids.h"
 
-#include <chrono>
 #include <optional>
 #include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "service/frontend/routing/partition_lookup.h"
 
 namespace quorum::transport {
 
@@ -14,12 +14,11 @@ std::optional<CallError> CheckTopicId(const CallOptions& options,
                                       std::optional<TopicId> wanted) {
   if (wanted.value_or(topic.id) == topic.id) return std::nullopt;
   if (topic.id < *wanted && !options.catalog_current) {
-    return CallError(v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
+    return RetrySoon(v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
                      absl::StrCat("this node does not know the topic ", topic.name,
                                   " under the id ", wanted->value(),
                                   ", but its metadata may be stale: retry, or use another node"))
-        .With("topic", topic.name)
-        .WithRetryAfter(std::chrono::milliseconds(100));
+        .With("topic", topic.name);
   }
   return CallError(v1::ERROR_REASON_TOPIC_REPLACED,
                    absl::StrCat("the topic ", topic.name, " has the id ", topic.id.value(),

@@ -5,124 +5,139 @@
 
 #include "service/frontend/write/append_flow.h"
 
+#include <optional>
 #include <utility>
+#include <variant>
 
 #include "service/base/plant.h"
-#include "service/frontend/routing/topic_ids.h"
+#include "service/frontend/routing/partition_lookup.h"
+#include "service/frontend/routing/routed_call.h"
 #include "service/frontend/write/append_result.h"
 #include "service/rpc/call_error.h"
 
 namespace quorum::transport {
+namespace {
 
-void AppendFlow::Run(ClientParts& parts, const AppendEntry& entry, const CallOptions& options,
-                     std::shared_ptr<AppendForwarder> forwarder, Done done) {
-  const std::shared_ptr<AppendFlow> flow(
-      new AppendFlow(parts, entry, options, std::move(forwarder), std::move(done)));
-  const std::optional<CallError> error = CheckEntry(entry);
-  if (error.has_value()) return flow->Refuse(*error);
-  flow->Start();
-}
+class AppendFlow : public RoutedCall {
+ public:
+  AppendFlow(ClientParts& parts, const AppendEntry& entry, const CallOptions& options,
+             std::shared_ptr<AppendForwarder> forwarder, AppendFlowDone done)
+      : RoutedCall(parts, options,
+                   {/*may_wait=*/!options.forwarded,
+                    MayRepeat<v1::AppendBatchRequest>(entry.producer != nullptr)}),
+        entry_(entry),
+        forwarder_(std::move(forwarder)),
+        done_(std::move(done)) {}
 
-AppendFlow::AppendFlow(ClientParts& parts, const AppendEntry& entry, const CallOptions& options,
-                       std::shared_ptr<AppendForwarder> forwarder, Done done)
-    : RoutedCall(parts, options,
-                 {/*may_wait=*/!options.forwarded,
-                  MayRepeat<v1::AppendBatchRequest>(entry.producer != nullptr)}),
-      entry_(entry),
-      forwarder_(std::move(forwarder)),
-      done_(std::move(done)) {}
-
-std::variant<FoundPartition, CallError> AppendFlow::Find() const {
-  return FindToAppend(parts_, options(), entry_.topic, *entry_.partition, entry_.topic_id);
-}
-
-void AppendFlow::TryHere() {
-  const bool compacted = partition().policy == CleanupPolicy::Kind::kCompact;
-  auto encoded = EncodeRecords(entry_, compacted, parts_.limits);
-  if (auto* error = std::get_if<CallError>(&encoded)) return Refuse(*error);
-  shard::AppendCall call;
-  call.partition = partition().id;
-  call.draft = std::get<BatchDraft>(std::move(encoded));
-  if (entry_.leader_epoch.has_value()) call.leader_epoch = Epoch(*entry_.leader_epoch);
-  if (entry_.expected_offset.has_value()) call.expected_offset = Offset(*entry_.expected_offset);
-  call.deadline = options().deadline;
-  call.done = [this, self = shared_from_this()](const shard::AppendResult& result) {
-    OnAppended(result);
-  };
-  PostOrRefuse(std::move(call));
-}
-
-void AppendFlow::OnAppended(const shard::AppendResult& result) {
-  Note(result.hint);
-  if (result.outcome != shard::AppendResult::Outcome::kCommitted) {
-    return FailAppend(ErrorOf(parts_, result, parts_.clock.Now() >= options().deadline),
-                      result.outcome == shard::AppendResult::Outcome::kRefused,
-                      transport::ResultOf(result));
+  void Run() {
+    const std::optional<CallError> error = CheckEntry(entry_);
+    error.has_value() ? Refuse(*error) : Start();
   }
-  v1::AppendBatchResponse::Committed& committed = *outcome_.mutable_committed();
-  committed.set_base_offset(result.base_offset.value());
-  committed.set_leader_epoch(result.epoch.value());
-  committed.set_duplicate(result.duplicate);
-  committed.set_topic_id(partition().id.topic.value());
-  if (result.hint.leader.has_value()) committed.set_leader_id(result.hint.leader->id.value());
-  Ended(AttemptResult::kDone);
-}
 
-void AppendFlow::TryAt(NodeId target, const std::shared_ptr<PeerChannel>& channel) {
-  // A single append is forwarded as a batch too, but has no other entries to wait for.
-  const bool alone = forwarder_ == nullptr;
-  const auto forwarder = alone ? std::make_shared<AppendForwarder>(parts_, options()) : forwarder_;
-  forwarder->Add(
-      target, channel, entry_.topic,
-      [this](v1::AppendBatchRequest::Topic* topic) { AddTo(entry_, topic); },
-      [this, self = shared_from_this()](const google::rpc::Status& status,
-                                        const v1::AppendBatchResponse::Partition& answer) {
-        OnForwarded(status, answer);
-      });
-  if (alone) forwarder->Flush();
-}
+ private:
+  std::variant<FoundPartition, CallError> Find() const override {
+    return FindToAppend(parts_, options(), entry_.topic, *entry_.partition, entry_.topic_id);
+  }
 
-// A refusal must carry the promise that the batch will never be in the log, and an unknown outcome
-// must not. An answer that contradicts itself proves nothing, so its outcome is unknown.
-void AppendFlow::OnForwarded(const google::rpc::Status& status,
-                             const v1::AppendBatchResponse::Partition& answer) {
-  if (answer.has_committed()) {
-    *outcome_.mutable_committed() = answer.committed();
-    // The epoch of a duplicate is that of the first attempt, perhaps under another leader.
-    if (!answer.committed().duplicate()) {
-      NoteAnswered(NodeId(answer.committed().leader_id()),
-                   Epoch(answer.committed().leader_epoch()));
+  void TryHere() override {
+    const bool compacted = partition().policy == CleanupPolicy::Kind::kCompact;
+    auto encoded = EncodeRecords(entry_, compacted, parts_.limits);
+    if (auto* error = std::get_if<CallError>(&encoded)) return Refuse(*error);
+    shard::AppendCall call;
+    call.partition = partition().id;
+    call.draft = std::get<BatchDraft>(std::move(encoded));
+    if (entry_.leader_epoch.has_value()) call.leader_epoch = Epoch(*entry_.leader_epoch);
+    if (entry_.expected_offset.has_value()) call.expected_offset = Offset(*entry_.expected_offset);
+    call.deadline = options().deadline;
+    call.done = Then(&AppendFlow::OnAppended);
+    PostOrRefuse(std::move(call));
+  }
+
+  void OnAppended(const shard::AppendResult& result) {
+    Note(result.hint);
+    if (result.outcome != shard::AppendResult::Outcome::kCommitted) {
+      return FailAppend(ErrorOf(parts_, result, parts_.clock.Now() >= options().deadline),
+                        result.outcome == shard::AppendResult::Outcome::kRefused,
+                        transport::ResultOf(result));
     }
-    return Ended(AttemptResult::kDone);
+    v1::AppendBatchResponse::Committed& committed = *outcome_.mutable_committed();
+    committed.set_base_offset(result.base_offset.value());
+    committed.set_leader_epoch(result.epoch.value());
+    committed.set_duplicate(result.duplicate);
+    committed.set_topic_id(partition().id.topic.value());
+    if (result.hint.leader.has_value()) committed.set_leader_id(result.hint.leader->id.value());
+    Ended(AttemptResult::kDone);
   }
-  google::rpc::Status error = status;
-  if (answer.has_refused()) error = answer.refused();
-  if (answer.has_unknown()) error = answer.unknown();
-  const bool ok = error.code() == static_cast<int>(grpc::StatusCode::OK);
-  const bool promised = IsRefused(error);
-  const bool refused = !ok && promised && !answer.has_unknown();
-  if (ok || promised != refused) {
-    error.Clear();
-    error.set_code(static_cast<int>(grpc::StatusCode::UNAVAILABLE));
-    error.set_message("the leader's answer does not say whether it appended the batch");
+
+  void TryAt(NodeId target, const std::shared_ptr<PeerChannel>& channel) override {
+    // A single append is forwarded as a batch too, but has no other entries to wait for.
+    const bool alone = forwarder_ == nullptr;
+    const auto forwarder =
+        alone ? std::make_shared<AppendForwarder>(parts_, options()) : forwarder_;
+    forwarder->Add(
+        target, channel, entry_.topic,
+        [this](v1::AppendBatchRequest::Topic* topic) { AddTo(entry_, topic); },
+        Then(&AppendFlow::OnForwarded));
+    if (alone) forwarder->Flush();
   }
-  FailAppend(error, refused, RoutedCall::ResultOf(error, refused));
-}
 
-void AppendFlow::FailAppend(const google::rpc::Status& error, bool refused, AttemptResult result) {
-  *(refused ? outcome_.mutable_refused() : outcome_.mutable_unknown()) = error;
-  if (result == AttemptResult::kUnknown && !unknown_.has_value()) unknown_ = outcome_;
-  Ended(result);
-}
+  // A refusal must carry the promise that the batch will never be in the log, and an unknown
+  // outcome must not. An answer that contradicts itself proves nothing, so its outcome is unknown.
+  void OnForwarded(const google::rpc::Status& status, const AppendOutcome& answer) {
+    if (answer.has_committed()) {
+      *outcome_.mutable_committed() = answer.committed();
+      // The epoch of a duplicate is that of the first attempt, perhaps under another leader.
+      if (!answer.committed().duplicate()) {
+        NoteAnswered(NodeId(answer.committed().leader_id()),
+                     Epoch(answer.committed().leader_epoch()));
+      }
+      return Ended(AttemptResult::kDone);
+    }
+    google::rpc::Status error = status;
+    if (answer.has_refused()) error = answer.refused();
+    if (answer.has_unknown()) error = answer.unknown();
+    const bool ok = error.code() == static_cast<int>(grpc::StatusCode::OK);
+    const bool promised = IsRefused(error);
+    const bool refused = !ok && promised && !answer.has_unknown();
+    if (ok || promised != refused) {
+      error.Clear();
+      error.set_code(static_cast<int>(grpc::StatusCode::UNAVAILABLE));
+      error.set_message("the leader's answer does not say whether it appended the batch");
+    }
+    FailAppend(error, refused, RoutedCall::ResultOf(error, refused));
+  }
 
-void AppendFlow::Answer() {
-  if (Planted(Plant::kRefusalHidesUnknown)) unknown_.reset();
-  done_(outcome_.has_refused() && unknown_.has_value() ? *unknown_ : outcome_);
-}
+  // Ends an attempt that has not committed the batch.
+  void FailAppend(const google::rpc::Status& error, bool refused, AttemptResult result) {
+    *(refused ? outcome_.mutable_refused() : outcome_.mutable_unknown()) = error;
+    if (result == AttemptResult::kUnknown && !unknown_.has_value()) unknown_ = outcome_;
+    Ended(result);
+  }
 
-void AppendFlow::Refuse(const CallError& error) {
-  *outcome_.mutable_refused() = CallError(error).Refused().ToRpc();
-  Answer();
+  void Answer() override {
+    if (Planted(Plant::kRefusalHidesUnknown)) unknown_.reset();
+    done_(outcome_.has_refused() && unknown_.has_value() ? *unknown_ : outcome_);
+  }
+
+  void Refuse(const CallError& error) override {
+    *outcome_.mutable_refused() = CallError(error).Refused().ToRpc();
+    Answer();
+  }
+
+  const AppendEntry entry_;
+  const std::shared_ptr<AppendForwarder> forwarder_;
+  const AppendFlowDone done_;
+  // The outcome of the last attempt.
+  AppendOutcome outcome_;
+  // The outcome of the first attempt that ended as unknown.
+  std::optional<AppendOutcome> unknown_;
+};
+
+}  // namespace
+
+void StartAppend(ClientParts& parts, const AppendEntry& entry, const CallOptions& options,
+                 std::shared_ptr<AppendForwarder> forwarder, AppendFlowDone done) {
+  std::make_shared<AppendFlow>(parts, entry, options, std::move(forwarder), std::move(done))->Run();
 }
 
 }  // namespace quorum::transport

@@ -12,7 +12,7 @@
 // first one may still have written the batch. So the client is told "unknown" then, and not
 // "refused".
 //
-// Lifecycle: Run makes one, which lives until `done` has run. Thread: as RoutedCall.
+// Lifecycle: StartAppend makes one, which lives until `done` has run. Thread: as RoutedCall.
 
 #pragma once
 
@@ -20,14 +20,10 @@
 
 #include <functional>
 #include <memory>
-#include <optional>
-#include <string>
 
 #include "quorum/v1/log.pb.h"
 #include "service/frontend/routing/client_parts.h"
 #include "service/frontend/routing/entry_forwarder.h"
-#include "service/frontend/routing/partition_lookup.h"
-#include "service/frontend/routing/routed_call.h"
 #include "service/frontend/write/append_request.h"
 
 namespace quorum::transport {
@@ -36,40 +32,12 @@ namespace quorum::transport {
 using AppendOutcome = v1::AppendBatchResponse::Partition;
 
 using AppendForwarder = EntryForwarder<v1::AppendBatchRequest, v1::AppendBatchResponse>;
+using AppendFlowDone = std::function<void(const AppendOutcome&)>;
 
-class AppendFlow : public RoutedCall {
- public:
-  using Done = std::function<void(const AppendOutcome&)>;
-
-  // `parts`, and the request that `entry` points into, must live until `done` has run. `done` may
-  // run before Run returns. The entries of one AppendBatch share the forwarder; it is null for a
-  // single append.
-  static void Run(ClientParts& parts, const AppendEntry& entry, const CallOptions& options,
-                  std::shared_ptr<AppendForwarder> forwarder, Done done);
-
- private:
-  AppendFlow(ClientParts& parts, const AppendEntry& entry, const CallOptions& options,
-             std::shared_ptr<AppendForwarder> forwarder, Done done);
-
-  std::variant<FoundPartition, CallError> Find() const override;
-  void TryHere() override;
-  void TryAt(NodeId target, const std::shared_ptr<PeerChannel>& channel) override;
-  void Answer() override;
-  void Refuse(const CallError& error) override;
-
-  void OnAppended(const shard::AppendResult& result);
-  void OnForwarded(const google::rpc::Status& status,
-                   const v1::AppendBatchResponse::Partition& answer);
-  // Ends an attempt that has not committed the batch.
-  void FailAppend(const google::rpc::Status& error, bool refused, AttemptResult result);
-
-  const AppendEntry entry_;
-  const std::shared_ptr<AppendForwarder> forwarder_;
-  const Done done_;
-  // The outcome of the last attempt.
-  AppendOutcome outcome_;
-  // The outcome of the first attempt that ended as unknown.
-  std::optional<AppendOutcome> unknown_;
-};
+// `parts`, and the request that `entry` points into, must live until `done` has run. `done` may
+// run before this returns. The entries of one AppendBatch share the forwarder; it is null for a
+// single append.
+void StartAppend(ClientParts& parts, const AppendEntry& entry, const CallOptions& options,
+                 std::shared_ptr<AppendForwarder> forwarder, AppendFlowDone done);
 
 }  // namespace quorum::transport

@@ -12,6 +12,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/log/record_codec.h"
+#include "service/frontend/routing/partition_lookup.h"
 #include "service/frontend/routing/topic_ids.h"
 
 namespace quorum::transport {
@@ -19,16 +20,15 @@ namespace {
 
 std::optional<CallError> CheckProducer(const v1::ProducerStamp& producer, size_t records) {
   if (!producer.has_producer_id() || producer.producer_id() < 0) {
-    return InvalidField("producer.producer_id", "is required, and at least 0").Refused();
+    return InvalidField("producer.producer_id", "is required, and at least 0");
   }
   if (!producer.has_producer_epoch() || producer.producer_epoch() < 0) {
-    return InvalidField("producer.producer_epoch", "is required, and at least 0").Refused();
+    return InvalidField("producer.producer_epoch", "is required, and at least 0");
   }
   if (!producer.has_base_sequence() || producer.base_sequence() < 0 ||
       producer.base_sequence() > kSequenceLimit - static_cast<int64_t>(records)) {
     return InvalidField("producer.base_sequence",
-                        "is required; all sequence numbers must be in [0, 2^62)")
-        .Refused();
+                        "is required; all sequence numbers must be in [0, 2^62)");
   }
   return std::nullopt;
 }
@@ -56,22 +56,19 @@ void AddTo(const AppendEntry& entry, v1::AppendBatchRequest::Topic* topic) {
 }
 
 std::optional<CallError> CheckEntry(const AppendEntry& entry) {
-  if (entry.topic.empty()) return InvalidField("topic", "is required").Refused();
-  if (!entry.partition.has_value()) {
-    return InvalidField("partition", "is required, also when it is 0").Refused();
-  }
-  if (entry.records.size() == 0)
-    return InvalidField("records", "at least one is required").Refused();
+  if (entry.topic.empty()) return InvalidField("topic", "is required");
+  if (!entry.partition.has_value()) return MissingIndex("partition");
+  if (entry.records.size() == 0) return InvalidField("records", "at least one is required");
   if (entry.records.has_both_kinds()) {
-    return InvalidField("text_records", "records are given already: use one of the two").Refused();
+    return InvalidField("text_records", "records are given already: use one of the two");
   }
   if (entry.leader_epoch.has_value() &&
       (*entry.leader_epoch < 1 || Epoch(*entry.leader_epoch) >= kEpochLimit)) {
-    return InvalidField("leader_epoch", "must be in [1, 2^62)").Refused();
+    return InvalidField("leader_epoch", "must be in [1, 2^62)");
   }
   if (entry.expected_offset.has_value() &&
       (*entry.expected_offset < 0 || Offset(*entry.expected_offset) > kOffsetLimit)) {
-    return InvalidField("expected_offset", "must be in [0, 2^62]").Refused();
+    return InvalidField("expected_offset", "must be in [0, 2^62]");
   }
   if (entry.producer != nullptr) return CheckProducer(*entry.producer, entry.records.size());
   return std::nullopt;
@@ -80,14 +77,13 @@ std::optional<CallError> CheckEntry(const AppendEntry& entry) {
 std::variant<BatchDraft, CallError> EncodeRecords(const AppendEntry& entry, bool compacted,
                                                   const ClientLimits& limits) {
   if (entry.records.size() > limits.batch_records_max) {
-    return InvalidField("records", absl::StrCat("at most ", limits.batch_records_max)).Refused();
+    return InvalidField("records", absl::StrCat("at most ", limits.batch_records_max));
   }
   RecordsBuilder builder;
   const auto add = [&](const RecordFields& record) -> std::optional<CallError> {
     if (compacted && !record.key.has_value()) {
       return InvalidField("records.key", absl::StrCat("is required, because the topic ",
-                                                      entry.topic, " has cleanup.policy=compact"))
-          .Refused();
+                                                      entry.topic, " has cleanup.policy=compact"));
     }
     const size_t before = builder.size_bytes();
     builder.Add(record);

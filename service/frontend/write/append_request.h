@@ -1,7 +1,7 @@
 // AppendEntry: one batch that a client wants to append, no matter whether it came with Append or as
 // one entry of an AppendBatch. The functions check it and encode its records for the log.
 //
-// Their errors carry the promise "refused", because nothing has been executed yet.
+// AppendFlow adds the promise "refused" to their errors, because nothing has been executed yet.
 //
 // Thread: any.
 
@@ -13,7 +13,6 @@
 
 #include "quorum/v1/log.pb.h"
 #include "service/base/log/record_batch.h"
-#include "service/base/time.h"
 #include "service/frontend/routing/client_parts.h"
 #include "service/frontend/routing/topic_ids.h"
 #include "service/frontend/write/wire_records.h"

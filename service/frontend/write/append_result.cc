@@ -102,32 +102,13 @@ CallError RefusalOf(const ClientParts& parts, const shard::AppendResult& result)
 }  // namespace
 
 AttemptResult ResultOf(const shard::AppendResult& result) {
-  switch (result.outcome) {
-    case shard::AppendResult::Outcome::kCommitted:
-      return AttemptResult::kDone;
-    case shard::AppendResult::Outcome::kUnknown:
-      return AttemptResult::kUnknown;
-    case shard::AppendResult::Outcome::kRefused:
-      break;
-  }
+  if (result.outcome == shard::AppendResult::Outcome::kCommitted) return AttemptResult::kDone;
+  if (result.outcome != shard::AppendResult::Outcome::kRefused) return AttemptResult::kUnknown;
   if (result.refusal != shard::AppendRefusal::kNone) return AttemptResult::kRefused;
-  switch (result.error) {
-    case raft::RaftError::kUnknownTopicOrPartition:
-    case raft::RaftError::kNotLeaderOrFollower:
-    case raft::RaftError::kBrokerNotAvailable:
-      return AttemptResult::kElsewhere;
-    case raft::RaftError::kNone:
-    case raft::RaftError::kUnsupportedVersion:
-    case raft::RaftError::kInvalidRequest:
-    case raft::RaftError::kFencedLeaderEpoch:
-    case raft::RaftError::kUnknownLeaderEpoch:
-    case raft::RaftError::kInvalidVoterKey:
-    case raft::RaftError::kInconsistentVoterSet:
-    case raft::RaftError::kThrottled:
-    case raft::RaftError::kRequestTimedOut:
-      return AttemptResult::kRefused;
-  }
-  return AttemptResult::kUnknown;
+  const bool elsewhere = result.error == raft::RaftError::kUnknownTopicOrPartition ||
+                         result.error == raft::RaftError::kNotLeaderOrFollower ||
+                         result.error == raft::RaftError::kBrokerNotAvailable;
+  return elsewhere ? AttemptResult::kElsewhere : AttemptResult::kRefused;
 }
 
 google::rpc::Status ErrorOf(const ClientParts& parts, const shard::AppendResult& result,

@@ -65,14 +65,8 @@ class NamedInit : public RoutedCall {
   }
 
   void TryHere() override {
-    shard::BindProducerCall call;
-    call.partition = partition().id;
-    call.name = request_.name();
-    call.deadline = options().deadline;
-    call.done = [this, self = shared_from_this()](const shard::BindProducerResult& result) {
-      OnBound(result);
-    };
-    PostOrRefuse(std::move(call));
+    PostOrRefuse(shard::BindProducerCall{partition().id, request_.name(), options().deadline,
+                                         Then(&NamedInit::OnBound)});
   }
 
   void OnBound(const shard::BindProducerResult& result) {

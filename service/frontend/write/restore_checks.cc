@@ -12,22 +12,6 @@
 
 namespace quorum::transport {
 
-namespace {
-
-std::optional<CallError> CheckEntry(CleanupPolicy::Kind policy, const ImageEntry& entry) {
-  if (policy != CleanupPolicy::Kind::kCompact) return std::nullopt;
-  const bool keyless =
-      std::any_of(entry.records.begin(), entry.records.end(),
-                  [](const RecordView& record) { return !record.key.has_value(); });
-  if (!entry.application && !keyless) return std::nullopt;
-  return InvalidField(
-      "data", absl::StrCat(
-                  "a topic with cleanup.policy=compact takes only records with keys, but position ",
-                  entry.position, " holds something else"));
-}
-
-}  // namespace
-
 std::variant<uint64_t, CallError> RestoreChecks::Add(const FoundPartition& partition,
                                                      const ImageId& image, uint64_t position,
                                                      absl::string_view bytes) {
@@ -52,8 +36,13 @@ std::optional<CallError> RestoreChecks::Feed(CleanupPolicy::Kind policy, absl::s
   check->position += bytes.size();
   check->bytes = std::max<size_t>(check->bytes, check->position - check->parser.position());
   while (const ImageEntry* entry = check->parser.Next()) {
-    std::optional<CallError> error = CheckEntry(policy, *entry);
-    if (error.has_value()) return error;
+    if (policy != CleanupPolicy::Kind::kCompact) continue;
+    const auto keyless = [](const RecordView& record) { return !record.key.has_value(); };
+    if (entry->application || std::any_of(entry->records.begin(), entry->records.end(), keyless)) {
+      return InvalidField("data", absl::StrCat("a topic with cleanup.policy=compact takes only "
+                                               "records with keys, but position ",
+                                               entry->position, " holds something else"));
+    }
   }
   const bool complete = check->position == check->image.size;
   const absl::Status status = complete ? check->parser.Finish() : check->parser.status();

@@ -19,13 +19,9 @@ constexpr size_t kProofMin = 3;
 // How many of the bytes a warning shows.
 constexpr size_t kShownMax = 16;
 
-bool IsAscii(absl::string_view bytes) {
-  return std::all_of(bytes.begin(), bytes.end(),
-                     [](char c) { return static_cast<unsigned char>(c) < 0x80; });
-}
-
 bool IsShortBinary(const std::string& bytes) {
-  return bytes.size() <= text::kNameBytesMax && !IsAscii(bytes);
+  return bytes.size() <= text::kNameBytesMax &&
+         !std::all_of(bytes.begin(), bytes.end(), absl::ascii_isascii);
 }
 
 bool IsPlainText(const std::string& bytes) {
@@ -39,15 +35,6 @@ bool ProvesEncoding(const std::string& bytes) {
   if (bytes.empty()) return false;
   return IsPlainText(bytes) ? bytes.size() >= kProofMin : !text::EncodeNames(bytes);
 }
-
-// Whether the caller is a tool that takes messages as JSON, according to its user agent.
-bool TakesJson(const ServerCall& context) {
-  const absl::string_view name = context.Header("user-agent").value_or("");
-  return absl::StrContains(name, "grpcurl/") || absl::StrContains(name, "grpcui/") ||
-         absl::StrContains(name, "buf/");
-}
-
-bool SaysBase64(const ServerCall& context) { return context.Header("quorum-bytes") == "base64"; }
 
 }  // namespace
 
@@ -74,7 +61,12 @@ std::optional<UnencodedText> FindUnencodedText(
   return found;
 }
 
-bool WantsWarnings(const ServerCall& context) { return TakesJson(context) && !SaysBase64(context); }
+bool WantsWarnings(const ServerCall& context) {
+  const absl::string_view agent = context.Header("user-agent").value_or("");
+  const bool takes_json = absl::StrContains(agent, "grpcurl/") ||
+                          absl::StrContains(agent, "grpcui/") || absl::StrContains(agent, "buf/");
+  return takes_json && context.Header("quorum-bytes") != "base64";
+}
 
 std::optional<std::string> WarnOfUnencodedText(
     const google::protobuf::RepeatedPtrField<v1::Record>& records) {

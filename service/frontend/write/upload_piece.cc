@@ -56,27 +56,25 @@ class PieceUpload : public RoutedCall {
       call.bytes = piece_.data();
     }
     call.deadline = options().deadline;
-    call.done = [this, self = shared_from_this()](const shard::StartResult& result) {
-      OnStored(result);
-    };
+    call.done = Then(&PieceUpload::OnStored);
     Post(std::move(call));
   }
 
   void Post(shard::ShardCall call) {
     if (parts_.shards.ForPartition(partition().id).Post(std::move(call))) return;
-    Fail(Throttled("this node has too much to do"), AttemptResult::kUnknown);
+    Fail(Throttled("this node is overloaded"), AttemptResult::kUnknown);
   }
 
   void OnStored(const shard::StartResult& result) {
     Note(result.hint);
     if (result.refusal == shard::StartRefusal::kAboveWatermark) return ConfirmWatermark(result);
     if (result.error == raft::RaftError::kThrottled) {
-      return Fail(Throttled("the leader has too much to do"), AttemptResult::kUnknown);
+      return Fail(Throttled("the leader is overloaded"), AttemptResult::kUnknown);
     }
     if (result.error == raft::RaftError::kRequestTimedOut) {
       return Fail(CallError(v1::ERROR_REASON_REQUEST_TIMED_OUT,
                             "the snapshot was not adopted in time, but may still be: repeat the "
-                            "upload, which goes on where it has stopped"),
+                            "upload, which resumes where it stopped"),
                   AttemptResult::kUnknown);
     }
     const std::optional<CallError> refusal = StartRefusalError(result);
@@ -97,12 +95,8 @@ class PieceUpload : public RoutedCall {
 
   // A leader that was replaced has an old watermark, and must not refuse a committed offset.
   void ConfirmWatermark(shard::StartResult refused) {
-    shard::DescribeCall call;
-    call.partition = partition().id;
-    call.linearizable = true;
-    call.deadline = options().deadline;
-    call.done = [this, self = shared_from_this(),
-                 refused](const shard::PartitionDescription& own) mutable {
+    const auto done = [this, self = shared_from_this(),
+                       refused](const shard::PartitionDescription& own) mutable {
       Note(own.hint);
       if (own.error != raft::RaftError::kNone || !own.high_watermark.has_value() ||
           *own.high_watermark >= Offset(header().end_offset())) {
@@ -111,7 +105,7 @@ class PieceUpload : public RoutedCall {
       refused.high_watermark = *own.high_watermark;
       Fail(*StartRefusalError(refused), AttemptResult::kRefused);
     };
-    Post(std::move(call));
+    Post(shard::DescribeCall{partition().id, done, /*linearizable=*/true, options().deadline});
   }
 
   void TryAt(NodeId /*target*/, const std::shared_ptr<PeerChannel>& channel) override {

@@ -13,6 +13,7 @@
 #include "service/base/digest.h"
 #include "service/base/mutex.h"
 #include "service/frontend/routing/call_options.h"
+#include "service/frontend/routing/partition_lookup.h"
 #include "service/frontend/write/upload_piece.h"
 #include "service/rpc/messages.h"
 
@@ -49,9 +50,7 @@ std::optional<CallError> CheckUploader(const Header& header) {
 
 std::optional<CallError> CheckHeader(const Header& header) {
   if (header.topic().empty()) return InvalidField("header.topic", "is required");
-  if (!header.has_partition()) {
-    return InvalidField("header.partition", "is required, also when it is 0");
-  }
+  if (!header.has_partition()) return MissingIndex("header.partition");
   if (header.end_offset() < 1 || Offset(header.end_offset()) >= kOffsetLimit) {
     return InvalidField("header.end_offset", "is required, and must be in [1, 2^62)");
   }
@@ -142,7 +141,7 @@ class UploadStream final : public Reactor, public std::enable_shared_from_this<U
     }
     EndWait(since, CallError(v1::ERROR_REASON_REQUEST_TIMED_OUT,
                              "the next message of the upload did not come in time: repeat the "
-                             "upload, which goes on where it has stopped"));
+                             "upload, which resumes where it stopped"));
     scheduler_.RunAfter(kWatchPause, [self = shared_from_this()] { self->Watch(); });
   }
 

@@ -19,7 +19,7 @@ constexpr size_t kKeptNameBytesMax = 512;
 
 // The node cannot judge the call yet.
 CallError AskAgain(const std::string& why) {
-  return CallError(v1::ERROR_REASON_LEADER_NOT_AVAILABLE, why + ": ask again, or ask another node")
+  return CallError(v1::ERROR_REASON_LEADER_NOT_AVAILABLE, why + ": retry, or use another node")
       .WithRetryAfter(std::chrono::milliseconds(100))
       .Refused();
 }

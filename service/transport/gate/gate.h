@@ -6,12 +6,10 @@
 
 #pragma once
 
-#include <array>
 #include <cstdint>
 #include <list>
 #include <map>
 #include <memory>
-#include <utility>
 
 #include "service/access/jwt.h"
 #include "service/rpc/server_call.h"

@@ -1,0 +1,23 @@
+// The handlers of Read, Tail and TailMany. The source of each explains it.
+//
+// Thread: a poller.
+
+#pragma once
+
+#include "quorum/v1/log.pb.h"
+#include "service/frontend/read/partition_tail.h"
+#include "service/frontend/routing/call_options.h"
+#include "service/frontend/routing/client_service.h"
+#include "service/rpc/server_call.h"
+#include "service/transport/entrance/request_reader.h"
+
+namespace quorum::transport {
+
+// range_read.cc
+void ServeRead(ReadParts& shared, const ClientCall<v1::ReadRequest, v1::ReadResponse>& served);
+// tail_stream.cc
+void ServeTail(ReadParts& shared, const v1::TailRequest& request, const CallOptions& options);
+// tail_many.cc
+void ServeTailMany(ReadParts& shared, ServerCall& call, const RequestReader& reader);
+
+}  // namespace quorum::transport
