@@ -99,23 +99,18 @@ std::string PathInSeries(const BackupCommand& command, const std::string& name) 
   return (std::filesystem::path(command.into) / name).string();
 }
 
-Error SeriesError(const char* verb, const std::string& path, const std::error_code& failure) {
-  return ClientError(google::rpc::FAILED_PRECONDITION,
-                     absl::StrCat("cannot ", verb, " ", path, ": ", failure.message()));
-}
-
 std::optional<Error> RenameBackup(const File& series, const std::string& from,
                                   const std::string& to) {
   std::error_code failure;
   std::filesystem::rename(from, to, failure);
-  return failure ? SeriesError("rename", from, failure) : series.Sync();
+  return failure ? Cannot("rename", from, failure.message()) : series.Sync();
 }
 
 std::optional<Error> RemovePartial(const std::string& folder) {
   if (auto error = RemoveBackupFiles(folder)) return error;
   std::error_code failure;
   std::filesystem::remove(folder, failure);
-  if (failure) return SeriesError("remove", folder, failure);
+  if (failure) return Cannot("remove", folder, failure.message());
   return std::nullopt;
 }
 
@@ -157,11 +152,10 @@ std::optional<Error> Prune(const BackupCommand& command, const File& folder, con
 
 ExitCode ExtendSeries(const BackupCommand& command, const Session& session) {
   const std::string what = absl::StrCat("backup into ", command.into);
-  const std::string again = kRerunAdvice;
   const Result<File> folder = LockFolder(command.into);
-  if (!folder.ok()) return session.GiveUp(what, folder.error(), again);
+  if (!folder.ok()) return session.GiveUp(what, folder.error(), kRerunAdvice);
   const Result<Series> series = ListSeries(command.into);
-  if (!series.ok()) return session.GiveUp(what, series.error(), again);
+  if (!series.ok()) return session.GiveUp(what, series.error(), kRerunAdvice);
   for (const std::string& name : series.value().partial) {
     const auto error = RemovePartial(PathInSeries(command, name));
     if (error.has_value()) session.Warn(error->message);
@@ -174,17 +168,18 @@ ExitCode ExtendSeries(const BackupCommand& command, const Session& session) {
   }
   const std::string made =
       PathInSeries(command, NextBackupName(series.value(), SystemClock().WallTimeMs()));
-  const Backup backup{{}, made + kPartialSuffix, NewestComplete(command, series.value()), again};
+  const Backup backup{
+      {}, made + kPartialSuffix, NewestComplete(command, series.value()), kRerunAdvice};
   const ExitCode code = CopyTopics(backup, session);
   if (code != ExitCode::kDone && !IsComplete(backup.folder)) return code;
   if (const auto error = RenameBackup(folder.value(), backup.folder, made)) {
-    return session.GiveUp(what, *error, again);
+    return session.GiveUp(what, *error, kRerunAdvice);
   }
   session.Tell({{"folder", made}, {"outcome", "completed"}}, "completed " + made);
   // Older backups may hold the last copy of a topic that was left out.
   if (code != ExitCode::kDone || !command.keep.has_value()) return code;
   if (const auto error = Prune(command, folder.value(), series.value(), made, session)) {
-    return session.GiveUp("remove old backups", *error, again);
+    return session.GiveUp("remove old backups", *error, kRerunAdvice);
   }
   return ExitCode::kDone;
 }

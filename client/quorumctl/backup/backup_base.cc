@@ -8,11 +8,9 @@
 #include <utility>
 #include <vector>
 
-#include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "client/quorumctl/backup/backup_folder.h"
 #include "client/quorumctl/cli/file.h"
-#include "client/quorumctl/cli/messages.h"
 #include "client/read.h"
 #include "service/base/digest.h"
 #include "service/base/log/record_image.h"
@@ -20,6 +18,9 @@
 namespace quorum::client::quorumctl {
 
 namespace {
+
+constexpr char kOtherSnapshot[] = "the log begins with another snapshot than the base";
+constexpr char kLostRecord[] = "the log lacks the last record of the base, as after a recovery";
 
 // A record in a form that does not depend on its batch.
 struct ComparableRecord {
@@ -39,6 +40,11 @@ std::optional<ComparableRecord> FirstRecordOf(const v1::ReadResponse& page) {
   std::vector<RecordView> records;
   if (!ViewRecords(batch, &records).ok() || records.empty()) return std::nullopt;
   return ComparableOf(records.front());
+}
+
+bool BeginsWith(const v1::ReadResponse& page, const ComparableRecord& record) {
+  const std::optional<ComparableRecord> first = FirstRecordOf(page);
+  return !page.has_snapshot_begin() && first.has_value() && first->bytes == record.bytes;
 }
 
 // How a full backup of the partition would begin now.
@@ -112,11 +118,6 @@ class BaseSurvey {
   Sha256 below_;
 };
 
-void TellWholeCopy(const std::string& subject, const std::string& why, const Session& session) {
-  session.ClearProgress();
-  session.streams.err << subject << " is copied in full: " << MessageLine(why) << "\n";
-}
-
 // Takes one partition from the base.
 class PartitionReuse {
  public:
@@ -152,13 +153,14 @@ class PartitionReuse {
     const std::optional<ComparableRecord>& last = survey.last();
     CopyState position;
     if (last.has_value() && last->offset >= beginning.offset) {
-      const Result<std::optional<Epoch>> found = FindInLog(*last);
-      if (!found.ok()) return found.error();
-      if (!found.value().has_value()) {
-        return Decline("the log lacks the last record of the base, as after a recovery");
+      if (last->offset >= partition_.end) return Decline(kLostRecord);
+      const Result<v1::ReadResponse> found = ReadOne(last->offset);
+      if (!found.ok() && found.error().reason != v1::ERROR_REASON_OFFSET_OUT_OF_RANGE) {
+        return found.error();
       }
+      if (!found.ok() || !BeginsWith(found.value(), *last)) return Decline(kLostRecord);
       position.next = last->offset + 1;
-      position.last_epoch = *found.value();
+      position.last_epoch = Epoch(found.value().last_epoch());
     } else if (beginning.snapshot.has_value()) {
       position.next = beginning.offset;
       position.last_epoch = beginning.epoch;
@@ -170,10 +172,8 @@ class PartitionReuse {
   }
 
  private:
-  static constexpr char kOtherSnapshot[] = "the log begins with another snapshot than the base";
-
   std::optional<Error> Decline(const std::string& why) const {
-    TellWholeCopy(absl::StrCat(topic_.name, ":", index_), why, session_);
+    session_.Note(absl::StrCat(topic_.name, ":", index_, " is copied in full: ", why));
     return std::nullopt;
   }
 
@@ -183,22 +183,6 @@ class PartitionReuse {
     spec.min_offset = partition_.end;
     spec.topic_id = topic_.id;
     return ReadLog(session_.client, spec, session_.Call());
-  }
-
-  // Returns the epoch of the position after the record, or nothing if the log lacks the record.
-  Result<std::optional<Epoch>> FindInLog(const ComparableRecord& record) const {
-    const std::optional<Epoch> lacking;
-    if (record.offset >= partition_.end) return lacking;
-    const Result<v1::ReadResponse> page = ReadOne(record.offset);
-    if (!page.ok()) {
-      if (page.error().reason == v1::ERROR_REASON_OFFSET_OUT_OF_RANGE) return lacking;
-      return page.error();
-    }
-    const std::optional<ComparableRecord> found = FirstRecordOf(page.value());
-    if (page.value().has_snapshot_begin() || !found.has_value() || found->bytes != record.bytes) {
-      return lacking;
-    }
-    return std::optional<Epoch>(Epoch(page.value().last_epoch()));
   }
 
   // Takes the files without the records below `from`, which the log has deleted.
@@ -259,35 +243,36 @@ Result<BackupBase> BackupBase::Open(const std::string& folder) {
     return ClientError(google::rpc::FAILED_PRECONDITION,
                        absl::StrCat(folder, " holds a backup that has not finished"));
   }
-  std::vector<BackupTopic>& topics = manifest.value().topics;
-  std::sort(topics.begin(), topics.end(),
-            [](const BackupTopic& a, const BackupTopic& b) { return a.name < b.name; });
-  return BackupBase(folder, std::move(manifest.value()));
+  BackupBase base;
+  base.folder_ = folder;
+  base.cluster_id_ = manifest.value().cluster_id;
+  for (const BackupTopic& topic : manifest.value().topics) base.topics_[topic.name] = topic;
+  return base;
 }
 
 std::optional<Error> BackupBase::Reuse(const std::string& folder, const std::string& cluster_id,
                                        BackupTopic& topic, uint32_t index,
                                        const Session& session) const {
-  const auto old = std::lower_bound(
-      manifest_.topics.begin(), manifest_.topics.end(), topic.name,
-      [](const BackupTopic& known, const std::string& name) { return known.name < name; });
+  const auto old = topics_.find(topic.name);
   std::string why;
-  if (old == manifest_.topics.end() || old->name != topic.name) {
+  if (old == topics_.end()) {
     why = "the base does not have it";
-  } else if (manifest_.cluster_id != cluster_id) {
+  } else if (cluster_id_ != cluster_id) {
     why = "the base is a backup of another cluster, or was rewritten";
-  } else if (old->id != topic.id || old->partitions.size() > topic.partitions.size()) {
+  } else if (old->second.id != topic.id ||
+             old->second.partitions.size() > topic.partitions.size()) {
     why = "it was created again or restored after the base was made";
   }
   if (!why.empty()) {
-    if (index == 0) TellWholeCopy(topic.name, why, session);
+    if (index == 0) session.Note(absl::StrCat(topic.name, " is copied in full: ", why));
     return std::nullopt;
   }
   // The topic has grown since the base.
-  if (index >= old->partitions.size()) return std::nullopt;
-  const BackupPartition& held = old->partitions[index];
+  if (index >= old->second.partitions.size()) return std::nullopt;
+  const BackupPartition& held = old->second.partitions[index];
   if (held.earlier.empty() && held.copied.bytes == 0) return std::nullopt;
-  return PartitionReuse(folder, topic, index, session).Run(FilesOf(folder_, *old, index), held.end);
+  return PartitionReuse(folder, topic, index, session)
+      .Run(FilesOf(folder_, old->second, index), held.end);
 }
 
 }  // namespace quorum::client::quorumctl

@@ -16,9 +16,9 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
-#include <utility>
 
 #include "client/error.h"
 #include "client/quorumctl/backup/manifest.h"
@@ -41,12 +41,9 @@ class BackupBase {
                                            const Session& session) const;
 
  private:
-  BackupBase(std::string folder, Manifest manifest)
-      : folder_(std::move(folder)), manifest_(std::move(manifest)) {}
-
   std::string folder_;
-  // Its topics are sorted by name.
-  Manifest manifest_;
+  std::string cluster_id_;
+  std::map<std::string, BackupTopic> topics_;
 };
 
 }  // namespace quorum::client::quorumctl

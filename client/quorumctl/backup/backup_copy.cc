@@ -235,9 +235,9 @@ class RecordsWriter {
 // One run of `quorumctl backup`: plans the topics of a manifest, and completes their files.
 class BackupRun {
  public:
-  BackupRun(const std::string& path, const File& folder, const std::optional<BackupBase>& base,
-            Manifest& manifest, const Session& session)
-      : path_(path), folder_(folder), base_(base), manifest_(manifest), session_(session) {}
+  BackupRun(const std::string& path, const std::optional<BackupBase>& base, Manifest& manifest,
+            const Session& session)
+      : path_(path), base_(base), manifest_(manifest), session_(session) {}
 
   // Adds the topics of a new backup, or those that an earlier run has left out.
   std::optional<Error> Plan(const Backup& command) {
@@ -302,8 +302,7 @@ class BackupRun {
       omission_ = error;
       why = WhyLine(error);
     }
-    session_.ClearProgress();
-    session_.streams.err << topic << " is left out: " << why << "\n";
+    session_.Note(absl::StrCat(topic, " is left out: ", why));
     return true;
   }
 
@@ -383,15 +382,12 @@ class BackupRun {
   }
 
   std::optional<Error> Save() {
-    // The names of new files must be durable before a manifest that relies on them.
-    if (auto error = folder_.Sync()) return error;
     if (auto error = WriteManifest(path_, manifest_)) return error;
     saved_ = clock_.Now();
     return std::nullopt;
   }
 
   const std::string& path_;
-  const File& folder_;
   const std::optional<BackupBase>& base_;
   Manifest& manifest_;
   const Session& session_;
@@ -401,17 +397,18 @@ class BackupRun {
 };
 
 std::string AdviceAfterCopy(const Error& error, const Backup& command) {
+  if (command.advice.has_value()) return *command.advice;
   switch (error.reason) {
     case v1::ERROR_REASON_TOPIC_REPLACED:
     case v1::ERROR_REASON_RECORDS_LOST:
     case v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION:
-      return command.advice.value_or(kElsewhereAdvice);
+      return kElsewhereAdvice;
     // A recovered log may never reach the end that was planned before the recovery.
     case v1::ERROR_REASON_REPLICA_BEHIND:
-      return command.advice.value_or(absl::StrCat(
-          "run the same command again; after a recovery from a lost majority, ", kElsewhereAdvice));
+      return absl::StrCat("run the same command again; after a recovery from a lost majority, ",
+                          kElsewhereAdvice);
     default:
-      return command.advice.value_or("remove the cause; the same command then resumes the backup");
+      return "remove the cause; the same command then resumes the backup";
   }
 }
 
@@ -441,7 +438,7 @@ ExitCode CopyTopics(const Backup& command, const Session& session) {
     }
     return session.Fail(CallKind::kRead, what, error, "quorumctl status");
   }
-  BackupRun run(command.folder, folder.value(), base, manifest.value(), session);
+  BackupRun run(command.folder, base, manifest.value(), session);
   if (const auto error = run.Plan(command)) {
     const bool leaderless = error->reason == v1::ERROR_REASON_LEADER_NOT_AVAILABLE ||
                             error->reason == v1::ERROR_REASON_NOT_LEADER;

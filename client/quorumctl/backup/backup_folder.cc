@@ -100,8 +100,7 @@ Result<std::set<std::string>> ListFolder(const std::string& folder) {
   }
   names.erase("lost+found");
   if (!failure) return names;
-  return ClientError(google::rpc::FAILED_PRECONDITION,
-                     absl::StrCat("cannot list ", folder, ": ", failure.message()));
+  return Cannot("list", folder, failure.message());
 }
 
 Result<std::set<std::string>> ListBackupFiles(const std::string& folder) {
@@ -148,6 +147,7 @@ std::optional<Error> WriteManifest(const std::string& folder, const Manifest& ma
                        "the topics have too many partitions and parts for one backup; make "
                        "several, or one without --base");
   }
+  if (auto error = SyncFolder(folder)) return error;
   return ReplaceFile(absl::StrCat(folder, "/", kManifestName), text, File::Mode::kWritePrivate);
 }
 

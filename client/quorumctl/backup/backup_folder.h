@@ -42,6 +42,7 @@ Result<std::set<std::string>> ListBackupFiles(const std::string& folder);
 
 // Accepts any file. The error says whether it is missing, damaged, or of a newer version.
 Result<Manifest> ReadManifest(const std::string& folder);
+// Syncs the folder first, so that the manifest lists only files whose names are durable.
 [[nodiscard]] std::optional<Error> WriteManifest(const std::string& folder,
                                                  const Manifest& manifest);
 

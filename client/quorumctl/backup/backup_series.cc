@@ -6,12 +6,10 @@
 #include <set>
 #include <system_error>
 
-#include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
 #include "absl/time/time.h"
 #include "client/quorumctl/backup/backup_folder.h"
-#include "client/quorumctl/cli/messages.h"
 #include "service/base/cluster/founding_number.h"
 
 namespace quorum::client::quorumctl {
@@ -89,15 +87,12 @@ std::string ChooseBackup(const std::string& folder, const Session& session) {
   // After all volumes were lost, the newest backup may be that of the new, empty cluster.
   const std::vector<std::string> choices = NewestOfEachFounding(folder, series.value());
   if (choices.size() > 1) {
-    session.streams.err
-        << MessageLine(absl::StrCat(
-               "the cluster was bootstrapped again between these backups, so name one: ",
-               absl::StrJoin(choices, ", ")))
-        << "\n";
+    session.Note("the cluster was bootstrapped again between these backups, so name one: " +
+                 absl::StrJoin(choices, ", "));
     return folder;
   }
   std::string newest = (std::filesystem::path(folder) / series.value().dated.back()).string();
-  session.streams.err << MessageLine("using the newest backup, " + newest) << "\n";
+  session.Note("using the newest backup, " + newest);
   return newest;
 }
 

@@ -7,10 +7,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include <cerrno>
 #include <csignal>
 #include <cstdlib>
-#include <cstring>
 #include <filesystem>
 #include <set>
 #include <utility>
@@ -144,10 +142,7 @@ Result<std::string> Staging::Create() {
   staging_path = absl::StrCat(parent_, "/", kStagingPrefix, "XXXXXX");
   if (const char* made = mkdtemp(staging_path.data()))
     staging_descriptor = open(made, kStagingOpenFlags);
-  if (staging_descriptor < 0) {
-    return ClientError(google::rpc::FAILED_PRECONDITION,
-                       absl::StrCat("cannot write to ", parent_, ": ", std::strerror(errno)));
-  }
+  if (staging_descriptor < 0) return Cannot("write to", parent_);
   flock(staging_descriptor, LOCK_EX);
   return staging_path;
 }

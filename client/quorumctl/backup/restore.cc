@@ -304,8 +304,7 @@ class Uploads {
       session_.ShowProgress(label, done_, total_);
     };
     // Session::Call would print retries without the lock.
-    CallOptions call;
-    call.timeout = session_.timeout;
+    const CallOptions call{session_.timeout, nullptr};
     const Result<Digest> uploaded = UploadSnapshot(session_.client, spec, call);
     spec.on_progress(uploaded.ok() ? spec.source.size : 0);
     if (uploaded.ok()) return true;
@@ -364,10 +363,10 @@ ExitCode RestoreTopic(const Restore& command, const CheckedTopic& checked, const
   const bool kept = destination.value().waiting.empty();
   TellTopic(kept ? "kept" : "restored", restored, session);
   if (kept) {
-    session.streams.err << restored.name
-                        << " was restored before, so nothing was changed. To discard its newer "
-                           "records, use --replace-id="
-                        << restored.id << ".\n";
+    session.Note(absl::StrCat(restored.name,
+                              " was restored before, so nothing was changed. To discard its newer "
+                              "records, use --replace-id=",
+                              restored.id, "."));
   }
   return ExitCode::kDone;
 }

@@ -126,11 +126,10 @@ std::optional<Error> Split(const Rewrite& command, uint32_t parent,
   return std::nullopt;
 }
 
-Result<BackupTopic> WriteRewritten(const Rewrite& command, const File& folder,
-                                   const Session& session) {
+Result<BackupTopic> WriteRewritten(const Rewrite& command, const Session& session) {
   const auto marker =
       File::Open(command.folder + "/" + kPartialManifestName, File::Mode::kWritePrivate);
-  if (auto error = marker.ok() ? folder.Sync() : marker.error()) return *error;
+  if (auto error = marker.ok() ? SyncFolder(command.folder) : marker.error()) return *error;
   BackupTopic topic = command.old();
   topic.partitions.resize(command.count());
   if (command.compact) {
@@ -151,7 +150,6 @@ Result<BackupTopic> WriteRewritten(const Rewrite& command, const File& folder,
   // Without a cluster id, `backup --base` never mistakes these files for the logs of the topic.
   Manifest manifest{"", {topic}};
   manifest.stale = command.source.manifest.stale;
-  if (auto error = folder.Sync()) return *error;
   if (auto error = WriteManifest(command.folder, manifest)) return *error;
   return topic;
 }
@@ -184,7 +182,7 @@ ExitCode Rewrite::Run(Session& session) {
   if (const auto error = locked.ok() ? ClearUnfinished(folder) : locked.error()) {
     return session.GiveUp(what, *error, "name a new directory with --to");
   }
-  const Result<BackupTopic> topic = WriteRewritten(*this, locked.value(), session);
+  const Result<BackupTopic> topic = WriteRewritten(*this, session);
   if (topic.ok()) {
     TellTopic("rewritten", topic.value(), session);
     return ExitCode::kDone;

@@ -12,6 +12,7 @@
 #include "absl/strings/str_replace.h"
 #include "client/bootstrap.h"
 #include "client/quorumctl/cli/json_file.h"
+#include "client/quorumctl/cli/messages.h"
 #include "service/base/text/byte_source.h"
 #include "service/base/text/shown.h"
 
@@ -48,8 +49,7 @@ absl::StatusOr<Connection> Overlaid(Connection connection, const FlagValues& fla
                                     bool variables) {
   if (const auto setting = SettingOf("--bootstrap", flags, variables)) {
     if (const auto list = ParseBootstrap(setting->value); !list.ok()) {
-      return absl::InvalidArgumentError(
-          absl::StrCat(setting->source, ": ", list.status().message()));
+      return BadInput(setting->source, ": ", list.status().message());
     }
     connection.bootstrap = setting->value;
   }
@@ -60,7 +60,7 @@ absl::StatusOr<Connection> Overlaid(Connection connection, const FlagValues& fla
     const auto setting = SettingOf(flag, flags, variables);
     if (!setting.has_value()) continue;
     // The variable of a script may be unset, which must not turn TLS off.
-    if (setting->value.empty()) return absl::InvalidArgumentError(setting->source + " is empty");
+    if (setting->value.empty()) return BadInput(setting->source + " is empty");
     *field = setting->value;
   }
   for (const auto& [flag, field] :
@@ -69,19 +69,18 @@ absl::StatusOr<Connection> Overlaid(Connection connection, const FlagValues& fla
     if (!setting.has_value()) continue;
     *field = true;
     if (setting->value.empty() || absl::SimpleAtob(setting->value, field)) continue;
-    return absl::InvalidArgumentError(absl::StrCat(
-        setting->source, ": \"", text::Shown(setting->value), "\" is neither true nor false"));
+    return BadInput(setting->source, ": \"", text::Shown(setting->value),
+                    "\" is neither true nor false");
   }
   if (!files.uses_tls() && !(files.token_file.empty() && files.tls_server_name.empty())) {
-    return absl::InvalidArgumentError(
-        absl::StrCat(files.token_file.empty() ? "--tls-server-name" : "--token-file",
-                     " needs --tls or --tls-dir"));
+    return BadInput(files.token_file.empty() ? "--tls-server-name" : "--token-file",
+                    " needs --tls or --tls-dir");
   }
   return connection;
 }
 
 absl::StatusOr<Connection> ContextIn(const FileJson& object) {
-  if (!object.is_object()) return absl::InvalidArgumentError("it must be an object");
+  if (!object.is_object()) return BadInput("it must be an object");
   Connection connection;
   CredentialOptions& files = connection.credentials;
   const std::map<std::string, std::string*> texts = {{"bootstrap", &connection.bootstrap},
@@ -94,8 +93,7 @@ absl::StatusOr<Connection> ContextIn(const FileJson& object) {
     } else if ((name == "tls" || name == "direct") && value.is_boolean()) {
       (name == "tls" ? files.tls : connection.direct) = value.get<bool>();
     } else {
-      return absl::InvalidArgumentError(
-          absl::StrCat("\"", text::Shown(name), "\" is unknown or has the wrong type"));
+      return BadInput("\"", text::Shown(name), "\" is unknown or has the wrong type");
     }
   }
   if (const auto list = ParseBootstrap(connection.bootstrap); !list.ok()) return list.status();
@@ -111,16 +109,14 @@ absl::StatusOr<Contexts> ContextsIn(const std::string& path) {
   const auto list = file->find("contexts");
   if (list == file->end() || !list->is_object() ||
       (current != file->end() && !current->is_string())) {
-    return absl::InvalidArgumentError(
-        "it must have the object \"contexts\", and a name as \"current\"");
+    return BadInput("it must have the object \"contexts\", and a name as \"current\"");
   }
   Contexts contexts;
   if (current != file->end()) contexts.current = current->get<std::string>();
   for (const auto& [name, object] : list->items()) {
     absl::StatusOr<Connection> connection = ContextIn(object);
     if (!connection.ok()) {
-      return absl::InvalidArgumentError(
-          absl::StrCat("context ", text::Shown(name), ": ", connection.status().message()));
+      return BadInput("context ", text::Shown(name), ": ", connection.status().message());
     }
     contexts.by_name[name] = *std::move(connection);
   }
@@ -152,7 +148,7 @@ absl::StatusOr<Contexts> ReadContexts() {
   if (access(path.c_str(), F_OK) != 0) return Contexts();
   absl::StatusOr<Contexts> contexts = ContextsIn(path);
   if (contexts.ok()) return contexts;
-  return absl::InvalidArgumentError(absl::StrCat(path, ": ", contexts.status().message()));
+  return BadInput(path, ": ", contexts.status().message());
 }
 
 // CLI11 neither checks these values nor reads their variables. It ignores a variable that fails a

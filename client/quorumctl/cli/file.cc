@@ -26,18 +26,17 @@ namespace {
 constexpr uint64_t kPieceBytes = uint64_t{1} << 20;
 constexpr mode_t kAccessOfOthers = S_IRWXG | S_IRWXO;
 
-Error Cannot(const char* verb, const std::string& path, const char* why = std::strerror(errno)) {
-  return ClientError(google::rpc::FAILED_PRECONDITION,
-                     absl::StrCat("cannot ", verb, " ", path, ": ", why));
-}
-
 std::optional<Error> SyncParent(const std::filesystem::path& path) {
-  const Result<File> parent =
-      File::Open(path.has_parent_path() ? path.parent_path().string() : ".", File::Mode::kFolder);
-  return parent.ok() ? parent.value().Sync() : parent.error();
+  return SyncFolder(path.has_parent_path() ? path.parent_path().string() : ".");
 }
 
 }  // namespace
+
+Error Cannot(const char* verb, const std::string& path, const std::string& why) {
+  return ClientError(
+      google::rpc::FAILED_PRECONDITION,
+      absl::StrCat("cannot ", verb, " ", path, ": ", why.empty() ? std::strerror(errno) : why));
+}
 
 Result<File> File::Open(const std::string& path, Mode mode) {
   // Without O_NONBLOCK, opening a named pipe would wait for its other end.
@@ -142,6 +141,11 @@ std::optional<Error> MakeFolder(const std::string& path) {
     }
   }
   return std::nullopt;
+}
+
+std::optional<Error> SyncFolder(const std::string& path) {
+  const Result<File> folder = File::Open(path, File::Mode::kFolder);
+  return folder.ok() ? folder.value().Sync() : folder.error();
 }
 
 Result<File> LockFolder(const std::string& path) {

@@ -60,9 +60,13 @@ class File {
   uint64_t size_ = 0;
 };
 
+// "cannot VERB PATH: WHY". Without `why`, errno gives the reason.
+Error Cannot(const char* verb, const std::string& path, const std::string& why = "");
+
 // Makes the folder and its missing parents, durably and only for the owner. A folder that exists
 // stays as it is.
 [[nodiscard]] std::optional<Error> MakeFolder(const std::string& path);
+[[nodiscard]] std::optional<Error> SyncFolder(const std::string& path);
 
 // Makes the folder if it is missing, opens it, and locks it.
 Result<File> LockFolder(const std::string& path);

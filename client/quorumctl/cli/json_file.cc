@@ -7,6 +7,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "client/quorumctl/cli/messages.h"
 #include "service/base/json/json_check.h"
 #include "service/base/text/line_reader.h"
 #include "service/base/text/quantities.h"
@@ -15,31 +16,26 @@
 namespace quorum::client::quorumctl {
 namespace {
 
-template <typename... Parts>
-absl::Status JsonFault(const Parts&... parts) {
-  return absl::InvalidArgumentError(absl::StrCat(parts...));
-}
-
 constexpr size_t kJsonDepthMax = 16;
 // A value of two bytes takes up to 200 once parsed. A cluster's longest ACL has under half as many.
 constexpr size_t kJsonValuesMax = 500'000;
 
 absl::Status ExplainDefect(const JsonDefect& defect, absl::string_view text) {
   if (defect.kind == JsonDefect::Kind::kRepeatedMember) {
-    return JsonFault("an object has the member \"", text::Shown(defect.member), "\" twice");
+    return BadInput("an object has the member \"", text::Shown(defect.member), "\" twice");
   }
   if (defect.kind == JsonDefect::Kind::kTooDeep) {
-    return JsonFault("it nests deeper than ", kJsonDepthMax, " levels");
+    return BadInput("it nests deeper than ", kJsonDepthMax, " levels");
   }
   if (defect.kind == JsonDefect::Kind::kTooManyValues) {
-    return JsonFault(defect.member.empty() ? "it" : "\"" + text::Shown(defect.member) + "\"",
-                     " has too many entries: a file may hold ", kJsonValuesMax, " JSON values");
+    return BadInput(defect.member.empty() ? "it" : "\"" + text::Shown(defect.member) + "\"",
+                    " has too many entries: a file may hold ", kJsonValuesMax, " JSON values");
   }
   const absl::string_view before = text.substr(0, std::min(defect.position, text.size()) - 1);
   const size_t begin = before.rfind('\n') + 1;
-  return JsonFault("it is not JSON at line ", std::count(before.begin(), before.end(), '\n') + 1,
-                   ", column ", before.size() - begin + 1, ": ",
-                   text::Shown(text.substr(begin, text.find('\n', begin) - begin)));
+  return BadInput("it is not JSON at line ", std::count(before.begin(), before.end(), '\n') + 1,
+                  ", column ", before.size() - begin + 1, ": ",
+                  text::Shown(text.substr(begin, text.find('\n', begin) - begin)));
 }
 
 }  // namespace
@@ -52,13 +48,13 @@ absl::StatusOr<FileJson> ReadJsonFile(text::ByteSource& source, size_t bytes_max
     if (!line.has_value()) continue;
     // The parser would take a zero byte for the end of the text.
     if (line->text.find('\0') != absl::string_view::npos) {
-      return JsonFault("line ", line->number, " has a zero byte");
+      return BadInput("line ", line->number, " has a zero byte");
     }
     absl::StrAppend(&text, line->text, "\n");
-    if (text.size() > bytes_max) return JsonFault("it is larger than ", bytes_max >> 20, " MiB");
+    if (text.size() > bytes_max) return BadInput("it is larger than ", bytes_max >> 20, " MiB");
   }
   if (!reader.status().ok()) return reader.status();
-  if (text.find_first_not_of(" \t\r\n") == std::string::npos) return JsonFault("it is empty");
+  if (text.find_first_not_of(" \t\r\n") == std::string::npos) return BadInput("it is empty");
   const std::optional<JsonDefect> defect = CheckJson(text, kJsonDepthMax, kJsonValuesMax);
   if (defect.has_value()) return ExplainDefect(*defect, text);
   return FileJson::parse(text, nullptr, /*allow_exceptions=*/false);

@@ -6,6 +6,7 @@
 
 #include <string>
 
+#include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 
@@ -28,6 +29,12 @@ std::string MessageLine(absl::string_view sentence);
 // The three lines of a failure: what happened, why, and what to do.
 std::string FailureText(const std::string& what, const std::string& why, const std::string& advice,
                         bool red);
+
+// INVALID_ARGUMENT with the parts as its message.
+template <typename... Parts>
+absl::Status BadInput(const Parts&... parts) {
+  return absl::InvalidArgumentError(absl::StrCat(parts...));
+}
 
 // "512 B", "1.5 GiB".
 std::string RoughSize(double bytes);

@@ -162,10 +162,12 @@ void Session::Explain(const std::string& what, const Error& error, const std::st
   Explain(what, absl::StrCat(reason, "; ", fault->cause), fault->advice);
 }
 
-void Session::Warn(const std::string& warning) const {
+void Session::Note(const std::string& text) const {
   ClearProgress();
-  streams.err << "warning: " << MessageLine(warning) << "\n";
+  streams.err << MessageLine(text) << "\n";
 }
+
+void Session::Warn(const std::string& warning) const { Note("warning: " + warning); }
 
 ExitCode Session::Report(const std::string& what, const Error& error, ExitCode code,
                          const std::string& look, std::string advice) const {

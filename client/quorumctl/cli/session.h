@@ -108,6 +108,8 @@ struct Session {
   void Explain(const std::string& what, const Error& error, const std::string& advice,
                const std::string& why = "") const;
 
+  // Writes one line to `err`.
+  void Note(const std::string& text) const;
   // Writes one line about input that is valid, but probably a mistake.
   void Warn(const std::string& warning) const;
 

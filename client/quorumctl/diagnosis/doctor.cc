@@ -128,9 +128,8 @@ ExitCode Doctor::Run(Session& session) {
     session.Explain("the bundle was not written", error->message, "name another file");
     return ExitCode::kFailed;
   }
-  session.ClearProgress();
-  session.streams.err << "wrote " << MessageLine(*bundle)
-                      << "; it names hosts, paths and topics, and holds no record or secret\n";
+  session.Note("wrote " + *bundle +
+               "; it names hosts, paths and topics, and holds no record or secret");
   return DoctorExitCode(findings);
 }
 

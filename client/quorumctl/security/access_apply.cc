@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
+#include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/security/access_changes.h"
 
 namespace quorum::client::quorumctl {
@@ -63,7 +64,7 @@ ExitCode AccessApply::Run(Session& session) {
   const std::string what = "apply access";
   absl::StatusOr<AccessFile> file = session.ReadInput(path, ReadAccessFile);
   if (file.ok() && prune_tokens && !file->lists_tokens) {
-    file = absl::InvalidArgumentError(
+    file = BadInput(
         "--prune-tokens needs the list \"tokens\" in the file; an empty list deletes all tokens");
   }
   if (!file.ok()) {

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "client/quorumctl/cli/json_file.h"
+#include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/roles.h"
 #include "service/base/text/quantities.h"
 #include "service/base/text/shown.h"
@@ -145,14 +146,13 @@ absl::StatusOr<AccessFile> ReadAccessFile(text::ByteSource& source) {
   if (!file.ok()) return file.status();
   const std::string form =
       "it must be an object with the lists grants, tokens, quotas, topicQuotas";
-  if (!file->is_object()) return absl::InvalidArgumentError(form);
+  if (!file->is_object()) return BadInput(form);
   AccessLists lists;
   for (const auto& [name, list] : file->items()) {
     const bool known =
         name == "grants" || name == "tokens" || name == "quotas" || name == "topicQuotas";
     if (!known || !(list.is_array() || list.is_null())) {
-      return absl::InvalidArgumentError(
-          absl::StrCat(form, ", and \"", text::Shown(name), "\" is no such list"));
+      return BadInput(form, ", and \"", text::Shown(name), "\" is no such list");
     }
     std::set<std::string> keys;
     for (const FileJson& object : list) {
@@ -162,8 +162,7 @@ absl::StatusOr<AccessFile> ReadAccessFile(text::ByteSource& source) {
         entry.Note("it repeats an earlier entry");
       }
       if (entry.Fault().empty()) continue;
-      return absl::InvalidArgumentError(
-          absl::StrCat("entry ", number, " of ", name, ": ", entry.Fault()));
+      return BadInput("entry ", number, " of ", name, ": ", entry.Fault());
     }
   }
   return AccessFile{std::move(lists), file->contains("tokens") && file->at("tokens").is_array()};

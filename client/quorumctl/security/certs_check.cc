@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "client/quorumctl/cli/certificate_text.h"
+#include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/roles.h"
 #include "client/quorumctl/cli/verb.h"
 #include "service/access/principal.h"
@@ -68,13 +69,12 @@ absl::StatusOr<tls::Validities> CheckAs(const std::string& use, bool guessed,
   if (!validities.ok()) return validities;
   for (const auto& [path, validity] : *validities) {
     if (now_ms < validity.end_ms) continue;
-    return absl::InvalidArgumentError(absl::StrCat(path, " ", ExpiryText(validity.end_ms)));
+    return BadInput(path, " ", ExpiryText(validity.end_ms));
   }
   if (files.certificate.empty()) return validities;
   const auto principal = PrincipalOf(tls::ParseCertificates(files.certificate)->front().names);
   if (principal.ok()) return validities;
-  return absl::InvalidArgumentError(
-      absl::StrCat(files.PathOf(tls::kCertificateFile), ": ", principal.status().message()));
+  return BadInput(files.PathOf(tls::kCertificateFile), ": ", principal.status().message());
 }
 
 std::string CommonNames(const tls::Certificate& certificate) {

@@ -18,6 +18,7 @@
 #include "absl/strings/strip.h"
 #include "client/quorumctl/cli/certificate_text.h"
 #include "client/quorumctl/cli/file.h"
+#include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/security/authority.h"
 #include "service/base/text/quantities.h"
@@ -91,13 +92,13 @@ absl::StatusOr<std::vector<std::string>> ParseHosts(const std::vector<std::strin
   for (const std::string& list : lists) {
     const absl::StatusOr<std::vector<std::string>> items = text::SplitList(list);
     if (!items.ok()) return items.status();
-    if (items->empty()) return absl::InvalidArgumentError("the host is missing");
+    if (items->empty()) return BadInput("the host is missing");
     for (const std::string& item : *items) {
       const std::string bare(absl::StripSuffix(absl::StripPrefix(item, "["), "]"));
       const std::string host = absl::AsciiStrToLower(absl::StripSuffix(bare, "."));
       if (!IsIpAddress(host) && !IsDnsName(host)) {
-        return absl::InvalidArgumentError(absl::StrCat(
-            "\"", text::Shown(item), "\" is not a DNS name or an IP address, without a port"));
+        return BadInput("\"", text::Shown(item),
+                        "\" is not a DNS name or an IP address, without a port");
       }
       if (std::count(hosts.begin(), hosts.end(), host) == 0) hosts.push_back(host);
     }
@@ -218,8 +219,7 @@ class Issuing {
     const absl::StatusOr<std::string> pem = tls::ReadCredentialFile(FolderOf(*holder) + "/tls.crt");
     if (!pem.ok()) return pem.status();
     const auto old = tls::ParseCertificates(*pem);
-    if (!old.ok())
-      return absl::InvalidArgumentError(absl::StrCat("tls.crt ", old.status().message()));
+    if (!old.ok()) return BadInput("tls.crt ", old.status().message());
     tls::Names names = old->front().names;
     names.uris.clear();
     absl::StatusOr<std::vector<std::string>> hosts = ParseHosts(AlternativeNames(names));

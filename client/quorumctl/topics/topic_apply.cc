@@ -43,8 +43,7 @@ class TopicApplication {
  public:
   TopicApplication(std::vector<TopicSpec> wanted, const TopicApply& command, const Session& session)
       : wanted_(std::move(wanted)),
-        dry_run_(command.dry_run),
-        default_replicas_(command.default_replicas),
+        command_(command),
         session_(session),
         waiting_(session, session.timeout) {}
 
@@ -83,7 +82,7 @@ class TopicApplication {
   }
 
   TopicSpec WithDefault(TopicSpec spec) const {
-    if (!spec.replicas.has_value()) spec.replicas = default_replicas_;
+    if (!spec.replicas.has_value()) spec.replicas = command_.default_replicas;
     return spec;
   }
 
@@ -97,7 +96,7 @@ class TopicApplication {
     std::vector<TopicStep> steps;
     if (auto obstacle = Plan(cluster.value(), &steps)) return obstacle;
     if (auto obstacle = CheckNodes(cluster.value(), steps)) {
-      if (!dry_run_) return obstacle;
+      if (!command_.dry_run) return obstacle;
       session_.Warn(obstacle->why);
     }
     for (const TopicStep step : steps) {
@@ -148,7 +147,7 @@ class TopicApplication {
 
   std::optional<Obstacle> Take(TopicStep step, const TopicSpec& spec) {
     const bool creates = step == TopicStep::kCreate;
-    if (step != TopicStep::kKeep && !dry_run_) {
+    if (step != TopicStep::kKeep && !command_.dry_run) {
       const Result<Topic> topic =
           creates ? session_.admin.CreateTopic(spec, waiting_.Call())
                   : session_.admin.AlterTopic(spec.name, spec.config, {}, waiting_.Call());
@@ -161,14 +160,13 @@ class TopicApplication {
       }
     }
     const char* outcome = creates ? "created" : step == TopicStep::kAlter ? "altered" : "kept";
-    session_.Tell({{"topic", spec.name}, {"outcome", outcome}, {"dryRun", dry_run_}},
-                  absl::StrCat(outcome, " ", spec.name, dry_run_ ? " (dry run)" : ""));
+    session_.Tell({{"topic", spec.name}, {"outcome", outcome}, {"dryRun", command_.dry_run}},
+                  absl::StrCat(outcome, " ", spec.name, command_.dry_run ? " (dry run)" : ""));
     return std::nullopt;
   }
 
   const std::vector<TopicSpec> wanted_;
-  const bool dry_run_;
-  const std::optional<uint32_t> default_replicas_;
+  const TopicApply& command_;
   const Session& session_;
   Waiting waiting_;
   // The number of topics that are as the file wants them.

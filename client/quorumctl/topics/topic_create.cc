@@ -26,13 +26,12 @@ struct TopicCreate : Command {
     const Result<Topic> result = session.admin.CreateTopic(spec, session.Call());
     if (!result.ok())
       return FailSettings("create", spec.name, result.error(), spec.config, session);
-    session.ClearProgress();
     const Topic& topic = result.value();
     if (!spec.replicas.has_value() && topic.replica_count() < kReplicasWanted) {
-      session.streams.err << "quorumctl: fewer than three nodes are live, so the topic has only "
-                          << topic.replica_count()
-                          << " of three replicas, and keeps this number when more nodes join. With "
-                          << "--replicas=3, the command fails until three nodes are live.\n";
+      session.Note(absl::StrFormat(
+          "quorumctl: fewer than three nodes are live, so the topic has only %d of three replicas. "
+          "When more nodes have joined, run quorumctl topic alter %s --replicas=3",
+          topic.replica_count(), topic.name()));
     }
     return session.Done(
         ToJson(topic),

@@ -37,21 +37,13 @@ struct TopicList : Command {
       return session.Fail(CallKind::kRead, "list topics", result.error(),
                           "quorumctl cluster describe");
     }
-    session.ClearProgress();
     std::vector<Topic>& topics = result.value();
     std::map<std::string, TopicSize> sizes = SizesOf(rows.value());
     std::stable_sort(topics.begin(), topics.end(), [&sizes](const Topic& a, const Topic& b) {
       return sizes[a.name()].bytes > sizes[b.name()].bytes;
     });
-    if (session.json) {
-      Json all = ToJson(v1::ListTopicsResponse());
-      for (const Topic& topic : topics) {
-        sizes[topic.name()].AddTo(&all["topics"].emplace_back(ToJson(topic)));
-      }
-      session.streams.out << Line(all);
-      return ExitCode::kDone;
-    }
     if (session.raw) {
+      session.ClearProgress();
       for (const Topic& topic : topics) session.streams.out << topic.name() << "\n";
       return ExitCode::kDone;
     }
@@ -59,15 +51,16 @@ struct TopicList : Command {
                                           Numeric("ID")};
     if (with_sizes) columns.push_back(Numeric("SIZE"));
     Table table(columns);
+    Json all = ToJson(v1::ListTopicsResponse());
     for (const Topic& topic : topics) {
       std::vector<std::string> cells = {topic.name(), absl::StrCat(topic.partition_count()),
                                         absl::StrCat(topic.replica_count()),
                                         absl::StrCat(topic.topic_id())};
       if (with_sizes) cells.push_back(SizeCell(sizes[topic.name()]));
       table.AddRow(std::move(cells));
+      if (session.json) sizes[topic.name()].AddTo(&all["topics"].emplace_back(ToJson(topic)));
     }
-    session.streams.out << table.ToString();
-    return ExitCode::kDone;
+    return session.Show(all, table.ToString());
   }
 };
 

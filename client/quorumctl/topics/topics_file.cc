@@ -4,8 +4,8 @@
 #include <string>
 
 #include "absl/status/status.h"
-#include "absl/strings/str_cat.h"
 #include "client/quorumctl/cli/json_file.h"
+#include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/topics/topic_settings.h"
 #include "service/base/cleanup_policy.h"
 #include "service/base/format_level.h"
@@ -16,28 +16,23 @@
 namespace quorum::client::quorumctl {
 namespace {
 
-template <typename... Parts>
-absl::Status TopicsFault(const Parts&... parts) {
-  return absl::InvalidArgumentError(absl::StrCat(parts...));
-}
-
 absl::Status ReadTopicCount(const std::string& name, const FileJson& value, uint32_t max,
                             std::optional<uint32_t>* count) {
   const std::optional<uint64_t> number = PositiveNumber(value, max);
   if (!number.has_value()) {
-    return TopicsFault(name, " must be a whole number in [1, ", max, "], not ",
-                       text::Shown(value.dump()));
+    return BadInput(name, " must be a whole number in [1, ", max, "], not ",
+                    text::Shown(value.dump()));
   }
   *count = static_cast<uint32_t>(*number);
   return absl::OkStatus();
 }
 
 absl::Status ReadTopicSettings(const FileJson& object, TopicConfig* config) {
-  if (!object.is_object()) return TopicsFault("config must be an object of settings");
+  if (!object.is_object()) return BadInput("config must be an object of settings");
   for (const auto& [name, value] : object.items()) {
     if (value.is_null()) continue;
     if (!value.is_string() && !value.is_number()) {
-      return TopicsFault("the setting ", text::Shown(name), " must be a string or a number");
+      return BadInput("the setting ", text::Shown(name), " must be a string or a number");
     }
     (*config)[name] = SettingValue(name, PlainText(value));
   }
@@ -51,17 +46,17 @@ absl::Status ReadTopicSettings(const FileJson& object, TopicConfig* config) {
     if (status.ok()) return status;
   }
   const std::string units = UnitAdvice(*config);
-  return TopicsFault(status.message(), units.empty() ? "" : "; ", units);
+  return BadInput(status.message(), units.empty() ? "" : "; ", units);
 }
 
 absl::Status ReadTopicEntry(const FileJson& entry, TopicSpec* spec) {
   const auto name = entry.find("name");
   if (name == entry.end() || !name->is_string()) {
-    return TopicsFault("it must be an object whose \"name\" is a string");
+    return BadInput("it must be an object whose \"name\" is a string");
   }
   spec->name = name->get<std::string>();
   if (const std::string fault = topics::FindTopicNameFault(spec->name); !fault.empty()) {
-    return TopicsFault(fault);
+    return BadInput(fault);
   }
   for (const auto& [member, value] : entry.items()) {
     absl::Status status;
@@ -72,8 +67,8 @@ absl::Status ReadTopicEntry(const FileJson& entry, TopicSpec* spec) {
     } else if (member == "config") {
       if (!value.is_null()) status = ReadTopicSettings(value, &spec->config);
     } else if (member != "name") {
-      status = TopicsFault("\"", text::Shown(member),
-                           "\" is not known; a topic has name, partitions, replicas and config");
+      status = BadInput("\"", text::Shown(member),
+                        "\" is not known; a topic has name, partitions, replicas and config");
     }
     if (!status.ok()) return status;
   }
@@ -82,12 +77,12 @@ absl::Status ReadTopicEntry(const FileJson& entry, TopicSpec* spec) {
 
 absl::Status CheckFixedCounts(const TopicSpec& wanted, const Topic& present) {
   if (wanted.partitions.value_or(present.partition_count()) != present.partition_count()) {
-    return TopicsFault("it has ", present.partition_count(), " partitions and not ",
-                       *wanted.partitions,
-                       *wanted.partitions < present.partition_count()
-                           ? ", and none can be removed"
-                           : "; add them with quorumctl topic alter --partitions, or for keyed "
-                             "records with quorumctl rewrite");
+    return BadInput("it has ", present.partition_count(), " partitions and not ",
+                    *wanted.partitions,
+                    *wanted.partitions < present.partition_count()
+                        ? ", and none can be removed"
+                        : "; add them with quorumctl topic alter --partitions, or for keyed "
+                          "records with quorumctl rewrite");
   }
   // A reassignment does not invalidate the file that has created the topic.
   const uint32_t configured = present.configured_replica_count() > 0
@@ -97,11 +92,11 @@ absl::Status CheckFixedCounts(const TopicSpec& wanted, const Topic& present) {
   if (replicas == configured) return absl::OkStatus();
   for (const Topic::Partition& partition : present.partitions()) {
     if (static_cast<uint32_t>(partition.replicas_size()) == replicas) continue;
-    return TopicsFault("partition ", partition.partition(), " has ", partition.replicas_size(),
-                       " replicas and not ", replicas,
-                       replicas < present.replica_count()
-                           ? "; remove replicas with quorumctl quorum alter"
-                           : "; add them with quorumctl topic alter --replicas");
+    return BadInput("partition ", partition.partition(), " has ", partition.replicas_size(),
+                    " replicas and not ", replicas,
+                    replicas < present.replica_count()
+                        ? "; remove replicas with quorumctl quorum alter"
+                        : "; add them with quorumctl topic alter --replicas");
   }
   return absl::OkStatus();
 }
@@ -113,7 +108,7 @@ absl::StatusOr<std::vector<TopicSpec>> ReadTopicsFile(text::ByteSource& source) 
   if (!file.ok()) return file.status();
   const auto list = file->find("topics");
   if (list == file->end() || file->size() != 1 || !(list->is_array() || list->is_null())) {
-    return TopicsFault("it must be an object whose only member is the list \"topics\"");
+    return BadInput("it must be an object whose only member is the list \"topics\"");
   }
   std::vector<TopicSpec> specs;
   std::set<std::string> names;
@@ -121,12 +116,12 @@ absl::StatusOr<std::vector<TopicSpec>> ReadTopicsFile(text::ByteSource& source) 
     TopicSpec& spec = specs.emplace_back();
     absl::Status status = ReadTopicEntry(entry, &spec);
     if (status.ok() && !names.insert(spec.name).second) {
-      status = TopicsFault("an earlier topic has the same name");
+      status = BadInput("an earlier topic has the same name");
     }
     if (status.ok()) continue;
-    return TopicsFault("topic ", specs.size(),
-                       spec.name.empty() ? "" : " (" + text::Shown(spec.name) + ")", ": ",
-                       status.message());
+    return BadInput("topic ", specs.size(),
+                    spec.name.empty() ? "" : " (" + text::Shown(spec.name) + ")", ": ",
+                    status.message());
   }
   return specs;
 }
@@ -154,8 +149,8 @@ absl::StatusOr<TopicStep> PlanTopicStep(const TopicSpec& wanted,
       return status;
   }
   if (!LevelAllows(format_level, topics::FeatureOf(*after))) {
-    return TopicsFault("its settings need a higher format level than ", format_level,
-                       "; run quorumctl cluster upgrade");
+    return BadInput("its settings need a higher format level than ", format_level,
+                    "; run quorumctl cluster upgrade");
   }
   return present.has_value() ? TopicStep::kAlter : TopicStep::kCreate;
 }
