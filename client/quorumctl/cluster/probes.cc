@@ -9,6 +9,7 @@
 #include <future>
 #include <map>
 #include <memory>
+#include <set>
 #include <utility>
 
 #include "absl/strings/ascii.h"
@@ -39,18 +40,22 @@ std::shared_ptr<grpc::Channel> FreshChannel(const std::string& address, Credenti
   return MakeChannel(address, credentials, arguments);
 }
 
+// True if the node belongs to another cluster, or the call times out.
+//
 // A node that cannot tell, or that denies the call, passes. Otherwise a rolling restart that
 // replaces a disk or enables ACLs would wait for its own nodes.
-bool LeadsToOtherCluster(const std::shared_ptr<grpc::Channel>& channel,
-                         const ClusterDescription& cluster) {
+bool IsForeignOrSilent(const std::shared_ptr<grpc::Channel>& channel,
+                       const ClusterDescription& cluster) {
   ProbeContext context;
   v1::DescribeClusterRequest request;
   request.set_no_forward(true);
   ClusterDescription answer;
   ClusterIdentity identity;
   identity.Note(cluster);
-  return v1::AdminService::NewStub(channel)->DescribeCluster(&context, request, &answer).ok() &&
-         identity.Compare(answer) == ClusterIdentity::Match::kOther;
+  const auto status =
+      v1::AdminService::NewStub(channel)->DescribeCluster(&context, request, &answer);
+  if (!status.ok()) return status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED;
+  return identity.Compare(answer) == ClusterIdentity::Match::kOther;
 }
 
 // Returns the node's stage, and whether it lacks an authorized stop notice.
@@ -74,7 +79,40 @@ std::pair<Neighbour, bool> AskNeighbour(const std::shared_ptr<grpc::Channel>& ch
     if (stage == Neighbour::kStays) unauthorized = serving;
     if (!serving) state = stage;
   }
-  return {LeadsToOtherCluster(channel, cluster) ? Neighbour::kDown : state, unauthorized};
+  return {IsForeignOrSilent(channel, cluster) ? Neighbour::kDown : state, unauthorized};
+}
+
+// The id of the node that answers, or 0.
+int32_t NodeBehind(const std::shared_ptr<grpc::Channel>& channel) {
+  ProbeContext context;
+  v1::DescribeNodeResponse answer;
+  const auto status = v1::AdminService::NewStub(channel)->DescribeNode(&context, {}, &answer);
+  return status.ok() ? answer.node_id() : 0;
+}
+
+// Behind a port mapping, a node answers only at its bootstrap address.
+void AskAtMappedPorts(const ClusterDescription& cluster, const ClientOptions& options,
+                      Neighbourhood& around) {
+  std::set<std::string> addresses(options.bootstrap.begin(), options.bootstrap.end());
+  std::set<int32_t> missing;
+  for (const ClusterDescription::Node& node : cluster.nodes()) {
+    addresses.erase(AddressOf(node, options.direct));
+    const auto found = around.states.find(node.node_id());
+    if (found == around.states.end() || found->second != Neighbour::kDown) continue;
+    if (!node.has_live() || node.live()) missing.insert(node.node_id());
+  }
+  for (const std::string& address : addresses) {
+    if (missing.empty()) return;
+    const auto channel = FreshChannel(address, options.credentials.get());
+    const int32_t node = NodeBehind(channel);
+    if (missing.count(node) == 0) continue;
+    const auto [state, unauthorized] = AskNeighbour(channel, cluster);
+    // A load balancer may have switched to another node meanwhile.
+    if (state == Neighbour::kDown || NodeBehind(channel) != node) continue;
+    missing.erase(node);
+    around.states[node] = state;
+    if (unauthorized) around.unauthorized.insert(node);
+  }
 }
 
 }  // namespace
@@ -95,6 +133,7 @@ Neighbourhood AskNeighbours(const ClusterDescription& cluster, int32_t self,
     around.states[node] = state;
     if (unauthorized) around.unauthorized.insert(node);
   }
+  AskAtMappedPorts(cluster, options, around);
   return around;
 }
 
@@ -113,7 +152,7 @@ Noticed SetStopNotice(const std::string& http, const std::string& stage) {
 Noticed CallStopNotice(const ClusterDescription& cluster, const std::string& address, int32_t node,
                        const std::string& stage, const ClientOptions& options) {
   const auto channel = FreshChannel(address, options.credentials.get());
-  if (LeadsToOtherCluster(channel, cluster)) return Noticed::kSilent;
+  if (IsForeignOrSilent(channel, cluster)) return Noticed::kSilent;
   v1::SetStopNoticeRequest request;
   request.set_node_id(node);
   auto parsed = v1::SetStopNoticeRequest::STAGE_UNSPECIFIED;

@@ -87,6 +87,24 @@ TEST_F(OtherClusterTest, PrepareStop_SetsNoNoticeOnATwin) {
   EXPECT_TRUE(Node(3).set_stop_notice.requests().empty());
 }
 
+TEST_F(OtherClusterTest, PrepareStop_StopsAtAProbeThatTimesOut) {
+  Node(3).probe.Always(FailWith(grpc::StatusCode::DEADLINE_EXCEEDED));
+  EXPECT_EQ(AskNeighbours(cluster_, 1, options_).states.at(3), Neighbour::kDown);
+  EXPECT_EQ(CallStopNotice(cluster_, Node(3).address(), 3, "begun", options_), Noticed::kSilent);
+  EXPECT_TRUE(Node(3).set_stop_notice.requests().empty());
+}
+
+TEST_F(OtherClusterTest, PrepareStop_CountsOnANodeButNoTwinAtAMappedPort) {
+  // It has no health service, so the probe of the advertised address fails.
+  FakeNode advertised;
+  cluster_.mutable_nodes(2)->mutable_endpoints(0)->set_address(advertised.address());
+  EXPECT_EQ(AskNeighbours(cluster_, 1, options_).states.at(3), Neighbour::kDown);
+  options_.bootstrap.push_back(Node(3).address());
+  EXPECT_EQ(AskNeighbours(cluster_, 1, options_).states.at(3), Neighbour::kStays);
+  ReplaceByTwin(3);
+  EXPECT_EQ(AskNeighbours(cluster_, 1, options_).states.at(3), Neighbour::kDown);
+}
+
 TEST_F(OtherClusterTest, Doctor_RejectsTheReportOfATwin) {
   ReplaceByTwin(3);
   const Survey survey = TakeSurvey();
