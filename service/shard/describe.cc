@@ -73,8 +73,9 @@ void Router::Describe(HostedReplica& hosted, const DescribeCall& call) {
     row.soundness = soundness_.Judge(hosted, row.key);
   }
   // The caller must not see an election state that a crash could take back.
-  AfterWrite(hosted.election_write, call.partition,
-             [done = call.done, description = std::move(description)] { done(description); });
+  writer_.AfterWrite(
+      hosted.election_write,
+      [done = call.done, description = std::move(description)] { done(description); });
 }
 
 }  // namespace quorum::shard

@@ -260,8 +260,8 @@ void Router::OnResign(const ResignCall& call) {
   } else {
     Step(*hosted, raft::HandOverRequested{call.preferred});
   }
-  AfterWrite(hosted->election_write, call.partition,
-             [done = call.done, error, hint] { done(error, hint); });
+  writer_.AfterWrite(hosted->election_write,
+                     [done = call.done, error, hint] { done(error, hint); });
 }
 
 void Router::OnResignAll() {

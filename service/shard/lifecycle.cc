@@ -61,7 +61,7 @@ void Router::OnBirth(BirthCall call) {
   if (open != nullptr) {
     // The creation of the replica may not be synced yet. It is stored together with the election
     // state.
-    AfterWrite(open->election_write, call.partition, std::move(call.done));
+    writer_.AfterWrite(open->election_write, std::move(call.done));
     return;
   }
   writer_.AddExact(storage::BirthReplica{call.partition, call.initial_voters, call.election});
@@ -85,15 +85,14 @@ void Router::OnBirth(BirthCall call) {
   Start(hosted);
   Step(hosted, raft::DiscoveryPeers{std::move(call.discovery_peers)});
   if (context_.shutting_down) Step(hosted, raft::ShutdownRequested{});
-  AfterWrite(writer_.number(), call.partition, std::move(call.done));
+  writer_.AfterWrite(writer_.number(), std::move(call.done));
 }
 
 void Router::OnBury(BuryCall call) {
   HostedReplica* hosted = replicas_.Find(call.partition);
   if (hosted == nullptr) {
     // A moment ago the replica may have been deleted by a write that is not synced yet.
-    AfterWrite(writer_.newest(), call.partition,
-               [done = std::move(call.done)] { done(std::nullopt); });
+    writer_.AfterWrite(writer_.newest(), [done = std::move(call.done)] { done(std::nullopt); });
     return;
   }
   // The same directory may get the partition again, and must then defend what it has acknowledged.
@@ -106,8 +105,7 @@ void Router::OnBury(BuryCall call) {
   Close(*hosted);
   shelf_.Clear(call.partition);
   writer_.AddExact(storage::BuryReplica{call.partition});
-  AfterWrite(writer_.number(), call.partition,
-             [done = std::move(call.done), election] { done(election); });
+  writer_.AfterWrite(writer_.number(), [done = std::move(call.done), election] { done(election); });
 }
 
 void Router::Close(HostedReplica& hosted) {

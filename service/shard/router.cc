@@ -218,13 +218,12 @@ void Router::CarryOut(HostedReplica& hosted, const raft::Send& send) {
   const uint64_t write = send.gate == raft::Gate::kLog
                              ? std::max(hosted.election_write, hosted.log.write)
                              : hosted.election_write;
-  const PartitionId id = hosted.id;
-  writer_.AfterWrite(write, DurableGate::Item{id, send.incarnation, [this, id, send](bool current) {
-                                                const HostedReplica* sender = replicas_.Find(id);
-                                                if (!current || sender == nullptr) return;
-                                                context_.seams.observer.OnMessageLeaves(id);
-                                                links_.Send(*sender, send, reads_.HasReaders(id));
-                                              }});
+  writer_.AfterWrite(write, [this, id = hosted.id, send, waits = !writer_.IsDurable(write)] {
+    const HostedReplica* sender = replicas_.Find(id);
+    if (sender == nullptr || (waits && sender->replica.incarnation() != send.incarnation)) return;
+    context_.seams.observer.OnMessageLeaves(id);
+    links_.Send(*sender, send, reads_.HasReaders(id));
+  });
 }
 
 void Router::CarryOut(HostedReplica& hosted, const raft::AppendCommitted& committed) {
@@ -266,16 +265,8 @@ void Router::OnWriteDurable(uint64_t number) {
     log_.NoteDurable(*hosted);
   }
   steps_.Close();
-  writer_.Release([this](PartitionId id, uint64_t incarnation) {
-    const HostedReplica* hosted = replicas_.Find(id);
-    return hosted != nullptr && hosted->replica.incarnation() == incarnation;
-  });
+  writer_.Release();
   steps_.Open();
-}
-
-void Router::AfterWrite(uint64_t number, PartitionId partition, std::function<void()> answer) {
-  writer_.AfterWrite(
-      number, DurableGate::Item{partition, 0, [answer = std::move(answer)](bool) { answer(); }});
 }
 
 }  // namespace quorum::shard

@@ -123,8 +123,6 @@ class Router {
   void CarryOut(HostedReplica& hosted, const raft::Quarantined& quarantined);
   void OnReadEnded(const ReadEnded& read);
   void OnWriteDurable(uint64_t number);
-  // Answers a caller once write `number` is synced.
-  void AfterWrite(uint64_t number, PartitionId partition, std::function<void()> answer);
 
   // --- intake.cc
 

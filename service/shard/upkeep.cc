@@ -142,7 +142,7 @@ void Router::Install(HostedReplica& hosted, const LogStart& start) {
 void Router::AnnounceStart(HostedReplica& hosted, StartChange change) {
   leader_sessions_.NoteTrim(hosted);
   context_.seams.observer.OnStart(hosted.id, change, hosted.points().start());
-  AfterWrite(hosted.log.start_write, hosted.id, [this, id = hosted.id] { agenda_.LookNow(id); });
+  writer_.AfterWrite(hosted.log.start_write, [this, id = hosted.id] { agenda_.LookNow(id); });
 }
 
 }  // namespace quorum::shard

@@ -174,11 +174,8 @@ raft::Token Appends::Await(PartitionId partition, size_t bytes, MonoTime deadlin
 }
 
 void Appends::Settle(const HostedReplica& hosted, raft::Token token, AppendResult result) {
-  writer_.AfterWrite(
-      hosted.election_write,
-      DurableGate::Item{hosted.id, 0, [this, token, result = std::move(result)](bool) {
-                          Answer(token, result);
-                        }});
+  writer_.AfterWrite(hosted.election_write,
+                     [this, token, result = std::move(result)] { Answer(token, result); });
 }
 
 void Appends::Answer(raft::Token token, AppendResult result) {

@@ -238,9 +238,7 @@ void Reads::ReadFromDisk(const HostedReplica& hosted, const ReadCall& call, Offs
 void Reads::Wake(const HostedReplica& hosted) {
   const auto found = parked_.find(hosted.id);
   if (found == parked_.end() || found->second.calls.empty()) return;
-  const PartitionId id = hosted.id;
-  writer_.AfterWrite(hosted.election_write,
-                     DurableGate::Item{id, 0, [this, id](bool) { WakeParked(id); }});
+  writer_.AfterWrite(hosted.election_write, [this, id = hosted.id] { WakeParked(id); });
 }
 
 void Reads::WakeParked(PartitionId partition) {
@@ -303,9 +301,7 @@ MonoTime Reads::Report(const HostedReplica& hosted, Parked* parked) {
 void Reads::WakeAfterWrite(const HostedReplica& hosted, Parked* parked) {
   if (parked->wake_after == hosted.election_write) return;
   parked->wake_after = hosted.election_write;
-  const PartitionId id = hosted.id;
-  writer_.AfterWrite(hosted.election_write,
-                     DurableGate::Item{id, 0, [this, id](bool) { WakeParked(id); }});
+  writer_.AfterWrite(hosted.election_write, [this, id = hosted.id] { WakeParked(id); });
 }
 
 void Reads::Expire() {

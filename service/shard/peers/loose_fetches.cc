@@ -135,11 +135,12 @@ void Fetches::Answer(const HostedReplica& hosted, const raft::ReplyFetch& reply)
   const uint64_t log_write = reply.leader_end.has_value() ? hosted.log.write : 0;
   const uint64_t write = std::max(hosted.election_write, log_write);
   if (!writer_.IsDurable(write)) NoteUnsynced(reply.token);
-  writer_.AfterWrite(
-      write, DurableGate::Item{id, incarnation, [this, id, incarnation, reply](bool current) {
-                                 if (current) context_.seams.observer.OnMessageLeaves(id);
-                                 Deliver(id, incarnation, current, reply);
-                               }});
+  writer_.AfterWrite(write, [this, id, incarnation, reply] {
+    const HostedReplica* sender = replicas_.Find(id);
+    const bool current = sender != nullptr && sender->replica.incarnation() == incarnation;
+    if (current) context_.seams.observer.OnMessageLeaves(id);
+    Deliver(id, incarnation, current, reply);
+  });
 }
 
 void Fetches::NoteUnsynced(raft::Token token) {

@@ -54,12 +54,8 @@ void PeerAnswers::Answer(const HostedReplica& hosted, raft::Token token,
                          const raft::ResponseHeader& header, bool granted) {
   const HeaderEntry entry{hosted.id, header, true, granted};
   const uint64_t incarnation = hosted.replica.incarnation();
-  // The item belongs to no role incarnation, so the gate never drops it: the entry must be
-  // resolved.
   writer_.AfterWrite(hosted.election_write,
-                     DurableGate::Item{hosted.id, 0, [this, token, entry, incarnation](bool) {
-                                         Resolve(token, entry, incarnation);
-                                       }});
+                     [this, token, entry, incarnation] { Resolve(token, entry, incarnation); });
 }
 
 void PeerAnswers::Resolve(raft::Token token, const HeaderEntry& entry, uint64_t incarnation) {

@@ -7,8 +7,6 @@
 
 namespace quorum::shard {
 
-RoundWriter::RoundWriter(const ShardContext& context) : context_(context) {}
-
 void RoundWriter::Add(storage::Write write) { writes_.writes.push_back(std::move(write)); }
 
 void RoundWriter::AddExact(storage::Write write) {
@@ -32,11 +30,17 @@ void RoundWriter::CountFetched(size_t bytes) {
   fetched_unsynced_ += bytes;
 }
 
-void RoundWriter::AfterWrite(uint64_t number, DurableGate::Item item) {
-  if (IsDurable(number)) {
-    item.action(true);
-  } else {
-    gate_.Wait(number, std::move(item));
+void RoundWriter::AfterWrite(uint64_t number, std::function<void()> action) {
+  if (IsDurable(number)) return action();
+  gate_[number].push_back(std::move(action));
+  ++gated_;
+}
+
+void RoundWriter::Release() {
+  while (!gate_.empty() && IsDurable(gate_.begin()->first)) {
+    const auto due = gate_.extract(gate_.begin());
+    gated_ -= due.mapped().size();
+    for (const std::function<void()>& action : due.mapped()) action();
   }
 }
 
@@ -74,7 +78,7 @@ absl::btree_set<PartitionId> RoundWriter::OnDurable(uint64_t number) {
 
 bool RoundWriter::IsBehind(Caller caller) const {
   const size_t share = caller == Caller::kClient ? 2 : 1;
-  return gate_.size() >= context_.config.gated_max / share ||
+  return gated_ >= context_.config.gated_max / share ||
          in_flight_.size() >= context_.config.writes_in_flight_max / share;
 }
 

@@ -1,5 +1,7 @@
 // RoundWriter: gathers the writes of one round of the shard, for all partitions, and submits them
-// as one synced write. It also holds back what may leave the node only after a write is synced.
+// as one synced write. It also holds back what may leave the node only after a write is synced
+// (docs/internals/architecture.md, "The core"). If a vote left earlier, for example, a crash could
+// make this node forget it, and the node could vote twice.
 //
 // Writes are numbered from 1 in the order in which they are submitted. number() is the number that
 // the writes of the present round will carry, so effects can name it before the write exists.
@@ -14,6 +16,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <map>
 #include <vector>
 
 #include "absl/container/btree_set.h"
@@ -21,7 +24,6 @@
 #include "service/base/ids.h"
 #include "service/base/time.h"
 #include "service/shard/state/caller.h"
-#include "service/shard/state/durable_gate.h"
 #include "service/shard/state/shard_context.h"
 #include "storage/api/write_set.h"
 
@@ -29,7 +31,7 @@ namespace quorum::shard {
 
 class RoundWriter {
  public:
-  explicit RoundWriter(const ShardContext& context);
+  explicit RoundWriter(const ShardContext& context) : context_(context) {}
 
   void Add(storage::Write write);
   // Adds a write that must never be forgotten once it has had an effect: an epoch, a vote, or the
@@ -65,19 +67,18 @@ class RoundWriter {
   uint64_t newest() const { return writes_.empty() ? number_ - 1 : number_; }
   bool IsDurable(uint64_t number) const { return number <= durable_; }
 
-  // Runs `item` once write `number` is synced: now, if it is synced already.
-  void AfterWrite(uint64_t number, DurableGate::Item item);
+  // Runs `action` once write `number` is synced: now, if it is synced already. A replica may change
+  // its role or epoch meanwhile. The action must then drop a message to a peer, which speaks for
+  // the earlier role. An answer to a client reports a fact, so it is never dropped.
+  void AfterWrite(uint64_t number, std::function<void()> action);
 
   // Submits the writes of the round, if there are any. `synced` gets their number, on any thread.
   void Submit(std::function<void(uint64_t)> synced);
   // Write `number`, and all before it, are synced. Returns the partitions whose log or election
   // state these writes hold. The caller steps these, and calls Release.
   absl::btree_set<PartitionId> OnDurable(uint64_t number);
-  // Runs what has waited for synced writes. `is_current` says whether a partition is still in that
-  // role incarnation.
-  void Release(const std::function<bool(PartitionId, uint64_t)>& is_current) {
-    gate_.Release(durable_, is_current);
-  }
+  // Runs the actions whose writes are synced.
+  void Release();
 
   // True if so much waits for the disk that further requests of this caller must be refused.
   // Clients may use only half of the room, so that peers always find some.
@@ -87,7 +88,7 @@ class RoundWriter {
   // Bytes of records whose sync is still out.
   size_t appended_unsynced() const { return appended_unsynced_; }
   size_t fetched_unsynced() const { return fetched_unsynced_; }
-  size_t gated() const { return gate_.size(); }
+  size_t gated() const { return gated_; }
 
  private:
   struct Round {
@@ -111,7 +112,9 @@ class RoundWriter {
   Duration sync_time_ = Duration::zero();
   size_t appended_unsynced_ = 0;
   size_t fetched_unsynced_ = 0;
-  DurableGate gate_;
+  // The waiting actions by the number of their write, and their total count.
+  std::map<uint64_t, std::deque<std::function<void()>>> gate_;
+  size_t gated_ = 0;
 };
 
 }  // namespace quorum::shard

@@ -108,9 +108,7 @@ void PartWorld::Sync() {
   for (const PartitionId& id : writer.OnDurable(synced)) {
     (void)Step(*replicas.Find(id), raft::WriteDurable{synced});
   }
-  writer.Release([this](PartitionId id, uint64_t incarnation) {
-    return replicas.Find(id)->replica.incarnation() == incarnation;
-  });
+  writer.Release();
 }
 
 void PartWorld::Advance(Duration by) {

@@ -56,7 +56,7 @@ TEST(RoundWriterTest, ActionsWaitForTheirWriteAndRunInOrder) {
   PartWorld world;
   std::string ran;
   const auto wait = [&](uint64_t write, char name) {
-    world.writer.AfterWrite(write, DurableGate::Item{kOne, 0, [&ran, name](bool) { ran += name; }});
+    world.writer.AfterWrite(write, [&ran, name] { ran += name; });
   };
   wait(world.writer.newest(), 'a');
   EXPECT_EQ(ran, "a");
@@ -68,14 +68,31 @@ TEST(RoundWriterTest, ActionsWaitForTheirWriteAndRunInOrder) {
   EXPECT_EQ(ran, "abc");
 }
 
+TEST(RoundWriterTest, ActionsOfALaterWriteStayAndAnActionMayWaitAgain) {
+  PartWorld world;
+  RoundWriter& writer = world.writer;
+  std::string ran;
+  writer.AfterWrite(2, [&] { ran += 'b'; });
+  writer.AfterWrite(1, [&] {
+    ran += 'a';
+    writer.AfterWrite(2, [&] { ran += 'c'; });
+  });
+  writer.Add(storage::PutCatalogPosition{Offset(1)});
+  world.Sync();
+  EXPECT_EQ(ran, "a");
+  EXPECT_EQ(writer.gated(), 2u);
+  writer.Add(storage::PutCatalogPosition{Offset(2)});
+  world.Sync();
+  EXPECT_EQ(ran, "abc");
+  EXPECT_EQ(writer.gated(), 0u);
+}
+
 TEST(RoundWriterTest, ClientsAreRefusedBeforePeers) {
   ShardConfig config;
   config.gated_max = 4;
   PartWorld world(config);
   world.writer.Add(storage::PutCatalogPosition{Offset(1)});
-  const auto wait = [&] {
-    world.writer.AfterWrite(world.writer.number(), DurableGate::Item{kOne, 0, [](bool) {}});
-  };
+  const auto wait = [&] { world.writer.AfterWrite(world.writer.number(), [] {}); };
   wait();
   EXPECT_FALSE(world.writer.IsBehind(Caller::kClient));
   wait();
