@@ -61,6 +61,10 @@ PeerAnswers::Candidacy CandidacyOf(const Envelope&, const EndEntry&) { return st
 
 }  // namespace
 
+bool Router::Post(Caller caller, MailboxItem item) {
+  return (caller == Caller::kClient ? clients_ : mailbox_).Post(std::move(item));
+}
+
 void Router::OnItem(MailboxItem item) {
   std::visit(
       Overloaded{
@@ -91,19 +95,17 @@ void Router::OnPeerRequest(PeerItem item) {
   const Envelope& envelope = item.request.envelope;
   std::visit(
       Overloaded{
-          [&](const VoteBatch& batch) { OnBatch(envelope, batch.entries, std::move(item.reply)); },
-          [&](const BeginBatch& batch) { OnBatch(envelope, batch.entries, std::move(item.reply)); },
-          [&](const EndBatch& batch) { OnBatch(envelope, batch.entries, std::move(item.reply)); },
+          [&](auto& batch) { OnBatch(envelope, batch, std::move(item.reply)); },
           [&](FetchBatch& batch) { OnFetch(envelope, std::move(batch), std::move(item.reply)); },
-          [&](const SnapshotBatch& batch) { pieces_.OnRequest(batch, std::move(item.reply)); },
+          [&](SnapshotBatch& batch) { pieces_.OnRequest(batch, std::move(item.reply)); },
           // Always answered, or nodes that start together would wait for each other.
-          [&](const StartQuestion&) { answers_.Close(answers_.Open(std::move(item.reply), 0)); },
+          [&](StartQuestion&) { answers_.Close(answers_.Open(std::move(item.reply), 0)); },
       },
       item.request.body);
 }
 
-// Refuses the request if it comes from a process start that does not count here (starts.h). Returns
-// false if it counts.
+// Refuses the request if it comes from a process start that does not count here (incarnations.h).
+// Returns false if it counts.
 bool Router::RefuseStart(const PeerItem& item) {
   const FetchBatch* fetch = std::get_if<FetchBatch>(&item.request.body);
   if (!IsReplica(FetcherOf(item.request))) return false;
@@ -139,12 +141,12 @@ bool Router::RefuseStart(const PeerItem& item) {
   return false;
 }
 
-template <typename Entry>
-void Router::OnBatch(const Envelope& envelope, const std::vector<Entry>& entries, PeerReply reply) {
+template <typename Batch>
+void Router::OnBatch(const Envelope& envelope, const Batch& batch, PeerReply reply) {
   std::map<PartitionId, int> named;
-  for (const Entry& entry : entries) ++named[entry.partition];
-  const uint64_t request = answers_.Open(std::move(reply), entries.size());
-  for (const Entry& entry : entries) {
+  for (const auto& entry : batch.entries) ++named[entry.partition];
+  const uint64_t request = answers_.Open(std::move(reply), batch.entries.size());
+  for (const auto& entry : batch.entries) {
     const PartitionId id = entry.partition;
     // The entries of a partition that is named twice contradict each other, so neither is executed.
     if (named[id] > 1 || LaneOf(id, context_.config.lane_count) != envelope.lane) {

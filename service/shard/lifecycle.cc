@@ -29,6 +29,14 @@ HostedReplica& Router::Open(PartitionId partition, raft::RecoveredState recovere
   return hosted;
 }
 
+void Router::Open(const std::vector<storage::RecoveredReplica>& replicas) {
+  context_.now = context_.seams.clock.Now();
+  for (const storage::RecoveredReplica& replica : replicas) {
+    if (!replica.tombstone) OpenRecovered(replica);
+  }
+  FinishRound();
+}
+
 void Router::OpenRecovered(const storage::RecoveredReplica& recovered) {
   CHECK(!recovered.tombstone);
   raft::RecoveredState state;

@@ -1,11 +1,28 @@
-// Fires the timers, and ends a round: one write for all replicas, and at most one request per
+// Runs a round. It ends with one write for all replicas, and at most one request per
 // destination and kind.
 
 #include <algorithm>
+#include <utility>
 
 #include "service/shard/router.h"
 
 namespace quorum::shard {
+
+MonoTime Router::RunOnce() {
+  const MonoTime now = context_.now = context_.seams.clock.Now();
+  // If the shard has slept for longer than a leader may be out of touch, the messages in the
+  // mailbox are old. They must not count as signs of life, so a leader resigns before it answers a
+  // reader.
+  if (due_ < now - context_.config.raft.fetch_timeout * 3 / 2) FireTimers();
+  items_.clear();
+  mailbox_.Drain(context_.config.round_items_max, &items_);
+  clients_.Drain(context_.config.round_items_max, &items_);
+  for (MailboxItem& item : items_) OnItem(std::move(item));
+  FireTimers();
+  FinishRound();
+  const bool more = mailbox_.size() > 0 || clients_.size() > 0;
+  return due_ = more ? now : NextDeadline();
+}
 
 void Router::FireTimers() {
   timers_.WakeAfterSilence();
@@ -28,7 +45,10 @@ void Router::FinishRound() {
   Upkeep();
   FinishFetches();
   FinishRequests();
-  FinishWrites();
+  log_.FinishRound();
+  writer_.Submit([this](uint64_t number) {
+    PostCompletion(mailbox_, [this, number](Steps&) { OnWriteDurable(number); });
+  });
   CheckShutdown();
 }
 
@@ -50,13 +70,6 @@ void Router::FinishRequests() {
   }
   witnesses_.SendRequests();
   links_.SendRequests(rooms_.own(), witnesses_.AllowVotes());
-}
-
-void Router::FinishWrites() {
-  log_.FinishRound();
-  writer_.Submit([this, &mailbox = context_.mailbox](uint64_t number) {
-    PostCompletion(mailbox, Completion([this, number](Steps&) { OnWriteDurable(number); }));
-  });
 }
 
 MonoTime Router::NextDeadline() const {

@@ -3,7 +3,8 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <set>
+#include <functional>
+#include <optional>
 #include <string>
 #include <utility>
 #include <variant>
@@ -40,39 +41,15 @@ AppendResult Unsettled(AppendResult::Outcome outcome, const raft::ResponseHeader
 
 }  // namespace
 
-Router::Router(const ShardConfig& config, const ShardSeams& seams, Mailbox<MailboxItem>* mailbox,
-               ShardMeter* meter)
-    : context_{config, seams, *mailbox, tokens_},
-      prng_(config.seed),
-      writer_(context_),
-      leader_sessions_(context_),
-      follower_sessions_(context_),
-      timers_(context_, &replicas_, leader_sessions_, follower_sessions_),
-      rooms_(context_, leader_sessions_),
-      soundness_(context_, leader_sessions_, rooms_),
-      log_(context_, &replicas_, &writer_),
-      agenda_(context_),
-      shelf_(context_, &agenda_),
-      points_(context_, leader_sessions_, writer_),
-      answers_(context_, replicas_, &writer_),
-      links_(context_, replicas_, log_.cache(), writer_, &follower_sessions_, &timers_),
-      reads_(context_, replicas_, log_.cache(), follower_sessions_, rooms_, &writer_),
-      appends_(context_, replicas_, rooms_, &leader_sessions_, &writer_),
-      fetches_(context_, replicas_, log_.cache(), rooms_, &leader_sessions_, &timers_, &writer_),
-      proofs_(context_, replicas_, &leader_sessions_),
-      cleaner_(context_, leader_sessions_, points_, shelf_, &agenda_),
-      start_calls_(context_, replicas_, log_.cache(), points_, &shelf_, &agenda_),
-      trimmer_(context_, replicas_, leader_sessions_, rooms_, &shelf_, &agenda_),
-      downloads_(context_, replicas_, &shelf_, &agenda_),
-      pieces_(context_, replicas_, &shelf_),
-      refills_(context_, replicas_, writer_, &agenda_),
-      scrubber_(context_, replicas_, &shelf_),
-      plans_(context_, leader_sessions_, shelf_, &agenda_),
-      witnesses_(context_, &writer_) {
+Router::Router(const ShardConfig& config, const ShardSeams& seams,
+               const std::function<void()>& wake, ShardMeter* meter)
+    : mailbox_(config.mailbox_max, wake),
+      clients_(config.mailbox_max, wake),
+      context_{config, seams, mailbox_, tokens_} {
   context_.meter = meter;
 }
 
-void Router::Step(HostedReplica& hosted, const raft::Event& event, const StepInput& input) {
+void Router::Step(HostedReplica& hosted, const raft::Event& event, StepWanted* wanted) {
   timers_.Wake(hosted);
   ++step_count_;
   const bool was_loading = hosted.replica.loading().has_value();
@@ -93,7 +70,7 @@ void Router::Step(HostedReplica& hosted, const raft::Event& event, const StepInp
   if (hosted.unreached.has_value()) unreached = hosted.unreached->watermark;
   hosted.stall_clock.AfterStep(hosted.replica, event, unreached, context_.now);
   steps_.Close();
-  for (const raft::Effect& effect : effects_) CarryOut(hosted, effect, input);
+  for (const raft::Effect& effect : effects_) CarryOut(hosted, effect, wanted);
   steps_.Open();
   // Logs differ inside a batch only if two leaders of one epoch have contradicted each other. That
   // must never happen, so the replica is quarantined.
@@ -115,7 +92,7 @@ void Router::Start(HostedReplica& hosted) {
   raft::StepContext context{context_.now, hosted.prng, writer_.number(), effects_};
   hosted.replica.Start(context);
   steps_.Close();
-  for (const raft::Effect& effect : effects_) CarryOut(hosted, effect, StepInput());
+  for (const raft::Effect& effect : effects_) CarryOut(hosted, effect, nullptr);
   steps_.Open();
   PlanUpkeep(hosted);
   // A replica that starts as a follower makes no transition, so the trace would not show its
@@ -146,12 +123,11 @@ void Router::Run(HostedReplica& hosted, StepWanted* wanted) {
   NoteNamedWatermark(*wanted, &hosted);
   const bool trims = std::holds_alternative<raft::StartMoved>(wanted->event);
   if (trims) log_.Trim(hosted, wanted->start);
-  Step(hosted, wanted->event,
-       StepInput{&wanted->draft, &wanted->fetched, wanted->border, &wanted->start});
+  Step(hosted, wanted->event, wanted);
   if (trims) AnnounceStart(hosted, StartChange::kTrimmed);
 }
 
-void Router::CarryOut(HostedReplica& hosted, const raft::Effect& effect, const StepInput& input) {
+void Router::CarryOut(HostedReplica& hosted, const raft::Effect& effect, StepWanted* wanted) {
   using Outcome = AppendResult::Outcome;
   const auto time_ms = [&](bool starts_epoch) {
     return TimeOfBatch(context_, leader_sessions_, links_.vote_clocks(), hosted, starts_epoch);
@@ -167,14 +143,16 @@ void Router::CarryOut(HostedReplica& hosted, const raft::Effect& effect, const S
             if (!Planted(Plant::kVoteLeavesBeforeSync)) hosted.election_write = writer_.number();
           },
           [&](const raft::AppendClientBatch& e) {
-            log_.Append(hosted, e, time_ms(false), input.draft);
+            CHECK(wanted != nullptr);
+            log_.Append(hosted, e, time_ms(false), &wanted->draft);
           },
           [&](const raft::AppendControlBatch& e) {
             log_.Append(hosted, e, time_ms(e.starts_epoch));
           },
-          [&](const raft::AppendFetchedBatches& e) { log_.Append(hosted, e, *input.fetched); },
+          [&](const raft::AppendFetchedBatches& e) { log_.Append(hosted, e, wanted->fetched); },
           [&](const raft::TruncateTo& e) {
-            if (!log_.TruncateTo(hosted, e.end, input.border)) cut_inside_batch_ = true;
+            const std::optional<Offset> border = wanted == nullptr ? std::nullopt : wanted->border;
+            if (!log_.TruncateTo(hosted, e.end, border)) cut_inside_batch_ = true;
           },
           [&](const raft::Send& e) { CarryOut(hosted, e); },
           [&](const raft::ReplyVote& e) {
@@ -205,7 +183,7 @@ void Router::CarryOut(HostedReplica& hosted, const raft::Effect& effect, const S
             leader_sessions_.Withdraw(hosted);
           },
           [&](const raft::Quarantined& e) { CarryOut(hosted, e); },
-          [&](const raft::InstallSnapshot&) { Install(hosted, *input.start); },
+          [&](const raft::InstallSnapshot&) { Install(hosted, wanted->start); },
           [&](const raft::BeginRefill& e) { hosted.refill_with = e.election; },
           [&](const raft::Trace& e) { context_.seams.observer.OnTrace(hosted.id, e.event); },
       },

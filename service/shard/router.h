@@ -10,7 +10,7 @@
 //   describe.cc   the state of a replica, for a caller
 //   lifecycle.cc  replicas are opened, created, deleted, and shut down
 //   upkeep.cc     the starts of logs, refills, and the plans of voters
-//   round.cc      timers, and the end of a round
+//   round.cc      the order of a round, and its timers
 //
 // The router decides nothing about the protocol.
 //
@@ -37,6 +37,7 @@
 #include <vector>
 
 #include "service/base/ids.h"
+#include "service/base/mailbox.h"
 #include "service/base/prng.h"
 #include "service/base/time.h"
 #include "service/raft/effect.h"
@@ -64,6 +65,7 @@
 #include "service/shard/snapshots/start_calls.h"
 #include "service/shard/snapshots/trimmer.h"
 #include "service/shard/state/agenda.h"
+#include "service/shard/state/caller.h"
 #include "service/shard/state/hosted_replica.h"
 #include "service/shard/state/log_keeper.h"
 #include "service/shard/state/round_writer.h"
@@ -76,19 +78,13 @@ namespace quorum::shard {
 
 class Router {
  public:
-  Router(const ShardConfig& config, const ShardSeams& seams, Mailbox<MailboxItem>* mailbox,
+  Router(const ShardConfig& config, const ShardSeams& seams, const std::function<void()>& wake,
          ShardMeter* meter);
 
-  // Each round calls BeginRound, OnItem for each item of the mailbox, FireTimers, and FinishRound.
-  MonoTime BeginRound() { return context_.now = context_.seams.clock.Now(); }
-  void OnItem(MailboxItem item);
-  void FireTimers();
-  void FinishRound();
-  // When the next round is due at the latest.
-  MonoTime NextDeadline() const;
-
-  // Opens a replica that the disk holds. It must not be a tombstone.
-  void OpenRecovered(const storage::RecoveredReplica& recovered);
+  // See Shard. Any thread may call Post.
+  void Open(const std::vector<storage::RecoveredReplica>& replicas);
+  MonoTime RunOnce();
+  bool Post(Caller caller, MailboxItem item);
 
   // For checks and debug pages; Shard describes them.
   const ReplicaTable& replicas() const { return replicas_; }
@@ -105,19 +101,12 @@ class Router {
  private:
   // --- router.cc
 
-  // The data that a step may need in addition to its event; see StepWanted.
-  struct StepInput {
-    BatchDraft* draft = nullptr;
-    const std::vector<RecordBatch>* fetched = nullptr;
-    std::optional<Offset> border;
-    const LogStart* start = nullptr;
-  };
-  void Step(HostedReplica& hosted, const raft::Event& event) { Step(hosted, event, StepInput()); }
-  void Step(HostedReplica& hosted, const raft::Event& event, const StepInput& input);
+  // `wanted` holds the batches or the log start of an event that has any.
+  void Step(HostedReplica& hosted, const raft::Event& event, StepWanted* wanted = nullptr);
   void Start(HostedReplica& hosted);
   void RunSteps();
   void Run(HostedReplica& hosted, StepWanted* wanted);
-  void CarryOut(HostedReplica& hosted, const raft::Effect& effect, const StepInput& input);
+  void CarryOut(HostedReplica& hosted, const raft::Effect& effect, StepWanted* wanted);
   void CarryOut(HostedReplica& hosted, const raft::Send& send);
   void CarryOut(HostedReplica& hosted, const raft::AppendCommitted& committed);
   void CarryOut(HostedReplica& hosted, const raft::Quarantined& quarantined);
@@ -126,10 +115,11 @@ class Router {
 
   // --- intake.cc
 
+  void OnItem(MailboxItem item);
   void OnPeerRequest(PeerItem item);
   bool RefuseStart(const PeerItem& item);
-  template <typename Entry>
-  void OnBatch(const Envelope& envelope, const std::vector<Entry>& entries, PeerReply reply);
+  template <typename Batch>
+  void OnBatch(const Envelope& envelope, const Batch& batch, PeerReply reply);
   void OnFetch(const Envelope& envelope, FetchBatch batch, PeerReply reply);
   void OnLooseFetch(const Envelope& envelope, const FetchBatch& batch, PeerReply reply);
   void OnCall(ShardCall call);
@@ -146,6 +136,7 @@ class Router {
   // --- lifecycle.cc
 
   HostedReplica& Open(PartitionId partition, raft::RecoveredState recovered, DerivedState derived);
+  void OpenRecovered(const storage::RecoveredReplica& recovered);
   void OnBirth(BirthCall call);
   void OnBury(BuryCall call);
   // Removes the replica from the memory of the shard. The disk does not change.
@@ -171,44 +162,55 @@ class Router {
 
   // --- round.cc
 
+  void FireTimers();
+  void FinishRound();
   void FinishFetches();
   void FinishRequests();
-  void FinishWrites();
+  MonoTime NextDeadline() const;
 
+  // `clients_` holds the work of clients, and `mailbox_` the work of other nodes and of this node's
+  // own parts. Each round takes items from both. So clients, however many, delay the others by at
+  // most one round.
+  Mailbox<MailboxItem> mailbox_;
+  Mailbox<MailboxItem> clients_;
+  std::vector<MailboxItem> items_;
+  // When the next round is due at the latest.
+  MonoTime due_ = kNever;
   TokenSource tokens_;
   ShardContext context_;
-  Prng prng_;
+  Prng prng_{context_.config.seed};
   ReplicaTable replicas_;
   Steps steps_;
 
   // Tools: parts may use them, and they call no part.
-  RoundWriter writer_;
-  LeaderSessions leader_sessions_;
-  FollowerSessions follower_sessions_;
-  ReplicaTimers timers_;
-  DiskRooms rooms_;
-  SoundnessJudge soundness_;
-  LogKeeper log_;
-  Agenda agenda_;
-  ImageShelf shelf_;
-  PointWriter points_;
+  RoundWriter writer_{context_};
+  LeaderSessions leader_sessions_{context_};
+  FollowerSessions follower_sessions_{context_};
+  ReplicaTimers timers_{context_, &replicas_, leader_sessions_, follower_sessions_};
+  DiskRooms rooms_{context_, leader_sessions_};
+  SoundnessJudge soundness_{context_, leader_sessions_, rooms_};
+  LogKeeper log_{context_, &replicas_, &writer_};
+  Agenda agenda_{context_};
+  ImageShelf shelf_{context_, &agenda_};
+  PointWriter points_{context_, leader_sessions_, writer_};
 
   // Parts: they know the tools, and never each other.
-  PeerAnswers answers_;
-  PeerLinks links_;
-  Reads reads_;
-  Appends appends_;
-  Fetches fetches_;
-  Proofs proofs_;
-  Cleaner cleaner_;
-  StartCalls start_calls_;
-  Trimmer trimmer_;
-  Downloads downloads_;
-  SnapshotPieces pieces_;
-  Refills refills_;
-  Scrubber scrubber_;
-  VoterPlans plans_;
-  Witnesses witnesses_;
+  PeerAnswers answers_{context_, replicas_, &writer_};
+  PeerLinks links_{context_, replicas_, log_.cache(), writer_, &follower_sessions_, &timers_};
+  Reads reads_{context_, replicas_, log_.cache(), follower_sessions_, rooms_, &writer_};
+  Appends appends_{context_, replicas_, rooms_, &leader_sessions_, &writer_};
+  Fetches fetches_{context_,          replicas_, log_.cache(), rooms_,
+                   &leader_sessions_, &timers_,  &writer_};
+  Proofs proofs_{context_, replicas_, &leader_sessions_};
+  Cleaner cleaner_{context_, leader_sessions_, points_, shelf_, &agenda_};
+  StartCalls start_calls_{context_, replicas_, log_.cache(), points_, &shelf_, &agenda_};
+  Trimmer trimmer_{context_, replicas_, leader_sessions_, rooms_, &shelf_, &agenda_};
+  Downloads downloads_{context_, replicas_, &shelf_, &agenda_};
+  SnapshotPieces pieces_{context_, replicas_, &shelf_};
+  Refills refills_{context_, replicas_, writer_, &agenda_};
+  Scrubber scrubber_{context_, replicas_, &shelf_};
+  VoterPlans plans_{context_, leader_sessions_, shelf_, &agenda_};
+  Witnesses witnesses_{context_, &writer_};
 
   // The effects of the step that runs. They are a member, so that its memory is used again.
   std::vector<raft::Effect> effects_;

@@ -37,6 +37,7 @@
 
 namespace quorum::shard {
 
+class Router;
 class ShardMeter;
 
 class Shard : public ShardApi {
@@ -90,8 +91,8 @@ class Shard : public ShardApi {
   uint64_t FoldBytes(PartitionId partition) const;
 
  private:
-  struct Impl;
-  std::unique_ptr<Impl> impl_;
+  const Clock& clock_;
+  const std::unique_ptr<Router> router_;
 };
 
 }  // namespace quorum::shard
