@@ -11,22 +11,14 @@
 namespace quorum::shard {
 
 void Router::OnDescribe(DescribeCall call) {
-  PartitionDescription description;
-  description.partition = call.partition;
-  description.now = context_.now;
   HostedReplica* hosted = replicas_.Find(call.partition);
   if (hosted == nullptr) {
-    description.error = raft::RaftError::kUnknownTopicOrPartition;
-    call.done(std::move(description));
-    return;
-  }
-  if (!writer_.IsDurable(hosted->election_write) && writer_.IsBehind(CallerOf(call.partition))) {
+    RefuseDescribe(call, raft::RaftError::kUnknownTopicOrPartition);
+  } else if (!writer_.IsDurable(hosted->election_write) &&
+             writer_.IsBehind(CallerOf(call.partition))) {
     context_.seams.observer.OnRefusal(raft::RaftError::kThrottled);
-    description.error = raft::RaftError::kThrottled;
-    call.done(std::move(description));
-    return;
-  }
-  if (call.linearizable) {
+    RefuseDescribe(call, raft::RaftError::kThrottled);
+  } else if (call.linearizable) {
     proofs_.Await(std::move(call));
   } else {
     Describe(*hosted, call);

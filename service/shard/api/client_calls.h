@@ -115,16 +115,10 @@ struct AppendCall {
 
 // --- InitProducer
 
-struct BindProducerResult {
-  // The same as for an append.
-  AppendResult::Outcome outcome = AppendResult::Outcome::kRefused;
-  raft::RaftError error = raft::RaftError::kNone;
-  // If the call was refused with kNone as `error`: kStorageFull.
-  AppendRefusal refusal = AppendRefusal::kNone;
-  // With kCommitted.
+// The outcome of appending the binding. Its only `refusal` is kStorageFull.
+struct BindProducerResult : AppendResult {
+  // With kCommitted, this and `producer_epoch` are those of the binding.
   int64_t producer_id = 0;
-  int32_t producer_epoch = 0;
-  LeaderHint hint;
 };
 
 // Gives the producer of this name its next epoch, by a control record in the partition's log. A new

@@ -18,18 +18,14 @@ namespace {
 // ShardConfig::unsynced_bytes_max.
 constexpr size_t kUnansweredFactor = 4;
 
-AppendResult Refused(raft::RaftError error) {
+AppendResult Refused(raft::RaftError error, AppendRefusal refusal = AppendRefusal::kNone) {
   AppendResult result;
-  result.outcome = AppendResult::Outcome::kRefused;
   result.error = error;
+  result.refusal = refusal;
   return result;
 }
 
-AppendResult StorageFull() {
-  AppendResult result = Refused(raft::RaftError::kNone);
-  result.refusal = AppendRefusal::kStorageFull;
-  return result;
-}
+AppendResult Refused(AppendRefusal refusal) { return Refused(raft::RaftError::kNone, refusal); }
 
 AppendResult Unknown() {
   AppendResult result;
@@ -52,11 +48,7 @@ std::optional<Offset> WhyNotExpected(const ProducerStates& producers, Offset exp
 bool IsAbove(size_t held, size_t more, size_t max) { return held > 0 && held + more > max; }
 
 BindProducerResult BoundResult(const ProducerBinding& binding, const AppendResult& appended) {
-  BindProducerResult result;
-  result.outcome = appended.outcome;
-  result.error = appended.error;
-  result.refusal = appended.refusal;
-  result.hint = appended.hint;
+  BindProducerResult result{appended};
   if (appended.outcome == AppendResult::Outcome::kCommitted) {
     result.producer_id = binding.producer_id;
     result.producer_epoch = binding.producer_epoch;
@@ -77,11 +69,9 @@ void Appends::OnCall(AppendCall call, MonoTime posted_at, Steps& steps) {
   if (context_.meter != nullptr) {
     context_.meter->OnStage(AppendStage::kQueue, context_.now - posted_at, 1);
   }
-  raft::RaftError error = raft::RaftError::kNone;
   const size_t bytes = call.draft.records.size();
-  if (!Admit(call.partition, bytes, call.deadline, &error)) {
-    call.done(Refused(error));
-    return;
+  if (const auto error = WhyRefused(call.partition, bytes, call.deadline)) {
+    return call.done(Refused(*error));
   }
   const HostedReplica& hosted = *replicas_.Find(call.partition);
   const raft::Token token =
@@ -89,9 +79,8 @@ void Appends::OnCall(AppendCall call, MonoTime posted_at, Steps& steps) {
   if (Leads(hosted.replica) && IsRestoring(hosted)) {
     // A new leader may not know yet that the restore is committed.
     const bool certain = hosted.points().Newest()->adopted.image.IsAwaited();
-    AppendResult result = Refused(certain ? raft::RaftError::kNone : raft::RaftError::kThrottled);
-    if (certain) result.refusal = AppendRefusal::kRestoring;
-    Settle(hosted, token, std::move(result));
+    Settle(hosted, token,
+           certain ? Refused(AppendRefusal::kRestoring) : Refused(raft::RaftError::kThrottled));
     return;
   }
   // The batch is judged before the disk is asked for room, so that the retry of a batch in the log
@@ -101,22 +90,20 @@ void Appends::OnCall(AppendCall call, MonoTime posted_at, Steps& steps) {
     judged->token = token;
     Add(hosted, *std::move(judged));
   } else if (Leads(hosted.replica) && !rooms_.HasRoomForRecords(hosted)) {
-    Settle(hosted, token, StorageFull());
+    Settle(hosted, token, Refused(AppendRefusal::kStorageFull));
   } else {
     steps.Add(AppendStep(call.partition, token, std::move(call.draft), call.leader_epoch));
   }
 }
 
 void Appends::OnCall(BindProducerCall call, Steps& steps) {
-  raft::RaftError error = raft::RaftError::kNone;
-  if (!Admit(call.partition, call.name.size(), call.deadline, &error)) {
-    call.done(BoundResult({}, Refused(error)));
-    return;
+  if (const auto error = WhyRefused(call.partition, call.name.size(), call.deadline)) {
+    return call.done(BoundResult({}, Refused(*error)));
   }
   const HostedReplica& hosted = *replicas_.Find(call.partition);
   if (Leads(hosted.replica) && !rooms_.HasRoomForRecords(hosted)) {
     context_.seams.observer.OnAppendJudged(AppendRefusal::kStorageFull);
-    call.done(BoundResult({}, StorageFull()));
+    call.done(BoundResult({}, Refused(AppendRefusal::kStorageFull)));
     return;
   }
   const ProducerBinding binding = hosted.log.derived.producers().NextBinding(
@@ -130,24 +117,20 @@ void Appends::OnCall(BindProducerCall call, Steps& steps) {
 }
 
 // Refusals carry no hint, because what the replica knows of its leader may not be synced yet.
-bool Appends::Admit(PartitionId partition, size_t bytes, MonoTime deadline,
-                    raft::RaftError* error) const {
+std::optional<raft::RaftError> Appends::WhyRefused(PartitionId partition, size_t bytes,
+                                                   MonoTime deadline) const {
+  if (replicas_.Find(partition) == nullptr) return raft::RaftError::kUnknownTopicOrPartition;
   const Caller caller = CallerOf(partition);
-  if (replicas_.Find(partition) == nullptr) {
-    *error = raft::RaftError::kUnknownTopicOrPartition;
-    return false;
-  }
+  std::optional<raft::RaftError> error;
   if (deadline <= context_.now) {
     // The caller no longer waits. If the batch were appended now, the caller could only be told
     // that its outcome is unknown.
-    *error = raft::RaftError::kRequestTimedOut;
+    error = raft::RaftError::kRequestTimedOut;
   } else if (writer_.IsBehind(caller) || (caller == Caller::kClient && IsFull(bytes))) {
-    *error = raft::RaftError::kThrottled;
-  } else {
-    return true;
+    error = raft::RaftError::kThrottled;
   }
-  context_.seams.observer.OnRefusal(*error);
-  return false;
+  if (error.has_value()) context_.seams.observer.OnRefusal(*error);
+  return error;
 }
 
 // There are two limits: one for the bytes that wait for the disk, and a higher one for the bytes
@@ -179,10 +162,9 @@ void Appends::Settle(const HostedReplica& hosted, raft::Token token, AppendResul
 }
 
 void Appends::Answer(raft::Token token, AppendResult result) {
-  const auto found = waiting_.find(token);
-  if (found == waiting_.end()) return;
-  Waiting waiting = std::move(found->second);
-  waiting_.erase(found);
+  auto taken = waiting_.extract(token);
+  if (taken.empty()) return;
+  Waiting& waiting = taken.mapped();
   unanswered_bytes_ -= waiting.bytes;
   deadlines_.Move(token, &waiting.deadline, kNever);
   if (result.outcome == AppendResult::Outcome::kRefused) {
@@ -249,57 +231,44 @@ ProducerVerdict Appends::JudgeProducer(const HostedReplica& hosted, const BatchD
   return verdict;
 }
 
-Appends::Judged Appends::JudgedAt(const HostedReplica& hosted, Offset rests_on) {
+Appends::Judged Appends::JudgedAt(const HostedReplica& hosted, Offset rests_on,
+                                  AppendRefusal refusal) {
   Judged judged;
   judged.epoch = hosted.replica.election().epoch;
   judged.rests_on = rests_on;
-  judged.if_lost = Refused(raft::RaftError::kNotLeaderOrFollower);
+  judged.if_committed = Refused(refusal);
   return judged;
 }
 
 // The caller gets the outcome of the batch that is in the log.
 Appends::Judged Appends::Duplicate(const HostedReplica& hosted, const ProducerVerdict& verdict) {
-  Judged judged = JudgedAt(hosted, verdict.rests_on);
+  Judged judged = JudgedAt(hosted, verdict.rests_on, AppendRefusal::kNone);
   judged.if_committed.outcome = AppendResult::Outcome::kCommitted;
   judged.if_committed.base_offset = verdict.base_offset;
   judged.if_committed.epoch =
       hosted.points().EpochOfBatch(verdict.base_offset, hosted.replica.log().epochs());
   judged.if_committed.duplicate = true;
-  judged.if_lost.outcome = AppendResult::Outcome::kUnknown;
   if (Planted(Plant::kDuplicateIsToldBeforeCommit)) judged.rests_on = Offset(0);
   return judged;
 }
 
 Appends::Judged Appends::RefusedBy(const HostedReplica& hosted, const ProducerVerdict& verdict) {
-  Judged judged = JudgedAt(hosted, verdict.rests_on);
-  AppendResult& told = judged.if_committed;
-  told = Refused(raft::RaftError::kNone);
-  told.producer_epoch = verdict.epoch;
-  told.expected_sequence = verdict.expected_sequence;
-  switch (verdict.kind) {
-    case ProducerVerdict::Kind::kFenced:
-      told.refusal = AppendRefusal::kProducerFenced;
-      break;
-    case ProducerVerdict::Kind::kOutOfOrder:
-      told.refusal = AppendRefusal::kOutOfOrderSequence;
-      break;
-    case ProducerVerdict::Kind::kUnknownProducer:
-      told.refusal = AppendRefusal::kUnknownProducer;
-      break;
-    case ProducerVerdict::Kind::kNew:
-    case ProducerVerdict::Kind::kDuplicate:
-      CHECK(false) << "a batch that may follow the log, or is in it, is not refused";
-  }
+  using Kind = ProducerVerdict::Kind;
+  CHECK(verdict.kind != Kind::kNew && verdict.kind != Kind::kDuplicate)
+      << "a batch that may follow the log, or is in it, is not refused";
+  AppendRefusal refusal = AppendRefusal::kUnknownProducer;
+  if (verdict.kind == Kind::kFenced) refusal = AppendRefusal::kProducerFenced;
+  if (verdict.kind == Kind::kOutOfOrder) refusal = AppendRefusal::kOutOfOrderSequence;
+  Judged judged = JudgedAt(hosted, verdict.rests_on, refusal);
+  judged.if_committed.producer_epoch = verdict.epoch;
+  judged.if_committed.expected_sequence = verdict.expected_sequence;
   return judged;
 }
 
 // The answer names the end of the committed log. So it also waits until this leader knows that end.
 Appends::Judged Appends::Mismatch(const HostedReplica& hosted, Offset rests_on) {
-  const bool ready = hosted.replica.is_ready_leader();
-  Judged judged = JudgedAt(hosted, ready ? rests_on : hosted.replica.log().end());
-  judged.if_committed = Refused(raft::RaftError::kNone);
-  judged.if_committed.refusal = AppendRefusal::kOffsetMismatch;
-  return judged;
+  if (!hosted.replica.is_ready_leader()) rests_on = hosted.replica.log().end();
+  return JudgedAt(hosted, rests_on, AppendRefusal::kOffsetMismatch);
 }
 
 void Appends::Add(const HostedReplica& hosted, Judged judged) {
@@ -322,16 +291,15 @@ void Appends::Add(const HostedReplica& hosted, Judged judged) {
 // Whether the judgement can no longer change, and was true when the call came in.
 bool Appends::IsCertain(const HostedReplica& hosted, Judged* judged) const {
   if (judged->rests_on > hosted.replica.committed()) return false;
-  if (judged->round.has_value()) FollowVoterChange(sessions_, hosted, &*judged->round);
-  if (judged->round.has_value() &&
-      IsProven(sessions_, context_.config.self, hosted, *judged->round)) {
-    judged->round.reset();
-  }
-  return !judged->round.has_value();
+  if (!judged->round.has_value()) return true;
+  FollowVoterChange(sessions_, hosted, &*judged->round);
+  return IsProven(sessions_, context_.config.self, hosted, *judged->round);
 }
 
 void Appends::Tell(const HostedReplica& hosted, const Judged& judged, bool lost) {
-  AppendResult result = lost ? judged.if_lost : judged.if_committed;
+  AppendResult result = lost ? Refused(raft::RaftError::kNotLeaderOrFollower) : judged.if_committed;
+  // The next leader may still commit a batch that is in the log.
+  if (lost && judged.if_committed.duplicate) result.outcome = AppendResult::Outcome::kUnknown;
   result.hint = HintOf(hosted.replica);
   result.committed_end = hosted.replica.committed();
   Settle(hosted, judged.token, std::move(result));
@@ -343,8 +311,8 @@ void Appends::Conclude(const HostedReplica& hosted) {
   if (found == judged_.end()) return;
   const Epoch epoch = hosted.replica.election().epoch;
   const bool leads = Leads(hosted.replica);
-  std::vector<Judged> uncertain;
-  for (Judged& judged : std::exchange(found->second, {})) {
+  std::vector<Judged>& uncertain = found->second;
+  for (Judged& judged : std::exchange(uncertain, {})) {
     if (!leads || judged.epoch != epoch) {
       Tell(hosted, judged, true);
     } else if (IsCertain(hosted, &judged)) {
@@ -353,11 +321,7 @@ void Appends::Conclude(const HostedReplica& hosted) {
       uncertain.push_back(std::move(judged));
     }
   }
-  if (uncertain.empty()) {
-    judged_.erase(found);
-  } else {
-    found->second = std::move(uncertain);
-  }
+  if (uncertain.empty()) judged_.erase(found);
 }
 
 void Appends::ConcludeProven() {

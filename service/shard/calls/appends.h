@@ -106,11 +106,11 @@ class Appends {
     // Only for a refusal: the proof that it needs.
     std::optional<ReadRound> round;
     AppendResult if_committed;
-    // The answer if the leadership is lost before.
-    AppendResult if_lost;
   };
 
-  bool Admit(PartitionId partition, size_t bytes, MonoTime deadline, raft::RaftError* error) const;
+  // Why the call is refused at once; absent if it is admitted.
+  std::optional<raft::RaftError> WhyRefused(PartitionId partition, size_t bytes,
+                                            MonoTime deadline) const;
   bool IsFull(size_t bytes) const;
   raft::Token Await(PartitionId partition, size_t bytes, MonoTime deadline,
                     std::optional<MonoTime> posted_at, std::function<void(AppendResult)> done);
@@ -120,7 +120,7 @@ class Appends {
 
   std::optional<Judged> Judge(const HostedReplica& hosted, const AppendCall& call) const;
   ProducerVerdict JudgeProducer(const HostedReplica& hosted, const BatchDraft& draft) const;
-  static Judged JudgedAt(const HostedReplica& hosted, Offset rests_on);
+  static Judged JudgedAt(const HostedReplica& hosted, Offset rests_on, AppendRefusal refusal);
   static Judged Duplicate(const HostedReplica& hosted, const ProducerVerdict& verdict);
   static Judged RefusedBy(const HostedReplica& hosted, const ProducerVerdict& verdict);
   static Judged Mismatch(const HostedReplica& hosted, Offset rests_on);

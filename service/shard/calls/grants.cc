@@ -20,10 +20,7 @@ namespace quorum::shard {
 namespace {
 
 BindingResult Unbound(raft::RaftError error, AppendRefusal refusal = AppendRefusal::kNone) {
-  BindingResult result;
-  result.error = error;
-  result.refusal = refusal;
-  return result;
+  return BindingResult{BindingReport{}, error, refusal, LeaderHint{}};
 }
 
 BindingResult Granted(const ProducerBinding& binding, Offset data_end,
@@ -104,9 +101,8 @@ void Appends::OnCall(WhoIsBoundCall call) {
 
 const HostedReplica* Appends::AdmitBinding(PartitionId partition, MonoTime deadline,
                                            const std::function<void(BindingResult)>& done) {
-  raft::RaftError error = raft::RaftError::kNone;
-  if (!Admit(partition, 0, deadline, &error)) {
-    done(Unbound(error));
+  if (const auto error = WhyRefused(partition, 0, deadline)) {
+    done(Unbound(*error));
     return nullptr;
   }
   const HostedReplica& hosted = *replicas_.Find(partition);
@@ -121,9 +117,8 @@ const HostedReplica* Appends::AdmitBinding(PartitionId partition, MonoTime deadl
 void Appends::TellHolder(const HostedReplica& hosted, const std::string& name, MonoTime deadline,
                          std::function<void(BindingResult)> done) {
   const ProducerStates& producers = hosted.log.derived.producers();
-  Judged judged = JudgedAt(hosted, producers.HolderRestsOn(name));
   // A refusal without a reason: it waits for the proof, and no metric counts it.
-  judged.if_committed.outcome = AppendResult::Outcome::kRefused;
+  Judged judged = JudgedAt(hosted, producers.HolderRestsOn(name), AppendRefusal::kNone);
   judged.token =
       Await(hosted.id, name.size(), deadline, std::nullopt,
             [holder = producers.HolderOf(name, judged.epoch),

@@ -4,30 +4,25 @@
 #include <utility>
 
 namespace quorum::shard {
-namespace {
 
-void Refuse(const DescribeCall& call, raft::RaftError error) {
+void RefuseDescribe(const DescribeCall& call, raft::RaftError error) {
   PartitionDescription description;
   description.partition = call.partition;
   description.error = error;
   call.done(std::move(description));
 }
 
-}  // namespace
-
 void Proofs::Await(DescribeCall call) {
   const HostedReplica& hosted = *replicas_.Find(call.partition);
   // A new leader does not know yet which records of its predecessors are committed.
   if (!hosted.replica.is_ready_leader()) {
-    Refuse(call, raft::RaftError::kNotLeaderOrFollower);
-    return;
-  }
-  if (waiting_.size() >= context_.config.parked_reads_max) {
+    RefuseDescribe(call, raft::RaftError::kNotLeaderOrFollower);
+  } else if (waiting_.size() >= context_.config.parked_reads_max) {
     context_.seams.observer.OnRefusal(raft::RaftError::kThrottled);
-    Refuse(call, raft::RaftError::kThrottled);
-    return;
+    RefuseDescribe(call, raft::RaftError::kThrottled);
+  } else {
+    waiting_.push_back(Waiting{std::move(call), BeginReadRound(sessions_, hosted)});
   }
-  waiting_.push_back(Waiting{std::move(call), BeginReadRound(sessions_, hosted)});
 }
 
 std::vector<DescribeCall> Proofs::TakeProven() {
@@ -41,14 +36,14 @@ std::vector<DescribeCall> Proofs::TakeProven() {
 bool Proofs::IsOver(Waiting* waiting, std::vector<DescribeCall>* proven) {
   const DescribeCall& call = waiting->call;
   if (context_.now >= call.deadline) {
-    Refuse(call, raft::RaftError::kRequestTimedOut);
+    RefuseDescribe(call, raft::RaftError::kRequestTimedOut);
     return true;
   }
   const HostedReplica* hosted = replicas_.Find(call.partition);
   // The proof is about one epoch. The next leader has to prove its own leadership.
   if (hosted == nullptr || !Leads(hosted->replica) ||
       hosted->replica.election().epoch != waiting->round.epoch) {
-    Refuse(call, raft::RaftError::kNotLeaderOrFollower);
+    RefuseDescribe(call, raft::RaftError::kNotLeaderOrFollower);
     return true;
   }
   // Only session requests prove anything. But a leader that has become the only voter needs none.

@@ -24,6 +24,9 @@
 
 namespace quorum::shard {
 
+// Answers with an error, and with nothing about the replica.
+void RefuseDescribe(const DescribeCall& call, raft::RaftError error);
+
 class Proofs {
  public:
   Proofs(const ShardContext& context, const ReplicaTable& replicas, LeaderSessions* sessions)

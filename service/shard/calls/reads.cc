@@ -154,12 +154,14 @@ void Reads::FillStatus(const HostedReplica& hosted, ReplicaStatus* status) const
 // Answers the call if there is anything to say. False if it has to wait.
 bool Reads::TryRead(const HostedReplica& hosted, const ReadCall& call) {
   const raft::Replica& replica = hosted.replica;
-  if (replica.quarantine().has_value()) {
+  const auto refuse = [&](PositionFate told) {
     ReadResult result = StatusOf(hosted, call.from);
     result.error = raft::RaftError::kBrokerNotAvailable;
+    result.fate = told;
     call.done(std::move(result));
     return true;
-  }
+  };
+  if (replica.quarantine().has_value()) return refuse(PositionFate::kKept);
   const LogStart& start = hosted.points().start();
   const PositionFate fate = FateOf(ShownLogOf(replica), call.position);
   // A reader that may have seen lost records begins again. A call that only waits for news is left
@@ -171,13 +173,8 @@ bool Reads::TryRead(const HostedReplica& hosted, const ReadCall& call) {
   const bool lacks = IsLoading(hosted) && (needs_image || from >= replica.exposed());
   const auto unchanged = [&] { return call.seen->Version() == StatusOf(hosted, from).Version(); };
   if (lacks && call.seen.has_value() && unchanged()) return false;
-  if (lacks || fate == PositionFate::kLost || fate == PositionFate::kUndecided) {
-    ReadResult result = StatusOf(hosted, call.from);
-    result.error = raft::RaftError::kBrokerNotAvailable;
-    if (!lacks) result.fate = fate;
-    call.done(std::move(result));
-    return true;
-  }
+  if (lacks) return refuse(PositionFate::kKept);
+  if (fate == PositionFate::kLost || fate == PositionFate::kUndecided) return refuse(fate);
   if (needs_image) {
     ReadResult result = StatusOf(hosted, start.image.end);
     result.below_log_start = true;
