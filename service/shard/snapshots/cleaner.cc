@@ -88,7 +88,7 @@ void Cleaner::Look(const HostedReplica& hosted, Steps& steps) {
   const PointState* newest = hosted.points().Newest();
   if (newest == nullptr) {
     // The digest and the count of bytes begin with the first point.
-    if (kind != Kind::kNone) points_.AppendPlain(hosted, steps);
+    if (kind != Kind::kNone) points_.Append(hosted, steps);
     return;
   }
 
@@ -104,7 +104,7 @@ void Cleaner::Look(const HostedReplica& hosted, Steps& steps) {
   if (logs.agreed || !dispute.empty()) agenda_.SetAlarm(hosted.id, Alarm::kDigestsDiffer, dispute);
   if (!done && DataEnd(hosted) > newest->offset() &&
       hosted.log.derived.BytesAbove(newest) >= PointDistance(hosted.policy)) {
-    points_.AppendPlain(hosted, steps);
+    points_.Append(hosted, steps);
   }
 }
 
@@ -169,7 +169,7 @@ void Cleaner::OfferFold(const HostedReplica& hosted, Steps& steps) {
   const Offset end = hosted.replica.log().end() + 1;
   stuck_.erase(hosted.id);
   unfolded_[hosted.id] = Unfolded{end, context_.now};
-  points_.Offer(hosted, ImageOffer{ImageId{ImageKind::kFold, end}, kFoldVersion}, steps);
+  points_.Append(hosted, steps, ImageOffer{ImageId{ImageKind::kFold, end}, kFoldVersion});
 }
 
 bool Cleaner::ConcludeFold(const HostedReplica& hosted, std::string* dispute, Steps& steps) {
@@ -217,7 +217,7 @@ bool Cleaner::Retain(const HostedReplica& hosted, Steps& steps) {
                          steps);
   }
   if (!time.has_value() || !IsPointDueByTime(hosted, *time)) return false;
-  points_.AppendPlain(hosted, steps);
+  points_.Append(hosted, steps);
   return true;
 }
 

@@ -157,18 +157,10 @@ size_t Downloads::PieceBytesMax() const {
                                                  config.rate / kPiecesASecondMin}));
 }
 
-uint64_t Downloads::FirstRequestCost() const {
-  const SnapshotConfig& config = context_.config.snapshots;
-  return std::min(config.request_cost_min, config.rate / kPiecesASecondMin);
-}
-
-Duration Downloads::TimeFor(uint64_t bytes) const {
+void Downloads::Charge(uint64_t bytes) {
   const double seconds =
       static_cast<double>(bytes) / static_cast<double>(context_.config.snapshots.rate);
-  return std::chrono::duration_cast<Duration>(std::chrono::duration<double>(seconds));
-}
-
-void Downloads::Charge(Duration time) {
+  const auto time = std::chrono::duration_cast<Duration>(std::chrono::duration<double>(seconds));
   next_request_at_ = std::max(next_request_at_, context_.now) + time;
 }
 
@@ -222,9 +214,11 @@ void Downloads::Ask(PartitionId partition, Download* download) {
   if (download->start.has_value()) {
     entry = SnapshotEntry{partition, download->start->image, *download->position};
     bytes = std::min<uint64_t>(bytes, download->start->image.size - entry.position);
-    Charge(TimeFor(bytes));
+    Charge(bytes);
   }
-  if (download->asked_at == MonoTime::min()) Charge(TimeFor(FirstRequestCost()));
+  if (download->asked_at == MonoTime::min()) {
+    Charge(std::min(config.snapshots.request_cost_min, config.snapshots.rate / kPiecesASecondMin));
+  }
   download->busy = true;
   download->asked_at = context_.now;
   bytes_out_ += bytes;
@@ -276,7 +270,7 @@ void Downloads::OnAnswer(PartitionId partition, Download* download,
   if (of_image) {
     Store(partition, download, std::move(piece.bytes));
   } else {
-    Charge(TimeFor(piece.bytes.size()));
+    Charge(piece.bytes.size());
     agenda_.LookNow(partition);
   }
 }

@@ -99,10 +99,8 @@ class Downloads {
   static bool AddToHead(const SnapshotPiece& piece, Download* download);
   void Store(PartitionId partition, Download* download, std::string bytes);
   size_t PieceBytesMax() const;
-  // The bytes that the first request of a download is charged.
-  uint64_t FirstRequestCost() const;
-  void Charge(Duration time);
-  Duration TimeFor(uint64_t bytes) const;
+  // Delays the next request by the time that `bytes` take at the configured rate.
+  void Charge(uint64_t bytes);
 
   const ShardContext& context_;
   const ReplicaTable& replicas_;

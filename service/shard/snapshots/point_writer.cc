@@ -24,16 +24,6 @@ bool PointWriter::MayAppend(const HostedReplica& hosted) const {
   return hosted.points().Newest() == hosted.points().NewestCommitted();
 }
 
-void PointWriter::AppendPlain(const HostedReplica& hosted, Steps& steps) const {
-  Append(hosted, LogPoint{}, steps);
-}
-
-void PointWriter::Offer(const HostedReplica& hosted, const ImageOffer& offer, Steps& steps) const {
-  LogPoint point;
-  point.offer = offer;
-  Append(hosted, point, steps);
-}
-
 bool PointWriter::Adopt(const HostedReplica& hosted, const ImageId& image, Offset start_max,
                         Steps& steps) const {
   Offset start = hosted.points().Newest()->adopted.start;
@@ -43,9 +33,7 @@ bool PointWriter::Adopt(const HostedReplica& hosted, const ImageId& image, Offse
     break;
   }
   if (AgreedPoint(hosted) < start) return false;
-  LogPoint point;
-  point.adopt = Adoption{start, image};
-  Append(hosted, point, steps);
+  Append(hosted, steps, std::nullopt, Adoption{start, image});
   return true;
 }
 
@@ -56,15 +44,19 @@ bool PointWriter::AdoptOwnStart(const HostedReplica& hosted, Steps& steps) const
   const LogStart& own = hosted.points().start();
   if (own.state == nullptr) return false;
   const Adoption& logged = hosted.points().Newest()->adopted;
-  LogPoint point;
-  point.adopt = Adoption{std::max(logged.start, own.point().offset),
-                         Replaces(own.image, logged.image) ? own.image : logged.image};
-  if (*point.adopt == logged) return false;
-  Append(hosted, point, steps);
+  const Adoption adopt{std::max(logged.start, own.point().offset),
+                       Replaces(own.image, logged.image) ? own.image : logged.image};
+  if (adopt == logged) return false;
+  Append(hosted, steps, std::nullopt, adopt);
   return true;
 }
 
-void PointWriter::Append(const HostedReplica& hosted, LogPoint point, Steps& steps) const {
+void PointWriter::Append(const HostedReplica& hosted, Steps& steps,
+                         const std::optional<ImageOffer>& offer,
+                         const std::optional<Adoption>& adopt) const {
+  LogPoint point;
+  point.offer = offer;
+  point.adopt = adopt;
   const std::optional<AgreedTime> time = AgreeOnTime(context_, sessions_, hosted);
   if (time.has_value()) point.time_ms = time->latest;
   const ProducerSummary& log = hosted.log.derived.producers().summary();

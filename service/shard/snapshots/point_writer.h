@@ -7,6 +7,8 @@
 
 #pragma once
 
+#include <optional>
+
 #include "service/base/log_point.h"
 #include "service/shard/peers/session_tables.h"
 #include "service/shard/state/hosted_replica.h"
@@ -27,8 +29,9 @@ class PointWriter {
   bool MayAppend(const HostedReplica& hosted) const;
 
   // Each of these asks for one record. Only if MayAppend holds.
-  void AppendPlain(const HostedReplica& hosted, Steps& steps) const;
-  void Offer(const HostedReplica& hosted, const ImageOffer& offer, Steps& steps) const;
+  void Append(const HostedReplica& hosted, Steps& steps,
+              const std::optional<ImageOffer>& offer = std::nullopt,
+              const std::optional<Adoption>& adopt = std::nullopt) const;
   // Adopts the image with the highest start that it allows. Does nothing and returns false until a
   // majority agrees on the log below that start.
   bool Adopt(const HostedReplica& hosted, const ImageId& image, Offset start_max,
@@ -38,8 +41,6 @@ class PointWriter {
   bool AdoptOwnStart(const HostedReplica& hosted, Steps& steps) const;
 
  private:
-  void Append(const HostedReplica& hosted, LogPoint point, Steps& steps) const;
-
   const ShardContext& context_;
   const LeaderSessions& sessions_;
   const RoundWriter& writer_;

@@ -13,7 +13,7 @@ namespace quorum::shard {
 namespace {
 
 constexpr size_t kReadBytes = 1 << 20;
-// For a log without points, whose bytes are not counted.
+// For a log without points, whose size may be only an estimate.
 constexpr double kScrubbedRecordBytesGuess = 256;
 // The first pass waits for this share of a period, so that it does not slow down the start.
 constexpr int kFirstWaitShare = 100;

@@ -244,14 +244,14 @@ void StartCalls::Advance(const HostedReplica& hosted, const ImageId& image, Step
     // If all records go, a new point lets the whole log go with them.
     const Offset data_end = hosted.log.derived.producers().data_end();
     if (newest == nullptr || (newest->offset() < data_end && data_end <= image.end)) {
-      points_.AppendPlain(hosted, steps);
+      points_.Append(hosted, steps);
       return;
     }
   } else {
     const ImageOffer offer{image};
     if (newest == nullptr || newest->epoch != hosted.replica.election().epoch ||
         !(newest->offer == offer)) {
-      points_.Offer(hosted, offer, steps);
+      points_.Append(hosted, steps, offer);
       return;
     }
     if (!TallyImages(hosted, image, image).agreed) return;

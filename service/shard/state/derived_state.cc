@@ -61,18 +61,15 @@ void DerivedState::Commit(Offset end) {
   points_.Commit(producers_.committed());
 }
 
-Offset DerivedState::TakeUnwritten(PartitionId partition, uint32_t format_level,
-                                   storage::WriteSet* writes) {
+void DerivedState::TakeUnwritten(PartitionId partition, uint32_t format_level,
+                                 storage::WriteSet* writes) {
   points_.TakeUnwritten(partition, writes);
-  ProducerStates::Unwritten producers = producers_.TakeUnwritten();
-  const Offset offset = producers.summary.offset;
+  storage::PutProducers producers = producers_.TakeUnwritten(partition);
   if (!LevelAllows(format_level, Feature::kLogBytes)) {
     producers.summary.bytes_estimated = false;
     if (!producers.summary.digest.has_value()) producers.summary.bytes = 0;
   }
-  writes->writes.push_back(storage::PutProducers{
-      partition, producers.summary, std::move(producers.changed), std::move(producers.removed)});
-  return offset;
+  writes->writes.push_back(std::move(producers));
 }
 
 uint64_t DerivedState::BytesAbove(const PointState* point) const {

@@ -49,10 +49,7 @@ bool LogCache::TruncateTo(PartitionId partition, Offset end) {
   const auto found = tails_.find(partition);
   if (found == tails_.end()) return true;
   Tail& tail = found->second;
-  const auto first = std::partition_point(
-      tail.batches.begin(), tail.batches.end(),
-      [end](const Cached& cached) { return cached.batch.base_offset() < end; });
-  if (first != tail.batches.begin() && std::prev(first)->batch.next_offset() > end) return false;
+  if (!HasBorder(partition, end).value_or(true)) return false;
   while (!tail.batches.empty() && tail.batches.back().batch.base_offset() >= end) {
     bytes_ -= tail.batches.back().batch.size();
     tail.batches.pop_back();

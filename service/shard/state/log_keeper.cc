@@ -15,24 +15,28 @@ Offset FinalEnd(const HostedReplica& hosted) {
   return std::min(hosted.replica.committed(), hosted.replica.log().durable_end());
 }
 
+}  // namespace
+
 // No timestamp of a batch is lower than that of the batch before it. Records may carry any time. So
 // only the base timestamp, which comes from the leaders' clocks, lets producers expire.
-void Stamp(const HostedReplica& hosted, int64_t time_ms, BatchDraft* draft) {
+template <typename Effect>
+void LogKeeper::AddHere(HostedReplica& hosted, const Effect& effect, int64_t time_ms,
+                        BatchDraft* draft) {
   draft->base_timestamp_ms = std::max(hosted.log.derived.producers().timestamp_ms(), time_ms);
   draft->max_timestamp_ms =
       std::max({draft->max_timestamp_ms, hosted.log.last_timestamp_ms, draft->base_timestamp_ms});
+  const RecordBatch batch = RecordBatch::Seal(hosted.id, effect.base_offset, effect.epoch, *draft);
+  Add(hosted, batch);
+  writer_.CountAppended(batch.size());
+  if (effect.starts_epoch) {
+    writer_.Add(storage::PutLeaderEpoch{hosted.id, effect.epoch, effect.base_offset});
+  }
 }
-
-}  // namespace
 
 void LogKeeper::Append(HostedReplica& hosted, const raft::AppendClientBatch& effect,
                        int64_t time_ms, BatchDraft* draft) {
   CHECK(draft != nullptr);
-  Stamp(hosted, time_ms, draft);
-  AddHere(hosted, RecordBatch::Seal(hosted.id, effect.base_offset, effect.epoch, *draft));
-  if (effect.starts_epoch) {
-    writer_.Add(storage::PutLeaderEpoch{hosted.id, effect.epoch, effect.base_offset});
-  }
+  AddHere(hosted, effect, time_ms, draft);
   if (draft->control) return;
   context_.seams.observer.OnAppend(draft->record_count, draft->records.size());
   if (context_.meter == nullptr) return;
@@ -44,11 +48,7 @@ void LogKeeper::Append(HostedReplica& hosted, const raft::AppendClientBatch& eff
 void LogKeeper::Append(HostedReplica& hosted, const raft::AppendControlBatch& effect,
                        int64_t time_ms) {
   BatchDraft draft = EncodeControlBatch(effect.records, 0);
-  Stamp(hosted, time_ms, &draft);
-  AddHere(hosted, RecordBatch::Seal(hosted.id, effect.base_offset, effect.epoch, draft));
-  if (effect.starts_epoch) {
-    writer_.Add(storage::PutLeaderEpoch{hosted.id, effect.epoch, effect.base_offset});
-  }
+  AddHere(hosted, effect, time_ms, &draft);
   if (effect.voters.has_value()) {
     writer_.Add(storage::PutVoters{hosted.id, effect.voters->first, effect.voters->second});
   }
@@ -125,16 +125,6 @@ void LogKeeper::Add(HostedReplica& hosted, const RecordBatch& batch) {
   log.write = writer_.number();
 }
 
-void LogKeeper::AddHere(HostedReplica& hosted, const RecordBatch& batch) {
-  Add(hosted, batch);
-  writer_.CountAppended(batch.size());
-}
-
-void LogKeeper::NoteStep(HostedReplica& hosted) {
-  hosted.log.derived.Commit(FinalEnd(hosted));
-  PlanBound(hosted);
-}
-
 void LogKeeper::NoteDurable(const HostedReplica& hosted) {
   cache_.SetDurable(hosted.id, hosted.replica.log().durable_end());
 }
@@ -155,12 +145,13 @@ void LogKeeper::NoteWatermark(HostedReplica& hosted) {
 void LogKeeper::NoteDerived(HostedReplica& hosted) {
   KeptLog& log = hosted.log;
   if (log.derived.committed() <= log.noted_derived) return;
-  log.noted_derived =
-      log.derived.TakeUnwritten(hosted.id, writer_.format_level(), writer_.writes());
+  log.noted_derived = log.derived.committed();
+  log.derived.TakeUnwritten(hosted.id, writer_.format_level(), writer_.writes());
   log.note_derived_at = context_.now + context_.config.producers_interval;
 }
 
-void LogKeeper::PlanBound(HostedReplica& hosted) {
+void LogKeeper::NoteStep(HostedReplica& hosted) {
+  hosted.log.derived.Commit(FinalEnd(hosted));
   if (FinalEnd(hosted) <= hosted.log.noted_bound) return;
   // The watermark of a quarantined replica is written at once, because the reason of the quarantine
   // may rest on it. Others wait on the grid, so that logs that become idle together are written

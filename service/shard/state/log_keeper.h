@@ -71,10 +71,10 @@ class LogKeeper {
 
  private:
   void Add(HostedReplica& hosted, const RecordBatch& batch);
-  void AddHere(HostedReplica& hosted, const RecordBatch& batch);
+  template <typename Effect>
+  void AddHere(HostedReplica& hosted, const Effect& effect, int64_t time_ms, BatchDraft* draft);
   void NoteWatermark(HostedReplica& hosted);
   void NoteDerived(HostedReplica& hosted);
-  void PlanBound(HostedReplica& hosted);
   void FileBound(HostedReplica& hosted, MonoTime due);
 
   const ShardContext& context_;

@@ -23,16 +23,6 @@ constexpr int64_t FirstProducerEpoch(int64_t generation) {
 static_assert(FirstProducerEpoch(GenerationOf(kEpochLimit) + 1) <=
               std::numeric_limits<int32_t>::max());
 
-const ProducerBatch* FindBatch(const ProducerState& producer, const ProducerStamp& stamp,
-                               uint32_t record_count) {
-  const auto found = std::find_if(
-      producer.batches.begin(), producer.batches.end(), [&](const ProducerBatch& batch) {
-        return batch.epoch == stamp.epoch && batch.base_sequence == stamp.base_sequence &&
-               batch.record_count == record_count;
-      });
-  return found == producer.batches.end() ? nullptr : &*found;
-}
-
 // Continues the running digest and the count of bytes. The first point of a log sets both, so
 // that no replica has to read older batches again. The digest is a part of the format.
 void Measure(const BatchHeader& batch, ProducerSummary* summary) {
@@ -84,8 +74,12 @@ ProducerVerdict ProducerStates::Judge(const ProducerStamp& stamp, uint32_t recor
   }
   // Duplicates are looked for first, and in all epochs: "your batch is in the log" is true even for
   // a producer that has been fenced since.
-  const ProducerBatch* batch = FindBatch(*producer, stamp, record_count);
-  if (batch != nullptr) return Duplicate(*batch);
+  for (const ProducerBatch& batch : producer->batches) {
+    if (batch.epoch == stamp.epoch && batch.base_sequence == stamp.base_sequence &&
+        batch.record_count == record_count) {
+      return Duplicate(batch);
+    }
+  }
   verdict.epoch = producer->epoch;
   verdict.expected_sequence = stamp.epoch == producer->epoch ? producer->next_sequence : 0;
   if (stamp.epoch < producer->epoch) {
@@ -159,9 +153,7 @@ void ProducerStates::Note(const BatchHeader& batch) {
   end_.timestamp_ms = std::max(end_.timestamp_ms, batch.base_timestamp_ms);
   if (!batch.control) end_.data_end = batch.next_offset;
   Measure(batch, &end_);
-  Step step;
-  step.control = batch.control;
-  step.after = end_;
+  Step step{batch.control, end_, {}};
   if (batch.producer.has_value()) Apply(*batch.producer, batch, &step);
   for (const auto& [offset, binding] : batch.bindings) {
     Apply(offset, batch.leader_epoch, binding, &step);
@@ -223,10 +215,8 @@ void ProducerStates::Forget(Step* step) {
 
 void ProducerStates::Replace(int64_t id, std::optional<ProducerState> after, Step* step) {
   const ProducerState* before = Find(id);
-  Change change;
-  change.id = id;
+  Change change{id, std::nullopt, after};
   if (before != nullptr) change.before = *before;
-  change.after = after;
   step->changes.push_back(std::move(change));
   Set(id, std::move(after));
 }
@@ -249,11 +239,7 @@ void ProducerStates::Set(int64_t id, std::optional<ProducerState> state) {
     by_age_.emplace(state->last_offset, id);
   }
   if (!state->name.empty()) names_[state->name] = id;
-  if (known != producers_.end()) {
-    known->second = *std::move(state);
-  } else {
-    producers_.emplace(id, *std::move(state));
-  }
+  producers_.insert_or_assign(known, id, *std::move(state));
 }
 
 void ProducerStates::TruncateTo(Offset end) {
@@ -280,9 +266,8 @@ void ProducerStates::Commit(Offset offset) {
   }
 }
 
-ProducerStates::Unwritten ProducerStates::TakeUnwritten() {
-  Unwritten unwritten;
-  unwritten.summary = committed_;
+storage::PutProducers ProducerStates::TakeUnwritten(PartitionId partition) {
+  storage::PutProducers unwritten{partition, committed_, {}, {}};
   for (auto& [id, state] : unwritten_) {
     if (state.has_value()) {
       unwritten.changed.push_back(*std::move(state));

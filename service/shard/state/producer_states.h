@@ -47,6 +47,7 @@
 #include "service/base/log/producer.h"
 #include "service/base/log/record_batch.h"
 #include "service/shard/api/producer_limits.h"
+#include "storage/api/write_set.h"
 
 namespace quorum::shard {
 
@@ -107,12 +108,7 @@ class ProducerStates {
   void Commit(Offset offset);
 
   // The changes of the committed state since the last call. The caller stores them.
-  struct Unwritten {
-    ProducerSummary summary;
-    std::vector<ProducerState> changed;
-    std::vector<int64_t> removed;
-  };
-  Unwritten TakeUnwritten();
+  storage::PutProducers TakeUnwritten(PartitionId partition);
 
   // The offset of the committed state, at which the overlay begins.
   Offset committed() const { return committed_.offset; }

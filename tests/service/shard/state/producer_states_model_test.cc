@@ -225,7 +225,7 @@ class Walk {
   }
 
   void Store() {
-    ProducerStates::Unwritten unwritten = states_.TakeUnwritten();
+    auto unwritten = states_.TakeUnwritten(kMetadataPartition);
     for (ProducerState& state : unwritten.changed) disk_[state.id] = std::move(state);
     for (const int64_t id : unwritten.removed) disk_.erase(id);
     disk_summary_ = unwritten.summary;

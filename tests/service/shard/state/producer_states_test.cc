@@ -447,20 +447,20 @@ TEST(ProducerStates, TakeUnwritten_ReturnsOnlyCommittedChanges) {
   log.Add(Stamp(1, 0, 1));
   log.AddControl();
   log.states.Commit(Offset(3));
-  const auto first = log.states.TakeUnwritten();
+  const auto first = log.states.TakeUnwritten(kMetadataPartition);
   EXPECT_EQ(first.summary, (ProducerSummary{Offset(3), Offset(3), 9}));
   ASSERT_THAT(first.changed, SizeIs(2));
   EXPECT_EQ(first.changed[0].next_sequence, 1) << "sequence 1 is not committed";
   EXPECT_THAT(first.removed, IsEmpty());
   log.Add(Stamp(3, 0, 0));
   log.states.Commit(log.states.end());
-  const auto second = log.states.TakeUnwritten();
+  const auto second = log.states.TakeUnwritten(kMetadataPartition);
   EXPECT_EQ(second.summary, (ProducerSummary{Offset(6), Offset(6), 9}));
   ASSERT_THAT(second.changed, SizeIs(2));
   EXPECT_EQ(second.changed[0].id, 1);
   EXPECT_EQ(second.changed[1].id, 3);
   EXPECT_THAT(second.removed, ElementsAre(2));
-  EXPECT_THAT(log.states.TakeUnwritten().changed, IsEmpty());
+  EXPECT_THAT(log.states.TakeUnwritten(kMetadataPartition).changed, IsEmpty());
 }
 
 TEST(ProducerStates, APartlyCommittedBatch_StaysInTheOverlay) {
