@@ -38,9 +38,9 @@ std::string Explain(const raft::PlanWait& wait) {
       wait.replica.has_value() ? absl::StrCat("node ", wait.replica->id.value()) : "the voters";
   switch (wait.kind) {
     case Kind::kLeaderIsNew:
-      return absl::StrCat("new leader: waiting to hear ", node);
+      return absl::StrCat("new leader: waiting to hear from ", node);
     case Kind::kCatalogBehind:
-      return "catalog behind: the leader's node has not read the newest plan";
+      return "metadata behind: the leader's node has not read the latest assignment";
     case Kind::kChangeUncommitted:
       return "committing: the last change is not committed yet";
     case Kind::kCatchingUp:
@@ -55,7 +55,7 @@ std::string Explain(const raft::PlanWait& wait) {
     case Kind::kNoSpareMajority:
       return "no spare majority: too few voters would be alive after the next step";
     case Kind::kHandingOver:
-      return absl::StrCat("handing over to ", node);
+      return absl::StrCat("transferring leadership to ", node);
     case Kind::kStuck:
       return absl::StrCat("stuck: ", node, " has not taken over in ", kHandOversMax, " tries");
   }

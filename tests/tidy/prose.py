@@ -16,7 +16,7 @@ _WORDS = {
     r"(?:nothing|anything|all|none|nobody|everything|everyone) but(?: for)?" + _NOUN: "except",
     r"but for" + _NOUN: "except",
     r"(?:and )?be it": "if, or even if",
-    r"(?<!by )no more(?! than\b| \w+s\b| room\b| memory\b| data\b| work\b)": "no longer",
+    r"no more(?! than\b| \w+s\b| room\b| memory\b| data\b| work\b)": "no longer",
     r"shall": "must, or will",
     r"whatever|whoever|whomever": "name the subject",
     r"none of (?:its|his|their|our|this|one's)(?: \w+'s)? business": "say why it has no effect",

@@ -101,7 +101,7 @@ struct ShardConfig {
   // The most bytes of records that one Fetch asks for or brings.
   size_t fetch_bytes_max = 8 << 20;
   // After a session has received records, its next Fetch waits this long for their fsync, so that
-  // one request both acknowledges and polls. A slow disk delays other partitions by no more.
+  // one request both acknowledges and polls. The limit bounds the delay of other partitions.
   Duration fetch_linger = std::chrono::milliseconds(3);
   // The most partitions that one Fetch names.
   size_t fetch_entries_max = 20'000;

@@ -179,8 +179,9 @@ bool Cleaner::ConcludeFold(const HostedReplica& hosted, std::string* dispute, St
   if (images.agreed) return points_.Adopt(hosted, *own, own->end, steps);
   if (!images.outvoted_by.has_value()) {
     if (images.dispute.empty()) return false;
-    *dispute = absl::StrCat("The folds at offset ", newest->offer->image.end.value(),
-                            " differ, so nothing is trimmed: ", images.dispute, ".");
+    *dispute =
+        absl::StrCat("The results of the compaction at offset ", newest->offer->image.end.value(),
+                     " differ, so nothing is trimmed: ", images.dispute, ".");
   }
   const MonoTime until = stuck_.try_emplace(hosted.id, context_.now).first->second +
                          context_.config.snapshots.patience;
@@ -204,7 +205,7 @@ bool Cleaner::Retain(const HostedReplica& hosted, Steps& steps) {
   const bool disputed = by_time && !time.has_value();
   agenda_.SetAlarm(hosted.id, Alarm::kClocksDisagree,
                    disputed ? "Retention by time has stopped, because no majority of the voters "
-                              "agrees with the leader's clock. Set the clocks of the nodes."
+                              "agrees with the leader's clock. Synchronize the clocks."
                             : "");
   if (disputed) agenda_.LookAfterRetry(hosted.id);
 

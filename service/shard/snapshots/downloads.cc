@@ -63,8 +63,8 @@ void Downloads::Look(const HostedReplica& hosted, Steps& steps) {
   agenda_.SetAlarm(id, Alarm::kImageMissing,
                    shelf_.Holds(id, hosted.points().start().image)
                        ? ""
-                       : "The image of this replica is missing or damaged. The replica asks the "
-                         "others for a copy.");
+                       : "The snapshot of this replica is missing or corrupt. The replica is "
+                         "requesting a copy from its peers.");
   std::vector<Need> needs = NeedsOf(hosted);
   const auto found = downloads_.find(id);
   if (found != downloads_.end()) {
@@ -310,8 +310,8 @@ void Downloads::Store(PartitionId partition, Download* download, std::string byt
     agenda_.SetAlarm(
         partition, Alarm::kNoRoom,
         absl::IsResourceExhausted(progress.status())
-            ? absl::StrCat("The replica waits for room for an image of ", stored->start->image.size,
-                           " bytes. Free some space on its disk.")
+            ? absl::StrCat("Not enough free space for a snapshot of ", stored->start->image.size,
+                           " bytes. Free some space on this replica's disk.")
             : "");
     if (progress.ok()) {
       stored->position = progress->position;

@@ -132,8 +132,8 @@ void Trimmer::OnFoldFailed(const storage::FoldRequest& request, const absl::Stat
   if (absl::IsCancelled(status)) return;
   if (absl::IsDataLoss(status)) steps.NoteRead(request.partition, request.from, status);
   agenda_.SetAlarm(request.partition, Alarm::kFoldFailed,
-                   absl::StrCat("The fold at offset ", request.end.value(),
-                                " has failed and will be tried again: ", status.message()));
+                   absl::StrCat("Compaction at offset ", request.end.value(),
+                                " failed and will be retried: ", status.message()));
 }
 
 }  // namespace quorum::shard
