@@ -1,7 +1,6 @@
 #include "service/shard/router.h"
 
 #include <algorithm>
-#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <optional>

@@ -14,7 +14,7 @@
 #include "service/frontend/write/append_result.h"
 #include "service/rpc/call_deadline.h"
 #include "service/rpc/call_error.h"
-#include "service/shard/api/producer_limits.h"
+#include "service/shard/api/shard_config.h"
 
 namespace quorum::transport {
 namespace {

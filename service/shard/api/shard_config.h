@@ -20,7 +20,6 @@
 #include "service/raft/trace.h"
 #include "service/shard/api/disk_room.h"
 #include "service/shard/api/peer_transport.h"
-#include "service/shard/api/producer_limits.h"
 #include "storage/api/image_store.h"
 #include "storage/api/log_reader.h"
 #include "storage/api/log_writer.h"
@@ -60,6 +59,16 @@ struct SnapshotConfig {
   // switches the scrub off.
   Duration scrub_period = Duration::zero();
   uint64_t scrub_rate = 16 << 20;
+};
+
+// The limits of the producer states that a replica keeps (producer_states.h). All nodes of a
+// cluster must use the same values. Otherwise two replicas could judge the same batch differently.
+struct ProducerLimits {
+  // At least 1.
+  size_t producers_max = 10'000;
+  // A producer is forgotten after this time without a batch. It must be longer than any client
+  // repeats a batch, and at least 1 ms.
+  Duration expiry = std::chrono::hours(24);
 };
 
 struct ShardConfig {

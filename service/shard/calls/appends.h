@@ -27,7 +27,6 @@
 #include "service/base/ids.h"
 #include "service/base/time.h"
 #include "service/raft/event.h"
-#include "service/raft/messages.h"
 #include "service/shard/api/client_calls.h"
 #include "service/shard/peers/disk_rooms.h"
 #include "service/shard/peers/read_rounds.h"

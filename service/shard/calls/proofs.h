@@ -14,7 +14,6 @@
 #include <cstdint>
 #include <vector>
 
-#include "service/base/ids.h"
 #include "service/base/time.h"
 #include "service/shard/api/client_calls.h"
 #include "service/shard/peers/read_rounds.h"

@@ -49,6 +49,16 @@ int64_t UnfoldedSinceMs(const HostedReplica& hosted) {
   return start != nullptr && start->summary.data_end <= image_end ? start->summary.timestamp_ms : 0;
 }
 
+// A fold writes the image again. It waits for as many new bytes, so that it at most doubles the
+// writes.
+bool IsFoldDueBySize(const HostedReplica& hosted) {
+  const auto& [start, image] = hosted.points().Newest()->adopted;
+  if (DataEnd(hosted) <= image.end) return false;
+  if (image.end < hosted.fold_below) return true;
+  const uint64_t above = hosted.log.derived.BytesAbove(hosted.points().Find(start).get());
+  return above >= std::max(hosted.policy.segment_bytes, image.size);
+}
+
 void StandBack(const HostedReplica& hosted, const ReplicaKey& successor, Steps& steps) {
   steps.Add({hosted.id, raft::ResignRequested{hosted.replica.election().epoch, successor, true}});
 }
@@ -114,23 +124,10 @@ void Cleaner::Forget(PartitionId partition) {
 }
 
 bool Cleaner::Compact(const HostedReplica& hosted, std::string* dispute, Steps& steps) {
-  const PointState& newest = *hosted.points().Newest();
-  if (newest.offer.has_value()) return ConcludeFold(hosted, dispute, steps);
-  if (IsFoldDueByTime(hosted)) {
-    OfferFold(hosted, steps);
-    return true;
-  }
-  const ImageId& image = newest.adopted.image;
-  if (DataEnd(hosted) <= image.end) return false;
-  // A fold writes the image again. It waits for as many new bytes, so that it at most doubles the
-  // writes.
-  const uint64_t above =
-      hosted.log.derived.BytesAbove(hosted.points().Find(newest.adopted.start).get());
-  if (above < std::max(hosted.policy.segment_bytes, image.size) && image.end >= hosted.fold_below) {
-    return false;
-  }
-  OfferFold(hosted, steps);
-  return true;
+  if (hosted.points().Newest()->offer.has_value()) return ConcludeFold(hosted, dispute, steps);
+  const bool due = IsFoldDueByTime(hosted) || IsFoldDueBySize(hosted);
+  if (due) OfferFold(hosted, steps);
+  return due;
 }
 
 bool Cleaner::IsFoldDueByTime(const HostedReplica& hosted) {

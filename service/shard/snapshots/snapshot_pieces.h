@@ -15,9 +15,7 @@
 #include <string>
 
 #include "service/base/digest.h"
-#include "service/base/ids.h"
 #include "service/base/log/log_start.h"
-#include "service/base/time.h"
 #include "service/shard/api/client_calls.h"
 #include "service/shard/api/peer_messages.h"
 #include "service/shard/api/shard_api.h"
@@ -25,7 +23,6 @@
 #include "service/shard/state/caller.h"
 #include "service/shard/state/hosted_replica.h"
 #include "service/shard/state/shard_context.h"
-#include "service/shard/state/steps.h"
 
 namespace quorum::shard {
 

@@ -11,7 +11,7 @@
 #include "service/base/ids.h"
 #include "service/base/log/log_start.h"
 #include "service/base/log/producer.h"
-#include "service/shard/api/producer_limits.h"
+#include "service/shard/api/shard_config.h"
 #include "service/shard/state/log_points.h"
 #include "service/shard/state/producer_states.h"
 #include "storage/api/recovery.h"

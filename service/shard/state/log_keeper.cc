@@ -1,7 +1,6 @@
 #include "service/shard/state/log_keeper.h"
 
 #include <algorithm>
-#include <utility>
 
 #include "service/base/check.h"
 #include "service/base/format_level.h"

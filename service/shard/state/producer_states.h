@@ -46,7 +46,7 @@
 #include "service/base/ids.h"
 #include "service/base/log/producer.h"
 #include "service/base/log/record_batch.h"
-#include "service/shard/api/producer_limits.h"
+#include "service/shard/api/shard_config.h"
 #include "storage/api/write_set.h"
 
 namespace quorum::shard {

@@ -12,15 +12,12 @@
 
 #pragma once
 
-#include <cstddef>
 #include <deque>
 #include <optional>
-#include <utility>
 #include <variant>
 #include <vector>
 
 #include "absl/status/status.h"
-#include "service/base/check.h"
 #include "service/base/ids.h"
 #include "service/base/log/log_start.h"
 #include "service/base/log/record_batch.h"
