@@ -223,6 +223,20 @@ TEST(ShardGatesTest, AVoteRequestWaitsForTheSyncOfItsLog) {
             (OffsetAndEpoch{Offset(1), Epoch(1)}));
 }
 
+TEST(ShardGatesTest, ARequestOfAnEarlierRoleIsDropped) {
+  ShardHarness shard;
+  shard.Follow({kA});
+  SentRequest* fetch = shard.SentOf<FetchBatch>()[0];
+  shard.Answer(fetch, SessionAnswer(*fetch, 1, {Fetched(kA, 2, 1, {BatchAt(kA, 0)})}));
+  shard.Forget();
+  (void)shard.Request(2, EndBatch{{EndEntry{kA, Epoch(1), {Key(1), Key(3)}}}});
+  ASSERT_EQ(shard.Replica(kA).role(), RoleKind::kProspective);
+  (void)shard.Request(3, BeginBatch{{BeginEntry{kA, Epoch(2)}}});
+  ASSERT_EQ(shard.Replica(kA).role(), RoleKind::kFollower);
+  shard.Sync();
+  EXPECT_THAT(shard.SentOf<VoteBatch>(), IsEmpty());
+}
+
 void ExpectOnePerPeer(const std::vector<SentRequest*>& requests) {
   ASSERT_THAT(requests, SizeIs(2));
   EXPECT_EQ(requests[0]->to(), Key(2));
