@@ -35,6 +35,9 @@ spec:
       terminationGracePeriodSeconds: 600
       automountServiceAccountToken: false
       enableServiceLinks: false
+      # Keeps the program from being PID 1. Linux drops a SIGTERM that reaches PID 1 before it handles
+      # signals, so a pod deleted while it starts would stay for the whole grace period.
+      shareProcessNamespace: true
       securityContext:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch

@@ -2,6 +2,9 @@
 {{- define "quorum.pod" -}}
 automountServiceAccountToken: false
 enableServiceLinks: false
+# Keeps the program from being PID 1. Linux drops a SIGTERM that reaches PID 1 before it handles
+# signals, so a pod deleted while it starts would stay for the whole grace period.
+shareProcessNamespace: true
 {{- with .Values.podSecurityContext }}
 securityContext: {{- toYaml . | nindent 2 }}
 {{- end }}

@@ -16,7 +16,9 @@ def tell(story: Story) -> None:
     story.await_turn()
     space.write_values({"resources": LITTLE})
     with story.step("correct a start that has failed"):
-        space.run("helm install quorum deploy/chart -f values.yaml")
+        # The CPU limit slows the start, so that SIGTERM arrives before main() handles signals.
+        space.run("helm install quorum deploy/chart -f values.yaml "
+                  "--set resources.requests.cpu=10m,resources.limits.cpu=10m")
         wait_until("one pod has the machine", lambda: any(
             status.get("started") or status["ready"] for pod in first.pods().values()
             for status in pod["status"].get("initContainerStatuses", [])))
