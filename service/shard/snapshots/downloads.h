@@ -7,8 +7,6 @@
 //
 // A node that returns may need thousands of snapshots. At full speed they would take the disks and
 // the network from the appends. So only a few downloads run for each peer, and all share one rate.
-// Small snapshots cost more in syncs and requests than in bytes, so they come more slowly still
-// while the shard stores new records of clients.
 //
 // Thread: the shard thread.
 
