@@ -64,10 +64,8 @@ bool Founding::Accepts(NodeId from, uint64_t sender) {
     return true;
   }
   LOG_IF(ERROR, IsWorthALine(++refusals_))
-      << "node " << from
-      << " is refused: it belongs to another cluster with the same id. This node was bootstrapped "
-         "with "
-      << "the voters " << voters() << ", and that node by others";
+      << "node " << from << " is refused: it belongs to another cluster with the same id. "
+      << "This node was bootstrapped with the voters " << voters() << ", and that node with others";
   return false;
 }
 

@@ -41,8 +41,8 @@ uint64_t FoundingIdOf(const VoterSet& voters);
 
 // A stray gives this reason to its operator and to its clients.
 inline constexpr char kStrayReason[] =
-    "this node was founded alone, but another founding of the same cluster id names it as a voter "
-    "too, so it serves nobody. To add it to that cluster, empty its data directory and run "
+    "this node was bootstrapped alone, but another cluster with the same id lists it as a voter, "
+    "so it rejects all requests. To add it to that cluster, empty its data directory and run "
     "`quorumd format --join`. If the other nodes are the mistake, stop them and this node, and "
     "delete the file `stray` in its data directory";
 

@@ -132,8 +132,8 @@ class TwoFoundingsTest(unittest.TestCase):
         self.assertEqual(raised.exception.code(), code)
 
     def assert_stray(self):
-        wait_until("node 1 says why", lambda: "founded alone" in self.one.page("/readyz"), 15)
-        self.assert_refused(grpc.StatusCode.UNAVAILABLE, "founded alone", self.one.append)
+        wait_until("node 1 says why", lambda: "bootstrapped alone" in self.one.page("/readyz"), 15)
+        self.assert_refused(grpc.StatusCode.UNAVAILABLE, "bootstrapped alone", self.one.append)
 
     def test_stray_acknowledges_nothing_until_the_operator_decides(self):
         self.found_alone()
@@ -149,7 +149,7 @@ class TwoFoundingsTest(unittest.TestCase):
         for node in (self.one, self.two, self.three):
             node.kill()
         self.one.start()
-        self.assert_refused(grpc.StatusCode.UNAVAILABLE, "founded alone", self.one.append)
+        self.assert_refused(grpc.StatusCode.UNAVAILABLE, "bootstrapped alone", self.one.append)
         self.assert_stray()
 
         self.one.kill()
