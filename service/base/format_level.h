@@ -21,9 +21,6 @@ namespace quorum {
 inline constexpr uint32_t kLevelOfPoints = 1;
 inline constexpr uint32_t kLevelOfVoterChanges = kLevelOfPoints;
 // Level 2.
-inline constexpr uint32_t kLevelOfFoundingNumbers = 2;
-inline constexpr uint32_t kLevelOfCompactionLags = 2;
-inline constexpr uint32_t kLevelOfAccess = 2;
 inline constexpr uint32_t kLevelOfLead = 2;
 // Level 3.
 inline constexpr uint32_t kLevelOfAddedPartitions = 3;
@@ -76,11 +73,8 @@ inline constexpr uint32_t LevelOf(Feature feature) {
     case Feature::kRecoveries:
       return kLevelOfVoterChanges;
     case Feature::kFoundingNumber:
-      return kLevelOfFoundingNumbers;
     case Feature::kCompactionLag:
-      return kLevelOfCompactionLags;
     case Feature::kAccess:
-      return kLevelOfAccess;
     case Feature::kLead:
       return kLevelOfLead;
     case Feature::kRestoreAfterEpoch:

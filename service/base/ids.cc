@@ -5,25 +5,16 @@
 #include <ostream>
 #include <string>
 
+#include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_replace.h"
 #include "absl/strings/string_view.h"
 
 namespace quorum {
 namespace {
 
-// The value of a hexadecimal digit, or -1.
-int HexValue(char digit) {
-  if (digit >= '0' && digit <= '9') return digit - '0';
-  if (digit >= 'a' && digit <= 'f') return digit - 'a' + 10;
-  if (digit >= 'A' && digit <= 'F') return digit - 'A' + 10;
-  return -1;
-}
-
 constexpr size_t kDirectoryTextSize = 36;
 constexpr size_t kDirectoryBytes = 16;
-
-bool IsHyphenPosition(size_t position) {
-  return position == 8 || position == 13 || position == 18 || position == 23;
-}
 
 }  // namespace
 
@@ -38,20 +29,14 @@ std::string DirectoryId::ToString() const {
 
 std::optional<DirectoryId> DirectoryId::Parse(const std::string& text) {
   if (text.size() != kDirectoryTextSize) return std::nullopt;
+  const std::string digits = absl::StrReplaceAll(text, {{"-", ""}});
   DirectoryId parsed;
-  int digits = 0;
-  for (size_t i = 0; i < text.size(); ++i) {
-    if (IsHyphenPosition(i)) {
-      if (text[i] != '-') return std::nullopt;
-      continue;
-    }
-    const int value = HexValue(text[i]);
-    if (value < 0) return std::nullopt;
-    uint64_t& half = digits < 16 ? parsed.high : parsed.low;
-    half = (half << 4) | static_cast<uint64_t>(value);
-    ++digits;
+  if (digits.size() != 32 || !absl::SimpleHexAtoi(digits.substr(0, 16), &parsed.high) ||
+      !absl::SimpleHexAtoi(digits.substr(16), &parsed.low)) {
+    return std::nullopt;
   }
-  if (parsed.IsZero()) return std::nullopt;
+  // The round trip rejects misplaced hyphens, and the signs, spaces and "0x" that Abseil accepts.
+  if (parsed.IsZero() || !absl::EqualsIgnoreCase(parsed.ToString(), text)) return std::nullopt;
   return parsed;
 }
 

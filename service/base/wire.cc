@@ -112,9 +112,13 @@ void AddFixed64(uint32_t number, uint64_t value, std::string* out) {
   AddLittleEndian(value, sizeof(value), out);
 }
 
-void AddBytes(uint32_t number, absl::string_view content, std::string* out) {
+void AddBytesPrefix(uint32_t number, size_t size, std::string* out) {
   AppendTag(number, Type::kLengthDelimited, out);
-  AppendVarint(content.size(), out);
+  AppendVarint(size, out);
+}
+
+void AddBytes(uint32_t number, absl::string_view content, std::string* out) {
+  AddBytesPrefix(number, content.size(), out);
   out->append(content.data(), content.size());
 }
 

@@ -15,6 +15,7 @@
 
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <string>
 
@@ -73,5 +74,13 @@ void AddSignedVarint(uint32_t number, int64_t value, std::string* out);
 void AddFixed32(uint32_t number, uint32_t value, std::string* out);
 void AddFixed64(uint32_t number, uint64_t value, std::string* out);
 void AddBytes(uint32_t number, absl::string_view content, std::string* out);
+// Only the tag and the length. The caller appends `size` bytes next.
+void AddBytesPrefix(uint32_t number, size_t size, std::string* out);
+
+// Appends a varint unless it is 0, as protobuf does for a field that is not `optional`.
+template <typename T>
+void AddUnlessZero(uint32_t number, T value, std::string* out) {
+  if (value != 0) AddVarint(number, static_cast<uint64_t>(value), out);
+}
 
 }  // namespace quorum::wire

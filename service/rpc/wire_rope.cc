@@ -36,20 +36,11 @@ void CopyField(const wire::Field& field, std::string* out) {
 
 void WireRope::AddPrefix(uint32_t number, size_t size) {
   CHECK_LT(number, 16u);
-  const size_t before = gathered_.size();
-  gathered_.push_back(static_cast<char>(number << 3 | 2));
-  size_t rest = size;
-  while (rest >= 0x80) {
-    gathered_.push_back(static_cast<char>(rest | 0x80));
-    rest >>= 7;
-  }
-  gathered_.push_back(static_cast<char>(rest));
-  size_ += gathered_.size() - before;
+  wire::AddBytesPrefix(number, size, &gathered_);
 }
 
 void WireRope::AddBytes(absl::string_view bytes) {
   gathered_.append(bytes.data(), bytes.size());
-  size_ += bytes.size();
 }
 
 void WireRope::AddBatch(const RecordBatch& batch) {
@@ -62,7 +53,6 @@ void WireRope::AddBatch(const RecordBatch& batch) {
   // The copy shares the bytes and keeps them alive. gRPC does not write to a slice.
   slices_.emplace_back(const_cast<char*>(bytes.data()), bytes.size(), Release,
                        new RecordBatch(batch));
-  size_ += bytes.size();
 }
 
 grpc::ByteBuffer WireRope::Finish() {
@@ -71,7 +61,6 @@ grpc::ByteBuffer WireRope::Finish() {
   if (slices_.empty()) slices_.emplace_back();
   grpc::ByteBuffer buffer(slices_.data(), slices_.size());
   slices_.clear();
-  size_ = 0;
   return buffer;
 }
 

@@ -40,7 +40,6 @@ class WireRope {
   // reference.
   void AddBatch(const RecordBatch& batch);
 
-  size_t size() const { return size_; }
 
   // Returns everything that was added, and leaves the rope empty.
   grpc::ByteBuffer Finish();
@@ -50,7 +49,6 @@ class WireRope {
 
   std::string gathered_;
   std::vector<grpc::Slice> slices_;
-  size_t size_ = 0;
 };
 
 }  // namespace quorum::transport

@@ -7,7 +7,6 @@
 #pragma once
 
 #include <atomic>
-#include <cstdint>
 
 #include "service/base/time.h"
 
@@ -15,28 +14,20 @@ namespace quorum::storage {
 
 class SyncWatchdog {
  public:
-  SyncWatchdog() = default;
-  SyncWatchdog(const SyncWatchdog&) = delete;
-  SyncWatchdog& operator=(const SyncWatchdog&) = delete;
-
   // A sync starts. Syncs never overlap.
   void Begin(MonoTime now) {
-    began_.store(now.time_since_epoch().count(), std::memory_order_release);
+    began_.store(now, std::memory_order_release);
   }
-  void End() { began_.store(kNone, std::memory_order_release); }
+  void End() { began_.store(kNever, std::memory_order_release); }
 
   // How long the current sync has been running at `now`; zero if there is none.
   Duration Outstanding(MonoTime now) const {
-    const int64_t began = began_.load(std::memory_order_acquire);
-    if (began == kNone) return Duration::zero();
-    const Duration out = now.time_since_epoch() - Duration(began);
-    return out > Duration::zero() ? out : Duration::zero();
+    const MonoTime began = began_.load(std::memory_order_acquire);
+    return began < now ? now - began : Duration::zero();
   }
 
  private:
-  static constexpr int64_t kNone = INT64_MIN;
-
-  std::atomic<int64_t> began_{kNone};
+  std::atomic<MonoTime> began_{kNever};
 };
 
 }  // namespace quorum::storage

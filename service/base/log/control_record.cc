@@ -15,7 +15,6 @@
 #include "service/base/log/field_sequence.h"
 #include "service/base/log/point_codec.h"
 #include "service/base/log/voter_codec.h"
-#include "service/base/overloaded.h"
 #include "service/base/wire.h"
 
 namespace quorum {
@@ -43,19 +42,19 @@ void AddKeys(uint32_t number, const std::vector<ReplicaKey>& keys, std::string* 
   for (const ReplicaKey& key : keys) wire::AddBytes(number, EncodeVoterKey(key), out);
 }
 
-std::string EncodeLeaderChange(const LeaderChange& change) {
+void AddKind(const LeaderChange& change, std::string* record) {
   std::string out;
   wire::AddBytes(kLeaderField, EncodeVoterKey(change.leader), &out);
   AddKeys(kVoterKeysField, change.voters, &out);
   AddKeys(kGrantingKeysField, change.granting_voters, &out);
-  return out;
+  wire::AddBytes(kLeaderChangeField, out, record);
 }
 
 bool IsLegalName(absl::string_view name) {
   return !name.empty() && name.size() <= kProducerNameMax;
 }
 
-std::string EncodeBinding(const ProducerBinding& binding) {
+void AddKind(const ProducerBinding& binding, std::string* record) {
   CHECK(IsLegalName(binding.name)) << binding.name.size();
   CHECK_GE(binding.producer_id, kNamedProducerIds);
   CHECK_GE(binding.producer_epoch, 0);
@@ -64,38 +63,23 @@ std::string EncodeBinding(const ProducerBinding& binding) {
   wire::AddSignedVarint(kBindingIdField, binding.producer_id, &out);
   wire::AddSignedVarint(kBindingEpochField, binding.producer_epoch, &out);
   if (binding.instance.has_value()) wire::AddVarint(kBindingInstanceField, *binding.instance, &out);
-  return out;
+  wire::AddBytes(binding.instance.has_value() ? kGrantField : kProducerBindingField, out, record);
 }
 
-std::string EncodeRecovery(const RecoveryRecord& recovery) {
+void AddKind(const RecoveryRecord& recovery, std::string* record) {
   std::string out;
   AddKeys(kOldVotersField, recovery.old_voters, &out);
   AddKeys(kLostField, recovery.lost, &out);
   wire::AddBytes(kPlanDigestField, recovery.plan.bytes(), &out);
-  return out;
+  wire::AddBytes(kRecoveryField, out, record);
 }
 
-std::string EncodeControlRecord(const ControlRecord& record) {
-  std::string out;
-  std::visit(Overloaded{[&out](const LeaderChange& change) {
-                          wire::AddBytes(kLeaderChangeField, EncodeLeaderChange(change), &out);
-                        },
-                        [&out](const VotersRecord& voters) {
-                          wire::AddBytes(kVotersRecordField, EncodeVoterSet(voters.voters), &out);
-                        },
-                        [&out](const ProducerBinding& binding) {
-                          wire::AddBytes(
-                              binding.instance.has_value() ? kGrantField : kProducerBindingField,
-                              EncodeBinding(binding), &out);
-                        },
-                        [&out](const RecoveryRecord& recovery) {
-                          wire::AddBytes(kRecoveryField, EncodeRecovery(recovery), &out);
-                        },
-                        [&out](const LogPoint& point) {
-                          wire::AddBytes(kLogPointField, point_codec::Encode(point), &out);
-                        }},
-             record);
-  return out;
+void AddKind(const VotersRecord& voters, std::string* record) {
+  wire::AddBytes(kVotersRecordField, EncodeVoterSet(voters.voters), record);
+}
+
+void AddKind(const LogPoint& point, std::string* record) {
+  wire::AddBytes(kLogPointField, point_codec::Encode(point), record);
 }
 
 // The decoders below return nothing if the bytes are malformed, if a required part is missing, or
@@ -175,7 +159,9 @@ BatchDraft EncodeControlBatch(const std::vector<ControlRecord>& records, int64_t
   draft.max_timestamp_ms = timestamp_ms;
   draft.control = true;
   for (const ControlRecord& record : records) {
-    wire::AddBytes(kControlRecordsField, EncodeControlRecord(record), &draft.records);
+    std::string encoded;
+    std::visit([&encoded](const auto& kind) { AddKind(kind, &encoded); }, record);
+    wire::AddBytes(kControlRecordsField, encoded, &draft.records);
   }
   return draft;
 }

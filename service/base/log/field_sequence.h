@@ -17,7 +17,6 @@
 #include <cstdint>
 #include <limits>
 #include <optional>
-#include <string>
 #include <utility>
 #include <vector>
 
@@ -93,11 +92,5 @@ class FieldSequence {
   Field field_;
   bool more_ = false;
 };
-
-// Appends a varint unless it is 0, as protobuf does for a field that is not `optional`.
-template <typename T>
-void AddUnlessZero(uint32_t number, T value, std::string* out) {
-  if (value != 0) AddVarint(number, static_cast<uint64_t>(value), out);
-}
 
 }  // namespace quorum::wire

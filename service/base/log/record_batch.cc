@@ -1,7 +1,7 @@
 #include "service/base/log/record_batch.h"
 
+#include <array>
 #include <cstdint>
-#include <limits>
 #include <memory>
 #include <optional>
 #include <string>
@@ -28,13 +28,12 @@ constexpr size_t kSmallFieldsSizeMax = 80;
 
 // The values of the fields after the prefix.
 struct Payload {
-  uint64_t record_count = 0;
-  int64_t base_timestamp_ms = 0;
-  int64_t max_timestamp_ms = 0;
-  bool control = false;
-  std::optional<uint64_t> producer_id;
-  std::optional<uint64_t> producer_epoch;
-  std::optional<uint64_t> base_sequence;
+  uint64_t ValueOf(uint32_t field) const { return varints[field].value_or(0); }
+  uint64_t record_count() const { return ValueOf(kRecordCountField); }
+  bool control() const { return ValueOf(kControlField) == 1; }
+
+  // The fields 4 to 10, by field number.
+  std::array<std::optional<uint64_t>, kControlField + 1> varints;
   uint64_t records = 0;
   uint64_t control_records = 0;
 };
@@ -54,52 +53,21 @@ uint32_t BatchCrc(PartitionId partition, absl::string_view behind_crc_field) {
   return Crc32cExtend(Crc32c(place), behind_crc_field);
 }
 
-// One of the fields 4 to 10, all varints.
-absl::Status TakeSmallField(const wire::Field& field, uint32_t* seen, Payload* payload) {
-  if (field.type != wire::Type::kVarint) return Malformed("a header field has the wrong type");
-  const uint32_t mark = uint32_t{1} << field.number;
-  if ((*seen & mark) != 0) return Malformed("a header field occurs twice");
-  *seen |= mark;
-  switch (field.number) {
-    case kRecordCountField:
-      payload->record_count = field.value;
-      break;
-    case kBaseTimestampField:
-      payload->base_timestamp_ms = wire::ToSigned(field.value);
-      break;
-    case kMaxTimestampField:
-      payload->max_timestamp_ms = wire::ToSigned(field.value);
-      break;
-    case kControlField:
-      if (field.value > 1) return Malformed("the field control is neither 0 nor 1");
-      payload->control = field.value == 1;
-      break;
-    case kProducerIdField:
-      payload->producer_id = field.value;
-      break;
-    case kProducerEpochField:
-      payload->producer_epoch = field.value;
-      break;
-    case kBaseSequenceField:
-      payload->base_sequence = field.value;
-      break;
-    default:
-      break;
-  }
-  return absl::OkStatus();
-}
-
 absl::StatusOr<Payload> ReadPayload(absl::string_view bytes) {
   Payload payload;
-  uint32_t seen = 0;
   wire::Reader reader(bytes);
   wire::Field field;
   while (reader.Next(&field)) {
     if (field.number <= kLeaderEpochField)
       return Malformed("crc, base_offset or leader_epoch occurs twice");
     if (field.number <= kControlField) {
-      const absl::Status status = TakeSmallField(field, &seen, &payload);
-      if (!status.ok()) return status;
+      if (field.type != wire::Type::kVarint) return Malformed("a header field has the wrong type");
+      std::optional<uint64_t>& value = payload.varints[field.number];
+      if (value.has_value()) return Malformed("a header field occurs twice");
+      if (field.number == kControlField && field.value > 1) {
+        return Malformed("the field control is neither 0 nor 1");
+      }
+      value = field.value;
     } else if (field.number <= kControlRecordsField) {
       if (field.type != wire::Type::kLengthDelimited)
         return Malformed("a record has the wrong type");
@@ -111,35 +79,33 @@ absl::StatusOr<Payload> ReadPayload(absl::string_view bytes) {
 }
 
 absl::Status CheckRecords(const Payload& payload) {
-  if (payload.record_count < 1) return Malformed("no records");
-  if (payload.record_count > std::numeric_limits<uint32_t>::max()) {
-    return Malformed("record count out of range");
-  }
+  if (payload.record_count() < 1) return Malformed("no records");
+  if (payload.record_count() > UINT32_MAX) return Malformed("record count out of range");
   if (payload.records > 0 && payload.control_records > 0) {
     return Malformed("both records and control records");
   }
-  const uint64_t present = payload.control ? payload.control_records : payload.records;
-  if (payload.record_count != present) {
-    return Malformed(absl::StrCat("record count ", payload.record_count, ", but ", present,
-                                  payload.control ? " control records" : " records"));
+  const uint64_t present = payload.control() ? payload.control_records : payload.records;
+  if (payload.record_count() != present) {
+    return Malformed(absl::StrCat("record count ", payload.record_count(), ", but ", present,
+                                  payload.control() ? " control records" : " records"));
   }
   return absl::OkStatus();
 }
 
 // A batch has either all producer fields, in range, or none.
 absl::Status CheckProducer(const Payload& payload) {
-  const bool present = payload.producer_id.has_value();
-  if (payload.producer_epoch.has_value() != present ||
-      payload.base_sequence.has_value() != present) {
+  const bool present = payload.varints[kProducerIdField].has_value();
+  if (payload.varints[kProducerEpochField].has_value() != present ||
+      payload.varints[kBaseSequenceField].has_value() != present) {
     return Malformed("producer_id, producer_epoch and base_sequence must come together");
   }
   if (!present) return absl::OkStatus();
-  if (payload.control) return Malformed("a control batch has a producer");
+  if (payload.control()) return Malformed("a control batch has a producer");
   const auto sequence_limit = static_cast<uint64_t>(kSequenceLimit);
-  if (*payload.producer_id > static_cast<uint64_t>(std::numeric_limits<int64_t>::max()) ||
-      *payload.producer_epoch > static_cast<uint64_t>(std::numeric_limits<int32_t>::max()) ||
-      *payload.base_sequence >= sequence_limit ||
-      payload.record_count > sequence_limit - *payload.base_sequence) {
+  if (payload.ValueOf(kProducerIdField) > uint64_t{INT64_MAX} ||
+      payload.ValueOf(kProducerEpochField) > uint64_t{INT32_MAX} ||
+      payload.ValueOf(kBaseSequenceField) >= sequence_limit ||
+      payload.record_count() > sequence_limit - payload.ValueOf(kBaseSequenceField)) {
     return Malformed("producer stamp out of range");
   }
   return absl::OkStatus();
@@ -177,12 +143,8 @@ RecordBatch RecordBatch::Seal(PartitionId partition, Offset base_offset, Epoch e
   wire::AddFixed64(kLeaderEpochField, static_cast<uint64_t>(epoch.value()), &bytes);
   CHECK_EQ(bytes.size(), kPrefixSize);
   wire::AddVarint(kRecordCountField, draft.record_count, &bytes);
-  if (draft.base_timestamp_ms != 0) {
-    wire::AddSignedVarint(kBaseTimestampField, draft.base_timestamp_ms, &bytes);
-  }
-  if (draft.max_timestamp_ms != 0) {
-    wire::AddSignedVarint(kMaxTimestampField, draft.max_timestamp_ms, &bytes);
-  }
+  wire::AddUnlessZero(kBaseTimestampField, draft.base_timestamp_ms, &bytes);
+  wire::AddUnlessZero(kMaxTimestampField, draft.max_timestamp_ms, &bytes);
   if (draft.producer.has_value()) AddProducer(*draft.producer, &bytes);
   if (draft.control) wire::AddVarint(kControlField, 1, &bytes);
   bytes += draft.records;
@@ -229,20 +191,20 @@ absl::Status RecordBatch::ParseHeader(absl::string_view bytes, Header* header) {
   const absl::StatusOr<Payload> payload = ReadPayload(bytes.substr(kPrefixSize));
   if (!payload.ok()) return payload.status();
   absl::Status status = CheckRecords(*payload);
-  if (status.ok()) status = CheckPlace(base.value, epoch.value, payload->record_count);
+  if (status.ok()) status = CheckPlace(base.value, epoch.value, payload->record_count());
   if (status.ok()) status = CheckProducer(*payload);
   if (!status.ok()) return status;
 
   header->base_offset = Offset(static_cast<int64_t>(base.value));
   header->epoch = Epoch(static_cast<int64_t>(epoch.value));
-  header->record_count = static_cast<uint32_t>(payload->record_count);
-  header->base_timestamp_ms = payload->base_timestamp_ms;
-  header->max_timestamp_ms = payload->max_timestamp_ms;
-  header->control = payload->control;
-  if (payload->producer_id.has_value()) {
-    header->producer = ProducerStamp{static_cast<int64_t>(*payload->producer_id),
-                                     static_cast<int32_t>(*payload->producer_epoch),
-                                     static_cast<int64_t>(*payload->base_sequence)};
+  header->record_count = static_cast<uint32_t>(payload->record_count());
+  header->base_timestamp_ms = wire::ToSigned(payload->ValueOf(kBaseTimestampField));
+  header->max_timestamp_ms = wire::ToSigned(payload->ValueOf(kMaxTimestampField));
+  header->control = payload->control();
+  if (payload->varints[kProducerIdField].has_value()) {
+    header->producer = ProducerStamp{static_cast<int64_t>(payload->ValueOf(kProducerIdField)),
+                                     static_cast<int32_t>(payload->ValueOf(kProducerEpochField)),
+                                     static_cast<int64_t>(payload->ValueOf(kBaseSequenceField))};
   }
   return absl::OkStatus();
 }

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -38,9 +37,9 @@ RecordHeader DecodeHeader(absl::string_view bytes) {
   return header;
 }
 
-// Returns nothing if the bytes are not a record at `offset_delta`.
-std::optional<RecordFields> DecodeRecord(absl::string_view bytes, uint64_t offset_delta) {
-  if (!IsRecord(bytes, offset_delta)) return std::nullopt;
+}  // namespace
+
+RecordFields DecodeCheckedRecord(absl::string_view bytes) {
   RecordFields record;
   wire::Reader reader(bytes);
   wire::Field field;
@@ -54,8 +53,6 @@ std::optional<RecordFields> DecodeRecord(absl::string_view bytes, uint64_t offse
   }
   return record;
 }
-
-}  // namespace
 
 void RecordsBuilder::Add(const RecordFields& record) {
   scratch_.clear();
@@ -90,13 +87,13 @@ absl::StatusOr<std::vector<DecodedRecord>> DecodeRecords(const RecordBatch& batc
   while (reader.Next(&field)) {
     if (field.number != kRecordsField) continue;
     const Offset offset = batch.base_offset() + static_cast<int64_t>(records.size());
-    std::optional<RecordFields> record = DecodeRecord(field.content, records.size());
-    if (!record.has_value()) {
+    if (!IsRecord(field.content, records.size())) {
       return absl::DataLossError(
           absl::StrCat("record at offset ", offset.value(), " is malformed or misplaced"));
     }
-    const int64_t timestamp_ms = record->timestamp_ms.value_or(batch.base_timestamp_ms());
-    records.push_back(DecodedRecord{offset, timestamp_ms, *std::move(record)});
+    RecordFields record = DecodeCheckedRecord(field.content);
+    const int64_t timestamp_ms = record.timestamp_ms.value_or(batch.base_timestamp_ms());
+    records.push_back(DecodedRecord{offset, timestamp_ms, std::move(record)});
   }
   CHECK(reader.ok());
   CHECK_EQ(records.size(), batch.record_count());

@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "absl/strings/string_view.h"
 #include "service/base/ids.h"
 #include "service/base/log/record_batch.h"
 
@@ -72,6 +73,9 @@ class RecordsBuilder {
   // The record that is being encoded. It is a member so that its memory is reused.
   std::string scratch_;
 };
+
+// `bytes` must have passed IsRecord (record_check.h).
+RecordFields DecodeCheckedRecord(absl::string_view bytes);
 
 // A record and its place in a log.
 struct DecodedRecord {

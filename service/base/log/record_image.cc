@@ -12,7 +12,6 @@
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
 #include "service/base/log/batch_fields.h"
-#include "service/base/log/field_sequence.h"
 #include "service/base/log/record_batch.h"
 #include "service/base/log/record_check.h"
 #include "service/base/wire.h"
@@ -141,14 +140,8 @@ absl::Status ViewRecords(absl::string_view batch, std::vector<RecordView>* recor
 }
 
 DecodedRecord CopyRecord(const RecordView& record) {
-  DecodedRecord copy{record.offset, record.timestamp_ms, {}};
-  if (record.key.has_value()) copy.fields.key = std::string(*record.key);
-  if (record.value.has_value()) copy.fields.value = std::string(*record.value);
-  ForEachHeader(record, [&copy](absl::string_view name, std::optional<absl::string_view> value) {
-    RecordHeader& header = copy.fields.headers.emplace_back();
-    header.name = std::string(name);
-    if (value.has_value()) header.value = std::string(*value);
-  });
+  DecodedRecord copy{record.offset, record.timestamp_ms, DecodeCheckedRecord(record.bytes)};
+  copy.fields.timestamp_ms.reset();
   return copy;
 }
 

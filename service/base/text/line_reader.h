@@ -70,8 +70,6 @@ class LineReader {
   //   UNAVAILABLE          The source has failed: "Is a directory".
   const absl::Status& status() const { return status_; }
 
-  // The number of lines that were returned.
-  int64_t lines() const { return lines_; }
 
  private:
   // Takes the bytes up to `end` out of the buffer.

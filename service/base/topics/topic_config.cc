@@ -30,6 +30,10 @@ constexpr char kKafkasNoLag[] = "9223372036854775807";
 // 1 EiB. Sums of such values fit into 64 bits.
 constexpr uint64_t kBytesMax = uint64_t{1} << 60;
 
+// The values of cleanup.policy, in the order of the enumeration.
+constexpr const char* kPolicyNames[] = {"none", "delete", "compact", "snapshot"};
+const char* PolicyName(Kind kind) { return kPolicyNames[static_cast<size_t>(kind)]; }
+
 // The text of a client, short and printable.
 std::string Quote(const std::string& text) {
   constexpr size_t kShownMax = 64;
@@ -185,20 +189,6 @@ TopicConfig FormatTopicConfig(const CleanupPolicy& policy) {
 Feature FeatureOf(const CleanupPolicy& policy) {
   if (policy.lead != LeadSettings()) return Feature::kLead;
   return policy.compaction_lag_ms.has_value() ? Feature::kCompactionLag : Feature::kTopicSettings;
-}
-
-const char* PolicyName(CleanupPolicy::Kind kind) {
-  switch (kind) {
-    case Kind::kNone:
-      return "none";
-    case Kind::kDelete:
-      return "delete";
-    case Kind::kCompact:
-      return "compact";
-    case Kind::kSnapshot:
-      return "snapshot";
-  }
-  return "invalid";
 }
 
 }  // namespace quorum::topics

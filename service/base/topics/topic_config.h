@@ -45,7 +45,4 @@ TopicConfig FormatTopicConfig(const CleanupPolicy& policy);
 // The feature of the highest format level that the settings need.
 Feature FeatureOf(const CleanupPolicy& policy);
 
-// The value of cleanup.policy.
-const char* PolicyName(CleanupPolicy::Kind kind);
-
 }  // namespace quorum::topics

@@ -61,6 +61,12 @@ TEST(DirectoryId, Parse_ForeignCharacterAnywhere_IsRefused) {
   }
 }
 
+TEST(DirectoryId, Parse_SignPrefixOrMovedHyphen_IsRefused) {
+  EXPECT_EQ(DirectoryId::Parse("+1234567-89ab-cdef-fedc-ba9876543210"), std::nullopt);
+  EXPECT_EQ(DirectoryId::Parse("0x234567-89ab-cdef-fedc-ba9876543210"), std::nullopt);
+  EXPECT_EQ(DirectoryId::Parse("0123456-789ab-cdef-fedc-ba9876543210"), std::nullopt);
+}
+
 TEST(DirectoryId, ToBytes_MostSignificantFirst) {
   EXPECT_EQ(kDirectory.ToBytes(),
             std::string("\x01\x23\x45\x67\x89\xab\xcd\xef\xfe\xdc\xba\x98\x76\x54\x32\x10", 16));
