@@ -7,8 +7,6 @@
 
 #pragma once
 
-#include "absl/strings/string_view.h"
-
 namespace quorum {
 
 enum class Plant {
@@ -187,9 +185,6 @@ enum class Plant {
 namespace plants {
 // Switches one planted bug on for the whole process; kNone switches it off.
 void SetPlant(Plant plant);
-// Returns the planted bug of that name, for example "FetchLeavesBeforeSync"; kNone if there is
-// none.
-Plant ParsePlant(absl::string_view name);
 bool IsActive(Plant plant);
 }  // namespace plants
 

@@ -39,9 +39,7 @@ void WireRope::AddPrefix(uint32_t number, size_t size) {
   wire::AddBytesPrefix(number, size, &gathered_);
 }
 
-void WireRope::AddBytes(absl::string_view bytes) {
-  gathered_.append(bytes.data(), bytes.size());
-}
+void WireRope::AddBytes(absl::string_view bytes) { gathered_.append(bytes.data(), bytes.size()); }
 
 void WireRope::AddBatch(const RecordBatch& batch) {
   const absl::string_view bytes = batch.bytes();

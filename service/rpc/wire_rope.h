@@ -40,7 +40,6 @@ class WireRope {
   // reference.
   void AddBatch(const RecordBatch& batch);
 
-
   // Returns everything that was added, and leaves the rope empty.
   grpc::ByteBuffer Finish();
 

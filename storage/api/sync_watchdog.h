@@ -15,9 +15,7 @@ namespace quorum::storage {
 class SyncWatchdog {
  public:
   // A sync starts. Syncs never overlap.
-  void Begin(MonoTime now) {
-    began_.store(now, std::memory_order_release);
-  }
+  void Begin(MonoTime now) { began_.store(now, std::memory_order_release); }
   void End() { began_.store(kNever, std::memory_order_release); }
 
   // How long the current sync has been running at `now`; zero if there is none.

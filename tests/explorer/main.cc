@@ -17,6 +17,7 @@
 #include "tests/explorer/search.h"
 #include "tests/explorer/world.h"
 #include "tests/explorer/worlds.h"
+#include "tests/sim/plant_names.h"
 
 namespace quorum::explorer {
 namespace {

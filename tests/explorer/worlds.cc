@@ -5,6 +5,7 @@
 #include "service/base/check.h"
 #include "service/base/plant.h"
 #include "tests/explorer/history.h"
+#include "tests/sim/plant_names.h"
 
 namespace quorum::explorer {
 

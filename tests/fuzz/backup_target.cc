@@ -14,6 +14,7 @@
 #include "client/quorumctl/backup/backup_tar.h"
 #include "service/base/check.h"
 #include "tests/fuzz/parser.h"
+#include "tests/service/base/text/string_source.h"
 
 namespace quorum::fuzz {
 namespace {

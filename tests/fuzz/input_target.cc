@@ -19,10 +19,10 @@
 #include "google/protobuf/util/json_util.h"
 #include "quorum/v1/record.pb.h"
 #include "service/base/check.h"
-#include "service/base/text/byte_source.h"
 #include "service/base/text/line_reader.h"
 #include "service/base/text/shown.h"
 #include "tests/fuzz/parser.h"
+#include "tests/service/base/text/string_source.h"
 
 namespace quorum::fuzz {
 namespace {

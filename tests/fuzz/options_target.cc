@@ -16,11 +16,11 @@
 #include "absl/strings/string_view.h"
 #include "absl/time/time.h"
 #include "service/base/check.h"
-#include "service/base/text/byte_source.h"
 #include "service/base/text/quantities.h"
 #include "service/base/text/shown.h"
 #include "service/server/cli/flag_file.h"
 #include "tests/fuzz/parser.h"
+#include "tests/service/base/text/string_source.h"
 
 namespace quorum::fuzz {
 namespace {

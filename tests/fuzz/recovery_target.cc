@@ -18,11 +18,11 @@
 #include "service/base/digest.h"
 #include "service/base/recovery/read_files.h"
 #include "service/base/recovery_plan.h"
-#include "service/base/text/byte_source.h"
 #include "storage/layout/lost_majority.h"
 #include "storage/layout/recover.h"
 #include "tests/fuzz/parser.h"
 #include "tests/fuzz/sample_store.h"
+#include "tests/service/base/text/string_source.h"
 #include "tests/storage/store_fixtures.h"
 
 namespace quorum::fuzz {

@@ -17,6 +17,7 @@
 #include "absl/strings/strip.h"
 #include "service/base/check.h"
 #include "service/base/plant.h"
+#include "tests/sim/plant_names.h"
 #include "tests/sim/plants.h"
 #include "tests/sim/seed_range.h"
 #include "tests/sim/seed_run.h"

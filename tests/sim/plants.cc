@@ -8,6 +8,7 @@
 #include "service/base/check.h"
 #include "service/base/plant.h"
 #include "tests/sim/child.h"
+#include "tests/sim/plant_names.h"
 #include "tests/sim/seed_run.h"
 #include "tests/sim/world/sim_options.h"
 

@@ -1,5 +1,5 @@
-// ByteSource: the bytes of an input, in pieces. The input may be a file, a pipe, a terminal, a
-// stream or a string.
+// ByteSource: the bytes of an input, in pieces. The input may be a file, a pipe, a terminal or a
+// stream.
 //
 // Thread: Read on one thread at a time. Wake on any thread, and in a signal handler.
 
@@ -11,7 +11,6 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "absl/strings/string_view.h"
 #include "absl/time/time.h"
 
 namespace quorum::text {
@@ -60,18 +59,6 @@ class DescriptorSource : public ByteSource {
   // An eventfd that Wake makes readable. If it is -1, `errno_` has the reason.
   int wake_ = -1;
   int errno_ = 0;
-};
-
-// Reads a string, which must outlive the source. Small pieces imitate a slow pipe.
-class StringSource : public ByteSource {
- public:
-  explicit StringSource(absl::string_view bytes, size_t piece_bytes = kPieceBytesMax);
-
-  absl::StatusOr<Got> Read(absl::Duration wait_max, std::string* bytes) override;
-
- private:
-  absl::string_view rest_;
-  const size_t piece_bytes_;
 };
 
 // Reads a stream, which must outlive the source. A stream has no time-out and cannot be woken, so

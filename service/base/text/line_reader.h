@@ -70,7 +70,6 @@ class LineReader {
   //   UNAVAILABLE          The source has failed: "Is a directory".
   const absl::Status& status() const { return status_; }
 
-
  private:
   // Takes the bytes up to `end` out of the buffer.
   Line Take(size_t end);

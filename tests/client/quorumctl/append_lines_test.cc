@@ -12,8 +12,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/quorumctl/records/append_json.h"
-#include "service/base/text/byte_source.h"
 #include "service/base/text/line_reader.h"
+#include "tests/service/base/text/string_source.h"
 
 namespace quorum::client::quorumctl {
 namespace {

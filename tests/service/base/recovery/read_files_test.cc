@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_replace.h"
 #include "service/base/cluster/recovery_files.h"
+#include "tests/service/base/text/string_source.h"
 
 namespace quorum {
 namespace {

@@ -14,6 +14,7 @@
 
 #include "absl/strings/string_view.h"
 #include "service/base/text/byte_source.h"
+#include "tests/service/base/text/string_source.h"
 
 namespace quorum::text {
 namespace {
