@@ -57,4 +57,20 @@ void RefuseUnknownSender(const State& state, const ReplicaKey& source, StepConte
 void RefuseAnswer(const State& state, const ReplicaKey& peer, const char* reason,
                   StepContext& context);
 
+enum class ResponseAction {
+  // The answer needs no further handling: it has changed the role of this replica.
+  kDone,
+  // The answer cannot be used. Ask again after a back-off.
+  kBackOff,
+  // The handler of this RPC goes on with the answer.
+  kContinue,
+};
+
+// The part of response handling that all peer RPCs share. Adopts the epoch and the leader in
+// `header`, an answer of `peer`, if this replica accepts that claim, and decides how to go on.
+// INVALID_REQUEST leads to a back-off like any other error, because the peer may run another
+// version.
+ResponseAction HandleHeader(State& state, const ReplicaKey& peer, const ResponseHeader& header,
+                            StepContext& context);
+
 }  // namespace quorum::raft

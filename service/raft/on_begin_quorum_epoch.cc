@@ -3,7 +3,6 @@
 #include <variant>
 
 #include "service/raft/claims.h"
-#include "service/raft/response.h"
 #include "service/raft/transitions.h"
 
 namespace quorum::raft {

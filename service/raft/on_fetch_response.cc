@@ -25,7 +25,6 @@
 #include "service/raft/on_refill.h"
 #include "service/raft/on_resign.h"
 #include "service/raft/on_snapshot.h"
-#include "service/raft/response.h"
 #include "service/raft/transitions.h"
 #include "service/raft/watermark.h"
 

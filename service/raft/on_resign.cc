@@ -19,7 +19,6 @@
 
 #include "service/base/check.h"
 #include "service/raft/claims.h"
-#include "service/raft/response.h"
 #include "service/raft/transitions.h"
 
 namespace quorum::raft {

@@ -22,6 +22,8 @@
 #include "service/raft/on_generation.h"
 #include "service/raft/on_vote.h"
 #include "service/raft/transitions.h"
+#include <chrono>
+#include <cstdint>
 
 namespace quorum::raft {
 namespace {
@@ -331,6 +333,16 @@ MonoTime NextDeadline(const State& state) {
   const MonoTime role =
       std::visit([&](const auto& current) { return RoleDeadline(state, current); }, state.role);
   return std::min(role, NextFetchTime(state));
+}
+
+Duration FirstElectionPatience(const State& state, const Event& event, size_t replica_count) {
+  constexpr Duration kPerReplica = std::chrono::milliseconds(2);
+  if (state.log.end() > state.log.start()) return Duration::zero();
+  const bool heard = std::holds_alternative<VoteRequested>(event) ||
+                     std::holds_alternative<VoteResponded>(event) ||
+                     std::holds_alternative<FetchResponded>(event);
+  if (!heard) return Duration::zero();
+  return std::min(static_cast<int64_t>(replica_count) * kPerReplica, state.config.fetch_timeout);
 }
 
 }  // namespace quorum::raft

@@ -15,6 +15,7 @@
 
 #include "service/base/time.h"
 #include "service/raft/state.h"
+#include <cstddef>
 
 namespace quorum::raft {
 
@@ -48,5 +49,14 @@ void Renew(State& state, const std::vector<PeerSeen>& seen, MonoTime now);
 
 // The earliest deadline of the replica; kNever if it waits for nothing.
 MonoTime NextDeadline(const State& state);
+
+// The extra time for the first election of a partition. The partitions of a new topic elect
+// together, so each of their messages queues behind those of the others. A replica that gave up in
+// that time would depose a leader that has just won.
+//
+// How much longer a replica waits for the outcome of an election that `event` shows to it, if
+// `replica_count` replicas share its queue. A replica with records gets no extra time, because its
+// clients are waiting.
+Duration FirstElectionPatience(const State& state, const Event& event, size_t replica_count);
 
 }  // namespace quorum::raft

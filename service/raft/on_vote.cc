@@ -26,7 +26,6 @@
 #include "service/raft/on_refill.h"
 #include "service/raft/on_resign.h"
 #include "service/raft/on_timer.h"
-#include "service/raft/response.h"
 #include "service/raft/transitions.h"
 
 namespace quorum::raft {

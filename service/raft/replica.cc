@@ -33,7 +33,6 @@
 #include "service/raft/on_timer.h"
 #include "service/raft/on_vote.h"
 #include "service/raft/on_voter_change.h"
-#include "service/raft/response.h"
 #include "service/raft/transitions.h"
 #include "service/raft/watermark.h"
 

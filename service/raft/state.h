@@ -40,7 +40,7 @@ struct StepContext {
   std::vector<Effect>& effects;
   // The longest time that the disk has lately needed to sync a write.
   Duration sync_time = Duration::zero();
-  // See first_election.h.
+  // See FirstElectionPatience in on_timer.h.
   Duration first_election_patience = Duration::zero();
 
   // The time by which disks and queues may delay one message of an election.

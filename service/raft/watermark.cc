@@ -22,11 +22,11 @@
 #include "service/base/check.h"
 #include "service/base/plant.h"
 #include "service/raft/claims.h"
-#include "service/raft/high_watermark.h"
 #include "service/raft/on_append.h"
 #include "service/raft/on_fetch.h"
 #include "service/raft/on_timer.h"
 #include "service/raft/transitions.h"
+#include <functional>
 
 namespace quorum::raft {
 namespace {
@@ -128,6 +128,17 @@ void UpdateExposed(State& state, StepContext& context) {
   if (visible <= state.exposed) return;
   state.exposed = visible;
   context.Emit(CommitAdvanced{visible, *high_watermark});
+}
+
+std::optional<Offset> MajorityOffset(std::vector<std::optional<Offset>> durable_ends) {
+  CHECK(!durable_ends.empty());
+  // An empty optional is smaller than every offset, so the unknown ends come last. In this order,
+  // the voter at index n/2 and the n/2 voters before it are a majority, and all of them have synced
+  // at least the offset of that voter.
+  std::sort(durable_ends.begin(), durable_ends.end(), std::greater<>());
+  size_t index = durable_ends.size() / 2;
+  if (Planted(Plant::kHalfIsAMajority) && index > 0) --index;
+  return durable_ends[index];
 }
 
 }  // namespace quorum::raft

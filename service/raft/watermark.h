@@ -7,6 +7,8 @@
 
 #include "service/base/ids.h"
 #include "service/raft/state.h"
+#include <optional>
+#include <vector>
 
 namespace quorum::raft {
 
@@ -26,5 +28,10 @@ void LearnCommitted(State& state, Offset committed, StepContext& context);
 
 // Shows readers the records that are both committed and synced here.
 void UpdateExposed(State& state, StepContext& context);
+
+// Returns the largest offset that a majority of the voters has synced. `durable_ends` has one entry
+// for each voter of the latest set, empty if the end is unknown. The result is empty if fewer than
+// a majority are known.
+std::optional<Offset> MajorityOffset(std::vector<std::optional<Offset>> durable_ends);
 
 }  // namespace quorum::raft

@@ -12,7 +12,7 @@
 #include "service/base/format_level.h"
 #include "service/base/overloaded.h"
 #include "service/base/plant.h"
-#include "service/raft/first_election.h"
+#include "service/raft/on_timer.h"
 #include "service/shard/peers/agreement.h"
 
 namespace quorum::shard {

@@ -14,7 +14,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/plant.h"
-#include "service/raft/high_watermark.h"
+#include "service/raft/watermark.h"
 
 namespace quorum::shard {
 

@@ -1,7 +1,7 @@
 // MajorityOffset: the examples of C-088 and BUG-061, and a comparison with a simple count for
 // random ends.
 
-#include "service/raft/high_watermark.h"
+#include "service/raft/watermark.h"
 
 #include <gtest/gtest.h>
 
