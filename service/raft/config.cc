@@ -24,7 +24,7 @@ std::string Validate(const Config& config) {
     return "the fetch wait must be below half the fetch timeout";
   }
   if (config.appends_in_flight_max == 0) return "at least one append must fit in flight";
-  if (config.parked_fetches_max == 0) return "at least one fetch must fit in the parking";
+  if (config.parked_fetches_max == 0) return "the limit of parked fetches must be above zero";
   return "";
 }
 

@@ -52,7 +52,7 @@ void ContinueHandOver(State& state, StepContext& context) {
     if (is_late) leader->hand_over.reset();
     return;
   }
-  const char* reason = state.shutting_down ? "shutting down" : "it hands over";
+  const char* reason = state.shutting_down ? "shutting down" : "leadership transfer";
   BecomeResigned(state, hand_over.successor, reason, context);
   // The successor may need several slow syncs before it can announce itself. If this replica has
   // the faster disk and campaigned meanwhile, it would win again after each hand-over.

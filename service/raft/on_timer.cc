@@ -111,7 +111,7 @@ void Expire(State& state, Unattached& role, StepContext& context) {
 
 void Expire(State& state, Prospective& role, StepContext& context) {
   if (role.election_deadline > context.now) return;
-  LeaveProspective(state, "the poll took too long", context);
+  LeaveProspective(state, "the pre-vote timed out", context);
 }
 
 // Another election helps only if a voter has refused. Voters without an answer may still be syncing
@@ -145,7 +145,7 @@ void Expire(State& state, Leader& role, StepContext& context) {
   if (WatermarkDeadline(role) <= context.now) WakeFetches(state, role, context);
   // Renew has moved the deadline already if enough voters have fetched lately.
   if (FetchersNeeded(state) == 0 || role.check_quorum_deadline > context.now) return;
-  BecomeResigned(state, std::nullopt, "no majority fetches any more", context);
+  BecomeResigned(state, std::nullopt, "check-quorum failed", context);
 }
 
 // Whether the next Fetch waits until the fetched records are synced.
@@ -172,7 +172,7 @@ void Expire(State& state, Follower& role, StepContext& context) {
 void Expire(State& state, Resigned& role, StepContext& context) {
   if (state.shutting_down || role.election_deadline > context.now) return;
   const std::optional<Epoch> next = TakeNextEpoch(state, context);
-  if (next.has_value()) BecomeUnattached(state, *next, "nobody took over", context);
+  if (next.has_value()) BecomeUnattached(state, *next, "no successor was elected", context);
 }
 
 MonoTime RoleDeadline(const State& state, const Unattached& role) {

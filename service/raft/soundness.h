@@ -38,21 +38,21 @@ inline bool IsWeak(Soundness soundness) {
 inline const char* Explain(Soundness soundness) {
   switch (soundness) {
     case Soundness::kSound:
-      return "is sound";
+      return "is healthy";
     case Soundness::kSilent:
-      return "is not heard by its leader";
+      return "is not fetching from its leader";
     case Soundness::kRefilling:
-      return "is being refilled";
+      return "is being rebuilt";
     case Soundness::kLoading:
       return "loads a snapshot";
     case Soundness::kNoRoom:
-      return "has too little room on its disk";
+      return "is low on disk space";
     case Soundness::kRolledBack:
       return "has lost records that it had acknowledged; it counts again after `quorumctl elect`";
     case Soundness::kStalled:
-      return "lacks records and gets none of them";
+      return "is behind its leader and makes no progress";
     case Soundness::kBehind:
-      return "has been behind its leader for long";
+      return "has lagged behind its leader for too long";
     case Soundness::kUnreachable:
       return "cannot be reached by another voter";
   }

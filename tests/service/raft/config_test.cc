@@ -49,7 +49,7 @@ TEST(ConfigTest, EachBrokenGuaranteeIsNamed) {
        [](Config& config) { config.fetch_max_wait = config.fetch_timeout / 2; }},
       {"at least one append must fit in flight",
        [](Config& config) { config.appends_in_flight_max = 0; }},
-      {"at least one fetch must fit in the parking",
+      {"the limit of parked fetches must be above zero",
        [](Config& config) { config.parked_fetches_max = 0; }},
   };
   for (const auto& [sentence, breakage] : broken) {
