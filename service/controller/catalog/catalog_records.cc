@@ -15,7 +15,11 @@
 #include "service/base/cluster/key_message.h"
 #include "service/base/generation.h"
 #include "service/base/overloaded.h"
-#include "service/controller/catalog/access_records.h"
+#include <vector>
+#include "absl/strings/str_split.h"
+#include "service/access/entries.h"
+#include "service/access/role.h"
+#include "service/base/digest.h"
 
 namespace quorum::controller {
 namespace {
@@ -26,6 +30,10 @@ constexpr uint32_t kVersion = 1;
 constexpr char kTopicPrefix[] = "topic/";
 constexpr char kBrokerPrefix[] = "broker/";
 constexpr char kDrainPrefix[] = "drain/";
+constexpr char kGrantPrefix[] = "grant/";
+constexpr char kTokenPrefix[] = "token/";
+constexpr char kQuotaPrefix[] = "quota/";
+constexpr char kTopicQuotaPrefix[] = "topic-quota/";
 
 constexpr std::pair<CleanupPolicy::Kind, wire::TopicSettings::Policy> kPolicies[] = {
     {CleanupPolicy::Kind::kNone, wire::TopicSettings::POLICY_UNSPECIFIED},
@@ -181,8 +189,47 @@ std::string Fill(const FoundTopic& found, wire::CatalogRecord* record) {
   return absl::StrCat("found-topic/", found.id.value());
 }
 
-std::string Fill(const AccessRecord& access, wire::CatalogRecord* record) {
-  return FillAccessRecord(access, record);
+// The principal comes last, because only it may hold a slash.
+std::string Fill(const access::AclEntry& grant, wire::CatalogRecord* record) {
+  wire::GrantRecord* message = record->mutable_grant();
+  message->set_principal(grant.principal);
+  message->set_role(access::NameOf(grant.role));
+  message->set_topic(grant.topic);
+  return absl::StrCat(kGrantPrefix, message->role(), "/", grant.topic, "/", grant.principal);
+}
+
+std::string Fill(const access::Token& token, wire::CatalogRecord* record) {
+  wire::TokenRecord* message = record->mutable_token();
+  message->set_name(token.name);
+  message->set_sha256(std::string(token.digest.bytes()));
+  if (token.expires_ms.has_value()) message->set_expires_ms(*token.expires_ms);
+  return absl::StrCat(kTokenPrefix, token.name);
+}
+
+std::string Fill(const access::Quota& quota, wire::CatalogRecord* record) {
+  wire::QuotaRecord* message = record->mutable_quota();
+  message->set_principal(quota.principal);
+  if (quota.write_bytes_per_second.has_value()) {
+    message->set_write_bytes_per_second(*quota.write_bytes_per_second);
+  }
+  if (quota.read_bytes_per_second.has_value()) {
+    message->set_read_bytes_per_second(*quota.read_bytes_per_second);
+  }
+  if (quota.calls_max.has_value()) message->set_calls_max(*quota.calls_max);
+  return absl::StrCat(kQuotaPrefix, quota.principal);
+}
+
+std::string Fill(const access::TopicQuota& quota, wire::CatalogRecord* record) {
+  record->mutable_topic_quota()->set_topic(quota.topic);
+  record->mutable_topic_quota()->set_partitions_max(quota.partitions_max);
+  return absl::StrCat(kTopicQuotaPrefix, quota.topic);
+}
+
+// A tombstone leaves the message as it is.
+std::string Fill(const AccessRecord& record, wire::CatalogRecord* message) {
+  wire::CatalogRecord unused;
+  wire::CatalogRecord* into = record.removed ? &unused : message;
+  return std::visit([into](const auto& entry) { return Fill(entry, into); }, record.entry);
 }
 
 std::string Fill(const AccessFounded&, wire::CatalogRecord* record) {
@@ -344,6 +391,39 @@ absl::StatusOr<CatalogRecord> Read(const wire::FoundingRecord& message) {
   return CatalogRecord(FoundingMark{message.number()});
 }
 
+template <typename Entry>
+absl::StatusOr<CatalogRecord> CheckedEntry(Entry entry) {
+  const std::string fault = access::FindFault(entry);
+  if (!fault.empty()) return absl::DataLossError(absl::StrCat("its entry is not valid: ", fault));
+  return CatalogRecord(AccessRecord{std::move(entry)});
+}
+
+absl::StatusOr<CatalogRecord> Read(const wire::GrantRecord& message) {
+  const std::optional<access::Role> role = access::RoleNamed(message.role());
+  if (!role.has_value()) return absl::UnimplementedError("it has a role of a newer version");
+  return CheckedEntry(access::AclEntry{message.principal(), *role, message.topic()});
+}
+
+absl::StatusOr<CatalogRecord> Read(const wire::TokenRecord& message) {
+  const std::optional<Digest> digest = Digest::FromBytes(message.sha256());
+  if (!digest.has_value()) return absl::DataLossError("it has a token without a SHA-256");
+  access::Token token{message.name(), *digest};
+  if (message.has_expires_ms()) token.expires_ms = message.expires_ms();
+  return CheckedEntry(std::move(token));
+}
+
+absl::StatusOr<CatalogRecord> Read(const wire::QuotaRecord& message) {
+  access::Quota quota{message.principal()};
+  if (message.has_write_bytes_per_second()) {
+    quota.write_bytes_per_second = message.write_bytes_per_second();
+  }
+  if (message.has_read_bytes_per_second()) {
+    quota.read_bytes_per_second = message.read_bytes_per_second();
+  }
+  if (message.has_calls_max()) quota.calls_max = message.calls_max();
+  return CheckedEntry(std::move(quota));
+}
+
 absl::StatusOr<CatalogRecord> Read(const wire::CatalogRecord& message) {
   switch (message.record_case()) {
     case wire::CatalogRecord::kBrokerRegistration:
@@ -373,16 +453,37 @@ absl::StatusOr<CatalogRecord> Read(const wire::CatalogRecord& message) {
     case wire::CatalogRecord::kFoundTopic:
       return CatalogRecord(FoundTopic{TopicId(message.found_topic().topic_id())});
     case wire::CatalogRecord::kGrant:
+      return Read(message.grant());
     case wire::CatalogRecord::kToken:
+      return Read(message.token());
     case wire::CatalogRecord::kQuota:
+      return Read(message.quota());
     case wire::CatalogRecord::kTopicQuota:
-      return ReadAccessRecord(message);
+      return CheckedEntry(access::TopicQuota{message.topic_quota().topic(), message.topic_quota().partitions_max()});
     case wire::CatalogRecord::kAccessFounded:
       return CatalogRecord(AccessFounded());
     case wire::CatalogRecord::RECORD_NOT_SET:
       break;
   }
   return absl::UnimplementedError("its kind is unknown to this version");
+}
+
+// Absent if the key is not that of an AccessRecord.
+std::optional<AccessRecord> ReadAccessTombstone(absl::string_view key) {
+  if (absl::ConsumePrefix(&key, kTokenPrefix)) {
+    return AccessRecord{access::Token{std::string(key), {}}, true};
+  }
+  if (absl::ConsumePrefix(&key, kQuotaPrefix)) {
+    return AccessRecord{access::Quota{std::string(key)}, true};
+  }
+  if (absl::ConsumePrefix(&key, kTopicQuotaPrefix)) {
+    return AccessRecord{access::TopicQuota{std::string(key)}, true};
+  }
+  if (!absl::ConsumePrefix(&key, kGrantPrefix)) return std::nullopt;
+  const std::vector<std::string> parts = absl::StrSplit(key, absl::MaxSplits('/', 2));
+  const std::optional<access::Role> role = access::RoleNamed(parts[0]);
+  if (parts.size() != 3 || !role.has_value()) return std::nullopt;
+  return AccessRecord{access::AclEntry{parts[2], *role, parts[1]}, true};
 }
 
 std::optional<CatalogRecord> ReadTombstone(absl::string_view key) {
