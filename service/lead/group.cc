@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <numeric>
 
 namespace quorum::lead {
 namespace {
@@ -95,9 +96,7 @@ MonoTime Group::wake_at() const {
 
 void Group::MarkAll() {
   marked_.resize(slots_.size());
-  for (uint32_t partition = 0; partition < slots_.size(); ++partition) {
-    marked_[partition] = partition;
-  }
+  std::iota(marked_.begin(), marked_.end(), 0);
 }
 
 Outbox& Group::OutboxOf(Member* member) {

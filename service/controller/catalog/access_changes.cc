@@ -178,7 +178,7 @@ Judgement Judge(const Facts& facts, const AccessAlteration& alteration) {
   // A founder that has not led yet may hold the revoked one among its first administrators.
   if (!facts.catalog.access_founded() && !judgement.records.empty() &&
       RevokesAdminOrToken(alteration.change)) {
-    judgement.records.push_back(EncodeCatalogRecord(AccessFounded()));
+    judgement.Write(AccessFounded());
   }
   if (alteration.validate_only) judgement.records.clear();
   return judgement;
@@ -193,7 +193,7 @@ bool OwesFirstAdmins(const Facts& facts) {
 // If somebody has made a conflicting token meanwhile, only the mark is written.
 std::vector<RecordFields> EncodeFirstAdmins(const Facts& facts) {
   Judgement judgement = JudgeEntries(facts.catalog.access(), facts.config.first_admins);
-  judgement.records.push_back(EncodeCatalogRecord(AccessFounded()));
+  judgement.Write(AccessFounded());
   return std::move(judgement.records);
 }
 

@@ -12,7 +12,6 @@
 #include "service/base/cluster/founding_number.h"
 #include "service/base/format_level.h"
 #include "service/base/prng.h"
-#include "service/controller/catalog/catalog_records.h"
 #include "service/controller/catalog/judgement.h"
 
 namespace quorum::controller {
@@ -42,7 +41,7 @@ Judgement GiveBirth(const Facts& facts) {
   const int64_t base = IdBaseOf(mark.number);
   const TopicId first_topic(static_cast<uint64_t>(base) + NextIds().topic.value());
   Judgement judgement = RaiseLevel(facts, level, NextIds{first_topic, base});
-  judgement.records.push_back(EncodeCatalogRecord(mark));
+  judgement.Write(mark);
   return judgement;
 }
 

@@ -19,28 +19,30 @@ void ErasePartitions(TopicId topic, ByPartition* plans) {
                plans->upper_bound(PartitionId{topic, std::numeric_limits<uint32_t>::max()}));
 }
 
+template <typename Key, typename Value>
+const Value* FindOrNull(const std::map<Key, Value>& values, const Key& key) {
+  const auto found = values.find(key);
+  return found == values.end() ? nullptr : &found->second;
+}
+
 }  // namespace
 
 bool Catalog::Apply(Offset offset, const CatalogRecord& record) {
-  return std::visit([&](const auto& kind) { return ApplyRecord(offset, kind); }, record);
+  bool applied = true;
+  std::visit(Overloaded{
+      [&](const Broker& broker) { brokers_[broker.key.id] = broker; },
+      [&](const NodeRemoval& removal) { brokers_.erase(removal.node); },
+      [&](const Directory& directory) { directories_[directory.id] = directory; },
+      [&](const NodeIdFloor& floor) { node_id_floor_ = std::max(node_id_floor(), floor.node); },
+      [&](const FoundTopic& found) { found_.insert(found.id); },
+      [&](const AccessFounded&) { access_founded_ = true; },
+      [&](const PartitionPlan& plan) { applied = ApplyPlan(offset, plan); },
+      [&](const auto& other) { applied = ApplyRecord(other); },
+  }, record);
+  return applied;
 }
 
-bool Catalog::ApplyRecord(Offset, const Broker& broker) {
-  brokers_.insert_or_assign(broker.key.id, broker);
-  return true;
-}
-
-bool Catalog::ApplyRecord(Offset, const Directory& directory) {
-  directories_.insert_or_assign(directory.id, directory);
-  return true;
-}
-
-bool Catalog::ApplyRecord(Offset, const NodeIdFloor& floor) {
-  node_id_floor_ = std::max(node_id_floor(), floor.node);
-  return true;
-}
-
-bool Catalog::ApplyRecord(Offset, const Topic& topic) {
+bool Catalog::ApplyRecord(const Topic& topic) {
   // Either id and name are both new, or the record changes their topic.
   const Topic* known = FindTopic(topic.id);
   if (known != FindTopic(topic.name) || kept_deletions_.count(topic.id) > 0) return false;
@@ -59,7 +61,7 @@ bool Catalog::ApplyRecord(Offset, const Topic& topic) {
   return true;
 }
 
-bool Catalog::ApplyRecord(Offset offset, const PartitionPlan& plan) {
+bool Catalog::ApplyPlan(Offset offset, const PartitionPlan& plan) {
   if (kept_deletions_.count(plan.id.topic) > 0) return false;
   if (plan.id.topic == kMetadataPartition.topic) {
     if (plan.id != kMetadataPartition || plan.life != PartitionLife::kCreated) return false;
@@ -86,19 +88,14 @@ void Catalog::NoteMove(const PartitionPlan& plan) {
   }
 }
 
-bool Catalog::ApplyRecord(Offset, const NodeDrain& drain) {
+bool Catalog::ApplyRecord(const NodeDrain& drain) {
   drains_.erase(drain.node);
   if (drain.draining) drains_.emplace(drain.node, drain);
   return true;
 }
 
-bool Catalog::ApplyRecord(Offset, const NodeRemoval& removal) {
-  brokers_.erase(removal.node);
-  return true;
-}
-
 // The topic may be unknown, because a fold has removed its record.
-bool Catalog::ApplyRecord(Offset, const TopicDeletion& deletion) {
+bool Catalog::ApplyRecord(const TopicDeletion& deletion) {
   if (const Topic* topic = FindTopic(deletion.id)) names_.erase(topic->name);
   topics_.erase(deletion.id);
   retaining_.erase(deletion.id);
@@ -111,37 +108,32 @@ bool Catalog::ApplyRecord(Offset, const TopicDeletion& deletion) {
   return true;
 }
 
-bool Catalog::ApplyRecord(Offset, const ClusterLevel& level) {
+bool Catalog::ApplyRecord(const ClusterLevel& level) {
   if (level.level < format_level_) return false;
   format_level_ = level.level;
   return true;
 }
 
-bool Catalog::ApplyRecord(Offset, const FoundingMark& mark) {
+bool Catalog::ApplyRecord(const FoundingMark& mark) {
   if (founding_number_ != 0) return false;
   founding_number_ = mark.number;
   return true;
 }
 
-bool Catalog::ApplyRecord(Offset, const NextIds& next) {
+bool Catalog::ApplyRecord(const NextIds& next) {
   next_.topic = std::max(next_.topic, next.topic);
   next_.producer = std::max(next_.producer, next.producer);
   has_next_ = true;
   return true;
 }
 
-bool Catalog::ApplyRecord(Offset, const CatalogRecovery& recovery) {
+bool Catalog::ApplyRecord(const CatalogRecovery& recovery) {
   if (recovery.generation <= generation()) return false;
   recoveries_.emplace(recovery.generation, recovery);
   return true;
 }
 
-bool Catalog::ApplyRecord(Offset, const FoundTopic& found) {
-  found_.insert(found.id);
-  return true;
-}
-
-bool Catalog::ApplyRecord(Offset, const AccessRecord& record) {
+bool Catalog::ApplyRecord(const AccessRecord& record) {
   const auto set = [&record](auto& entries, const std::string& name, const auto& entry) {
     entries.erase(name);
     if (!record.removed) entries.emplace(name, entry);
@@ -157,11 +149,6 @@ bool Catalog::ApplyRecord(Offset, const AccessRecord& record) {
           [&](const access::TopicQuota& quota) { set(access_.topic_quotas, quota.topic, quota); },
       },
       record.entry);
-  return true;
-}
-
-bool Catalog::ApplyRecord(Offset, const AccessFounded&) {
-  access_founded_ = true;
   return true;
 }
 
@@ -198,6 +185,11 @@ size_t Catalog::CountLiveRecords() const {
 
 Offset Catalog::NextPlanVersion() const { return PositionOf(position_); }
 
+bool Catalog::IsCurrent(const ReplicaKey& key) const {
+  const Broker* broker = FindBroker(key.id);
+  return broker != nullptr && broker->key == key;
+}
+
 bool Catalog::IsLost(const ReplicaKey& key) const {
   const Broker* broker = FindBroker(key.id);
   if (broker != nullptr && broker->key != key) return true;
@@ -211,13 +203,11 @@ const Topic* Catalog::FindTopic(const std::string& name) const {
 }
 
 const Topic* Catalog::FindTopic(TopicId id) const {
-  const auto found = topics_.find(id);
-  return found == topics_.end() ? nullptr : &found->second;
+  return FindOrNull(topics_, id);
 }
 
 const PartitionPlan* Catalog::FindPartition(PartitionId id) const {
-  const auto found = partitions_.find(id);
-  return found == partitions_.end() ? nullptr : &found->second;
+  return FindOrNull(partitions_, id);
 }
 
 const PartitionPlan* Catalog::FindPlan(PartitionId id) const {
@@ -226,13 +216,11 @@ const PartitionPlan* Catalog::FindPlan(PartitionId id) const {
 }
 
 const NodeDrain* Catalog::FindDrain(NodeId id) const {
-  const auto found = drains_.find(id);
-  return found == drains_.end() ? nullptr : &found->second;
+  return FindOrNull(drains_, id);
 }
 
 const Directory* Catalog::FindDirectory(const DirectoryId& id) const {
-  const auto found = directories_.find(id);
-  return found == directories_.end() ? nullptr : &found->second;
+  return FindOrNull(directories_, id);
 }
 
 bool Catalog::IsRetired(const Directory& directory) const {
@@ -243,8 +231,7 @@ bool Catalog::IsRetired(const Directory& directory) const {
 }
 
 const Broker* Catalog::FindBroker(NodeId id) const {
-  const auto found = brokers_.find(id);
-  return found == brokers_.end() ? nullptr : &found->second;
+  return FindOrNull(brokers_, id);
 }
 
 }  // namespace quorum::controller

@@ -247,6 +247,8 @@ class Catalog {
   // True if the directory will never serve again: it is retired, or its node has another one now.
   // False for a founder that has not registered yet.
   bool IsLost(const ReplicaKey& key) const;
+  // True if the node is registered with this directory.
+  bool IsCurrent(const ReplicaKey& key) const;
 
   const Topic* FindTopic(const std::string& name) const;
   const Topic* FindTopic(TopicId id) const;
@@ -277,22 +279,16 @@ class Catalog {
   const std::set<TopicId>& kept_deletions() const { return kept_deletions_; }
 
  private:
-  bool ApplyRecord(Offset offset, const Broker& broker);
-  bool ApplyRecord(Offset offset, const Directory& directory);
-  bool ApplyRecord(Offset offset, const NodeIdFloor& floor);
-  bool ApplyRecord(Offset offset, const Topic& topic);
-  bool ApplyRecord(Offset offset, const PartitionPlan& plan);
-  bool ApplyRecord(Offset offset, const TopicDeletion& deletion);
-  bool ApplyRecord(Offset offset, const NextIds& next);
-  bool ApplyRecord(Offset offset, const ClusterLevel& level);
-  bool ApplyRecord(Offset offset, const FoundingMark& mark);
-  bool ApplyRecord(Offset offset, const NodeDrain& drain);
-  bool ApplyRecord(Offset offset, const NodeRemoval& removal);
+  bool ApplyRecord(const Topic& topic);
+  bool ApplyRecord(const TopicDeletion& deletion);
+  bool ApplyRecord(const NextIds& next);
+  bool ApplyRecord(const ClusterLevel& level);
+  bool ApplyRecord(const FoundingMark& mark);
+  bool ApplyRecord(const NodeDrain& drain);
+  bool ApplyRecord(const CatalogRecovery& recovery);
+  bool ApplyRecord(const AccessRecord& record);
+  bool ApplyPlan(Offset offset, const PartitionPlan& plan);
   void NoteMove(const PartitionPlan& plan);
-  bool ApplyRecord(Offset offset, const CatalogRecovery& recovery);
-  bool ApplyRecord(Offset offset, const FoundTopic& found);
-  bool ApplyRecord(Offset offset, const AccessRecord& record);
-  bool ApplyRecord(Offset offset, const AccessFounded& founded);
 
   Offset position_;
   NextIds next_;

@@ -11,18 +11,6 @@
 namespace quorum::controller {
 namespace {
 
-constexpr char kMetadataName[] = "__metadata";
-
-std::shared_ptr<TopicView> MetadataView(PartitionView partition) {
-  auto view = std::make_shared<TopicView>();
-  view->id = kMetadataPartition.topic;
-  view->name = kMetadataName;
-  view->internal = true;
-  view->replica_count = static_cast<uint32_t>(partition.assignment.size());
-  view->partitions.push_back(std::move(partition));
-  return view;
-}
-
 PartitionView MakePartitionView(const PartitionPlan& plan) {
   return PartitionView{plan.assignment, plan.life == PartitionLife::kCreated,
                        plan.version,    plan.origin,
@@ -62,7 +50,7 @@ std::shared_ptr<const TopicView> MakeTopicView(const Catalog& catalog, const Top
 
 CatalogViews::CatalogViews() {
   MutexLock lock(&mutex_);
-  Add(MetadataView({}));
+  ShowMetadata({});
 }
 
 void CatalogViews::Update(const Catalog& catalog, const std::set<TopicId>& changed) {
@@ -116,18 +104,21 @@ void CatalogViews::SetMetadataReplicas(const std::vector<ReplicaKey>& voters) {
 }
 
 void CatalogViews::ShowMetadata(PartitionView partition) {
-  auto view = MetadataView(std::move(partition));
-  view->policy = topics_.at(view->id)->policy;
+  auto view = std::make_shared<TopicView>();
+  view->id = kMetadataPartition.topic;
+  view->name = "__metadata";
+  view->internal = true;
+  view->replica_count = static_cast<uint32_t>(partition.assignment.size());
+  view->partitions.push_back(std::move(partition));
+  view->policy = metadata_policy_;
   Remove(kMetadataPartition.topic);
   Add(std::move(view));
 }
 
 void CatalogViews::SetMetadataPolicy(const CleanupPolicy& policy) {
   MutexLock lock(&mutex_);
-  auto view = std::make_shared<TopicView>(*topics_.at(kMetadataPartition.topic));
-  view->policy = policy;
-  Remove(kMetadataPartition.topic);
-  Add(std::move(view));
+  metadata_policy_ = policy;
+  ShowMetadata(topics_.at(kMetadataPartition.topic)->partitions.front());
 }
 
 void CatalogViews::SetLive(const std::set<NodeId>* live) {

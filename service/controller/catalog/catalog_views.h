@@ -89,6 +89,7 @@ class CatalogViews : public CatalogView {
   std::map<NodeId, Replicas> replicas_ ABSL_GUARDED_BY(mutex_);
   std::map<NodeId, std::string> holds_ ABSL_GUARDED_BY(mutex_);
   bool has_metadata_plan_ ABSL_GUARDED_BY(mutex_) = false;
+  CleanupPolicy metadata_policy_ ABSL_GUARDED_BY(mutex_);
   CatalogCounts counts_ ABSL_GUARDED_BY(mutex_);
   Offset position_ ABSL_GUARDED_BY(mutex_);
   // Bounded by twice the calls that wait, because Await calls Wake when the list has doubled.

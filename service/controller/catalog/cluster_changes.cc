@@ -11,23 +11,12 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "service/base/log/control_record.h"
-#include "service/controller/catalog/catalog_records.h"
 #include "service/controller/catalog/judgement.h"
 #include "service/shard/api/peer_messages.h"
 
 namespace quorum::controller {
 
 namespace {
-
-Broker MakeBroker(const BrokerRegistration& registration) {
-  Broker broker;
-  broker.key = registration.key;
-  broker.incarnation = registration.incarnation;
-  broker.endpoints = registration.endpoints;
-  broker.software_version = registration.software_version;
-  broker.rack = registration.rack;
-  return broker;
-}
 
 // The fault of a registration; empty if it is complete and within the limits.
 std::string FindFault(const BrokerRegistration& registration) {
@@ -84,9 +73,7 @@ Judgement RefuseStart(const Facts& facts, const BrokerRegistration& registration
   }
   Judgement judgement = Refuse(ControllerError::kFencedIncarnation, kForgetfulDirectory);
   judgement.result.directory_refused = true;
-  if (const auto directory = RecordVerdict(facts, registration, false)) {
-    judgement.records.push_back(EncodeCatalogRecord(*directory));
-  }
+  if (const auto directory = RecordVerdict(facts, registration, false)) judgement.Write(*directory);
   return judgement;
 }
 
@@ -139,16 +126,16 @@ Judgement JudgeHigherLevel(const Facts& facts, const ClusterUpgrade& upgrade, ui
 Judgement RaiseLevel(const Facts& facts, uint32_t level, const NextIds& next) {
   Judgement judgement;
   // The level comes first, so that an older program ends before it meets a record of a new kind.
-  judgement.records.push_back(EncodeCatalogRecord(ClusterLevel{level}));
+  judgement.Write(ClusterLevel{level});
   // A program without producers wrote 0 as the next producer id. If its record were the newest one,
   // a fold would forget the ids that are in use.
-  judgement.records.push_back(EncodeCatalogRecord(next));
+  judgement.Write(next);
   // Only the voter set names a founder that has never registered, and that set may change from now
   // on. Without a record, the id of the founder could be generated for another node.
   for (const Voter& voter : facts.nodes.metadata_voters) {
     const ReplicaKey& key = voter.key;
     if (facts.catalog.FindDirectory(key.directory) != nullptr) continue;
-    judgement.records.push_back(EncodeCatalogRecord(Directory{key.directory, key.id, {}, {}}));
+    judgement.Write(Directory{key.directory, key.id, {}, {}});
   }
   return judgement;
 }
@@ -194,17 +181,13 @@ Judgement Judge(const Facts& facts, const BrokerRegistration& registration) {
   if (auto refusal = RefuseForeign(facts, registration.key)) return *std::move(refusal);
   const StartVerdict verdict = JudgeStart(facts, registration);
   if (verdict != StartVerdict::kAccepted) return RefuseStart(facts, registration, verdict);
-  Broker broker = MakeBroker(registration);
-  broker.format_level = std::min(registration.format_level, facts.config.format_level_max);
+  const uint32_t level = std::min(registration.format_level, facts.config.format_level_max);
+  const Broker broker{registration.key, registration.incarnation, registration.endpoints, registration.software_version, level, registration.rack};
   const Broker* known = facts.catalog.FindBroker(registration.key.id);
   Judgement judgement = JudgeSuccession(facts, registration.key);
   if (judgement.result.error != ControllerError::kNone) return judgement;
-  if (const auto directory = RecordVerdict(facts, registration, true)) {
-    judgement.records.push_back(EncodeCatalogRecord(*directory));
-  }
-  if (known == nullptr || !(*known == broker)) {
-    judgement.records.push_back(EncodeCatalogRecord(broker));
-  }
+  if (const auto directory = RecordVerdict(facts, registration, true)) judgement.Write(*directory);
+  if (known == nullptr || !(*known == broker)) judgement.Write(broker);
   return judgement;
 }
 
@@ -231,13 +214,13 @@ Judgement Judge(const Facts& facts, const ProducerIdAllocation& allocation) {
   if (allocation.count < 1 || allocation.count > kProducerIdsMax) {
     return RefuseField("count", absl::StrCat("must be in [1, ", kProducerIdsMax, "]"));
   }
-  Judgement judgement;
-  judgement.first_producer_id = facts.catalog.next_producer_id();
-  if (judgement.first_producer_id > kNamedProducerIds - int64_t{allocation.count}) {
+  const int64_t first = facts.catalog.next_producer_id();
+  if (first > kNamedProducerIds - int64_t{allocation.count}) {
     return Refuse(ControllerError::kThrottled, "all producer ids are used up");
   }
-  judgement.records.push_back(EncodeCatalogRecord(NextIds{
-      facts.catalog.next_topic_id(), judgement.first_producer_id + int64_t{allocation.count}}));
+  Judgement judgement;
+  judgement.result.first_producer_id = first;
+  judgement.Write(NextIds{facts.catalog.next_topic_id(), first + int64_t{allocation.count}});
   return judgement;
 }
 

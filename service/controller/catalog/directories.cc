@@ -9,8 +9,6 @@
 // give its replicas away. Its record stays permanently, so that it is refused at each later start,
 // and so that its node id is never generated again.
 
-#include <time.h>
-
 #include <chrono>
 #include <cstdint>
 #include <limits>
@@ -21,20 +19,11 @@
 #include "absl/strings/str_cat.h"
 #include "service/base/format_level.h"
 #include "service/base/plant.h"
-#include "service/controller/catalog/catalog_records.h"
 #include "service/controller/catalog/judgement.h"
+#include "absl/time/time.h"
 
 namespace quorum::controller {
 namespace {
-
-// For example "2026-12-25T18:21:19Z".
-std::string TimeText(int64_t time_ms) {
-  const auto seconds = static_cast<time_t>(time_ms / 1000);
-  tm parts = {};
-  char text[40] = {};
-  if (gmtime_r(&seconds, &parts) == nullptr) return "an unknown time";
-  return std::string(text, strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &parts));
-}
 
 std::string ExplainRetirement(const Catalog& catalog, const Directory& directory) {
   const std::string subject = absl::StrCat("this data directory of node ", directory.node.value());
@@ -42,7 +31,7 @@ std::string ExplainRetirement(const Catalog& catalog, const Directory& directory
     return absl::StrCat(subject, " was replaced, and the node now has the directory ",
                         catalog.FindBroker(directory.node)->key.directory.ToString());
   }
-  const std::string time = TimeText(directory.retired->time_ms);
+  const std::string time = absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", absl::FromUnixMillis(directory.retired->time_ms), absl::UTCTimeZone());
   if (!directory.retired->successor.has_value()) {
     return absl::StrCat(subject, " was removed from the cluster at ", time);
   }
@@ -122,7 +111,7 @@ Judgement JudgeSuccession(const Facts& facts, const ReplicaKey& key) {
   if (!facts.catalog.Allows(Feature::kVoterChanges)) return judgement;
   Directory old = known != nullptr ? *known : Directory{present->key.directory, key.id, {}, {}};
   old.retired = Retirement{facts.wall_time_ms, key.directory};
-  judgement.records.push_back(EncodeCatalogRecord(old));
+  judgement.Write(old);
   return judgement;
 }
 
@@ -147,7 +136,7 @@ Judgement GiveNodeId(const Facts& facts, const DirectoryId& id) {
                   "no node id is left to generate; format this directory with --node-id");
   }
   judgement.result.node = *node;
-  judgement.records.push_back(EncodeCatalogRecord(Directory{id, *node, {}, {}}));
+  judgement.Write(Directory{id, *node, {}, {}});
   return judgement;
 }
 

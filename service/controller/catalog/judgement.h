@@ -20,6 +20,7 @@
 #include "service/controller/api/controller_config.h"
 #include "service/controller/catalog/catalog.h"
 #include "service/controller/catalog/catalog_views.h"
+#include "service/controller/catalog/catalog_records.h"
 
 namespace quorum::controller {
 
@@ -83,7 +84,8 @@ struct Judgement {
   ControllerResult result;
   std::vector<RecordFields> records;
   TopicId topic;
-  int64_t first_producer_id = 0;
+
+  void Write(const CatalogRecord& record) { records.push_back(EncodeCatalogRecord(record)); }
 };
 
 inline Judgement Refuse(ControllerError error, std::string message = "") {

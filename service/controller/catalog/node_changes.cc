@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/controller/catalog/catalog_records.h"
 #include "service/controller/catalog/judgement.h"
 #include "service/controller/catalog/plans.h"
 
@@ -131,7 +130,7 @@ Judgement Judge(const Facts& facts, const DrainRequest& request) {
     if (auto refusal = RefuseWithoutRoom(facts, drain)) return *std::move(refusal);
   }
   Judgement judgement;
-  if (changes) judgement.records.push_back(EncodeCatalogRecord(drain));
+  if (changes) judgement.Write(drain);
   judgement.result.replicas_left = CountReplicas(facts, request.node);
   return judgement;
 }
@@ -144,10 +143,10 @@ Judgement Judge(const Facts& facts, const RemovalRequest& request) {
   judgement.result.replicas_left = replicas;
   for (Directory& directory : ListDirectories(facts, request.node)) {
     directory.retired = Retirement{facts.wall_time_ms};
-    judgement.records.push_back(EncodeCatalogRecord(directory));
+    judgement.Write(directory);
   }
-  judgement.records.push_back(EncodeCatalogRecord(NodeRemoval{request.node}));
-  judgement.records.push_back(EncodeCatalogRecord(NodeDrain{request.node, false}));
+  judgement.Write(NodeRemoval{request.node});
+  judgement.Write(NodeDrain{request.node, false});
   return judgement;
 }
 

@@ -11,7 +11,6 @@
 #include "absl/strings/str_cat.h"
 #include "service/base/format_level.h"
 #include "service/base/plant.h"
-#include "service/controller/catalog/catalog_records.h"
 #include "service/controller/catalog/judgement.h"
 #include "service/controller/catalog/plans.h"
 
@@ -123,7 +122,7 @@ std::optional<Fault> JudgeEntry(const Facts& facts, const PlanChange& entry, boo
   if (!validate_only && (changed || !plan.pinned)) {
     if (changed) plan = Replan(catalog, plan, target, MoveReason::kOperator);
     plan.pinned = true;
-    judgement->records.push_back(EncodeCatalogRecord(plan));
+    judgement->Write(plan);
   }
   judgement->result.plans.push_back(AlteredPlan{plan.id, std::move(target), plan.version, changed});
   return std::nullopt;

@@ -23,7 +23,6 @@
 #include "service/base/cluster/founding_number.h"
 #include "service/base/format_level.h"
 #include "service/base/generation.h"
-#include "service/controller/catalog/catalog_records.h"
 #include "service/controller/catalog/judgement.h"
 #include "service/controller/catalog/plans.h"
 
@@ -75,13 +74,10 @@ Judgement SkipIds(const Facts& facts) {
   // The lost records may have raised the level, and the directories keep it.
   const uint32_t level = std::max(LevelOf(Feature::kRecoveries), facts.stored_level);
   Judgement judgement;
-  if (catalog.format_level() < level) {
-    judgement.records.push_back(EncodeCatalogRecord(ClusterLevel{level}));
-  }
-  judgement.records.push_back(
-      EncodeCatalogRecord(CatalogRecovery{generation, unknown, next.topic}));
-  judgement.records.push_back(EncodeCatalogRecord(next));
-  judgement.records.push_back(EncodeCatalogRecord(NodeIdFloor{SkipNodeIds(facts, generation)}));
+  if (catalog.format_level() < level) judgement.Write(ClusterLevel{level});
+  judgement.Write(CatalogRecovery{generation, unknown, next.topic});
+  judgement.Write(next);
+  judgement.Write(NodeIdFloor{SkipNodeIds(facts, generation)});
   return judgement;
 }
 
@@ -130,7 +126,7 @@ void Retire(const Facts& facts, const ReplicaKey& lost, Judgement* judgement) {
   Directory directory = known != nullptr ? *known : Directory{lost.directory, lost.id, {}, {}};
   if (directory.retired.has_value()) return;
   directory.retired = Retirement{facts.wall_time_ms};
-  judgement->records.push_back(EncodeCatalogRecord(directory));
+  judgement->Write(directory);
 }
 
 // The topics that a report adds to the catalog, or gives more partitions.
@@ -199,8 +195,7 @@ Judgement Judge(const Facts& facts, const CatalogRepair&) {
   Judgement judgement;
   for (const PartitionPlan* plan : FindOldPlans(facts.catalog)) {
     const MoveReason reason = plan->moving() ? plan->reason : MoveReason::kRecovery;
-    judgement.records.push_back(
-        EncodeCatalogRecord(Replan(facts.catalog, *plan, plan->assignment, reason)));
+    judgement.Write(Replan(facts.catalog, *plan, plan->assignment, reason));
   }
   return judgement;
 }
@@ -222,10 +217,10 @@ Judgement Judge(const Facts& facts, const RecoveryNotice& notice) {
     if (auto plan = PlanFor(catalog, notice.key, reported, &found)) plans.push_back(*plan);
   }
   for (const auto& [id, topic] : found) {
-    if (!catalog.WasFound(id)) judgement.records.push_back(EncodeCatalogRecord(FoundTopic{id}));
-    judgement.records.push_back(EncodeCatalogRecord(topic));
+    if (!catalog.WasFound(id)) judgement.Write(FoundTopic{id});
+    judgement.Write(topic);
   }
-  for (const PartitionPlan& plan : plans) judgement.records.push_back(EncodeCatalogRecord(plan));
+  for (const PartitionPlan& plan : plans) judgement.Write(plan);
   return judgement;
 }
 

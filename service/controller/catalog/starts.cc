@@ -13,6 +13,7 @@
 
 #include "service/base/plant.h"
 #include "service/controller/catalog/judgement.h"
+#include "absl/algorithm/container.h"
 
 namespace quorum::controller {
 namespace {
@@ -21,15 +22,11 @@ StartChain ChainOf(const BrokerRegistration& registration) {
   return StartChain{registration.past, StartId{registration.incarnation, registration.nonce}};
 }
 
-bool Contains(const std::vector<StartId>& starts, const StartId& start) {
-  return std::find(starts.begin(), starts.end(), start) != starts.end();
-}
-
 // A start that follows a refused one uses the same directory, which has forgotten the same.
 bool IsRefused(const Directory& directory, const StartChain& chain) {
-  return Contains(directory.refused, chain.present) ||
+  return absl::c_linear_search(directory.refused, chain.present) ||
          std::any_of(chain.past.begin(), chain.past.end(),
-                     [&](const PastStart& start) { return Contains(directory.refused, start.id); });
+                     [&](const PastStart& start) { return absl::c_linear_search(directory.refused, start.id); });
 }
 
 // The newest synced write of `start` that this node has heard of; 0 if there is none.
@@ -114,7 +111,7 @@ std::optional<Directory> RecordVerdict(const Facts& facts, const BrokerRegistrat
     if (Planted(Plant::kRetiredDirectoryRegistersAgain)) directory.retired.reset();
     return directory;
   }
-  if (Contains(directory.refused, chain.present)) return std::nullopt;
+  if (absl::c_linear_search(directory.refused, chain.present)) return std::nullopt;
   directory.refused.push_back(chain.present);
   if (directory.refused.size() > kRefusedStartsMax) {
     directory.refused.erase(directory.refused.begin());

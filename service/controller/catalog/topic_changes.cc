@@ -145,9 +145,9 @@ Judgement PlaceTopic(const Facts& facts, const TopicCreation& creation,
     judgement.records = EncodeDeletion(facts.catalog, *facts.catalog.FindTopic(*creation.replaces));
   }
   judgement.topic = facts.catalog.next_topic_id();
-  judgement.records.push_back(EncodeCatalogRecord(
+  judgement.Write(
       Topic{judgement.topic, creation.name, creation.partitions,
-            absent.has_value() ? kReplicasDefault : replicas, policy, creation.replaces}));
+            absent.has_value() ? kReplicasDefault : replicas, policy, creation.replaces});
   const auto assignments = Place(live, creation.partitions, replicas, CountLoad(facts.catalog),
                                  ListRacks(facts.catalog), facts.nodes.weak);
   for (uint32_t index = 0; index < creation.partitions; ++index) {
@@ -157,10 +157,10 @@ Judgement PlaceTopic(const Facts& facts, const TopicCreation& creation,
     if (absent.has_value()) plan.assignment.push_back(*absent);
     plan.origin = OriginOf(creation, index);
     plan.after_epoch = creation.after_epoch;
-    judgement.records.push_back(EncodeCatalogRecord(plan));
+    judgement.Write(plan);
   }
-  judgement.records.push_back(EncodeCatalogRecord(
-      NextIds{TopicId(judgement.topic.value() + 1), facts.catalog.next_producer_id()}));
+  judgement.Write(
+      NextIds{TopicId(judgement.topic.value() + 1), facts.catalog.next_producer_id()});
   return judgement;
 }
 
@@ -175,7 +175,7 @@ Judgement ChangeSettings(const Facts& facts, Topic topic, const topics::TopicCon
   if (auto refusal = RefuseSettings(facts, *policy)) return *std::move(refusal);
   topic.policy = *policy;
   Judgement judgement;
-  judgement.records.push_back(EncodeCatalogRecord(topic));
+  judgement.Write(topic);
   return judgement;
 }
 
@@ -206,12 +206,12 @@ Judgement AddPartitions(const Facts& facts, Topic topic, uint32_t count) {
   const auto assignments = Place(live, count - before, replicas, CountLoad(catalog),
                                  ListRacks(catalog), facts.nodes.weak);
   Judgement judgement;
-  judgement.records.push_back(EncodeCatalogRecord(topic));
+  judgement.Write(topic);
   for (uint32_t index = before; index < count; ++index) {
     PartitionPlan plan;
     plan.id = PartitionId{topic.id, index};
     plan.assignment = assignments[index - before];
-    judgement.records.push_back(EncodeCatalogRecord(plan));
+    judgement.Write(plan);
   }
   return judgement;
 }
@@ -237,9 +237,7 @@ Judgement AddReplicas(const Facts& facts, Topic topic, uint32_t count) {
   const Racks racks = ListRacks(catalog);
   std::map<NodeId, NodeLoad> load = CountLoad(catalog);
   Judgement judgement;
-  if (std::exchange(topic.replica_count, count) != count) {
-    judgement.records.push_back(EncodeCatalogRecord(topic));
-  }
+  if (std::exchange(topic.replica_count, count) != count) judgement.Write(topic);
   for (uint32_t index = 0; index < topic.partition_count; ++index) {
     // A found topic may lack partitions.
     const PartitionPlan* plan = catalog.FindPartition(PartitionId{topic.id, index});
@@ -258,8 +256,7 @@ Judgement AddReplicas(const Facts& facts, Topic topic, uint32_t count) {
       target.push_back(taker.value());
       ++load[taker->id].replicas;
     }
-    judgement.records.push_back(
-        EncodeCatalogRecord(Replan(catalog, *plan, std::move(target), MoveReason::kOperator)));
+    judgement.Write(Replan(catalog, *plan, std::move(target), MoveReason::kOperator));
   }
   return judgement;
 }
@@ -325,7 +322,7 @@ Judgement Judge(const Facts& facts, const DeletionSweep&) {
   Judgement judgement;
   for (const TopicId id : facts.catalog.kept_deletions()) {
     if (judgement.records.size() == kSweptAtOnceMax) break;
-    judgement.records.push_back(EncodeCatalogRecord(TopicDeletion{id, ""}));
+    judgement.Write(TopicDeletion{id, ""});
   }
   return judgement;
 }

@@ -47,13 +47,15 @@ void CatalogSource::FitAnswerBytes(MonoTime asked_at,
   }
 }
 
-void CatalogSource::Send(shard::LaneRequest request,
+template <typename Batch>
+void CatalogSource::Send(const ReplicaKey& to, Batch batch,
                          const std::function<void(const shard::PeerResult&)>& done) {
   const auto answered = [this, done, asked_at = loop_.now](const shard::PeerResult& result) {
     FitAnswerBytes(asked_at, result.response);
     done(result);
   };
-  loop_.seams.transport.Send(std::move(request), config_.request_timeout, loop_.Here(answered));
+  const Lane lane = shard::LaneOf(kMetadataPartition, config_.lane_count);
+  loop_.FetchAsNode(to, lane, std::move(batch), answered);
 }
 
 // The next node to ask. If an answer has named a leader, only every second question goes to it,
@@ -118,31 +120,18 @@ void CatalogSource::FetchHead(const ReplicaKey& from, OffsetAndEpoch start, cons
   FetchPiece(from, shard::SnapshotEntry{kMetadataPartition, start, head.size()}, take);
 }
 
-shard::Envelope CatalogSource::EnvelopeTo(const ReplicaKey& respondent) const {
-  shard::Envelope envelope;
-  envelope.cluster_id = config_.cluster_id;
-  envelope.to.key = respondent;
-  envelope.lane = shard::LaneOf(kMetadataPartition, config_.lane_count);
-  return envelope;
-}
-
-shard::LaneRequest CatalogSource::MakeQuestion(const ReplicaKey& respondent) const {
+bool CatalogSource::Fetch(const Catalog& catalog, const FetchDone& done) {
+  const std::optional<ReplicaKey> respondent = NextRespondent(catalog);
+  if (!respondent.has_value()) return false;
   shard::FetchEntry entry;
   entry.partition = kMetadataPartition;
   entry.fetch_offset = cursor_.offset;
   entry.last_fetched_epoch = cursor_.epoch;
   entry.current_leader_epoch = std::max(epoch_, cursor_.epoch);
   shard::FetchBatch batch;
-  batch.fetcher = shard::AsNode{config_.self};
   batch.max_bytes = answer_bytes_;
   batch.entries.push_back(entry);
-  return shard::LaneRequest{EnvelopeTo(respondent), std::move(batch)};
-}
-
-bool CatalogSource::Fetch(const Catalog& catalog, const FetchDone& done) {
-  const std::optional<ReplicaKey> respondent = NextRespondent(catalog);
-  if (!respondent.has_value()) return false;
-  Send(MakeQuestion(*respondent), [done, asked = *respondent](const shard::PeerResult& result) {
+  Send(*respondent, std::move(batch), [done, asked = *respondent](const shard::PeerResult& result) {
     done(asked, EntryOf(result, asked));
   });
   return true;
@@ -151,10 +140,9 @@ bool CatalogSource::Fetch(const Catalog& catalog, const FetchDone& done) {
 void CatalogSource::FetchPiece(const ReplicaKey& from, const shard::SnapshotEntry& entry,
                                const PieceDone& done) {
   shard::SnapshotBatch batch;
-  batch.fetcher = shard::AsNode{config_.self};
   batch.max_bytes = std::min(config_.image_piece_bytes, answer_bytes_);
   batch.entries.push_back(entry);
-  Send(shard::LaneRequest{EnvelopeTo(from), std::move(batch)},
+  Send(from, std::move(batch),
        [done, position = entry.position](const shard::PeerResult& result) {
          done(PieceOf(result, position));
        });

@@ -53,12 +53,11 @@ class CatalogSource {
 
  private:
   // Passes the result to `done` in a later round.
-  void Send(shard::LaneRequest request, const std::function<void(const shard::PeerResult&)>& done);
+  template <typename Batch>
+  void Send(const ReplicaKey& to, Batch batch, const std::function<void(const shard::PeerResult&)>& done);
   void FitAnswerBytes(MonoTime asked_at, const std::optional<shard::LaneResponse>& response);
   std::optional<ReplicaKey> NextRespondent(const Catalog& catalog);
   std::vector<RecordBatch> Committed(const shard::FetchAnswerEntry& entry) const;
-  shard::Envelope EnvelopeTo(const ReplicaKey& respondent) const;
-  shard::LaneRequest MakeQuestion(const ReplicaKey& respondent) const;
 
   ControllerLoop& loop_;
   const ControllerConfig& config_;

@@ -15,6 +15,7 @@
 #include "service/controller/api/controller_config.h"
 #include "service/controller/catalog/catalog_views.h"
 #include "service/shard/api/client_calls.h"
+#include "service/base/log/record_codec.h"
 
 namespace quorum::controller {
 
@@ -36,7 +37,7 @@ struct ControllerLoop {
     };
   }
 
-  // These three return false if the mailbox of the partition's shard is full.
+  // These four return false if the mailbox of the partition's shard is full.
   bool Post(PartitionId partition, shard::ShardCall call) {
     return seams.shards.ForPartition(partition).Post(std::move(call));
   }
@@ -50,6 +51,27 @@ struct ControllerLoop {
   template <typename Then>
   bool Describe(PartitionId partition, Then then) {
     return Ask(shard::DescribeCall{partition, nullptr}, std::move(then));
+  }
+  // Appends one batch to `__metadata`, if this node still leads it in `epoch`.
+  template <typename Then>
+  bool Append(const std::vector<RecordFields>& records, Epoch epoch, Then then) {
+    RecordsBuilder builder;
+    for (const RecordFields& record : records) builder.Add(record);
+    shard::AppendCall call;
+    call.partition = kMetadataPartition;
+    call.draft = builder.Finish(0);
+    call.leader_epoch = epoch;
+    return Ask(std::move(call), std::move(then));
+  }
+  // Sends a Fetch or FetchSnapshot that acknowledges nothing, and continues here with `then`.
+  template <typename Batch, typename Then>
+  void FetchAsNode(const ReplicaKey& from, Lane lane, Batch batch, Then then) {
+    batch.fetcher = shard::AsNode{config.self};
+    shard::LaneRequest request{shard::Envelope(), std::move(batch)};
+    request.envelope.cluster_id = config.cluster_id;
+    request.envelope.to.key = from;
+    request.envelope.lane = lane;
+    seams.transport.Send(std::move(request), config.request_timeout, Here(std::move(then)));
   }
   // `then` runs only if the replica answers and knows its voters.
   void AskForVoters(PartitionId partition,

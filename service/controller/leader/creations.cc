@@ -1,7 +1,7 @@
 #include "service/controller/leader/creations.h"
 
 #include <algorithm>
-#include <cstdint>
+#include <cstddef>
 #include <iterator>
 #include <variant>
 
@@ -12,7 +12,7 @@ namespace quorum::controller {
 namespace {
 
 // The most records in one batch. Their size is far below the limit of a batch.
-constexpr uint32_t kMarkedAtOnceMax = 5'000;
+constexpr size_t kMarkedAtOnceMax = 5'000;
 
 // The replica to ask next: the leader, if it is known, in turn with the assigned replicas.
 ReplicaKey Respondent(CreationWatch* watch, const PartitionPlan& plan) {
@@ -62,13 +62,8 @@ void Creations::Learn(const shard::FetchAnswerEntry& entry) {
 
 void Creations::Ask(const Question& question, const std::vector<shard::FetchEntry>& entries) {
   shard::FetchBatch batch;
-  batch.fetcher = shard::AsNode{config_.self};
   batch.max_bytes = 1;
   batch.entries = entries;
-  shard::Envelope envelope;
-  envelope.cluster_id = config_.cluster_id;
-  envelope.to.key = question.first;
-  envelope.lane = question.second;
   std::vector<PartitionId> asked;
   for (const shard::FetchEntry& entry : entries) asked.push_back(entry.partition);
   const auto answered = [this, asked, to = question.first](const shard::PeerResult& result) {
@@ -80,8 +75,7 @@ void Creations::Ask(const Question& question, const std::vector<shard::FetchEntr
     if (answer == nullptr) return;
     for (const shard::FetchAnswerEntry& entry : answer->entries) Learn(entry);
   };
-  loop_.seams.transport.Send(shard::LaneRequest{envelope, std::move(batch)},
-                             config_.request_timeout, loop_.Here(answered));
+  loop_.FetchAsNode(question.first, question.second, std::move(batch), answered);
 }
 
 // The next partitions to check, up to the limit. The search continues after the last one that was
@@ -108,11 +102,7 @@ void Creations::AskAll() {
     const PartitionPlan* plan = catalog_.FindPartition(id);
     if (plan == nullptr) continue;
     watch.asked_here = replicas_.IsOpen(id) && !watch.asked_here;
-    if (watch.asked_here) {
-      AskOwnReplica(id);
-      continue;
-    }
-    const ReplicaKey respondent = Respondent(&watch, *plan);
+    const ReplicaKey respondent = watch.asked_here ? config_.self : Respondent(&watch, *plan);
     if (respondent == config_.self) {
       AskOwnReplica(id);
       continue;
@@ -148,21 +138,17 @@ void Creations::Refresh() {
 
 // Writes one batch that marks the committed partitions as created.
 void Creations::Mark() {
-  RecordsBuilder builder;
+  std::vector<RecordFields> records;
   for (const auto& [id, watch] : creations_) {
     const PartitionPlan* plan = catalog_.FindPartition(id);
     if (!watch.committed || plan == nullptr) continue;
-    if (builder.record_count() == kMarkedAtOnceMax) break;
+    if (records.size() == kMarkedAtOnceMax) break;
     PartitionPlan created = *plan;
     created.life = PartitionLife::kCreated;
-    builder.Add(EncodeCatalogRecord(created));
+    records.push_back(EncodeCatalogRecord(created));
   }
-  if (builder.record_count() == 0) return;
-  shard::AppendCall call;
-  call.partition = kMetadataPartition;
-  call.draft = builder.Finish(0);
-  call.leader_epoch = follower_.lead_epoch();
-  marking_ = loop_.Ask(std::move(call), [this](const shard::AppendResult&) { marking_ = false; });
+  if (records.empty()) return;
+  marking_ = loop_.Append(records, follower_.lead_epoch(), [this](const shard::AppendResult&) { marking_ = false; });
 }
 
 void Creations::OnLeadEnded() {

@@ -42,19 +42,6 @@ void CatalogLeader::OnAppended(const shard::AppendResult& appended) {
   }
 }
 
-void CatalogLeader::Append(const std::vector<RecordFields>& records) {
-  RecordsBuilder builder;
-  for (const RecordFields& record : records) builder.Add(record);
-  shard::AppendCall call;
-  call.partition = kMetadataPartition;
-  call.draft = builder.Finish(0);
-  call.leader_epoch = follower_.lead_epoch();
-  const auto appended = [this](const shard::AppendResult& result) { OnAppended(result); };
-  if (!loop_.Ask(std::move(call), appended)) {
-    FinishUnderWay(Refusal(ControllerError::kThrottled));
-  }
-}
-
 // Gives an answer without records when a read round has proved that this node still leads. Nobody
 // else changes the catalog in its epoch, so the answer is still true then.
 void CatalogLeader::ProveAndFinish() {
@@ -94,12 +81,14 @@ void CatalogLeader::Decide(const shard::PartitionDescription& metadata) {
     return;
   }
   under_way_->topic = judgement.topic;
-  under_way_->first_producer_id = judgement.first_producer_id;
-  Append(judgement.records);
+  const auto appended = [this](const shard::AppendResult& result) { OnAppended(result); };
+  if (!loop_.Append(judgement.records, follower_.lead_epoch(), appended)) {
+    FinishUnderWay(Refusal(ControllerError::kThrottled));
+  }
 }
 
 void CatalogLeader::Begin() {
-  under_way_ = ChangeUnderWay{std::move(changes_.front()), std::nullopt, {}, TopicId(0), 0};
+  under_way_ = ChangeUnderWay{std::move(changes_.front()), std::nullopt, {}, TopicId(0)};
   changes_.pop_front();
   const auto described = [this](const shard::PartitionDescription& found) { Decide(found); };
   if (!loop_.Describe(kMetadataPartition, described)) {
@@ -114,7 +103,6 @@ void CatalogLeader::Conclude() {
   ControllerResult result = std::move(under_way_->result);
   result.hint = follower_.hint();
   result.catalog_offset = *under_way_->offset;
-  result.first_producer_id = under_way_->first_producer_id;
   if (const Topic* topic = catalog_.FindTopic(under_way_->topic)) {
     result.topic = MakeTopicView(catalog_, *topic);
   } else {

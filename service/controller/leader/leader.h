@@ -45,7 +45,6 @@ struct ChangeUnderWay {
   // records a refused start.
   ControllerResult result;
   TopicId topic;
-  int64_t first_producer_id = 0;
 };
 
 class CatalogLeader : CatalogUser {
@@ -77,7 +76,6 @@ class CatalogLeader : CatalogUser {
   ControllerResult Refusal(ControllerError error, std::string message = "") const;
   void FinishUnderWay(ControllerResult result);
   void OnAppended(const shard::AppendResult& appended);
-  void Append(const std::vector<RecordFields>& records);
   void ProveAndFinish();
   void Decide(const shard::PartitionDescription& metadata);
   void Begin();

@@ -5,14 +5,6 @@
 #include <utility>
 
 namespace quorum::controller {
-namespace {
-
-bool IsCurrent(const Catalog& catalog, const ReplicaKey& key) {
-  const Broker* broker = catalog.FindBroker(key.id);
-  return broker != nullptr && broker->key == key;
-}
-
-}  // namespace
 
 bool Liveness::IsOfThisLeadership(const shard::PartitionDescription& metadata) const {
   return follower_.leads() && metadata.hint.epoch == follower_.lead_epoch() &&
@@ -30,14 +22,14 @@ bool Liveness::CountLive(const shard::PartitionDescription& metadata) {
   }
   nodes_.live_at = metadata.now;
   const auto hear = [&](const ReplicaKey& key, MonoTime at) {
-    if (!IsCurrent(catalog_, key)) return;
+    if (!catalog_.IsCurrent(key)) return;
     nodes_.heard_at[key] = std::max(nodes_.heard_at[key], at);
     if (metadata.now - at <= config_.fetch_timeout * 3 / 2) live.insert(key.id);
   };
   nodes_.weak.clear();
   for (const raft::ReplicaDescription& row : metadata.replicas) {
     const bool weak = row.soundness.has_value() && raft::IsWeak(*row.soundness);
-    if (weak && IsCurrent(catalog_, row.key)) nodes_.weak.insert(row.key.id);
+    if (weak && catalog_.IsCurrent(row.key)) nodes_.weak.insert(row.key.id);
     if (row.last_fetch.has_value()) hear(row.key, *row.last_fetch);
   }
   for (const auto& [key, at] : reported_at_) hear(key, at);
@@ -48,7 +40,7 @@ bool Liveness::CountLive(const shard::PartitionDescription& metadata) {
 }
 
 void Liveness::NoteAlive(const ReplicaKey& from) {
-  if (follower_.leads() && IsCurrent(catalog_, from)) reported_at_[from] = loop_.now;
+  if (follower_.leads() && catalog_.IsCurrent(from)) reported_at_[from] = loop_.now;
 }
 
 void Liveness::OnLeadEnded() {

@@ -4,7 +4,6 @@
 #include <cstddef>
 #include <iterator>
 
-#include "service/controller/catalog/catalog_records.h"
 #include "service/controller/catalog/plans.h"
 
 namespace quorum::controller {
@@ -177,9 +176,7 @@ void Planning::RunPlanning() {
 Judgement Planning::JudgeRearrangement() const {
   Judgement judgement;
   const Arrangement arrangement = Arrange(catalog_, TakeSurvey(), config_);
-  for (const PartitionPlan& plan : arrangement.plans) {
-    judgement.records.push_back(EncodeCatalogRecord(plan));
-  }
+  for (const PartitionPlan& plan : arrangement.plans) judgement.Write(plan);
   return judgement;
 }
 
@@ -188,7 +185,7 @@ Judgement Planning::JudgeSettlement() const {
   for (const auto& [id, version] : term_.finished) {
     if (judgement.records.size() == kSettledAtOnceMax) break;
     const PartitionPlan* plan = FindFinished(catalog_, id, version);
-    if (plan != nullptr) judgement.records.push_back(EncodeCatalogRecord(Settle(*plan)));
+    if (plan != nullptr) judgement.Write(Settle(*plan));
   }
   return judgement;
 }

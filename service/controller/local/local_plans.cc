@@ -124,12 +124,9 @@ void LocalPlans::NotePlans(const CatalogRecord& record) {
 
 // The shard takes `from` for a replica that is still leaving, until it is told the next plan.
 void LocalPlans::Readmit(const ReplicaKey& from, const FinishedPlan& finished) {
-  const Broker* broker = catalog_.FindBroker(from.id);
   const PartitionPlan* plan = catalog_.FindPlan(finished.partition);
   const auto told = told_.find(finished.partition);
-  if (broker == nullptr || broker->key != from || plan == nullptr || told == told_.end()) {
-    return;
-  }
+  if (!catalog_.IsCurrent(from) || plan == nullptr || told == told_.end()) return;
   if (plan->moving() || plan->version != finished.version || Names(plan->assignment, from)) return;
   const raft::VoterPlan call{plan->assignment, plan->version, {from}, told->second.unfit};
   // If the mailbox is full, nothing is lost, because the sender repeats its report.

@@ -65,8 +65,7 @@ bool RecoveryReports::TellReplicas() {
   bool complete = true;
   std::map<PartitionId, Epoch> told;
   for (const PartitionId& id : catalog_.recovered()) {
-    const auto local = replicas_.all().find(id);
-    if (local == replicas_.all().end() || local->second != LocalLife::kOpen) continue;
+    if (!replicas_.IsOpen(id)) continue;
     const Epoch epoch = catalog_.FindPlan(id)->recovered_in;
     const auto before = told_.find(id);
     if ((before != told_.end() && before->second == epoch) ||

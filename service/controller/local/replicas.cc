@@ -248,14 +248,12 @@ void NodeReplicas::ActOnCatalog(bool shards_know_level) {
   // A shard must know the level before it creates a replica that needs it.
   if (!shards_know_level) return;
   if (!held_back_.empty() && loop_.now >= release_at_) act_again_ = true;
-  if (!std::exchange(act_again_, false)) {
-    NotePosition();
-    return;
+  if (std::exchange(act_again_, false)) {
+    Introduce();
+    if (registration_.was_registered()) GiveAssigned();
+    TakeDeleted(catalog_);
+    if (catalog_.Allows(Feature::kTopicTombstones)) ForgetDeleted();
   }
-  Introduce();
-  if (registration_.was_registered()) GiveAssigned();
-  TakeDeleted(catalog_);
-  if (catalog_.Allows(Feature::kTopicTombstones)) ForgetDeleted();
   NotePosition();
 }
 
