@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <vector>
 
-#include "service/base/check.h"
 #include "service/base/plant.h"
 
 namespace quorum::raft {

@@ -1,6 +1,5 @@
 #include "service/raft/invariants.h"
 
-#include <algorithm>
 #include <variant>
 
 #include "service/base/overloaded.h"

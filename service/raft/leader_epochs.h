@@ -9,7 +9,6 @@
 
 #pragma once
 
-#include <optional>
 #include <utility>
 #include <vector>
 

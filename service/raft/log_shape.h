@@ -13,7 +13,6 @@
 #include <cstdint>
 #include <deque>
 #include <utility>
-#include <vector>
 
 #include "service/base/ids.h"
 #include "service/raft/leader_epochs.h"

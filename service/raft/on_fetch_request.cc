@@ -18,7 +18,6 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/check.h"
 #include "service/base/plant.h"
 #include "service/raft/claims.h"
 #include "service/raft/on_fetch.h"

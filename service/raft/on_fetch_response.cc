@@ -17,7 +17,6 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/check.h"
 #include "service/base/overloaded.h"
 #include "service/base/plant.h"
 #include "service/raft/claims.h"

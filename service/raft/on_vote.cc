@@ -16,11 +16,9 @@
 #include "service/raft/on_vote.h"
 
 #include <algorithm>
-#include <optional>
 #include <variant>
 
 #include "service/base/check.h"
-#include "service/base/overloaded.h"
 #include "service/base/plant.h"
 #include "service/raft/claims.h"
 #include "service/raft/on_refill.h"

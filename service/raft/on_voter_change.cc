@@ -20,7 +20,6 @@
 #include "service/base/log/control_record.h"
 #include "service/base/plant.h"
 #include "service/raft/on_fetch.h"
-#include "service/raft/transitions.h"
 #include "service/raft/watermark.h"
 
 namespace quorum::raft {

@@ -16,7 +16,6 @@
 #include "service/raft/plan_steps.h"
 
 #include <algorithm>
-#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <utility>

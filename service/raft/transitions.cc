@@ -18,7 +18,6 @@
 #include <vector>
 
 #include "service/base/check.h"
-#include "service/base/plant.h"
 #include "service/raft/on_append.h"
 #include "service/raft/on_fetch.h"
 #include "service/raft/on_resign.h"

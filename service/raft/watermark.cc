@@ -25,7 +25,6 @@
 #include "service/raft/on_append.h"
 #include "service/raft/on_fetch.h"
 #include "service/raft/on_timer.h"
-#include "service/raft/transitions.h"
 #include <functional>
 
 namespace quorum::raft {

@@ -14,7 +14,6 @@
 #include "service/base/cluster/founding_number.h"
 #include "service/base/cluster/key_message.h"
 #include "service/base/generation.h"
-#include "service/base/overloaded.h"
 #include <vector>
 #include "absl/strings/str_split.h"
 #include "service/access/entries.h"

@@ -9,7 +9,6 @@
 
 #include <algorithm>
 #include <optional>
-#include <utility>
 
 #include "service/base/plant.h"
 #include "service/controller/catalog/judgement.h"
