@@ -139,52 +139,17 @@ void NodeController::Open(const LocalReplicas& replicas) {
 
 MonoTime NodeController::RunOnce() { return impl_->RunOnce(); }
 
-void NodeController::CreateTopic(TopicCreation creation, ControllerDone done) {
-  const MonoTime deadline = creation.deadline;
-  impl_->Post(std::move(creation), deadline, std::move(done));
-}
-
-void NodeController::DeleteTopic(TopicRemoval removal, ControllerDone done) {
-  const MonoTime deadline = removal.deadline;
-  impl_->Post(std::move(removal), deadline, std::move(done));
+void NodeController::ServeClient(ClientRequest request, ControllerDone done) {
+  const auto post = [&](auto& change) {
+    const MonoTime deadline = change.deadline;
+    impl_->Post(std::move(change), deadline, std::move(done));
+  };
+  std::visit(post, request);
 }
 
 void NodeController::ServeNode(NodeRequest request, ControllerDone done) {
   const MonoTime deadline = DeadlineOf(request);
   impl_->Post(std::move(request), deadline, std::move(done));
-}
-
-void NodeController::AllocateProducerIds(ProducerIdAllocation allocation, ControllerDone done) {
-  const MonoTime deadline = allocation.deadline;
-  impl_->Post(allocation, deadline, std::move(done));
-}
-
-void NodeController::AlterTopic(TopicAlteration alteration, ControllerDone done) {
-  const MonoTime deadline = alteration.deadline;
-  impl_->Post(std::move(alteration), deadline, std::move(done));
-}
-
-void NodeController::UpgradeCluster(ClusterUpgrade upgrade, ControllerDone done) {
-  const MonoTime deadline = upgrade.deadline;
-  impl_->Post(std::move(upgrade), deadline, std::move(done));
-}
-
-void NodeController::AlterQuorum(QuorumAlteration alteration, ControllerDone done) {
-  const MonoTime deadline = alteration.deadline;
-  impl_->Post(std::move(alteration), deadline, std::move(done));
-}
-
-void NodeController::DrainNode(DrainRequest request, ControllerDone done) {
-  impl_->Post(request, request.deadline, std::move(done));
-}
-
-void NodeController::RemoveNode(RemovalRequest request, ControllerDone done) {
-  impl_->Post(request, request.deadline, std::move(done));
-}
-
-void NodeController::AlterAccess(AccessAlteration alteration, ControllerDone done) {
-  const MonoTime deadline = alteration.deadline;
-  impl_->Post(std::move(alteration), deadline, std::move(done));
 }
 
 void NodeController::TakeReport(NodeReport report) {

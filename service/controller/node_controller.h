@@ -72,16 +72,8 @@ class NodeController : public ControllerApi {
   // Runs one round. Returns the time at which the next one is due at the latest.
   MonoTime RunOnce();
 
-  void CreateTopic(TopicCreation creation, ControllerDone done) override;
-  void DeleteTopic(TopicRemoval removal, ControllerDone done) override;
+  void ServeClient(ClientRequest request, ControllerDone done) override;
   void ServeNode(NodeRequest request, ControllerDone done) override;
-  void AllocateProducerIds(ProducerIdAllocation allocation, ControllerDone done) override;
-  void AlterTopic(TopicAlteration alteration, ControllerDone done) override;
-  void UpgradeCluster(ClusterUpgrade upgrade, ControllerDone done) override;
-  void AlterQuorum(QuorumAlteration alteration, ControllerDone done) override;
-  void DrainNode(DrainRequest request, ControllerDone done) override;
-  void RemoveNode(RemovalRequest request, ControllerDone done) override;
-  void AlterAccess(AccessAlteration alteration, ControllerDone done) override;
   void TakeReport(NodeReport report) override;
 
   // Names nodes that may know the leader of `__metadata`. They are asked for the catalog while this

@@ -60,7 +60,7 @@ class LeadServiceTest : public testing::Test {
     cluster_.RunFor(seconds(10));
     controller::TopicCreation creation{"jobs", 2, 3};
     creation.config = {{"lead.timeout.ms", "60000"}};
-    Controller().CreateTopic(creation, [this](const controller::ControllerResult& result) {
+    Controller().ServeClient(creation, [this](const controller::ControllerResult& result) {
       ASSERT_EQ(result.error, controller::ControllerError::kNone) << result.message;
       first_ = {result.topic->id, 0};
     });
@@ -203,8 +203,7 @@ TEST_F(LeadServiceTest, EachChangeOfTheTimeoutEndsTheStreamsOfMembers) {
   for (const int timeout : {70, 80}) {
     const Member& member = Join(*away_);
     EXPECT_EQ(member.got.at(0).joined().timeout().seconds(), timeout - 10);
-    Controller().AlterTopic(
-        {"jobs", std::nullopt, {{"lead.timeout.ms", std::to_string(timeout * 1000)}}},
+    Controller().ServeClient(controller::TopicAlteration{"jobs", std::nullopt, {{"lead.timeout.ms", std::to_string(timeout * 1000)}}},
         [](const controller::ControllerResult&) {});
     cluster_.RunFor(seconds(1));
     EXPECT_EQ(member.Reason(), "MEMBER_EXPIRED");
@@ -214,8 +213,7 @@ TEST_F(LeadServiceTest, EachChangeOfTheTimeoutEndsTheStreamsOfMembers) {
 class LeadGrowthTest : public LeadServiceTest {
  protected:
   void Grow(uint32_t count) {
-    Controller().AlterTopic(
-        {"jobs", std::nullopt, {}, kNever, count}, [](const controller::ControllerResult& result) {
+    Controller().ServeClient(controller::TopicAlteration{"jobs", std::nullopt, {}, kNever, count}, [](const controller::ControllerResult& result) {
           EXPECT_EQ(result.error, controller::ControllerError::kNone) << result.message;
         });
     cluster_.RunFor(seconds(1));
@@ -304,7 +302,7 @@ TEST_F(LeadGrowthTest, ALaggingNodeServesAnAddedPartitionOnceItHasCaughtUp) {
 TEST_F(LeadServiceTest, ADeletedTopicEndsAllStreams) {
   const Member& member = Join(*away_);
   const Watcher& watcher = Watch(*away_);
-  Controller().DeleteTopic({"jobs", std::nullopt}, [](const controller::ControllerResult&) {});
+  Controller().ServeClient(controller::TopicRemoval{"jobs", std::nullopt}, [](const controller::ControllerResult&) {});
   cluster_.RunFor(seconds(1));
   EXPECT_EQ(member.Reason(), "UNKNOWN_TOPIC_OR_PARTITION");
   EXPECT_EQ(watcher.Reason(), "UNKNOWN_TOPIC_OR_PARTITION");

@@ -456,6 +456,10 @@ struct AccessAlteration {
   MonoTime deadline = kNever;
 };
 
+// The changes that clients ask for. QuorumAlteration, DrainRequest and RemovalRequest need
+// Feature::kVoterChanges, and AccessAlteration needs Feature::kAccess.
+using ClientRequest = std::variant<TopicCreation, TopicRemoval, ProducerIdAllocation, TopicAlteration, ClusterUpgrade, QuorumAlteration, DrainRequest, RemovalRequest, AccessAlteration>;
+
 // The committed voters of `partition` equal its plan of this version.
 struct FinishedPlan {
   PartitionId partition;
@@ -497,18 +501,8 @@ class ControllerApi {
   // Each calls `done` once its record is committed, at its deadline, or with the reason why nothing
   // was done. A reason that depends on the catalog is given only after a read round has proved
   // that this node still leads.
-  virtual void CreateTopic(TopicCreation creation, ControllerDone done) = 0;
-  virtual void DeleteTopic(TopicRemoval removal, ControllerDone done) = 0;
+  virtual void ServeClient(ClientRequest request, ControllerDone done) = 0;
   virtual void ServeNode(NodeRequest request, ControllerDone done) = 0;
-  virtual void AllocateProducerIds(ProducerIdAllocation allocation, ControllerDone done) = 0;
-  virtual void AlterTopic(TopicAlteration alteration, ControllerDone done) = 0;
-  virtual void UpgradeCluster(ClusterUpgrade upgrade, ControllerDone done) = 0;
-  // These three need kLevelOfVoterChanges.
-  virtual void AlterQuorum(QuorumAlteration alteration, ControllerDone done) = 0;
-  virtual void DrainNode(DrainRequest request, ControllerDone done) = 0;
-  virtual void RemoveNode(RemovalRequest request, ControllerDone done) = 0;
-  // Needs Feature::kAccess.
-  virtual void AlterAccess(AccessAlteration alteration, ControllerDone done) = 0;
 
   // Any node takes a report. It ignores one that does not fit its catalog or its role.
   virtual void TakeReport(NodeReport report) = 0;

@@ -152,7 +152,7 @@ void ServeCreateTopic(const ClientCall<v1::CreateTopicRequest, v1::CreateTopicRe
     steps.level = kLevelOfPoints;
   }
   steps.encode = TopicEncoder<v1::CreateTopicResponse>(call.parts.hints);
-  ChangeCatalog(call, &controller::ControllerApi::CreateTopic, creation, std::move(steps));
+  ChangeCatalog(call, creation, std::move(steps));
 }
 
 void ServeDeleteTopic(const ClientCall<v1::DeleteTopicRequest, v1::DeleteTopicResponse>& call) {
@@ -164,7 +164,7 @@ void ServeDeleteTopic(const ClientCall<v1::DeleteTopicRequest, v1::DeleteTopicRe
   steps.encode = [](const controller::ControllerResult& result, v1::DeleteTopicResponse* made) {
     made->set_topic_id(result.deleted.value());
   };
-  ChangeCatalog(call, &controller::ControllerApi::DeleteTopic, removal, std::move(steps));
+  ChangeCatalog(call, removal, std::move(steps));
 }
 
 void ServeAlterTopic(const ClientCall<v1::AlterTopicRequest, v1::AlterTopicResponse>& call) {
@@ -176,7 +176,7 @@ void ServeAlterTopic(const ClientCall<v1::AlterTopicRequest, v1::AlterTopicRespo
   const bool grows = call.request.has_partitions() || call.request.has_replicas();
   steps.level = grows ? kLevelOfAddedPartitions : kLevelOfPoints;
   steps.encode = TopicEncoder<v1::AlterTopicResponse>(call.parts.hints);
-  ChangeCatalog(call, &controller::ControllerApi::AlterTopic, alteration, std::move(steps));
+  ChangeCatalog(call, alteration, std::move(steps));
 }
 
 void ServeListTopics(const ClientCall<v1::ListTopicsRequest, v1::ListTopicsResponse>& call) {
@@ -225,7 +225,7 @@ void ServeUpgradeCluster(
     made->set_format_level(result.format_level);
     made->set_previous_format_level(result.previous_format_level);
   };
-  ChangeCatalog(call, &controller::ControllerApi::UpgradeCluster, upgrade, std::move(steps));
+  ChangeCatalog(call, upgrade, std::move(steps));
 }
 
 v1::DescribeCallerResponse DescribeCaller(const ClientParts& parts, const Caller* caller) {

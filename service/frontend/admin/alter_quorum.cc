@@ -137,8 +137,7 @@ std::optional<CallError> DecodeVoters(const Request& request, ChangeKind kind,
 // proves that it leads before it says that a topic is unknown. This node alone may just be behind.
 void AskAboutUnknown(ClientParts& parts, const NamedChange& unknown, MonoTime deadline,
                      controller::ControllerDone done) {
-  parts.controller.AlterQuorum(
-      {{unknown.change}, /*validate_only=*/true, deadline},
+  parts.controller.ServeClient(controller::QuorumAlteration{{unknown.change}, /*validate_only=*/true, deadline},
       [&parts, topic = unknown.topic, done = std::move(done)](controller::ControllerResult result) {
         if (result.error == controller::ControllerError::kUnknownTopic) {
           result.message = absl::StrCat("there is no topic ", topic);
@@ -158,7 +157,7 @@ void Ask(ClientParts& parts, const NamedChanges& changes, controller::QuorumAlte
     if (view == nullptr) return AskAboutUnknown(parts, named, alteration.deadline, std::move(done));
     alteration.entries.emplace_back(named.change).partition.topic = view->id;
   }
-  parts.controller.AlterQuorum(std::move(alteration), std::move(done));
+  parts.controller.ServeClient(std::move(alteration), std::move(done));
 }
 
 // The steps that all three calls share.

@@ -30,7 +30,7 @@ void ServeDrainNode(const ClientCall<v1::DrainNodeRequest, v1::DrainNodeResponse
   steps.encode = [](const controller::ControllerResult& result, v1::DrainNodeResponse* made) {
     made->set_replica_count(result.replicas_left);
   };
-  ChangeCatalog(call, &controller::ControllerApi::DrainNode, drain, std::move(steps));
+  ChangeCatalog(call, drain, std::move(steps));
 }
 
 void ServeRemoveNode(const ClientCall<v1::RemoveNodeRequest, v1::RemoveNodeResponse>& call) {
@@ -38,7 +38,7 @@ void ServeRemoveNode(const ClientCall<v1::RemoveNodeRequest, v1::RemoveNodeRespo
   const controller::RemovalRequest removal{NodeId(call.request.node_id()), call.request.lost()};
   ChangeSteps<v1::RemoveNodeResponse> steps;
   steps.level = kLevelOfVoterChanges;
-  ChangeCatalog(call, &controller::ControllerApi::RemoveNode, removal, std::move(steps));
+  ChangeCatalog(call, removal, std::move(steps));
 }
 
 }  // namespace quorum::transport

@@ -158,14 +158,13 @@ void ChangeCatalog(ClientParts& parts, const Request& request, const CallOptions
       ->Start();
 }
 
-// The usual case: `ask` of the controller makes `change`, and its outcome answers the call.
+// The usual case: the controller makes `change`, and its outcome answers the call.
 template <typename Request, typename Response, typename Change>
 void ChangeCatalog(const ClientCall<Request, Response>& call,
-                   void (controller::ControllerApi::*ask)(Change, controller::ControllerDone),
                    Change change, ChangeSteps<Response> steps) {
   change.deadline = call.options.deadline;
-  steps.ask = [&api = call.parts.controller, ask, change = std::move(change)](auto done) {
-    (api.*ask)(change, std::move(done));
+  steps.ask = [&api = call.parts.controller, change = std::move(change)](auto done) {
+    api.ServeClient(change, std::move(done));
   };
   steps.done = call.Reply();
   ChangeCatalog(call.parts, call.request, call.options, std::move(steps));

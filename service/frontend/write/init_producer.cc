@@ -116,7 +116,7 @@ void Allocate(ClientParts& parts, const v1::AllocateProducerIdsRequest& request,
   ChangeSteps<v1::AllocateProducerIdsResponse> steps;
   steps.visible = false;
   steps.ask = [&parts, allocation](controller::ControllerDone then) {
-    parts.controller.AllocateProducerIds(allocation, std::move(then));
+    parts.controller.ServeClient(allocation, std::move(then));
   };
   steps.encode = [allocation](const controller::ControllerResult& result,
                               v1::AllocateProducerIdsResponse* given) {

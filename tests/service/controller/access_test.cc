@@ -68,7 +68,7 @@ class AccessTest : public MovingCluster {
 
   ControllerResult Change(const access::Change& change, const std::string& by = access::kNode,
                           bool validate_only = false) {
-    return cluster().Ask(&ControllerApi::AlterAccess, AccessAlteration{change, by, validate_only});
+    return cluster().Ask(AccessAlteration{change, by, validate_only});
   }
   void Commit(const access::Change& change) {
     const ControllerResult result = Change(change);
@@ -263,7 +263,7 @@ TEST_F(AccessTest, TheControllerJudgesTheCallerAfterAllEarlierChanges) {
   for (const access::Change& change : {Revoking({"cn:f*", Role::kAdmin}), Putting(kFirstAdmin)}) {
     node(ControllerId())
         .controller()
-        .AlterAccess({change, "cn:first"},
+        .ServeClient(AccessAlteration{change, "cn:first"},
                      [&](const ControllerResult& result) { results.push_back(result); });
   }
   ASSERT_TRUE(cluster().RunUntil([&] { return results.size() == 2; }));
@@ -360,7 +360,7 @@ TEST_F(AccessTest, NothingIsWrittenBelowTheFormatLevel) {
   ASSERT_TRUE(AllAgree());
   EXPECT_EQ(Change(Putting(kSlashedGrant)).error, ControllerError::kLevelTooLow);
   EXPECT_EQ(catalog().access().size(), 0u);
-  ASSERT_EQ(cluster().Ask(&ControllerApi::UpgradeCluster, ClusterUpgrade()).error,
+  ASSERT_EQ(cluster().Ask(ClusterUpgrade()).error,
             ControllerError::kNone);
   EXPECT_EQ(Change(Putting(kSlashedGrant), "cn:first").error, ControllerError::kNone);
 }
@@ -372,7 +372,7 @@ TEST_F(AccessTest, ConcurrentCreationsNeverPassAQuota) {
   for (int i = 0; i < 6; ++i) {
     node(ControllerId())
         .controller()
-        .CreateTopic({absl::StrCat("team-", i), 2, 1},
+        .ServeClient(TopicCreation{absl::StrCat("team-", i), 2, 1},
                      [&](const ControllerResult& result) { errors.insert(result.error); });
   }
   ASSERT_TRUE(cluster().RunUntil([&] { return errors.size() == 6; }));
@@ -386,7 +386,7 @@ TEST_F(AccessTest, AnOldAndANewControllerNeverPassAQuotaTogether) {
   MiniNode& old = node(ControllerId());
   old.isolated = true;
   std::optional<ControllerResult> result;
-  old.controller().CreateTopic({"team-old", 3, 1}, [&](ControllerResult got) { result = got; });
+  old.controller().ServeClient(TopicCreation{"team-old", 3, 1}, [&](ControllerResult got) { result = got; });
   ASSERT_TRUE(cluster().RunUntil([&] { return !old.controller().leads(); }));
   EXPECT_EQ(cluster().Create("team-new", 3, 1).error, ControllerError::kNone);
   old.isolated = false;
@@ -415,7 +415,7 @@ TEST_F(AccessTest, EveryMatchingQuotaCountsAndALoweredOneDeletesNothing) {
   EXPECT_EQ(cluster().Create("team-b", 3, 1).quota.pattern, "team-*");
   TopicCreation replacement{"team-a", 6, 1};
   replacement.replaces = catalog().FindTopic("team-a")->id;
-  EXPECT_EQ(cluster().Ask(&ControllerApi::CreateTopic, replacement).error, ControllerError::kNone);
+  EXPECT_EQ(cluster().Ask(replacement).error, ControllerError::kNone);
 }
 
 }  // namespace

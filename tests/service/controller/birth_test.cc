@@ -44,7 +44,7 @@ TEST(BirthTest, AMajorityOfFoundersBeginsAtTheHighestLevel) {
   TopicCreation creation;
   creation.name = "table";
   creation.config = {{"cleanup.policy", "compact"}};
-  EXPECT_EQ(cluster.Ask(&ControllerApi::CreateTopic, creation).error, ControllerError::kNone);
+  EXPECT_EQ(cluster.Ask(creation).error, ControllerError::kNone);
 }
 
 TEST(BirthTest, IdsBeginWithTheFoundingNumberUnderEveryController) {
@@ -111,11 +111,11 @@ TEST_F(LevelOneTest, DirectoriesOfTheNewProgramKeepTheLevelOfTheCluster) {
 }
 
 TEST_F(LevelOneTest, TheUpgradeRaisesEachDirectoryAndKeepsTheIds) {
-  EXPECT_EQ(cluster_.Ask(&ControllerApi::UpgradeCluster, ClusterUpgrade()).blocking_nodes,
+  EXPECT_EQ(cluster_.Ask(ClusterUpgrade()).blocking_nodes,
             std::vector{NodeId(3)});
   cluster_.node(3).Start();
   ASSERT_TRUE(AwaitAllRegistered(cluster_));
-  const ControllerResult raised = cluster_.Ask(&ControllerApi::UpgradeCluster, ClusterUpgrade());
+  const ControllerResult raised = cluster_.Ask(ClusterUpgrade());
   EXPECT_EQ(raised.previous_format_level, 1u);
   EXPECT_EQ(raised.format_level, kFormatLevelMax);
   const ControllerResult created = cluster_.Create("first", 1, 1);

@@ -71,7 +71,7 @@ class CleanupTest : public testing::Test {
   }
 
   ControllerResult Create(const TopicCreation& creation) {
-    return cluster_.Ask(&ControllerApi::CreateTopic, creation);
+    return cluster_.Ask(creation);
   }
   // Creates a topic with one partition on all four nodes.
   PartitionId Spread(TopicCreation creation) {
@@ -83,10 +83,10 @@ class CleanupTest : public testing::Test {
   }
   ControllerResult Alter(const std::string& name, const topics::TopicConfig& config,
                          std::optional<TopicId> id = std::nullopt) {
-    return cluster_.Ask(&ControllerApi::AlterTopic, TopicAlteration{name, id, config});
+    return cluster_.Ask(TopicAlteration{name, id, config});
   }
   ControllerResult Upgrade(const ClusterUpgrade& upgrade = {}) {
-    return cluster_.Ask(&ControllerApi::UpgradeCluster, upgrade);
+    return cluster_.Ask(upgrade);
   }
 
   // Writes enough dead records for an early fold, and waits until the log begins above them.

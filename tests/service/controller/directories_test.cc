@@ -65,8 +65,8 @@ class DirectoriesTest : public testing::Test {
   }
 
   void Remove(NodeId node) {
-    EXPECT_EQ(cluster_.Ask(&ControllerApi::DrainNode, DrainRequest{node}).error, Error::kNone);
-    EXPECT_EQ(cluster_.Ask(&ControllerApi::RemoveNode, RemovalRequest{node}).error, Error::kNone);
+    EXPECT_EQ(cluster_.Ask(DrainRequest{node}).error, Error::kNone);
+    EXPECT_EQ(cluster_.Ask(RemovalRequest{node}).error, Error::kNone);
   }
 
   ControllerResult AskForId(uint64_t directory, uint32_t lanes = 16) {
@@ -203,7 +203,7 @@ TEST_F(DirectoriesAtLevelZeroTest, NothingNewIsWrittenAndTheUpgradeRetires) {
   level_ = kFormatLevelMax;
   Restart();
   ASSERT_TRUE(cluster_.RunUntil([&] {
-    return cluster_.Ask(&ControllerApi::UpgradeCluster, ClusterUpgrade()).error == Error::kNone;
+    return cluster_.Ask(ClusterUpgrade()).error == Error::kNone;
   }));
   BrokerRegistration returned = RegistrationOf(cluster_, old);
   returned.format_level = kFormatLevelMax;
@@ -233,7 +233,7 @@ TEST_F(AbsentFounderTest, NoOtherNodeGetsItsDirectoryId) {
 
 TEST_F(AbsentFounderTest, ItsIdIsNotGeneratedAfterItHasLeftTheVoters) {
   const PlanChange removal{kMetadataPartition, PlanChange::Kind::kRemove, {cluster_.node(3).key()}};
-  ASSERT_EQ(cluster_.Ask(&ControllerApi::AlterQuorum, QuorumAlteration{{removal}}).error,
+  ASSERT_EQ(cluster_.Ask(QuorumAlteration{{removal}}).error,
             Error::kNone);
   ASSERT_TRUE(cluster_.RunUntil(
       [&] { return cluster_.node(1).Find(kMetadataPartition)->voters().Latest().size() == 2; }));

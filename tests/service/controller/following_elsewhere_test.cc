@@ -54,14 +54,14 @@ TEST_F(FollowingElsewhereTest, TheNodeCountsAsAliveAndIsNotReplaced) {
   DamageCatalogOfVictim();
   cluster_.RunFor(std::chrono::seconds(15));
   const RemovalRequest removal{victim().key().id, /*lost=*/true};
-  ASSERT_EQ(cluster_.Ask(&ControllerApi::RemoveNode, removal).error, ControllerError::kNodeInUse);
+  ASSERT_EQ(cluster_.Ask(removal).error, ControllerError::kNodeInUse);
   const Broker* broker = victim().controller().catalog().FindBroker(removal.node);
   BrokerRegistration mistake = RegistrationOf(cluster_, *broker);
   mistake.key.directory = DirectoryId{0xe0, 1};
   EXPECT_EQ(Register(cluster_, mistake).error, ControllerError::kDuplicateRegistration);
   victim().Stop();
   cluster_.RunFor(std::chrono::seconds(5));
-  EXPECT_EQ(cluster_.Ask(&ControllerApi::RemoveNode, removal).error, ControllerError::kNone);
+  EXPECT_EQ(cluster_.Ask(removal).error, ControllerError::kNone);
 }
 
 TEST_F(FollowingElsewhereTest, ItsReportsEndWithTheQuarantine) {

@@ -19,8 +19,7 @@ class Growth : public MovingCluster {
  protected:
   ControllerResult Grow(std::optional<uint32_t> partitions, std::optional<uint32_t> replicas,
                         const topics::TopicConfig& config = {}) {
-    return cluster().Ask(&ControllerApi::AlterTopic,
-                         TopicAlteration{View()->name, id_, config, kNever, partitions, replicas});
+    return cluster().Ask(TopicAlteration{View()->name, id_, config, kNever, partitions, replicas});
   }
   std::shared_ptr<const TopicView> View() {
     return MakeTopicView(catalog(), *catalog().FindTopic(id_));
@@ -71,7 +70,7 @@ TEST_F(Growth, BadAndRepeatedRequestsWriteNothing) {
   id_ = Create(2, 2).topic;
   AccessAlteration quota{{}, "node"};
   quota.change.put_topic_quotas.push_back({"*", 5});
-  ASSERT_EQ(cluster().Ask(&ControllerApi::AlterAccess, quota).error, ControllerError::kNone);
+  ASSERT_EQ(cluster().Ask(quota).error, ControllerError::kNone);
   const Offset position = catalog().position();
   for (const uint32_t count : {0u, 1u, 10'001u, UINT32_MAX}) {
     EXPECT_EQ(Grow(count, {}).field, "partitions") << count;

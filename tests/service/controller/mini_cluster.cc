@@ -328,20 +328,20 @@ ControllerResult MiniCluster::Create(const std::string& name, uint32_t partition
   creation.name = name;
   creation.partitions = partitions;
   creation.replicas = replicas;
-  return Ask(&ControllerApi::CreateTopic, creation);
+  return Ask(creation);
 }
 
 ControllerResult MiniCluster::Delete(const std::string& name, std::optional<TopicId> id) {
   TopicRemoval removal;
   removal.name = name;
   removal.id = id;
-  return Ask(&ControllerApi::DeleteTopic, removal);
+  return Ask(removal);
 }
 
 ControllerResult MiniCluster::AllocateProducerIds(uint32_t count) {
   ProducerIdAllocation allocation;
   allocation.count = count;
-  return Ask(&ControllerApi::AllocateProducerIds, allocation);
+  return Ask(allocation);
 }
 
 shard::AppendResult MiniCluster::Append(MiniNode& leader, PartitionId partition,

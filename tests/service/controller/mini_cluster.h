@@ -154,11 +154,11 @@ class MiniCluster {
 
   // Makes any call of the controller and waits for its answer.
   template <typename Request>
-  ControllerResult Ask(void (ControllerApi::*call)(Request, ControllerDone), Request request) {
+  ControllerResult Ask(Request request) {
     std::optional<ControllerResult> answer;
     CHECK(RunUntil([&] { return Controller() != nullptr; }));
     request.deadline = clock_.Now() + std::chrono::seconds(10);
-    (Controller()->controller().*call)(request,
+    Controller()->controller().ServeClient(request,
                                        [&](ControllerResult got) { answer = std::move(got); });
     CHECK(RunUntil([&] { return answer.has_value(); }));
     return *answer;

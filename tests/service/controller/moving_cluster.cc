@@ -54,11 +54,11 @@ PlanChange MovingCluster::Entry(PartitionId id, const Nodes& nodes, PlanChange::
 }
 
 ControllerResult MovingCluster::Alter(const PlanChange& entry) {
-  return cluster().Ask(&ControllerApi::AlterQuorum, QuorumAlteration{{entry}});
+  return cluster().Ask(QuorumAlteration{{entry}});
 }
 
 ControllerResult MovingCluster::Drain(int id, DrainRequest::Kind kind) {
-  return cluster().Ask(&ControllerApi::DrainNode, DrainRequest{NodeId(id), kind});
+  return cluster().Ask(DrainRequest{NodeId(id), kind});
 }
 
 void MovingCluster::Append(PartitionId id) {

@@ -137,7 +137,7 @@ TEST(NodeControllerTest, NotController_ChangesNothingAndNamesTheLeader) {
   std::optional<ControllerResult> answer;
   TopicCreation creation;
   creation.name = "orders";
-  other.controller().CreateTopic(creation,
+  other.controller().ServeClient(creation,
                                  [&](ControllerResult result) { answer = std::move(result); });
   ASSERT_TRUE(cluster.RunUntil([&] { return answer.has_value(); }));
   EXPECT_EQ(answer->error, ControllerError::kNotController);
@@ -541,7 +541,7 @@ TEST(NodeControllerTest, Registration_GoesBeforeWaitingTopics) {
     creation.name = absl::StrCat("topic", i);
     creation.partitions = 1;
     creation.deadline = cluster.clock().Now() + std::chrono::seconds(60);
-    controller.CreateTopic(creation, [&](const ControllerResult& result) {
+    controller.ServeClient(creation, [&](const ControllerResult& result) {
       ++(result.error == ControllerError::kNone ? created : refused);
     });
   }

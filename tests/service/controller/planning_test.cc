@@ -27,7 +27,7 @@ using Error = ControllerError;
 class PlanningTest : public MovingCluster {
  protected:
   ControllerResult Remove(int id, bool lost = false) {
-    return cluster().Ask(&ControllerApi::RemoveNode, RemovalRequest{NodeId(id), lost});
+    return cluster().Ask(RemovalRequest{NodeId(id), lost});
   }
 
   // The partitions of users that the node leads.

@@ -337,7 +337,7 @@ TEST_F(Recovery, LostRecordsAddedPartitions_TheyAreFoundAndNeverCreatedAgain) {
   const TopicId id = CreateOn({1}).topic;
   const std::string name = catalog().FindTopic(id)->name;
   const auto grow = [this](const std::string& topic) {
-    return cluster().Ask(&ControllerApi::AlterTopic, TopicAlteration{topic, {}, {}, kNever, 4});
+    return cluster().Ask(TopicAlteration{topic, {}, {}, kNever, 4});
   };
   cluster().RunFor(seconds(1));
   Stop({1});
@@ -459,11 +459,11 @@ TEST_F(Recovery, Access_IsThatOfTheCopyOnEveryNode_AndNoFirstAdministratorIsWrit
   const std::set<access::AclEntry> kept = {{"cn:kept", access::Role::kObserve}};
   AccessAlteration alteration{{}, access::kNode};
   alteration.change.put_grants = {*kept.begin()};
-  ASSERT_EQ(cluster().Ask(&ControllerApi::AlterAccess, alteration).error, ControllerError::kNone);
+  ASSERT_EQ(cluster().Ask(alteration).error, ControllerError::kNone);
   cluster().RunFor(seconds(1));
   Stop({1});
   alteration.change.put_grants = {{"cn:lost", access::Role::kAdmin}};
-  ASSERT_EQ(cluster().Ask(&ControllerApi::AlterAccess, alteration).error, ControllerError::kNone);
+  ASSERT_EQ(cluster().Ask(alteration).error, ControllerError::kNone);
   const auto grants_of = [&](int id) {
     const auto table = node(id).controller().view().Access().Get();
     return table == nullptr ? std::set<access::AclEntry>() : table->entries().grants;

@@ -60,7 +60,7 @@ void Growers::Grow(const controller::Topic& topic, SimNode& leader) {
       return;
     world_.failure.Report("admin", change.name, " lacks a growth that was acknowledged");
   };
-  leader.controller()->AlterTopic(change,
+  leader.controller()->ServeClient(change,
                                   calls_.Expect<controller::ControllerResult>(leader, check));
 }
 

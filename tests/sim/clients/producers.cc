@@ -146,8 +146,7 @@ void Producers::AskController(size_t index, uint64_t run, SimNode& node) {
   allocation.count = static_cast<uint32_t>(1 + prng_.Below(kIdsMax));
   allocation.deadline = node.clock().Now() + world_.options.topics.deadline_max;
   const uint64_t call = AddCall(node, index, run, 0);
-  node.controller()->AllocateProducerIds(
-      allocation,
+  node.controller()->ServeClient(allocation,
       [this, call, count = allocation.count](const controller::ControllerResult& result) {
         const std::optional<Call> asked = TakeCall(call);
         if (!asked.has_value()) return;

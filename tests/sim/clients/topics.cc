@@ -188,7 +188,7 @@ void Topics::Send(uint64_t id, SimNode& node) {
     controller::TopicRemoval removal;
     removal.name = topic.name;
     removal.deadline = deadline;
-    node.controller()->DeleteTopic(removal, done);
+    node.controller()->ServeClient(removal, done);
     return;
   }
   controller::TopicCreation creation;
@@ -208,7 +208,7 @@ void Topics::Send(uint64_t id, SimNode& node) {
     DrawCleanup(&creation);
   }
   creation.deadline = deadline;
-  node.controller()->CreateTopic(creation, done);
+  node.controller()->ServeClient(creation, done);
 }
 
 void Topics::DrawCleanup(controller::TopicCreation* creation) {

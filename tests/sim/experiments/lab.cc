@@ -83,7 +83,7 @@ bool Lab::CreateTopic(uint32_t number) {
     controller::NodeController& controller = *node(leads_.at(kMetadataPartition).node).controller();
     if (controller.view().FindTopic(creation.name) != nullptr) return true;
     if (std::exchange(*asking, true)) return false;
-    controller.CreateTopic(creation,
+    controller.ServeClient(creation,
                            [asking](const controller::ControllerResult&) { *asking = false; });
     return false;
   });

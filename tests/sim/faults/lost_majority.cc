@@ -21,7 +21,6 @@
 namespace quorum::sim {
 namespace {
 
-using controller::ControllerApi;
 using controller::ControllerResult;
 
 // Nodes 1 to 3 found the cluster, and node 4 joins it.
@@ -99,9 +98,7 @@ class Script {
   void RunFor(Duration length);
   // Repeats a call to the controller until it succeeds.
   template <typename Request>
-  std::optional<ControllerResult> Ask(void (ControllerApi::*call)(Request,
-                                                                  controller::ControllerDone),
-                                      const std::function<Request()>& make);
+  std::optional<ControllerResult> Ask(const std::function<Request()>& make);
   std::optional<PartitionId> Create(uint32_t replicas);
   std::optional<PartitionId> AddPartition();
   // Repeats an append until a leader of that generation acknowledges it.
@@ -178,9 +175,7 @@ void Script::RunFor(Duration length) {
 }
 
 template <typename Request>
-std::optional<ControllerResult> Script::Ask(void (ControllerApi::*call)(Request,
-                                                                        controller::ControllerDone),
-                                            const std::function<Request()>& make) {
+std::optional<ControllerResult> Script::Ask(const std::function<Request()>& make) {
   const auto answer = std::make_shared<std::optional<ControllerResult>>();
   WorldTime next = world_.queue.now();
   const auto answered = [&] {
@@ -188,7 +183,7 @@ std::optional<ControllerResult> Script::Ask(void (ControllerApi::*call)(Request,
     next = world_.queue.now() + 2 * world_.options.raft.request_timeout;
     for (int id = 1; id <= kJoiner; ++id) {
       if (!node(id).up() || !node(id).controller()->leads()) continue;
-      (node(id).controller()->*call)(make(), [answer](ControllerResult result) {
+      node(id).controller()->ServeClient(make(), [answer](ControllerResult result) {
         if (result.error == controller::ControllerError::kNone) *answer = std::move(result);
       });
     }
@@ -199,7 +194,7 @@ std::optional<ControllerResult> Script::Ask(void (ControllerApi::*call)(Request,
 
 // Each attempt has another name, because an earlier one may have succeeded without an answer.
 std::optional<PartitionId> Script::Create(uint32_t replicas) {
-  const auto created = Ask<controller::TopicCreation>(&ControllerApi::CreateTopic, [&] {
+  const auto created = Ask<controller::TopicCreation>([&] {
     return controller::TopicCreation{absl::StrCat("topic-", ++names_), 1, replicas};
   });
   if (!created.has_value()) return std::nullopt;
@@ -210,7 +205,7 @@ std::optional<PartitionId> Script::Create(uint32_t replicas) {
 
 std::optional<PartitionId> Script::AddPartition() {
   const auto index = static_cast<uint32_t>(growing_->partitions.size());
-  const auto grown = Ask<controller::TopicAlteration>(&ControllerApi::AlterTopic, [&] {
+  const auto grown = Ask<controller::TopicAlteration>([&] {
     return controller::TopicAlteration{growing_->name, growing_->id, {}, kNever, index + 1};
   });
   if (!grown.has_value()) return std::nullopt;
@@ -286,7 +281,7 @@ bool Script::Diverge() {
     if (!is_on_joiner()) kept_.pop_back();
   }
   const auto ids = Ask<controller::ProducerIdAllocation>(
-      &ControllerApi::AllocateProducerIds, [] { return controller::ProducerIdAllocation{1}; });
+      [] { return controller::ProducerIdAllocation{1}; });
   if (!ids.has_value()) return false;
   producer_ = ids->first_producer_id;
   for (const int id : lost_) Crash(id);
@@ -324,7 +319,7 @@ bool Script::Recover() {
   for (const int id : inspected) node(id).Start();
   const std::optional<PartitionId> fresh = Create(1);
   const auto ids = Ask<controller::ProducerIdAllocation>(
-      &ControllerApi::AllocateProducerIds, [] { return controller::ProducerIdAllocation{1}; });
+      [] { return controller::ProducerIdAllocation{1}; });
   if (!fresh.has_value() || !ids.has_value()) return false;
   if (fresh->topic <= newer_.topic || ids->first_producer_id <= producer_) {
     world_.failure.Report("ids", "an id of the lost catalog is given again");

@@ -22,6 +22,7 @@
 #include "service/base/time.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/shard/api/shard_api.h"
+#include "service/base/overloaded.h"
 
 namespace quorum::transport {
 
@@ -144,55 +145,30 @@ class FakeController : public controller::ControllerApi {
   std::vector<controller::AccessAlteration> access_changes;
   std::vector<controller::NodeReport> reports;
 
-  void CreateTopic(controller::TopicCreation creation, controller::ControllerDone done) override {
-    creations.push_back(std::move(creation));
-    done(result);
-  }
-  void DeleteTopic(controller::TopicRemoval removal, controller::ControllerDone done) override {
-    removals.push_back(std::move(removal));
-    done(result);
-  }
-  void AlterTopic(controller::TopicAlteration alteration,
-                  controller::ControllerDone done) override {
-    alterations.push_back(std::move(alteration));
-    done(result);
-  }
-  void UpgradeCluster(controller::ClusterUpgrade upgrade,
-                      controller::ControllerDone done) override {
-    upgrades.push_back(std::move(upgrade));
-    done(result);
+  void ServeClient(controller::ClientRequest request, controller::ControllerDone done) override {
+    controller::ControllerResult answer = result;
+    std::visit(Overloaded{
+[&](const controller::TopicCreation& asked) { creations.push_back(asked); },
+[&](const controller::TopicRemoval& asked) { removals.push_back(asked); },
+[&](const controller::TopicAlteration& asked) { alterations.push_back(asked); },
+[&](const controller::ClusterUpgrade& asked) { upgrades.push_back(asked); },
+[&](const controller::QuorumAlteration& asked) { plans.push_back(asked); },
+[&](const controller::DrainRequest& asked) { drains.push_back(asked); },
+[&](const controller::RemovalRequest& asked) { node_removals.push_back(asked); },
+[&](const controller::AccessAlteration& asked) { access_changes.push_back(asked); },
+// Each allocation gets a new block of ids.
+[&](const controller::ProducerIdAllocation& asked) {
+answer.first_producer_id = next_producer_id.fetch_add(int64_t{asked.count});
+++allocations;
+},
+}, request);
+    done(answer);
   }
   void ServeNode(controller::NodeRequest request, controller::ControllerDone done) override {
     node_requests.push_back(std::move(request));
     done(result);
   }
-  void AlterQuorum(controller::QuorumAlteration alteration,
-                   controller::ControllerDone done) override {
-    plans.push_back(std::move(alteration));
-    done(result);
-  }
-  void DrainNode(controller::DrainRequest request, controller::ControllerDone done) override {
-    drains.push_back(request);
-    done(result);
-  }
-  void RemoveNode(controller::RemovalRequest request, controller::ControllerDone done) override {
-    node_removals.push_back(request);
-    done(result);
-  }
-  void AlterAccess(controller::AccessAlteration alteration,
-                   controller::ControllerDone done) override {
-    access_changes.push_back(std::move(alteration));
-    done(result);
-  }
   void TakeReport(controller::NodeReport report) override { reports.push_back(std::move(report)); }
-  // Returns a new block of ids each time. Only the error comes from `result`.
-  void AllocateProducerIds(controller::ProducerIdAllocation allocation,
-                           controller::ControllerDone done) override {
-    controller::ControllerResult block = result;
-    block.first_producer_id = next_producer_id.fetch_add(int64_t{allocation.count});
-    ++allocations;
-    done(block);
-  }
   std::atomic<int64_t> next_producer_id{0};
   std::atomic<int> allocations{0};
 };
