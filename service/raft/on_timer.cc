@@ -12,6 +12,8 @@
 #include "service/raft/on_timer.h"
 
 #include <algorithm>
+#include <chrono>
+#include <cstdint>
 #include <functional>
 #include <optional>
 #include <variant>
@@ -22,8 +24,6 @@
 #include "service/raft/on_generation.h"
 #include "service/raft/on_vote.h"
 #include "service/raft/transitions.h"
-#include <chrono>
-#include <cstdint>
 
 namespace quorum::raft {
 namespace {

@@ -11,11 +11,11 @@
 
 #pragma once
 
+#include <cstddef>
 #include <vector>
 
 #include "service/base/time.h"
 #include "service/raft/state.h"
-#include <cstddef>
 
 namespace quorum::raft {
 

@@ -15,6 +15,7 @@
 #include "service/raft/watermark.h"
 
 #include <algorithm>
+#include <functional>
 #include <optional>
 #include <variant>
 #include <vector>
@@ -25,7 +26,6 @@
 #include "service/raft/on_append.h"
 #include "service/raft/on_fetch.h"
 #include "service/raft/on_timer.h"
-#include <functional>
 
 namespace quorum::raft {
 namespace {

@@ -5,10 +5,11 @@
 
 #pragma once
 
-#include "service/base/ids.h"
-#include "service/raft/state.h"
 #include <optional>
 #include <vector>
+
+#include "service/base/ids.h"
+#include "service/raft/state.h"
 
 namespace quorum::raft {
 

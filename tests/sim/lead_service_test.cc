@@ -203,7 +203,9 @@ TEST_F(LeadServiceTest, EachChangeOfTheTimeoutEndsTheStreamsOfMembers) {
   for (const int timeout : {70, 80}) {
     const Member& member = Join(*away_);
     EXPECT_EQ(member.got.at(0).joined().timeout().seconds(), timeout - 10);
-    Controller().ServeClient(controller::TopicAlteration{"jobs", std::nullopt, {{"lead.timeout.ms", std::to_string(timeout * 1000)}}},
+    Controller().ServeClient(
+        controller::TopicAlteration{
+            "jobs", std::nullopt, {{"lead.timeout.ms", std::to_string(timeout * 1000)}}},
         [](const controller::ControllerResult&) {});
     cluster_.RunFor(seconds(1));
     EXPECT_EQ(member.Reason(), "MEMBER_EXPIRED");
@@ -213,9 +215,11 @@ TEST_F(LeadServiceTest, EachChangeOfTheTimeoutEndsTheStreamsOfMembers) {
 class LeadGrowthTest : public LeadServiceTest {
  protected:
   void Grow(uint32_t count) {
-    Controller().ServeClient(controller::TopicAlteration{"jobs", std::nullopt, {}, kNever, count}, [](const controller::ControllerResult& result) {
-          EXPECT_EQ(result.error, controller::ControllerError::kNone) << result.message;
-        });
+    Controller().ServeClient(controller::TopicAlteration{"jobs", std::nullopt, {}, kNever, count},
+                             [](const controller::ControllerResult& result) {
+                               EXPECT_EQ(result.error, controller::ControllerError::kNone)
+                                   << result.message;
+                             });
     cluster_.RunFor(seconds(1));
   }
   Member& JoinWithClaim(uint32_t partition) {
@@ -302,7 +306,8 @@ TEST_F(LeadGrowthTest, ALaggingNodeServesAnAddedPartitionOnceItHasCaughtUp) {
 TEST_F(LeadServiceTest, ADeletedTopicEndsAllStreams) {
   const Member& member = Join(*away_);
   const Watcher& watcher = Watch(*away_);
-  Controller().ServeClient(controller::TopicRemoval{"jobs", std::nullopt}, [](const controller::ControllerResult&) {});
+  Controller().ServeClient(controller::TopicRemoval{"jobs", std::nullopt},
+                           [](const controller::ControllerResult&) {});
   cluster_.RunFor(seconds(1));
   EXPECT_EQ(member.Reason(), "UNKNOWN_TOPIC_OR_PARTITION");
   EXPECT_EQ(watcher.Reason(), "UNKNOWN_TOPIC_OR_PARTITION");

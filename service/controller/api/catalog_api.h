@@ -458,7 +458,9 @@ struct AccessAlteration {
 
 // The changes that clients ask for. QuorumAlteration, DrainRequest and RemovalRequest need
 // Feature::kVoterChanges, and AccessAlteration needs Feature::kAccess.
-using ClientRequest = std::variant<TopicCreation, TopicRemoval, ProducerIdAllocation, TopicAlteration, ClusterUpgrade, QuorumAlteration, DrainRequest, RemovalRequest, AccessAlteration>;
+using ClientRequest =
+    std::variant<TopicCreation, TopicRemoval, ProducerIdAllocation, TopicAlteration, ClusterUpgrade,
+                 QuorumAlteration, DrainRequest, RemovalRequest, AccessAlteration>;
 
 // The committed voters of `partition` equal its plan of this version.
 struct FinishedPlan {

@@ -29,16 +29,18 @@ const Value* FindOrNull(const std::map<Key, Value>& values, const Key& key) {
 
 bool Catalog::Apply(Offset offset, const CatalogRecord& record) {
   bool applied = true;
-  std::visit(Overloaded{
-      [&](const Broker& broker) { brokers_[broker.key.id] = broker; },
-      [&](const NodeRemoval& removal) { brokers_.erase(removal.node); },
-      [&](const Directory& directory) { directories_[directory.id] = directory; },
-      [&](const NodeIdFloor& floor) { node_id_floor_ = std::max(node_id_floor(), floor.node); },
-      [&](const FoundTopic& found) { found_.insert(found.id); },
-      [&](const AccessFounded&) { access_founded_ = true; },
-      [&](const PartitionPlan& plan) { applied = ApplyPlan(offset, plan); },
-      [&](const auto& other) { applied = ApplyRecord(other); },
-  }, record);
+  std::visit(
+      Overloaded{
+          [&](const Broker& broker) { brokers_[broker.key.id] = broker; },
+          [&](const NodeRemoval& removal) { brokers_.erase(removal.node); },
+          [&](const Directory& directory) { directories_[directory.id] = directory; },
+          [&](const NodeIdFloor& floor) { node_id_floor_ = std::max(node_id_floor(), floor.node); },
+          [&](const FoundTopic& found) { found_.insert(found.id); },
+          [&](const AccessFounded&) { access_founded_ = true; },
+          [&](const PartitionPlan& plan) { applied = ApplyPlan(offset, plan); },
+          [&](const auto& other) { applied = ApplyRecord(other); },
+      },
+      record);
   return applied;
 }
 
@@ -202,9 +204,7 @@ const Topic* Catalog::FindTopic(const std::string& name) const {
   return found == names_.end() ? nullptr : FindTopic(found->second);
 }
 
-const Topic* Catalog::FindTopic(TopicId id) const {
-  return FindOrNull(topics_, id);
-}
+const Topic* Catalog::FindTopic(TopicId id) const { return FindOrNull(topics_, id); }
 
 const PartitionPlan* Catalog::FindPartition(PartitionId id) const {
   return FindOrNull(partitions_, id);
@@ -215,9 +215,7 @@ const PartitionPlan* Catalog::FindPlan(PartitionId id) const {
                                                                 : FindPartition(id);
 }
 
-const NodeDrain* Catalog::FindDrain(NodeId id) const {
-  return FindOrNull(drains_, id);
-}
+const NodeDrain* Catalog::FindDrain(NodeId id) const { return FindOrNull(drains_, id); }
 
 const Directory* Catalog::FindDirectory(const DirectoryId& id) const {
   return FindOrNull(directories_, id);
@@ -230,8 +228,6 @@ bool Catalog::IsRetired(const Directory& directory) const {
   return broker != nullptr && broker->key.directory != directory.id;
 }
 
-const Broker* Catalog::FindBroker(NodeId id) const {
-  return FindOrNull(brokers_, id);
-}
+const Broker* Catalog::FindBroker(NodeId id) const { return FindOrNull(brokers_, id); }
 
 }  // namespace quorum::controller

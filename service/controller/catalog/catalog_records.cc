@@ -4,21 +4,21 @@
 #include <string>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "quorum/storage/v1/storage.pb.h"
-#include "service/base/cluster/founding_number.h"
-#include "service/base/cluster/key_message.h"
-#include "service/base/generation.h"
-#include <vector>
-#include "absl/strings/str_split.h"
 #include "service/access/entries.h"
 #include "service/access/role.h"
+#include "service/base/cluster/founding_number.h"
+#include "service/base/cluster/key_message.h"
 #include "service/base/digest.h"
+#include "service/base/generation.h"
 
 namespace quorum::controller {
 namespace {
@@ -458,7 +458,8 @@ absl::StatusOr<CatalogRecord> Read(const wire::CatalogRecord& message) {
     case wire::CatalogRecord::kQuota:
       return Read(message.quota());
     case wire::CatalogRecord::kTopicQuota:
-      return CheckedEntry(access::TopicQuota{message.topic_quota().topic(), message.topic_quota().partitions_max()});
+      return CheckedEntry(access::TopicQuota{message.topic_quota().topic(),
+                                             message.topic_quota().partitions_max()});
     case wire::CatalogRecord::kAccessFounded:
       return CatalogRecord(AccessFounded());
     case wire::CatalogRecord::RECORD_NOT_SET:

@@ -182,7 +182,12 @@ Judgement Judge(const Facts& facts, const BrokerRegistration& registration) {
   const StartVerdict verdict = JudgeStart(facts, registration);
   if (verdict != StartVerdict::kAccepted) return RefuseStart(facts, registration, verdict);
   const uint32_t level = std::min(registration.format_level, facts.config.format_level_max);
-  const Broker broker{registration.key, registration.incarnation, registration.endpoints, registration.software_version, level, registration.rack};
+  const Broker broker{registration.key,
+                      registration.incarnation,
+                      registration.endpoints,
+                      registration.software_version,
+                      level,
+                      registration.rack};
   const Broker* known = facts.catalog.FindBroker(registration.key.id);
   Judgement judgement = JudgeSuccession(facts, registration.key);
   if (judgement.result.error != ControllerError::kNone) return judgement;

@@ -17,10 +17,10 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "absl/time/time.h"
 #include "service/base/format_level.h"
 #include "service/base/plant.h"
 #include "service/controller/catalog/judgement.h"
-#include "absl/time/time.h"
 
 namespace quorum::controller {
 namespace {
@@ -31,7 +31,8 @@ std::string ExplainRetirement(const Catalog& catalog, const Directory& directory
     return absl::StrCat(subject, " was replaced, and the node now has the directory ",
                         catalog.FindBroker(directory.node)->key.directory.ToString());
   }
-  const std::string time = absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", absl::FromUnixMillis(directory.retired->time_ms), absl::UTCTimeZone());
+  const std::string time = absl::FormatTime(
+      "%Y-%m-%dT%H:%M:%SZ", absl::FromUnixMillis(directory.retired->time_ms), absl::UTCTimeZone());
   if (!directory.retired->successor.has_value()) {
     return absl::StrCat(subject, " was removed from the cluster at ", time);
   }

@@ -19,8 +19,8 @@
 #include "service/base/log/record_codec.h"
 #include "service/controller/api/controller_config.h"
 #include "service/controller/catalog/catalog.h"
-#include "service/controller/catalog/catalog_views.h"
 #include "service/controller/catalog/catalog_records.h"
+#include "service/controller/catalog/catalog_views.h"
 
 namespace quorum::controller {
 

@@ -10,9 +10,9 @@
 #include <algorithm>
 #include <optional>
 
+#include "absl/algorithm/container.h"
 #include "service/base/plant.h"
 #include "service/controller/catalog/judgement.h"
-#include "absl/algorithm/container.h"
 
 namespace quorum::controller {
 namespace {
@@ -24,8 +24,9 @@ StartChain ChainOf(const BrokerRegistration& registration) {
 // A start that follows a refused one uses the same directory, which has forgotten the same.
 bool IsRefused(const Directory& directory, const StartChain& chain) {
   return absl::c_linear_search(directory.refused, chain.present) ||
-         std::any_of(chain.past.begin(), chain.past.end(),
-                     [&](const PastStart& start) { return absl::c_linear_search(directory.refused, start.id); });
+         std::any_of(chain.past.begin(), chain.past.end(), [&](const PastStart& start) {
+           return absl::c_linear_search(directory.refused, start.id);
+         });
 }
 
 // The newest synced write of `start` that this node has heard of; 0 if there is none.

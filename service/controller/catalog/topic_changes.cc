@@ -145,9 +145,9 @@ Judgement PlaceTopic(const Facts& facts, const TopicCreation& creation,
     judgement.records = EncodeDeletion(facts.catalog, *facts.catalog.FindTopic(*creation.replaces));
   }
   judgement.topic = facts.catalog.next_topic_id();
-  judgement.Write(
-      Topic{judgement.topic, creation.name, creation.partitions,
-            absent.has_value() ? kReplicasDefault : replicas, policy, creation.replaces});
+  judgement.Write(Topic{judgement.topic, creation.name, creation.partitions,
+                        absent.has_value() ? kReplicasDefault : replicas, policy,
+                        creation.replaces});
   const auto assignments = Place(live, creation.partitions, replicas, CountLoad(facts.catalog),
                                  ListRacks(facts.catalog), facts.nodes.weak);
   for (uint32_t index = 0; index < creation.partitions; ++index) {
@@ -159,8 +159,7 @@ Judgement PlaceTopic(const Facts& facts, const TopicCreation& creation,
     plan.after_epoch = creation.after_epoch;
     judgement.Write(plan);
   }
-  judgement.Write(
-      NextIds{TopicId(judgement.topic.value() + 1), facts.catalog.next_producer_id()});
+  judgement.Write(NextIds{TopicId(judgement.topic.value() + 1), facts.catalog.next_producer_id()});
   return judgement;
 }
 

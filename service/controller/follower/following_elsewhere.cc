@@ -142,10 +142,9 @@ void CatalogSource::FetchPiece(const ReplicaKey& from, const shard::SnapshotEntr
   shard::SnapshotBatch batch;
   batch.max_bytes = std::min(config_.image_piece_bytes, answer_bytes_);
   batch.entries.push_back(entry);
-  Send(from, std::move(batch),
-       [done, position = entry.position](const shard::PeerResult& result) {
-         done(PieceOf(result, position));
-       });
+  Send(from, std::move(batch), [done, position = entry.position](const shard::PeerResult& result) {
+    done(PieceOf(result, position));
+  });
 }
 
 }  // namespace quorum::controller

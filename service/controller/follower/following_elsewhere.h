@@ -54,7 +54,8 @@ class CatalogSource {
  private:
   // Passes the result to `done` in a later round.
   template <typename Batch>
-  void Send(const ReplicaKey& to, Batch batch, const std::function<void(const shard::PeerResult&)>& done);
+  void Send(const ReplicaKey& to, Batch batch,
+            const std::function<void(const shard::PeerResult&)>& done);
   void FitAnswerBytes(MonoTime asked_at, const std::optional<shard::LaneResponse>& response);
   std::optional<ReplicaKey> NextRespondent(const Catalog& catalog);
   std::vector<RecordBatch> Committed(const shard::FetchAnswerEntry& entry) const;

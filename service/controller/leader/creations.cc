@@ -148,7 +148,8 @@ void Creations::Mark() {
     records.push_back(EncodeCatalogRecord(created));
   }
   if (records.empty()) return;
-  marking_ = loop_.Append(records, follower_.lead_epoch(), [this](const shard::AppendResult&) { marking_ = false; });
+  marking_ = loop_.Append(records, follower_.lead_epoch(),
+                          [this](const shard::AppendResult&) { marking_ = false; });
 }
 
 void Creations::OnLeadEnded() {

@@ -107,8 +107,7 @@ void ServeAlterAccess(const ClientCall<v1::AlterAccessRequest, v1::AlterAccessRe
     // The controller answers only after its own copy shows the change.
     if (changes) made->set_catalog_position(catalog.Position().value());
   };
-  ChangeCatalog(call, std::move(alteration),
-                std::move(steps));
+  ChangeCatalog(call, std::move(alteration), std::move(steps));
 }
 
 }  // namespace quorum::transport

@@ -137,7 +137,8 @@ std::optional<CallError> DecodeVoters(const Request& request, ChangeKind kind,
 // proves that it leads before it says that a topic is unknown. This node alone may just be behind.
 void AskAboutUnknown(ClientParts& parts, const NamedChange& unknown, MonoTime deadline,
                      controller::ControllerDone done) {
-  parts.controller.ServeClient(controller::QuorumAlteration{{unknown.change}, /*validate_only=*/true, deadline},
+  parts.controller.ServeClient(
+      controller::QuorumAlteration{{unknown.change}, /*validate_only=*/true, deadline},
       [&parts, topic = unknown.topic, done = std::move(done)](controller::ControllerResult result) {
         if (result.error == controller::ControllerError::kUnknownTopic) {
           result.message = absl::StrCat("there is no topic ", topic);

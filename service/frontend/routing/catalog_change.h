@@ -160,8 +160,8 @@ void ChangeCatalog(ClientParts& parts, const Request& request, const CallOptions
 
 // The usual case: the controller makes `change`, and its outcome answers the call.
 template <typename Request, typename Response, typename Change>
-void ChangeCatalog(const ClientCall<Request, Response>& call,
-                   Change change, ChangeSteps<Response> steps) {
+void ChangeCatalog(const ClientCall<Request, Response>& call, Change change,
+                   ChangeSteps<Response> steps) {
   change.deadline = call.options.deadline;
   steps.ask = [&api = call.parts.controller, change = std::move(change)](auto done) {
     api.ServeClient(change, std::move(done));

@@ -360,8 +360,7 @@ TEST_F(AccessTest, NothingIsWrittenBelowTheFormatLevel) {
   ASSERT_TRUE(AllAgree());
   EXPECT_EQ(Change(Putting(kSlashedGrant)).error, ControllerError::kLevelTooLow);
   EXPECT_EQ(catalog().access().size(), 0u);
-  ASSERT_EQ(cluster().Ask(ClusterUpgrade()).error,
-            ControllerError::kNone);
+  ASSERT_EQ(cluster().Ask(ClusterUpgrade()).error, ControllerError::kNone);
   EXPECT_EQ(Change(Putting(kSlashedGrant), "cn:first").error, ControllerError::kNone);
 }
 
@@ -386,7 +385,8 @@ TEST_F(AccessTest, AnOldAndANewControllerNeverPassAQuotaTogether) {
   MiniNode& old = node(ControllerId());
   old.isolated = true;
   std::optional<ControllerResult> result;
-  old.controller().ServeClient(TopicCreation{"team-old", 3, 1}, [&](ControllerResult got) { result = got; });
+  old.controller().ServeClient(TopicCreation{"team-old", 3, 1},
+                               [&](ControllerResult got) { result = got; });
   ASSERT_TRUE(cluster().RunUntil([&] { return !old.controller().leads(); }));
   EXPECT_EQ(cluster().Create("team-new", 3, 1).error, ControllerError::kNone);
   old.isolated = false;

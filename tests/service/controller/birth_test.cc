@@ -111,8 +111,7 @@ TEST_F(LevelOneTest, DirectoriesOfTheNewProgramKeepTheLevelOfTheCluster) {
 }
 
 TEST_F(LevelOneTest, TheUpgradeRaisesEachDirectoryAndKeepsTheIds) {
-  EXPECT_EQ(cluster_.Ask(ClusterUpgrade()).blocking_nodes,
-            std::vector{NodeId(3)});
+  EXPECT_EQ(cluster_.Ask(ClusterUpgrade()).blocking_nodes, std::vector{NodeId(3)});
   cluster_.node(3).Start();
   ASSERT_TRUE(AwaitAllRegistered(cluster_));
   const ControllerResult raised = cluster_.Ask(ClusterUpgrade());

@@ -70,9 +70,7 @@ class CleanupTest : public testing::Test {
     Settle();
   }
 
-  ControllerResult Create(const TopicCreation& creation) {
-    return cluster_.Ask(creation);
-  }
+  ControllerResult Create(const TopicCreation& creation) { return cluster_.Ask(creation); }
   // Creates a topic with one partition on all four nodes.
   PartitionId Spread(TopicCreation creation) {
     creation.replicas = 4;
@@ -85,9 +83,7 @@ class CleanupTest : public testing::Test {
                          std::optional<TopicId> id = std::nullopt) {
     return cluster_.Ask(TopicAlteration{name, id, config});
   }
-  ControllerResult Upgrade(const ClusterUpgrade& upgrade = {}) {
-    return cluster_.Ask(upgrade);
-  }
+  ControllerResult Upgrade(const ClusterUpgrade& upgrade = {}) { return cluster_.Ask(upgrade); }
 
   // Writes enough dead records for an early fold, and waits until the log begins above them.
   void Fold() {

@@ -202,9 +202,8 @@ TEST_F(DirectoriesAtLevelZeroTest, NothingNewIsWrittenAndTheUpgradeRetires) {
   EXPECT_FALSE(catalog().IsRetired(*catalog().FindDirectory(old.key.directory)));
   level_ = kFormatLevelMax;
   Restart();
-  ASSERT_TRUE(cluster_.RunUntil([&] {
-    return cluster_.Ask(ClusterUpgrade()).error == Error::kNone;
-  }));
+  ASSERT_TRUE(
+      cluster_.RunUntil([&] { return cluster_.Ask(ClusterUpgrade()).error == Error::kNone; }));
   BrokerRegistration returned = RegistrationOf(cluster_, old);
   returned.format_level = kFormatLevelMax;
   EXPECT_THAT(Register(cluster_, returned).message,
@@ -233,8 +232,7 @@ TEST_F(AbsentFounderTest, NoOtherNodeGetsItsDirectoryId) {
 
 TEST_F(AbsentFounderTest, ItsIdIsNotGeneratedAfterItHasLeftTheVoters) {
   const PlanChange removal{kMetadataPartition, PlanChange::Kind::kRemove, {cluster_.node(3).key()}};
-  ASSERT_EQ(cluster_.Ask(QuorumAlteration{{removal}}).error,
-            Error::kNone);
+  ASSERT_EQ(cluster_.Ask(QuorumAlteration{{removal}}).error, Error::kNone);
   ASSERT_TRUE(cluster_.RunUntil(
       [&] { return cluster_.node(1).Find(kMetadataPartition)->voters().Latest().size() == 2; }));
   EXPECT_EQ(Register(cluster_, NodeIdRequest{kNew, 16, kFormatLevelMax}).node, NodeId(4));

@@ -159,7 +159,7 @@ class MiniCluster {
     CHECK(RunUntil([&] { return Controller() != nullptr; }));
     request.deadline = clock_.Now() + std::chrono::seconds(10);
     Controller()->controller().ServeClient(request,
-                                       [&](ControllerResult got) { answer = std::move(got); });
+                                           [&](ControllerResult got) { answer = std::move(got); });
     CHECK(RunUntil([&] { return answer.has_value(); }));
     return *answer;
   }

@@ -73,15 +73,12 @@ TEST_F(PlansTest, BadEntry_IsNamedAndChangesNoPartition) {
   };
   const Offset position = catalog().position();
   for (const auto& [entry, error] : cases) {
-    const ControllerResult result =
-        cluster().Ask(QuorumAlteration{{Entry(good, {4}), entry}});
+    const ControllerResult result = cluster().Ask(QuorumAlteration{{Entry(good, {4}), entry}});
     EXPECT_EQ(result.error, error) << result.message;
     EXPECT_EQ(result.refused_entry, 1u) << result.message;
   }
-  EXPECT_EQ(cluster().Ask(QuorumAlteration()).error,
-            Error::kInvalidRequest);
-  const ControllerResult checked =
-      cluster().Ask(QuorumAlteration{{Entry(good, {4})}, true});
+  EXPECT_EQ(cluster().Ask(QuorumAlteration()).error, Error::kInvalidRequest);
+  const ControllerResult checked = cluster().Ask(QuorumAlteration{{Entry(good, {4})}, true});
   EXPECT_THAT(checked.plans.at(0).assignment, ElementsAre(node(4).key()));
   EXPECT_EQ(catalog().position(), position);
 }
@@ -278,8 +275,7 @@ TEST_F(PlansTest, FoldedCatalog_KeepsPlansDrainsAndRemovals) {
   const PartitionId id = CreateOn({1, 2, 3});
   ASSERT_EQ(Alter(Entry(kMetadataPartition, {3, 2, 1})).error, Error::kNone);
   for (const int drained : {5, 6}) ASSERT_EQ(Drain(drained).error, Error::kNone);
-  ASSERT_EQ(cluster().Ask(RemovalRequest{NodeId(6)}).error,
-            Error::kNone);
+  ASSERT_EQ(cluster().Ask(RemovalRequest{NodeId(6)}).error, Error::kNone);
   node(6).Stop();
   node(4).on_call = RefuseBirths;
   const Offset version = Alter(Entry(id, {1, 2, 4})).plans.at(0).version;

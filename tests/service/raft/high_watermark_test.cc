@@ -1,8 +1,6 @@
 // MajorityOffset: the examples of C-088 and BUG-061, and a comparison with a simple count for
 // random ends.
 
-#include "service/raft/watermark.h"
-
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -12,6 +10,7 @@
 
 #include "service/base/ids.h"
 #include "service/base/prng.h"
+#include "service/raft/watermark.h"
 
 namespace quorum::raft {
 namespace {

@@ -61,7 +61,7 @@ void Growers::Grow(const controller::Topic& topic, SimNode& leader) {
     world_.failure.Report("admin", change.name, " lacks a growth that was acknowledged");
   };
   leader.controller()->ServeClient(change,
-                                  calls_.Expect<controller::ControllerResult>(leader, check));
+                                   calls_.Expect<controller::ControllerResult>(leader, check));
 }
 
 void Growers::Probe(const controller::Topic& topic) {

@@ -146,21 +146,21 @@ void Producers::AskController(size_t index, uint64_t run, SimNode& node) {
   allocation.count = static_cast<uint32_t>(1 + prng_.Below(kIdsMax));
   allocation.deadline = node.clock().Now() + world_.options.topics.deadline_max;
   const uint64_t call = AddCall(node, index, run, 0);
-  node.controller()->ServeClient(allocation,
-      [this, call, count = allocation.count](const controller::ControllerResult& result) {
-        const std::optional<Call> asked = TakeCall(call);
-        if (!asked.has_value()) return;
-        NoteLeader(kMetadataPartition, result.hint);
-        const bool done = result.error == controller::ControllerError::kNone;
-        if (done) world_.producers.OnIds(result.first_producer_id, count);
-        Writer& writer = writers_[asked->writer];
-        if (writer.run != asked->run) return;
-        if (done) {
-          writer.stamp = ProducerStamp{result.first_producer_id, 0, 0};
-          return Think(asked->writer, asked->run);
-        }
-        world_.queue.After(Pause(), [this, again = *asked] { GetId(again.writer, again.run); });
-      });
+  node.controller()->ServeClient(allocation, [this, call, count = allocation.count](
+                                                 const controller::ControllerResult& result) {
+    const std::optional<Call> asked = TakeCall(call);
+    if (!asked.has_value()) return;
+    NoteLeader(kMetadataPartition, result.hint);
+    const bool done = result.error == controller::ControllerError::kNone;
+    if (done) world_.producers.OnIds(result.first_producer_id, count);
+    Writer& writer = writers_[asked->writer];
+    if (writer.run != asked->run) return;
+    if (done) {
+      writer.stamp = ProducerStamp{result.first_producer_id, 0, 0};
+      return Think(asked->writer, asked->run);
+    }
+    world_.queue.After(Pause(), [this, again = *asked] { GetId(again.writer, again.run); });
+  });
 }
 
 void Producers::Bind(size_t index, uint64_t run, SimNode& node) {

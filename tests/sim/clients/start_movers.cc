@@ -66,7 +66,8 @@ void StartMovers::Upgrade() {
   // leave out a node that is alive.
   std::vector<NodeId> without;
   if (stopped_ && world_.catalog.catalog().Allows(Feature::kVoterChanges)) without.swap(blocking_);
-  node.controller()->ServeClient(controller::ClusterUpgrade{std::nullopt, without, DrawDeadline(node)},
+  node.controller()->ServeClient(
+      controller::ClusterUpgrade{std::nullopt, without, DrawDeadline(node)},
       calls_.Expect<ControllerResult>(node, [this](const ControllerResult* result) {
         if (result != nullptr) blocking_ = result->blocking_nodes;
         if (result == nullptr || result->error != ControllerError::kNone) return;
@@ -84,7 +85,8 @@ void StartMovers::Alter(const controller::Topic& topic) {
   }
   const controller::TopicAlteration change{
       topic.name, topic.id, DrawTopicConfig(kind, world_, prng_), DrawDeadline(node)};
-  node.controller()->ServeClient(change, calls_.Expect<ControllerResult>(node, [this](const ControllerResult* result) {
+  node.controller()->ServeClient(
+      change, calls_.Expect<ControllerResult>(node, [this](const ControllerResult* result) {
         if (result == nullptr || result->error != ControllerError::kInvalidRequest) return;
         world_.failure.Report("admin", "a legal change of a topic is refused: ", result->message);
       }));

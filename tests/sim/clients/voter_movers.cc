@@ -211,7 +211,8 @@ void VoterMovers::Alter(std::vector<Wish> wishes) {
     world_.tracer.Note(node.id(), absl::StrCat("is asked to move ", ToText(wish.change.partition),
                                                " to ", ToText(wish.target)));
   }
-  node.controller()->ServeClient(std::move(alteration),
+  node.controller()->ServeClient(
+      std::move(alteration),
       calls_.Expect<ControllerResult>(node, [this, wishes](const ControllerResult* result) {
         if (result != nullptr) OnAltered(wishes, *result);
       }));
@@ -275,7 +276,8 @@ void VoterMovers::Drain(NodeId node, DrainRequest::Kind kind) {
   const bool cancels = kind == DrainRequest::Kind::kCancel;
   world_.tracer.Note(asked.id(),
                      absl::StrCat("is asked to ", cancels ? "keep " : "drain ", node.value()));
-  asked.controller()->ServeClient(DrainRequest{node, kind, DrawDeadline(asked)},
+  asked.controller()->ServeClient(
+      DrainRequest{node, kind, DrawDeadline(asked)},
       calls_.Expect<ControllerResult>(asked, [this, cancels](const ControllerResult* result) {
         if (cancels || result == nullptr || result->error != ControllerError::kNone) return;
         world_.statistics.Add(Counter::kDrains);
@@ -300,7 +302,7 @@ void VoterMovers::Remove(NodeId node, bool lost) {
     }
   };
   asked.controller()->ServeClient(controller::RemovalRequest{node, lost, DrawDeadline(asked)},
-                                 calls_.Expect<ControllerResult>(asked, check));
+                                  calls_.Expect<ControllerResult>(asked, check));
 }
 
 }  // namespace quorum::sim

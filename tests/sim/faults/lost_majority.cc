@@ -280,8 +280,8 @@ bool Script::Diverge() {
     if (!Append(newer_, 0)) return false;
     if (!is_on_joiner()) kept_.pop_back();
   }
-  const auto ids = Ask<controller::ProducerIdAllocation>(
-      [] { return controller::ProducerIdAllocation{1}; });
+  const auto ids =
+      Ask<controller::ProducerIdAllocation>([] { return controller::ProducerIdAllocation{1}; });
   if (!ids.has_value()) return false;
   producer_ = ids->first_producer_id;
   for (const int id : lost_) Crash(id);
@@ -318,8 +318,8 @@ bool Script::Recover() {
   for (const int id : inspected) Apply(plan, node(id), prng_);
   for (const int id : inspected) node(id).Start();
   const std::optional<PartitionId> fresh = Create(1);
-  const auto ids = Ask<controller::ProducerIdAllocation>(
-      [] { return controller::ProducerIdAllocation{1}; });
+  const auto ids =
+      Ask<controller::ProducerIdAllocation>([] { return controller::ProducerIdAllocation{1}; });
   if (!fresh.has_value() || !ids.has_value()) return false;
   if (fresh->topic <= newer_.topic || ids->first_producer_id <= producer_) {
     world_.failure.Report("ids", "an id of the lost catalog is given again");

@@ -19,10 +19,10 @@
 #include "service/base/cluster/known_address.h"
 #include "service/base/ids.h"
 #include "service/base/mutex.h"
+#include "service/base/overloaded.h"
 #include "service/base/time.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/shard/api/shard_api.h"
-#include "service/base/overloaded.h"
 
 namespace quorum::transport {
 
@@ -147,21 +147,23 @@ class FakeController : public controller::ControllerApi {
 
   void ServeClient(controller::ClientRequest request, controller::ControllerDone done) override {
     controller::ControllerResult answer = result;
-    std::visit(Overloaded{
-[&](const controller::TopicCreation& asked) { creations.push_back(asked); },
-[&](const controller::TopicRemoval& asked) { removals.push_back(asked); },
-[&](const controller::TopicAlteration& asked) { alterations.push_back(asked); },
-[&](const controller::ClusterUpgrade& asked) { upgrades.push_back(asked); },
-[&](const controller::QuorumAlteration& asked) { plans.push_back(asked); },
-[&](const controller::DrainRequest& asked) { drains.push_back(asked); },
-[&](const controller::RemovalRequest& asked) { node_removals.push_back(asked); },
-[&](const controller::AccessAlteration& asked) { access_changes.push_back(asked); },
-// Each allocation gets a new block of ids.
-[&](const controller::ProducerIdAllocation& asked) {
-answer.first_producer_id = next_producer_id.fetch_add(int64_t{asked.count});
-++allocations;
-},
-}, request);
+    std::visit(
+        Overloaded{
+            [&](const controller::TopicCreation& asked) { creations.push_back(asked); },
+            [&](const controller::TopicRemoval& asked) { removals.push_back(asked); },
+            [&](const controller::TopicAlteration& asked) { alterations.push_back(asked); },
+            [&](const controller::ClusterUpgrade& asked) { upgrades.push_back(asked); },
+            [&](const controller::QuorumAlteration& asked) { plans.push_back(asked); },
+            [&](const controller::DrainRequest& asked) { drains.push_back(asked); },
+            [&](const controller::RemovalRequest& asked) { node_removals.push_back(asked); },
+            [&](const controller::AccessAlteration& asked) { access_changes.push_back(asked); },
+            // Each allocation gets a new block of ids.
+            [&](const controller::ProducerIdAllocation& asked) {
+              answer.first_producer_id = next_producer_id.fetch_add(int64_t{asked.count});
+              ++allocations;
+            },
+        },
+        request);
     done(answer);
   }
   void ServeNode(controller::NodeRequest request, controller::ControllerDone done) override {
