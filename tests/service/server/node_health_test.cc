@@ -70,7 +70,7 @@ TEST_F(NodeHealthTest, ALastingWeaknessOrAFullDiskEndsReadinessButNotService) {
   EXPECT_TRUE(health_.ready());
   inputs.weak_for = NodeHealth::kWeakMax;
   (void)health_.Update(inputs);
-  EXPECT_NE(health_.WhyNotReady().find("4; it lacks records"), std::string::npos);
+  EXPECT_NE(health_.WhyNotReady().find("4; it is behind its leader"), std::string::npos);
   EXPECT_NE(health_.WhyNotReady().find("node 2 has not reached"), std::string::npos);
   inputs = Settled();
   inputs.disk_full = true;
