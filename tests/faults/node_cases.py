@@ -14,18 +14,25 @@ OUTAGE_SECONDS = 35
 
 @case(together=True)
 def one_partition_down(scene: Scene) -> None:
-    """A put without a deadline waits for a leader as long as its shard lives."""
+    """A put without a deadline waits for a leader as long as its shard lives. A watch waits for a
+    coordinator without a limit."""
     cluster = scene.cluster()
     groups = [scene.group(2, PATIENT, cluster, language=one) for one in scene.programs]
     for group in groups:
         group.place(0, 1)
         group.place(1, 3)
     members = [group.counting("a")[0] for group in groups]
+    watched = scene.group(1, PATIENT, cluster)
+    watched.place(0, 3)
+    watchers = [watched.start("owners", "w") for _ in scene.programs]
+    watched.wait("all watch", lambda: all(one.said("owners") for one in watchers))
     cluster.kill(3)
     time.sleep(OUTAGE_SECONDS)
     for group in groups:
         group.progress(0)
     cluster.start()
+    watched.join("a")
+    watched.wait("all see the member", lambda: all("owners 1 0" in one.lines for one in watchers))
     for group, member in zip(groups, members, strict=True):
         group.progress()
         scene.assertEqual([line.split()[0] for line in member.lines], ["own"] * 2, member.title)

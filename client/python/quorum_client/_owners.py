@@ -90,8 +90,7 @@ async def watch_owners(
                         yield watch.last
         except Failure as failure:
             watch.reconnected = True
-            # The time to find another node begins with the first failure.
-            attempts = attempts or Attempts(Kind.READ, timeout, worked=True)
-            if failure.prolongs_stream:
-                attempts.restart(timeout)
+            # The timeout limits only the wait for the first state. A watch that has worked
+            # outlasts any outage, as the members do.
+            attempts = attempts or Attempts(Kind.READ, ENDLESS_SECONDS, worked=True)
             await nodes.pause(attempts, failure)

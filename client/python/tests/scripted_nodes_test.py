@@ -1,7 +1,9 @@
 """Tests the choice of a node, shared barriers and watches, with nodes that follow a script."""
 
 import asyncio
+import functools
 import threading
+import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
@@ -10,6 +12,7 @@ from unittest import mock
 import case_report
 import quorum_client as quorum
 from quorum_client import RefusedError
+from quorum_client._attempts import Attempts
 from scripted_node import Hold, ScriptedNode, fail
 from support import WAIT, until
 
@@ -199,6 +202,29 @@ class StreamTest(TwoNodes):
         self.first.watches += [[{}, fail("UNAVAILABLE")], [{"unowned": [0]}]]
         watch = self.connect(direct=True).watch_owners("t")
         self.assertEqual([next(watch).unowned, next(watch).unowned], [(), (0,)])
+
+    def test_only_the_first_state_of_a_watch_has_a_timeout(self) -> None:
+        leaderless = fail("UNAVAILABLE", "LEADER_NOT_AVAILABLE")
+        client = self.connect(direct=True)
+        skipped = 0.0
+
+        def outage(context: object) -> None:
+            nonlocal skipped
+            skipped += 100 * WAIT
+
+        attempts = functools.partial(Attempts, clock=lambda: time.monotonic() + skipped)
+        self.enterContext(mock.patch("quorum_client._owners.Attempts", attempts))
+        self.first.watches += [
+            [outage, leaderless],
+            [{"unowned": [0]}, leaderless],
+            [outage, leaderless],
+            [outage, fail("UNAVAILABLE")],
+            [{}, fail("FAILED_PRECONDITION", "TOPIC_REPLACED")],
+        ]
+        self.assertRaisesRegex(RefusedError, "LEADER_NOT_AVAILABLE", next, client.watch_owners("t"))
+        watch = client.watch_owners("t")
+        self.assertEqual([next(watch).unowned, next(watch).unowned], [(0,), ()])
+        self.assertRaisesRegex(RefusedError, "TOPIC_REPLACED", next, watch)
 
 
 if __name__ == "__main__":
