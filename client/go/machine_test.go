@@ -90,7 +90,8 @@ type rig struct {
 	appends chan exchange[pb.AppendBatchRequest]
 	uploads chan exchange[pb.UploadSnapshotRequest]
 	// The fields of the partition in a response of ListOffsets.
-	offsets atomic.Value
+	offsets    atomic.Value
+	leaderless atomic.Bool
 }
 
 func (r *rig) DescribeTopic(
@@ -103,6 +104,9 @@ func (r *rig) DescribeTopic(
 func (r *rig) ListOffsets(
 	context.Context, *pb.ListOffsetsRequest,
 ) (*pb.ListOffsetsResponse, error) {
+	if r.leaderless.Load() {
+		return nil, nodeError(codes.Unavailable, "LEADER_NOT_AVAILABLE")
+	}
 	return parse[pb.ListOffsetsResponse](
 		fmt.Sprintf("topics {topic_id: 7 partitions {%s}}", r.offsets.Load())), nil
 }
@@ -301,6 +305,23 @@ func TestMachineSyncWaitsForOffsetAndEpoch(t *testing.T) {
 			}
 			r.play(c[1])
 			must(0, <-done)
+		}
+	})
+}
+
+func TestMachineSyncStopsWaitingForALeaderWhenTheMachineStops(t *testing.T) {
+	withRig(t, 0, func(t *testing.T, r *rig) {
+		r.leaderless.Store(true)
+		done := make(chan error, 2)
+		for range cap(done) {
+			go func() { done <- r.machine.Sync(t.Context()) }()
+		}
+		synctest.Wait()
+		if r.play("reset {start_offset: 9}"); len(done) < cap(done) {
+			t.Error("Sync still waits")
+		}
+		for range cap(done) {
+			expectError(t, <-done, ErrRecordsGone)
 		}
 	})
 }

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -16,7 +17,10 @@ type tracker struct {
 	// "table" or "machine", for errors.
 	kind string
 	at   partitionName
-	done chan struct{}
+	done <-chan struct{}
+	// The context of done. It ends when err is set.
+	running context.Context
+	stopped context.CancelFunc
 	// The table of a shard has only the second one, and every other reader only the first.
 	end     context.CancelCauseFunc
 	hurry   func(offset int64)
@@ -32,7 +36,9 @@ type tracker struct {
 }
 
 func newTracker(c *Client, kind string, at partitionName, start Position) tracker {
-	return tracker{client: c, kind: kind, at: at, told: start, done: make(chan struct{}),
+	running, stopped := context.WithCancel(context.Background())
+	return tracker{client: c, kind: kind, at: at, told: start,
+		done: running.Done(), running: running, stopped: stopped,
 		moved: make(chan struct{}), barrier: barrier{turn: make(chan struct{}, 1)}}
 }
 
@@ -47,7 +53,7 @@ func (t *tracker) finish(failure *Error) {
 	t.mutex.Lock()
 	defer t.mutex.Unlock()
 	t.err = t.describe(failure)
-	close(t.done)
+	t.stopped()
 }
 
 func (t *tracker) describe(failure *Error) error {
@@ -70,6 +76,8 @@ func (t *tracker) sync(ctx context.Context) error {
 	asking, release := t.client.limit(ctx)
 	defer release()
 	end, failure := t.barrier.pass(asking, func(leader int32) (logEnd, *Error) {
+		// A reader that has stopped must not keep its callers waiting for a leader.
+		defer context.AfterFunc(t.running, release)()
 		end, failure := t.client.endOf(asking, t.at, topicID, leader)
 		if failure == nil && t.hurry != nil && t.position().Offset < end.Offset {
 			t.hurry(end.Offset)
@@ -77,7 +85,7 @@ func (t *tracker) sync(ctx context.Context) error {
 		return end, failure
 	})
 	if failure != nil {
-		return t.describe(failure)
+		return cmp.Or(t.failure(), t.describe(failure))
 	}
 	return t.await(ctx, end, nil)
 }
