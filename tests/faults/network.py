@@ -4,6 +4,7 @@
 import contextlib
 import os
 import pathlib
+import re
 import signal
 import socket
 import subprocess
@@ -63,41 +64,40 @@ class Cluster(LocalCluster):
             time.sleep(0.2)
 
 
-def _owners_of_connections(pids: list[int]) -> dict[tuple[int, int], int]:
-    """The process of each pair of local and remote port. /proc needs no privileges."""
-    owners = {}
-    for pid in pids:
-        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-            for entry in os.listdir(f"/proc/{pid}/fd"):
-                with contextlib.suppress(FileNotFoundError):
-                    owners[os.readlink(f"/proc/{pid}/fd/{entry}")] = pid
-    found = {}
-    for table in ("tcp", "tcp6"):
-        with contextlib.suppress(FileNotFoundError), open(f"/proc/net/{table}") as lines:
-            for row in map(str.split, lines.readlines()[1:]):
-                if pid := owners.get(f"socket:[{row[9]}]"):
-                    found[int(row[1][-4:], 16), int(row[2][-4:], 16)] = pid
-    return found
+def _callers_of(ports: list[int]) -> dict[tuple[int, int], int]:
+    """The process of each connection to these ports, by its local and remote port.
+
+    The relays wait for the result, so another process searches. A thread would wait for the GIL
+    after each of its hundreds of system calls, and on a busy machine that cuts off all drivers."""
+    wanted = " or ".join(f"dport = :{port}" for port in ports)
+    rows = subprocess.check_output(["ss", "-Htnp", wanted], text=True)
+    return {(int(local), int(remote)): int(pid) for local, remote, pid
+            in re.findall(r":(\d+) +\S+:(\d+) +users:.*?pid=(\d+)", rows)}
 
 
 class _Cut:
-    def __init__(self, processes: dict[int, subprocess.Popen], driver: int | None = None) -> None:
+    def __init__(self, cluster: "RelayedCluster", driver: int | None = None) -> None:
         self.nodes: set[int] = set()
         self.healed = threading.Event()
         self._driver = driver
-        self._peers = {process.pid: node for node, process in processes.items()}
+        self._peers = {process.pid: node for node, process in cluster.processes.items()}
+        self._ports = [int(cluster.peer_address(node).split(":")[1]) for node in cluster.addresses]
         # The search is slow, so all connections share it.
         self._searching = threading.Lock()
-        self._callers: dict[tuple[int, int], int] = {}
-        self._searched_at = 0.0
+        # The first one precedes the cut, so that no open connection waits for it.
+        self._search()
+
+    def _search(self) -> None:
+        began = time.monotonic()
+        self._callers = _callers_of(self._ports)
+        self._searched_at = began
 
     def has(self, node: int, ports: tuple[int, int], accepted_at: float) -> bool:
         """Whether the cut stops a connection to this node."""
         if self._searched_at < accepted_at:
             with self._searching:
                 if self._searched_at < accepted_at:
-                    now, pids = time.monotonic(), [*self._peers, *filter(None, [self._driver])]
-                    self._callers, self._searched_at = _owners_of_connections(pids), now
+                    self._search()
         if (pid := self._callers.get(ports)) is None:
             return False
         ends = {node, self._peers.get(pid, node)}
@@ -137,12 +137,12 @@ class RelayedCluster(Cluster):
     def cut_node(self, node: int) -> None:
         """No byte passes between this node and the other nodes. Drivers still reach it."""
         self.silent.add(node)
-        self._cut = self._cut or _Cut(self.processes)
+        self._cut = self._cut or _Cut(self)
         self._cut.nodes.add(node)
 
     def cut_driver(self, pid: int) -> None:
         """No byte passes between this process and any relay. Call it before `cut_node`."""
-        self._cut = _Cut(self.processes, driver=pid)
+        self._cut = _Cut(self, driver=pid)
 
     def heal(self) -> None:
         """The bytes that have waited arrive now, as TCP would deliver them."""

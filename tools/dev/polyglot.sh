@@ -20,7 +20,7 @@ if [[ $# -gt 0 && "$1" != --faults ]]; then
   exit 2
 fi
 
-install_packages haproxy
+install_packages haproxy iproute2
 use_bazel
 use go python
 if [[ -z "${bin}" ]]; then
