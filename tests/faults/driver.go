@@ -27,7 +27,7 @@ import (
 
 var (
 	topic, name = os.Args[3], os.Args[4]
-	options     = map[string]int{"partitions": 1}
+	options     = map[string]int{"partitions": 1, "poll": 50}
 	// These are closed by their commands.
 	counting, returning = make(chan struct{}), make(chan struct{})
 	// These get a value for each command.
@@ -211,7 +211,8 @@ func table(ctx context.Context, client *quorum.Client) error {
 		rows := table.State().Rows
 		return cmp.Or(string(rows["a"]), "-") + " " + cmp.Or(string(rows["b"]), "-")
 	}
-	for shown := ""; table.Err() == nil && await(ctx, time.After(time.Millisecond)); {
+	pause := time.Duration(options["poll"]) * time.Millisecond
+	for shown := ""; table.Err() == nil && await(ctx, time.After(pause)); {
 		if now := view(); now != shown {
 			shown = now
 			say("rows", now)

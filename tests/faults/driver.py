@@ -126,7 +126,7 @@ async def table(client: aio.Client) -> None:
                 say("rows", *(shown := view))
             if syncs:
                 say("synced", *view)
-            await asyncio.sleep(0.001)
+            await asyncio.sleep(OPTIONS.get("poll", 50) / 1000)
 
 
 async def owners(client: aio.Client) -> None:

@@ -7,7 +7,7 @@ from scene import Scene, case
 def torn(scene: Scene) -> None:
     """One batch sets two keys, with many records between them. No view may show only one."""
     group = scene.group(1, replicas=1)
-    table = group.start("table", "t")
+    table = group.start("table", "t", "poll=1")
     group.wait("the table is open", lambda: table.said("rows"))
     for mark in map(b"%d".__mod__, range(10)):
         group.put(0, {b"a": mark, **{b"%d" % row: mark for row in range(4000)}, b"b": mark})

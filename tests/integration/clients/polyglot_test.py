@@ -8,6 +8,7 @@ usage: polyglot_test.py QUORUMD GRPCURL BUF QUORUMCTL
 
 import concurrent.futures
 import filecmp
+import functools
 import json
 import os
 import pathlib
@@ -87,6 +88,23 @@ def commands(language, root=ROOT):
 def build(language):
     for command in commands(language)[0]:
         run(command)
+
+
+def run_released_packages():
+    python = run("tools/install/python_client_tools.sh").splitlines()[-1]
+    words = ["tests/releases/run.sh", "packages_test.py", QUORUMD, QUORUMCTL, python]
+    done = subprocess.run(words, cwd=ROOT, check=False, text=True, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT)
+    assert done.returncode == 0, done.stdout
+
+
+@functools.cache
+def background():
+    """Starts the test programs that have their own clusters, and returns their outcomes by name.
+    They often wait, so one at a time runs beside the other tests."""
+    pool = concurrent.futures.ThreadPoolExecutor(1)
+    unittest.addModuleCleanup(pool.shutdown, cancel_futures=True)
+    return python_client_cases.begin(pool) | {"packages": pool.submit(run_released_packages)}
 
 
 class ControllerTest(unittest.TestCase):
@@ -322,10 +340,9 @@ class ReleasedExamplesTest(unittest.TestCase):
                 if left == 0 or "UNKNOWN: channel closed" not in str(error):
                     raise
 
-    def test_examples_of_the_packages(self):
-        python = run("tools/install/python_client_tools.sh").splitlines()[-1]
-        words = ["tests/releases/run.sh", "packages_test.py", QUORUMD, QUORUMCTL, python]
-        subprocess.run(words, cwd=ROOT, check=True)
+    def test_packages(self):
+        # The name sorts last, so that the other cases run meanwhile.
+        background()["packages"].result()
 
     def test_go(self):
         self.run_controllers("Go", "go")
@@ -380,6 +397,11 @@ class StubsTest(unittest.TestCase):
 
 class GoModuleTest(go_client_cases.Cases):
     quorumd, quorumctl = QUORUMD, QUORUMCTL
+
+    @classmethod
+    def setUpClass(cls):
+        # This is the first class after FaultTest, which needs all the CPU.
+        background()
 
     def test_service_config_is_the_one_of_all_languages(self):
         copy = os.path.join(ROOT, "client", "go", "service_config.json")
@@ -439,6 +461,10 @@ class CommandLineTest(unittest.TestCase):
 
 class PythonClientTest(python_client_cases.PythonClientTest):
     """A class of another module would make unittest end this module's cluster in between."""
+
+    @classmethod
+    def setUpClass(cls):
+        cls.outcomes = background()
 
 
 if __name__ == "__main__":

@@ -2,9 +2,11 @@
 so each of their files runs in a process of its own."""
 
 import os
+import pathlib
 import subprocess
 import sys
 import unittest
+from concurrent.futures import Executor, Future
 
 from generated_stubs import ROOT
 
@@ -13,43 +15,51 @@ _PACKAGE = os.path.join(ROOT, "client", "python")
 _QUORUMD = os.path.abspath(sys.argv[1])
 
 
-class PythonClientTest(unittest.TestCase):
-    @classmethod
-    def setUpClass(cls) -> None:
-        install = os.path.join(ROOT, "tools", "install", "python_client_tools.sh")
-        cls.python = subprocess.check_output([install], text=True).strip()
+def _run_file(path: pathlib.Path) -> None:
+    install = os.path.join(ROOT, "tools", "install", "python_client_tools.sh")
+    python = subprocess.check_output([install], text=True).strip()
+    settings = {
+        "QUORUMD": _QUORUMD,
+        "PYTHONPATH": f"{_PACKAGE}:{os.path.join(ROOT, 'tests/integration/harness')}",
+    }
+    done = subprocess.run(
+        [python, "-B", path], env=os.environ | settings,
+        stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=900, check=False,
+    )
+    assert done.returncode == 0, done.stdout[-8000:]
 
-    def run_file(self, name: str) -> None:
-        settings = {
-            "QUORUMD": _QUORUMD,
-            "PYTHONPATH": f"{_PACKAGE}:{os.path.join(ROOT, 'tests/integration/harness')}",
-        }
-        done = subprocess.run(
-            [self.python, "-B", os.path.join(_PACKAGE, "tests", name)], env=os.environ | settings,
-            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=900, check=False,
-        )
-        self.assertEqual(done.returncode, 0, done.stdout[-8000:])
+
+def begin(pool: Executor) -> dict[str, Future[None]]:
+    """Starts all test files, and returns their outcomes by name."""
+    paths = sorted(pathlib.Path(_PACKAGE, "tests").glob("*_test.py"))
+    return {path.name: pool.submit(_run_file, path) for path in paths}
+
+
+class PythonClientTest(unittest.TestCase):
+    """A subclass provides the result of `begin`."""
+
+    outcomes: dict[str, Future[None]]
 
     def test_rules(self) -> None:
-        self.run_file("rules_test.py")
+        self.outcomes["rules_test.py"].result()
 
     def test_scripted_failures(self) -> None:
-        self.run_file("scripted_test.py")
+        self.outcomes["scripted_test.py"].result()
 
     def test_scripted_coordinator(self) -> None:
-        self.run_file("scripted_lead_test.py")
+        self.outcomes["scripted_lead_test.py"].result()
 
     def test_scripted_shards(self) -> None:
-        self.run_file("scripted_shard_test.py")
+        self.outcomes["scripted_shard_test.py"].result()
 
     def test_scripted_choice_of_a_node(self) -> None:
-        self.run_file("scripted_nodes_test.py")
+        self.outcomes["scripted_nodes_test.py"].result()
 
     def test_cluster(self) -> None:
-        self.run_file("cluster_test.py")
+        self.outcomes["cluster_test.py"].result()
 
     def test_secure_cluster(self) -> None:
-        self.run_file("secure_test.py")
+        self.outcomes["secure_test.py"].result()
 
     def test_installation_and_manual(self) -> None:
-        self.run_file("install_test.py")
+        self.outcomes["install_test.py"].result()
