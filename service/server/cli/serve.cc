@@ -47,25 +47,25 @@ class PortReservation {
  public:
   PortReservation() = default;
   ~PortReservation() {
-  if (socket_ >= 0) close(socket_);
-}
+    if (socket_ >= 0) close(socket_);
+  }
   PortReservation(const PortReservation&) = delete;
   PortReservation& operator=(const PortReservation&) = delete;
 
   // If `address` is HOST:0, replaces the 0 with a port that is free on all addresses of the
   // machine.
   std::optional<FatalError> Fill(std::string* address) {
-  std::optional<Address> parsed = ParseListenAddress(*address);
-  if (!parsed.has_value() || parsed->port != 0) return std::nullopt;
-  CHECK_LT(socket_, 0) << "a reservation holds one port";
-  socket_ = BindAllAddresses(&parsed->port);
-  if (socket_ < 0) {
-    return ConfigError(kPortInUse, absl::StrCat("No port can be found for ", *address, ": ",
-                                                std::strerror(-socket_), "."));
+    std::optional<Address> parsed = ParseListenAddress(*address);
+    if (!parsed.has_value() || parsed->port != 0) return std::nullopt;
+    CHECK_LT(socket_, 0) << "a reservation holds one port";
+    socket_ = BindAllAddresses(&parsed->port);
+    if (socket_ < 0) {
+      return ConfigError(kPortInUse, absl::StrCat("No port can be found for ", *address, ": ",
+                                                  std::strerror(-socket_), "."));
+    }
+    *address = parsed->ToString();
+    return std::nullopt;
   }
-  *address = parsed->ToString();
-  return std::nullopt;
-}
 
  private:
   int socket_ = -1;

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <vector>
 
-#include "service/shard/peers/liveness.h"
-
 namespace quorum::shard {
 
 HostedReplica* ReplicaTimers::TakeDue() {
