@@ -5,6 +5,7 @@
 
 #include <chrono>
 #include <optional>
+#include <vector>
 
 #include "service/base/check.h"
 #include "service/rpc/wire_limits.h"
@@ -166,12 +167,11 @@ void PeerChannels::OnDone(NodeId node, PeerRoute& route, const grpc::Status& sta
 
 void PeerChannels::OnMisrouted(NodeId node, const PeerRoute& route, uint64_t answers_before) {
   addresses_.Failed(node, route.address, answers_before);
-  Routes dropped;
+  // One for each use. Declared before the lock, so that the routes end after it is released.
+  std::vector<Routes::node_type> dropped;
   MutexLock lock(&mutex_);
   for (auto& [key, routes] : routes_) {
-    if (key.first != node) continue;
-    const auto found = routes.find(route.address);
-    if (found != routes.end()) dropped.insert(routes.extract(found));
+    if (key.first == node) dropped.push_back(routes.extract(route.address));
   }
 }
 
