@@ -15,8 +15,8 @@
 #include "service/base/format_level.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/server/process/exit.h"
+#include "service/transport/peers/controller_codec.h"
 #include "service/transport/peers/envelope_codec.h"
-#include "service/transport/peers/registration_codec.h"
 #include "service/transport/runtime/peer_channels.h"
 #include "service/transport/runtime/principal_header.h"
 

@@ -5,8 +5,7 @@
 #include "quorum/v1/log.pb.h"
 #include "quorum/v1/node.pb.h"
 #include "quorum/v1/observer.pb.h"
-#include "service/transport/peers/plan_report_codec.h"
-#include "service/transport/peers/registration_codec.h"
+#include "service/transport/peers/controller_codec.h"
 #include "service/transport/runtime/unary_client.h"
 
 namespace quorum::transport {

@@ -1,7 +1,7 @@
 #include "service/transport/peers/node_service.h"
 
 #include "service/rpc/call_error.h"
-#include "service/transport/peers/plan_report_codec.h"
+#include "service/transport/peers/controller_codec.h"
 
 namespace quorum::transport {
 

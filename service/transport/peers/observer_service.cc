@@ -15,11 +15,11 @@
 #include "service/rpc/endpoint_codec.h"
 #include "service/transport/entrance/caller.h"
 #include "service/transport/peers/answer_codec.h"
+#include "service/transport/peers/controller_codec.h"
 #include "service/transport/peers/discover_brokers.h"
 #include "service/transport/peers/fetch_answer_codec.h"
 #include "service/transport/peers/leader_addresses.h"
 #include "service/transport/peers/peer_refusal.h"
-#include "service/transport/peers/registration_codec.h"
 #include "service/transport/peers/request_codec.h"
 
 namespace quorum::transport {

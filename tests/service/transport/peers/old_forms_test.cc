@@ -11,8 +11,7 @@
 #include "quorum/v1/observer.pb.h"
 #include "quorum/v1/voter.pb.h"
 #include "service/controller/api/catalog_api.h"
-#include "service/transport/peers/plan_report_codec.h"
-#include "service/transport/peers/registration_codec.h"
+#include "service/transport/peers/controller_codec.h"
 #include "service/transport/peers/request_codec.h"
 #include "tests/service/transport/common/random_messages.h"
 

@@ -1,12 +1,16 @@
-// Converts the requests of a node to the controller (RegisterBroker), and the controller's answer,
-// to quorum.v1 messages and back.
+// Converts the requests of a node to the controller (RegisterBroker and ReportPlans), and the
+// controller's answer, to quorum.v1 messages and back.
 //
 // Thread: any.
 
 #pragma once
 
+#include <string>
+#include <vector>
+
 #include "absl/status/statusor.h"
 #include "quorum/v1/error.pb.h"
+#include "quorum/v1/node.pb.h"
 #include "quorum/v1/observer.pb.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/rpc/receiver.h"
@@ -25,5 +29,14 @@ absl::StatusOr<controller::NodeRequest> DecodeNodeRequest(const v1::RegisterBrok
 
 void EncodeResult(const controller::ControllerResult& result, v1::RegisterBrokerResponse* message);
 controller::ControllerResult DecodeResult(const v1::RegisterBrokerResponse& message);
+
+v1::ReportPlansRequest EncodeNodeReport(const std::string& cluster_id,
+                                        const controller::NodeReport& report);
+
+// Only a message of the old form gives more than one report (old_forms.h). INVALID_ARGUMENT if the
+// message names no valid sender, or has too many entries. The controller checks the entries against
+// its catalog.
+absl::StatusOr<std::vector<controller::NodeReport>> DecodeNodeReports(
+    const v1::ReportPlansRequest& message);
 
 }  // namespace quorum::transport
