@@ -1,6 +1,5 @@
 #include "service/server/health/metrics.h"
 
-#include <dirent.h>
 #include <prometheus/metric_family.h>
 #include <prometheus/text_serializer.h>
 #include <sys/resource.h>
@@ -9,6 +8,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <filesystem>
 #include <fstream>
 #include <limits>
 #include <optional>
@@ -94,13 +94,12 @@ void AddDistrust(const NodeStats& stats, Page* page) {
                 "Leaders and epochs that peers named and that replicas of this node ignored.");
   page->Row(Sum(stats, &ShardStats::refused_claims));
   page->Counter("quorum_refused_answers_total",
-                "Answers of peers that replicas of this node could not use.");
+                "Peer responses that replicas of this node could not use.");
   page->Row(Sum(stats, &ShardStats::refused_answers));
   page->Counter("quorum_misrouted_answers_total",
-                "Answers dropped because another node gave them than the one that was asked.");
+                "Responses dropped because the wrong node sent them.");
   page->Row(Sum(stats, &ShardStats::misrouted_answers));
-  page->Counter("quorum_damaged_fetches_total",
-                "Answers of leaders whose records arrived damaged at this node.");
+  page->Counter("quorum_damaged_fetches_total", "Fetch responses with corrupt records.");
   page->Row(Sum(stats, &ShardStats::damaged_fetches));
 }
 
@@ -114,17 +113,13 @@ void AddProtocol(const NodeStats& stats, Page* page) {
   page->Row(Sum(stats, &ShardStats::votes_refused), {{"answer", "refused"}});
   page->Counter("quorum_role_changes_total", "Role changes of replicas of this node.");
   page->Row(Sum(stats, &ShardStats::role_changes));
-  page->Counter("quorum_truncations_total",
-                "Ends of logs cut off because the leader has other records there.");
+  page->Counter("quorum_truncations_total", "Truncations of logs that diverged from the leader's.");
   page->Row(Sum(stats, &ShardStats::truncations));
   page->Counter("quorum_refusals_total",
                 "Requests of clients and peers refused by replicas, by reason.");
   for (size_t i = 0; i < kRefusals.size(); ++i) {
     page->Row(Sum(stats, &ShardStats::refusals, i), {{"reason", raft::Name(kRefusals[i])}});
   }
-}
-
-void AddErrors(const NodeStats& stats, Page* page) {
   page->Counter("quorum_call_errors_total",
                 "Calls answered with an error, by the reason of their ErrorInfo or gRPC code.");
   for (const auto& [reason, count] : stats.errors) page->Row(count, {{"reason", reason}});
@@ -187,7 +182,7 @@ void AddTraffic(const NodeStats& stats, Page* page) {
   for (const auto& row : stats.meters.topics) page->Row(row.records, {{"topic", row.name}});
   page->Counter("quorum_topic_appended_bytes_total", "Bytes of these records, by topic.");
   for (const auto& row : stats.meters.topics) page->Row(row.bytes, {{"topic", row.name}});
-  page->Gauge("quorum_peer_reachable", "1 if the peer has answered this node's last question.");
+  page->Gauge("quorum_peer_reachable", "1 if the peer has answered this node's last probe.");
   for (const auto& [peer, reach] : stats.reachable) {
     page->Row(reach.reached ? 1.0 : 0.0, {{"peer", absl::StrCat(peer.value())}});
   }
@@ -195,20 +190,18 @@ void AddTraffic(const NodeStats& stats, Page* page) {
 
 // Logs that begin above zero (docs/internals/snapshots.md).
 void AddStarts(const NodeStats& stats, Page* page) {
-  page->Counter("quorum_trims_total",
-                "Times that a replica has moved its start or adopted an image.");
+  page->Counter("quorum_trims_total", "Log trims and snapshot adoptions by replicas.");
   page->Row(Sum(stats, &ShardStats::trims));
   page->Counter("quorum_snapshot_installs_total", "Logs that were replaced by a snapshot.");
   page->Row(Sum(stats, &ShardStats::installs));
   page->Counter("quorum_snapshot_downloaded_bytes_total",
                 "Bytes of snapshots loaded from other nodes.");
   page->Row(Sum(stats, &ShardStats::downloaded_bytes));
-  page->Counter("quorum_folds_total", "Images built by compaction.");
+  page->Counter("quorum_folds_total", "Snapshots built by compaction.");
   page->Row(Sum(stats, &ShardStats::folds));
-  page->Counter("quorum_folded_bytes_total", "Bytes of the images built by compaction.");
+  page->Counter("quorum_folded_bytes_total", "Bytes of the snapshots built by compaction.");
   page->Row(Sum(stats, &ShardStats::folded_bytes));
-  page->Counter("quorum_refills_total",
-                "Quarantined replicas that gave up their log to load it again.");
+  page->Counter("quorum_refills_total", "Rebuilds of quarantined replicas from their leaders.");
   page->Row(Sum(stats, &ShardStats::refills));
   page->Gauge("quorum_loading_replicas", "Replicas that load a snapshot, or wait for their turn.");
   page->Row(Sum(stats, &ShardStats::loading));
@@ -219,7 +212,7 @@ void AddStarts(const NodeStats& stats, Page* page) {
   page->Row(Sum(stats, &ShardStats::scrubbed_bytes));
   page->Gauge("quorum_scrub_lag_seconds", "How far the scrub is behind --scrub-period-ms.");
   page->Row(MostSeconds(stats, &ShardStats::scrub_lag_ms));
-  page->Gauge("quorum_alarms", "Replicas whose start cannot move, by cause.");
+  page->Gauge("quorum_alarms", "Replicas whose log cannot be trimmed, by cause.");
   for (size_t i = 0; i < kAlarms.size(); ++i) {
     page->Row(Sum(stats, &ShardStats::alarms, i), {{"alarm", kAlarms[i].second}});
   }
@@ -275,7 +268,7 @@ void AddDisk(const NodeStats& stats, Page* page) {
               "Free bytes of this file system, for a user that is not root.");
   page->Row(stats.disk_space.free);
   page->Gauge("quorum_disk_low_water_bytes",
-              "--disk-free-min-bytes plus the largest image that this node may have to build.");
+              "--disk-free-min-bytes plus the largest snapshot that this node may have to build.");
   page->Row(stats.disk_low_water_mark);
   page->Gauge("quorum_stored_bytes", "Bytes in the data directory, by what holds them.");
   page->Row(stats.disk_use.wal, {{"holder", "wal"}});
@@ -402,7 +395,7 @@ void AddPartitions(const NodeStats& stats, Page* page) {
         [](Facts facts) { return facts.log_end.value(); });
   gauge("quorum_partition_log_start", "The start of this node's log (log-start-offset).",
         [](Facts facts) { return facts.log_start.value(); });
-  gauge("quorum_partition_image_bytes", "The size of the image that stands for older records.",
+  gauge("quorum_partition_image_bytes", "The size of this replica's snapshot.",
         [](Facts facts) { return facts.image_bytes; });
   gauge("quorum_partition_lag_seconds",
         "How long this replica has been behind its leader's high watermark.",
@@ -419,13 +412,10 @@ double Seconds(const timeval& time) {
 
 // The number of entries in /proc/self/fd, without the one that this function opens.
 uint64_t OpenFiles() {
-  DIR* directory = opendir("/proc/self/fd");
-  if (directory == nullptr) return 0;
+  std::error_code error;
+  std::filesystem::directory_iterator entry("/proc/self/fd", error);
   uint64_t count = 0;
-  for (const dirent* entry = readdir(directory); entry != nullptr; entry = readdir(directory)) {
-    if (entry->d_name[0] != '.') ++count;
-  }
-  closedir(directory);
+  for (; !error && entry != end(entry); entry.increment(error)) ++count;
   return count > 0 ? count - 1 : 0;
 }
 
@@ -434,7 +424,7 @@ void AddCredentials(const CredentialStats& credentials, Page* page) {
               "1 if this node has refused a TLS or JWKS file, or a renewal has dropped a host.");
   page->Row(!credentials.faults.empty());
   page->Gauge("quorum_certificate_expiry_seconds",
-              "The earliest end of a certificate in use, by file, since the Unix epoch.");
+              "The earliest expiry of a certificate in use, by file, since the Unix epoch.");
   for (const auto& [path, validity] : credentials.validities) {
     page->Row(validity.end_ms / 1000, {{"file", text::Escaped(path)}});
   }
@@ -476,7 +466,6 @@ std::string MetricsPage(const NodeStats& stats) {
   Page page;
   AddProtocol(stats, &page);
   AddDistrust(stats, &page);
-  AddErrors(stats, &page);
   AddAppends(stats, &page);
   AddLatencies(stats, &page);
   AddTraffic(stats, &page);
