@@ -206,7 +206,9 @@ LeaderSession* Fetches::FindSession(const Envelope& envelope, const SessionReque
     RefuseSession(place, reply, SessionError::kSessionIdNotFound);
     return nullptr;
   }
-  newest_sessions_.at(key).heard_at = context_.now;
+  for (const Lane lane : session->lanes()) {
+    newest_sessions_.at({follower.key, lane}).heard_at = context_.now;
+  }
   return session;
 }
 

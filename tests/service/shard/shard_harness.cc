@@ -43,7 +43,8 @@ ShardHarness::ShardHarness(int32_t node, ShardConfig config, ShardMeter* meter)
     : config_(std::move(config)), meter_(meter) {
   config_.cluster_id = kCluster;
   config_.self = Key(node);
-  config_.lane_count = 1;
+  // Only a test of shared sessions sets the shard count, and needs several lanes.
+  if (config_.shard_count == 0) config_.lane_count = 1;
   config_.seed = static_cast<uint64_t>(node);
   CHECK(!disk_.Format(PlanOf(config_)).has_value());
   Start();

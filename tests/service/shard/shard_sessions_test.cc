@@ -431,6 +431,28 @@ TEST(CrowdedSessionsTest, UnknownFollowersAboveTheLimitAreRefused) {
   EXPECT_FALSE(shard.Fetch(12, 2, 1, {})->has_value()) << "the other followers were forgotten";
 }
 
+TEST(CrowdedSessionsTest, ASharedSessionKeepsItsPlaceOnEveryLane) {
+  ShardConfig config;
+  config.followers_max = 1;
+  config.shard_count = 1;
+  config.lane_count = 2;
+  ShardHarness shard(1, config);
+  FetchBatch opening;
+  opening.max_wait = Ms(500);
+  opening.session = SessionRequestPlace{1, 1, 0, config.lane_count};
+  opening.session->lane_stride = 1;
+  ASSERT_FALSE(shard.Request(2, opening)->has_value());
+  for (uint64_t number = 2; number <= 4; ++number) {
+    shard.Advance(std::chrono::minutes(2), std::chrono::seconds(1));
+    ASSERT_FALSE(shard.Fetch(2, 1, number, {})->has_value());
+  }
+  LaneRequest stranger{shard.From(3), opening};
+  stranger.envelope.lane = Lane(1);
+  const auto refused = shard.Request(stranger);
+  ASSERT_TRUE(refused->has_value());
+  EXPECT_EQ(ErrorOf(refused), SessionError::kSessionIdNotFound);
+}
+
 // A reader's fetch at the log end, which waits.
 FetchBatch WaitingFetch(size_t max_bytes) {
   FetchBatch batch;
