@@ -96,12 +96,10 @@ uint64_t SizeOfFiles(const std::string& folder, const std::string& suffix) {
 }
 
 std::optional<FatalError> InspectDirectory(const std::string& directory, DirectoryState* state) {
+  *state = DirectoryState::kMissing;
   DIR* listing = opendir(directory.c_str());
-  if (listing == nullptr) {
-    if (errno != ENOENT) return ErrnoError("Cannot list", directory);
-    *state = DirectoryState::kMissing;
-    return std::nullopt;
-  }
+  if (listing == nullptr && errno == ENOENT) return std::nullopt;
+  if (listing == nullptr) return ErrnoError("Cannot list", directory);
   *state = DirectoryState::kEmpty;
   while (const dirent* entry = readdir(listing)) {
     const std::string name = entry->d_name;

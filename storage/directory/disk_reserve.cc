@@ -12,12 +12,6 @@
 #include "storage/directory/data_directory.h"
 
 namespace quorum::storage {
-namespace {
-
-// The reserve grows in steps of at least this size, unless less than that is missing.
-constexpr uint64_t kStep = uint64_t{1} << 20;
-
-}  // namespace
 
 DiskReserve::DiskReserve(const std::string& directory, uint64_t bytes)
     : directory_(directory), path_(ReservePath(directory)), bytes_(bytes) {}
@@ -33,6 +27,8 @@ void DiskReserve::Release() {
 }
 
 void DiskReserve::Restore() {
+  // The reserve grows in steps of at least this size, unless less than that is missing.
+  constexpr uint64_t kStep = uint64_t{1} << 20;
   if (held_ >= bytes_ || unsupported_) return;
   DiskSpace space;
   if (ReadDiskSpace(directory_, &space).has_value()) return;

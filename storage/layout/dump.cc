@@ -9,6 +9,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/string_view.h"
 #include "service/base/cluster/founding_number.h"
 #include "service/base/log/control_record.h"
@@ -34,20 +35,16 @@ void AddReplica(absl::string_view name, const std::optional<ReplicaKey>& key, Fi
 }
 
 std::string VoterText(const VoterSet& voters) {
-  std::string text;
-  for (const Voter& voter : voters) {
-    absl::StrAppend(&text, text.empty() ? "" : ",", voter.key.id.value(), "-",
-                    voter.key.directory.ToString(), "@", voter.endpoint);
-  }
-  return text;
+  return absl::StrJoin(voters, ",", [](std::string* text, const Voter& voter) {
+    absl::StrAppend(text, voter.key.id.value(), "-", voter.key.directory.ToString(), "@",
+                    voter.endpoint);
+  });
 }
 
 std::string KeysText(const std::vector<ReplicaKey>& keys) {
-  std::string text;
-  for (const ReplicaKey& key : keys) {
-    absl::StrAppend(&text, text.empty() ? "" : ",", key.id.value(), "-", key.directory.ToString());
-  }
-  return text;
+  return absl::StrJoin(keys, ",", [](std::string* text, const ReplicaKey& key) {
+    absl::StrAppend(text, key.id.value(), "-", key.directory.ToString());
+  });
 }
 
 // Adds the grant or the audit record of a recovery, if the batch has one.

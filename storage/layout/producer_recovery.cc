@@ -29,21 +29,6 @@
 namespace quorum::storage {
 namespace {
 
-absl::Status ReadProducer(const Cursor& cursor, RecoveredReplica* replica) {
-  const std::optional<ParsedProducerKey> key = ParseProducerKey(cursor.key());
-  if (!key.has_value()) return absl::DataLossError("A key of producers is malformed.");
-  ABSL_ASSIGN_OR_RETURN(ProducerState producer,
-                        DecodeProducer({ColumnFamily::kProducers, cursor.key()}, cursor.value()));
-  producer.id = key->producer_id;
-  if (producer.last_offset >= replica->producers.summary.offset) {
-    return absl::DataLossError(absl::StrCat("Producer ", producer.id, " is newer than offset ",
-                                            replica->producers.summary.offset.value(),
-                                            ", which the producers are stored for."));
-  }
-  replica->producers.producers.push_back(std::move(producer));
-  return absl::OkStatus();
-}
-
 absl::Status ReadStored(const Image& image, RecoveredReplica* replica) {
   const std::unique_ptr<Cursor> cursor =
       CursorOf(image, ColumnFamily::kProducers, replica->partition);
@@ -60,7 +45,18 @@ absl::Status ReadStored(const Image& image, RecoveredReplica* replica) {
       replica->producers.summary,
       DecodeProducerSummary({ColumnFamily::kProducers, cursor->key()}, cursor->value()));
   for (cursor->Next(); AtPartition(*cursor, replica->partition); cursor->Next()) {
-    ABSL_RETURN_IF_ERROR(ReadProducer(*cursor, replica));
+    const std::optional<ParsedProducerKey> key = ParseProducerKey(cursor->key());
+    if (!key.has_value()) return absl::DataLossError("A key of producers is malformed.");
+    ABSL_ASSIGN_OR_RETURN(
+        ProducerState producer,
+        DecodeProducer({ColumnFamily::kProducers, cursor->key()}, cursor->value()));
+    producer.id = key->producer_id;
+    if (producer.last_offset >= replica->producers.summary.offset) {
+      return absl::DataLossError(absl::StrCat("Producer ", producer.id, " is newer than offset ",
+                                              replica->producers.summary.offset.value(),
+                                              ", which the producers are stored for."));
+    }
+    replica->producers.producers.push_back(std::move(producer));
   }
   return cursor->status();
 }

@@ -14,13 +14,6 @@
 namespace quorum::storage {
 namespace {
 
-// Moves to the batch that contains `from`, or else to the first one above it.
-void SeekToHolder(PartitionId partition, Offset from, Cursor* cursor) {
-  cursor->SeekForPrev(OffsetKey(partition, from));
-  if (AtPartition(*cursor, partition) || !cursor->status().ok()) return;
-  cursor->Seek(OffsetKey(partition, from));
-}
-
 // A read that has found nothing may lie above the log end, or below the start.
 absl::Status CheckNotTrimmed(const Image& image, const ReadRequest& request) {
   const std::string key = ReplicaKeyOf(request.partition, ReplicaField::kLogStart);
@@ -62,7 +55,10 @@ ReadResult ReadBatches(const Image& image, const ReadRequest& request) {
   const std::string end = OffsetKey(request.partition, request.end);
   const std::unique_ptr<Cursor> cursor = image.NewRangeCursor(
       ColumnFamily::kLog, {PartitionKey(request.partition), end}, request.cold);
-  SeekToHolder(request.partition, request.from, cursor.get());
+  // Moves to the batch that contains `from`, or else to the first one above it.
+  const std::string from = OffsetKey(request.partition, request.from);
+  cursor->SeekForPrev(from);
+  if (!AtPartition(*cursor, request.partition) && cursor->status().ok()) cursor->Seek(from);
   Offset next = request.from;
   size_t bytes = 0;
   while (AtPartition(*cursor, request.partition) && cursor->key() < end) {

@@ -44,14 +44,6 @@ std::optional<FatalError> ReadRecord(const Image& image, absl::string_view key, 
   return std::nullopt;
 }
 
-// Only a founder has the record, and only if its program knew format level 2.
-std::optional<FatalError> ReadFoundingLevel(const Image& image, uint32_t* result) {
-  const auto level = ReadValue(image, {ColumnFamily::kDefault, kFoundingLevelKey}, DecodeNumber);
-  if (!level.ok() && !absl::IsNotFound(level.status())) return ErrorOfStatus(level.status());
-  *result = static_cast<uint32_t>(level.value_or(0));
-  return std::nullopt;
-}
-
 // Reads one replica record. A damaged bound or log start is damage of that replica only.
 std::optional<FatalError> TakeReplicaRecord(const Cursor& cursor, Births* births) {
   const std::optional<ParsedReplicaKey> key = ParseReplicaKey(cursor.key());
@@ -182,18 +174,6 @@ void MarkDamagedReplicas(const std::vector<DamagedKeys>& damage, Births* births)
   }
 }
 
-std::optional<FatalError> RecoverReplicas(const Image& image, const RecoveryBudget& budget,
-                                          const Births& births, RecoveredStore* store) {
-  const size_t share = budget.total_bytes / std::max<size_t>(births.size(), 1);
-  const size_t tail_bytes = std::max(share, budget.replica_bytes_min);
-  for (const auto& [partition, records] : births) {
-    RecoveredReplica replica;
-    if (auto error = RecoverReplica(image, partition, records, tail_bytes, &replica)) return error;
-    store->replicas.push_back(std::move(replica));
-  }
-  return std::nullopt;
-}
-
 }  // namespace
 
 std::optional<FatalError> ReadNodeRecords(const Image& image, FoundStore* result) {
@@ -226,7 +206,10 @@ std::optional<FatalError> ReadNodeRecords(const Image& image, FoundStore* result
   result->synced_number = static_cast<uint64_t>(synced_number);
   result->store.catalog_position = Offset(catalog_position);
   if (auto error = ReadRecoveries(image, &result->store.recoveries)) return error;
-  if (auto error = ReadFoundingLevel(image, &result->store.founding_level)) return error;
+  // Only a founder has the record, and only if its program knew format level 2.
+  const auto founded = ReadValue(image, {ColumnFamily::kDefault, kFoundingLevelKey}, DecodeNumber);
+  if (!founded.ok() && !absl::IsNotFound(founded.status())) return ErrorOfStatus(founded.status());
+  result->store.founding_level = static_cast<uint32_t>(founded.value_or(0));
   return ReadStarts(image, level, node.incarnation, &result->starts);
 }
 
@@ -266,7 +249,14 @@ std::optional<FatalError> RecoverImage(const Image& image, const RecoveryBudget&
     if (auto error = CheckOwners(image, family, births)) return error;
   }
   MarkDamagedReplicas(result->damage, &births);
-  return RecoverReplicas(image, budget, births, &result->store);
+  const size_t share = budget.total_bytes / std::max<size_t>(births.size(), 1);
+  const size_t tail_bytes = std::max(share, budget.replica_bytes_min);
+  for (const auto& [partition, records] : births) {
+    RecoveredReplica replica;
+    if (auto error = RecoverReplica(image, partition, records, tail_bytes, &replica)) return error;
+    result->store.replicas.push_back(std::move(replica));
+  }
+  return std::nullopt;
 }
 
 }  // namespace quorum::storage

@@ -67,10 +67,6 @@ std::optional<DirectoryStarts> ParseDirectoryStarts(absl::string_view bytes) {
   return starts;
 }
 
-std::string DirectoryStartsKey(const DirectoryId& directory) {
-  return absl::StrCat(kDirectoryStartsPrefix, directory.ToBytes());
-}
-
 std::optional<FatalError> ReadOthersStarts(const Image& image, StoredStarts* result) {
   const absl::string_view prefix = kDirectoryStartsPrefix;
   const std::unique_ptr<Cursor> cursor = image.NewCursor(ColumnFamily::kDefault);
@@ -161,7 +157,7 @@ void EncodeKnownStarts(KnownStarts* starts, OperationSink* sink) {
   if (unwritten.registered) EncodeOwnStarts(OwnStarts{starts->own(), true}, sink);
   if (unwritten.refused_by.has_value()) EncodeRefusedBy(*unwritten.refused_by, sink);
   for (const auto& [directory, known] : unwritten.others) {
-    const std::string key = DirectoryStartsKey(directory);
+    const std::string key = absl::StrCat(kDirectoryStartsPrefix, directory.ToBytes());
     const ValuePlace place{ColumnFamily::kDefault, key};
     sink->Put(place.family, place.key, EncodeDirectoryStarts(place, known));
   }

@@ -22,12 +22,6 @@ void PutReplicaNumber(PartitionId partition, ReplicaField field, int64_t number,
   PutNumber(ColumnFamily::kDefault, ReplicaKeyOf(partition, field), number, sink);
 }
 
-void PutElection(PartitionId partition, const ElectionState& election, OperationSink* sink) {
-  const std::string key = PartitionKey(partition);
-  sink->Put(ColumnFamily::kQuorumState, key,
-            EncodeElection({ColumnFamily::kQuorumState, key}, election));
-}
-
 void PutBirth(PartitionId partition, const BirthRecord& birth, OperationSink* sink) {
   const std::string key = ReplicaKeyOf(partition, ReplicaField::kBirth);
   sink->Put(ColumnFamily::kDefault, key, EncodeBirth({ColumnFamily::kDefault, key}, birth));
@@ -50,7 +44,9 @@ void DeleteLog(PartitionId partition, OperationSink* sink) {
 }
 
 void Encode(const PutElectionState& write, OperationSink* sink) {
-  PutElection(write.partition, write.election, sink);
+  const std::string key = PartitionKey(write.partition);
+  sink->Put(ColumnFamily::kQuorumState, key,
+            EncodeElection({ColumnFamily::kQuorumState, key}, write.election));
 }
 
 void Encode(const AppendBatch& write, OperationSink* sink) {
@@ -104,7 +100,7 @@ void Encode(const PutProducers& write, OperationSink* sink) {
 void Encode(const BirthReplica& write, OperationSink* sink) {
   PutBirth(write.partition, BirthRecord{false, write.initial_voters}, sink);
   PutStart(write.partition, LogStart(), sink);
-  PutElection(write.partition, write.election, sink);
+  Encode(PutElectionState{write.partition, write.election}, sink);
 }
 
 void Encode(const BuryReplica& write, OperationSink* sink) {

@@ -9,7 +9,6 @@
 #include <cstdarg>
 #include <cstdio>
 #include <memory>
-#include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"

@@ -12,16 +12,10 @@
 namespace quorum::storage {
 namespace {
 
-rocksdb::Options ReaderOptions(rocksdb::Env* env) {
-  rocksdb::Options options;
-  options.env = env;
-  return options;
-}
-
 // Narrows the keys of a damaged table to those between its sound beginning and its sound end, so
 // that the other replicas in the table can start. The keys stay if no block of data is damaged.
-void NarrowToDamage(rocksdb::Env* env, const std::string& path, DamagedKeys* keys) {
-  rocksdb::SstFileReader reader(ReaderOptions(env));
+void NarrowToDamage(const rocksdb::Options& options, const std::string& path, DamagedKeys* keys) {
+  rocksdb::SstFileReader reader(options);
   if (!reader.Open(path).ok()) return;
   const std::unique_ptr<rocksdb::Iterator> forward(reader.NewIterator(rocksdb::ReadOptions()));
   std::string first = keys->first;
@@ -34,12 +28,6 @@ void NarrowToDamage(rocksdb::Env* env, const std::string& path, DamagedKeys* key
   if (forward->status().ok() || backward->status().ok() || last < first) return;
   keys->first = first;
   keys->last = last;
-}
-
-rocksdb::Status CheckTable(rocksdb::Env* env, const std::string& path) {
-  rocksdb::SstFileReader reader(ReaderOptions(env));
-  const rocksdb::Status opened = reader.Open(path);
-  return opened.ok() ? reader.VerifyChecksum() : opened;
 }
 
 // Whether an error may pass, for example a lack of file descriptors.
@@ -67,10 +55,14 @@ std::optional<FatalError> FindLostTable(rocksdb::DB* db) {
 absl::StatusOr<std::vector<DamagedKeys>> CheckTables(rocksdb::DB* db) {
   std::vector<rocksdb::LiveFileMetaData> tables;
   db->GetLiveFilesMetaData(&tables);
+  rocksdb::Options options;
+  options.env = db->GetEnv();
   std::vector<DamagedKeys> damage;
   for (const rocksdb::LiveFileMetaData& table : tables) {
     const std::string path = absl::StrCat(table.directory, "/", table.relative_filename);
-    const rocksdb::Status status = CheckTable(db->GetEnv(), path);
+    rocksdb::SstFileReader reader(options);
+    rocksdb::Status status = reader.Open(path);
+    if (status.ok()) status = reader.VerifyChecksum();
     if (status.ok()) continue;
     const std::string reason = absl::StrCat("The table ", path, " of ", table.column_family_name,
                                             " cannot be read: ", status.ToString());
@@ -80,7 +72,7 @@ absl::StatusOr<std::vector<DamagedKeys>> CheckTables(rocksdb::DB* db) {
                      [&](ColumnFamily known) { return table.column_family_name == NameOf(known); });
     if (family == kColumnFamilies.end()) return absl::DataLossError(reason);
     damage.push_back(DamagedKeys{*family, table.smallestkey, table.largestkey, reason});
-    NarrowToDamage(db->GetEnv(), path, &damage.back());
+    NarrowToDamage(options, path, &damage.back());
   }
   return damage;
 }

@@ -10,8 +10,7 @@ namespace quorum::storage {
 namespace {
 
 // Finds the number that a write carries.
-class NumberFinder : public rocksdb::WriteBatch::Handler {
- public:
+struct NumberFinder : rocksdb::WriteBatch::Handler {
   rocksdb::Status PutCF(uint32_t family, const rocksdb::Slice& key,
                         const rocksdb::Slice& value) override {
     if (family != IndexOf(ColumnFamily::kDefault) || key != rocksdb::Slice(kSyncedNumberKey)) {
@@ -19,7 +18,7 @@ class NumberFinder : public rocksdb::WriteBatch::Handler {
     }
     const auto number = DecodeNumber({ColumnFamily::kDefault, kSyncedNumberKey},
                                      absl::string_view(value.data(), value.size()));
-    if (number.ok()) number_ = static_cast<uint64_t>(*number);
+    if (number.ok()) found = static_cast<uint64_t>(*number);
     return rocksdb::Status::OK();
   }
   rocksdb::Status DeleteCF(uint32_t, const rocksdb::Slice&) override {
@@ -29,10 +28,7 @@ class NumberFinder : public rocksdb::WriteBatch::Handler {
     return rocksdb::Status::OK();
   }
 
-  std::optional<uint64_t> number() const { return number_; }
-
- private:
-  std::optional<uint64_t> number_;
+  std::optional<uint64_t> found;
 };
 
 }  // namespace
@@ -44,11 +40,11 @@ rocksdb::WalFilter::WalProcessingOption WalNumbers::LogRecordFound(unsigned long
   NumberFinder finder;
   const rocksdb::Status status = batch.Iterate(&finder);
   // Each write of the store carries a number, so a record without one is damaged.
-  if (!status.ok() || !finder.number().has_value()) {
+  if (!status.ok() || !finder.found.has_value()) {
     hole_ = absl::StrCat("In ", log_file_name, " a write has no number.");
     return WalProcessingOption::kStopReplay;
   }
-  const uint64_t number = *finder.number();
+  const uint64_t number = *finder.found;
   if (last_.has_value() ? number != *last_ + 1 : number > flushed_ + 1) {
     hole_ = absl::StrCat("In ", log_file_name, " synced write ", number, " follows ",
                          last_.value_or(flushed_), ".");

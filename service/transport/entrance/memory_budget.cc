@@ -82,14 +82,11 @@ uint64_t MemoryBudget::Await(MemoryUse use, size_t bytes, Granted granted) {
 bool MemoryBudget::GiveUp(MemoryUse use, uint64_t waiting) {
   // Destroyed after the lock is released, because the destructor of a caller's function may do
   // anything.
-  Waiting given_up;
+  std::map<uint64_t, Waiting>::node_type given_up;
   {
     MutexLock lock(&mutex_);
-    std::map<uint64_t, Waiting>& queue = waiting_[static_cast<size_t>(use)];
-    const auto found = queue.find(waiting);
-    if (found == queue.end()) return false;
-    given_up = std::move(found->second);
-    queue.erase(found);
+    given_up = waiting_[static_cast<size_t>(use)].extract(waiting);
+    if (given_up.empty()) return false;
   }
   // There may be room for a smaller call that waited behind this one.
   Serve(use);
@@ -125,15 +122,14 @@ void MemoryBudget::Serve(MemoryUse use) {
 }
 
 void MemoryBudget::Change(MemoryUse use, size_t before, size_t after) {
-  bool may_serve = false;
   {
     MutexLock lock(&mutex_);
     size_t& held = held_[static_cast<size_t>(use)];
     CHECK_GE(held, before);
     held = held - before + after;
-    may_serve = after < before && !waiting_[static_cast<size_t>(use)].empty();
+    if (after >= before || waiting_[static_cast<size_t>(use)].empty()) return;
   }
-  if (may_serve) Serve(use);
+  Serve(use);
 }
 
 Duration MemoryBudget::RetryDelay(MonoTime now) {
@@ -190,10 +186,8 @@ void MemoryBudget::EndSlow(MonoTime since) {
   {
     MutexLock lock(&mutex_);
     // The map is in the order of time, because the numbers are given in that order.
-    for (auto next = lingering_.begin(); next != lingering_.end();) {
-      if (next->second.since >= since) break;
-      slow.push_back(std::move(next->second.end));
-      next = lingering_.erase(next);
+    while (!lingering_.empty() && lingering_.begin()->second.since < since) {
+      slow.push_back(std::move(lingering_.extract(lingering_.begin()).mapped().end));
     }
   }
   for (const std::function<void()>& end : slow) end();

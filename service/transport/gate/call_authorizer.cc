@@ -28,13 +28,6 @@ google::protobuf::Timestamp TimestampAt(int64_t ms) {
   return google::protobuf::util::TimeUtil::MillisecondsToTimestamp(ms);
 }
 
-void EncodeOwnQuota(const access::Quota& quota, v1::PrincipalQuota* message) {
-  message->set_principal(quota.principal);
-  if (const auto rate = quota.write_bytes_per_second) message->set_write_bytes_per_second(*rate);
-  if (const auto rate = quota.read_bytes_per_second) message->set_read_bytes_per_second(*rate);
-  if (const auto calls = quota.calls_max) message->set_calls_max(*calls);
-}
-
 }  // namespace
 
 CallAuthorizer::CallAuthorizer(GateState& gate, const MethodRules& rules, const ServerCall& call)
@@ -355,9 +348,13 @@ void CallAuthorizer::Describe(v1::DescribeCallerResponse* response) const {
     message->set_role(static_cast<v1::AccessRole>(grant.role));
     message->set_topic(grant.topic);
   }
-  if (const access::Quota* quota = table->QuotaOf(principal_)) {
-    EncodeOwnQuota(*quota, response->mutable_quota());
-  }
+  const access::Quota* quota = table->QuotaOf(principal_);
+  if (quota == nullptr) return;
+  v1::PrincipalQuota* message = response->mutable_quota();
+  message->set_principal(quota->principal);
+  if (const auto rate = quota->write_bytes_per_second) message->set_write_bytes_per_second(*rate);
+  if (const auto rate = quota->read_bytes_per_second) message->set_read_bytes_per_second(*rate);
+  if (const auto calls = quota->calls_max) message->set_calls_max(*calls);
 }
 
 // All open calls are counted, so that a quota that is set later knows of them.

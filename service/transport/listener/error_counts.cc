@@ -8,22 +8,13 @@
 #include "service/rpc/call_error.h"
 
 namespace quorum::transport {
-namespace {
-
-v1::ErrorReason ReasonOf(const grpc::Status& status) {
-  const std::optional<google::rpc::ErrorInfo> info = ErrorInfoOf(RpcStatusOf(status));
-  v1::ErrorReason reason = v1::ERROR_REASON_UNSPECIFIED;
-  if (info.has_value()) {
-    (void)v1::ErrorReason_Parse(absl::StrCat("ERROR_REASON_", info->reason()), &reason);
-  }
-  return reason;
-}
-
-}  // namespace
 
 void ErrorCounts::Note(const grpc::Status& status) {
   if (status.ok()) return;
-  const v1::ErrorReason reason = ReasonOf(status);
+  v1::ErrorReason reason = v1::ERROR_REASON_UNSPECIFIED;
+  if (const std::optional<google::rpc::ErrorInfo> info = ErrorInfoOf(RpcStatusOf(status))) {
+    (void)v1::ErrorReason_Parse(absl::StrCat("ERROR_REASON_", info->reason()), &reason);
+  }
   if (reason != v1::ERROR_REASON_UNSPECIFIED) {
     by_reason_[static_cast<size_t>(reason)].fetch_add(1, std::memory_order_relaxed);
     return;

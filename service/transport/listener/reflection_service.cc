@@ -3,7 +3,7 @@
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/descriptor.pb.h>
 
-#include <set>
+#include <algorithm>
 #include <utility>
 
 #include "grpc/reflection/v1/reflection.pb.h"
@@ -21,18 +21,10 @@ using google::protobuf::FileDescriptor;
 const DescriptorPool& Pool() { return *DescriptorPool::generated_pool(); }
 
 // Adds the file and everything that it imports, each once, with the imports first.
-void Collect(const FileDescriptor* file, std::set<const FileDescriptor*>* seen,
-             std::vector<const FileDescriptor*>* files) {
-  if (!seen->insert(file).second) return;
-  for (int i = 0; i < file->dependency_count(); ++i) Collect(file->dependency(i), seen, files);
+void Collect(const FileDescriptor* file, std::vector<const FileDescriptor*>* files) {
+  if (std::find(files->begin(), files->end(), file) != files->end()) return;
+  for (int i = 0; i < file->dependency_count(); ++i) Collect(file->dependency(i), files);
   files->push_back(file);
-}
-
-std::string Serialize(const FileDescriptor* file) {
-  google::protobuf::FileDescriptorProto proto;
-  file->CopyTo(&proto);
-  file->CopyJsonNameTo(&proto);
-  return proto.SerializeAsString();
 }
 
 template <typename Response>
@@ -45,12 +37,14 @@ void FillNotFound(const std::string& asked, Response* response) {
 template <typename Response>
 void FillFiles(const FileDescriptor* file, const std::string& asked, Response* response) {
   if (file == nullptr) return FillNotFound(asked, response);
-  std::set<const FileDescriptor*> seen;
   std::vector<const FileDescriptor*> files;
-  Collect(file, &seen, &files);
+  Collect(file, &files);
   auto* filled = response->mutable_file_descriptor_response();
   for (auto next = files.rbegin(); next != files.rend(); ++next) {
-    filled->add_file_descriptor_proto(Serialize(*next));
+    google::protobuf::FileDescriptorProto proto;
+    (*next)->CopyTo(&proto);
+    (*next)->CopyJsonNameTo(&proto);
+    filled->add_file_descriptor_proto(proto.SerializeAsString());
   }
 }
 
@@ -107,9 +101,11 @@ void Answer(const std::vector<std::string>& services, const Request& request, Re
 template <typename Request, typename Response>
 class Reflector final : public Reactor {
  public:
-  static void Start(const std::vector<std::string>& services, ServerCall& call,
-                    const RequestReader& reader) {
-    call.Read(&(new Reflector(services, call, reader))->wire_);
+  // The handler that answers each call with a Reflector of its own.
+  static auto Serving(std::vector<std::string> services) {
+    return [names = Share(std::move(services))](ServerCall& call, const RequestReader& reader) {
+      call.Read(&(new Reflector(*names, call, reader))->wire_);
+    };
   }
 
   void OnReadDone(bool ok) override {
@@ -139,22 +135,16 @@ ReflectionV1::ReflectionV1(std::vector<std::string> services)
     : Service("grpc.reflection.v1.ServerReflection") {
   using Request = grpc::reflection::v1::ServerReflectionRequest;
   using Response = grpc::reflection::v1::ServerReflectionResponse;
-  AddRequestStream<Request>(
-      "ServerReflectionInfo",
-      [names = Share(std::move(services))](ServerCall& call, const RequestReader& reader) {
-        Reflector<Request, Response>::Start(*names, call, reader);
-      });
+  AddRequestStream<Request>("ServerReflectionInfo",
+                            Reflector<Request, Response>::Serving(std::move(services)));
 }
 
 ReflectionV1Alpha::ReflectionV1Alpha(std::vector<std::string> services)
     : Service("grpc.reflection.v1alpha.ServerReflection") {
   using Request = grpc::reflection::v1alpha::ServerReflectionRequest;
   using Response = grpc::reflection::v1alpha::ServerReflectionResponse;
-  AddRequestStream<Request>(
-      "ServerReflectionInfo",
-      [names = Share(std::move(services))](ServerCall& call, const RequestReader& reader) {
-        Reflector<Request, Response>::Start(*names, call, reader);
-      });
+  AddRequestStream<Request>("ServerReflectionInfo",
+                            Reflector<Request, Response>::Serving(std::move(services)));
 }
 
 }  // namespace quorum::transport
