@@ -20,7 +20,6 @@
 #include "client/quorumctl/records/reading.h"
 #include "client/quorumctl/records/stall_notices.h"
 #include "client/quorumctl/records/tail_cut.h"
-#include "client/quorumctl/records/tail_last.h"
 #include "client/quorumctl/records/tail_turns.h"
 #include "service/base/system_clock.h"
 

@@ -1,16 +1,19 @@
-// TailCut: removes the records outside of `tail --last` and `tail --until` from the events of one
-// partition.
+// The range of `tail --last` and `tail --until` in one partition. FindLast finds its start, and
+// TailCut removes the records outside of it from the events.
 //
 // A stream cannot make these cuts itself. It delivers a snapshot only whole, and the offset of a
 // future time is not known when it opens.
 //
-// Thread: one at a time.
+// Thread: FindLast on the main thread; a TailCut on one at a time.
 
 #pragma once
 
 #include <cstdint>
 #include <optional>
 
+#include "client/error.h"
+#include "client/partition_name.h"
+#include "client/quorumctl/cli/session.h"
 #include "client/tail_event.h"
 #include "service/base/ids.h"
 
@@ -50,5 +53,26 @@ class TailCut {
   // Set while the stream is inside a snapshot.
   std::optional<Offset> snapshot_end_;
 };
+
+struct LastSearch {
+  PartitionName partition;
+  std::optional<uint64_t> topic_id;
+  // The first offset of the log, which is the end of its snapshot if it has one.
+  Offset earliest;
+  // The records below this offset count. It must be committed.
+  Offset end;
+  int64_t count = 0;
+};
+
+struct LastStart {
+  // The first offset to show.
+  Offset first;
+  // True: that offset lies in the snapshot, which a stream delivers only from its beginning.
+  bool in_snapshot = false;
+};
+
+// Finds where `tail --last=N` begins, or the first record if the partition has fewer. Records of
+// the snapshot count only if `cut` keeps them. Errors: those of ReadLog.
+Result<LastStart> FindLast(const LastSearch& search, const TailCut& cut, const Session& session);
 
 }  // namespace quorum::client::quorumctl
