@@ -1,6 +1,7 @@
 #include "service/base/tls/openssl.h"
 
 #include <openssl/bio.h>
+#include <openssl/crypto.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 
@@ -11,6 +12,10 @@
 
 namespace quorum::tls {
 namespace {
+
+// gRPC's threads outlive main. If one ends during OpenSSL's atexit handler, both free its state.
+// gRPC disables the handler too late, because only the first use of OpenSSL can do so.
+[[maybe_unused]] const int kNoAtexit = OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr);
 
 Owned<BIO, BIO_free> SourceOf(absl::string_view pem) {
   return Owned<BIO, BIO_free>(BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())));
