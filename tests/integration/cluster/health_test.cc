@@ -5,6 +5,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <chrono>
 #include <filesystem>
 #include <fstream>
@@ -149,6 +150,8 @@ testing::AssertionResult MoveTo(Cluster& cluster, const std::string& topic,
     if (!cluster.AwaitQuorum(topic, 0, &quorum)) return "no leader";
     std::vector<int32_t> voters;
     for (const auto& voter : quorum.current_voters()) voters.push_back(voter.node_id());
+    // The leader is listed first, and any voter may lead.
+    std::sort(voters.begin(), voters.end());
     return voters == nodes ? "" : quorum.ShortDebugString();
   });
 }
