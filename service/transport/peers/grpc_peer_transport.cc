@@ -95,32 +95,36 @@ void GrpcPeerTransport::Note(const ReplicaKey& asked, const PeerRoute& route,
 
 void GrpcPeerTransport::Fetch(const Asked& asked, const grpc::ByteBuffer& request, Duration timeout,
                               shard::PeerDone done) {
-  auto then = [this, asked, done = std::move(done)](const grpc::Status& status,
-                                                    const grpc::ByteBuffer& answer,
-                                                    const std::string& peer) {
-    Explain(asked.key.id, peer, ResultOf(asked, status, answer), done);
+  const bool is_retry = asked.route != nullptr && asked.route->failures > 0;
+  auto then = [this, asked, is_retry, done = std::move(done)](const grpc::Status& status,
+                                                              const grpc::ByteBuffer& answer,
+                                                              const std::string& peer) {
+    Explain(asked.key.id, peer, is_retry, ResultOf(asked, status, answer), done);
   };
   if (asked.route == nullptr) return then(NoAddressStatus(), {}, "");
   asked.route->fetches.Call(calls_, request, timeout, std::move(then));
 }
 
-void GrpcPeerTransport::Explain(NodeId node, const std::string& peer, shard::PeerResult result,
-                                const shard::PeerDone& done) {
+void GrpcPeerTransport::Explain(NodeId node, const std::string& peer, bool is_retry,
+                                shard::PeerResult result, const shard::PeerDone& done) {
   const bool answered = result.response.has_value();
   if (answered ? result.response->responder.key.id != node
                : result.failure != raft::PeerFailure::kConnectionBroke) {
     return done(std::move(result));
   }
-  if (!answered && !IsIpPeer(peer)) return ExplainRefusal(node, done);
+  if (!answered && !IsIpPeer(peer)) return ExplainRefusal(node, raft::PeerFailure::kUnknown, done);
   // An answer counts too, because the process may end while no Fetch is on its way.
   {
     MutexLock lock(&mutex_);
     fetched_at_[node] = peer;
   }
+  // gRPC may have sent the retry on the connection that was closing, and so made no new one.
+  if (!answered && is_retry) return ExplainRefusal(node, result.failure, done);
   done(std::move(result));
 }
 
-void GrpcPeerTransport::ExplainRefusal(NodeId node, const shard::PeerDone& done) {
+void GrpcPeerTransport::ExplainRefusal(NodeId node, raft::PeerFailure otherwise,
+                                       const shard::PeerDone& done) {
   std::string peer;
   {
     MutexLock lock(&mutex_);
@@ -129,9 +133,9 @@ void GrpcPeerTransport::ExplainRefusal(NodeId node, const shard::PeerDone& done)
   }
   // Represents the probe among the outstanding calls, so that Shutdown waits for it.
   const std::shared_ptr<void> probe = calls_.Add([] {});
-  if (probe == nullptr) return done(raft::PeerFailure::kUnknown);
-  ProbeRefusal(peer, [probe, done](bool refused) {
-    done(refused ? raft::PeerFailure::kRefused : raft::PeerFailure::kUnknown);
+  if (probe == nullptr) return done(otherwise);
+  ProbeRefusal(peer, [probe, otherwise, done](bool refused) {
+    done(refused ? raft::PeerFailure::kRefused : otherwise);
   });
 }
 

@@ -81,11 +81,10 @@ class GrpcPeerTransport : public shard::PeerTransport {
             const shard::LaneResponse& answer) const;
 
   // Finds out why a Fetch to the address `peer` has failed, if it has, and then calls `done`.
-  void Explain(NodeId node, const std::string& peer, shard::PeerResult result,
+  void Explain(NodeId node, const std::string& peer, bool is_retry, shard::PeerResult result,
                const shard::PeerDone& done);
-  // For a call that never had a connection: tests whether the address of the last Fetch that had
-  // one refuses new connections.
-  void ExplainRefusal(NodeId node, const shard::PeerDone& done);
+  // Reports kRefused if the address in `fetched_at_` refuses new connections.
+  void ExplainRefusal(NodeId node, raft::PeerFailure otherwise, const shard::PeerDone& done);
 
   PeerChannels& channels_;
   Founding* const founding_;

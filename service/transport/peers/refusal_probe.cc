@@ -28,6 +28,9 @@ namespace {
 // The waits are 1, 2, 4 ... 64 ms, together 127 ms.
 constexpr Duration kFirstWait = std::chrono::milliseconds(1);
 constexpr Duration kLastWait = std::chrono::milliseconds(64);
+// A dying process closes its listener after its connections. The kernel then resets a connection
+// that it has accepted meanwhile, so the probe watches its own for 15 ms.
+constexpr Duration kLastWaitIfConnected = std::chrono::milliseconds(8);
 
 std::optional<SocketAddress> Parse(const std::string& peer) {
   // gRPC escapes the brackets of an IPv6 address as in a URI.
@@ -55,13 +58,13 @@ struct Attempt {
 
 void Look(const std::shared_ptr<Attempt>& attempt) {
   pollfd ready{attempt->descriptor, POLLOUT, 0};
-  if (poll(&ready, 1, 0) == 1) {
-    int error = 0;
-    socklen_t size = sizeof(error);
-    const bool known = getsockopt(attempt->descriptor, SOL_SOCKET, SO_ERROR, &error, &size) == 0;
-    return attempt->done(known && error == ECONNREFUSED);
+  const Duration last_wait = poll(&ready, 1, 0) == 1 ? kLastWaitIfConnected : kLastWait;
+  int error = 0;
+  socklen_t size = sizeof(error);
+  const bool known = getsockopt(attempt->descriptor, SOL_SOCKET, SO_ERROR, &error, &size) == 0;
+  if (!known || error != 0 || attempt->wait > last_wait) {
+    return attempt->done(error == ECONNREFUSED || error == ECONNRESET);
   }
-  if (attempt->wait > kLastWait) return attempt->done(false);
   PollerScheduler().RunAfter(std::exchange(attempt->wait, 2 * attempt->wait),
                              [attempt] { Look(attempt); });
 }
@@ -78,9 +81,7 @@ void ProbeRefusal(const std::string& peer, std::function<void(bool refused)> don
   if (descriptor < 0) return done(false);
   const auto attempt = std::make_shared<Attempt>(descriptor, std::move(done));
   const int result = connect(descriptor, &address->any, sizeof(*address));
-  if (result == 0 || errno != EINPROGRESS) {
-    return attempt->done(result != 0 && errno == ECONNREFUSED);
-  }
+  if (result != 0 && errno != EINPROGRESS) return attempt->done(errno == ECONNREFUSED);
   Look(attempt);
 }
 

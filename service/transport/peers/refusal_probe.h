@@ -17,8 +17,8 @@
 namespace quorum::transport {
 
 // `peer` is an address in the form of grpc::ClientContext::peer(), such as "ipv4:10.0.0.7:7101".
-// `refused` is true if the connection was refused. It is false if the connection was made, if no
-// answer came within about 0.1 s, or if `peer` is not an IP address.
+// `refused` is true if the connection was refused or reset at once. It is false if the connection
+// lasted, if no answer came within about 0.1 s, or if `peer` is not an IP address.
 void ProbeRefusal(const std::string& peer, std::function<void(bool refused)> done);
 
 // Whether `peer` is an IP address in that form. The context of a call that never had a connection

@@ -283,6 +283,21 @@ TEST_F(PeerLoopbackTest, ANodeThatEndsBetweenTwoFetchesIsKnownToRefuse) {
   EXPECT_EQ(failure_, raft::PeerFailure::kRefused);
 }
 
+// A pod's name may still resolve to an IP address that another pod has taken over.
+TEST_F(PeerLoopbackTest, AnAnswerOfAnotherNodeDropsEveryChannelToItsAddress) {
+  Prng prng(42);
+  shards_.on_request = [](const shard::LaneRequest&, const shard::PeerReply& reply) {
+    reply({{KeyOf(3), Incarnation(5)}, shard::FetchAnswer{}});
+  };
+  const auto fetches = channels_.Find(NodeId(2), ChannelUse::kFetch);
+  const auto votes = channels_.Find(NodeId(2), ChannelUse::kControl);
+  shard::LaneRequest request{RandomEnvelope(&prng), shard::FetchBatch{}};
+  request.envelope.to.key = TestReceiver().self;
+  ASSERT_TRUE(Send(request).has_value());
+  EXPECT_NE(channels_.Find(NodeId(2), ChannelUse::kFetch), fetches);
+  EXPECT_NE(channels_.Find(NodeId(2), ChannelUse::kControl), votes);
+}
+
 TEST_F(PeerLoopbackTest, AnIdleStreamDoesNotDelayTheShutdown) {
   Prng prng(41);
   shards_.on_request = [&](const shard::LaneRequest&, const shard::PeerReply& reply) {

@@ -1,18 +1,29 @@
 #include "service/transport/peers/refusal_probe.h"
 
 #include <arpa/inet.h>
+#include <grpcpp/generic/callback_generic_service.h>
+#include <grpcpp/grpcpp.h>
+#include <grpcpp/server_posix.h>
 #include <gtest/gtest.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <chrono>
+#include <future>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
+#include "service/base/prng.h"
+#include "service/rpc/address_book.h"
+#include "service/transport/peers/grpc_peer_transport.h"
+#include "service/transport/runtime/peer_channels.h"
+#include "service/transport/runtime/poller_scheduler.h"
 #include "tests/service/transport/common/fakes.h"
+#include "tests/service/transport/common/random_messages.h"
 
 namespace quorum::transport {
 namespace {
@@ -30,6 +41,7 @@ class Listener {
   }
   ~Listener() { Close(); }
 
+  int Accept() const { return accept4(descriptor_, nullptr, nullptr, SOCK_NONBLOCK); }
   void Close() {
     if (descriptor_ >= 0) close(descriptor_);
     descriptor_ = -1;
@@ -72,6 +84,63 @@ TEST(RefusalProbeTest, TellsAListeningProcessFromNone) {
   EXPECT_FALSE(IsRefused(peer));
   listener.Close();
   EXPECT_TRUE(IsRefused(peer));
+}
+
+// The probe starts on the poller that also runs its timers, so the listener closes before they
+// fire.
+TEST(RefusalProbeTest, AListenerThatClosesBeforeItAcceptsRefuses) {
+  Listener listener;
+  Latch answered;
+  Latch closed;
+  PollerScheduler().RunAfter(Duration::zero(), [&] {
+    ProbeRefusal(absl::StrCat("ipv4:127.0.0.1:", listener.port()), [&](bool refused) {
+      EXPECT_TRUE(refused);
+      answered.Set();
+    });
+    listener.Close();
+    closed.Set();
+  });
+  ASSERT_TRUE(answered.Wait() && closed.Wait());
+}
+
+// Fails each call as gRPC does on a connection that is closing.
+class ClosingService : public grpc::CallbackGenericService {
+ public:
+  grpc::ServerGenericBidiReactor* CreateReactor(
+      grpc::GenericCallbackServerContext* /*context*/) override {
+    struct Reactor : grpc::ServerGenericBidiReactor {
+      Reactor() { Finish({grpc::StatusCode::UNAVAILABLE, "Transport closed"}); }
+      void OnDone() override { delete this; }
+    };
+    return new Reactor;
+  }
+};
+
+TEST(RefusalProbeTest, AFetchThatIsRetriedOnTheClosingConnectionFindsTheRefusal) {
+  ClosingService closing;
+  const auto server =
+      grpc::ServerBuilder().RegisterCallbackGenericService(&closing).BuildAndStart();
+  Listener listener;
+  AddressBook addresses;
+  addresses.Learn(At(2, absl::StrCat("127.0.0.1:", listener.port())));
+  PeerChannels channels(addresses);
+  GrpcPeerTransport transport(channels);
+  Prng prng(1);
+  shard::LaneRequest request{RandomEnvelope(&prng), shard::FetchBatch{}};
+  request.envelope.to.key = TestReceiver().self;
+  const auto fetch = [&] {
+    const auto failure = std::make_shared<std::promise<raft::PeerFailure>>();
+    transport.Send(request, std::chrono::seconds(20), [failure](const shard::PeerResult& result) {
+      failure->set_value(result.failure);
+    });
+    return failure->get_future();
+  };
+  std::future<raft::PeerFailure> first = fetch();
+  grpc::AddInsecureChannelFromFd(server.get(), listener.Accept());
+  EXPECT_EQ(first.get(), raft::PeerFailure::kConnectionBroke);
+  EXPECT_EQ(fetch().get(), raft::PeerFailure::kConnectionBroke) << "the process still listens";
+  listener.Close();
+  EXPECT_EQ(fetch().get(), raft::PeerFailure::kRefused);
 }
 
 // If the queue of a listener is full, Linux does not answer new connections. So this looks like a
