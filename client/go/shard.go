@@ -31,7 +31,7 @@ type Shard struct {
 // Partition returns the index of the partition.
 func (s *Shard) Partition() uint32 { return s.writer.at.index }
 
-// Token returns the name of this grant.
+// Token returns the fencing token of this ownership grant.
 func (s *Shard) Token() Token { return s.token }
 
 // Table returns the last value of each key. It has all records of earlier owners, and follows the

@@ -56,7 +56,7 @@ def read(environment: str) -> list[Package]:
             continue
         words = line.split()
         if len(words) != 3 or not words[1].isdigit():
-            raise ToolchainError(f"line {number} of {_lock_file(environment)} is damaged; restore "
+            raise ToolchainError(f"line {number} of {_lock_file(environment)} is corrupt; restore "
                                  f"it with git, or run ./dev toolchain --update {environment}")
         packages.append(Package(words[0], int(words[1]), words[2]))
     return packages

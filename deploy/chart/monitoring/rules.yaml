@@ -65,14 +65,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} rejects another node's responses."
-          runbook: docs/operations/troubleshooting.md, "Answers of a peer are refused or damaged"
+          runbook: docs/operations/troubleshooting.md, "Peer responses are rejected or corrupt"
       - alert: QuorumFetchesDamaged
         expr: increase(quorum_damaged_fetches_total{job=~".*quorum.*"}[1h]) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "Corrupt records arrived at {{ $labels.instance }}."
-          runbook: docs/operations/troubleshooting.md, "Answers of a peer are refused or damaged"
+          runbook: docs/operations/troubleshooting.md, "Peer responses are rejected or corrupt"
       - alert: QuorumUpgradeUnfinished
         expr: |-
           quorum_format_level_max{job=~".*quorum.*"}
