@@ -47,7 +47,7 @@ void Router::OpenRecovered(const storage::RecoveredReplica& recovered) {
   state.leader_epochs = recovered.leader_epochs;
   state.voters = recovered.voters;
   state.high_watermark_bound = recovered.high_watermark_bound;
-  if (recovered.damage.has_value()) state.damage = "its data on disk is damaged";
+  if (recovered.damage.has_value()) state.damage = "its data on disk is corrupt";
   state.end_is_sound = recovered.end_is_sound;
   state.voters_unknown = recovered.voters_unknown;
   HostedReplica& hosted =

@@ -93,7 +93,7 @@ std::optional<FatalError> AckedFloor::Open(const std::string& path,
         kUnknownVersion,
         absl::StrCat(path, " was written by a newer version of quorumd. Start that version."));
   }
-  if (!first && !second) return DamageError(kCorrupt, path + " is damaged. " + kRejoinAdvice);
+  if (!first && !second) return DamageError(kCorrupt, path + " is corrupt. " + kRejoinAdvice);
   *floor = std::move(opened);
   return std::nullopt;
 }

@@ -143,7 +143,7 @@ void ImageKeeper::TakePiece(const Key& key, uint64_t position, const std::string
   const auto found = entries_.find(key);
   if (found == entries_.end() || found->second.stage == Stage::kDamaged) {
     if (position != 0) return done(ImageWriteProgress{});
-    Drop(key, absl::CancelledError("The image is damaged."));
+    Drop(key, absl::CancelledError("The image is corrupt."));
     Add(key, NewFile(key.first, image.end));
   }
   Entry& entry = entries_.at(key);

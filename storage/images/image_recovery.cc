@@ -122,7 +122,7 @@ std::optional<FatalError> VerifyImages(const Image& database, const ImageFiles& 
   }
   if (damaged == 0) return std::nullopt;
   return DamageError(kCorrupt, absl::StrCat(damaged,
-                                            " images are damaged or missing. The running node "
+                                            " images are corrupt or missing. The running node "
                                             "loads them from another replica, if one holds them."));
 }
 

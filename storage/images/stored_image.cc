@@ -88,7 +88,7 @@ absl::StatusOr<std::string> ReadStored(const ImageFiles& files, const Manifest& 
     const uint64_t crc = ReadLittleEndian(rest.substr(block.size(), kCrcBytes));
     if (crc != BlockCrc(manifest.file, at / step, block)) {
       return absl::DataLossError(
-          absl::StrCat("Block ", at / step, " of the file ", manifest.file, " is damaged."));
+          absl::StrCat("Block ", at / step, " of the file ", manifest.file, " is corrupt."));
     }
     absl::StrAppend(&bytes, block.substr(std::max(at, position) - at, wanted - bytes.size()));
     rest.remove_prefix(block.size() + kCrcBytes);

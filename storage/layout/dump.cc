@@ -285,7 +285,7 @@ std::optional<FatalError> DumpLog(const Image& image, const DumpLogRequest& requ
     cursor->Next();
   }
   if (!unread.ok()) return ErrorOfStatus(unread);
-  if (damaged > 0) return DamageError(kCorrupt, absl::StrCat(damaged, " batches are damaged."));
+  if (damaged > 0) return DamageError(kCorrupt, absl::StrCat(damaged, " batches are corrupt."));
   return seen ? std::nullopt : CheckHeld(image, request.partition);
 }
 
@@ -304,7 +304,7 @@ std::optional<FatalError> VerifyImage(const Image& image, DumpFormat format, con
   line.AddNumber("damaged", damaged);
   line.AddNumber("synced_number", static_cast<int64_t>(found.synced_number));
   sink(line.Finish());
-  if (damaged > 0) return DamageError(kCorrupt, absl::StrCat(damaged, " replicas are damaged."));
+  if (damaged > 0) return DamageError(kCorrupt, absl::StrCat(damaged, " replicas are corrupt."));
   if (!found.damage.empty()) return DamageError(kCorrupt, found.damage.front().reason);
   return CheckSnapshots(image);
 }

@@ -39,7 +39,7 @@ absl::StatusOr<RecordBatch> BatchAt(const Cursor& cursor, PartitionId partition)
   absl::StatusOr<RecordBatch> batch = RecordBatch::Parse(partition, cursor.value());
   if (!batch.ok()) {
     return absl::DataLossError(absl::StrCat("The batch at offset ", key->offset.value(),
-                                            " is damaged: ", batch.status().message()));
+                                            " is corrupt: ", batch.status().message()));
   }
   if (batch->base_offset() != key->offset) {
     return absl::DataLossError(absl::StrCat("The batch under offset ", key->offset.value(),

@@ -65,7 +65,7 @@ std::optional<FatalError> RocksStore::Open(const StoreOptions& options,
   if (auto error = found->Recover(options.expected, options.recovery, &recovered)) return error;
   for (const DamagedKeys& keys : recovered.damage) {
     LOG(ERROR) << keys.reason
-               << " Rebuilding a replica does not remove a damaged table, so replace the disk.";
+               << " Rebuilding a replica does not remove a corrupt table, so replace the disk.";
   }
   if (recovered.store.node.node == NodeId(0)) {
     if (auto error = ObtainNodeId(options, &recovered.store.node)) return error;

@@ -316,7 +316,7 @@ std::optional<FatalError> ScanLogFiles(rocksdb::Env* env, const std::string& pat
       error = DamageError(kIoError, absl::StrCat("Cannot read the database: ", read.ToString()));
     } else if (end == LogEnd::kDamaged) {
       error = DamageError(
-          kCorrupt, absl::StrCat("The file ", name, " has a damaged record at byte ", size, "."));
+          kCorrupt, absl::StrCat("The file ", name, " has a corrupt record at byte ", size, "."));
     }
   }
   return error;

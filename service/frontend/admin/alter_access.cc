@@ -90,10 +90,10 @@ std::optional<CallError> DecodeChange(const v1::AlterAccessRequest& request,
 void ServeAlterAccess(const ClientCall<v1::AlterAccessRequest, v1::AlterAccessResponse>& call) {
   // Otherwise a stranger could prepare a grant for the time after the cluster is secured.
   if (call.options.caller == nullptr) {
-    return call.Fail(CallError(v1::ERROR_REASON_UNAUTHENTICATED,
-                               "a change of the access needs TLS on every hop, and this node runs "
-                               "without --tls-dir")
-                         .Refused());
+    return call.Fail(
+        CallError(v1::ERROR_REASON_UNAUTHENTICATED,
+                  "an ACL change needs TLS on every hop, and this node runs without --tls-dir")
+            .Refused());
   }
   controller::AccessAlteration alteration;
   if (auto error = DecodeChange(call.request, &alteration.change)) return call.Fail(*error);

@@ -192,9 +192,9 @@ void ClientStream::KeepTimes() {
                           "no message has come in time: send join directly after opening"));
   }
   if (now >= end_) {
-    return Fail(CallError(v1::ERROR_REASON_CREDENTIAL_EXPIRED,
-                          "the connection nears the node's --connection-age-ms: go on in a new "
-                          "call"));
+    return Fail(
+        CallError(v1::ERROR_REASON_CREDENTIAL_EXPIRED,
+                  "the connection nears the node's --connection-age-ms: open a new stream"));
   }
   alarm_.SetBy(std::min({write_due, join_due_, end_}), weak_from_this());
 }

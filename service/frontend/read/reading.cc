@@ -106,8 +106,8 @@ CallError NoMemoryForReaders() {
 CallError Unreadable(Offset offset) {
   return CallError(v1::ERROR_REASON_RECORD_UNREADABLE,
                    absl::StrCat("the batch at offset ", offset.value(),
-                                " holds a record that is malformed in the log itself: read on "
-                                "behind it, and report a bug of the server that wrote it"))
+                                " holds a record that is malformed in the log itself: resume after "
+                                "it, and report a bug of the server that wrote it"))
       .With("offset", offset.value());
 }
 

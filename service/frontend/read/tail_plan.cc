@@ -23,7 +23,7 @@ std::optional<CallError> CheckRange(const char* field, int64_t value) {
 std::optional<CallError> ReadToken(const v1::TailRequest& request, TailStart* start) {
   const std::optional<ImagePlace> place = DecodeResumeToken(request.resume_token());
   if (!place.has_value()) {
-    return InvalidField("resume_token", "is damaged: pass it on unchanged, or start at earliest");
+    return InvalidField("resume_token", "is corrupt: pass it on unchanged, or start at earliest");
   }
   if (place->partition.index != request.partition() ||
       (request.has_topic_id() && place->partition.topic != TopicId(request.topic_id()))) {

@@ -143,8 +143,8 @@ std::vector<Flag> OfflineFlags(Flags* flags) {
                "[stable] dump, verify: text (key=value) or json (one object per line)."),
       NumberFlag("accept_loss", &flags->accept_loss, 0, 1'000'000'000,
                  "[unsafe] recover apply: the number that quorumctl recover plan has printed. It "
-                 "confirms that so many partitions may lose acknowledged records. recover unfence: "
-                 "the number of voters whose refusal is overruled."),
+                 "confirms that this many partitions may lose acknowledged records. recover "
+                 "unfence: the number of voters whose refusal is overruled."),
   };
 }
 
@@ -165,12 +165,12 @@ std::vector<Flag> AddressFlags(Flags* flags) {
                  "its cluster through them. Initial voters know each other, and a restarted node "
                  "remembers its peers."),
       TextFlag("http_address", &serve.http_address, IsListenAddressOrEmpty,
-               "[stable] HOST:PORT of the pages /metrics, /livez, /readyz and /stoppable. "
-               "Default: off, because everybody who can reach the port can read the pages."),
+               "[stable] HOST:PORT that serves /metrics, /livez, /readyz and /stoppable. Default: "
+               "off, because the port has no authentication."),
       NumberFlag("metrics_partitions_max", &serve.metrics_partitions_max, 0, 10'000,
-                 "[stable] /metrics has rows for single partitions only if the node has no "
-                 "more replicas than this. 100 replicas make 800 rows, which any Prometheus can "
-                 "handle. Also the number of topics that get rows of their own."),
+                 "[stable] /metrics has per-partition series only if the node has no more replicas "
+                 "than this. 100 replicas make 800 series, which any Prometheus can handle. Also "
+                 "the number of topics that get their own series."),
       TextFlag("tls_dir", &flags->security.tls_dir,
                "[stable] A directory with tls.crt, tls.key and ca.crt, reloaded every second. It "
                "enables mTLS and ACLs, and the other security flags need it. Default: the node "
@@ -206,17 +206,16 @@ std::vector<Flag> SizeFlags(Flags* flags) {
                  "given, it is at least four times --unsynced-bytes-max."),
       NumberFlag(
           "memory_max", &serve.limits.memory_max, 0, kTiB,
-          "[stable] Bytes of memory that all calls of clients may use together, from the "
-          "first byte of a request to its answer. Above it, calls are answered THROTTLED. At "
-          "least 67108864. 0: an eighth of the memory of the control group or the machine, "
-          "because caches, tables and other nodes need the rest, and more appends at a time "
-          "are not faster."),
-      BoolFlag("grow_windows", &serve.grow_windows,
-               "[advanced] Lets the HTTP/2 windows of incoming connections grow with the line. "
-               "Without it, one connection carries 64 KiB of small requests in each round trip, "
-               "which limits distant clients that do not batch. Default: off, because clients can "
-               "then send requests before the node has memory for them, and --memory-max does not "
-               "count these."),
+          "[stable] Bytes of memory that all calls of clients may use together, from the first "
+          "byte of a request to its answer. Above it, calls are answered THROTTLED. At least "
+          "67108864. 0: an eighth of the memory of the cgroup or the machine, because caches, "
+          "tables and other nodes need the rest, and more appends at a time are not faster."),
+      BoolFlag(
+          "grow_windows", &serve.grow_windows,
+          "[advanced] Lets the HTTP/2 windows of incoming connections grow (BDP probing). Without "
+          "it, one connection carries 64 KiB of small requests in each round trip, which limits "
+          "distant clients that do not batch. Default: off, because clients can then send requests "
+          "before the node has memory for them, and --memory-max does not count these."),
       NumberFlag(
           "fetch_bytes_max", &serve.shard.fetch_bytes_max, 64 * kKiB, 23 * kMiB,
           "[advanced] Largest size of the records in one Fetch between nodes. 8 MiB fit into "
@@ -235,22 +234,22 @@ std::vector<Flag> SnapshotFlags(Flags* flags) {
   ServeConfig& serve = flags->serve;
   return {
       NumberFlag("snapshot_rate", &serve.shard.snapshots.rate, 64 * kKiB, kTiB,
-                 "[stable] Bytes a second at which this node loads snapshots, in equal parts for "
-                 "its shards. 64 MiB leave half of a gigabit link to live records."),
+                 "[stable] Snapshot download limit in bytes per second, split among the node's "
+                 "shards. 64 MiB leave half of a gigabit link to live records."),
       NumberFlag("snapshot_memory", &serve.shard.snapshots.memory, kMiB, kTiB,
-                 "[advanced] Bytes of memory for the pieces of snapshots that this node loads. "
-                 "Pieces for other nodes may take as much again, and so may those for readers. 16 "
-                 "MiB are enough for 16 downloads at a time."),
+                 "[advanced] Bytes of memory for snapshot chunks that this node downloads. Chunks "
+                 "for other nodes may take as much again, and so may those for readers. 16 MiB are "
+                 "enough for 16 downloads at a time."),
       NumberFlag("fold_memory", &serve.images.fold_memory, kMiB, kTiB,
                  "[advanced] Bytes of memory for the keys of a compaction. If the keys do not fit, "
                  "the log is read several times, with the same result. 64 MiB hold several hundred "
                  "thousand short keys."),
-      NumberFlag("scrub_period_ms", &serve.shard.snapshots.scrub_period, 0, kYearMs,
-                 "[stable] The node reads and checks every batch and image once in this time; 0: "
-                 "never. With a day, damage is repaired long before a second replica is likely to "
-                 "have some."),
+      NumberFlag(
+          "scrub_period_ms", &serve.shard.snapshots.scrub_period, 0, kYearMs,
+          "[stable] The scrub verifies every batch and snapshot once per period; 0: never. With a "
+          "day, corruption is repaired long before it is likely to hit a second replica."),
       NumberFlag("scrub_rate", &serve.shard.snapshots.scrub_rate, 64 * kKiB, kTiB,
-                 "[stable] The most bytes a second that the scrub reads, in equal parts for the "
+                 "[stable] The scrub's read limit in bytes per second, split among the node's "
                  "shards. 16 MiB are enough for 1.3 TiB a day."),
       NumberFlag(
           "metadata_segment_bytes", &serve.controller.metadata_segment_bytes, kKiB, kGiB,
@@ -270,33 +269,32 @@ std::vector<Flag> PlacementFlags(Flags* flags) {
                  "[stable] Target replication factor of the metadata log, which gains voters as "
                  "nodes join. The cluster controller's value applies. With 3, one node may fail."),
       NumberFlag("move_after_ms", &controller.move_after, 0, kYearMs,
-                 "[stable] The replicas of a node move to other nodes when it has been silent for "
-                 "so long; 0: never. The value of the controller counts. Half an hour is longer "
+                 "[stable] A node's replicas are reassigned once it has been unreachable for this "
+                 "long; 0: never. The cluster controller's value applies. Half an hour is longer "
                  "than a reboot."),
       NumberFlag("balance_after_ms", &controller.balance_after, 0, kYearMs,
-                 "[stable] Replicas move to nodes and racks that have too few when all nodes have "
-                 "been alive for so long; 0: never. The value of the controller counts. In a "
-                 "minute, nodes that are added together have all started."),
-      NumberFlag(
-          "leader_return_after_ms", &controller.leader_return_after, 0, kYearMs,
-          "[stable] This node takes back the partitions whose preferred leader it is so long "
-          "after all its replicas have caught up; 0: never. A minute keeps leaderships away "
-          "from a node that crashes again and again."),
+                 "[stable] Replicas are rebalanced across nodes and racks once all nodes have been "
+                 "up for this long; 0: never. The cluster controller's value applies. A minute "
+                 "lets nodes that are added together start."),
+      NumberFlag("leader_return_after_ms", &controller.leader_return_after, 0, kYearMs,
+                 "[stable] Delay between this node catching up and reclaiming the partitions whose "
+                 "preferred leader it is; 0: never. A minute keeps leaderships away from a node in "
+                 "a crash loop."),
       NumberFlag("moves_max", &controller.moves_max, 1, 10'000,
-                 "[advanced] The controller begins no move of its own while so many partitions "
-                 "move. The value of the controller counts. 500 keep a network busy, and the most "
-                 "urgent partitions still finish first."),
+                 "[advanced] No automatic reassignment starts while this many are in progress. The "
+                 "cluster controller's value applies. 500 keep a network busy, and the most urgent "
+                 "partitions still finish first."),
       NumberFlag("replace_after_ms", &controller.replace_after, 0, kYearMs,
-                 "[stable] An empty directory takes over its node id only after the earlier "
-                 "directory of that node has been silent for so long. The earlier one is then "
-                 "refused permanently. The value of the controller counts. With 60000, a wrong "
+                 "[stable] An empty directory takes over its node id only after the node's old "
+                 "directory has been unreachable for this long. The old one is then fenced "
+                 "permanently. The cluster controller's value applies. With 60000, a wrong "
                  "--node-id does not replace a node that only restarts."),
-      BoolFlag("await_voters", &flags->serve.await_voters,
-               "[stable] If one more stopped node would cost a partition its majority, a node "
-               "with a voter of this partition is not ready after its start, and its health name "
-               "stoppable says no. Default: on, so that a rolling restart stops in time. "
-               "--noawait-voters switches both off, for example after the loss of a disk that "
-               "cannot be replaced."),
+      BoolFlag(
+          "await_voters", &flags->serve.await_voters,
+          "[stable] If one more stopped node would cost a partition its majority, a node with a "
+          "voter of this partition is not ready after its start, and its stoppable health check "
+          "fails. Default: on, so that a rolling restart stops in time. --noawait-voters switches "
+          "both off, for example after the loss of a disk that cannot be replaced."),
   };
 }
 
@@ -305,42 +303,40 @@ std::vector<Flag> TimeFlags(Flags* flags) {
   raft::Config& raft = serve.shard.raft;
   return {
       NumberFlag("election_timeout_ms", &raft.election_timeout, 20, 600'000,
-                 "[stable] How long a voter waits before it asks for an election: a random time in "
+                 "[stable] How long a voter waits before it starts an election: a random time in "
                  "[T, 2T). 1000 as in Kafka."),
       NumberFlag(
           "fetch_timeout_ms", &raft.fetch_timeout, 40, 600'000,
-          "[stable] How long a follower goes on without hearing from its leader. 2000 as in "
-          "Kafka. It must be above the election timeout, and more than twice the fetch wait."),
+          "[stable] How long a leader may be silent before a follower campaigns. 2000 as in Kafka. "
+          "It must be above the election timeout, and more than twice the fetch wait."),
       NumberFlag("election_backoff_max_ms", &raft.election_backoff_max, 10, 600'000,
-                 "[advanced] Longest wait of a successor after EndQuorumEpoch, before it asks for "
-                 "an election. 1000 as in Kafka."),
+                 "[advanced] Longest wait of a successor after EndQuorumEpoch, before it starts an "
+                 "election. 1000 as in Kafka."),
       NumberFlag(
           "request_timeout_ms", &raft.request_timeout, 20, 600'000,
           "[advanced] How long a request to another node may take. 2000 as in Kafka. It must "
           "not exceed the fetch timeout."),
       NumberFlag("retry_backoff_ms", &raft.retry_backoff, 1, 60'000,
-                 "[advanced] First pause before a node that failed to answer is asked again. 50 "
-                 "keeps a restart short and causes no flood of requests."),
-      NumberFlag(
-          "fetch_max_wait_ms", &raft.fetch_max_wait, 1, 300'000,
-          "[advanced] How long a leader may hold a Fetch for which it has no new records, "
-          "and how often two idle nodes ask each other for a sign of life. 500 as in Kafka."),
+                 "[advanced] Initial backoff before a request to a peer is retried. 50 keeps a "
+                 "restart short and causes no flood of requests."),
+      NumberFlag("fetch_max_wait_ms", &raft.fetch_max_wait, 1, 300'000,
+                 "[advanced] How long a leader may hold a Fetch for which it has no new records, "
+                 "and how often two idle nodes exchange heartbeats. 500 as in Kafka."),
       NumberFlag("watermark_delay_ms", &raft.watermark_delay, 0, 1000,
                  "[advanced] How much later a leader tells a follower that records are committed, "
                  "if nobody reads them at that node and no new records come. 5 saves a round trip "
                  "for most appends; 0 tells it at once."),
       NumberFlag("client_wait_max_ms", &serve.limits.wait_max, 100, 600'000,
-                 "[stable] The longest time that a call of a client can wait, even if it asks for "
-                 "more. 30000 is enough for an election and a retry."),
+                 "[stable] Maximum wait of a client call, even if its deadline is later. 30000 is "
+                 "enough for an election and a retry."),
       NumberFlag("disk_stuck_exit_after_ms", &serve.disk_stuck_exit_after, 100, 86'400'000,
                  "[stable] If one fsync takes longer than this, the process ends with exit code 4. "
                  "Busy network disks have been seen to take 60000. This is far above the fetch "
                  "timeout, after which the node transfers its leaderships."),
       NumberFlag("shutdown_timeout_ms", &serve.shutdown_timeout, 0, 600'000,
-                 "[stable] A stop ends after this time, even if it still waits for something. A "
-                 "value below 2000 counts as 2000. Most of the time is for finding new leaders for "
-                 "the partitions that this node leads. 10000 is below the grace period that "
-                 "orchestrators give."),
+                 "[stable] Time limit of a graceful shutdown. A value below 2000 counts as 2000. "
+                 "Most of the time goes to leadership transfers. 10000 is below the grace period "
+                 "that orchestrators give."),
   };
 }
 
@@ -370,7 +366,7 @@ exit codes:
   0  stopped on request, or done
   2  bad configuration, or a port or the directory is in use
   3  the directory belongs to another cluster or node, is not formatted, or was fenced
-  4  damaged storage or an I/O error
+  4  corrupt storage or an I/O error
   5  an internal assertion failed
 With every code except 0, the last line on standard error is FATAL reason=TOKEN and an explanation.
 
@@ -400,8 +396,8 @@ std::vector<Flag> TlsFlags(Flags* flags) {
                "without it fits every node. Default: "
                "urn:quorum:CLUSTER:node:{id},urn:quorum:CLUSTER:nodes."),
       TextFlag("client_tls_dir", &security.client_tls_dir,
-               "[stable] Another directory for the port of clients. Without a ca.crt there, that "
-               "of --tls-dir counts. Default: --tls-dir."),
+               "[stable] A separate TLS directory for the client port. If it has no ca.crt, that "
+               "of --tls-dir applies. Default: --tls-dir."),
       ChoiceFlag("client_certificates", &security.client_certificates_required,
                  {{"optional", false}, {"required", true}},
                  "[stable] With --tls-dir: optional or required. required refuses the handshake of "

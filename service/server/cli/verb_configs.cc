@@ -115,10 +115,9 @@ std::optional<FatalError> CheckServe(const Flags& flags, const ServeConfig& conf
                                                 "; at least ", kMemoryMaxLeast, " are needed."));
   }
   if (config.disk_free_min < DiskFreeNeeded(config)) {
-    return ConfigError(
-        kBadConfig,
-        "--disk-free-min-bytes must be at least four times --unsynced-bytes-max. Otherwise data "
-        "that is on its way could fill the disk.");
+    return ConfigError(kBadConfig,
+                       "--disk-free-min-bytes must be at least four times --unsynced-bytes-max. "
+                       "Otherwise in-flight data could fill the disk.");
   }
   if (config.http_address == config.listen_address &&
       ParseAddress(config.http_address).has_value()) {

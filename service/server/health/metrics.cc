@@ -329,14 +329,14 @@ void AddState(const NodeStats& stats, Page* page) {
   page->Row(Sum(stats, &ShardStats::waiters));
   page->Gauge("quorum_ready", "1 if the node is ready (/readyz).");
   page->Row(stats.ready ? 1.0 : 0.0);
-  page->Counter("quorum_bugs_total", "Suspicious states of this program; each was logged.");
+  page->Counter("quorum_bugs_total", "Suspected bugs; each was logged.");
   page->Row(stats.bugs);
   page->Counter("quorum_dropped_log_lines_total",
                 "Log lines that were dropped because nobody read the log.");
   page->Row(stats.dropped_log_lines);
   page->Counter(
       "quorum_dropped_connections_total",
-      "Connections that were closed for lack of a free file, or of time for their handshake.");
+      "Connections that were closed at the file descriptor limit or the handshake timeout.");
   page->Row(stats.dropped_connections);
   page->Gauge("quorum_node_info", "Always 1; the labels identify this node.");
   // Earlier releases took any bytes as a cluster id. Prometheus refuses a page that is not UTF-8.

@@ -143,7 +143,7 @@ void NodeObserver::OnDamagedFetch(PartitionId partition, const ReplicaKey& leade
   Add(&stats_.damaged_fetches, 1);
   if (!AllowLine()) return;
   LOG(ERROR) << Prefix(partition) << " records from node " << leader.id
-             << " arrived damaged; this node fetches them again";
+             << " arrived corrupt; this node fetches them again";
 }
 
 void NodeObserver::OnMisroutedAnswer(const ReplicaKey& asked, const ReplicaKey& responder) {

@@ -60,7 +60,7 @@ void PeersFile::LoadPeers() {
   content << std::ifstream(path, std::ios::binary).rdbuf();
   KnownPeers message;
   if (!Parse(content.str(), &message) || message.directory_id() != directory_.ToBytes()) {
-    LOG(WARNING) << path << " is damaged or belongs to another data directory, and is ignored; "
+    LOG(WARNING) << path << " is corrupt or belongs to another data directory, and is ignored; "
                  << "this node may need --bootstrap to find the others";
     return;
   }

@@ -58,7 +58,7 @@ std::optional<FatalError> LoadSecurityFile(const std::string& data_dir, Security
   if (!content.ok()) return BadSecurityFile(content.status().message());
   for (const absl::string_view line : absl::StrSplit(*content, '\n', absl::SkipEmpty())) {
     if (line.front() == '#' || TakeSecurityLine(line, file)) continue;
-    return BadSecurityFile(absl::StrCat(text::Escaped(path), " is damaged"));
+    return BadSecurityFile(absl::StrCat(text::Escaped(path), " is corrupt"));
   }
   return std::nullopt;
 }

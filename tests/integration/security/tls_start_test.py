@@ -147,7 +147,7 @@ class StartTest(unittest.TestCase):
             noted = Path(self.folder, "data1", "security")
             self.assertIn("admin=cn:admin", noted.read_text())
             noted.write_text("tl")
-            self.assert_refused("security is damaged")
+            self.assert_refused("security is corrupt")
             noted.unlink()
             cluster.serve_flags = lambda node: LocalCluster.serve_flags(cluster, node)
             cluster.start_node(1)

@@ -209,7 +209,7 @@ TEST_F(RecoverTest, ABatchUnderAnotherPlaceIsDamage) {
   MakeLog(kPartition);
   const RecordBatch other = MakeBatch(kOtherPartition, 3, 2, 5);
   image_.Put(ColumnFamily::kLog, OffsetKey(kPartition, Offset(3)), other.bytes());
-  EXPECT_THAT(DamageOf(kPartition), HasSubstr("damaged"));
+  EXPECT_THAT(DamageOf(kPartition), HasSubstr("corrupt"));
   const RecordBatch shifted = MakeBatch(kPartition, 4, 2, 4);
   image_.Put(ColumnFamily::kLog, OffsetKey(kPartition, Offset(3)), shifted.bytes());
   EXPECT_THAT(DamageOf(kPartition), HasSubstr("was made for offset 4"));
@@ -226,7 +226,7 @@ TEST_F(RecoverTest, TheTailIsCheckedAtLeastAsFarAsTheBudgetGoes) {
   ASSERT_FALSE(RecoverImage(image_, one_batch, &recovered_).has_value());
   EXPECT_FALSE(FindReplica(recovered_.store, kPartition)->damage.has_value());
   EXPECT_EQ(FindReplica(recovered_.store, kPartition)->log_end, Offset(8));
-  EXPECT_THAT(DamageOf(kPartition), HasSubstr("batch at offset 0 is damaged"));
+  EXPECT_THAT(DamageOf(kPartition), HasSubstr("batch at offset 0 is corrupt"));
 }
 
 // It must not count as missing, because the replica may have voted.

@@ -309,7 +309,7 @@ TEST_F(TwoWalsTest, ARecordOfAnotherTypeIsRefusedBeforeTheDatabaseReadsIt) {
     const auto error = RocksDatabase::OpenReadOnly(killed_, RocksTuning(), &database);
     ASSERT_TRUE(error.has_value()) << value;
     EXPECT_EQ(error->reason, kCorrupt);
-    EXPECT_NE(error->message.find("damaged record"), std::string::npos) << error->message;
+    EXPECT_NE(error->message.find("corrupt record"), std::string::npos) << error->message;
   }
 }
 
