@@ -11,6 +11,7 @@ from concurrent.futures import Executor, Future
 from generated_stubs import ROOT
 
 _PACKAGE = os.path.join(ROOT, "client", "python")
+_FILES = sorted(pathlib.Path(_PACKAGE, "tests").glob("*_test.py"))
 # The first argument of polyglot_test.py.
 _QUORUMD = os.path.abspath(sys.argv[1])
 
@@ -31,35 +32,22 @@ def _run_file(path: pathlib.Path) -> None:
 
 def begin(pool: Executor) -> dict[str, Future[None]]:
     """Starts all test files, and returns their outcomes by name."""
-    paths = sorted(pathlib.Path(_PACKAGE, "tests").glob("*_test.py"))
-    return {path.name: pool.submit(_run_file, path) for path in paths}
+    return {path.name: pool.submit(_run_file, path) for path in _FILES}
 
 
 class PythonClientTest(unittest.TestCase):
-    """A subclass provides the result of `begin`."""
+    """Has a case for each file. A subclass provides the result of `begin`."""
 
     outcomes: dict[str, Future[None]]
 
-    def test_rules(self) -> None:
-        self.outcomes["rules_test.py"].result()
 
-    def test_scripted_failures(self) -> None:
-        self.outcomes["scripted_test.py"].result()
+def _add_case(file: str) -> None:
+    def case(test: PythonClientTest) -> None:
+        test.outcomes[file].result()
 
-    def test_scripted_coordinator(self) -> None:
-        self.outcomes["scripted_lead_test.py"].result()
+    setattr(PythonClientTest, f"test_{file.removesuffix('_test.py')}", case)
 
-    def test_scripted_shards(self) -> None:
-        self.outcomes["scripted_shard_test.py"].result()
 
-    def test_scripted_choice_of_a_node(self) -> None:
-        self.outcomes["scripted_nodes_test.py"].result()
-
-    def test_cluster(self) -> None:
-        self.outcomes["cluster_test.py"].result()
-
-    def test_secure_cluster(self) -> None:
-        self.outcomes["secure_test.py"].result()
-
-    def test_installation_and_manual(self) -> None:
-        self.outcomes["install_test.py"].result()
+assert _FILES, f"{_PACKAGE} has no tests"
+for _path in _FILES:
+    _add_case(_path.name)
