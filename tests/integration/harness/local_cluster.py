@@ -13,6 +13,7 @@ import os
 import random
 import socket
 import subprocess
+import threading
 import time
 import uuid
 
@@ -40,16 +41,31 @@ def wait_until(what, condition, seconds=WAIT_SECONDS, pause=0.02):
         time.sleep(pause)
 
 
-_ports_given = set()
+def _reserved_ports():
+    """Yields ports that no concurrent test gets. A probe cannot tell that, because a port is
+    unbound until its node starts, and after a kill. An abstract socket reserves a group of ports in
+    this network namespace until the process ends."""
+    groups = 190
+    for group in random.sample(range(groups), groups):
+        with socket.socket(socket.AF_UNIX) as reservation:
+            try:
+                reservation.bind(f"\0quorum-test-ports-{group}")
+            except OSError:
+                continue
+            reservation.detach()
+        ports = range(11000 + group, 30000, groups)
+        yield from random.sample(ports, len(ports))
+    raise AssertionError("all ports are reserved")
+
+
+_ports, _ports_lock = _reserved_ports(), threading.Lock()
 
 
 def free_port():
     """Finds a free port, below those that the kernel uses for outgoing connections."""
     while True:
-        port = random.randrange(11000, 30000)
-        if port in _ports_given:
-            continue
-        _ports_given.add(port)
+        with _ports_lock:
+            port = next(_ports)
         with socket.socket() as probe:
             probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             try:
