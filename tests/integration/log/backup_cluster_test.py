@@ -7,6 +7,7 @@ import os
 
 import case_report
 from backup_case import BackupCase
+from local_cluster import wait_until
 
 
 class ChangingClusterTest(BackupCase):
@@ -32,7 +33,8 @@ class ChangingClusterTest(BackupCase):
         self.ctl("topic create t --replicas=3")
         self.ctl("backup t --to=saved")
         for node in (1, 2, 3, 1):
-            self.ctl(f"elect t:0 --to={node}")
+            wait_until(f"node {node} leads",
+                       lambda node=node: self.spawn(f"elect t:0 --to={node}").wait() == 0)
         first = self.epoch("t")
         self.ctl("restore --from=saved --replace")
         second = self.epoch("t")

@@ -169,7 +169,8 @@ class RecoveryTest(unittest.TestCase):
         self.shell.run(recover)
         self.run_line("rm -r node1 node2")
         self.shell.run(Block(BLOCKS[5].commands.replace("in 2 3", "in 1 2"), []))
-        self.run_line("quorumctl elect orders:0 --to=1; quorumctl append orders:0 restored")
+        self.run_line("until quorumctl elect orders:0 --to=1; do sleep 0.2; done")
+        self.run_line("quorumctl append orders:0 restored")
 
     def test_two_disks_of_three_are_lost(self):
         loss, inspect, plan, apply, returning, replace = BLOCKS[:6]

@@ -250,7 +250,8 @@ class WayBackTest(QuorumctlCase):
 
         # The hooks of the chart. The leaders' client ports would refuse a node.
         for node in cluster.addresses:
-            self.ctl(f"elect orders:0 --to={node} --context=node")
+            wait_until(f"node {node} leads", lambda node=node: self.ctl(
+                f"elect orders:0 --to={node} --context=node", None).returncode == 0)
             self.ctl("append orders:0 v --context=node")
         self.ctl("cluster resize 3 --wait --context=node")
         self.ctl(f"node prepare-stop 1 --http={cluster.http_addresses[1]} --context=node")
