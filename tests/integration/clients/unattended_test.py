@@ -178,7 +178,7 @@ class UnattendedTest(unittest.TestCase):
         self.assertEqual(sorted(series.iterdir()), sorted([*others, annotated, *made[1:]]))
         self.assertIn("from the base", ctl("verify backups"))
         ctl("restore a --from=backups --as=copy")
-        self.assertEqual(ctl("read copy:0 -o raw"), 4 * "record\n")
+        self.assertEqual(ctl("read copy:0 --linearizable -o raw"), 4 * "record\n")
 
     def test_4_stops_take_turns(self) -> None:
         await_well(3)
