@@ -126,6 +126,8 @@ class ImportTest(unittest.TestCase):
         node = self.cluster.processes[1]
         node.send_signal(signal.SIGSTOP)
         self.addCleanup(node.send_signal, signal.SIGCONT)
+        # On a busy machine, some threads run on for a moment after the signal.
+        os.waitid(os.P_PID, node.pid, os.WSTOPPED)
         # The write ends only when the import has read more than the pipe holds.
         self.pipe.write((b"v" * 999 + b"\n") * 500)
         process.terminate()
