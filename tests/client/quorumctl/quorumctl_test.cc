@@ -1,7 +1,5 @@
 // quorumctl against a scripted node: its output, its streams, and its exit codes.
 
-#include "client/quorumctl/cli/quorumctl.h"
-
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -10,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "client/quorumctl/cli/command_line.h"
 #include "tests/client/fake_node.h"
 #include "tests/client/quorumctl/quorumctl_fixture.h"
 
