@@ -24,9 +24,7 @@ constexpr Duration kViewTimeMax = std::chrono::seconds(1);
 using NodeClients = std::map<int32_t, std::unique_ptr<QuorumClient>>;
 
 Result<v1::DescribeCallerResponse> ViewOf(const Admin& admin) {
-  CallOptions call;
-  call.timeout = kViewTimeMax;
-  return admin.DescribeCaller(call);
+  return admin.DescribeCaller(CallOptions{kViewTimeMax, nullptr});
 }
 
 // Only the controller knows which nodes live. Without it, all count.

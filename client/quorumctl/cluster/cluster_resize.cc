@@ -106,10 +106,10 @@ class Resizing {
  private:
   Standing Round() {
     if (command_.if_running && !answered_ && NobodyRunsAt(session_.options.bootstrap)) {
-      session_.Tell({{"size", command_.size}, {"running", false}},
-                    absl::StrCat("no node runs at ", absl::StrJoin(session_.options.bootstrap, ","),
-                                 ", so there is nothing to resize"));
-      return {ExitCode::kDone};
+      return {session_.Done(
+          {{"size", command_.size}, {"running", false}},
+          absl::StrCat("no node runs at ", absl::StrJoin(session_.options.bootstrap, ","),
+                       ", so there is nothing to resize"))};
     }
     const Result<ClusterDescription> cluster = Describe();
     if (!cluster.ok()) return Failed(CallKind::kRead, cluster.error());
@@ -225,13 +225,12 @@ class Resizing {
       absl::StrAppend(&text, plan.left.empty() ? "; drained, and may stop: " : "; draining: ",
                       absl::StrJoin(plan.leaving, ","));
     }
-    session_.Tell({{"size", command_.size},
-                   {"running", true},
-                   {"activeNodeIds", plan.staying},
-                   {"leavingNodeIds", plan.leaving},
-                   {"drained", plan.left.empty()}},
-                  text);
-    return {ExitCode::kDone};
+    return {session_.Done({{"size", command_.size},
+                           {"running", true},
+                           {"activeNodeIds", plan.staying},
+                           {"leavingNodeIds", plan.leaving},
+                           {"drained", plan.left.empty()}},
+                          text)};
   }
 
   const ClusterResize& command_;

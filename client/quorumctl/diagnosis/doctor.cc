@@ -12,7 +12,6 @@
 #include "absl/strings/str_cat.h"
 #include "client/quorumctl/cli/file.h"
 #include "client/quorumctl/cli/handshake.h"
-#include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/cli/waiting.h"
 #include "client/quorumctl/diagnosis/doctor_report.h"
