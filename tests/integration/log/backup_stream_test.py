@@ -104,6 +104,8 @@ class StreamTest(BackupCase):
                  "certs check ", "status --tls-dir=", "status --token-file="]
         for command in piped + local:
             self.assertIn("URL", self.ctl(command + "s3://bucket/a", code=2))
+            self.assertIn("remote", self.ctl(command + "ann@host:/a", code=2))
+            self.assertIn("$HOME", self.ctl(command + "~/a", code=2))
         for command in local:
             self.assertIn("standard input", self.ctl(command + "-", code=2))
         for path in ("-", "s3://bucket"):
@@ -116,6 +118,8 @@ class StreamTest(BackupCase):
         self.assertEqual(self.spawn("verify -", stdin=terminal).wait(), 2)
         self.assertCountEqual(os.listdir(self.folder), before)
         self.ctl("backup t --to=./-")
+        for path in ("02:00/a", "./host:/a", "host:/b"):
+            self.ctl(f"backup t --to={path}")
 
 
 if __name__ == "__main__":
