@@ -202,7 +202,8 @@ ExitCode BackupSource::Open(const std::string& verb, const std::vector<std::stri
   }
   if (missing.empty()) return ExitCode::kDone;
   return session.Abort(ExitCode::kNotFound, verb, "the backup has no topic " + *missing.begin(),
-                       "see its topics: quorumctl verify " + path);
+                       manifest.lacks_topics ? "name the directory of an older backup with --from"
+                                             : "see its topics: quorumctl verify " + path);
 }
 
 }  // namespace quorum::client::quorumctl

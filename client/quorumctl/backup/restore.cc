@@ -208,16 +208,19 @@ Result<Destination> Prepare(const Restore& command, const CheckedTopic& checked,
   } else if (existing.value().topic_id() == command.replace_id) {
     spec.replace_topic_id = command.replace_id;
   } else {
+    const uint64_t id = existing.value().topic_id();
     const auto earlier = Recognise(existing.value(), checked, session);
+    if (!earlier.ok() && command.replace) {
+      session.Note(absl::StrCat(spec.name, " may already hold this backup and newer records. ",
+                                "To delete it anyway, use --replace-id=", id, "."));
+    }
     if (!earlier.ok()) return earlier.error();
     if (earlier.value().has_value() && command.after_epoch > Epoch(0)) {
-      session.Warn(absl::StrCat(spec.name,
-                                " keeps the epochs of its earlier restore; to apply another "
-                                "--after-epoch, use --replace-id=",
-                                existing.value().topic_id()));
+      session.Warn(absl::StrCat(spec.name, " keeps the epochs of its earlier restore; ",
+                                "to apply another --after-epoch, use --replace-id=", id));
     }
     if (earlier.value().has_value()) return *earlier.value();
-    if (command.replace) spec.replace_topic_id = existing.value().topic_id();
+    if (command.replace) spec.replace_topic_id = id;
   }
   spec.after_epoch = spec.replace_topic_id.has_value()
                          ? EpochAbove(existing.value(), command, session)

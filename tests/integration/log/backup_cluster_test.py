@@ -3,6 +3,7 @@
 usage: backup_cluster_test.py QUORUMD QUORUMCTL
 """
 
+import json
 import os
 
 import case_report
@@ -57,6 +58,7 @@ class ChangingClusterTest(BackupCase):
             self.assertRegex(self.ctl(f"backup --all {target} --timeout=4s", code=4),
                              r"scratch is left out: .*scratch:\d")
         self.assertIn("lacks topics", self.outputs("verify series")[1])
+        self.assertIn("older backup", self.ctl("restore scratch --from=series", code=3))
         self.ctl("restore orders --from=saved --as=copy --replicas=1")
         self.assertEqual(self.histories("copy"), self.histories("orders"))
         self.cluster.start()
@@ -66,6 +68,23 @@ class ChangingClusterTest(BackupCase):
         for backups in (3, 2):
             self.ctl("backup --all --into=series --keep=2")
             self.assertEqual(len(os.listdir(self.folder / "series")), backups)
+
+    def test_refusals_during_an_outage_name_a_way_that_works(self) -> None:
+        def live_nodes() -> int:
+            nodes = json.loads(self.ctl("cluster describe -o json"))["nodes"]
+            return sum(node.get("live", False) for node in nodes)
+
+        self.ctl("topic create t --replicas=3")
+        self.ctl("backup t --to=saved")
+        restore = "restore t --from=saved --as=lost --replicas=1"
+        self.ctl(restore)
+        self.ctl("quorum alter lost --nodes=3 --wait")
+        by_id = f"--replace-id={self.describe('lost')['topicId']}"
+        self.cluster.kill(3)
+        wait_until("the controller to miss node 3", lambda: live_nodes() == 2)
+        self.assertIn("start the nodes", self.ctl("topic alter t --partitions=2", code=5))
+        self.assertIn(by_id, self.ctl(f"{restore} --replace --timeout=4s", code=5))
+        self.assertIn("restored", self.ctl(f"{restore} {by_id}"))
 
     def test_the_last_node_saves_its_replica(self) -> None:
         self.ctl("topic create t --replicas=3")
