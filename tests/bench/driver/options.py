@@ -112,7 +112,8 @@ def _add_runs(add: Callable[..., object]) -> None:
     add("--lag", type=_whole(100, 10**9), metavar="N",
         help="records that a node lacks in catchup (default 500000)")
     add("--kills", type=_whole(1, 999), metavar="N",
-        help="kills of the leader or of a member (default 5; 8 in idle, and 100 in busy)")
+        help="kills and freezes of a leader (default 15 and 5; 8 in idle, 100 in busy), "
+             "or kills of a member (default 5)")
     add("--many", type=_whole(1, 10_000), metavar="N",
         help="partitions of many, idle shards of tables, and topics of catalog; relayed has four "
         "fifths as many tails (default 10000)")

@@ -133,8 +133,9 @@ def kill_leader(session: Session, cluster: Cluster, row: str, timeout_ms: int = 
 
 def kills(session: Session) -> None:
     """A frozen process closes no connection, like a machine that has lost its power."""
-    count = session.options.kills or 5
-    faults = [False] * count + [True] * count
+    # Some failovers after a kill need a second pre-vote, so a median of five would be erratic.
+    count = session.options.kills or 15
+    faults = [False] * count + [True] * (session.options.kills or 5)
     for cluster in _sides(session, 1) if "quorum" in session.options.systems else ():
         with session.attempt("kills"), cluster:
             for frozen in faults if cluster.name == "quorum" else faults[:count]:
