@@ -1,7 +1,5 @@
 #include "client/quorumctl/cli/options.h"
 
-#include <unistd.h>
-
 #include "absl/algorithm/container.h"
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
@@ -22,25 +20,15 @@ Option& AddCheck(Option& option, const Option::Take& find_fault) {
   return option;
 }
 
-// A shell does not expand --to=~/x, and host:/x is not remote. Both would silently create a local
-// directory. One that exists stays usable, because an earlier release may have written to it.
-std::string FindOptionPathFault(const std::string& path) {
-  std::string fault = text::FindPathFault(path);
-  const std::string first = path.substr(0, path.find('/'));
-  if (!fault.empty() || access(first.c_str(), F_OK) == 0) return fault;
-  if (first == "~") return "the shell did not expand ~; write $HOME";
-  return absl::EndsWith(first, ":") ? "remote paths are not supported; name a local path" : "";
-}
-
 }  // namespace
 
 Option& Option::Utf8() { return AddCheck(*this, Utf8Fault); }
 
-Option& Option::Path() { return AddCheck(*this, FindOptionPathFault); }
+Option& Option::Path() { return AddCheck(*this, text::FindPathFault); }
 
 Option& Option::PathOrDash() {
   return AddCheck(*this, [](const std::string& value) {
-    const std::string fault = value == "-" ? "" : FindOptionPathFault(value);
+    const std::string fault = value == "-" ? "" : text::FindPathFault(value);
     return fault.empty() ? fault : fault + ", or use - and a pipe";
   });
 }

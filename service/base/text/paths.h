@@ -1,8 +1,10 @@
 // Checks the paths that users give to the programs.
 //
-// Thread: a pure function.
+// Thread: any.
 
 #pragma once
+
+#include <unistd.h>
 
 #include <string>
 
@@ -16,7 +18,12 @@ namespace quorum::text {
 inline std::string FindPathFault(absl::string_view path) {
   if (path == "-") return "standard input and output are not supported here; name a local path";
   const bool url = absl::StrContains(path, "://") && path.find("://") < path.find('/');
-  return url ? "URLs are not supported; name a local path" : "";
+  if (url) return "URLs are not supported; name a local path";
+  const std::string first(path.substr(0, path.find('/')));
+  // An existing "~" or "host:" stays usable, because an earlier release may have written to it.
+  if (::access(first.c_str(), F_OK) == 0) return "";
+  if (first == "~") return "the shell did not expand ~; write $HOME";
+  return absl::EndsWith(first, ":") ? "remote paths are not supported; name a local path" : "";
 }
 
 }  // namespace quorum::text

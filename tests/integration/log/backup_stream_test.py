@@ -108,7 +108,7 @@ class StreamTest(BackupCase):
             self.assertIn("$HOME", self.ctl(command + "~/a", code=2))
         for command in local:
             self.assertIn("standard input", self.ctl(command + "-", code=2))
-        for path in ("-", "s3://bucket"):
+        for path in ("-", "s3://bucket", "~/a", "host:/a"):
             words = f"format --join --cluster-id=c --node-id=1 --data-dir={path}".split()
             self.assertEqual(subprocess.call([QUORUMD, *words], cwd=self.folder), 2)
         self.ctl("backup t --to=- --base=a", code=2)
