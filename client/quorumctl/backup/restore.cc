@@ -210,9 +210,10 @@ Result<Destination> Prepare(const Restore& command, const CheckedTopic& checked,
   } else {
     const uint64_t id = existing.value().topic_id();
     const auto earlier = Recognise(existing.value(), checked, session);
-    if (!earlier.ok() && command.replace) {
+    if (!earlier.ok() && command.replace && !IsDenial(earlier.error())) {
       session.Note(absl::StrCat(spec.name, " may already hold this backup and newer records. ",
-                                "To delete it anyway, use --replace-id=", id, "."));
+                                "Retry first. If it stays unavailable, --replace-id=", id,
+                                " deletes it."));
     }
     if (!earlier.ok()) return earlier.error();
     if (earlier.value().has_value() && command.after_epoch > Epoch(0)) {

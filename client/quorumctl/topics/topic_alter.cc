@@ -103,8 +103,9 @@ struct TopicAlter : Command {
     const Result<Topic> after =
         session.admin.IncreasePartitions(name, *partitions, topic.topic_id(), session.Call());
     if (!after.ok() && after.error().reason == v1::ERROR_REASON_NOT_ENOUGH_NODES) {
-      return session.Report(what, after.error(), ExitCodeOf(CallKind::kChange, after.error()), look,
-                            "start the nodes that are down: quorumctl cluster describe");
+      return session.Report(
+          what, after.error(), ExitCodeOf(CallKind::kChange, after.error()), look,
+          "start the nodes that are down, or add some: quorumctl cluster describe");
     }
     if (after.ok() && grows) {
       session.Warn(

@@ -43,7 +43,7 @@ std::optional<Judgement> RefuseCaller(const Facts& facts, const std::string& pri
   if (std::any_of(entries.grants.begin(), entries.grants.end(), makes_admin)) return std::nullopt;
   Judgement judgement =
       Refuse(ControllerError::kAccessDenied,
-             absl::StrCat(principal, " lacks the role admin, which a change of the access needs"));
+             absl::StrCat(principal, " lacks the role admin, which access changes need"));
   judgement.result.principal = principal;
   return judgement;
 }

@@ -80,7 +80,7 @@ std::optional<CallError> CallAuthorizer::Admit() {
   if (auto error = Check()) return error;
   const Need need{rules_.rights().right};
   if (rules_.rights().changes_access && !call_.origin().tls) {
-    return Deny(Unauthenticated("a change of the access needs TLS on every hop: use TLS, and run "
+    return Deny(Unauthenticated("an access change needs TLS on every hop: use TLS, and run "
                                 "all nodes with --tls-mode=dial or a later step"),
                 need, /*may_waive=*/false);
   }
@@ -159,7 +159,7 @@ std::optional<CallError> CallAuthorizer::CheckIdentity() {
   }
   if (now_ms >= expires_ms_.value_or(INT64_MAX)) {
     return CallError(v1::ERROR_REASON_CREDENTIAL_EXPIRED,
-                     "the token of this call has expired: go on in a new call with a new token")
+                     "the token of this call has expired: resume in a new call with a new token")
         .With("principal", principal_)
         .Refused();
   }

@@ -5,6 +5,7 @@ usage: backup_cluster_test.py QUORUMD QUORUMCTL
 
 import json
 import os
+import subprocess
 
 import case_report
 from backup_case import BackupCase
@@ -83,7 +84,10 @@ class ChangingClusterTest(BackupCase):
         self.cluster.kill(3)
         wait_until("the controller to miss node 3", lambda: live_nodes() == 2)
         self.assertIn("start the nodes", self.ctl("topic alter t --partitions=2", code=5))
-        self.assertIn(by_id, self.ctl(f"{restore} --replace --timeout=4s", code=5))
+        refused = self.spawn(f"{restore} --replace --timeout=4s", stderr=subprocess.PIPE)
+        self.assertIn(by_id, refused.communicate()[1].decode())
+        # The deadline may expire during the last attempt, which counts as an unknown outcome.
+        self.assertIn(refused.returncode, (5, 6))
         self.assertIn("restored", self.ctl(f"{restore} {by_id}"))
 
     def test_the_last_node_saves_its_replica(self) -> None:
