@@ -179,6 +179,17 @@ void GiveWay(State& state, const ReplicaKey& other, StepContext& context) {
   ballot->send_at = AskAgainAt(state, ballot->answer, context);
 }
 
+// A voter that rejected our pre-vote sends its own, so it now misses the leader too. Only the voter
+// that goes first skips the backoff, so that two cannot trigger each other in a loop.
+void RetryPreVote(State& state, const VoteRequest& request, const StepContext& context) {
+  auto* prospective = std::get_if<Prospective>(&state.role);
+  if (prospective == nullptr || !GoesFirst(state, *prospective, request)) return;
+  Election::Ballot* ballot = prospective->election.Find(request.candidate);
+  if (ballot == nullptr || ballot->answer != Election::Answer::kRefused) return;
+  // A later time is the timeout of a retry in flight, whose response must still count.
+  if (ballot->send_at <= AskAgainAt(state, ballot->answer, context)) ballot->send_at = context.now;
+}
+
 // This replica has just granted a poll, so a candidacy probably follows. The candidate syncs its
 // own vote before it asks for others, and this replica learns of the candidacy only then. It must
 // not campaign in the meantime, because on slow disks every election would then have several
@@ -267,6 +278,7 @@ void OnVoteRequest(State& state, const VoteRequested& event, StepContext& contex
     GiveWay(state, request.candidate, context);
     AwaitCampaign(state, context);
   }
+  if (request.pre_vote) RetryPreVote(state, request, context);
   StandBackLess(state, request);
   TraceVote(state, request, granted, context);
   ReplyToVote(state, event.token, RaftError::kNone, granted, context);

@@ -109,6 +109,18 @@ TEST_F(DeadLeader, C223_AVoterThatRefusesThePollIsSoonAskedAgain) {
   EXPECT_EQ(replica.role(), RoleKind::kCandidate);
 }
 
+TEST_F(DeadLeader, C223_AVoterThatRefusedIsAskedAgainOnceItSendsItsOwnPreVote) {
+  ReplicaHarness replica = MissLeader(1);
+  replica.FireTimer();
+  replica.Refuse(3);
+  replica.Advance(Ms(20));
+  replica.Forget();
+  EXPECT_FALSE(replica.RequestPreVote(3, Epoch(5), End(0, 0)).granted);
+  ASSERT_THAT(replica.SentTo<raft::VoteRequest>(), testing::ElementsAre(Key(3)));
+  replica.Grant(3);
+  EXPECT_EQ(replica.role(), RoleKind::kCandidate);
+}
+
 // Only the connection had broken. Without this rule the poll would stay undecided while the third
 // voter hangs, and the leader could not commit.
 TEST_F(DeadLeader, C224_TheAnswerOfTheLeaderEndsThePoll) {
