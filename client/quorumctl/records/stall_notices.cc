@@ -1,9 +1,6 @@
 #include "client/quorumctl/records/stall_notices.h"
 
-#include <ostream>
-
 #include "client/error.h"
-#include "client/quorumctl/cli/messages.h"
 #include "service/base/system_clock.h"
 
 namespace quorum::client::quorumctl {
@@ -14,7 +11,7 @@ ConsumerOptions StallNotices::OptionsFor(const Session& session) {
   options.on_retry = [this](const RetryNotice& notice) {
     if (!IsStall(notice.error)) return;
     MutexLock lock(&mutex_);
-    untold_ = MessageLine(notice.error.ToString());
+    untold_ = notice.error.ToString();
   };
   return options;
 }
@@ -29,8 +26,7 @@ void StallNotices::Tell(const Session& session) {
   const MonoTime now = SystemClock().Now();
   if (now < quiet_until_) return;
   quiet_until_ = now + std::chrono::seconds(10);
-  session.ClearProgress();
-  session.streams.err << "trying another node: " << text << "\n" << std::flush;
+  session.Note("trying another node: " + text);
 }
 
 }  // namespace quorum::client::quorumctl
