@@ -184,6 +184,8 @@ void GiveWay(State& state, const ReplicaKey& other, StepContext& context) {
 void RetryPreVote(State& state, const VoteRequest& request, const StepContext& context) {
   auto* prospective = std::get_if<Prospective>(&state.role);
   if (prospective == nullptr || !GoesFirst(state, *prospective, request)) return;
+  // Among five voters it can win without us, and a retry could split the vote.
+  if (state.voters.Latest().size() >= 5) return;
   Election::Ballot* ballot = prospective->election.Find(request.candidate);
   if (ballot == nullptr || ballot->answer != Election::Answer::kRefused) return;
   // A later time is the timeout of a retry in flight, whose response must still count.

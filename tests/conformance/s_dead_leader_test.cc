@@ -121,6 +121,28 @@ TEST_F(DeadLeader, C223_AVoterThatRefusedIsAskedAgainOnceItSendsItsOwnPreVote) {
   EXPECT_EQ(replica.role(), RoleKind::kCandidate);
 }
 
+TEST_F(DeadLeader, C223_TheBackoffStaysIfTheOtherVoterCanWinAlone) {
+  ReplicaHarness replica(1, Key(1));
+  replica.Voters(5);
+  replica.FollowAndFetch(2, Epoch(5));
+  FailFetch(replica, PeerFailure::kRefused);
+  replica.FireTimer();
+  replica.Refuse(3);
+  replica.Forget();
+  EXPECT_FALSE(replica.RequestPreVote(3, Epoch(5), End(0, 0)).granted);
+  EXPECT_THAT(replica.SentTo<raft::VoteRequest>(), testing::IsEmpty());
+}
+
+TEST_F(DeadLeader, C223_ARetryInFlightIsNotRepeated) {
+  ReplicaHarness replica = MissLeader(1);
+  replica.FireTimer();
+  replica.Refuse(3);
+  replica.Advance(Ms(60));
+  replica.Forget();
+  EXPECT_FALSE(replica.RequestPreVote(3, Epoch(5), End(0, 0)).granted);
+  EXPECT_THAT(replica.SentTo<raft::VoteRequest>(), testing::IsEmpty());
+}
+
 // Only the connection had broken. Without this rule the poll would stay undecided while the third
 // voter hangs, and the leader could not commit.
 TEST_F(DeadLeader, C224_TheAnswerOfTheLeaderEndsThePoll) {
