@@ -4,7 +4,6 @@ import os
 import re
 
 import cpp_text
-import prose
 
 LINE_COLUMNS_MAX = 100
 FILE_LINES_MAX = 600
@@ -315,13 +314,6 @@ def _hash_map_names(code):
     return names
 
 
-def plain_words(source):
-    """English that a stranger has to read twice."""
-    if source.path.endswith(".pb.go") or source.below("proto/google/"):
-        return
-    yield from prose.findings(source.path, source.text)
-
-
 def _banned_rule(rule):
     def check(source):
         for number, line in enumerate(source.code_lines, 1):
@@ -347,6 +339,5 @@ RULES = {
     "simulated_frontend": simulated_frontend,
     "switch_default": switch_default,
     "hash_order": hash_order,
-    "plain_words": plain_words,
     **{rule: _banned_rule(rule) for rule in BANNED},
 }

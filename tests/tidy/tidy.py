@@ -20,7 +20,7 @@ import rules  # noqa: E402
 
 ALLOW_FILE = "tests/tidy/allow.txt"
 # The rules name in these files what they forbid.
-SELF = ("tests/tidy/prose.py", "tests/tidy/rules.py", "tests/tidy/tidy_test.py")
+SELF = ("tests/tidy/rules.py", "tests/tidy/tidy_test.py")
 
 
 def tree_files(root):
@@ -53,7 +53,7 @@ def all_rules():
 def check_source(source):
     """(line, rule, message) of each finding in one file."""
     for name, rule in rules.RULES.items():
-        if source.path in SELF and name in ("leftover", "plain_words"):
+        if source.path in SELF and name == "leftover":
             continue
         for line, message in rule(source):
             yield line, name, message

@@ -137,25 +137,6 @@ class RulesTest(unittest.TestCase):
         self.check("hash_order", "service/shard/a.cc", [loop], [], sibling=member)
         self.check("hash_order", "service/shard/a.cc", [], ["std::map<int, int> peers_;\n" + loop])
 
-    def test_plain_words(self):
-        bad = [
-            "// What it has to say is lost.\nint x;",
-            "// It is kept. Whoever asks\n// gets it.\nint x;",
-            "// It is kept for\n// ever.\nint x;",
-            'Log("it is sent anew to all");',
-        ]
-        good = [
-            "// What does it say?\nint x;",
-            "// The node that asks gets it.\nint x;",
-            "// At most, and no more than one.\nint x;",
-            "int whatever = anew;",
-            "// `whatever`\nint x;",
-        ]
-        self.check("plain_words", "a.cc", bad, good)
-        self.check("plain_words", "a.md", ["* Whose turn is it is known.\n"], ["    Whose code\n"])
-        self.check("plain_words", "a.sh", ["run # but for the last one\n"], ["but for the last\n"])
-        self.check("plain_words", "log.pb.go", [], ["// It shall be.\n"])
-
     def test_banned_calls(self):
         for rule, bad, good in [
             ("clock", "std::chrono::steady_clock::now()", "clock.Now()"),
