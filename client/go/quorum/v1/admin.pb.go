@@ -29,7 +29,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// The life of a partition in the catalog.
+// The state of a partition in the metadata log.
 type PartitionState int32
 
 const (
@@ -174,7 +174,7 @@ const (
 	AccessRole_ACCESS_ROLE_OBSERVE AccessRole = 5
 	// OBSERVE; also move replicas and leaders, remove nodes, and upgrade the cluster.
 	AccessRole_ACCESS_ROLE_OPERATE AccessRole = 6
-	// Every role; also change the access, and read the catalog.
+	// Every role; also change ACLs, and read the metadata log.
 	AccessRole_ACCESS_ROLE_ADMIN AccessRole = 7
 )
 
@@ -1526,7 +1526,7 @@ func (x *DescribeTopicResponse) GetTopic() *TopicDescription {
 // Describes quorums.
 type DescribeQuorumRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The partitions, by topic. At least one topic. The catalog is partition 0 of `__metadata`.
+	// The partitions, by topic. At least one topic. The metadata log is partition 0 of `__metadata`.
 	Topics []*DescribeQuorumRequest_Topic `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
 	// True: any replica may answer from its own knowledge, without asking the leader. Such an answer
 	// is marked as `stale`.
@@ -2879,13 +2879,13 @@ type DescribeClusterResponse struct {
 	// The committed format level, which says what the nodes may write (UpgradeCluster). Absent in the
 	// answer of a program that knows only level 0.
 	FormatLevel *uint32 `protobuf:"varint,9,opt,name=format_level,json=formatLevel,proto3,oneof" json:"format_level,omitempty"`
-	// The number of partitions whose voters are not yet those of their assignment, as far as the
-	// catalog knows.
+	// The number of partitions whose voters are not yet those of their assignment, according to the
+	// metadata log.
 	MovingPartitionCount *uint32 `protobuf:"varint,10,opt,name=moving_partition_count,json=movingPartitionCount,proto3,oneof" json:"moving_partition_count,omitempty"`
 	// A random number that the cluster has drawn when it was bootstrapped. A cluster that is
 	// bootstrapped again under the same id has another one. Topic ids begin with its digits. Absent
-	// if the cluster was bootstrapped below format level 2, or if the node has not read the catalog
-	// yet.
+	// if the cluster was bootstrapped below format level 2, or if the node has not read the metadata
+	// log yet.
 	FoundingNumber *uint32 `protobuf:"varint,15,opt,name=founding_number,json=foundingNumber,proto3,oneof" json:"founding_number,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -3690,8 +3690,8 @@ func (x *TopicQuota) GetPartitionsMax() uint32 {
 	return 0
 }
 
-// Changes the access. All lists together have at most 1000 entries. A cluster holds at most 10000
-// entries of each kind. Deleting what does not exist is no error.
+// Changes grants, tokens and quotas. All lists together have at most 1000 entries. A cluster holds
+// at most 10000 entries of each kind. Deleting what does not exist is no error.
 type AlterAccessRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Grants to add.
@@ -3848,7 +3848,7 @@ func (x *AlterAccessRequest) GetClusterId() string {
 	return ""
 }
 
-// The outcome of a change of the access.
+// The outcome of a change of grants, tokens or quotas.
 type AlterAccessResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A node shows the change once the `catalog_position` of its DescribeCaller is at least this.
@@ -3894,7 +3894,7 @@ func (x *AlterAccessResponse) GetCatalogPosition() int64 {
 	return 0
 }
 
-// Lists the access.
+// Lists grants, tokens and quotas.
 type DescribeAccessRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The largest number of entries to return. 0 means 100. Values above 1000 mean 1000.
@@ -3959,7 +3959,7 @@ func (x *DescribeAccessRequest) GetClusterId() string {
 	return ""
 }
 
-// A page of the access. The pages go through the four lists in order.
+// A page of grants, tokens and quotas. The pages go through the four lists in order.
 type DescribeAccessResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Grants.
@@ -4041,7 +4041,8 @@ func (x *DescribeAccessResponse) GetNextPageToken() string {
 	return ""
 }
 
-// Asks who the caller is. It has no field, because a node reads no message of a stranger.
+// Asks who the caller is. It has no field, because a node parses no message of an unauthenticated
+// caller.
 type DescribeCallerRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -4083,11 +4084,11 @@ type DescribeCallerResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The principal; `anonymous` without credentials, and `node` on the port of the peers.
 	Principal string `protobuf:"bytes,1,opt,name=principal,proto3" json:"principal,omitempty"`
-	// The grants that match the principal. Empty until the node has read the catalog.
+	// The grants that match the principal. Empty until the node has read the metadata log.
 	Grants []*AccessGrant `protobuf:"bytes,2,rep,name=grants,proto3" json:"grants,omitempty"`
 	// The quota that holds for the principal, if any.
 	Quota *PrincipalQuota `protobuf:"bytes,3,opt,name=quota,proto3" json:"quota,omitempty"`
-	// The end of the caller's token, if it has one.
+	// The expiry of the caller's token, if it has one.
 	TokenExpireTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=token_expire_time,json=tokenExpireTime,proto3" json:"token_expire_time,omitempty"`
 	// The node that answers. Absent while it has no id.
 	NodeId *int32 `protobuf:"varint,5,opt,name=node_id,json=nodeId,proto3,oneof" json:"node_id,omitempty"`
@@ -4095,13 +4096,15 @@ type DescribeCallerResponse struct {
 	TlsMode string `protobuf:"bytes,6,opt,name=tls_mode,json=tlsMode,proto3" json:"tls_mode,omitempty"`
 	// The node's `--access`, or `off` without TLS.
 	AccessMode string `protobuf:"bytes,7,opt,name=access_mode,json=accessMode,proto3" json:"access_mode,omitempty"`
-	// The node has applied the catalog below this offset. Absent until it has read the catalog.
+	// The node has applied the metadata log below this offset. Absent until it has read the metadata
+	// log.
 	CatalogPosition *int64 `protobuf:"varint,8,opt,name=catalog_position,json=catalogPosition,proto3,oneof" json:"catalog_position,omitempty"`
-	// The earliest end among the certificates and CAs that the node depends on. Absent without TLS.
+	// The earliest expiry among the certificates and CAs that the node depends on. Absent without
+	// TLS.
 	CertificateExpireTime *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=certificate_expire_time,json=certificateExpireTime,proto3" json:"certificate_expire_time,omitempty"`
 	// The start of that certificate's validity.
 	CertificateStartTime *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=certificate_start_time,json=certificateStartTime,proto3" json:"certificate_start_time,omitempty"`
-	// The earliest end among those that are due for renewal, which is in the last fifth of their
+	// The earliest expiry among those that are due for renewal, which is in the last fifth of their
 	// lifetime. Absent if none is due, and from nodes older than 0.3.0.
 	DueCertificateExpireTime *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=due_certificate_expire_time,json=dueCertificateExpireTime,proto3" json:"due_certificate_expire_time,omitempty"`
 	unknownFields            protoimpl.UnknownFields
@@ -4375,14 +4378,14 @@ type DescribeNodeResponse struct {
 	LeaderlessReplicaCount *uint64 `protobuf:"varint,17,opt,name=leaderless_replica_count,json=leaderlessReplicaCount,proto3,oneof" json:"leaderless_replica_count,omitempty"`
 	// Those of them that are quarantined.
 	QuarantinedReplicaCount *uint64 `protobuf:"varint,18,opt,name=quarantined_replica_count,json=quarantinedReplicaCount,proto3,oneof" json:"quarantined_replica_count,omitempty"`
-	// The other nodes that it has asked, by id. It asks about once a second.
+	// The other nodes that it has probed, by id. It probes about once a second.
 	Peers []*DescribeNodeResponse_Peer `protobuf:"bytes,19,rep,name=peers,proto3" json:"peers,omitempty"`
 	// Its certificates and CAs, by file. Empty without TLS.
 	Certificates []*DescribeNodeResponse_Certificate `protobuf:"bytes,20,rep,name=certificates,proto3" json:"certificates,omitempty"`
 	// True if it has refused a new TLS or JWKS file, and uses the old one. Also true for an hour
 	// after it has taken a certificate that lacks a host of the one before.
 	CredentialsStale bool `protobuf:"varint,21,opt,name=credentials_stale,json=credentialsStale,proto3" json:"credentials_stale,omitempty"`
-	// The states that it has met although they should not exist. Each has a log line with `BUG:`.
+	// The number of broken invariants that it has met. Each has a log line with `BUG:`.
 	SuspectedBugCount *uint64 `protobuf:"varint,22,opt,name=suspected_bug_count,json=suspectedBugCount,proto3,oneof" json:"suspected_bug_count,omitempty"`
 	// Absent unless the request has `with_details`.
 	Details *DescribeNodeResponse_Details `protobuf:"bytes,23,opt,name=details,proto3" json:"details,omitempty"`
@@ -4714,7 +4717,7 @@ type TopicDescription_Partition struct {
 	LeaderId *int32 `protobuf:"varint,3,opt,name=leader_id,json=leaderId,proto3,oneof" json:"leader_id,omitempty"`
 	// The newest epoch that the answering node knows; absent when it knows none.
 	LeaderEpoch *int64 `protobuf:"varint,4,opt,name=leader_epoch,json=leaderEpoch,proto3,oneof" json:"leader_epoch,omitempty"`
-	// The replicas that the catalog assigns. The first one is the preferred leader.
+	// The replicas that the metadata log assigns. The first one is the preferred leader.
 	Replicas      []*ReplicaName `protobuf:"bytes,5,rep,name=replicas,proto3" json:"replicas,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5186,7 +5189,7 @@ type DescribeQuorumResponse_Partition struct {
 	CommittedVoters []*ReplicaName `protobuf:"bytes,11,rep,name=committed_voters,json=committedVoters,proto3" json:"committed_voters,omitempty"`
 	// The change of the voter set that is not committed yet; absent when there is none.
 	PendingChange *DescribeQuorumResponse_PendingChange `protobuf:"bytes,12,opt,name=pending_change,json=pendingChange,proto3" json:"pending_change,omitempty"`
-	// The replicas that the catalog assigns. The leader changes the voter set until it matches
+	// The replicas that the metadata log assigns. The leader changes the voter set until it matches
 	// them.
 	TargetReplicas []*ReplicaName `protobuf:"bytes,13,rep,name=target_replicas,json=targetReplicas,proto3" json:"target_replicas,omitempty"`
 	// The version of the assignment in `target_replicas`. It is 0 for the first assignment, and
@@ -5215,7 +5218,8 @@ type DescribeQuorumResponse_Partition struct {
 	// True when the replica that answers is far behind: it loads a snapshot, is being rebuilt, or
 	// waits for restored records.
 	Loading bool `protobuf:"varint,23,opt,name=loading,proto3" json:"loading,omitempty"`
-	// True until the committed voters are those of `target_replicas`, and the catalog knows that.
+	// True until the committed voters are those of `target_replicas`, and the metadata log records
+	// that.
 	Moving bool `protobuf:"varint,24,opt,name=moving,proto3" json:"moving,omitempty"`
 	// Why the leader takes no step towards `target_replicas`; absent when it does not wait.
 	PlanWait *DescribeQuorumResponse_PlanWait `protobuf:"bytes,25,opt,name=plan_wait,json=planWait,proto3" json:"plan_wait,omitempty"`
@@ -5558,7 +5562,7 @@ type DescribeQuorumResponse_ReplicaState struct {
 	// True while the replica lacks records that it had acknowledged, because it has given up its
 	// log. It cannot lead until it has them again.
 	Refilling bool `protobuf:"varint,13,opt,name=refilling,proto3" json:"refilling,omitempty"`
-	// Whether it would carry the majority now. Only the leader tells that.
+	// Its health: whether a majority can rely on it now. Only the leader reports that.
 	Soundness     Soundness `protobuf:"varint,14,opt,name=soundness,proto3,enum=quorum.v1.Soundness" json:"soundness,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6258,7 +6262,7 @@ type DescribeClusterResponse_Node struct {
 	Incarnation uint64 `protobuf:"varint,3,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
 	// Its addresses, the best one first.
 	Endpoints []*Endpoint `protobuf:"bytes,4,rep,name=endpoints,proto3" json:"endpoints,omitempty"`
-	// True when the node fetched the catalog within the last 1.5 fetch timeouts. Only the
+	// True when the node fetched the metadata log within the last 1.5 fetch timeouts. Only the
 	// controller knows this, so the field is absent in the answer of any other node.
 	Live *bool `protobuf:"varint,5,opt,name=live,proto3,oneof" json:"live,omitempty"`
 	// The version of its software.
@@ -6415,11 +6419,11 @@ type DescribeNodeResponse_Disk struct {
 	LowWaterBytes *uint64 `protobuf:"varint,3,opt,name=low_water_bytes,json=lowWaterBytes,proto3,oneof" json:"low_water_bytes,omitempty"`
 	// Whether it takes records.
 	Room DescribeNodeResponse_Room `protobuf:"varint,4,opt,name=room,proto3,enum=quorum.v1.DescribeNodeResponse_Room" json:"room,omitempty"`
-	// Writes of the log, each with its sync.
+	// Writes of the log, each with its fsync.
 	SyncTimes *DurationHistogram `protobuf:"bytes,5,opt,name=sync_times,json=syncTimes,proto3" json:"sync_times,omitempty"`
-	// The same for the last 10 s, or for as much longer as it takes to hold 10 syncs.
+	// The same for the last 10 s, or for as much longer as it takes to hold 10 fsyncs.
 	RecentSyncTimes *DurationHistogram `protobuf:"bytes,6,opt,name=recent_sync_times,json=recentSyncTimes,proto3" json:"recent_sync_times,omitempty"`
-	// How long the present sync has taken so far; zero if there is none.
+	// How long the current fsync has taken so far; zero if there is none.
 	SyncOutstanding *durationpb.Duration `protobuf:"bytes,7,opt,name=sync_outstanding,json=syncOutstanding,proto3" json:"sync_outstanding,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -6509,7 +6513,7 @@ type DescribeNodeResponse_Peer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The node. Range [1, 2^31).
 	NodeId int32 `protobuf:"varint,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
-	// True if it has answered the last question, on the connection that carries votes.
+	// True if it has answered the last probe, on the connection that carries votes.
 	Reached *bool `protobuf:"varint,2,opt,name=reached,proto3,oneof" json:"reached,omitempty"`
 	// How many of its latest answers `late_answer_count` covers. Zero from nodes older than 0.3.0.
 	RecentAnswerCount uint32 `protobuf:"varint,3,opt,name=recent_answer_count,json=recentAnswerCount,proto3" json:"recent_answer_count,omitempty"`
@@ -6583,7 +6587,7 @@ type DescribeNodeResponse_Certificate struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Its path on the node.
 	File string `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"`
-	// The earliest end among the certificates in it that the node depends on.
+	// The earliest expiry among the certificates in it that the node depends on.
 	ExpireTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
 	// The start of that certificate's validity. Absent from nodes older than 0.3.0.
 	StartTime     *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`

@@ -60,14 +60,14 @@ const (
 // Read the topic or the quorum to find out.
 type AdminServiceClient interface {
 	// Creates a topic and distributes its partitions over the live nodes. The answer comes once the
-	// creation is committed in the catalog and the node that received the call shows the topic. If
-	// that node lags by more than a second, the answer does not wait for it. Other nodes show the
+	// creation is committed in the metadata log and the node that received the call shows the topic.
+	// If that node lags by more than a second, the answer does not wait for it. Other nodes show the
 	// topic a moment later. The partitions elect their leaders after that. Errors:
 	// TOPIC_ALREADY_EXISTS, NOT_ENOUGH_NODES, FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT.
 	CreateTopic(ctx context.Context, in *CreateTopicRequest, opts ...grpc.CallOption) (*CreateTopicResponse, error)
 	// Deletes a topic and all its records. The answer comes once the deletion is committed in the
-	// catalog and the node that received the call no longer shows the topic, as for CreateTopic. The
-	// nodes delete the records after that. Errors: UNKNOWN_TOPIC_OR_PARTITION, INTERNAL_TOPIC,
+	// metadata log and the node that received the call no longer shows the topic, as for CreateTopic.
+	// The nodes delete the records after that. Errors: UNKNOWN_TOPIC_OR_PARTITION, INTERNAL_TOPIC,
 	// REQUEST_TIMED_OUT.
 	DeleteTopic(ctx context.Context, in *DeleteTopicRequest, opts ...grpc.CallOption) (*DeleteTopicResponse, error)
 	// Changes a topic's settings, adds partitions, or raises its replication factor. It returns once
@@ -81,7 +81,7 @@ type AdminServiceClient interface {
 	// harmless.
 	TrimTopic(ctx context.Context, in *TrimTopicRequest, opts ...grpc.CallOption) (*TrimTopicResponse, error)
 	// Lists the topics by name, page by page (AIP-158). The node that receives the call answers from
-	// its own copy of the catalog.
+	// its own copy of the metadata log.
 	ListTopics(ctx context.Context, in *ListTopicsRequest, opts ...grpc.CallOption) (*ListTopicsResponse, error)
 	// Describes a topic: its partitions, their replicas and their leaders. The node that receives the
 	// call answers from its own knowledge, which may be a moment old. Errors:
@@ -92,8 +92,8 @@ type AdminServiceClient interface {
 	// outcome.
 	DescribeQuorum(ctx context.Context, in *DescribeQuorumRequest, opts ...grpc.CallOption) (*DescribeQuorumResponse, error)
 	// Gives partitions other replicas (docs/internals/protocol.md, "Changes of voters"). The call
-	// changes the assignment in the catalog. Each partition's leader then changes one voter at a time
-	// until the voters are those of the assignment. The answer comes once the assignment is
+	// changes the assignment in the metadata log. Each partition's leader then changes one voter at a
+	// time until the voters are those of the assignment. The answer comes once the assignment is
 	// committed; DescribeQuorum shows the progress. Errors: UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_NODE,
 	// NODE_UNFIT, PLAN_CHANGED, PARTITION_CREATING, FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT.
 	AlterQuorum(ctx context.Context, in *AlterQuorumRequest, opts ...grpc.CallOption) (*AlterQuorumResponse, error)
@@ -137,11 +137,11 @@ type AdminServiceClient interface {
 	// LEADER_NOT_AVAILABLE, THROTTLED, REQUEST_TIMED_OUT, SHUTTING_DOWN.
 	AllocateProducerIds(ctx context.Context, in *AllocateProducerIdsRequest, opts ...grpc.CallOption) (*AllocateProducerIdsResponse, error)
 	// Puts and deletes grants, static tokens and quotas, all or none. The answer comes once the
-	// change is committed in the catalog, as for CreateTopic. Repeating the call is harmless. It
+	// change is committed in the metadata log, as for CreateTopic. Repeating the call is harmless. It
 	// needs TLS on every hop. Errors: FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT.
 	AlterAccess(ctx context.Context, in *AlterAccessRequest, opts ...grpc.CallOption) (*AlterAccessResponse, error)
 	// Lists grants, static tokens and quotas, page by page (AIP-158). The node that receives the call
-	// answers from its own copy of the catalog.
+	// answers from its own copy of the metadata log.
 	DescribeAccess(ctx context.Context, in *DescribeAccessRequest, opts ...grpc.CallOption) (*DescribeAccessResponse, error)
 	// Says who the caller is to the node that receives the call, and what the caller may do. It needs
 	// no grant.
@@ -397,14 +397,14 @@ func (c *adminServiceClient) SetStopNotice(ctx context.Context, in *SetStopNotic
 // Read the topic or the quorum to find out.
 type AdminServiceServer interface {
 	// Creates a topic and distributes its partitions over the live nodes. The answer comes once the
-	// creation is committed in the catalog and the node that received the call shows the topic. If
-	// that node lags by more than a second, the answer does not wait for it. Other nodes show the
+	// creation is committed in the metadata log and the node that received the call shows the topic.
+	// If that node lags by more than a second, the answer does not wait for it. Other nodes show the
 	// topic a moment later. The partitions elect their leaders after that. Errors:
 	// TOPIC_ALREADY_EXISTS, NOT_ENOUGH_NODES, FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT.
 	CreateTopic(context.Context, *CreateTopicRequest) (*CreateTopicResponse, error)
 	// Deletes a topic and all its records. The answer comes once the deletion is committed in the
-	// catalog and the node that received the call no longer shows the topic, as for CreateTopic. The
-	// nodes delete the records after that. Errors: UNKNOWN_TOPIC_OR_PARTITION, INTERNAL_TOPIC,
+	// metadata log and the node that received the call no longer shows the topic, as for CreateTopic.
+	// The nodes delete the records after that. Errors: UNKNOWN_TOPIC_OR_PARTITION, INTERNAL_TOPIC,
 	// REQUEST_TIMED_OUT.
 	DeleteTopic(context.Context, *DeleteTopicRequest) (*DeleteTopicResponse, error)
 	// Changes a topic's settings, adds partitions, or raises its replication factor. It returns once
@@ -418,7 +418,7 @@ type AdminServiceServer interface {
 	// harmless.
 	TrimTopic(context.Context, *TrimTopicRequest) (*TrimTopicResponse, error)
 	// Lists the topics by name, page by page (AIP-158). The node that receives the call answers from
-	// its own copy of the catalog.
+	// its own copy of the metadata log.
 	ListTopics(context.Context, *ListTopicsRequest) (*ListTopicsResponse, error)
 	// Describes a topic: its partitions, their replicas and their leaders. The node that receives the
 	// call answers from its own knowledge, which may be a moment old. Errors:
@@ -429,8 +429,8 @@ type AdminServiceServer interface {
 	// outcome.
 	DescribeQuorum(context.Context, *DescribeQuorumRequest) (*DescribeQuorumResponse, error)
 	// Gives partitions other replicas (docs/internals/protocol.md, "Changes of voters"). The call
-	// changes the assignment in the catalog. Each partition's leader then changes one voter at a time
-	// until the voters are those of the assignment. The answer comes once the assignment is
+	// changes the assignment in the metadata log. Each partition's leader then changes one voter at a
+	// time until the voters are those of the assignment. The answer comes once the assignment is
 	// committed; DescribeQuorum shows the progress. Errors: UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_NODE,
 	// NODE_UNFIT, PLAN_CHANGED, PARTITION_CREATING, FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT.
 	AlterQuorum(context.Context, *AlterQuorumRequest) (*AlterQuorumResponse, error)
@@ -474,11 +474,11 @@ type AdminServiceServer interface {
 	// LEADER_NOT_AVAILABLE, THROTTLED, REQUEST_TIMED_OUT, SHUTTING_DOWN.
 	AllocateProducerIds(context.Context, *AllocateProducerIdsRequest) (*AllocateProducerIdsResponse, error)
 	// Puts and deletes grants, static tokens and quotas, all or none. The answer comes once the
-	// change is committed in the catalog, as for CreateTopic. Repeating the call is harmless. It
+	// change is committed in the metadata log, as for CreateTopic. Repeating the call is harmless. It
 	// needs TLS on every hop. Errors: FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT.
 	AlterAccess(context.Context, *AlterAccessRequest) (*AlterAccessResponse, error)
 	// Lists grants, static tokens and quotas, page by page (AIP-158). The node that receives the call
-	// answers from its own copy of the catalog.
+	// answers from its own copy of the metadata log.
 	DescribeAccess(context.Context, *DescribeAccessRequest) (*DescribeAccessResponse, error)
 	// Says who the caller is to the node that receives the call, and what the caller may do. It needs
 	// no grant.

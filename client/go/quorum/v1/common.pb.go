@@ -24,8 +24,8 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Whether a replica would carry the majority of its partition now, as its leader judges. Treat a
-// value that you do not know as "not healthy".
+// The health of a replica: whether a majority of its partition can rely on it now, as its leader
+// judges. Treat a value that you do not know as "not healthy".
 type Soundness int32
 
 const (
@@ -423,7 +423,7 @@ type PeerIdentity struct {
 	// Set by senders and responders: a number that this start has drawn at random. Two copies of one
 	// directory have the same incarnation numbers, but different nonces.
 	StartNonce uint64 `protobuf:"fixed64,4,opt,name=start_nonce,json=startNonce,proto3" json:"start_nonce,omitempty"`
-	// Set by senders and responders: the number of the newest synced write of the directory.
+	// Set by senders and responders: the number of the newest fsynced write of the directory.
 	WriteNumber uint64 `protobuf:"varint,5,opt,name=write_number,json=writeNumber,proto3" json:"write_number,omitempty"`
 	// Set by senders and responders: the starts before this one, the oldest first; at most 32. The
 	// receiver compares them with the starts that it knows of the directory, to detect a directory
@@ -513,7 +513,7 @@ type PastStart struct {
 	Incarnation uint64 `protobuf:"varint,1,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
 	// Its nonce.
 	Nonce uint64 `protobuf:"fixed64,2,opt,name=nonce,proto3" json:"nonce,omitempty"`
-	// The number of the newest synced write of that start.
+	// The number of the newest fsynced write of that start.
 	WriteNumber   uint64 `protobuf:"varint,3,opt,name=write_number,json=writeNumber,proto3" json:"write_number,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -284,7 +284,7 @@ const (
 	// FAILED_PRECONDITION, only between nodes: the responder knows of a start or a write of the
 	// sender's data directory that the sender does not remember, so the directory was copied,
 	// restored or bootstrapped again. The responder ignored the whole request. The sender stays
-	// unready and asks again. It ends only if the catalog's leader refuses it too (RegisterBroker).
+	// unready and asks again. It ends only if the controller refuses it too (RegisterBroker).
 	ErrorReason_ERROR_REASON_FENCED_INCARNATION ErrorReason = 26
 	// FAILED_PRECONDITION, only between nodes: the sender's cluster has the same id as the
 	// responder's, but was bootstrapped by other voters. One of the two nodes was formatted by

@@ -87,7 +87,7 @@ func (SnapshotKind) EnumDescriptor() ([]byte, []int) {
 }
 
 // Identifies an append, so that a retry of it is in the log only once (KIP-98). All three fields
-// are required. A server without producers refuses appends that carry a stamp, with UNIMPLEMENTED.
+// are required.
 //
 // A caller may send the same batch again, with the same stamp and the same number of records. The
 // log has the batch at most once, and a repeat gets the answer of the first attempt, with
@@ -464,8 +464,7 @@ type AppendRequest struct {
 	// replaced this one when the request arrived.
 	//
 	// The leader checks in this order: whether the batch is in the log already (then the answer is
-	// that of the first attempt), leader_epoch, the producer's epoch and sequence, expected_offset. A
-	// server without conditional appends refuses them with UNIMPLEMENTED.
+	// that of the first attempt), leader_epoch, the producer's epoch and sequence, expected_offset.
 	ExpectedOffset *int64 `protobuf:"varint,5,opt,name=expected_offset,json=expectedOffset,proto3,oneof" json:"expected_offset,omitempty"`
 	// The producer's stamp. Without it the append is not idempotent, so no node on its way repeats
 	// it.

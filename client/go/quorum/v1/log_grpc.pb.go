@@ -125,7 +125,7 @@ type LogServiceClient interface {
 	// Gives a producer id and an epoch for idempotent appends (KIP-98). If the request has a name, a
 	// record in the partition's log binds the name to its id and the next epoch, and the answer comes
 	// once that record is committed. From then on, every leader refuses appends of this id with a
-	// lower epoch: PRODUCER_FENCED. A server without producers answers UNIMPLEMENTED.
+	// lower epoch: PRODUCER_FENCED.
 	//
 	// Errors: INVALID_REQUEST, INCONSISTENT_CLUSTER_ID, UNKNOWN_TOPIC_OR_PARTITION, INTERNAL_TOPIC,
 	// NOT_LEADER, LEADER_NOT_AVAILABLE, THROTTLED, STORAGE_FULL, SHUTTING_DOWN, TOPIC_REPLACED,
@@ -359,7 +359,7 @@ type LogServiceServer interface {
 	// Gives a producer id and an epoch for idempotent appends (KIP-98). If the request has a name, a
 	// record in the partition's log binds the name to its id and the next epoch, and the answer comes
 	// once that record is committed. From then on, every leader refuses appends of this id with a
-	// lower epoch: PRODUCER_FENCED. A server without producers answers UNIMPLEMENTED.
+	// lower epoch: PRODUCER_FENCED.
 	//
 	// Errors: INVALID_REQUEST, INCONSISTENT_CLUSTER_ID, UNKNOWN_TOPIC_OR_PARTITION, INTERNAL_TOPIC,
 	// NOT_LEADER, LEADER_NOT_AVAILABLE, THROTTLED, STORAGE_FULL, SHUTTING_DOWN, TOPIC_REPLACED,

@@ -81,7 +81,7 @@ func (x *BoundProducer) GetProducerEpoch() int32 {
 	return 0
 }
 
-// Wishes and questions about one name.
+// Conditional binds and lookups of one producer name.
 type ExchangeBindingsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The id of the sender's cluster.
@@ -377,7 +377,7 @@ func (x *DescribeVoterMarginResponse) GetReaches() []*DescribeVoterMarginRespons
 	return nil
 }
 
-// The receiver ignores a report that does not fit its catalog or its role.
+// The receiver ignores a report that does not fit its metadata log or its role.
 type ReportPlansRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The id of the sender's cluster. Required.

@@ -528,7 +528,7 @@ type MetadataRequest struct {
 	// The topics to describe. Empty: the answer has only the nodes and the controller, unless
 	// `all_topics` is true.
 	Topics []*MetadataRequest_Topic `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
-	// True: describe every topic of the catalog.
+	// True: describe every topic of the metadata log.
 	AllTopics     bool `protobuf:"varint,3,opt,name=all_topics,json=allTopics,proto3" json:"all_topics,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1088,7 +1088,7 @@ type RegisterBrokerRequest_NodeIdRequest_ struct {
 }
 
 type RegisterBrokerRequest_RecoveryReport struct {
-	// Only from a process that has registered already, while the catalog lacks these facts.
+	// Only from a process that has registered already, while the metadata log lacks these facts.
 	RecoveryReport *RecoveryReport `protobuf:"bytes,14,opt,name=recovery_report,json=recoveryReport,proto3,oneof"`
 }
 
@@ -1166,7 +1166,7 @@ type RegisterBrokerResponse struct {
 	LeaderDirectoryId []byte `protobuf:"bytes,4,opt,name=leader_directory_id,json=leaderDirectoryId,proto3,oneof" json:"leader_directory_id,omitempty"`
 	// The responder's epoch of `__metadata`. Absent when the responder has no replica of it.
 	LeaderEpoch *int64 `protobuf:"varint,5,opt,name=leader_epoch,json=leaderEpoch,proto3,oneof" json:"leader_epoch,omitempty"`
-	// The offset of the registration in the catalog. Absent with an error.
+	// The offset of the registration in the metadata log. Absent with an error.
 	CatalogOffset *int64 `protobuf:"varint,6,opt,name=catalog_offset,json=catalogOffset,proto3,oneof" json:"catalog_offset,omitempty"`
 	// The addresses of the node in `leader_id`.
 	NodeEndpoints []*NodeEndpoints `protobuf:"bytes,7,rep,name=node_endpoints,json=nodeEndpoints,proto3" json:"node_endpoints,omitempty"`
@@ -1312,8 +1312,8 @@ type FetchRequest_Session struct {
 	// The sender's clock, in milliseconds since the Unix epoch. Retention by time needs a majority
 	// of clocks that agree. A value outside [0, 2^62) counts as absent.
 	WallTimeMs *int64 `protobuf:"varint,6,opt,name=wall_time_ms,json=wallTimeMs,proto3,oneof" json:"wall_time_ms,omitempty"`
-	// The most bytes of records that the line to the sender carries in time. A larger batch comes
-	// in pieces of this size (FetchResponse.piece). Zero asks for whole batches.
+	// The most bytes of records that the network link to the sender carries in time. A larger batch
+	// comes in pieces of this size (FetchResponse.piece). Zero asks for whole batches.
 	PieceBytes uint64 `protobuf:"varint,7,opt,name=piece_bytes,json=pieceBytes,proto3" json:"piece_bytes,omitempty"`
 	// Read in the request that opens the session. If this is a positive multiple of the receiver's
 	// `shard_count`, the session carries the lane of the envelope and every `lane_stride`-th lane
@@ -1471,7 +1471,7 @@ type FetchRequest_Partition struct {
 	Partition *uint32 `protobuf:"varint,1,opt,name=partition,proto3,oneof" json:"partition,omitempty"`
 	// The sender's epoch. Range [0, 2^62).
 	CurrentLeaderEpoch int64 `protobuf:"varint,2,opt,name=current_leader_epoch,json=currentLeaderEpoch,proto3" json:"current_leader_epoch,omitempty"`
-	// The end of the sender's log on disk: everything below it is synced. Range [0, 2^62).
+	// The end of the sender's log on disk: everything below it is fsynced. Range [0, 2^62).
 	FetchOffset int64 `protobuf:"varint,3,opt,name=fetch_offset,json=fetchOffset,proto3" json:"fetch_offset,omitempty"`
 	// The epoch of the record before `fetch_offset`; 0 when there is none. At most
 	// `current_leader_epoch`.
@@ -2402,8 +2402,8 @@ func (x *FetchSnapshotResponse_Partition) GetDigest() []byte {
 // A topic, named by its id or by its name.
 type MetadataRequest_Topic struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The topic's id or name. If the responder's catalog does not have the topic, its entry has the
-	// error UNKNOWN_TOPIC_OR_PARTITION.
+	// The topic's id or name. If the responder's metadata log does not have the topic, its entry
+	// has the error UNKNOWN_TOPIC_OR_PARTITION.
 	//
 	// Types that are valid to be assigned to Topic:
 	//
@@ -2487,7 +2487,7 @@ func (*MetadataRequest_Topic_TopicId) isMetadataRequest_Topic_Topic() {}
 
 func (*MetadataRequest_Topic_Name) isMetadataRequest_Topic_Topic() {}
 
-// A node of the catalog.
+// A node of the metadata log.
 type MetadataResponse_Broker struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The process that registered last under the node id.
@@ -2629,7 +2629,7 @@ type MetadataResponse_Partition struct {
 	LeaderDirectoryId []byte `protobuf:"bytes,4,opt,name=leader_directory_id,json=leaderDirectoryId,proto3,oneof" json:"leader_directory_id,omitempty"`
 	// The newest epoch that the responder knows; absent when it knows none.
 	LeaderEpoch *int64 `protobuf:"varint,5,opt,name=leader_epoch,json=leaderEpoch,proto3,oneof" json:"leader_epoch,omitempty"`
-	// The replicas that the catalog assigns. The first one is the preferred leader.
+	// The replicas that the metadata log assigns. The first one is the preferred leader.
 	Replicas      []*ReplicaKey `protobuf:"bytes,6,rep,name=replicas,proto3" json:"replicas,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3048,7 +3048,7 @@ func (x *RegisterBrokerRequest_NodeIdRequest) GetFormatLevelMax() uint32 {
 	return 0
 }
 
-// A partition that was recovered on this node, or that the recovered catalog does not know.
+// A partition that was recovered on this node, or that the recovered metadata log does not know.
 type RecoveryReport_Partition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The id of its topic.
@@ -3057,7 +3057,7 @@ type RecoveryReport_Partition struct {
 	Index uint32 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
 	// The epoch that its recovery began with; 0 if it was not recovered on this node.
 	RecoveredEpoch int64 `protobuf:"varint,3,opt,name=recovered_epoch,json=recoveredEpoch,proto3" json:"recovered_epoch,omitempty"`
-	// Its assignment, in case the catalog does not know it. At least one.
+	// Its assignment, in case the metadata log does not know it. At least one.
 	Voters        []*ReplicaKey `protobuf:"bytes,4,rep,name=voters,proto3" json:"voters,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -70,15 +70,14 @@ type ObserverServiceClient interface {
 	// "Discovery").
 	Metadata(ctx context.Context, in *MetadataRequest, opts ...grpc.CallOption) (*MetadataResponse, error)
 	// Exchanges addresses of nodes (docs/internals/protocol.md, "Discovery"). The call never changes
-	// an epoch, a vote, a voter set or a high watermark. A server without this exchange answers
-	// UNIMPLEMENTED. With `dial_back`, the call fails with THROTTLED if the responder is making too
-	// many such tests.
+	// an epoch, a vote, a voter set or a high watermark. With `dial_back`, the call fails with
+	// THROTTLED if the responder is making too many such tests.
 	DiscoverBrokers(ctx context.Context, in *DiscoverBrokersRequest, opts ...grpc.CallOption) (*DiscoverBrokersResponse, error)
-	// Registers the sender in the catalog (KIP-631). Each start of a node calls this once, at the
-	// leader of `__metadata`. The answer comes after the registration is committed. Errors, in
+	// Registers the sender in the metadata log (KIP-631). Each start of a node calls this once, at
+	// the leader of `__metadata`. The answer comes after the registration is committed. Errors, in
 	// `error`: NOT_LEADER_OR_FOLLOWER, FENCED_INCARNATION, DUPLICATE_BROKER_REGISTRATION,
-	// REQUEST_TIMED_OUT (ask again), INVALID_REQUEST, INCONSISTENT_LANE_COUNT, UNSUPPORTED_VERSION.
-	// A directory that was formatted without a node id calls this first to get one.
+	// REQUEST_TIMED_OUT (ask again), INVALID_REQUEST, INCONSISTENT_LANE_COUNT, UNSUPPORTED_VERSION. A
+	// directory that was formatted without a node id calls this first to get one.
 	RegisterBroker(ctx context.Context, in *RegisterBrokerRequest, opts ...grpc.CallOption) (*RegisterBrokerResponse, error)
 }
 
@@ -192,15 +191,14 @@ type ObserverServiceServer interface {
 	// "Discovery").
 	Metadata(context.Context, *MetadataRequest) (*MetadataResponse, error)
 	// Exchanges addresses of nodes (docs/internals/protocol.md, "Discovery"). The call never changes
-	// an epoch, a vote, a voter set or a high watermark. A server without this exchange answers
-	// UNIMPLEMENTED. With `dial_back`, the call fails with THROTTLED if the responder is making too
-	// many such tests.
+	// an epoch, a vote, a voter set or a high watermark. With `dial_back`, the call fails with
+	// THROTTLED if the responder is making too many such tests.
 	DiscoverBrokers(context.Context, *DiscoverBrokersRequest) (*DiscoverBrokersResponse, error)
-	// Registers the sender in the catalog (KIP-631). Each start of a node calls this once, at the
-	// leader of `__metadata`. The answer comes after the registration is committed. Errors, in
+	// Registers the sender in the metadata log (KIP-631). Each start of a node calls this once, at
+	// the leader of `__metadata`. The answer comes after the registration is committed. Errors, in
 	// `error`: NOT_LEADER_OR_FOLLOWER, FENCED_INCARNATION, DUPLICATE_BROKER_REGISTRATION,
-	// REQUEST_TIMED_OUT (ask again), INVALID_REQUEST, INCONSISTENT_LANE_COUNT, UNSUPPORTED_VERSION.
-	// A directory that was formatted without a node id calls this first to get one.
+	// REQUEST_TIMED_OUT (ask again), INVALID_REQUEST, INCONSISTENT_LANE_COUNT, UNSUPPORTED_VERSION. A
+	// directory that was formatted without a node id calls this first to get one.
 	RegisterBroker(context.Context, *RegisterBrokerRequest) (*RegisterBrokerResponse, error)
 	mustEmbedUnimplementedObserverServiceServer()
 }

@@ -674,7 +674,7 @@ type Voter struct {
 	// The replica.
 	Key *ReplicaKey `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	// `host:port` of the node's peer listener when the set was written. Empty when addresses come
-	// from the catalog.
+	// from the metadata log.
 	Endpoint      string `protobuf:"bytes,2,opt,name=endpoint,proto3" json:"endpoint,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -584,7 +584,7 @@ func (x *UpdateVoterResponse) GetNodeEndpoints() []*NodeEndpoints {
 	return nil
 }
 
-// The question of a new process.
+// The incarnation check of a new process.
 type VoteRequest_StartQuestion struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields

@@ -1,8 +1,9 @@
-// The schemas of the data on disk: the values of a node's database, and the records of the catalog,
-// which is partition 0 of the topic `__metadata`. No service uses these messages.
+// The schemas of the data on disk: the values of a node's database, and the records of the metadata
+// log, which is partition 0 of the topic `__metadata`. No service uses these messages.
 //
 // Keys are not protobuf. In the column family `default`, a key of the node is `n` and a name, and a
-// key of a replica is `p`, the partition (big endian) and a letter. In the catalog, keys are text.
+// key of a replica is `p`, the partition (big endian) and a letter. In the metadata log, keys are
+// text.
 //
 // Each value of the database has a version (1 byte, 1 in this version), a message of this file, and
 // a CRC-32C (4 bytes, little endian) over the column family, the key, the version and the message.
@@ -163,7 +164,7 @@ func (PartitionRecord_Move) EnumDescriptor() ([]byte, []int) {
 	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{28, 0}
 }
 
-// The states of a partition in the catalog.
+// The states of a partition in the metadata log.
 type PartitionRecord_State int32
 
 const (
@@ -222,15 +223,15 @@ func (PartitionRecord_State) EnumDescriptor() ([]byte, []int) {
 // A single number. In the column family `default`:
 //
 //	`nincarnation`       the number of times that a server has opened the directory; 0 after
-//	                     `quorumd format`. The server raises and syncs it each time;
-//	`nsynced_number`     the number of the newest synced write, from 1. Each synced write stores
+//	                     `quorumd format`. The server raises and fsyncs it each time;
+//	`nsynced_number`     the number of the newest fsynced write, from 1. Each such write stores
 //	                     its own number. At start it must not be below the file `acked_floor`;
-//	`ncatalog_position`  exclusive: the node has created and deleted its replicas as the catalog
-//	                     says up to this offset;
+//	`ncatalog_position`  exclusive: the node has created and deleted its replicas as the metadata
+//	                     log says up to this offset;
 //	`nformatted`         from format level 1 on: the level. The version of this value is the level
 //	                     plus 1, so that a program of a lower level refuses the directory;
-//	`nfounding_level`    only on a founder: the format level at which it begins a new catalog.
-//	                     Programs below level 2 neither write nor read it;
+//	`nfounding_level`    only on an initial voter: the format level at which it begins a new
+//	                     metadata log. Programs below level 2 neither write nor read it;
 //	per partition `e`    a lower bound of the log end: a log that ends below it is damaged;
 //	per partition `h`    a lower bound of the high watermark: the replica refuses to truncate its
 //	                     log below it.
@@ -368,17 +369,17 @@ func (x *NodeIdentity) GetLaneCount() uint32 {
 	return 0
 }
 
-// One start of a server on a data directory, and the newest synced write that is known of it.
+// One start of a server on a data directory, and the newest fsynced write that is known of it.
 type StoredStart struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The number of the start, from 1. 0 means that there is no start.
 	Number uint64 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
 	// A random number that the start has drawn.
 	Nonce uint64 `protobuf:"fixed64,2,opt,name=nonce,proto3" json:"nonce,omitempty"`
-	// The number of its newest synced write. In the StartChain of this node, this is its last write.
+	// The number of its newest fsynced write. In the StartChain of this node, this is its last write.
 	// In the DirectoryStarts of another node, it is the newest write that a message named.
 	Write uint64 `protobuf:"varint,3,opt,name=write,proto3" json:"write,omitempty"`
-	// True in the chain of this node when the start knew that the catalog had accepted it.
+	// True in the chain of this node when the start knew that the controller had accepted it.
 	Registered    bool `protobuf:"varint,4,opt,name=registered,proto3" json:"registered,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -491,17 +492,17 @@ func (x *StartChain) GetStarts() []*StoredStart {
 }
 
 // The starts of another data directory that this node remembers. Column family `default`, under
-// `nstarts` and the 16 bytes of the directory id. A change is written together with the next synced
-// write, and never causes a write.
+// `nstarts` and the 16 bytes of the directory id. A change is written together with the next
+// fsynced write, and never causes a write.
 type DirectoryStarts struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The newest start that the catalog has accepted.
+	// The newest start that the controller has accepted.
 	Registered *StoredStart `protobuf:"bytes,1,opt,name=registered,proto3" json:"registered,omitempty"`
 	// A newer start that this node accepts too.
 	Newer *StoredStart `protobuf:"bytes,2,opt,name=newer,proto3" json:"newer,omitempty"`
 	// The start that was the newest one before `newer`.
 	NewerFollows *StoredStart `protobuf:"bytes,3,opt,name=newer_follows,json=newerFollows,proto3" json:"newer_follows,omitempty"`
-	// The starts that the catalog has refused. This node ignores them permanently.
+	// The starts that the controller has refused. This node ignores them permanently.
 	Refused       []*StoredStart `protobuf:"bytes,4,rep,name=refused,proto3" json:"refused,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -849,7 +850,7 @@ func (x *QuorumState) GetSuperseded() bool {
 }
 
 // The recoveries that were applied to this directory. Column family `default`, under `nrecoveries`;
-// absent if there were none. The node reports them until the catalog has them.
+// absent if there were none. The node reports them until the metadata log has them.
 type Recoveries struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The directories that were declared lost.
@@ -1400,15 +1401,15 @@ func (x *ProducerBatch) GetBaseOffset() int64 {
 	return 0
 }
 
-// The value of a record of the catalog. The record's key is text. Only the last record of each key
-// counts, so a compacted log is a snapshot of the catalog. A record without a value deletes the
+// The value of a record of the metadata log. The record's key is text. Only the last record of each
+// key counts, so compaction yields a snapshot of the metadata. A record without a value deletes the
 // key.
 type CatalogRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The version of this schema. 1 in this version; never 0.
 	Version uint32 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	// The content of the record. A node that reads an unknown kind stops following the catalog and
-	// reports it.
+	// The content of the record. A node that reads an unknown kind stops following the metadata log
+	// and reports it.
 	//
 	// Types that are valid to be assigned to Record:
 	//
@@ -1667,7 +1668,7 @@ type CatalogRecord_Directory struct {
 }
 
 type CatalogRecord_FormatLevel struct {
-	// Key `format-level`. A catalog without this record has level 0.
+	// Key `format-level`. A metadata log without this record has level 0.
 	FormatLevel *FormatLevelRecord `protobuf:"bytes,8,opt,name=format_level,json=formatLevel,proto3,oneof"`
 }
 
@@ -1756,7 +1757,8 @@ func (*CatalogRecord_TopicQuota) isCatalogRecord_Record() {}
 func (*CatalogRecord_AccessFounded) isCatalogRecord_Record() {}
 
 // The first record after a recovery of `__metadata`, whose surviving copy may have been older than
-// the lost ones. From this record on, a catalog position is an offset plus `generation` * 2^40.
+// the lost ones. From this record on, a metadata log position is an offset plus `generation` *
+// 2^40.
 type CatalogRecovery struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The quorum generation of `__metadata`, at least 1.
@@ -1821,8 +1823,8 @@ func (x *CatalogRecovery) GetUnknownTopicEnd() uint64 {
 	return 0
 }
 
-// A topic of a lost part of the catalog was found on a node, and was written into this catalog. If
-// it is absent from now on, it was deleted.
+// A topic of a lost part of the metadata log was found on a node, and was written into this
+// metadata log. If it is absent from now on, it was deleted.
 type FoundTopic struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The topic's id.
@@ -1971,7 +1973,7 @@ func (x *FormatLevelRecord) GetLevel() uint32 {
 }
 
 // Tells apart the clusters that were bootstrapped under one cluster id. The first batch of the
-// catalog has this record, after the format level.
+// metadata log has this record, after the format level.
 type FoundingRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Drawn at random from [10^8, 9 * 10^8). Producer ids begin at `number` * 10^7, and topic ids 2
@@ -2018,7 +2020,8 @@ func (x *FoundingRecord) GetNumber() uint32 {
 	return 0
 }
 
-// A recovery of the catalog writes this record, because the lost records may have named node ids.
+// A recovery of the metadata log writes this record, because the lost records may have named node
+// ids.
 type NodeIdFloor struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// No lower node id is generated. Range [1, 2^31). It never falls.
@@ -2064,7 +2067,7 @@ func (x *NodeIdFloor) GetNodeId() int32 {
 	return 0
 }
 
-// A data directory that has registered or was given a node id, with the starts that the catalog
+// A data directory that has registered or was given a node id, with the starts that the controller
 // accepts or refuses. The record is kept permanently, because somebody may restore an old image of
 // the directory at any time, and because its node id must never be generated again.
 type DirectoryRecord struct {
@@ -2255,7 +2258,7 @@ func (x *BrokerRegistration) GetRack() string {
 // NextId.
 type TopicRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The topic's id; at least 2, since 1 is the catalog's.
+	// The topic's id; at least 2, since 1 is the metadata log's.
 	TopicId uint64 `protobuf:"varint,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
 	// The topic's name; unique among the topics that exist.
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
@@ -2449,15 +2452,15 @@ type PartitionRecord struct {
 	Assignment []*v1.ReplicaKey `protobuf:"bytes,3,rep,name=assignment,proto3" json:"assignment,omitempty"`
 	// How far the creation of the partition has got.
 	State PartitionRecord_State `protobuf:"varint,4,opt,name=state,proto3,enum=quorum.storage.v1.PartitionRecord_State" json:"state,omitempty"`
-	// The catalog offset of the record that created the partition. 0 in that record itself, and from
-	// programs of format level 0.
+	// The metadata log offset of the record that created the partition. 0 in that record itself, and
+	// from programs of format level 0.
 	CreatedAt int64 `protobuf:"varint,5,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	// For a restored partition, the offset at which its log begins. Otherwise 0.
 	OriginOffset int64 `protobuf:"varint,6,opt,name=origin_offset,json=originOffset,proto3" json:"origin_offset,omitempty"`
 	// With `origin_offset`: the epoch of that start, at least 1.
 	OriginEpoch int64 `protobuf:"varint,7,opt,name=origin_epoch,json=originEpoch,proto3" json:"origin_epoch,omitempty"`
-	// 0 for the first assignment. Otherwise the catalog position at which `assignment` was changed
-	// last. This field and the next three need format level 1.
+	// 0 for the first assignment. Otherwise the metadata log position at which `assignment` was
+	// changed last. This field and the next three need format level 1.
 	PlanVersion int64 `protobuf:"varint,8,opt,name=plan_version,json=planVersion,proto3" json:"plan_version,omitempty"`
 	// Replicas of earlier assignments that may still be voters.
 	Leaving []*v1.ReplicaKey `protobuf:"bytes,9,rep,name=leaving,proto3" json:"leaving,omitempty"`
@@ -3147,7 +3150,7 @@ func (x *Recoveries_Partition) GetOldVoters() []*v1.ReplicaKey {
 	return nil
 }
 
-// The end of a data directory.
+// The retirement of a data directory.
 type DirectoryRecord_Retirement struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The controller's clock, in milliseconds since 1970 UTC.
