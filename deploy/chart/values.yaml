@@ -143,8 +143,9 @@ affinity: {}
 # Default: best-effort spread over zones.
 topologySpreadConstraints: []
 
-# For all pods.
-nodeSelector: {}
+# For all pods. The image is for x86-64. Your selectors are added to this one; null removes it.
+nodeSelector:
+  kubernetes.io/arch: amd64
 tolerations: []
 priorityClassName: ""
 # Set the three ids to null on OpenShift, which assigns them.

@@ -46,6 +46,8 @@ spec:
         runAsUser: 65532
         seccompProfile:
           type: RuntimeDefault
+      nodeSelector:
+        kubernetes.io/arch: amd64
       affinity:
         # Two voters on one machine would fail together.
         podAntiAffinity:

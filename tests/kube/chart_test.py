@@ -1,4 +1,4 @@
-"""Tests the chart, and the judge of the walk, without a cluster. Needs helm in PATH."""
+"""Tests the chart, and the walk's judge and skip, without a cluster. Needs helm in PATH."""
 
 import json
 import subprocess
@@ -211,6 +211,7 @@ class ChartTest(unittest.TestCase):
                                         "image": {"repository": "localhost:5000/q", "tag": "1"}}
         found = pods(render(values) | render(values | {"recovery": True}))
         self.assertEqual(len(found), 10)
+        shared["nodeSelector"] = {"a": "b", "kubernetes.io/arch": "amd64"}
         for pod in found.values():
             self.assertEqual({name: pod["spec"][name] for name in shared}, shared)
             self.assertEqual(pod["metadata"]["labels"]["team"], "a")
@@ -219,6 +220,11 @@ class ChartTest(unittest.TestCase):
                 self.assertEqual(container["image"], "localhost:5000/q:1")
                 self.assertEqual(set(container["resources"]["requests"]), {"cpu", "memory"})
                 self.assertIn("memory", container["resources"]["limits"])
+
+    def test_pods_need_x86_unless_the_selector_is_removed(self) -> None:
+        self.assertEqual(node_pod({})["spec"]["nodeSelector"], {"kubernetes.io/arch": "amd64"})
+        for selector in (None, {"kubernetes.io/arch": None}):
+            self.assertNotIn("nodeSelector", node_pod({"nodeSelector": selector})["spec"])
 
     def test_only_a_founder_with_a_mark_gets_a_token(self) -> None:
         spec = node_pod({})["spec"]
@@ -344,6 +350,16 @@ class HistoryTest(unittest.TestCase):
     def test_a_pause_belongs_to_the_step_in_which_it_ends(self) -> None:
         self.assertEqual(history.longest_pause([0, 10, 11, 14], since=5), 10)
         self.assertEqual(history.longest_pause([0, 10, 11, 14], since=10), 3)
+
+
+class SkipTest(unittest.TestCase):
+    def test_cgroup_v2_counts_as_a_skip_and_warns_on_github(self) -> None:
+        root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (root / "cgroup.controllers").touch()
+        script = 'source tests/kube/cluster/obstacles.bash; report_skip "$(obstacle "$0" "$0")"'
+        words = ["env", "GITHUB_ACTIONS=true", "bash", "-euc", script, str(root)]
+        output = subprocess.check_output(words, cwd=manual.ROOT, text=True)
+        self.assertRegex(output, r"^1 skipped, .*cgroup v2.*\n::warning .*cgroup v2")
 
 
 if __name__ == "__main__":

@@ -1,12 +1,14 @@
 #!/bin/bash
-# ./dev kube: tests the chart alone, and then follows deploy/README.md on a real Kubernetes. A part
-# that this machine cannot run prints "skipped: REASON". The last line is "N passed, N failed".
+# ./dev kube: tests the chart alone, and then follows deploy/README.md on a real Kubernetes. If
+# this machine cannot run Kubernetes, it says so. The last line is "N passed, N failed".
 set -euo pipefail
 caller="${PWD}"
 # shellcheck source=tools/dev/common.bash
 source "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 # shellcheck source=tests/kube/cluster/image.bash
 source "${QUORUM_ROOT}/tests/kube/cluster/image.bash"
+# shellcheck source=tests/kube/cluster/obstacles.bash
+source "${QUORUM_ROOT}/tests/kube/cluster/obstacles.bash"
 
 usage() {
   cat <<'TEXT'
@@ -15,6 +17,7 @@ usage: ./dev kube [--image=FILE | --build] [--dns-cache=SECONDS] [--old-programs
 
 Starts a Kubernetes of one machine in namespaces of its own, installs the chart, and walks through
 the life of a cluster while a pod writes and reads. It needs root, cgroup v1 and apt.
+Without them, as on cgroup v2, only the rendered chart is tested, and --story or a command fails.
 
   --image=FILE         the image; default: that of ./dev release in dist/, or else as with --build
   --build              build the programs of this tree, and make an image of them
@@ -64,12 +67,6 @@ finish() {
   exit $((failed > 0))
 }
 
-skip() {
-  echo "skipped: $1, because $2"
-  ((${#command[@]} == 0)) || exit 1
-  finish
-}
-
 # Runs a test, and adds the counts of its last line. A failure without a count is one failed case.
 count() {
   local code=0 failed_before="${failed}"
@@ -81,23 +78,6 @@ count() {
     code=1
   fi
   ((code == 0 || failed > failed_before)) || failed=$((failed + 1))
-}
-
-# Prints why this machine cannot run the cluster, or nothing.
-obstacle() {
-  if [[ "$(uname -m)" != x86_64 ]]; then
-    echo "the image is for x86-64"
-  elif ((EUID != 0)); then
-    echo "a kubelet needs root's rights"
-  elif ! command -v apt-get >/dev/null; then
-    echo "containerd and runc come from apt"
-  elif [[ ! -w /sys/fs/cgroup/memory ]]; then
-    echo "the cluster's confinement needs a writable cgroup v1 in /sys/fs/cgroup"
-  elif ! unshare --net --mount --pid --ipc --uts --cgroup --fork true 2>/dev/null; then
-    echo "root may not make namespaces here"
-  elif [[ "$(stat -f -c %T "${scratch}")" == overlayfs ]]; then
-    echo "containerd cannot keep images on an overlay; set TMPDIR to another file system"
-  fi
 }
 
 choose_image() {
@@ -139,8 +119,12 @@ if ((${#stories[@]} + ${#command[@]} == 0)); then
   count env PYTHONPATH=tests/integration/harness python3 -B tests/kube/chart_test.py
 fi
 
-reason="$(obstacle)"
-[[ -z "${reason}" ]] || skip "the walk on Kubernetes" "${reason}"
+reason="$(obstacle /sys/fs/cgroup "${scratch}")"
+if [[ -n "${reason}" ]]; then
+  ((${#stories[@]} + ${#command[@]} == 0)) || die "Kubernetes cannot run, because ${reason}"
+  report_skip "${reason}"
+  finish
+fi
 runtime="$(tools/install/container_runtime.sh)"
 PATH="${runtime}:${PATH}"
 use kubernetes python
