@@ -1,0 +1,92 @@
+"""Ages a cluster of three nodes on small disks, under the load of a controller. Fails if a write is
+lost, a disk fills, a node exceeds the memory of the chart's small profile, or a figure does not
+level off. Writes the logs, samples.json and the plot soak.svg into the output folder."""
+
+import argparse
+import os
+import re
+import signal
+import sys
+import tempfile
+from collections.abc import Callable
+from pathlib import Path
+
+import large_store
+import small_disks
+import soak
+
+SECONDS = {"s": 1, "m": 60, "h": 3600}
+BYTES = {"MB": 10**6, "GB": 10**9, "MiB": 1 << 20, "GiB": 1 << 30}
+
+
+def amount(units: dict[str, int], least: str) -> Callable[[str], int]:
+    def value(text: str) -> int:
+        match = re.fullmatch(r"(\d+)(\w*)", text)
+        return int(match[1]) * units.get(match[2], 0) if match else 0
+
+    def parse(text: str) -> int:
+        if value(text) < value(least):
+            with_units = f", with one of the units {', '.join(units)}" if any(units) else ""
+            raise argparse.ArgumentTypeError(f"give a whole number of at least {least}{with_units}")
+        return value(text)
+
+    return parse
+
+
+def parse_options() -> argparse.Namespace:
+    parser = argparse.ArgumentParser("./dev soak", description=__doc__, allow_abbrev=False)
+    add = parser.add_argument
+    add("--programs", type=Path, required=True, metavar="DIR",
+        help="has quorumd and quorumctl; by default, ./dev builds them from this tree")
+    add("--output", type=Path, metavar="DIR", help="a new folder; by default a temporary one")
+    add("--duration", type=amount(SECONDS, "2m"), default="1h",
+        help="default: 1h. The figures need ten minutes to settle, so a run under 40m may fail")
+    add("--partitions", type=amount({"": 1}, "2"), default="1000", help="default: 1000")
+    add("--disk", type=amount(BYTES, "768MiB"), default="1GiB", metavar="SIZE",
+        help="of each node, in memory; default: 1GiB")
+    add("--flag", action="append", default=[], metavar="--NAME=VALUE",
+        help="a further flag of the nodes, as in --flag=--fetch-timeout-ms=4000; may be repeated")
+    add("--large-store", type=amount(BYTES, "100MB"), metavar="SIZE",
+        help="instead, measure one node with a store such as 20GB: appends, a cold start, a scrub, "
+             "a new replica, and a deletion on a full disk. Needs root, and 2.2 times SIZE plus "
+             "4 GiB in the output folder")
+    options = parser.parse_args()
+    for name in ("quorumd", "quorumctl"):
+        if not os.access(options.programs / name, os.X_OK):
+            parser.error(f"{options.programs} has no program {name}")
+    if options.output and options.output.exists():
+        parser.error(f"{options.output} exists already")
+    if options.large_store and os.geteuid() != 0:
+        parser.error("--large-store needs root, to mount its disks")
+    return options
+
+
+def main() -> int:
+    options = parse_options()
+    if not small_disks.enter_mount_namespace():
+        sys.exit("soak: the disks need a mount namespace; run as root, or allow user namespaces")
+    output = (options.output or Path(tempfile.mkdtemp(prefix="quorum-soak-"))).resolve()
+    output.mkdir(parents=True, exist_ok=True)
+    print(f"The output goes to {output}")
+    # These signals must stop the nodes too, unless nohup has turned one off.
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        if signal.getsignal(number) == signal.SIG_DFL:
+            signal.signal(number, signal.default_int_handler)
+    programs = options.programs.resolve()
+    try:
+        if options.large_store:
+            passed = large_store.run(programs, output, options.large_store, options.flag)
+        else:
+            passed = soak.run(programs, output, options.duration, options.partitions, options.disk,
+                              options.flag)
+    except AssertionError as error:
+        print(f"FAIL  {error}")
+        passed = False
+    except KeyboardInterrupt:
+        return 130
+    print("passed" if passed else "failed")
+    return 0 if passed else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,184 @@
+"""Ages three nodes under the load of the folder `load`, with kills and backups, and samples them.
+
+The disks are in memory, so the nodes run in no cgroup: it would count their files. Instead, the run
+fails if a node's peak RSS exceeds the limit. Node 1 is never killed, so that a leak can show.
+"""
+
+import contextlib
+import json
+import os
+import statistics
+import subprocess
+import time
+from pathlib import Path
+
+import plot
+import series
+import small_disks
+from backups import Backups
+from metered_cluster import MEMORY_LIMIT, MeteredCluster
+from small_disks import MIB
+from trend import quarter
+
+NODES = (1, 2, 3)
+SAMPLE_SECONDS = 5
+# In a whole run.
+KILLS, BACKUPS = 24, 8
+HOLDERS = ("log", "garbage", "images", "tables", "wal", "reserve")
+
+
+def _machine_cpu_seconds() -> float:
+    ticks = Path("/proc/stat").read_text().split()[1:9]
+    user, nice, system, _, _, irq, soft, steal = map(int, ticks)
+    return (user + nice + system + irq + soft + steal) / os.sysconf("SC_CLK_TCK")
+
+
+class Soak:
+    def __init__(self, cluster: MeteredCluster, load: subprocess.Popen[str], seconds: int) -> None:
+        self._cluster, self._load, self._seconds = cluster, load, seconds
+        self.samples: series.Samples = {}
+        self._began = self._sampled = time.monotonic()
+        self._cpu = {node: cluster.cpu_seconds(node) for node in NODES}
+        self._machine_cpu = _machine_cpu_seconds()
+        self._figures: dict[str, float] = {}
+        self._peak_rss = 0
+        self._holders: list[tuple[float, dict[str, float]]] = []
+
+    def _now(self) -> float:
+        return time.monotonic() - self._began
+
+    def _note(self, name: str, source: str, value: float) -> None:
+        points = self.samples.setdefault(name, {}).setdefault(source, [])
+        points.append((round(self._now(), 1), round(value, 3)))
+
+    def _read_load(self) -> None:
+        line = self._load.stdout.readline()
+        assert line, "the load has failed"
+        self._figures = json.loads(line)
+
+    def _check_memory(self, node: int) -> None:
+        self._cluster.check_runs(node)
+        self._peak_rss = max(self._peak_rss, self._cluster.memory(node, "VmHWM"))
+        assert self._peak_rss <= MEMORY_LIMIT, f"node {node} took {self._peak_rss // MIB} MiB"
+
+    def _sample(self) -> None:
+        cluster, now, machine_cpu = self._cluster, time.monotonic(), _machine_cpu_seconds()
+        elapsed, others = now - self._sampled, machine_cpu - self._machine_cpu
+        self._sampled, self._machine_cpu = now, machine_cpu
+        for node in NODES:
+            self._check_memory(node)
+            source, cpu = f"node {node}", cluster.cpu_seconds(node) - self._cpu[node]
+            self._cpu[node] += cpu
+            others -= cpu
+            self._note(series.DISK.name, source, cluster.disk_used(node) / MIB)
+            self._note(series.RSS.name, source, cluster.memory(node) / MIB)
+            self._note(series.FILES.name, source, cluster.files(node))
+            self._note(series.DESCRIPTORS.name, source, cluster.descriptors(node))
+            self._note(series.CPU.name, source, cpu / elapsed)
+        self._note(series.OTHERS, "machine", max(0, others) / elapsed / os.cpu_count())
+        self._holders.append((self._now(), cluster.metrics(1)))
+        with contextlib.suppress(BrokenPipeError):
+            os.write(self._load.stdin.fileno(), b"\n")
+        self._read_load()
+        if "p99_ms" in self._figures:
+            self._note(series.P99.name, "clients", self._figures["p99_ms"])
+
+    def _restart(self, node: int) -> None:
+        self._check_memory(node)
+        self._cluster.kill(node)
+        began = time.monotonic()
+        self._cluster.start_node(node)
+        self._cluster.await_ready(node)
+        seconds, self._cpu[node] = time.monotonic() - began, self._cluster.cpu_seconds(node)
+        self._note(series.RESTART.name, "nodes 2 and 3", seconds)
+        self._note(series.RESTART_CPU.name, "nodes 2 and 3", self._cpu[node])
+        print(f"{self._now() / 60:5.1f} min: {self._figures['writes']} writes; node 1 has "
+              f"{self._cluster.disk_used(1) // MIB} MiB on disk and "
+              f"{self._cluster.memory(1) // MIB} in memory; node {node} restarted in "
+              f"{seconds:.1f} s")
+
+    def age(self) -> None:
+        kills = 0
+        with contextlib.closing(Backups(self._cluster)) as backups:
+            while self._now() < self._seconds:
+                time.sleep(SAMPLE_SECONDS)
+                self._sample()
+                backups.step(due=self._now() > (backups.count + 0.5) * self._seconds / BACKUPS)
+                if self._now() > (kills + 0.5) * self._seconds / KILLS:
+                    self._restart(2 + kills % 2)
+                    kills += 1
+        assert backups.count > 0, "no backup has succeeded"
+        print(f"ok    {kills} kills, {backups.count} backups, and no STORAGE_FULL")
+
+    def check_writes(self) -> None:
+        self._load.stdin.close()
+        self._read_load()
+        print(f"ok    the final state has all {self._figures['writes']} acknowledged writes")
+
+    def print_sizing(self) -> None:
+        def late(name: str) -> list[float]:
+            return [value for points in self.samples[name].values()
+                    for value in quarter(points, self._seconds, 4)] or [0]
+
+        def spread(name: str) -> str:
+            return f"{name}: median {statistics.median(late(name)):.4g}, most {max(late(name)):.4g}"
+
+        metrics = [page for when, page in self._holders if when > self._seconds * 3 / 4]
+        stored = {holder: statistics.median(page[f'quorum_stored_bytes{{holder="{holder}"}}']
+                                            for page in metrics) for holder in HOLDERS}
+        print(f"load: {self._figures['writes'] / self._seconds:.0f} writes/s, "
+              f"{self._figures['bytes'] / MIB:.0f} MiB of values in all, "
+              f"{self._figures['live_bytes'] / MIB:.0f} MiB of them live")
+        print(f"peak RSS of a node: {self._peak_rss // MIB} MiB")
+        print("in the last quarter, for each node:")
+        for one in series.JUDGED:
+            print(f"  {spread(one.name)}")
+        print("  median MiB of node 1: "
+              + ", ".join(f"{holder} {size / MIB:.0f}" for holder, size in stored.items()))
+
+    def replace_disk(self) -> None:
+        self._check_memory(3)
+        self._cluster.kill(3)
+        began = time.monotonic()
+        self._cluster.join_with_empty_disk(3)
+        self._cluster.await_ready(3)
+        print(f"a replaced disk: ready after {time.monotonic() - began:.0f} s, which includes "
+              f"--replace-after-ms, with {self._cluster.disk_used(3) // MIB} MiB")
+        for node in NODES:
+            self._check_memory(node)
+
+
+def run(programs: Path, output: Path, seconds: int, partitions: int, disk: int,
+        flags: list[str]) -> bool:
+    load_program = output / "load"
+    subprocess.run(["go", "build", "-buildvcs=false", "-o", load_program], check=True,
+                   cwd=Path(__file__).parent / "load")
+    with contextlib.ExitStack() as stack:
+        for node in NODES:
+            stack.enter_context(small_disks.in_memory(output / f"disk{node}", disk))
+        stack.enter_context(small_disks.in_memory(output / "backups", 4 * disk))
+        cluster = stack.enter_context(
+            MeteredCluster(f"{programs}/quorumd", f"{programs}/quorumctl", output, len(NODES)))
+        cluster.flags = flags
+        cluster.start()
+        load_log = output / "load.log"
+        load = stack.enter_context(subprocess.Popen(
+            [load_program, cluster.bootstrap, str(partitions)], text=True, stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE, stderr=stack.enter_context(load_log.open("w"))))
+        stack.callback(load.kill)
+        load.stdout.readline()
+        soak = Soak(cluster, load, seconds)
+        try:
+            soak.age()
+            soak.check_writes()
+        except AssertionError:
+            print("load.log ends with:", *load_log.read_text().splitlines()[-3:], sep="\n")
+            raise
+        finally:
+            (output / "samples.json").write_text(json.dumps(soak.samples))
+            (output / "soak.svg").write_text(plot.draw(soak.samples))
+        verdicts = list(series.judge(soak.samples, seconds))
+        print(*(verdict.text for verdict in verdicts), sep="\n")
+        soak.print_sizing()
+        soak.replace_disk()
+        return not any(verdict.failed for verdict in verdicts)

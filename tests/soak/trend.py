@@ -1,0 +1,36 @@
+"""Judges whether a series of measurements levels off.
+
+The first quarter of a run is its warm-up. The median of the last quarter is compared with the upper
+quartile of the second one, so that neither a sawtooth nor a few outliers count as growth. A series
+that rises steadily from zero doubles between the two.
+"""
+
+import dataclasses
+import statistics
+from collections.abc import Sequence
+
+# Seconds since the start, and a value.
+Point = tuple[float, float]
+_POINTS_MIN = 2
+
+
+@dataclasses.dataclass(frozen=True)
+class Trend:
+    early: float
+    late: float
+
+    def levels_off(self, factor: float, slack: float) -> bool:
+        return self.late <= factor * self.early + slack
+
+
+def quarter(points: Sequence[Point], duration: float, number: int) -> list[float]:
+    """The values of the quarter 1, 2, 3 or 4."""
+    return [value for time, value in points if number - 1 < 4 * time / duration <= number]
+
+
+def trend_of(points: Sequence[Point], duration: float) -> Trend | None:
+    """None if there are too few points."""
+    early, late = quarter(points, duration, 2), quarter(points, duration, 4)
+    if min(len(early), len(late)) < _POINTS_MIN:
+        return None
+    return Trend(statistics.quantiles(early, method="inclusive")[2], statistics.median(late))
