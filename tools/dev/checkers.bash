@@ -48,31 +48,37 @@ check_typescript() {
   "${modules}/.bin/tsc" --project "$1"
 }
 
-# go_findings FILE COMMAND...: runs a checker on the package of a file, and keeps the findings about
-# that file. A file outside of a module is a program of its own, which uses client/go.
+# go_findings FOLDER TARGET NAMES COMMAND...: runs a checker in a folder, and keeps the findings
+# about the files with these names, which have | between them.
 go_findings() {
-  local file="$1" folder target=. output
-  shift
-  folder="$(dirname "${file}")"
-  if [[ "$(cd "${folder}" && go env GOMOD)" == /dev/null ]]; then
-    folder=client/go target="${QUORUM_ROOT}/${file}"
-  fi
+  local folder="$1" target="$2" names="$3" output
+  shift 3
   output="$(cd "${folder}" && GOFLAGS=-buildvcs=false "$@" "${target}" 2>&1)" && return 0
   # If the checker could not read the package, it has checked nothing.
   if ! grep -q '\.go:[0-9]' <<<"${output}" || grep -q '^vet: \|(compile)$' <<<"${output}"; then
     echo "${output}"
     return 1
   fi
-  ! grep -E "(^|/)${file##*/}:[0-9]" <<<"${output}"
+  ! grep -E "(^|/)(${names}):[0-9]" <<<"${output}"
 }
 
+# Checks each package once. A file outside of a module is a program of its own, which uses client/go.
 check_go() {
-  local staticcheck file code=0
+  local staticcheck file folder subject place code=0
+  local -A names=()
   use go
   staticcheck="$(tools/install/staticcheck.sh)" || return 1
   for file in "$@"; do
-    go_findings "${file}" go vet || code=1
-    go_findings "${file}" "${staticcheck}" || code=1
+    folder="$(dirname "${file}")"
+    subject="${folder}"
+    [[ "$(cd "${folder}" && go env GOMOD)" != /dev/null ]] || subject="${file}"
+    names["${subject}"]+="|${file##*/}"
+  done
+  for subject in "${!names[@]}"; do
+    place=("${subject}" .)
+    [[ -d "${subject}" ]] || place=(client/go "${QUORUM_ROOT}/${subject}")
+    go_findings "${place[@]}" "${names[${subject}]#|}" go vet || code=1
+    go_findings "${place[@]}" "${names[${subject}]#|}" "${staticcheck}" || code=1
   done
   return "${code}"
 }

@@ -75,7 +75,9 @@ class CheckersTest(TreeCase):
         (self.tree / "go.mod").write_text("module example.com/a\n\ngo 1.19\n")
         (self.tree / "old.go").write_text("package a\n\nfunc unused() {}\n")
         bad = 'package a\n\nimport "fmt"\n\nfunc f() { fmt.Printf("%d", "text") }\n'
-        self.check("check_go new.go", "new.go", "package a\n", bad, "Printf format %d", "U1000")
+        (self.tree / "clean.go").write_text("package a\n")
+        self.check("check_go clean.go new.go", "new.go", "package a\n", bad, "Printf format %d",
+                   "U1000")
 
     def fake_compile_commands(self):
         (self.tree / "tools/dev/compile-commands.sh").write_text("#!/bin/bash\n")
