@@ -1,4 +1,4 @@
-"""Follows deploy/README.md on the test cluster: walk.py [STORY...]
+"""Follows deploy/README.md on the test cluster: walk.py [--quick | STORY...]
 
 `./dev kube` starts the cluster and this program. The last line is "N passed, N failed".
 """
@@ -27,6 +27,8 @@ STORIES = {
 ALONE = "routine"
 # This story restarts the apiserver, which would end the `kubectl exec` of all others.
 LAST = "keys"
+# These stories run every block of the manual.
+QUICK = [name for name in STORIES if name != LAST]
 
 
 def tell(story: Story) -> None:
@@ -56,7 +58,7 @@ def main(names: list[str]) -> int:
             list(pool.map(tell, stories))
     failed = sum(story.failed for story in stories)
     unfollowed = set(manual.blocks()).difference(*(story.space.followed for story in stories))
-    if unfollowed and not failed and set(names) == set(STORIES):
+    if unfollowed and not failed and set(names) >= set(QUICK):
         print(f"  FAIL  no story runs these blocks of deploy/README.md: {sorted(unfollowed)}")
         failed += 1
     print(f"{sum(story.passed for story in stories)} passed, {failed} failed")
@@ -64,4 +66,4 @@ def main(names: list[str]) -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:] or list(STORIES)))
+    sys.exit(main(QUICK if sys.argv[1:] == ["--quick"] else sys.argv[1:] or list(STORIES)))

@@ -16,6 +16,9 @@ CANNOT_RUN=77
 # The Debian packages with which a user builds the C++ client.
 CLIENT_PACKAGES=(libabsl-dev libgoogle-glog-dev libgrpc++-dev libprotobuf-dev libssl-dev
   protobuf-compiler protobuf-compiler-grpc)
+# The same for a user with a Bazel workspace.
+WORKSPACE_PACKAGES=(bazel-bootstrap bazel-platforms bazel-rules-java bazel-rules-proto bazel-skylib
+  g++ pkg-config "${CLIENT_PACKAGES[@]}")
 # The PATH of the user, for programs that must not see the toolchain.
 export QUORUM_SYSTEM_PATH="${QUORUM_SYSTEM_PATH:-${PATH}}"
 

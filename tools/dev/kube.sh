@@ -13,7 +13,7 @@ source "${QUORUM_ROOT}/tests/kube/cluster/obstacles.bash"
 usage() {
   cat <<'TEXT'
 usage: ./dev kube [--image=FILE | --build] [--dns-cache=SECONDS] [--old-programs=DIR]
-                  [--story=NAME...] [-- COMMAND...]
+                  [--quick | --story=NAME...] [-- COMMAND...]
 
 Starts a Kubernetes of one machine in namespaces of its own, installs the chart, and walks through
 the life of a cluster while a pod writes and reads. It needs root, cgroup v1 and apt.
@@ -23,6 +23,7 @@ Without them, as on cgroup v2, only the rendered chart is tested, and --story or
   --build              build the programs of this tree, and make an image of them
   --dns-cache=SECONDS  how long the cluster's DNS caches answers (default: 0)
   --old-programs=DIR   run the manifests of 0.1.0 with the quorumd and quorumctl of DIR
+  --quick              leave out the story keys, which runs alone and waits for minutes
   --story=NAME         only this story: routine, disasters, secure, trial, apply, adopt or keys;
                        may be repeated
   -- COMMAND...        run this in place of the tests, with kubectl and helm; for example: -- bash
@@ -35,11 +36,12 @@ refuse() {
   exit 2
 }
 
-image="" build=false dns_cache=0 old="" stories=() command=()
+image="" build=false dns_cache=0 old="" quick=() stories=() command=()
 while (($#)); do
   case "$1" in
     --image=?*) image="$(cd "${caller}" && realpath -m -- "${1#*=}")" ;;
     --build) build=true ;;
+    --quick) quick=(--quick) ;;
     --dns-cache=*) dns_cache="${1#*=}" ;;
     --old-programs=?*) old="$(cd "${caller}" && realpath -m -- "${1#*=}")" ;;
     --story=routine | --story=disasters | --story=secure | --story=trial | --story=apply | \
@@ -55,6 +57,7 @@ done
 [[ "${dns_cache}" =~ ^(0|[1-9][0-9]?)$ ]] || refuse "--dns-cache=${dns_cache} is not 0 to 99"
 [[ -z "${image}" || -f "${image}" ]] || refuse "--image=${image} is not a file"
 [[ -z "${image}" ]] || ! "${build}" || refuse "--image and --build exclude each other"
+((${#quick[@]} == 0 || ${#stories[@]} == 0)) || refuse "--quick and --story exclude each other"
 [[ -z "${old}" || (-x "${old}/quorumd" && -x "${old}/quorumctl") ]] ||
   refuse "--old-programs=${old} does not have quorumd and quorumctl"
 
@@ -140,6 +143,6 @@ cluster=(setpriv --pdeathsig TERM tests/kube/cluster/run.sh "${dns_cache}"
 if ((${#command[@]})); then
   "${cluster[@]}" "${command[@]}"
 else
-  count "${cluster[@]}" python3 -B tests/kube/walk.py "${stories[@]}"
+  count "${cluster[@]}" python3 -B tests/kube/walk.py "${quick[@]}" "${stories[@]}"
   finish
 fi

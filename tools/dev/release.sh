@@ -16,8 +16,9 @@ their libraries come from the locked toolchain, so this needs no root.
 
   --from=DIR    build nothing, and pack quorumd and quorumctl of DIR, which this tree has built
   --out=DIR     the folder for the files (default: dist)
-  --check       then install the files and a clone of HEAD, and test three nodes of each. This needs
-                root and apt, for a fresh root of Debian 13
+  --check       then install the files and a clone of HEAD, and test three nodes of each. Also build
+                the Bazel workspace of a user, and run ./dev kube with the image. This needs root
+                and apt, for a fresh root of Debian 13
   --suite=NAME  has no effect
 TEXT
 }
@@ -46,7 +47,7 @@ prepare_check() {
   fi
   unshare --mount --pid --fork true ||
     die "release --check needs namespaces; a container needs --privileged for them"
-  install_packages iproute2
+  install_packages iproute2 "${WORKSPACE_PACKAGES[@]}"
   make_fresh_root trixie "${debian}"
 }
 
@@ -82,4 +83,7 @@ publish
 if "${check}"; then
   tests/integration/run.sh packaging/artefacts_test.py "--dist=${out}" "--debian=${debian}"
   tests/integration/run.sh packaging/clone_test.py
+  tests/integration/run.sh clients/bazel_workspace_test.py "${from}/quorumd"
+  image=("${scratch}"/quorum-*-image.tar)
+  tools/dev/kube.sh "--image=${image[0]}"
 fi

@@ -127,11 +127,17 @@ checkers() {
   counted tests/integration/run.sh packaging/checkers_test.py
 }
 
-# Builds the C++ client in another workspace, with Debian's Bazel and gRPC, as a user would.
+# Debian's Bazel must understand our BUILD files. ./dev release --check also compiles the workspace.
 user_workspace() {
-  install_packages bazel-bootstrap bazel-platforms bazel-rules-java bazel-rules-proto bazel-skylib \
-    g++ pkg-config "${CLIENT_PACKAGES[@]}" || return
-  counted tests/integration/run.sh clients/bazel_workspace_test.py "${QUORUMD}"
+  install_packages "${WORKSPACE_PACKAGES[@]}" || return
+  counted tests/integration/run.sh clients/bazel_workspace_test.py
+}
+
+# Builds the C++ examples with idle CPU time. ./dev polyglot then finds them built.
+cmake_examples() {
+  install_packages cmake g++ pkg-config "${CLIENT_PACKAGES[@]}" || return
+  PATH="${QUORUM_SYSTEM_PATH}" nice -n 19 \
+    bash -euc "$(grep '^    cmake ' client/examples/README.md)" >/dev/null
 }
 
 # Tests the alerts and the dashboard, with promtool and with a real Prometheus.
@@ -153,6 +159,22 @@ computing_stages() {
   run_stage checkers checkers
 }
 
+# These stages mostly wait, and share no port, so they run side by side. The pipeline passes no
+# data. Unlike with &, Ctrl-C reaches all of its parts.
+# shellcheck disable=SC2260
+waiting_stages() {
+  {
+    run_stage Kubernetes counted tools/dev/kube.sh --build --quick --dns-cache=30 || true
+  } >"${scratch}/kube" 2>&1 </dev/null | {
+    run_stage "C++ examples with CMake" cmake_examples || true
+  } >"${scratch}/cmake" 2>&1 </dev/null | {
+    run_stage "alerts, dashboard" monitoring
+    run_stage console console
+    run_stage "tarball, image, .deb" artefacts || true
+  } || run_stage "stages that were killed" false
+  cat "${scratch}/cmake" "${scratch}/kube"
+}
+
 use_bazel
 use python
 if "${default}"; then
@@ -165,14 +187,11 @@ if "${rest}"; then
   run_stage "build of the rest" build_with_progress --keep_going -- //...
   run_stage "planted bugs, explorer" bazel_tests sim -- "${TESTS[@]}"
   in_background computing_stages
-  run_stage "alerts, dashboard" monitoring
-  run_stage console console
-  run_stage "tarball, image, .deb" artefacts
+  waiting_stages
   run_stage "damaged files, power cuts" bazel_tests disk -- "${TESTS[@]}"
   run_stage integration integration
   run_stage "README, grpcurl" command_line
   run_stage "Bazel workspace of a user" user_workspace
   run_stage "clients in five languages" counted tools/dev/polyglot.sh
-  run_stage Kubernetes counted tools/dev/kube.sh --build --dns-cache=30
 fi
 summary

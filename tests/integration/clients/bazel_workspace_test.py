@@ -2,7 +2,9 @@
 with Debian's Bazel and libraries. A program there may use only the public parts of the client, and
 must reach a cluster.
 
-usage: bazel_workspace_test.py QUORUMD
+usage: bazel_workspace_test.py [QUORUMD]
+
+Without QUORUMD, Bazel only loads and analyses the targets. Compiling them takes minutes.
 """
 
 import os
@@ -15,7 +17,7 @@ import case_report
 import generated_stubs
 from local_cluster import LocalCluster, free_port
 
-QUORUMD = sys.argv[1]
+QUORUMD = sys.argv[1] if sys.argv[1:] else None
 WORKSPACE = os.path.join(generated_stubs.ROOT, "client", "examples", "bazel")
 # The first build compiles the client again. Later builds find it in the cache.
 BUILD_FLAGS = ["--disk_cache=~/.cache/quorum-bazel", "--symlink_prefix=/", "--noshow_progress"]
@@ -38,7 +40,11 @@ def setUpModule():
     unittest.addModuleCleanup(bazel, "shutdown")
 
 
-class VisibilityTest(unittest.TestCase):
+class AnalysisTest(unittest.TestCase):
+    def test_debians_bazel_analyses_the_program_and_the_public_labels(self):
+        done = bazel("build", "--nobuild", *BUILD_FLAGS, "//...", *PUBLIC)
+        self.assertEqual(done.returncode, 0, done.stderr[-4000:])
+
     def test_a_program_may_use_the_client_and_nothing_else(self):
         # @quorum//... would also follow the symbolic links that Bazel leaves in this clone.
         folders = ("client", "proto", "service", "storage", "third_party")
@@ -75,6 +81,10 @@ class ProgramTest(unittest.TestCase):
         self.assertEqual(done.returncode, 1, done.stderr)
         self.assertIn(f"not appended: UNAVAILABLE: no node could be reached at {address}\n",
                       done.stderr)
+
+
+def load_tests(loader, suite, unused_pattern):
+    return suite if QUORUMD else loader.loadTestsFromTestCase(AnalysisTest)
 
 
 if __name__ == "__main__":
