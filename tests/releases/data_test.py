@@ -5,6 +5,7 @@ usage: data_test.py RELEASE QUORUMD QUORUMCTL OWN_LOOPBACK_LIBRARY CLOCK_BACK_LI
 
 import dataclasses
 import json
+import lzma
 import pathlib
 import shlex
 import shutil
@@ -37,6 +38,8 @@ QUORUMD, QUORUMCTL, LOOPBACK, CLOCK_BACK = (pathlib.Path(path).resolve() for pat
 RECORDED = RELEASE.read("stopped")["time"]
 # The name of the first producer that stored_data.py binds.
 NAME = "first"
+# A restored topic has a new id, and its leaders have new epochs.
+NEW_AFTER_RESTORE = ("topicId", "leaderEpoch")
 
 
 def part_of(found, recorded):
@@ -180,6 +183,12 @@ class DataCase(unittest.TestCase):
                 connect(), b"fenced", b"owner")
         self.assertEqual(reason_of(caught.exception), "PRODUCER_FENCED")
 
+    def check_restored_epochs(self, note):
+        for topic, epoch in note.get("epochs", {}).items():
+            self.ctl(f"append {topic}:0 --key=k now")
+            last = self.ctl(f"tail {topic}:0 --last=1 --until-end --linearizable -o json")
+            self.assertGreater(int(json_lines(last)[-1]["leaderEpoch"]), epoch)
+
     def start(self, nodes):
         if nodes == NODES:
             self.cluster.start(self.programs)
@@ -206,7 +215,10 @@ class DataCase(unittest.TestCase):
             self.check_answers(note)
             self.check_producers(note)
             self.check_work_goes_on(note)
-            self.assertRegex(self.ctl("topic list --sizes"), r"\norders .* ~[\d.]+ \w*B\n")
+            self.check_restored_epochs(note)
+            # Log sizes are stored from format level 3 on. Older ones are estimates.
+            mark = "" if "epochs" in note else "~"
+            self.assertRegex(self.ctl("topic list --sizes"), rf"\norders .* {mark}[\d.]+ \w*B\n")
             self.check_grant_replaces(nodes, fenced, owner)
             self.assertEqual(self.join_group(), "joined")
             if "grant" in note:
@@ -237,8 +249,31 @@ if RELEASE.has("backup"):
                 self.cluster.found(self.programs)
                 self.programs.insist("quorumctl cluster upgrade")
                 self.ctl(f"restore {' '.join(note['topics'])} --from=backup")
-                # A restored topic has a new id, and its leaders have new epochs.
-                self.check_answers(note, ignored=("topicId", "leaderEpoch"))
+                self.check_answers(note, ignored=NEW_AFTER_RESTORE)
+
+
+if RELEASE.has("rewritten"):
+
+    class StreamAndRewriteTest(DataCase):
+        def setUp(self):
+            super().setUp()
+            self.enterContext(self.cluster).found(self.programs)
+
+        def test_restore_a_stream(self):
+            stream = lzma.decompress((RELEASE.folder / "stream.tar.xz").read_bytes())
+            self.programs.pipe("quorumctl verify -", stream)
+            self.programs.pipe("quorumctl restore --from=-", stream)
+            self.check_answers(RELEASE.read("backup"), ignored=NEW_AFTER_RESTORE)
+
+        def test_both_releases_rewrite_a_backup_to_the_same_records(self):
+            note = RELEASE.read("rewritten")
+            RELEASE.unpack("rewritten", self.folder)
+            self.ctl(f"{note['rewrite']} --from=original --to=today")
+            for backup in ("rewritten", "today"):
+                self.ctl(f"verify {backup}")
+                self.ctl(f"restore users --from={backup}")
+                self.check_answers(note, ignored=NEW_AFTER_RESTORE)
+                self.ctl("topic delete users")
 
 
 if RELEASE.has("series"):

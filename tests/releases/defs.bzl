@@ -39,7 +39,7 @@ def release_tests(cpp_examples):
     """Checks today's programs against the release in this folder.
 
     Args:
-      cpp_examples: the C++ sources in source.tar.gz, with their paths below client/examples.
+      cpp_examples: the C++ sources in source.tar.gz that no earlier release has, with their paths below client/examples.
     """
     loopback = ["//tests/releases:own_loopback.so"]
     clock = ["//tests/releases:clock_back.so"]

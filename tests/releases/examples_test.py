@@ -63,48 +63,58 @@ class ExampleCase(unittest.TestCase):
         wait_until(f"{text!r} from {words}", lambda: text in program.output())
 
 
-if CPP:
+class CppTest(ExampleCase):
+    """Has a case for each C++ example of any release. load_tests chooses those of this one."""
 
-    class CppTest(ExampleCase):
-        def test_admin(self):
-            CLUSTER.create_topic(self.topic, 3)
-            self.assertIn("admin:2 is led by node", self.output([CPP["admin"], NODES, self.topic]))
+    def setUp(self):
+        super().setUp()
+        self.program = CPP[self.topic]
+        self.words = [self.program, NODES, f"{self.topic}:0"]
 
-        def test_producer_and_consumer(self):
-            CLUSTER.create_topic(self.topic)
-            words = [NODES, f"{self.topic}:0", "500"]
-            self.assertEqual(self.output([CPP["producer"], *words]),
-                             "500 committed, 0 refused, 0 unknown\n")
-            self.assertIn("at the end: 500 records", self.output([CPP["consumer"], *words]))
+    def append(self, topic, records):
+        from quorum.v1 import log_pb2, log_pb2_grpc
 
+        request = log_pb2.AppendRequest(topic=topic, partition=0, records=records)
+        with CLUSTER.channel(1) as channel:
+            log_pb2_grpc.LogServiceStub(channel).Append(request, timeout=WAIT_SECONDS)
 
-if "controller" in CPP:
+    def test_admin(self):
+        CLUSTER.create_topic(self.topic, 3)
+        self.assertIn("admin:2 is led by node", self.output([self.program, NODES, self.topic]))
 
-    class CppControllerTest(ExampleCase):
-        def test_cpp_controller(self):
-            CLUSTER.create_topic(self.topic)
-            ControllerScenario(self, CLUSTER, self.topic, [CPP["controller"]]).run()
+    def test_append(self):
+        CLUSTER.create_topic(self.topic)
+        self.output([*self.words, "hello"])
 
-        def test_append_of_the_bazel_workspace(self):
-            CLUSTER.create_topic(self.topic)
-            self.output([CPP["append"], NODES, f"{self.topic}:0", "hello"])
+    def test_producer(self):
+        CLUSTER.create_topic(self.topic)
+        self.assertEqual(self.output([*self.words, "500"]), "500 committed, 0 refused, 0 unknown\n")
 
+    def test_consumer(self):
+        CLUSTER.create_topic(self.topic)
+        self.append(self.topic, [{"value": b"v"}] * 500)
+        self.assertIn("at the end: 500 records", self.output([*self.words, "500"]))
 
-if "member" in CPP:
+    def test_controller(self):
+        CLUSTER.create_topic(self.topic)
+        ControllerScenario(self, CLUSTER, self.topic, [self.program]).run()
 
-    class CppMemberTest(ExampleCase):
-        def test_member(self):
-            CLUSTER.create_topic(self.topic)
-            with subprocess.Popen([CPP["member"], NODES, self.topic, "a"], text=True,
-                                  stdin=subprocess.PIPE, stdout=subprocess.PIPE) as member:
-                self.assertRegex(member.stdout.readline(), r"^own 0 \d+ 0 0$")
-                self.assertRegex(member.communicate(timeout=WAIT_SECONDS)[0],
-                                 r"end 0 \d+\nexit ok\n$")
+    def test_member(self):
+        CLUSTER.create_topic(self.topic)
+        with subprocess.Popen([self.program, NODES, self.topic, "a"], text=True,
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE) as member:
+            self.assertRegex(member.stdout.readline(), r"^own 0 \d+ 0 0$")
+            self.assertRegex(member.communicate(timeout=WAIT_SECONDS)[0], r"end 0 \d+\nexit ok\n$")
+
+    def test_scheduler(self):
+        CLUSTER.create_topic("jobs")
+        self.append("jobs", [{"key": b"job", "value": b"v"}])
+        self.await_output([self.program, NODES, "a"], "goes to ant")
 
 
 if (PYTHON / "follow.py").exists():
 
-    class FirstPythonTest(ExampleCase):
+    class PythonTest(ExampleCase):
         """The examples of 063c612, which take other arguments than the later ones."""
 
         def setUp(self):
@@ -128,6 +138,12 @@ else:
             CLUSTER.create_topic(self.topic)
             ControllerScenario(self, CLUSTER, self.topic, python("controller.py")).run()
             self.await_output(python("table.py", NODES, self.topic, "0"), "b'shard-999'")
+
+
+def load_tests(loader, unused_suite, unused_pattern):
+    suite = loader.loadTestsFromTestCase(PythonTest)
+    suite.addTests(CppTest(f"test_{name}") for name in CPP)
+    return suite
 
 
 if __name__ == "__main__":

@@ -5,10 +5,11 @@ interface_test.py demands each of them from today's programs. New facts are alwa
 """
 
 import re
+import time
 from collections.abc import Iterator
 from typing import Any
 
-from local_cluster import wait_until
+from local_cluster import WAIT_SECONDS, wait_until
 from mixed_cluster import NODES, MixedCluster, Programs, get_page, json_lines
 
 PAGES = ["/livez", "/readyz", "/stoppable", "/metrics"]
@@ -19,6 +20,8 @@ STEADY_MEMBERS = {
 }
 # These members come and go with the timing of a run.
 PASSING_MEMBERS = {"lastFetchAge", "lastCaughtUpAge", "asOf", "findings"}
+# A leader gives up a transfer after half a fetch timeout. On a busy machine, it must be repeated.
+TRANSFER = "quorumctl elect orders:0 --to=2 -o json"
 
 # Commands for a new cluster, in this order. The text after "<" is the input, a line for each word.
 COMMANDS = [
@@ -44,7 +47,7 @@ COMMANDS = [
     "quorumctl cluster describe -o json",
     "quorumctl status -o json",
     "quorumctl status --bootstrap=127.0.0.1:7109 --timeout=300ms",
-    "quorumctl elect orders:0 --to=2 -o json",
+    TRANSFER,
     "quorumctl elect orders:0 --to=9 -o json",
     "quorumctl topic create gone -o json",
     "quorumctl topic delete gone -o json",
@@ -98,6 +101,21 @@ COMMANDS_OF_LEAD = [
     "quorumctl context set test --bootstrap=127.0.0.1:7101 -o json",
     "quorumctl context list -o json",
     "quorumctl context delete test -o json",
+]
+# The commands that 0.3.0 has added. They run before LATER_COMMANDS too.
+COMMANDS_OF_GROWTH = [
+    "quorumctl topic create clicks --replicas=3 -o json",
+    "quorumctl topic alter clicks --partitions=2 -o json",
+    "quorumctl topic alter clicks --partitions=1 -o json",
+    "quorumctl append clicks --key=k1 v1 -o json",
+    "quorumctl topic alter clicks --partitions=4 -o json",
+    "quorumctl backup clicks --to=before -o json",
+    "quorumctl rewrite clicks --from=before --to=after --partitions=4 --compact -o json",
+    "quorumctl rewrite clicks --from=before --to=uneven --partitions=3 -o json",
+    "quorumctl restore clicks --from=after --as=table --after-epoch=1000 -o json",
+    "quorumctl table table -o json",
+    "quorumctl append clicks --input=json --keep-partitions -o json < '{\"partition\":1}'",
+    "quorumctl verify - < truncated",
 ]
 
 
@@ -160,6 +178,9 @@ def command_facts(programs: Programs, command: str) -> list[str]:
     """Runs a command of the form of COMMANDS. Tables are for people, so they are left out."""
     words, _, lines = command.partition(" < ")
     done = programs.run(words, "".join(word.strip("'") + "\n" for word in lines.split()))
+    deadline = time.monotonic() + WAIT_SECONDS
+    while command == TRANSFER and done.returncode != 0 and time.monotonic() < deadline:
+        done = programs.run(words)
     # On a busy machine, doctor finds slow syncs.
     code = 0 if " doctor " in words and done.returncode == 10 else done.returncode
     facts = [f"exit code {code}"]
@@ -172,17 +193,19 @@ def command_facts(programs: Programs, command: str) -> list[str]:
     return facts
 
 
-def await_calm(programs: Programs) -> None:
-    """Waits until no partition is being created or lacks a voter, so that answers are steady."""
+def await_calm(programs: Programs, created: list[Any]) -> None:
+    """Waits until no partition is being created or lacks a voter, so that answers are steady.
+    `created` collects the topics that need no second look while they stay the same."""
     def calm() -> bool:
-        done = programs.run("quorumctl status -o json")
-        if done.returncode != 0:
+        if programs.run("quorumctl status -o json").returncode != 0:
             return False
-        names = programs.output("quorumctl topic list -o json")
-        return "CREATING" not in "".join(
-            programs.output(f"quorumctl topic describe {topic['name']} -o json")
-            for topic in json_lines(names)[0]["topics"]
-        ) and all(get_page(node, "/readyz")[0] == 200 for node in NODES)
+        for topic in json_lines(programs.output("quorumctl topic list -o json"))[0]["topics"]:
+            if topic not in created:
+                described = programs.output(f"quorumctl topic describe {topic['name']} -o json")
+                if "CREATING" in described:
+                    return False
+                created.append(topic)
+        return all(get_page(node, "/readyz")[0] == 200 for node in NODES)
 
     wait_until("a calm cluster", calm, pause=0.1)
 
@@ -217,15 +240,17 @@ def cluster_facts(programs: Programs, commands: list[str]) -> tuple[list[list[st
         if programs.has_format_levels:
             programs.insist("quorumctl cluster upgrade")
             fold_catalog(programs)
-        results = []
+        results: list[list[str]] = []
+        created: list[Any] = []
         for command in commands:
-            await_calm(programs)
+            await_calm(programs, created)
             results.append(command_facts(programs, command))
         return results, page_facts()
 
 
 def describe(programs: Programs) -> dict[str, Any]:
     commands = COMMANDS + (COMMANDS_OF_LEAD if programs.has_lead else [])
+    commands += COMMANDS_OF_GROWTH if programs.has_growth else []
     commands += LATER_COMMANDS if programs.has_format_levels else []
     results, pages = cluster_facts(programs, commands)
     return {

@@ -77,15 +77,26 @@ class Programs:
     # Further variables of each command.
     variables: dict[str, str] = dataclasses.field(default_factory=dict)
 
-    def run(self, command: str, lines: str = "") -> subprocess.CompletedProcess[str]:
-        """Runs a command that begins with the word quorumd or quorumctl."""
+    def _run(self, command: str, given: str | bytes) -> subprocess.CompletedProcess[Any]:
         name, *words = shlex.split(command)
         program = {"quorumd": self.quorumd, "quorumctl": self.quorumctl}[name]
         own = {"QUORUM_BOOTSTRAP": BOOTSTRAP, "XDG_CONFIG_HOME": str(self.folder / "config")}
         return subprocess.run(
-            [program, *words], input=lines, cwd=self.folder, text=True, capture_output=True,
-            env=os.environ | own | self.variables, check=False, timeout=4 * WAIT_SECONDS,
+            [program, *words], input=given, text=isinstance(given, str), capture_output=True,
+            cwd=self.folder, env=os.environ | own | self.variables, check=False,
+            timeout=4 * WAIT_SECONDS,
         )
+
+    def run(self, command: str, lines: str = "") -> subprocess.CompletedProcess[str]:
+        """Runs a command that begins with the word quorumd or quorumctl."""
+        return self._run(command, lines)
+
+    def pipe(self, command: str, data: bytes = b"") -> bytes:
+        """Runs a command that must succeed, and whose input or output is binary."""
+        done = self._run(command, data)
+        if done.returncode != 0:
+            raise AssertionError(f"exit {done.returncode} of {command}: {done.stderr.decode()}")
+        return bytes(done.stdout)
 
     def output(self, command: str, lines: str = "") -> str:
         """Runs a command that must succeed."""
@@ -118,6 +129,11 @@ class Programs:
     def has_lead(self) -> bool:
         """True from 0.2.0 on, which also has TLS, backup series and client packages."""
         return "lead" in self.verbs()
+
+    @property
+    def has_growth(self) -> bool:
+        """True from 0.3.0 on, which adds partitions, and streams and rewrites backups."""
+        return "rewrite" in self.verbs()
 
     def take_grant(self, topic: str) -> dict[str, int]:
         """Becomes the owner of a topic with one partition for a moment, and returns the grant."""

@@ -1,5 +1,6 @@
 """Runs the examples of the Go module and of the Python package of each release, unchanged, against
-today's server: once with the packages of the release, and once with today's.
+today's server: once with the packages of the release, and once with today's. An example that
+several releases have in the same form runs only once with today's.
 
 usage: packages_test.py QUORUMD QUORUMCTL PYTHON
 
@@ -20,6 +21,7 @@ import unittest
 import case_report
 import generated_stubs
 import grpc
+import machine_data
 from controller_scenario import ControllerScenario, Program
 from local_cluster import WAIT_SECONDS, LocalCluster, wait_until
 from release import all_releases
@@ -28,8 +30,18 @@ QUORUMD, QUORUMCTL, PYTHON = map(os.path.abspath, sys.argv[1:4])
 ROOT = pathlib.Path(generated_stubs.ROOT)
 # The time limit of one build, without a cache and on a busy machine.
 BUILD_SECONDS = 900
+GO_MODULE = "github.com/quorum-log/quorum/client/go"
 STUBS = tempfile.TemporaryDirectory()
 generated_stubs.make(STUBS.name)
+
+
+def example(*paths):
+    """Names the sources that a case runs. A release has the case if it has one of them."""
+    def mark(case):
+        case.paths = paths
+        return case
+
+    return mark
 
 
 class Examples:
@@ -44,15 +56,15 @@ class Examples:
         reference.mkdir()
         for name in ("example_test.go", "node_test.go"):
             shutil.copy(cls.folder / "client/go" / name, reference)
-        for package in ("client/go", "client/python/quorum_client") if cls.today else ():
-            shutil.rmtree(cls.folder / package)
-            shutil.copytree(ROOT / package, cls.folder / package)
+        packages = (ROOT if cls.today else cls.folder) / "client"
+        # Go would compile a copy of today's module again.
+        subprocess.run(["go", "mod", "edit", f"-replace={GO_MODULE}={packages}/go"],
+                       cwd=cls.folder / "client/examples/go", check=True)
         cls.cluster = cls.enterClassContext(LocalCluster(QUORUMD, str(cls.folder)))
         cls.nodes = ",".join(cls.cluster.addresses.values())
         # Today's module may need newer libraries than the old go.mod names.
         cls.settings = ["env", f"QUORUMD={QUORUMD}", f"QUORUM_BOOTSTRAP={cls.nodes}",
-                        f"PYTHONPATH={cls.folder}/client/python",
-                        "GOFLAGS=-buildvcs=false -mod=mod"]
+                        f"PYTHONPATH={packages}/python", "GOFLAGS=-buildvcs=false -mod=mod"]
 
     def setUp(self):
         self.cluster.start()
@@ -73,9 +85,9 @@ class Examples:
             program.process.terminate()
             self.assertEqual(program.end(), 0, program.output())
 
-    def build(self, example):
-        program = str(self.folder / f"go-{example.strip('.')}")
-        self.output("go", "build", "-o", program, f"./{example}", folder="client/examples/go")
+    def build(self, name):
+        program = str(self.folder / f"go-{name.strip('.')}")
+        self.output("go", "build", "-o", program, f"./{name}", folder="client/examples/go")
         return program
 
     def create_table(self, topic):
@@ -85,21 +97,25 @@ class Examples:
     def values(self, topic):
         return self.output(QUORUMCTL, "tail", topic, "--until-end", "--linearizable", "-o", "raw")
 
+    @example("client/go/example_test.go")
     def test_go_reference(self):
         self.assertIn("--- PASS: Example ",
                       self.output("go", "test", "-v", "-count=1", "-run=^Example", "./reference",
                                   folder="client/examples/go"))
 
+    @example("client/examples/go/main.go")
     def test_go_controller(self):
         self.cluster.create_topic("controlled")
         ControllerScenario(self, self.cluster, "controlled", [self.build(".")]).run()
 
+    @example("client/examples/go/gather")
     def test_go_gather(self):
         self.cluster.create_topic("gathered")
         lines = "".join(f"line {number}\n" for number in range(3000))
         self.output(self.build("gather"), self.nodes, "gathered", lines=lines)
         self.assertEqual(self.values("gathered"), lines)
 
+    @example("client/examples/go/lead")
     def test_go_lead(self):
         self.create_table("orders")
         self.addCleanup(self.output, QUORUMCTL, "topic", "delete", "orders")
@@ -107,6 +123,7 @@ class Examples:
         wait_until("a decision in each partition", lambda: self.values("orders") == "v\nv\n")
         self.stop(member)
 
+    @example("client/examples/go/lead")
     def test_go_lead_gets_added_partitions_beside_a_lagging_node(self) -> None:
         from quorum.v1 import log_pb2, log_pb2_grpc
 
@@ -142,6 +159,7 @@ class Examples:
         wait_until("12 decisions", lambda: decisions() == 12, 4 * WAIT_SECONDS, pause=0.2)
         self.stop(member)
 
+    @example("client/examples/go/scheduler")
     def test_go_scheduler(self):
         scheduler = self.build("scheduler")
         self.create_table("jobs")
@@ -163,6 +181,26 @@ class Examples:
                          r"decided once: [1-9]\d*\ndecided twice: 0\n")
         self.stop(second)
 
+    @example(machine_data.EXAMPLE)
+    def test_go_machine_loads_the_snapshot_and_the_commands_of_the_release(self):
+        leases = self.release.read("machine")["leases"]
+        self.release.unpack("machine", self.folder)
+        self.output(QUORUMCTL, "restore", "--from=machine")
+        with machine_data.serving(self.build("locks"), self.nodes) as service:
+            self.assertEqual({lock: service.lease(lock) for lock in leases}, leases)
+            self.assertEqual(service.acquire("today", "cat")["token"], len(leases) + 1)
+
+    @example("client/examples/python/scheduler.py")
+    def test_python_scheduler(self):
+        self.create_table("jobs")
+        self.addCleanup(self.output, QUORUMCTL, "topic", "delete", "jobs")
+        self.output(QUORUMCTL, "append", "jobs", "--key=job", "coffee")
+        copy = self.spawn(PYTHON, "-B", self.folder / "client/examples/python/scheduler.py",
+                          self.nodes, "a")
+        wait_until("a decision", lambda: self.values("jobs") == "coffee\nant\n")
+        self.stop(copy)
+
+    @example("docs/clients/python.md", "docs/clients.md")
     def test_python_manual(self):
         page = self.folder / "docs/clients/python.md"
         # Version 0.2.0 had one page for all languages.
@@ -171,6 +209,7 @@ class Examples:
             r"(?s)```python\n(.*?)```", section.replace("127.0.0.1:7101", self.nodes))
         self.assertEqual(self.output(PYTHON, "-Bc", plain), "b'order-7' b'paid'\nb'paid'\n")
         self.assertEqual(self.output(PYTHON, "-Bc", with_asyncio), "b'running'\n")
+        self.addCleanup(self.output, QUORUMCTL, "topic", "delete", "jobs")
         for text, line in [(controller, "owner 1 of"), (controller, "owner 2 of"),
                            (election, "in charge")]:
             member = self.spawn(PYTHON, "-Bc", text)
@@ -186,7 +225,9 @@ def load_tests(loader, suite, unused_pattern):
         for today in (False, True) if release.has_packages else ():
             name = f"{release.name}_with_{'todays' if today else 'its_own'}_packages"
             case = type(name, (Examples, unittest.TestCase), {"release": release, "today": today})
-            suite.addTests(loader.loadTestsFromTestCase(case))
+            has = release.introduces if today else release.sources
+            suite.addTests(case(test) for test in loader.getTestCaseNames(case)
+                           if any(map(has, getattr(case, test).paths)))
     return suite
 
 

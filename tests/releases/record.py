@@ -12,6 +12,7 @@ import tempfile
 
 import generated_stubs
 import interface
+import machine_data
 import operations_document
 from mixed_cluster import Programs
 from release import FOLDER, PACKAGES, SOURCES, Release
@@ -27,27 +28,34 @@ release_tests(cpp_examples = [
 """
 
 
-def keep_sources(release: Release, scratch: pathlib.Path, paths_kept: list[str]) -> None:
+def keep_sources(release: Release, paths_kept: list[str]) -> None:
     command = ["git", "-c", "safe.directory=*", "archive", release.name, *paths_kept]
     tar = subprocess.run(command, cwd=FOLDER.parents[1], check=True, stdout=subprocess.PIPE).stdout
     (release.folder / "source.tar.gz").write_bytes(gzip.compress(tar, mtime=0))
-    examples = release.unpack("source", scratch) / "client" / "examples"
-    paths = sorted(path.relative_to(examples) for path in examples.glob("*/*.cc"))
-    lines = "".join(f'    "{path}",\n' for path in paths)
+
+
+def write_build_file(release: Release) -> None:
+    """A C++ example that an earlier release has unchanged is compiled and run there."""
+    lines = "".join(f'    "{path.removeprefix("client/examples/")}",\n'
+                    for path in sorted(release.sources("client/examples"))
+                    if path.endswith(".cc") and release.introduces(path))
     (release.folder / "BUILD.bazel").write_text(BUILD_FILE.format(lines))
 
 
 def record(release: Release, quorumd: pathlib.Path, quorumctl: pathlib.Path) -> None:
     with tempfile.TemporaryDirectory() as name:
         scratch = pathlib.Path(name)
-        for part in ("source", "data", "secured", "interface"):
+        for part in ("data", "secured", "machine", "interface"):
             (scratch / part).mkdir()
         generated_stubs.make(str(scratch / "stubs"))
         programs = Programs(quorumd, quorumctl, scratch / "data")
-        keep_sources(release, scratch / "source", SOURCES + (PACKAGES if programs.has_lead else []))
+        keep_sources(release, SOURCES + (PACKAGES if programs.has_lead else []))
+        write_build_file(release)
         Recorder(release, programs).record()
         if programs.has_lead:
             record_secured(release, Programs(quorumd, quorumctl, scratch / "secured"))
+        if release.sources(machine_data.EXAMPLE):
+            machine_data.record_machine(release, Programs(quorumd, quorumctl, scratch / "machine"))
         facts = interface.describe(Programs(quorumd, quorumctl, scratch / "interface"))
         release.write("interface", facts)
 

@@ -1,6 +1,8 @@
 """The files that record.py keeps of one release. README.md describes them."""
 
 import dataclasses
+import functools
+import itertools
 import json
 import pathlib
 import tarfile
@@ -24,10 +26,26 @@ class Release:
     def has(self, part: str) -> bool:
         return (self.folder / f"{part}.json").exists()
 
+    @functools.cached_property
+    def _all_sources(self) -> dict[str, bytes]:
+        with tarfile.open(self.folder / "source.tar.gz") as archive:
+            files = ((entry.name, archive.extractfile(entry)) for entry in archive)
+            return {name: file.read() for name, file in files if file}
+
+    def sources(self, path: str) -> dict[str, bytes]:
+        """The contents of a file of source.tar.gz, or of all files of a folder, by their paths."""
+        return {name: data for name, data in self._all_sources.items()
+                if f"{name}/".startswith(f"{path}/")}
+
+    def introduces(self, path: str) -> bool:
+        """Whether the release has a file or folder that no earlier one has in this form."""
+        earlier = itertools.takewhile(lambda other: other != self, all_releases())
+        sources = self.sources(path)
+        return bool(sources) and all(other.sources(path) != sources for other in earlier)
+
     @property
     def has_packages(self) -> bool:
-        with tarfile.open(self.folder / "source.tar.gz") as archive:
-            return "client/python/quorum_client" in archive.getnames()
+        return bool(self.sources("client/python/quorum_client"))
 
     def read(self, part: str) -> Any:
         return json.loads((self.folder / f"{part}.json").read_text(encoding="utf-8"))
@@ -54,5 +72,8 @@ def _without_owner(entry: tarfile.TarInfo) -> tarfile.TarInfo:
     return entry
 
 
+@functools.cache
 def all_releases() -> list[Release]:
-    return [Release(path.parent.name) for path in sorted(FOLDER.glob("*/source.tar.gz"))]
+    """The complete records, in the order in which they were made."""
+    releases = [Release(path.parent.name) for path in FOLDER.glob("*/stopped.json")]
+    return sorted(releases, key=lambda release: (release.read("stopped")["time"], release.name))

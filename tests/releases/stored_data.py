@@ -8,11 +8,13 @@ data_test.py reads the notes. A note has these members:
   fenced     stamps of producers that have a successor
   deleted    names of deleted topics, with their ids
   grant      the last grant of Lead in the topic `shards`; only from format level 2 on
+  epochs     restored topics, with the epoch that their leaders exceed; only from format level 3 on
   time       of the recording, in seconds since 1970
 """
 
 import dataclasses
 import json
+import lzma
 import re
 import shutil
 import time
@@ -28,6 +30,8 @@ ODD_RECORDS = [
     {"key": "AP8K", "value": "q80=", "headers": [{"name": "source", "value": "AAE="}]},
     {"key": "", "value": "", "timestampMs": "1000"},
 ]
+REWRITE = "rewrite users --partitions=4 --compact"
+EPOCH_BEFORE_RESTORE = 1_000_000
 
 
 def numbers(first: int, count: int, form: str = "{}") -> str:
@@ -54,6 +58,10 @@ class Recorder:
                 self._store_short_logs()
             if self._programs.has_lead:
                 self._store_lead()
+            if self._programs.has_growth:
+                self._store_growth()
+                self._keep_rewritten()
+            if self._programs.has_lead:
                 self._keep_series()
             if self._programs.has_format_levels:
                 self._keep_backup()
@@ -68,6 +76,8 @@ class Recorder:
             self._delete("late")
             if self._programs.has_lead:
                 self._replace_owner()
+            if self._programs.has_growth:
+                self._grow(4)
             self._note_answers()
             self._cluster.kill()
             self._keep("killed", DIRECTORIES)
@@ -79,6 +89,10 @@ class Recorder:
 
     def _append(self, partition: str, lines: str, flags: str = "") -> None:
         self._ctl(f"append {partition} {flags}", lines)
+
+    def _lines(self, command: str) -> list[Any]:
+        """The JSON of a command, without the reset that precedes the records of a restore."""
+        return [line for line in json_lines(self._programs.output(command)) if "reset" not in line]
 
     def _offset(self, partition: str, which: str) -> int:
         return int(json.loads(self._ctl(f"offsets {partition} -o json"))[f"{which}Offset"])
@@ -183,6 +197,37 @@ class Recorder:
         offset = stamp.append(connect(), b"once", b"owner").base_offset
         repeats.append({"stamp": dataclasses.asdict(stamp), "offset": offset})
 
+    def _store_growth(self) -> None:
+        """Stores a topic that has gained replicas and partitions."""
+        self._ctl("topic create grown --replicas=2")
+        self._append("grown:0", "before-growth\n")
+        self._logs.append("grown:0")
+        self._programs.insist("quorumctl topic alter grown --replicas=3")
+        self._programs.insist("quorumctl quorum alter grown --replicas=1,2,3 --wait")
+        self._grow(3)
+
+    def _grow(self, partitions: int) -> None:
+        self._programs.insist(f"quorumctl topic alter grown --partitions={partitions}")
+        last = f"grown:{partitions - 1}"
+        self._append(last, f"one-of-{partitions}\n")
+        self._logs.append(last)
+
+    def _keep_rewritten(self) -> None:
+        """Keeps a rewritten backup, and stores its restored topic, which starts in a high epoch."""
+        self._ctl("topic create users --partitions=2 --replicas=3")
+        for role in ("guest", "admin"):
+            self._append("users", numbers(0, 8, "user-{}=" + role), "--key-separator==")
+        self._ctl("backup users --to=original")
+        self._ctl(f"{REWRITE} --from=original --to=rewritten")
+        self._ctl(f"restore users --from=rewritten --replace --after-epoch={EPOCH_BEFORE_RESTORE}")
+        self._note["epochs"] = {"users": EPOCH_BEFORE_RESTORE}
+        partitions = [f"users:{partition}" for partition in range(4)]
+        self._logs += partitions
+        commands = [records_command(partition) for partition in partitions]
+        answers = {command: self._lines(f"{command} --linearizable") for command in commands}
+        self._release.pack("rewritten", self._programs.folder, ["original", "rewritten"])
+        self._release.write("rewritten", {"rewrite": REWRITE, "answers": answers, "snapshots": {}})
+
     def _keep_series(self) -> None:
         """Keeps three backups, each of which has the one before it as its base."""
         backups = {}
@@ -200,7 +245,7 @@ class Recorder:
         commands = [records_command(log) for log in self._logs]
         commands += [f"quorumctl table {table} -o json" for table in self._tables]
         self._note["answers"] = {
-            command: json_lines(self._programs.output(command))
+            command: self._lines(command)
             for command in [*commands, "quorumctl topic list -o json"]
         }
 
@@ -229,6 +274,9 @@ class Recorder:
         self._release.pack("backup", self._programs.folder, ["backup"])
         note = {"topics": names, "answers": answers, "snapshots": self._note["snapshots"]}
         self._release.write("backup", note)
+        if self._programs.has_growth:
+            stream = self._programs.pipe(f"quorumctl backup {' '.join(names)} --to=-")
+            (self._release.folder / "stream.tar.xz").write_bytes(lzma.compress(stream))
 
     def _keep_recovery(self) -> None:
         """Keeps the files of a recovery from the killed node 1, and the directory afterwards."""
