@@ -95,6 +95,7 @@ class UpgradeTest(unittest.TestCase):
         generated_stubs.make(str(folder / "stubs"))
         self.old, self.new = Programs(*PATHS[:2], folder), Programs(*PATHS[2:], folder)
         self.rolls = self.old.has_format_levels
+        self.grows = self.old.has_growth
         self.cluster = MixedCluster(folder)
         self.topics = {}
         self.grants = []
@@ -137,6 +138,9 @@ class UpgradeTest(unittest.TestCase):
                 programs.output(f"quorumctl topic create {name} --replicas=3")
             programs.output(f"quorumctl append {topic}:0 {shlex.quote(step)}")
             programs.output("quorumctl topic delete passing")
+            if self.grows:
+                programs.insist(f"quorumctl topic alter {topic} --partitions=2")
+                programs.output(f"quorumctl append {topic}:1 {shlex.quote(step)}")
             self.topics[topic] = step
             if self.old.has_lead:
                 self.grants.append(programs.take_grant("owned")["token"])
@@ -164,8 +168,11 @@ class UpgradeTest(unittest.TestCase):
         self.cluster.replace_disk(programs, node)
         self.work(f"disk of node {node} replaced")
 
+    def describe(self):
+        return json.loads(self.new.insist("quorumctl cluster describe -o json"))
+
     def level(self):
-        return json.loads(self.new.insist("quorumctl cluster describe -o json")).get("formatLevel")
+        return self.describe().get("formatLevel")
 
     def check_records(self):
         from quorum.v1 import log_pb2
@@ -183,8 +190,9 @@ class UpgradeTest(unittest.TestCase):
                 stored = [record for message in messages for record in records_of(message)]
                 self.assertEqual(stored, writer.records, f"node {node}")
         for topic, step in self.topics.items():
-            command = f"quorumctl read {topic}:0 --linearizable -o raw"
-            self.assertEqual(self.new.output(command), step + "\n")
+            for partition in range(2 if self.grows else 1):
+                command = f"quorumctl read {topic}:{partition} --linearizable -o raw"
+                self.assertEqual(self.new.output(command), step + "\n")
         if self.rolls:
             values = self.new.output("quorumctl table table:0 -o raw").encode().split()
             last = [value for _, value in self.table.records[-TABLE_KEYS:]]
@@ -220,7 +228,10 @@ class UpgradeTest(unittest.TestCase):
                     client.join()
                     client.await_count(1)
             self.check_records()
+            highest = {node["formatLevelMax"] for node in self.describe()["nodes"]}
+            self.assertEqual({self.level()}, highest)
             raised = self.level() != level
+            print(f"\n  format level {level or 0} to {self.level()}", end="")
             self.cluster.stop()
         if raised:
             refused = self.old.run(shlex.join(["quorumd", *self.cluster.serve_words(1)]))
