@@ -14,10 +14,8 @@ import os
 import pathlib
 import re
 import shlex
-import shutil
 import subprocess
 import sys
-import tarfile
 import tempfile
 import unittest
 
@@ -32,9 +30,11 @@ from local_cluster import WAIT_SECONDS, LocalCluster
 from secure_cluster import SecureCluster
 
 sys.path.append(os.path.join(generated_stubs.ROOT, "tests", "faults"))
+sys.path.append(os.path.join(generated_stubs.ROOT, "tests", "releases"))
 
 import example_members  # noqa: E402
 import suite  # noqa: E402
+from release import all_releases  # noqa: E402
 
 QUORUMD, GRPCURL, BUF, QUORUMCTL = (os.path.abspath(path) for path in sys.argv[1:5])
 ROOT = generated_stubs.ROOT
@@ -303,28 +303,27 @@ class SecuredTest(unittest.TestCase):
 
 class ReleasedExamplesTest(unittest.TestCase):
     """Builds the controllers of each release of tests/releases, by the commands of that release.
-    Java and Node.js use the schemas of the release, and Go uses today's module. The tests in that
-    folder run the examples in C++ and Python."""
+    Java and Node.js use the schemas of the first release with that example, and Go uses today's
+    module. The tests in that folder run the examples in C++ and Python, and those of packages."""
 
     def run_controllers(self, language, folder):
-        archives = sorted(pathlib.Path(ROOT).glob("tests/releases/*/source.tar.gz"))
-        tested = 0
-        for archive in archives:
+        releases = [release for release in all_releases()
+                    if release.introduces(f"client/examples/{folder}")
+                    and not (language == "Go" and release.has_packages)]
+        self.assertTrue(releases)
+        for release in releases:
             root = self.enterContext(tempfile.TemporaryDirectory())
-            with tarfile.open(archive) as sources:
-                sources.extractall(root)
-            if not os.path.isdir(os.path.join(root, "client", "examples", folder)):
-                continue
-            shutil.rmtree(os.path.join(root, "client", "go"), ignore_errors=True)
-            shutil.copytree(os.path.join(ROOT, "client", "go"), os.path.join(root, "client", "go"))
+            release.unpack("source", root)
+            if language == "Go":
+                # Go would compile a copy of the module again.
+                run(f"go mod edit -replace={go_client_cases.MODULE}={go_client_cases.SOURCE}",
+                    f"{root}/client/examples/go")
             steps, program = commands(language, root)
             for command in steps:
                 # Today's Go module may need newer packages than the old go.mod names.
                 run(command, root, GOFLAGS="-buildvcs=false -mod=mod")
             words = ["env", f"--chdir={root}", *program]
-            self.run_scenario(f"{folder}-{archive.parent.name}", words)
-            tested += 1
-        self.assertGreater(tested, 0)
+            self.run_scenario(f"{folder}-{release.name}", words)
 
     def run_scenario(self, name, words):
         """The Java example of 13b958d ends if it writes a call just as its node is killed, with
