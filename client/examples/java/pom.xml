@@ -11,7 +11,23 @@
     <grpc.version>1.85.1</grpc.version>
     <!-- The version of gRPC's own protobuf-java, because the compiler must match the library. -->
     <protobuf.version>3.25.9</protobuf.version>
+    <schemas>${project.basedir}/proto</schemas>
   </properties>
+
+  <profiles>
+    <!-- A copy of this folder has the schemas in `proto`. Without them, it is in Quorum's clone. -->
+    <profile>
+      <id>clone</id>
+      <activation>
+        <file>
+          <missing>${basedir}/proto</missing>
+        </file>
+      </activation>
+      <properties>
+        <schemas>${project.basedir}/../../../proto</schemas>
+      </properties>
+    </profile>
+  </profiles>
 
   <dependencyManagement>
     <dependencies>
@@ -36,33 +52,14 @@
       <groupId>io.grpc</groupId>
       <artifactId>grpc-protobuf</artifactId>
     </dependency>
-    <!-- Makes the health checks that the service config asks for. -->
-    <dependency>
-      <groupId>io.grpc</groupId>
-      <artifactId>grpc-services</artifactId>
-      <scope>runtime</scope>
-    </dependency>
     <dependency>
       <groupId>io.grpc</groupId>
       <artifactId>grpc-stub</artifactId>
-    </dependency>
-    <dependency>
-      <groupId>com.google.code.gson</groupId>
-      <artifactId>gson</artifactId>
-      <version>2.13.2</version>
     </dependency>
   </dependencies>
 
   <build>
     <finalName>controller</finalName>
-    <resources>
-      <resource>
-        <directory>../..</directory>
-        <includes>
-          <include>service_config.json</include>
-        </includes>
-      </resource>
-    </resources>
     <plugins>
       <plugin>
         <groupId>io.github.ascopes</groupId>
@@ -71,7 +68,7 @@
         <configuration>
           <protocVersion>${protobuf.version}</protocVersion>
           <sourceDirectories>
-            <sourceDirectory>../../../proto</sourceDirectory>
+            <sourceDirectory>${schemas}</sourceDirectory>
           </sourceDirectories>
           <includes>
             <include>quorum/v1/*.proto</include>

@@ -27,9 +27,11 @@ async function decide(key, value) {
 // All decisions of predecessors are in the log before the first record of this controller.
 const start = await decide('controller', 'node');
 const state = new Map();
-for await (const [offset, record] of follow(log, topic, partition)) {
-  if (record.key) state.set(record.key.toString(), String(record.value ?? ""));
-  if (offset === start) break;
+const history = follow(log, topic, partition, 0, me.topicId, undefined, () => state.clear());
+for await (const [offset, { key = '', value }] of history) {
+  if (value === undefined) state.delete(key.toString());
+  else state.set(key.toString(), value.toString());
+  if (offset >= start) break;
 }
 console.log('in charge, knows', state.size - 1, 'decisions');
 for (let shard = 0; shard < Number(shards); shard += 1) {

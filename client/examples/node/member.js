@@ -60,7 +60,10 @@ async function serve(stream) {
   const beat = () => stream.write({ heartbeat: { number: (number += 1) } });
   try {
     await new Promise((resolve, reject) => {
-      const silent = () => reject({ code: grpc.status.UNAVAILABLE });
+      const silent = () => {
+        stream.leave();
+        reject({ code: grpc.status.UNAVAILABLE });
+      };
       watchdog = setTimeout(silent, patience);
       stream.on('error', reject).on('status', resolve);
       stream.on('data', (message) => {

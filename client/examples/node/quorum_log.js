@@ -1,4 +1,4 @@
-// Three functions that a program needs in addition to gRPC. connect makes a channel to all nodes,
+// Three functions that a program needs in addition to gRPC. connect makes a stub for all nodes,
 // retry repeats a call until it is answered, and follow reads a log without end. Copy this file
 // into your program, and change it as you like.
 
@@ -6,16 +6,24 @@ import { existsSync, readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
 import grpc from '@grpc/grpc-js';
 import { loadSync } from '@grpc/proto-loader';
 
 const path = (name) => fileURLToPath(new URL(name, import.meta.url));
 const schemas = loadSync(['quorum/v1/log.proto', 'quorum/v1/lead.proto'], {
-  includeDirs: [path('../../../proto')],
+  // A copy of this folder has the schemas in `proto`.
+  includeDirs: [path('proto'), path('../../../proto')],
+  enums: String,
   // Ids of producers with a name are above 2^53, and a JavaScript number cannot hold them.
   longs: String,
 });
 const services = grpc.loadPackageDefinition(schemas).quorum.v1;
+const { CANCELLED, DEADLINE_EXCEEDED, INTERNAL, UNAVAILABLE, UNKNOWN } = grpc.status;
+// After these codes, another node may answer. Proxies send the last two when they lose a node.
+const PASSING = [UNAVAILABLE, DEADLINE_EXCEEDED, INTERNAL, UNKNOWN];
+// A Tail asks for a message every second, and leaves a node that sends none for so long.
+const SILENCE_MS = 3_000;
 
 /** The folder has ca.crt, and for a client with a certificate also tls.key and tls.crt. */
 function credentials(folder, tokenFile) {
@@ -31,27 +39,52 @@ function credentials(folder, tokenFile) {
     return metadata;
   };
   const token = grpc.credentials.createFromMetadataGenerator((_, give) => {
-    header().then((metadata) => give(null, metadata), give);
+    // With the default code, UNKNOWN, the call would be repeated without end.
+    const fail = (error) => give(Object.assign(error, { code: grpc.status.UNAUTHENTICATED }));
+    header().then((metadata) => give(null, metadata), fail);
   });
   return grpc.credentials.combineChannelCredentials(tls, token);
 }
 
 /**
- * Returns a stub for all nodes. Their addresses are numeric: "HOST:PORT,HOST:PORT".
+ * Returns a stub for all nodes, which begins with the first of "HOST:PORT,HOST:PORT". It calls one
+ * node until that fails, and then the next. Round robin would keep returning to a node that is
+ * frozen, or cut off from its peers. `call.leave()` moves on from the node of a silent call.
  * QUORUM_TLS_DIR, QUORUM_TLS_SERVER_NAME and QUORUM_TOKEN_FILE reach a secured cluster.
  */
 export function connect(nodes, service = 'LogService') {
   const { QUORUM_TLS_DIR, QUORUM_TLS_SERVER_NAME, QUORUM_TOKEN_FILE } = process.env;
-  return new services[service](`ipv4:${nodes}`, credentials(QUORUM_TLS_DIR, QUORUM_TOKEN_FILE), {
-    'grpc.service_config': readFileSync(path('../../service_config.json'), 'utf8'),
-    // gRPC checks one name for all addresses of a channel.
-    'grpc.ssl_target_name_override': QUORUM_TLS_SERVER_NAME || 'quorum',
-    // If a node hangs, calls to it fail after 15 seconds, so that they can go to another node.
-    'grpc.keepalive_time_ms': 10_000,
-    'grpc.keepalive_timeout_ms': 5_000,
-    // By default, gRPC tries an address that was dead for long only every two minutes.
-    'grpc.max_reconnect_backoff_ms': 1_000,
+  const security = credentials(QUORUM_TLS_DIR, QUORUM_TOKEN_FILE);
+  const channels = nodes.split(',').map((address) => {
+    // gRPC would look such a name up without end.
+    if (!/:\d+$/.test(address)) {
+      throw new Error(`'${address}' is not a node address; use HOST:PORT`);
+    }
+    return new grpc.Channel(address, security, {
+      // The certificates of all nodes have this name.
+      'grpc.ssl_target_name_override': QUORUM_TLS_SERVER_NAME || 'quorum',
+      // If a node hangs, even a call without a deadline fails after 15 seconds.
+      'grpc.keepalive_time_ms': 10_000,
+      'grpc.keepalive_timeout_ms': 5_000,
+      // By default, gRPC tries an address that was dead for long only every two minutes.
+      'grpc.max_reconnect_backoff_ms': 1_000,
+      'grpc.dns_min_time_between_resolutions_ms': 1_000,
+    });
   });
+  let current = 0;
+  const route = (properties) => {
+    const [node, call] = [current, properties.call];
+    call.leave = () => {
+      // Many calls may fail at one node. Only the first moves on.
+      if (current === node) current = (node + 1) % channels.length;
+    };
+    call.on('status', ({ code }) => PASSING.includes(code) && call.leave());
+    return { ...properties, channel: channels[node] };
+  };
+  const options = { channelOverride: channels[0], callInvocationTransformer: route };
+  const stub = new services[service](nodes, security, options);
+  stub.close = () => channels.forEach((channel) => channel.close());
+  return stub;
 }
 
 /** Returns why a node refused a call, such as "THROTTLED", or undefined for any other error. */
@@ -67,60 +100,112 @@ export function reason(error) {
 /** Waits if the same call may succeed a moment later. Throws every other error again. */
 export async function pause(error) {
   // gRPC cancels a call that reaches a node in the last moment of its stop.
-  const { CANCELLED, DEADLINE_EXCEEDED, UNAVAILABLE } = grpc.status;
-  const lost = [CANCELLED, DEADLINE_EXCEEDED, UNAVAILABLE].includes(error.code);
+  const lost = [CANCELLED, ...PASSING].includes(error.code);
   // A message that is too large has the same code as these, and stays too large.
   const busy = ['THROTTLED', 'STORAGE_FULL'].includes(reason(error));
-  if (!lost && !busy) throw error;
+  const malformed = error.details?.startsWith('Request message serialization failure');
+  if (malformed || (!lost && !busy)) throw error;
   await sleep(100);
+}
+
+/** Whether this is an append whose records a repeat would store again. */
+function lacksProducer(method, request) {
+  if (/^append$/i.test(method)) return !request.producer;
+  if (!/^appendBatch$/i.test(method)) return false;
+  return request.topics?.some((topic) => topic.partitions?.some((part) => !part.producer));
 }
 
 /**
  * Sends a request until it is answered or fails for good. The request must be one that may arrive
- * twice: a read, initProducer, or an append with a producer's stamp.
+ * twice: a read, initProducer, or an append with a producer's stamp. An append without a stamp gets
+ * one attempt, with no deadline.
  */
 export async function retry(log, method, request) {
+  const attempt = promisify(log[method]).bind(log, request);
+  if (lacksProducer(method, request)) return attempt();
+  const began = performance.now();
   for (;;) {
+    // Short attempts leave a bad node soon. They grow, so that a slow call succeeds too.
+    const millis = Math.max(1_000, (performance.now() - began) / 4);
     try {
-      return await new Promise((resolve, reject) => {
-        log[method](request, (error, answer) => (error ? reject(error) : resolve(answer)));
-      });
+      return await attempt({ deadline: Date.now() + millis });
     } catch (error) {
       await pause(error);
     }
   }
 }
 
+/** Yields the messages of one Tail. Fails if the node sends none for `patience.millis`. */
+async function* tail(log, request, patience) {
+  const stream = log.tail({ ...request, progressInterval: { seconds: 1 } });
+  const giveUp = () => {
+    // On a slow link, one large message may need longer.
+    patience.millis *= 2;
+    stream.leave?.();
+    stream.cancel();
+  };
+  let watchdog = setTimeout(giveUp, patience.millis);
+  try {
+    for await (const message of stream) {
+      clearTimeout(watchdog);
+      if (message.progress?.caughtUp) patience.millis = SILENCE_MS;
+      yield message;
+      watchdog = setTimeout(giveUp, patience.millis);
+    }
+  } finally {
+    clearTimeout(watchdog);
+    stream.cancel();
+  }
+}
+
 /**
  * Yields [offset, record] for each committed record, in order, without a gap or a repeat. Continues
- * when a node fails. At the end of the log it waits for new records. Throws an error if the log no
- * longer has the next record, if the topic is restored or created again, or if a recovery from a
- * lost majority gives up records that were yielded (RECORDS_LOST).
+ * when a node fails. At the end of the log it waits for new records.
+ *
+ * If a snapshot of records has replaced the next record, as after a compaction, it calls onReset
+ * and starts over with the records of the snapshot. onReset must discard all state.
+ *
+ * Throws an error if the log no longer has the next record in any other case, if the topic is
+ * restored or created again, or if a recovery from a lost majority gives up records that were
+ * yielded (RECORDS_LOST).
  */
-export async function* follow(log, topic, partition, offset = 0, topicId, lastEpoch) {
+export async function* follow(log, topic, partition, offset = 0, topicId, lastEpoch, onReset) {
+  const withRecords = ['SNAPSHOT_KIND_COMPACTED', 'SNAPSHOT_KIND_RESTORED'];
+  const patience = { millis: SILENCE_MS };
   let yielded = [Number(offset), lastEpoch];
   for (;;) {
-    const stream = log.tail({ topic, partition, offset, topicId, lastEpoch });
+    const request = { topic, partition, offset, topicId, lastEpoch };
+    // A snapshot waits here until it is whole, because the next node may have another one.
+    let batches = [];
     try {
-      for await (const { progress, records, reset, lastEpoch: epoch } of stream) {
+      for await (const message of tail(log, request, patience)) {
+        const { progress, records, reset, snapshotPiece, snapshotEnd } = message;
         topicId ??= progress?.topicId;
-        if (reset) throw new Error(`the log no longer has offset ${offset}`);
-        for (const batch of records?.batches ?? []) {
-          for (const record of batch.records) {
+        if (reset || snapshotPiece) {
+          if (!onReset || !withRecords.includes(reset?.kind)) {
+            throw new Error(`the log no longer has offset ${offset}`);
+          }
+          batches = [];
+        }
+        for (const batch of records?.batches ?? []) batches.push(batch);
+        const next = (records ?? progress ?? snapshotEnd)?.nextOffset;
+        if (next === undefined) continue;
+        if (snapshotEnd) onReset();
+        for (const batch of batches.splice(0)) {
+          for (const record of batch.records ?? []) {
             const at = Number(batch.baseOffset) + (record.offsetDelta ?? 0);
             yield [at, record];
             yielded = [at + 1, batch.leaderEpoch];
           }
         }
-        const next = records?.nextOffset ?? progress?.nextOffset;
-        if (next !== undefined) [offset, lastEpoch] = [next, epoch];
+        [offset, lastEpoch] = [next, message.lastEpoch];
+        if (snapshotEnd) yielded = [Number(offset), lastEpoch];
       }
+      await sleep(100);
     } catch (error) {
       // The lost records may all be the system's own, such as those of elections.
       if (reason(error) === 'RECORDS_LOST' && yielded[0] < offset) [offset, lastEpoch] = yielded;
       else await pause(error);
-    } finally {
-      stream.cancel();
     }
   }
 }

@@ -35,9 +35,12 @@ def decide(key, value):
 
 # All decisions of predecessors are in the log before the first record of this controller.
 start, state = decide("controller", "python"), {}
-for offset, record in follow(log, **place):
-    state[record.key.decode()] = record.value.decode()
-    if offset == start:
+for offset, record in follow(log, **place, on_reset=state.clear):
+    if record.HasField("value"):
+        state[record.key.decode()] = record.value.decode()
+    else:
+        state.pop(record.key.decode(), None)
+    if offset >= start:
         break
 print("in charge, knows", len(state) - 1, "decisions", flush=True)
 for shard in range(shards):

@@ -4,9 +4,11 @@
 set -euo pipefail
 
 folder="$1"
-schemas="$(cd "$(dirname "${BASH_SOURCE[0]}")/../../../proto" && pwd)"
+here="$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)"
+# A copy of this folder has the schemas in `proto`.
+schemas="${here}/proto"
+[[ -d "${schemas}" ]] || schemas="$(cd "${here}/../../../proto" && pwd)"
 mkdir -p "${folder}"
-mapfile -t protos < <(cd "${schemas}" && ls quorum/v1/*.proto google/rpc/*.proto)
-cd "${schemas}"
-exec protoc -I . --python_out="${folder}" --grpc_python_out="${folder}" \
-  --plugin=protoc-gen-grpc_python="$(command -v grpc_python_plugin)" "${protos[@]}"
+exec protoc -I "${schemas}" --python_out="${folder}" --grpc_python_out="${folder}" \
+  --plugin=protoc-gen-grpc_python="$(command -v grpc_python_plugin)" \
+  "${schemas}"/quorum/v1/*.proto "${schemas}"/google/rpc/*.proto

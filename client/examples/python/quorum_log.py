@@ -1,19 +1,33 @@
 """Functions that a program needs in addition to the generated stubs.
 
-connect makes a channel to all nodes, retry repeats a call until it is answered, and follow reads a
+connect makes a stub for all nodes, retry repeats a call until it is answered, and follow reads a
 log without end. Copy this file into your program, and change it as you like.
 """
 
+import contextvars
+import functools
 import os
 import pathlib
+import threading
 import time
+from collections.abc import Callable, Iterator
+from typing import Any
 
 import grpc
 from google.rpc import error_details_pb2, status_pb2
-from quorum.v1 import log_pb2, log_pb2_grpc
+from quorum.v1 import log_pb2, log_pb2_grpc, record_pb2
 
-SERVICE_CONFIG = pathlib.Path(__file__).resolve().parents[2] / "service_config.json"
-PASSING = {grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED}
+# After these codes, another node may answer. Proxies send the last two when they lose a node.
+PASSING = {
+    grpc.StatusCode.UNAVAILABLE,
+    grpc.StatusCode.DEADLINE_EXCEEDED,
+    grpc.StatusCode.INTERNAL,
+    grpc.StatusCode.UNKNOWN,
+}
+# A Tail asks for a message every second, and leaves a node that sends none for so long.
+SILENCE_SECONDS = 3
+# The timeout that retry has chosen for the present attempt.
+_attempt_seconds = contextvars.ContextVar[float | None]("attempt_seconds", default=None)
 
 
 def reason(error: grpc.RpcError) -> str:
@@ -22,7 +36,7 @@ def reason(error: grpc.RpcError) -> str:
     for detail in status_pb2.Status.FromString(details).details:
         info = error_details_pb2.ErrorInfo()
         if detail.Unpack(info) and info.domain == "quorum.v1":
-            return info.reason
+            return str(info.reason)
     return ""
 
 
@@ -34,7 +48,94 @@ def passing(error: grpc.RpcError) -> bool:
     if error.code() == grpc.StatusCode.CANCELLED:
         # gRPC cancels a call that reaches a node in the last moment of its stop.
         return error.details() not in ("Channel closed!", "Locally cancelled by application!")
-    return error.code() in PASSING
+    return error.code() in PASSING and error.details() != "Exception serializing request!"
+
+
+class SilentNodeError(grpc.RpcError):
+    """A Tail has received nothing for too long."""
+
+    def code(self) -> grpc.StatusCode:
+        return grpc.StatusCode.DEADLINE_EXCEEDED
+
+    def details(self) -> str:
+        return "the node is silent"
+
+    def trailing_metadata(self) -> None:
+        return None
+
+
+class Nodes:
+    """A stub of LogService. It calls one node until that fails, and then the next. Round robin
+    would keep returning to a node that is frozen, or cut off from its peers."""
+
+    def __init__(self, channels: list[grpc.Channel]) -> None:
+        self._stubs = [log_pb2_grpc.LogServiceStub(channel) for channel in channels]
+        self._current = 0
+        self._patience: dict[tuple[str, int], int] = {}
+
+    def _leave(self, node: int) -> None:
+        # Many calls may fail at one node. Only the first moves on.
+        if self._current == node:
+            self._current = (node + 1) % len(self._stubs)
+
+    def __getattr__(self, method: str) -> Callable[..., Any]:
+        return functools.partial(self._call, method)
+
+    def _call(self, method: str, request: Any, **options: Any) -> Any:
+        node = self._current
+        options.setdefault("timeout", _attempt_seconds.get())
+        try:
+            answer = getattr(self._stubs[node], method)(request, **options)
+        except grpc.RpcError as error:
+            if error.code() in PASSING:
+                self._leave(node)
+            raise
+        # A stream reports its error only to its reader, so its end counts as a failure.
+        if isinstance(answer, grpc.Call) and not answer.add_callback(lambda: self._leave(node)):
+            self._leave(node)
+        return answer
+
+    def Tail(self, request: log_pb2.TailRequest, **options: Any) -> Iterator[log_pb2.TailResponse]:
+        node, place = self._current, (request.topic, request.partition)
+        patience = self._patience.pop(place, SILENCE_SECONDS)
+        sent = log_pb2.TailRequest()
+        sent.CopyFrom(request)
+        sent.progress_interval.FromSeconds(1)
+        stream = self._stubs[node].Tail(sent, **options)
+        try:
+            while message := _receive(stream, patience):
+                if message.progress.caught_up:
+                    patience = SILENCE_SECONDS
+                yield message
+        except grpc.RpcError as error:
+            if isinstance(error, SilentNodeError):
+                # On a slow link, one large message may need longer.
+                self._patience[place] = 2 * patience
+            if error.code() in PASSING:
+                self._leave(node)
+            raise
+        finally:
+            stream.cancel()
+
+
+def _receive(stream: Any, seconds: float) -> log_pb2.TailResponse | None:
+    """Returns the next message, or None at the end of the stream."""
+    silent = threading.Event()
+
+    def give_up() -> None:
+        silent.set()
+        stream.cancel()
+
+    watchdog = threading.Timer(seconds, give_up)
+    watchdog.daemon = True
+    watchdog.start()
+    try:
+        return next(stream, None)
+    finally:
+        watchdog.cancel()
+        watchdog.join()
+        if silent.is_set():
+            raise SilentNodeError("the node is silent")
 
 
 def credentials(folder: pathlib.Path, token_file: str | None) -> grpc.ChannelCredentials:
@@ -44,58 +145,80 @@ def credentials(folder: pathlib.Path, token_file: str | None) -> grpc.ChannelCre
     if not token_file:
         return tls
 
-    def add_token(_context, give):
+    def add_token(_context: grpc.AuthMetadataContext, give: Callable[..., None]) -> None:
         # The file is read for each call, because Kubernetes replaces a token before it expires.
         give([("authorization", "Bearer " + pathlib.Path(token_file).read_text().strip())], None)
 
-    # On the channel, the token also goes with gRPC's own health checks.
     return grpc.composite_channel_credentials(tls, grpc.metadata_call_credentials(add_token))
 
 
-def connect(nodes):
-    """Returns a stub for all nodes. Their addresses are numeric: "HOST:PORT,HOST:PORT".
+def connect(nodes: str) -> Nodes:
+    """Returns a stub for all nodes, which begins with the first of "HOST:PORT,HOST:PORT".
     QUORUM_TLS_DIR, QUORUM_TLS_SERVER_NAME and QUORUM_TOKEN_FILE reach a secured cluster."""
-    options = [
-        ("grpc.service_config", SERVICE_CONFIG.read_text()),
-        # If a node hangs, calls to it fail after 15 seconds, so that they can go to another node.
+    options: list[tuple[str, int | str]] = [
+        # If a node hangs, even a call without a timeout fails after 15 seconds.
         ("grpc.keepalive_time_ms", 10_000),
         ("grpc.keepalive_timeout_ms", 5_000),
+        # Without this option, current versions of gRPC wait a minute for the answer to a ping.
+        ("grpc.http2.ping_timeout_ms", 5_000),
         # By default, gRPC tries an address that was dead for long only every two minutes.
         ("grpc.max_reconnect_backoff_ms", 1_000),
+        ("grpc.dns_min_time_between_resolutions_ms", 1_000),
     ]
+    addresses = nodes.split(",")
+    for address in addresses:
+        # gRPC would look such a name up without end.
+        if not address.rpartition(":")[2].isdigit():
+            raise ValueError(f"{address!r} is not a node address; use HOST:PORT")
     folder, token_file = os.getenv("QUORUM_TLS_DIR"), os.getenv("QUORUM_TOKEN_FILE")
     if folder:
-        # gRPC checks one name for all addresses of a channel.
+        # The certificates of all nodes have this name.
         name = os.getenv("QUORUM_TLS_SERVER_NAME") or "quorum"
         options.append(("grpc.ssl_target_name_override", name))
         secured = credentials(pathlib.Path(folder), token_file)
-        return log_pb2_grpc.LogServiceStub(grpc.secure_channel("ipv4:" + nodes, secured, options))
+        return Nodes([grpc.secure_channel(address, secured, options) for address in addresses])
     if token_file:
         raise ValueError("a token must not travel without TLS; set QUORUM_TLS_DIR")
-    return log_pb2_grpc.LogServiceStub(grpc.insecure_channel("ipv4:" + nodes, options))
+    return Nodes([grpc.insecure_channel(address, options) for address in addresses])
 
 
-def retry(call, request):
+def lacks_producer(request: Any) -> bool:
+    """Whether this is an append whose records a repeat would store again."""
+    if isinstance(request, log_pb2.AppendBatchRequest):
+        parts = (part for topic in request.topics for part in topic.partitions)
+        return not all(part.HasField("producer") for part in parts)
+    return isinstance(request, log_pb2.AppendRequest) and not request.HasField("producer")
+
+
+def retry(call: Callable[[Any], Any], request: Any) -> Any:
     """Sends a request until it is answered or fails for good. The request must be one that may
-    arrive twice: a read, InitProducer, or an append with a ProducerStamp."""
+    arrive twice: a read, InitProducer, or an append with a ProducerStamp. An append without a stamp
+    gets one attempt, with no timeout."""
+    if lacks_producer(request):
+        return call(request)
+    began = time.monotonic()
     while True:
+        # Short attempts leave a bad node soon. They grow, so that a slow call succeeds too.
+        before = _attempt_seconds.set(max(1, (time.monotonic() - began) / 4))
         try:
             return call(request)
         except grpc.RpcError as error:
             if not passing(error):
                 raise
+        finally:
+            _attempt_seconds.reset(before)
         time.sleep(0.1)
 
 
-def next_offset(message):
+def next_offset(message: log_pb2.TailResponse) -> int | None:
     """Returns the offset that a message of Tail has reached. Inside a snapshot it is None."""
     for part in (message.records, message.progress, message.snapshot_end):
         if part.HasField("next_offset"):
-            return part.next_offset
+            return int(part.next_offset)
     return None
 
 
-def behind(message):
+def behind(message: log_pb2.TailResponse) -> dict[str, Any] | None:
     """Returns the position behind the data in a message of Tail, as fields of a request, or None.
     The next offset can be higher, because the log also holds records of the system."""
     if message.HasField("snapshot_end") or message.reset.HasField("start_offset"):
@@ -108,29 +231,51 @@ def behind(message):
     return None
 
 
-def follow(log, topic, partition, offset=0, topic_id=None, last_epoch=None):
+def follow(
+    log: Nodes,
+    topic: str,
+    partition: int,
+    offset: int = 0,
+    topic_id: int | None = None,
+    last_epoch: int | None = None,
+    on_reset: Callable[[], None] | None = None,
+) -> Iterator[tuple[int, record_pb2.Record]]:
     """Yields (offset, record) for each committed record, in order, without a gap or a repeat.
-    Continues when a node fails. At the end of the log it waits for new records. Fails with a
-    LookupError if the log no longer has the next record, and with TOPIC_REPLACED if the topic is
-    restored or created again. Fails with RECORDS_LOST if a recovery from a lost majority gives up
-    records that it has yielded."""
-    yielded = {"offset": offset, "last_epoch": last_epoch}
+    Continues when a node fails. At the end of the log it waits for new records.
+
+    If a snapshot of records has replaced the next record, as after a compaction, it calls on_reset
+    and starts over with the records of the snapshot. on_reset must discard all state.
+
+    Fails with a LookupError if the log no longer has the next record in any other case, and with
+    TOPIC_REPLACED if the topic is restored or created again. Fails with RECORDS_LOST if a recovery
+    from a lost majority gives up records that it has yielded."""
+    yielded: dict[str, Any] = {"offset": offset, "last_epoch": last_epoch}
+    with_records = (log_pb2.SNAPSHOT_KIND_COMPACTED, log_pb2.SNAPSHOT_KIND_RESTORED)
     while True:
         request = log_pb2.TailRequest(
             topic=topic, partition=partition, topic_id=topic_id,
             offset=offset, last_epoch=last_epoch,
         )
+        # A snapshot waits here until it is whole, because the next node may have another one.
+        batches: list[record_pb2.RecordBatch] = []
         try:
             for message in log.Tail(request):
                 topic_id = message.progress.topic_id or topic_id
-                if message.HasField("reset"):
-                    raise LookupError(f"the log no longer has offset {offset}")
-                for batch in message.records.batches:
+                if message.HasField("reset") or message.HasField("snapshot_piece"):
+                    if on_reset is None or message.reset.kind not in with_records:
+                        raise LookupError(f"the log no longer has offset {offset}")
+                    batches.clear()
+                batches.extend(message.records.batches)
+                if (reached := next_offset(message)) is None:
+                    continue
+                if on_reset and message.HasField("snapshot_end"):
+                    on_reset()
+                for batch in batches:
                     for record in batch.records:
                         yield batch.base_offset + record.offset_delta, record
+                batches.clear()
                 yielded = behind(message) or yielded
-                if (reached := next_offset(message)) is not None:
-                    offset, last_epoch = reached, message.last_epoch
+                offset, last_epoch = reached, message.last_epoch
         except grpc.RpcError as error:
             if reason(error) == "RECORDS_LOST" and yielded["offset"] < offset:
                 # The lost records may all be the system's own, such as those of elections.

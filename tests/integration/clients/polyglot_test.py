@@ -25,6 +25,7 @@ import generated_stubs
 import go_client_cases
 import python_client_cases
 import scripted_log
+import stub_helper_cases
 from controller_scenario import ControllerScenario
 from local_cluster import WAIT_SECONDS, LocalCluster
 from secure_cluster import SecureCluster
@@ -186,14 +187,6 @@ class ControllerTest(unittest.TestCase):
                 BUILDS[language].result()
                 scripted_log.check_lost(self, commands(language)[1])
 
-    def test_java_repeats_a_call_on_a_closed_connection(self):
-        BUILDS["Java"].result()
-        classes = self.enterContext(tempfile.TemporaryDirectory())
-        path = f"{commands('Java')[1][-1]}:{classes}"
-        run(f"javac -Xlint:all,-path -Werror -cp {path} -d {classes} "
-            "tests/integration/clients/ClosedChannelTest.java")
-        run(f"java -cp {path} examples.ClosedChannelTest")
-
     def test_a_message_that_is_too_large_is_an_error(self):
         for language in ("Go", "Java", "Node.js", "Python"):
             with self.subTest(language):
@@ -351,6 +344,14 @@ class ReleasedExamplesTest(unittest.TestCase):
 
     def test_node(self):
         self.run_controllers("Node.js", "node")
+
+
+class StubHelpersTest(stub_helper_cases.Cases):
+    cluster, shell = CLUSTER, staticmethod(run)
+
+    def built(self, language):
+        BUILDS[language].result()
+        return commands(language)
 
 
 class StubsTest(unittest.TestCase):

@@ -78,7 +78,8 @@ class StalledNodeTest(unittest.TestCase):
         """Returns the time of the acknowledgement."""
         request = log_pb2.AppendRequest(records=[{"key": b"k", "value": value.encode()}], **PLACE)
         stub = self.stub(2)
-        quorum_log.retry(lambda request: stub.Append(request, timeout=1), request)
+        # In a closure, `retry` repeats an append without a producer. A duplicate does no harm here.
+        quorum_log.retry(lambda _: stub.Append(request, timeout=1), None)
         return time.monotonic()
 
     def quorumctl(self, *words):
@@ -93,15 +94,9 @@ class StalledNodeTest(unittest.TestCase):
         return Reader(self.stub(1).Tail(log_pb2.TailRequest(earliest=True, **PLACE, **fields)))
 
     def follow(self):
-        """The helper of the examples. Its channel takes the nodes in turn, so of three streams one
-        is at node 1."""
-        options = [("grpc.service_config", quorum_log.SERVICE_CONFIG.read_text())]
-        stub = log_pb2_grpc.LogServiceStub(
-            self.enterContext(grpc.insecure_channel(self.cluster.target, options))
-        )
-        stub.Read(log_pb2.ReadRequest(earliest=True, **PLACE))
-        time.sleep(0.5)
-        return {f"follow {n}": Reader(quorum_log.follow(stub, **PLACE)) for n in range(3)}
+        """The helper of the examples."""
+        log = quorum_log.connect(",".join(self.cluster.addresses.values()))
+        return {"follow": Reader(quorum_log.follow(log, **PLACE))}
 
     def check(self, fault, relays):
         """Returns the readers. If the node `relays`, a stub that never reconnects goes on too."""

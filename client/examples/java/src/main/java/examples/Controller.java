@@ -68,8 +68,14 @@ public final class Controller {
         topic,
         PARTITION,
         0,
+        state::clear,
         (offset, record) -> {
-          state.put(record.getKey().toStringUtf8(), record.getValue().toStringUtf8());
+          String key = record.getKey().toStringUtf8();
+          if (record.hasValue()) {
+            state.put(key, record.getValue().toStringUtf8());
+          } else {
+            state.remove(key);
+          }
           return offset < start;
         });
     return state;

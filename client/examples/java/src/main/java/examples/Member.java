@@ -83,11 +83,14 @@ public final class Member {
   public static void main(String[] words) throws Exception {
     if (words.length != 3) throw new IllegalArgumentException("usage: HOST:PORT,... TOPIC MEMBER");
     channel = QuorumLog.connect(words[0]);
+    // The stream has its own channel, so that a failed append does not choose its node.
+    var nodes = QuorumLog.connect(words[0]);
     join.setTopic(words[1]).setMember(words[2]).setInstance(new Random().nextLong() | 1);
     while (true) {
       try {
-        calls.add(LeadServiceGrpc.newBlockingV2Stub(channel).lead());
+        calls.add(LeadServiceGrpc.newBlockingV2Stub(nodes).lead());
         serve(calls.getLast());
+        nodes.leave();
       } catch (StatusException error) {
         // `pause` throws the errors that last, such as MEMBER_REPLACED.
         QuorumLog.pause(error.getStatus().asRuntimeException(error.getTrailers()));

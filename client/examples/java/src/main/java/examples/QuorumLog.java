@@ -1,43 +1,46 @@
 package examples;
 
-import com.google.gson.Gson;
+import com.google.protobuf.Duration;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.rpc.ErrorInfo;
 import io.grpc.CallCredentials;
+import io.grpc.CallOptions;
 import io.grpc.ChannelCredentials;
+import io.grpc.ClientCall;
 import io.grpc.CompositeChannelCredentials;
 import io.grpc.Context;
-import io.grpc.EquivalentAddressGroup;
+import io.grpc.ForwardingClientCall.SimpleForwardingClientCall;
+import io.grpc.ForwardingClientCallListener.SimpleForwardingClientCallListener;
 import io.grpc.Grpc;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
-import io.grpc.NameResolver;
-import io.grpc.NameResolverProvider;
-import io.grpc.NameResolverRegistry;
+import io.grpc.MethodDescriptor;
 import io.grpc.Status;
-import io.grpc.StatusOr;
 import io.grpc.StatusRuntimeException;
 import io.grpc.TlsChannelCredentials;
 import io.grpc.protobuf.StatusProto;
+import io.quorum.v1.AppendBatchRequest;
+import io.quorum.v1.AppendRequest;
 import io.quorum.v1.LogServiceGrpc.LogServiceBlockingStub;
 import io.quorum.v1.Record;
 import io.quorum.v1.RecordBatch;
+import io.quorum.v1.SnapshotKind;
 import io.quorum.v1.TailRequest;
+import io.quorum.v1.TailResponse;
 import java.io.File;
 import java.io.IOException;
-import java.io.InputStreamReader;
-import java.net.InetSocketAddress;
-import java.net.URI;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Iterator;
 import java.util.List;
-import java.util.Map;
-import java.util.concurrent.CompletableFuture;
+import java.util.Set;
 import java.util.concurrent.Executor;
+import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Function;
 
 /**
@@ -46,33 +49,51 @@ import java.util.function.Function;
  * this file into your program, and change it as you like.
  */
 final class QuorumLog {
+  /** After these codes, another node may answer. Proxies send the last two if they lose a node. */
+  private static final Set<Status.Code> PASSING =
+      Set.of(
+          Status.Code.UNAVAILABLE,
+          Status.Code.DEADLINE_EXCEEDED,
+          Status.Code.INTERNAL,
+          Status.Code.UNKNOWN);
+
+  /** A Tail asks for a message every second, and leaves a node that sends none for so long. */
+  private static final long SILENCE_SECONDS = 3;
+
+  private static final ScheduledThreadPoolExecutor TIMER =
+      new ScheduledThreadPoolExecutor(
+          1,
+          task -> {
+            var thread = new Thread(task, "quorum-timer");
+            thread.setDaemon(true);
+            return thread;
+          });
+
   private QuorumLog() {}
 
   /**
-   * Returns a channel to all nodes. Their addresses are given as "HOST:PORT,HOST:PORT".
+   * Returns a channel to all nodes, which begins with the first of "HOST:PORT,HOST:PORT".
    * QUORUM_TLS_DIR, QUORUM_TLS_SERVER_NAME and QUORUM_TOKEN_FILE reach a secured cluster.
    */
-  static ManagedChannel connect(String nodes) throws IOException {
-    NameResolverRegistry.getDefaultRegistry().register(new NodeList());
-    try (var config =
-        new InputStreamReader(QuorumLog.class.getResourceAsStream("/service_config.json"))) {
-      @SuppressWarnings("unchecked")
-      Map<String, ?> serviceConfig = new Gson().fromJson(config, Map.class);
-      var credentials =
-          credentials(variable("QUORUM_TLS_DIR", ""), variable("QUORUM_TOKEN_FILE", ""));
-      ManagedChannel channel =
-          Grpc.newChannelBuilder("nodes:///" + nodes, credentials)
-              // gRPC checks one name for all addresses of a channel.
+  static Nodes connect(String nodes) throws IOException {
+    var security = credentials(variable("QUORUM_TLS_DIR", ""), variable("QUORUM_TOKEN_FILE", ""));
+    List<ManagedChannel> channels = new ArrayList<>();
+    for (String address : nodes.split(",", -1)) {
+      // gRPC would look such a name up without end.
+      if (!address.matches(".+:\\d+")) {
+        throw new IllegalArgumentException(
+            "'" + address + "' is not a node address; use HOST:PORT");
+      }
+      channels.add(
+          Grpc.newChannelBuilder(address, security)
+              // The certificates of all nodes have this name.
               .overrideAuthority(variable("QUORUM_TLS_SERVER_NAME", "quorum"))
-              .defaultServiceConfig(serviceConfig)
-              // If a node hangs, calls to it fail after 15 seconds, so that they can go to another
-              // node.
+              // If a node hangs, even a call without a deadline fails after 15 seconds.
               .keepAliveTime(10, TimeUnit.SECONDS)
               .keepAliveTimeout(5, TimeUnit.SECONDS)
-              .build();
-      reconnectEverySecond(channel);
-      return channel;
+              .build());
     }
+    return new Nodes(channels);
   }
 
   private static String variable(String name, String otherwise) {
@@ -91,7 +112,6 @@ final class QuorumLog {
     File certificate = new File(folder, "tls.crt");
     if (certificate.exists()) tls.keyManager(certificate, new File(folder, "tls.key"));
     if (tokenFile.isEmpty()) return tls.build();
-    // On the channel, the token also goes with gRPC's own health checks.
     return CompositeChannelCredentials.create(tls.build(), new TokenFile(Path.of(tokenFile)));
   }
 
@@ -122,28 +142,38 @@ final class QuorumLog {
   }
 
   /**
-   * gRPC tries an address that was dead for long only every two minutes, and Java has no option for
-   * that time. The reset also makes NodeList look the names up again.
-   */
-  private static void reconnectEverySecond(ManagedChannel channel) {
-    if (channel.isShutdown()) return;
-    channel.resetConnectBackoff();
-    CompletableFuture.delayedExecutor(1, TimeUnit.SECONDS)
-        .execute(() -> reconnectEverySecond(channel));
-  }
-
-  /**
    * Sends a request until it is answered or fails for good. The request must be one that may arrive
-   * twice: a read, InitProducer, or an append with a ProducerStamp.
+   * twice: a read, InitProducer, or an append with a ProducerStamp. An append without a stamp gets
+   * one attempt, with no deadline.
    */
   static <Q, A> A retry(Function<Q, A> call, Q request) throws InterruptedException {
+    if (lacksProducer(request)) return call.apply(request);
+    long began = System.nanoTime();
     while (true) {
+      // Short attempts leave a bad node soon. They grow, so that a slow call succeeds too.
+      long nanos = Math.max(TimeUnit.SECONDS.toNanos(1), (System.nanoTime() - began) / 4);
+      var attempt = Context.current().withDeadlineAfter(nanos, TimeUnit.NANOSECONDS, TIMER);
+      var before = attempt.attach();
+      StatusRuntimeException failure;
       try {
         return call.apply(request);
       } catch (StatusRuntimeException error) {
-        pause(error);
+        failure = error;
+      } finally {
+        attempt.detachAndCancel(before, null);
       }
+      pause(failure);
     }
+  }
+
+  /** Whether this is an append whose records a repeat would store again. */
+  private static boolean lacksProducer(Object request) {
+    if (request instanceof AppendBatchRequest batch) {
+      return batch.getTopicsList().stream()
+          .flatMap(topic -> topic.getPartitionsList().stream())
+          .anyMatch(part -> !part.hasProducer());
+    }
+    return request instanceof AppendRequest append && !append.hasProducer();
   }
 
   /** Receives each committed record with its offset. Returns false to end the reading. */
@@ -162,68 +192,144 @@ final class QuorumLog {
   static void follow(
       LogServiceBlockingStub log, String topic, int partition, long offset, Visitor visitor)
       throws InterruptedException {
+    follow(log, topic, partition, offset, null, visitor);
+  }
+
+  /**
+   * Also continues if a snapshot of records has replaced the next record, as after a compaction. It
+   * then runs onReset, which must discard all state, and starts over with the snapshot's records.
+   */
+  static void follow(
+      LogServiceBlockingStub log,
+      String topic,
+      int partition,
+      long offset,
+      Runnable onReset,
+      Visitor visitor)
+      throws InterruptedException {
     var request = TailRequest.newBuilder().setTopic(topic).setPartition(partition);
-    long visited = offset;
-    long visitedEpoch = 0;
+    request.setOffset(offset).setProgressInterval(Duration.newBuilder().setSeconds(1));
+    var reader = new Reader(request, onReset, visitor);
     while (true) {
-      request.setOffset(offset);
-      // Cancelling this context ends the stream when the visitor returns false.
-      var context = Context.current().withCancellation();
-      var before = context.attach();
       try {
-        var messages = log.tail(request.build());
-        while (messages.hasNext()) {
-          var message = messages.next();
-          var progress = message.getProgress();
-          if (progress.hasTopicId()) request.setTopicId(progress.getTopicId());
-          if (message.hasReset()) {
-            throw new IllegalStateException("the log no longer has offset " + offset);
-          }
-          var records = message.getRecords();
-          for (RecordBatch batch : records.getBatchesList()) {
-            for (Record record : batch.getRecordsList()) {
-              if (!visitor.visit(batch.getBaseOffset() + record.getOffsetDelta(), record)) return;
-              visited = batch.getBaseOffset() + record.getOffsetDelta() + 1;
-              visitedEpoch = batch.getLeaderEpoch();
-            }
-          }
-          if (records.hasNextOffset() || progress.hasNextOffset()) {
-            offset = records.hasNextOffset() ? records.getNextOffset() : progress.getNextOffset();
-            request.setLastEpoch(message.getLastEpoch());
-          }
-        }
+        if (!reader.readStream(log)) return;
+        Thread.sleep(100);
       } catch (StatusRuntimeException error) {
-        if (reason(error).equals("RECORDS_LOST") && visited < offset) {
-          // The lost records may all be the system's own, such as those of elections.
-          offset = visited;
-          request.setLastEpoch(visitedEpoch);
-        } else {
-          pause(error);
-        }
-      } finally {
-        context.detachAndCancel(before, null);
+        if (!reason(error).equals("RECORDS_LOST") || !reader.stepBack()) pause(error);
       }
+    }
+  }
+
+  /** The state of follow. Its request is that of the next stream. */
+  private static final class Reader {
+    private static final Set<SnapshotKind> WITH_RECORDS =
+        Set.of(SnapshotKind.SNAPSHOT_KIND_COMPACTED, SnapshotKind.SNAPSHOT_KIND_RESTORED);
+
+    private final TailRequest.Builder request;
+    private final Runnable onReset;
+    private final Visitor visitor;
+    // A snapshot waits here until it is whole, because the next node may have another one.
+    private final List<RecordBatch> batches = new ArrayList<>();
+    private long patienceSeconds = SILENCE_SECONDS;
+    private long visited;
+    private long visitedEpoch;
+
+    Reader(TailRequest.Builder request, Runnable onReset, Visitor visitor) {
+      this.request = request;
+      this.onReset = onReset;
+      this.visitor = visitor;
+      visited = request.getOffset();
+    }
+
+    /** Returns false if the visitor has ended the reading. */
+    boolean readStream(LogServiceBlockingStub log) {
+      batches.clear();
+      try (var stream = Context.current().withCancellation()) {
+        Iterator<TailResponse> messages;
+        var before = stream.attach();
+        try {
+          messages = log.tail(request.build());
+        } finally {
+          stream.detach(before);
+        }
+        while (awaitMessage(stream, messages)) {
+          if (!handle(messages.next())) return false;
+        }
+        return true;
+      }
+    }
+
+    /** Fails with DEADLINE_EXCEEDED if the node stays silent. */
+    private boolean awaitMessage(Context.CancellableContext stream, Iterator<?> messages) {
+      var watchdog =
+          TIMER.schedule(
+              () -> stream.cancel(new TimeoutException()), patienceSeconds, TimeUnit.SECONDS);
+      try {
+        return messages.hasNext();
+      } finally {
+        watchdog.cancel(false);
+        // On a slow link, one large message may need longer.
+        if (stream.isCancelled()) patienceSeconds *= 2;
+      }
+    }
+
+    private boolean handle(TailResponse message) {
+      var progress = message.getProgress();
+      if (progress.hasTopicId()) request.setTopicId(progress.getTopicId());
+      if (progress.getCaughtUp()) patienceSeconds = SILENCE_SECONDS;
+      if (message.hasReset() || message.hasSnapshotPiece()) {
+        if (onReset == null || !WITH_RECORDS.contains(message.getReset().getKind())) {
+          throw new IllegalStateException("the log no longer has offset " + request.getOffset());
+        }
+        batches.clear();
+      }
+      batches.addAll(message.getRecords().getBatchesList());
+      if (message.hasSnapshotEnd()) {
+        onReset.run();
+        request.setOffset(message.getSnapshotEnd().getNextOffset());
+      } else if (message.getRecords().hasNextOffset()) {
+        request.setOffset(message.getRecords().getNextOffset());
+      } else if (progress.hasNextOffset()) {
+        request.setOffset(progress.getNextOffset());
+      } else {
+        return true;
+      }
+      request.setLastEpoch(message.getLastEpoch());
+      for (RecordBatch batch : batches) {
+        for (Record record : batch.getRecordsList()) {
+          long offset = batch.getBaseOffset() + record.getOffsetDelta();
+          if (!visitor.visit(offset, record)) return false;
+          visited = offset + 1;
+          visitedEpoch = batch.getLeaderEpoch();
+        }
+      }
+      batches.clear();
+      if (message.hasSnapshotEnd()) {
+        visited = request.getOffset();
+        visitedEpoch = request.getLastEpoch();
+      }
+      return true;
+    }
+
+    /**
+     * Moves to just behind the last visited record, if that is further back. Lost records may all
+     * be the system's own, such as those of elections.
+     */
+    boolean stepBack() {
+      if (visited >= request.getOffset()) return false;
+      request.setOffset(visited).setLastEpoch(visitedEpoch);
+      return true;
     }
   }
 
   /** Waits if the same call may succeed a moment later. Throws every other error again. */
   static void pause(StatusRuntimeException error) throws InterruptedException {
-    switch (error.getStatus().getCode()) {
-      case UNAVAILABLE, DEADLINE_EXCEEDED -> {}
-      // gRPC cancels a call that reaches a node in the last moment of its stop.
-      case CANCELLED -> {
-        if (Context.current().isCancelled()) throw error;
-      }
-      // A message that is too large has this code too, and stays too large.
-      case RESOURCE_EXHAUSTED -> {
-        if (!List.of("THROTTLED", "STORAGE_FULL").contains(reason(error))) throw error;
-      }
-      // gRPC for Java gives this code to a call that it wrote to a connection that had just broken.
-      case UNKNOWN -> {
-        if (!(error.getCause() instanceof IOException)) throw error;
-      }
-      default -> throw error;
-    }
+    var code = error.getStatus().getCode();
+    // gRPC cancels a call that reaches a node in the last moment of its stop.
+    boolean lost = PASSING.contains(code) || code == Status.Code.CANCELLED;
+    // A message that is too large has the same code as these, and stays too large.
+    boolean busy = List.of("THROTTLED", "STORAGE_FULL").contains(reason(error));
+    if ((!lost && !busy) || Context.current().isCancelled()) throw error;
     Thread.sleep(100);
   }
 
@@ -240,70 +346,86 @@ final class QuorumLog {
     return "";
   }
 
-  /** Lets a target be "nodes:///HOST:PORT,HOST:PORT". gRPC for Java has no list of addresses. */
-  private static final class NodeList extends NameResolverProvider {
-    @Override
-    protected boolean isAvailable() {
-      return true;
+  /**
+   * A channel that calls one node until that fails, and then the next. Round robin would keep
+   * returning to a node that is frozen, or cut off from its peers.
+   */
+  static final class Nodes extends ManagedChannel {
+    private final List<ManagedChannel> channels;
+    private final AtomicInteger current = new AtomicInteger();
+
+    private Nodes(List<ManagedChannel> channels) {
+      this.channels = channels;
+    }
+
+    /** Sends new calls to the next node. Open streams stay. */
+    void leave() {
+      leave(current.get());
+    }
+
+    private void leave(int node) {
+      int next = (node + 1) % channels.size();
+      // Many calls may fail at one node. Only the first moves on.
+      if (!current.compareAndSet(node, next)) return;
+      // By default, gRPC tries an address that was dead for long only every two minutes.
+      channels.get(next).resetConnectBackoff();
     }
 
     @Override
-    protected int priority() {
-      return 5;
-    }
-
-    @Override
-    public String getDefaultScheme() {
-      return "nodes";
-    }
-
-    @Override
-    public NameResolver newNameResolver(URI target, NameResolver.Args args) {
-      String list = target.getPath().substring(1);
-      // The first look-up is here, so that a malformed list fails the caller of connect.
-      List<EquivalentAddressGroup> first = lookUp(list);
-      return new NameResolver() {
-        private final AtomicBoolean looking = new AtomicBoolean();
-        private Listener2 listener;
-
+    public <Q, A> ClientCall<Q, A> newCall(MethodDescriptor<Q, A> method, CallOptions options) {
+      // gRPC would answer UNAVAILABLE, and retry would go on without end.
+      if (isShutdown()) throw new IllegalStateException("the channel is shut down");
+      int node = current.get();
+      return new SimpleForwardingClientCall<>(channels.get(node).newCall(method, options)) {
         @Override
-        public String getServiceAuthority() {
-          return "nodes";
+        public void start(Listener<A> listener, Metadata headers) {
+          super.start(
+              new SimpleForwardingClientCallListener<>(listener) {
+                @Override
+                public void onClose(Status status, Metadata trailers) {
+                  if (PASSING.contains(status.getCode())) leave(node);
+                  super.onClose(status, trailers);
+                }
+              },
+              headers);
         }
-
-        @Override
-        public void start(Listener2 listener) {
-          this.listener = listener;
-          publish(first);
-        }
-
-        /** A node may return at another IP address. A look-up blocks, so gRPC's thread is left. */
-        @Override
-        public void refresh() {
-          if (looking.getAndSet(true)) return;
-          CompletableFuture.runAsync(() -> publish(lookUp(list)))
-              .whenComplete((done, error) -> looking.set(false));
-        }
-
-        private void publish(List<EquivalentAddressGroup> nodes) {
-          listener.onResult(
-              ResolutionResult.newBuilder().setAddressesOrError(StatusOr.fromValue(nodes)).build());
-        }
-
-        @Override
-        public void shutdown() {}
       };
     }
 
-    private static List<EquivalentAddressGroup> lookUp(String list) {
-      List<EquivalentAddressGroup> nodes = new ArrayList<>();
-      for (String node : list.split(",")) {
-        int colon = node.lastIndexOf(':');
-        int port = Integer.parseInt(node.substring(colon + 1));
-        nodes.add(
-            new EquivalentAddressGroup(new InetSocketAddress(node.substring(0, colon), port)));
+    @Override
+    public String authority() {
+      return channels.get(0).authority();
+    }
+
+    @Override
+    public Nodes shutdown() {
+      channels.forEach(ManagedChannel::shutdown);
+      return this;
+    }
+
+    @Override
+    public Nodes shutdownNow() {
+      channels.forEach(ManagedChannel::shutdownNow);
+      return this;
+    }
+
+    @Override
+    public boolean isShutdown() {
+      return channels.get(0).isShutdown();
+    }
+
+    @Override
+    public boolean isTerminated() {
+      return channels.stream().allMatch(ManagedChannel::isTerminated);
+    }
+
+    @Override
+    public boolean awaitTermination(long timeout, TimeUnit unit) throws InterruptedException {
+      long end = System.nanoTime() + unit.toNanos(timeout);
+      for (var channel : channels) {
+        channel.awaitTermination(end - System.nanoTime(), TimeUnit.NANOSECONDS);
       }
-      return nodes;
+      return isTerminated();
     }
   }
 }
