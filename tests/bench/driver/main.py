@@ -21,6 +21,7 @@ import results
 import runs
 import scenarios
 import secure
+import stubs
 import writers
 from clusters import PEERS, Place, Programs, require_free_ports
 from processes import Failure, Run
@@ -38,7 +39,7 @@ RUNS = {
     "compact": scenarios.compact, "space": scenarios.space, "install": scenarios.install,
     "catalog": scenarios.catalog, "voters": scenarios.voters, "secure": secure.secure,
     "relayed": scenarios.relayed, "lead": lead.lead, "clients": clients.clients,
-    "tables": lead.idle_tables, "overload": runs.overload,
+    "tables": lead.idle_tables, "overload": runs.overload, "stubs": stubs.stubs,
 }
 # The runs that measure peers, with these peers.
 PEERS_OF = {"load": PEERS, "open": PEERS, "syncs": PEERS, "kills": ("etcd",), "lead": ("etcd",),
@@ -68,11 +69,11 @@ def _sides(options: argparse.Namespace) -> list[Programs]:
         _output("tools/dev/build.sh", "//tests/bench:quorum_bench", "//service/server:quorumd",
                 "//tests/integration/harness:libstuck_sync.so", "//client/quorumctl")
     # These runs have clients of their own.
-    unused = set(options.runs) <= {"lead", "clients", "tables"}
+    unused = set(options.runs) <= {"lead", "clients", "tables", "stubs"}
     generator = options.generator or (Path(GENERATOR) if unused else
                                       _program(GENERATOR, options.bin, Path("bazel-bin")))
     quorumd = _program("service/server/quorumd", options.bin)
-    if {"secure", "clients"} & set(options.runs):
+    if {"secure", "clients", "stubs"} & set(options.runs):
         options.quorumctl = _program("client/quorumctl/quorumctl", options.bin)
     sides = [Programs("quorum", quorumd, generator.resolve(), options.quorumd)]
     if options.against:

@@ -13,7 +13,8 @@ from processes import Run
 SYSTEMS = ("quorum", "etcd", "nats", "kafka", "floors")
 DEFAULT_RUNS = ("writers", "kills", "many", "relayed", "tables", "overload")
 OTHER_RUNS = ("load", "open", "spread", "tails", "catchup", "syncs", "secure", "instructions",
-              "idle", "busy", "compact", "space", "install", "catalog", "voters", "lead", "clients")
+              "idle", "busy", "compact", "space", "install", "catalog", "voters", "lead", "clients",
+              "stubs")
 CLIENTS = ("append", "producer", "batch", "idempotent")
 # The value of each flag without and with --quick.
 DEFAULTS = {"seconds": (10, 1), "kafka_warmup": (60, 5), "kills": (0, 2),
@@ -159,6 +160,8 @@ def parse(arguments: Sequence[str]) -> argparse.Namespace:
     if options.save and options.runs and not options.results:
         parser.error("--save rewrites all figures, so --runs needs the --results of a full run")
     options.runs = ["pair"] if options.load else options.runs or DEFAULT_RUNS
+    if "clients" in options.runs:
+        options.runs.append("stubs")
     for name, values in DEFAULTS.items():
         if getattr(options, name) is None:
             setattr(options, name, values[options.quick])

@@ -12,6 +12,7 @@ import report_clients
 import report_lead
 import report_page
 import report_scenarios
+import report_stubs
 from processes import Run
 from tables import (
     CLIENTS,
@@ -139,6 +140,7 @@ SECTIONS: list[tuple[str, str, str, Callable[[Sequence[Run]], Iterable[str]]]] =
     ("costs", "Idle cost and overload", "many tables relayed overload", report_page.costs),
     ("lead", "Lead", "lead", report_lead.lines),
     ("clients", "The Go and Python libraries", "clients", report_clients.lines),
+    ("stubs", "The examples with plain stubs", "stubs", report_stubs.lines),
     ("secure", "The price of security", "secure", _secure),
     ("instructions", "Instructions of an append", "instructions", _instructions),
     ("syncs", "Syncs before the answer", "syncs", _syncs),

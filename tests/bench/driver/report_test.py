@@ -75,6 +75,12 @@ class ClientsTest(unittest.TestCase):
                 for role, ms in (("follower", 5), ("leader", 2000))]
         self.assertEqual([row[1] for row in rows_of(runs, "clients")], ["5 ms", "2,000 ms"])
 
+    def test_the_stubs_show_their_longest_pause_of_all_rounds(self):
+        pauses = [("Java", "cut", 4000), ("Java", "cut", 3000), ("Python", "frozen", 1000)]
+        runs = [{"run": "stubs_pause", "row": "stubs", "language": language, "fault": fault,
+                 "pause_ms": ms} for language, fault, ms in pauses]
+        self.assertEqual(rows_of(runs, "stubs"), [["cut", "4,000", "-"], ["frozen", "-", "1,000"]])
+
     def test_kills_of_owners_are_grouped_by_system(self):
         kills = [{"all_ms": 300}, {"all_ms": 500}, {"all_ms": 2000, "ttl": 2}]
         runs = [{"run": "lead_kill", "row": "lead", "shards": 1} | kill for kill in kills]
