@@ -4,6 +4,7 @@ builds the programs."""
 import collections
 import contextlib
 import functools
+import os
 import pathlib
 import shutil
 import signal
@@ -251,6 +252,7 @@ class Cases(unittest.TestCase):
         programs = {language: self.start_unstamped(language, cluster.addresses[1])
                     for language in FOLDERS}
         cluster.processes[1].send_signal(signal.SIGSTOP)
+        os.waitpid(cluster.processes[1].pid, os.WUNTRACED)
         for program in programs.values():
             print("Append", file=program.stdin, flush=True)
         end = time.monotonic() + KEEPALIVE_SECONDS_MAX
