@@ -1,11 +1,9 @@
 package quorum
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -14,21 +12,9 @@ import (
 
 	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/types/known/durationpb"
 )
 
 const (
-	// The time of a call whose context has no deadline, and the default time of an append.
-	defaultTimeout = 30 * time.Second
-	// A node gets so long for one attempt, and then the next one is asked.
-	attemptTimeout = 5 * time.Second
-	// The client waits so much longer, because the node's own answer may prove a refusal.
-	answerGrace = time.Second
-
-	pauseFirst      = 10 * time.Millisecond
-	pauseMax        = time.Second
 	learnInterval   = 10 * time.Second
 	messageBytesMax = 16 << 20
 )
@@ -208,136 +194,6 @@ func (c *Client) bind(ctx context.Context) (context.Context, context.CancelFunc)
 	return ctx, func() { stop(); cancel(nil) }
 }
 
-// sleep returns false if the context has ended.
-func sleep(ctx context.Context, pause time.Duration) bool {
-	select {
-	case <-time.After(pause):
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
-}
-
-// pause waits before the next attempt, and longer with each failure in a row. It returns false if
-// the context has ended.
-func (c *Client) pause(ctx context.Context, failures int, last *Error) bool {
-	if ctx.Err() != nil {
-		return false
-	}
-	c.tell(last, failures)
-	return sleep(ctx, pauseAfter(failures, last))
-}
-
-func pauseAfter(failures int, last *Error) time.Duration {
-	step := min(pauseFirst<<min(failures, 10), pauseMax)
-	return max(step/2+rand.N(step/2), last.retryDelay)
-}
-
-// limit binds a context to the client, and gives it the default timeout if it has no deadline.
-func (c *Client) limit(ctx context.Context) (context.Context, context.CancelFunc) {
-	ctx, release := c.bind(ctx)
-	if _, limited := ctx.Deadline(); limited {
-		return ctx, release
-	}
-	ctx, cancel := context.WithTimeout(ctx, defaultTimeout)
-	return ctx, func() { cancel(); release() }
-}
-
-// repeat makes attempts until one succeeds, fails for good, or the time is over.
-func repeat[Answer any](
-	ctx context.Context, c *Client, try func(context.Context) (_ Answer, _ *Error, again bool),
-) (Answer, *Error) {
-	ctx, release := c.limit(ctx)
-	defer release()
-	var last *Error
-	for failures := 0; ; failures++ {
-		answer, failure, again := try(ctx)
-		if failure == nil {
-			return answer, nil
-		}
-		// An attempt that the context has cut short says less than the one before it.
-		if last == nil || ctx.Err() == nil || failure.outcome != last.outcome {
-			last = failure
-		}
-		if !again && ctx.Err() == nil {
-			return answer, failure
-		}
-		if !c.pause(ctx, failures, failure) {
-			return answer, interrupted(ctx, last)
-		}
-	}
-}
-
-// ask repeats a call that may arrive twice.
-func ask[Request, Answer any](
-	ctx context.Context, c *Client,
-	call func(context.Context, *Request, ...grpc.CallOption) (*Answer, error), request *Request,
-) (*Answer, *Error) {
-	return askAt(ctx, c, 0, call, request)
-}
-
-// askAt makes the first attempt at a node, if that one is connected.
-func askAt[Request, Answer any](
-	ctx context.Context, c *Client, node int32,
-	call func(context.Context, *Request, ...grpc.CallOption) (*Answer, error), request *Request,
-) (*Answer, *Error) {
-	return repeat(ctx, c, func(ctx context.Context) (*Answer, *Error, bool) {
-		prefer, limit := c.nodes.plan(node)
-		if node = 0; limit == attemptTimeout {
-			// The request has this timeout too, and the node's own answer names the cause.
-			limit += answerGrace
-		}
-		ctx, cancel := context.WithTimeout(ctx, limit)
-		defer cancel()
-		r := c.nodes.route(ctx, wish{prefer: prefer})
-		defer r.close()
-		r.expect(0)
-		answer, err := call(r.ctx, request)
-		if err == nil {
-			return answer, nil, false
-		}
-		failure := errorOf(r.statusOf(err))
-		return nil, failure, c.passing(failure)
-	})
-}
-
-// logEnd is a position behind every append that was acknowledged before it was asked for. Its epoch
-// is that of the leader.
-type logEnd struct {
-	Position
-	leader int32
-	// The first offset of the log, where its snapshot ends.
-	start int64
-}
-
-// endOf asks the leader, if it is known. The ids of the topic and of the leader may be 0.
-func (c *Client) endOf(
-	ctx context.Context, at partitionName, topicID uint64, leader int32,
-) (logEnd, *Error) {
-	request := &pb.ListOffsetsRequest{ClusterId: c.clusterID, Linearizable: true,
-		Topics: []*pb.ListOffsetsRequest_Topic{{
-			Topic: at.topic, Partitions: []uint32{at.index}, TopicId: unlessZero(topicID)}}}
-	list := func(ctx context.Context, request *pb.ListOffsetsRequest, _ ...grpc.CallOption) (
-		*logEnd, error,
-	) {
-		answer, err := c.log.ListOffsets(ctx, request)
-		if err != nil {
-			return nil, err
-		}
-		for _, topic := range answer.Topics {
-			if topic.Error != nil {
-				return nil, status.ErrorProto(topic.Error)
-			}
-			for _, p := range topic.Partitions {
-				end := Position{topic.GetTopicId(), p.GetLatestOffset(), p.GetLeaderEpoch()}
-				return &logEnd{end, p.GetLeaderId(), p.GetEarliestOffset()}, status.ErrorProto(p.Error)
-			}
-		}
-		return nil, status.Error(codes.Unknown, "malformed response: the partition is missing")
-	}
-	end, failure := askAt(ctx, c, leader, list, request)
-	return orZero(end), failure
-}
-
 type partitionName struct {
 	topic string
 	index uint32
@@ -359,43 +215,3 @@ func unlessZero[T comparable](value T) *T {
 	}
 	return &value
 }
-
-func attemptTime() *durationpb.Duration { return durationpb.New(attemptTimeout) }
-
-const (
-	// An election takes a few quick attempts, and deserves no warning.
-	failuresBeforeWarning = 5
-	warningInterval       = 10 * time.Second
-)
-
-func (c *Client) logger() *slog.Logger { return cmp.Or(c.ownLogger, slog.Default()) }
-
-// tell reports an attempt that will be repeated, after so many earlier failures in a row.
-func (c *Client) tell(failure *Error, failures int) {
-	if failure.Reason == otherCluster {
-		c.nodes.suspect(func(*link) bool { return true })
-	}
-	if c.onRetry != nil {
-		c.onRetry(failure)
-	}
-	c.logger().Debug("quorum: retrying", "error", failure, "failures", failures+1)
-	if failures+1 >= failuresBeforeWarning {
-		c.warn("quorum: still retrying", failure)
-	}
-}
-
-// warn drops the warnings that follow one closely, because an outage fails all calls of a client.
-func (c *Client) warn(message string, err error) {
-	c.mutex.Lock()
-	due := time.Since(c.warnedAt) >= warningInterval
-	if due {
-		c.warnedAt = time.Now()
-	}
-	c.mutex.Unlock()
-	if due {
-		c.logger().Warn(message, "error", err)
-	}
-}
-
-// note logs for a caller that holds a mutex, because a handler may block or use the client.
-func (c *Client) note(log func()) { c.spawn(log) }

@@ -1,5 +1,7 @@
 package quorum
 
+// The partitions of a member: their standbys, grants, tables and releases.
+
 import (
 	"context"
 	"errors"
@@ -239,82 +241,5 @@ func (m *member) report() {
 	}
 	if len(release.Partitions) > 0 {
 		m.send(&pb.LeadRequest{Kind: &pb.LeadRequest_Release_{Release: release}})
-	}
-}
-
-// The goroutine of a shard, and the handling of a function that fails or hangs.
-
-const (
-	restartPauseFirst = 100 * time.Millisecond
-	restartPauseMax   = 10 * time.Second
-	// A partition that has not failed for so long begins with the first pause again.
-	restartMemory = time.Minute
-)
-
-// setback is the pause after the last failure of a partition.
-type setback struct {
-	pause time.Duration
-	until time.Time
-}
-
-// supervise is the goroutine of a shard.
-func (m *member) supervise(shard *Shard, needs start, timeout time.Duration) {
-	// The error stays if the function calls runtime.Goexit, as testing.T.Fatal does.
-	err := errGoexit
-	defer func() {
-		if err != nil {
-			shard.end(err)
-			m.events.post(func() { m.onFailure(shard.Partition(), err) })
-		}
-		<-shard.life.Done()
-		close(shard.done)
-		m.events.post(func() { m.finished = append(m.finished, shard) })
-	}()
-	err = shard.run(needs, func(ctx context.Context, shard *Shard) error {
-		running, returned := context.WithCancel(context.Background())
-		defer returned()
-		defer context.AfterFunc(ctx, func() {
-			if sleep(running, timeout) {
-				m.alert(shard.Partition(), "quorum: a shard hangs", ErrHung)
-				m.events.post(func() { m.onHang(shard.Partition()) })
-			}
-		})()
-		return m.work(ctx, shard)
-	})
-}
-
-// alert may be called by any goroutine.
-func (m *member) alert(partition uint32, message string, err error) {
-	m.client.logger().Error(message, "topic", m.topic, "partition", partition, "error", err)
-	if m.options.OnError != nil {
-		m.options.OnError(partition, err)
-	}
-}
-
-func (m *member) onFailure(partition uint32, err error) {
-	if !m.options.RestartOnError {
-		m.leave(err)
-		return
-	}
-	last, now := m.setbacks[partition], time.Now()
-	pause := min(2*last.pause, restartPauseMax)
-	if now.Sub(last.until) > restartMemory {
-		pause = restartPauseFirst
-	}
-	m.setbacks[partition] = setback{pause, now.Add(pause)}
-	m.alert(partition, "quorum: a shard has failed, and will restart", err)
-}
-
-// onHang releases the partition without waiting for its function. That allows no second call here,
-// because a member that leaves starts no function, and its successor waits for all of them.
-func (m *member) onHang(partition uint32) {
-	if !m.options.LeaveOnHang {
-		return
-	}
-	m.hung = true
-	m.leave(nil)
-	if s := m.slots[partition]; s != nil && s.shard != nil {
-		s.shard.lose(ErrLost)
-		m.finished = append(m.finished, s.shard)
 	}
 }

@@ -1,0 +1,118 @@
+package quorum
+
+// Timeouts, backoff and retries of unary calls (docs/client-contract.md, "Retries").
+
+import (
+	"context"
+	"math/rand/v2"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/types/known/durationpb"
+)
+
+const (
+	// The time of a call whose context has no deadline, and the default time of an append.
+	defaultTimeout = 30 * time.Second
+	// A node gets so long for one attempt, and then the next one is asked.
+	attemptTimeout = 5 * time.Second
+	// The client waits so much longer, because the node's own answer may prove a refusal.
+	answerGrace = time.Second
+
+	pauseFirst = 10 * time.Millisecond
+	pauseMax   = time.Second
+)
+
+func attemptTime() *durationpb.Duration { return durationpb.New(attemptTimeout) }
+
+// sleep returns false if the context has ended.
+func sleep(ctx context.Context, pause time.Duration) bool {
+	select {
+	case <-time.After(pause):
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
+
+// pause waits before the next attempt, and longer with each failure in a row. It returns false if
+// the context has ended.
+func (c *Client) pause(ctx context.Context, failures int, last *Error) bool {
+	if ctx.Err() != nil {
+		return false
+	}
+	c.tell(last, failures)
+	return sleep(ctx, pauseAfter(failures, last))
+}
+
+func pauseAfter(failures int, last *Error) time.Duration {
+	step := min(pauseFirst<<min(failures, 10), pauseMax)
+	return max(step/2+rand.N(step/2), last.retryDelay)
+}
+
+// limit binds a context to the client, and gives it the default timeout if it has no deadline.
+func (c *Client) limit(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, release := c.bind(ctx)
+	if _, limited := ctx.Deadline(); limited {
+		return ctx, release
+	}
+	ctx, cancel := context.WithTimeout(ctx, defaultTimeout)
+	return ctx, func() { cancel(); release() }
+}
+
+// repeat makes attempts until one succeeds, fails for good, or the time is over.
+func repeat[Answer any](
+	ctx context.Context, c *Client, try func(context.Context) (_ Answer, _ *Error, again bool),
+) (Answer, *Error) {
+	ctx, release := c.limit(ctx)
+	defer release()
+	var last *Error
+	for failures := 0; ; failures++ {
+		answer, failure, again := try(ctx)
+		if failure == nil {
+			return answer, nil
+		}
+		// An attempt that the context has cut short says less than the one before it.
+		if last == nil || ctx.Err() == nil || failure.outcome != last.outcome {
+			last = failure
+		}
+		if !again && ctx.Err() == nil {
+			return answer, failure
+		}
+		if !c.pause(ctx, failures, failure) {
+			return answer, interrupted(ctx, last)
+		}
+	}
+}
+
+// ask repeats a call that may arrive twice.
+func ask[Request, Answer any](
+	ctx context.Context, c *Client,
+	call func(context.Context, *Request, ...grpc.CallOption) (*Answer, error), request *Request,
+) (*Answer, *Error) {
+	return askAt(ctx, c, 0, call, request)
+}
+
+// askAt makes the first attempt at a node, if that one is connected.
+func askAt[Request, Answer any](
+	ctx context.Context, c *Client, node int32,
+	call func(context.Context, *Request, ...grpc.CallOption) (*Answer, error), request *Request,
+) (*Answer, *Error) {
+	return repeat(ctx, c, func(ctx context.Context) (*Answer, *Error, bool) {
+		prefer, limit := c.nodes.plan(node)
+		if node = 0; limit == attemptTimeout {
+			// The request has this timeout too, and the node's own answer names the cause.
+			limit += answerGrace
+		}
+		ctx, cancel := context.WithTimeout(ctx, limit)
+		defer cancel()
+		r := c.nodes.route(ctx, wish{prefer: prefer})
+		defer r.close()
+		r.expect(0)
+		answer, err := call(r.ctx, request)
+		if err == nil {
+			return answer, nil, false
+		}
+		failure := errorOf(r.statusOf(err))
+		return nil, failure, c.passing(failure)
+	})
+}
