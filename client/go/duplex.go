@@ -62,15 +62,16 @@ type arrival[Request, Answer any] struct {
 	failure *Error
 }
 
-// open prefers another node than that of the stream to avoid, which may be nil. The stream fails
-// when its node is silent, unless onSilent is set.
-func (s *switchboard[Request, Answer]) open(
-	ctx context.Context, avoid *duplex[Request, Answer], onSilent func(),
-) *duplex[Request, Answer] {
-	w := wish{onSilent: onSilent}
-	if avoid != nil {
-		w.avoid, _ = avoid.taken()
+// elsewhere prefers another node than that of this stream, which may be nil.
+func (d *duplex[Request, Answer]) elsewhere() (w wish) {
+	if d != nil {
+		w.avoid, _ = d.taken()
 	}
+	return w
+}
+
+// open starts a stream. It fails when its node is silent, unless onSilent is set.
+func (s *switchboard[Request, Answer]) open(ctx context.Context, w wish) *duplex[Request, Answer] {
 	d := &duplex[Request, Answer]{requests: newMailbox[*Request](), route: s.nodes.route(ctx, w)}
 	d.expect(0)
 	s.goroutines.Go(func() {

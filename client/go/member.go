@@ -57,6 +57,10 @@ type member struct {
 	former   []*leadStream
 	failures int
 	joinAt   time.Time
+	// Joins have no_forward until then; see join.
+	noForwardUntil time.Time
+	// Whether the newest join has it.
+	noForward bool
 	// Whether a coordinator has ever accepted the member.
 	worked bool
 
@@ -182,8 +186,12 @@ func (m *member) act(life context.Context, now time.Time) time.Time {
 	return next
 }
 
+// join opens the next stream. After a silent one, some node may be cut off from its peers. That node
+// answers probes, but would hold the join while the lease runs out. With no_forward it refuses at
+// once, and only a node that names a leader gets to relay the join.
 func (m *member) join(life context.Context, now time.Time) {
 	if m.stream != nil && m.broken == nil {
+		m.noForwardUntil = now.Add(m.timeout / 3)
 		late := &Error{Code: codes.Unavailable, Message: "the coordinator is unreachable"}
 		m.client.tell(m.describe(late), max(m.failures, failuresBeforeWarning-1))
 		if m.former = append(m.former, m.stream); len(m.former) > formerStreamsMax {
@@ -191,21 +199,34 @@ func (m *member) join(life context.Context, now time.Time) {
 			m.former = m.former[1:]
 		}
 	}
+	w := m.stream.elsewhere()
+	relays := m.isRedirect(m.broken)
+	if relays {
+		_, node := m.stream.taken()
+		w = wish{prefer: node}
+	}
+	m.noForward = !relays && now.Before(m.noForwardUntil)
 	var stream *leadStream
-	stream = m.board.open(life, m.stream, func() {
+	w.onSilent = func() {
 		m.events.post(func() {
 			if m.stream == stream {
 				m.joinAt = time.Now()
 			}
 		})
-	})
+	}
+	stream = m.board.open(life, w)
 	m.stream, m.broken = stream, nil
 	// A coordinator may need long for many claims, so each silent stream gets more time.
 	m.joined, m.joinAt = false, now.Add(m.timeout/3*time.Duration(max(1, len(m.former)-1)))
 	m.send(&pb.LeadRequest{Kind: &pb.LeadRequest_Join_{Join: &pb.LeadRequest_Join{
 		Topic: m.topic, TopicId: unlessZero(m.topicID), Name: m.options.Group,
 		Member: m.options.Member, Instance: m.instance, Address: m.options.Address,
-		Claims: m.claims(), ClusterId: m.client.clusterID}}})
+		Claims: m.claims(), ClusterId: m.client.clusterID, NoForward: m.noForward}}})
+}
+
+// isRedirect reports whether the failure, which may be nil, shows that its node can relay a join.
+func (m *member) isRedirect(failure *Error) bool {
+	return m.noForward && failure != nil && failure.Reason == "NOT_LEADER"
 }
 
 func (m *member) send(request *pb.LeadRequest) { m.stream.requests.post(request) }
@@ -280,6 +301,8 @@ func (m *member) fail(failure *Error) {
 	switch {
 	case failure.cause == io.EOF && m.joined && m.leaving:
 		m.stopCause = ErrRevoked
+	case m.isRedirect(failure):
+		m.joined, m.broken, m.joinAt = false, failure, time.Now()
 	case m.client.passing(failure) || renewable(failure, m.failures == 0, m.worked):
 		m.client.tell(m.describe(failure), m.failures)
 		if m.joined && failure.Reason == "MEMBER_EXPIRED" {
@@ -305,6 +328,7 @@ func (m *member) onJoined(joined *pb.LeadResponse_Joined) {
 	}
 	now := time.Now()
 	m.joined, m.former, m.unanswered, m.topicID = true, nil, nil, joined.GetTopicId()
+	m.noForward, m.noForwardUntil = false, time.Time{}
 	m.worked, m.beatAt, m.joinAt = true, now, now.Add(m.timeout/3)
 	m.keepOnly(joined.Claims)
 	if m.leaving {

@@ -195,7 +195,7 @@ func (m *multiplexer) openDue(ctx context.Context, now time.Time) {
 	}
 	for l, all := range adds {
 		if l.stream == nil {
-			l.stream, l.removed = m.board.open(ctx, l.avoid, nil), nil
+			l.stream, l.removed = m.board.open(ctx, l.avoid.elsewhere()), nil
 		}
 		for some := range slices.Chunk(all, requestAddsMax) {
 			l.stream.requests.post(&pb.TailManyRequest{

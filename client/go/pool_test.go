@@ -432,6 +432,52 @@ func TestTheFirstSilentStreamMovesAllStreams(t *testing.T) {
 	})
 }
 
+// rejoining returns the first join after the member's stream has fallen silent.
+func (c *fakeCluster) rejoining() (*leadPuppet, *pb.LeadRequest_Join) {
+	go c.connect("node1:1").Lead(c.t.Context(), "t", func(context.Context, *Shard) error { return nil })
+	lead, join := c.nextJoin()
+	if lead.say(`joined {timeout {seconds: 9} heartbeat_interval {seconds: 1}}`); join.NoForward {
+		c.t.Error("the first join has no_forward")
+	}
+	return c.nextJoin()
+}
+
+func (c *fakeCluster) nextJoin() (*leadPuppet, *pb.LeadRequest_Join) {
+	lead := <-c.leads
+	return lead, (<-lead.requests).GetJoin()
+}
+
+func TestAfterASilentStreamOnlyANodeThatNamesALeaderRelays(t *testing.T) {
+	clusterTest(t, func(t *testing.T, c *fakeCluster) {
+		cut, first := c.rejoining()
+		cut.end(refusal(codes.Unavailable, "LEADER_NOT_AVAILABLE"))
+		healthy, second := c.nextJoin()
+		if !first.NoForward || !second.NoForward || healthy.node == cut.node {
+			t.Fatalf("node %s got %v, and node %s got %v", cut.node, first, healthy.node, second)
+		}
+		began := time.Now()
+		healthy.end(refusal(codes.Unavailable, "NOT_LEADER", "leader_id", "9"))
+		relay, third := c.nextJoin()
+		if third.NoForward || relay.node != healthy.node || time.Since(began) > 0 {
+			t.Errorf("node %s got %v after %v", relay.node, third, time.Since(began))
+		}
+	})
+}
+
+// A node without a replica may learn the leader only by forwarding.
+func TestNoForwardEndsAfterAThirdOfTheTimeout(t *testing.T) {
+	clusterTest(t, func(t *testing.T, c *fakeCluster) {
+		lead, join := c.rejoining()
+		began := time.Now()
+		for ; join.NoForward && time.Since(began) < time.Minute; lead, join = c.nextJoin() {
+			lead.end(refusal(codes.Unavailable, "LEADER_NOT_AVAILABLE"))
+		}
+		if took := time.Since(began); took < 3*time.Second || took > 4*time.Second {
+			t.Errorf("got %v after %v", join, took)
+		}
+	})
+}
+
 func TestAWaitForATableProbesItsNode(t *testing.T) {
 	clusterTest(t, func(t *testing.T, c *fakeCluster) {
 		client := c.connect("node1:1")

@@ -17,26 +17,30 @@ from drivers import SECONDS
 from local_cluster import CLUSTER_ID, LocalCluster, free_port, wait_until
 
 _SETTINGS_BYTES_MAX = 100
+DEFAULT_NODES = ("--election-timeout-ms=1000", "--fetch-timeout-ms=2000",
+                 "--request-timeout-ms=2000")
+# Three times the defaults. On a starved machine, shorter timeouts let each election end the one
+# before it.
+PATIENT_NODES = ("--election-timeout-ms=3000", "--fetch-timeout-ms=6000",
+                 "--request-timeout-ms=6000")
 
 
 class Cluster(LocalCluster):
-    """The timeouts are three times the defaults. On a starved machine, shorter ones let each
-    election end the one before it."""
-
     wait_seconds = SECONDS
 
     def __init__(self, quorumd, quorumctl, folder, nodes=3, cluster_id=CLUSTER_ID):
         self.quorumctl, self.cluster_id = quorumctl, cluster_id
         # The nodes that are frozen or cut off.
         self.silent = set()
+        # For the nodes that start from now on.
+        self.timeouts = PATIENT_NODES
         super().__init__(quorumd, folder, nodes)
 
     def _words(self, verb, node):
         return [*super()._words(verb, node), f"--cluster-id={self.cluster_id}"]
 
     def serve_flags(self, node):
-        return [*super().serve_flags(node), "--election-timeout-ms=3000", "--fetch-timeout-ms=6000",
-                "--request-timeout-ms=6000", "--fetch-max-wait-ms=500"]
+        return [*super().serve_flags(node), *self.timeouts, "--fetch-max-wait-ms=500"]
 
     def bootstrap(self, *nodes: int) -> str:
         """The list for a driver: of these nodes, or of all."""

@@ -5,11 +5,16 @@ import time
 from collections.abc import Iterator
 
 from group import PATIENT
+from network import DEFAULT_NODES
 from scene import Scene, case
 from workload import Workload
 
 # Longer than the 30 s for which a library repeats a call that has a time limit.
 OUTAGE_SECONDS = 35
+# The default of lead.timeout.ms.
+LEAD_TIMEOUT_SECONDS = 10
+# With the default timeouts, a starved machine can end a lease by itself.
+CUT_ATTEMPTS = 4
 
 
 @case(together=True)
@@ -93,6 +98,41 @@ def cut_leader(scene: Scene) -> None:
     load.progress()
     cluster.heal()
     load.check()
+
+
+@case(["go", "python"], together=True)
+def cut_node_with_default_timeouts(scene: Scene) -> None:
+    """Node 1 loses its peers. It coordinates one group of each language and relays for another."""
+    cluster = scene.cluster(relayed=True, timeouts=DEFAULT_NODES)
+    coordinators = {scene.group(2, {}, cluster, language=one): node
+                    for one in scene.programs for node in (1, 2)}
+    members = {}
+    for group, coordinator in coordinators.items():
+        # A member begins at a given address, here that of a relay.
+        group.nodes = cluster.bootstrap(3 - coordinator)
+
+    def costs_no_shard(name: str) -> bool:
+        for group, coordinator in coordinators.items():
+            for partition in range(group.partitions):
+                cluster.ctl(f"elect {group.topic}:{partition} --to={coordinator}")
+            members[group] = group.join(name)
+        for group, member in members.items():
+            group.shared_by(member)
+        cluster.cut_node(1)
+        # Each lease from before the cut has ended by then.
+        time.sleep(LEAD_TIMEOUT_SECONDS)
+        kept = not any(member.said("end") for member in members.values())
+        for group, member in members.items():
+            member.tell("count")
+            group.progress()
+        cluster.heal()
+        for group, member in members.items():
+            member.leave()
+            group.check_counts()
+        return kept
+
+    scene.assertTrue(any(costs_no_shard(f"m{number}") for number in range(CUT_ATTEMPTS)),
+                     "each cut has cost a member a shard")
 
 
 @case(together=True)

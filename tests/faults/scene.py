@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 
 from group import PATIENT, Group
 from local_cluster import CLUSTER_ID
-from network import Cluster, Haproxy, RelayedCluster
+from network import PATIENT_NODES, Cluster, Haproxy, RelayedCluster
 
 LANGUAGES = ("cpp", "go", "python")
 
@@ -62,11 +62,18 @@ class Scene(unittest.TestCase):
                 error.add_note("\n".join(driver.report() for driver in ended or drivers))
                 raise
 
-    def cluster(self, nodes: int = 3, relayed: bool = False, id: str = CLUSTER_ID) -> Cluster:
+    def cluster(
+        self,
+        nodes: int = 3,
+        relayed: bool = False,
+        id: str = CLUSTER_ID,
+        timeouts: Sequence[str] = PATIENT_NODES,
+    ) -> Cluster:
         """Starts a cluster for the faults of this run alone."""
         folder = self._owned.enter_context(tempfile.TemporaryDirectory())
         kind = RelayedCluster if relayed else Cluster
         cluster = kind(self._calm.quorumd, self._calm.quorumctl, folder, nodes, id)
+        cluster.timeouts = timeouts
         self._owned.enter_context(cluster).start()
         return cluster
 

@@ -11,7 +11,7 @@ import grpc
 from ._attempts import ATTEMPT_SECONDS, ENDLESS_SECONDS, Attempts, Kind
 from ._duplex import Duplex
 from ._errors import Failure
-from ._link import LEAD
+from ._link import LEAD, Link
 from ._nodes import Nodes
 from ._v1.lead_pb2 import LeadRequest, LeadResponse
 
@@ -35,6 +35,9 @@ class Session:
         # Only the first join has a time limit.
         self._attempts = Attempts(Kind.READ, timeout)
         self._join_seconds = ATTEMPT_SECONDS
+        # A third of the group's timeout; 0 before the first `joined`.
+        self._silence_seconds = 0.0
+        self._no_forward_until = 0.0
         self._joined: Duplex[LeadResponse] | None = None
         # The newest is last. To close a stream tells the coordinator that the member has ended, so
         # silent ones stay open until a newer one has joined.
@@ -58,9 +61,7 @@ class Session:
         while True:
             try:
                 with self._nodes.using(await self._nodes.acquire(self._attempts.left())) as link:
-                    self._close_streams(keep=_SILENT_STREAMS_MAX)
-                    self._streams.append(stream := Duplex(link, LEAD))
-                    await self._serve(stream, await self._join(stream))
+                    await self._attempt(link)
                 if self._listener.has_left():
                     return
                 raise Failure.lost("the coordinator closed the stream")
@@ -74,15 +75,37 @@ class Session:
                 self._listener.on_disconnected()
                 await self._nodes.pause(self._attempts, failure)
 
+    async def _attempt(self, link: Link) -> None:
+        """After a silent stream, some node may be cut off from its peers. That node answers probes,
+        but would hold the join while the lease runs out. With `no_forward` it refuses at once, and
+        only a node that names a leader gets to relay the join."""
+        no_forward = time.monotonic() < self._no_forward_until
+        try:
+            try:
+                stream, first = await self._join(link, no_forward)
+            except Failure as failure:
+                if not no_forward or failure.reason != "NOT_LEADER":
+                    raise
+                stream, first = await self._join(link, no_forward=False)
+            await self._serve(stream, first)
+        except Failure as failure:
+            if link.silent or failure.code is grpc.StatusCode.DEADLINE_EXCEEDED:
+                self._no_forward_until = time.monotonic() + self._silence_seconds
+            raise
+
     def _close_streams(self, keep: int) -> None:
         for stream in list(self._streams):
             if len(self._streams) > keep or not stream.is_open():
                 self._streams.remove(stream)
                 stream.close()
 
-    async def _join(self, stream: Duplex[LeadResponse]) -> LeadResponse:
+    async def _join(
+        self, link: Link, no_forward: bool
+    ) -> tuple[Duplex[LeadResponse], LeadResponse]:
+        self._close_streams(keep=_SILENT_STREAMS_MAX)
+        self._streams.append(stream := Duplex(link, LEAD))
         join = self._listener.join_request()
-        join.cluster_id = self._nodes.cluster_id
+        join.cluster_id, join.no_forward = self._nodes.cluster_id, no_forward
         stream.send(LeadRequest(join=join))
         try:
             answer = await stream.receive(min(self._join_seconds, self._attempts.left()))
@@ -96,12 +119,13 @@ class Session:
         self._close_streams(keep=1)
         self._attempts.restart(ENDLESS_SECONDS)
         self._attempts.worked = True
-        return answer
+        return stream, answer
 
     async def _serve(self, stream: Duplex[LeadResponse], first: LeadResponse) -> None:
         timeout = first.joined.timeout.ToNanoseconds() / 1e9
         interval = first.joined.heartbeat_interval.ToNanoseconds() / 1e9
-        self._join_seconds = min(timeout / 3, ATTEMPT_SECONDS)
+        self._silence_seconds, self._no_forward_until = timeout / 3, 0.0
+        self._join_seconds = min(self._silence_seconds, ATTEMPT_SECONDS)
         sent_at: dict[int, float] = {}
 
         async def beat() -> None:
@@ -118,7 +142,7 @@ class Session:
             # The time at which the next `alive` is expected.
             due = heard_at
             while message := await stream.receive(
-                heard_at + timeout / 3 - time.monotonic(), due - time.monotonic()
+                heard_at + self._silence_seconds - time.monotonic(), due - time.monotonic()
             ):
                 if not message.HasField("alive"):
                     self._listener.on_message(message)

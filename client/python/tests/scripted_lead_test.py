@@ -15,6 +15,7 @@ import case_report
 import quorum_client as quorum
 from google.rpc import error_details_pb2
 from quorum_client import FencedError, RefusedError, Shard, UnknownOutcomeError
+from quorum_client._session import Session
 from scripted_node import ScriptedNode, Talk, fail, refuse
 from support import WAIT, until
 
@@ -286,6 +287,34 @@ class SessionTest(Scripted):
         while not (old.ended.wait(0.01) and second.ended.is_set()):
             if not self.node.leads.empty():
                 joined(self.join()[0])
+
+    def rejoin_after_silence(self) -> tuple[Talk, Any]:
+        """The session's clock stands at `self.now` from here on."""
+        self.now = 1000.0
+        clock = types.SimpleNamespace(monotonic=lambda: self.now)
+        self.enterContext(mock.patch("quorum_client._session.time", clock))
+        self.lead()
+        talk, first = self.join()
+        self.assertFalse(first.no_forward)
+        # Only the first stream may time out, however slow the test is.
+        patient = property(lambda _: WAIT, lambda *_: None)
+        self.enterContext(mock.patch.object(Session, "_join_seconds", patient, create=True))
+        joined(talk, timeout=3)
+        return self.join()
+
+    def test_after_a_silent_stream_only_a_node_that_names_a_leader_relays(self) -> None:
+        cut, first = self.rejoin_after_silence()
+        cut.end(refuse("LEADER_NOT_AVAILABLE", "UNAVAILABLE"))
+        healthy, second = self.join()
+        healthy.end(refuse("NOT_LEADER", "UNAVAILABLE", leader_id="9"))
+        third = self.join()[1]
+        self.assertEqual([one.no_forward for one in (first, second, third)], [True, True, False])
+
+    def test_no_forward_ends_after_a_third_of_the_timeout(self) -> None:
+        talk, first = self.rejoin_after_silence()
+        self.now += 1
+        talk.end(refuse("LEADER_NOT_AVAILABLE", "UNAVAILABLE"))
+        self.assertEqual([first.no_forward, self.join()[1].no_forward], [True, False])
 
     def test_the_lease_runs_from_the_sending_of_the_heartbeat(self) -> None:
         now = 1000.0
