@@ -37,6 +37,8 @@ type cursor struct {
 	end *int64
 	// The header of the last batch, while the next message may bring more of its records.
 	open *batchHeader
+	// The leader epoch of the batch whose entries the reader is getting.
+	batchEpoch int64
 	// Whether any stream has brought a message.
 	worked bool
 }
@@ -180,6 +182,7 @@ func (c *cursor) acceptBatch(batch *pb.RecordBatch, ends bool, to reader) error 
 			return err
 		}
 	}
+	c.batchEpoch = header.epoch
 	for i, record := range batch.Records {
 		offset := batch.GetBaseOffset() + int64(*cmp.Or(record.OffsetDelta, new(uint32(i))))
 		entry := Entry{Record: recordOf(record, batch), Offset: offset,

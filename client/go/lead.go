@@ -106,8 +106,8 @@ func (c *Client) LeadWith(
 	}
 }
 
-// Token names one grant of a partition. It rises with each grant, so another system can refuse a
-// former owner by it.
+// Token is a fencing token: the position of an ownership grant, or of the command of a [Machine].
+// It rises with each of them, so another system can refuse a former owner by it.
 type Token struct {
 	// Epoch must be compared first, because offsets can repeat after a recovery.
 	Epoch int64

@@ -41,6 +41,21 @@ type State interface {
 	Restore(io.Reader) error
 }
 
+// PositionedState is a [State] that needs the log position of each command, usually as a fencing
+// token. A counter in the state cannot serve as one, because a restore or a recovery sets it back.
+type PositionedState interface {
+	State
+	// SetPosition is called just before each Apply, with the leader epoch and the offset of the
+	// command. They are the same in every instance and at every replay, and rise with each command.
+	SetPosition(Token)
+}
+
+// loggedCommand is a record with the leader epoch of its batch. Entry.Next lacks that in a snapshot.
+type loggedCommand struct {
+	Entry
+	epoch int64
+}
+
 // MachineOptions are the options of [Client.Machine]. A field that is zero has its default.
 type MachineOptions struct {
 	// SnapshotBytes is the least growth of the log between two snapshots, 16 MiB by default. The log
@@ -75,7 +90,7 @@ type Machine struct {
 	// Only the goroutine that reads the log uses these.
 	cursor *cursor
 	// The records of an incomplete batch or snapshot, and the bytes of that snapshot.
-	pending  []Entry
+	pending  []loggedCommand
 	incoming *spool
 }
 
@@ -231,7 +246,11 @@ func (m *Machine) apply(from *snapshot, end Position) error {
 		if m.incoming != nil {
 			m.growth = growth{since: end.Offset, snapshotBytes: m.incoming.size}
 		}
+		positioned, _ := m.state.(PositionedState)
 		for _, entry := range m.pending {
+			if positioned != nil {
+				positioned.SetPosition(Token{entry.epoch, entry.Offset})
+			}
 			m.nowMs = max(m.nowMs, entry.Time.UnixMilli())
 			m.growth.bytes += int64(len(entry.Value) + commandOverhead)
 			result := m.state.Apply(entry.Value, time.UnixMilli(m.nowMs).UTC())
@@ -254,7 +273,7 @@ func (m *Machine) dropPending() {
 }
 
 func (m *Machine) entry(entry Entry) error {
-	m.pending = append(m.pending, entry)
+	m.pending = append(m.pending, loggedCommand{entry, m.cursor.batchEpoch})
 	return nil
 }
 

@@ -21,7 +21,12 @@ import (
 )
 
 // journal is a state that lists each command with its time.
-type journal struct{ text string }
+type journal struct {
+	text      string
+	positions []Token
+}
+
+func (j *journal) SetPosition(at Token) { j.positions = append(j.positions, at) }
 
 func (j *journal) Apply(command []byte, now time.Time) any {
 	if string(command) == "panic" {
@@ -390,6 +395,21 @@ func TestMachineAppliesRestoredRecordsAfterTheBytes(t *testing.T) {
 			r.shows(want)
 		})
 	}
+}
+
+func TestMachineTellsThePositionOfRestoredAndLaterCommands(t *testing.T) {
+	withRig(t, 0, func(t *testing.T, r *rig) {
+		inEpoch := func(epoch string, offset int64) string {
+			return strings.Replace(command(offset, 1, "", "a"), "leader_epoch: 1", "leader_epoch: "+epoch, 1)
+		}
+		r.play(download("RESTORED", 9, "", inEpoch("2", 4), inEpoch("3", 6))...)
+		r.play(inEpoch("1005", 10))
+		r.machine.View(func() {
+			if got := fmt.Sprint(r.state.positions); got != "[{2 4} {3 6} {1005 10}]" {
+				t.Errorf("got %s", got)
+			}
+		})
+	})
 }
 
 func TestMachineNeverMovesBack(t *testing.T) {

@@ -3,6 +3,7 @@ module controller
 go 1.26.0
 
 require (
+	github.com/anishathalye/porcupine v1.3.1
 	github.com/quorum-log/quorum/client/go v0.0.0
 	google.golang.org/grpc v1.86.0
 )

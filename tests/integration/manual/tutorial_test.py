@@ -87,7 +87,8 @@ class TutorialTest(unittest.TestCase):
     def test_quoted_code_is_that_of_the_programs(self) -> None:
         for page, program in (("README.md", "lead"), ("docs/tutorial.md", "scheduler"),
                               ("docs/machine.md", "locks")):
-            source = Path(ROOT, "client/examples/go", program, "main.go").read_text()
+            files = Path(ROOT, "client/examples/go", program).glob("*.go")
+            source = "".join(file.read_text() for file in files)
             quotes = re.findall(r"(?s)```go\n(.*?)```", Path(ROOT, page).read_text())
             self.assertTrue(quotes)
             for quote in quotes:

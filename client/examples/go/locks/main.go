@@ -7,81 +7,50 @@ import (
 	"encoding/json"
 	"io"
 	"log"
-	"maps"
 	"net/http"
 	"os"
+	"strconv"
 	"time"
 	"unicode/utf8"
 
 	quorum "github.com/quorum-log/quorum/client/go"
 )
 
-// command acquires or renews a lock, or releases it if the TTL is 0.
-type command struct {
-	Lock, Owner string
-	TTL         time.Duration
-}
-
-type lease struct {
-	Owner   string    `json:"owner"`
-	Token   int64     `json:"token"` // a fencing token, which rises with each new owner
-	Expires time.Time `json:"expires"`
-}
-
-type locks struct {
-	Leases    map[string]lease
-	LastToken int64
-}
-
-// Apply returns the lock's lease after the command. An empty command only expires leases.
-func (l *locks) Apply(data []byte, now time.Time) any {
-	maps.DeleteFunc(l.Leases, func(_ string, held lease) bool { return !held.Expires.After(now) })
-	var c command
-	if json.Unmarshal(data, &c) != nil {
-		return lease{}
-	}
-	switch held, taken := l.Leases[c.Lock]; {
-	case taken && held.Owner != c.Owner: // The caller learns who has the lock.
-	case c.TTL == 0:
-		delete(l.Leases, c.Lock)
-	case taken:
-		l.Leases[c.Lock] = lease{c.Owner, held.Token, now.Add(c.TTL)}
-	default:
-		l.LastToken++
-		l.Leases[c.Lock] = lease{c.Owner, l.LastToken, now.Add(c.TTL)}
-	}
-	return l.Leases[c.Lock]
-}
-
-func (l *locks) Snapshot() func(io.Writer) error {
-	captured := locks{maps.Clone(l.Leases), l.LastToken}
-	return func(to io.Writer) error { return json.NewEncoder(to).Encode(captured) }
-}
-
-func (l *locks) Restore(from io.Reader) error {
-	clear(l.Leases)
-	return json.NewDecoder(from).Decode(l)
-}
-
 type server struct {
 	state   *locks
 	machine *quorum.Machine
 }
 
-func (s server) put(w http.ResponseWriter, r *http.Request) {
+const usage = `usage: PUT /LOCK?owner=NAME&ttl=30s                  acquires
+       PUT /LOCK?owner=NAME&ttl=30s&epoch=E&token=T  renews
+       PUT /LOCK?owner=NAME&ttl=0&epoch=E&token=T    releases`
+
+func parse(r *http.Request) (c command, valid bool) {
 	ttl, err := time.ParseDuration(r.FormValue("ttl"))
-	c := command{r.PathValue("lock"), r.FormValue("owner"), ttl}
-	if err != nil || ttl < 0 || c.Owner == "" || !utf8.ValidString(c.Lock+" "+c.Owner) {
-		http.Error(w, "usage: PUT /LOCK?owner=NAME&ttl=30s", http.StatusBadRequest)
+	c = command{commandVersion, r.PathValue("lock"), r.FormValue("owner"), ttl, fencingToken{}}
+	valid = err == nil && c.Owner != "" && utf8.ValidString(c.Lock+" "+c.Owner)
+	if !r.Form.Has("epoch") && !r.Form.Has("token") {
+		return c, valid && ttl > 0
+	}
+	epoch, badEpoch := strconv.ParseInt(r.FormValue("epoch"), 10, 64)
+	token, badToken := strconv.ParseInt(r.FormValue("token"), 10, 64)
+	c.fencingToken = fencingToken{epoch, token}
+	return c, valid && ttl >= 0 && badEpoch == nil && badToken == nil && token > 0
+}
+
+func (s server) put(w http.ResponseWriter, r *http.Request) {
+	c, valid := parse(r)
+	if !valid {
+		http.Error(w, usage, http.StatusBadRequest)
 		return
 	}
 	data, _ := json.Marshal(c)
 	result, err := s.machine.Propose(r.Context(), data)
-	held, _ := result.(lease)
-	if held.Owner != "" && held.Owner != c.Owner {
+	after, _ := result.(outcome)
+	if after.refused {
 		w.WriteHeader(http.StatusConflict)
 	}
-	respond(w, held, err)
+	respond(w, after.lease, err)
 }
 
 func (s server) get(w http.ResponseWriter, r *http.Request) {
