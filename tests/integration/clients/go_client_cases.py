@@ -135,8 +135,15 @@ class Cases(unittest.TestCase):
             found += wait_until("the log is read", functools.partial(read, partition), SECONDS)
         self.assertEqual([len(found), len(set(found))], [records, records])
 
-    def test_module_passes_vet_and_its_tests(self) -> None:
-        run("go vet ./... && go test -count=1 ./...", SOURCE, QUORUMD=self.quorumd)
+    def test_module_passes_vet_and_its_tests_under_the_race_detector(self) -> None:
+        # The detector needs cgo, and so a C compiler.
+        clang = run("./dev toolchain cxx", ROOT).strip() + "/bin/clang"
+        run("go vet ./...", SOURCE)
+        run("go test -race -count=1 ./...", SOURCE, QUORUMD=self.quorumd, CGO_ENABLED="1", CC=clang)
+
+    def test_lock_example(self) -> None:
+        run("go test -count=1 ./locks", Path(ROOT, "client", "examples", "go"),
+            QUORUMD=self.quorumd, QUORUMCTL=self.quorumctl)
 
     def test_tutorial_and_the_controller_of_the_readme(self) -> None:
         run("go mod download", Path(ROOT, "client", "examples", "go"))
