@@ -1,10 +1,12 @@
 package quorum
 
 import (
+	"cmp"
 	_ "embed"
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -42,10 +44,11 @@ func Dial(nodes string, options ...grpc.DialOption) (*grpc.ClientConn, error) {
 func parseNodes(nodes string) (nodeList, error) {
 	list := nodeList{lookUp: net.DefaultResolver.LookupHost}
 	for _, node := range strings.Split(nodes, ",") {
+		node = strings.TrimSpace(node)
 		address := strings.TrimPrefix(node, "dns:///")
 		// gRPC reports no error for such an address. It would try to connect endlessly.
-		if _, port, err := net.SplitHostPort(address); err != nil || port == "" {
-			return list, fmt.Errorf("quorum: %q is not a node address; use HOST:PORT", node)
+		if !isAddress(address) {
+			return list, fmt.Errorf("quorum: %q in the list of nodes is no address; use HOST:PORT", node)
 		}
 		if address == node {
 			list.single = append(list.single, address)
@@ -56,8 +59,20 @@ func parseNodes(nodes string) (nodeList, error) {
 	return list, nil
 }
 
+func isAddress(text string) bool {
+	_, port, err := net.SplitHostPort(text)
+	if err != nil {
+		return false
+	}
+	number, err := net.LookupPort("tcp", port)
+	return err == nil && number != 0
+}
+
 // dial also returns the source of the token, or nil.
 func dial(list nodeList, options []grpc.DialOption) (*grpc.ClientConn, *tokenSource, error) {
+	if slices.Contains(options, nil) {
+		return nil, nil, errors.New("quorum: an option is nil; leave it out")
+	}
 	s := settingsOf(options)
 	own, token, err := securityOptions(s)
 	if err != nil {
@@ -91,8 +106,8 @@ func dial(list nodeList, options []grpc.DialOption) (*grpc.ClientConn, *tokenSou
 func securityOptions(s settings) ([]grpc.DialOption, *tokenSource, error) {
 	if !s.usesTLS() {
 		if s.token != nil || s.serverName != "" {
-			return nil, nil, errors.New(
-				"quorum: a token or a server name needs WithTLS, WithTLSDir or WithTLSConfig")
+			return nil, nil, fmt.Errorf("quorum: %s needs WithTLS, WithTLSDir or WithTLSConfig",
+				cmp.Or(s.tokenOption, "WithTLSServerName"))
 		}
 		return []grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}, nil, nil
 	}
@@ -106,7 +121,7 @@ func securityOptions(s settings) ([]grpc.DialOption, *tokenSource, error) {
 	}
 	token, err := newTokenSource(s.token)
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, fmt.Errorf("quorum: %s: %w", s.tokenOption, err)
 	}
 	return append(options,
 		grpc.WithPerRPCCredentials(token),

@@ -8,7 +8,6 @@ import (
 	"os"
 	"strings"
 	"time"
-	"unicode/utf8"
 )
 
 // The context of a shard ends with one of these causes, or with the error that has ended its
@@ -86,10 +85,11 @@ func (c *Client) LeadWith(
 	var failure *Error
 	o.Producer.Timeout = cmp.Or(o.Producer.Timeout, shardAppendTimeout)
 	o.Producer, failure = o.Producer.complete()
-	// gRPC would fail such a message with a code that counts as passing.
-	if !utf8.ValidString(topic + "/" + o.Group + "/" + o.Member + "/" + o.Address) {
-		failure = invalid("the topic, the group, the member and the address must be UTF-8")
+	if work == nil {
+		failure = invalid("the function work is nil")
 	}
+	// gRPC would fail a text that is not UTF-8 with a code that counts as retryable.
+	failure = cmp.Or(failure, o.check(), checkText("the topic", topic, nameBytesMax))
 	if failure != nil {
 		return failure.during("lead " + topic)
 	}

@@ -102,8 +102,11 @@ func (c *Client) Machine(
 ) (*Machine, error) {
 	m := &Machine{tracker: newTracker(c, "machine", partitionName{topic, partition}, Position{}),
 		options: orZero(options), state: state, name: rand.Text()[:16], grown: make(chan struct{}, 1)}
-	if state == nil || m.options.SnapshotBytes < 0 {
-		return nil, m.describe(invalid("the state must not be nil, nor SnapshotBytes negative"))
+	if state == nil {
+		return nil, m.describe(invalid("the state is nil"))
+	}
+	if bad := checkNotNegative("MachineOptions.SnapshotBytes", m.options.SnapshotBytes); bad != nil {
+		return nil, m.describe(bad)
 	}
 	m.options.SnapshotBytes = cmp.Or(m.options.SnapshotBytes, 16<<20)
 	trial, err := newSpool(m.options.TempDir)

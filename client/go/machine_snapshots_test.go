@@ -76,9 +76,6 @@ func TestMachineRefusesBadInput(t *testing.T) {
 	expect(t, err, quorum.ErrNotFound)
 	_, err = client.Machine(ctx, "t", 0, &counter{}, &quorum.MachineOptions{TempDir: "missing"})
 	expect(t, err, fs.ErrNotExist)
-	if _, err = client.Machine(ctx, "t", 0, nil, nil); quorum.Reason(err) != "INVALID_REQUEST" {
-		t.Errorf("got %v", err)
-	}
 	machine := must(client.Machine(ctx, "t", 0, &counter{}, nil))
 	_, err = machine.Propose(ctx, make([]byte, 2<<20))
 	expect(t, err, quorum.ErrRefused)

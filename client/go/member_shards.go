@@ -64,6 +64,10 @@ func (m *member) openTable(s *slot) {
 	}
 	t.hurry = func(offset int64) { m.tables.hurry(f, offset) }
 	s.table, s.feed = t, f
+	if failure := options.check(); failure != nil {
+		f.onEnd(failure)
+		return
+	}
 	m.tables.add(f, max(0, time.Until(m.setbacks[s.index].until)))
 }
 

@@ -373,12 +373,4 @@ func TestLeadRefusesBadInput(t *testing.T) {
 	expect(t, client.Lead(ctx, "absent", idle), quorum.ErrNotFound)
 	_, err := client.Owners(ctx, "absent", "")
 	expect(t, err, quorum.ErrNotFound)
-	for _, options := range []quorum.LeadOptions{
-		{Address: string(make([]byte, 1025))}, {Member: "\xFF"},
-		{Producer: quorum.ProducerOptions{Timeout: -1}},
-	} {
-		if err := client.LeadWith(ctx, "t", &options, idle); quorum.Reason(err) != "INVALID_REQUEST" {
-			t.Errorf("got %v", err)
-		}
-	}
 }

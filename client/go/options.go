@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"log/slog"
 
@@ -15,9 +16,11 @@ type settings struct {
 	serverName string
 	tlsConfig  *tls.Config
 	token      func() (string, error)
-	direct     bool
-	onRetry    func(error)
-	logger     *slog.Logger
+	// The name of the option that has set the token, for errors.
+	tokenOption string
+	direct      bool
+	onRetry     func(error)
+	logger      *slog.Logger
 }
 
 func (s settings) usesTLS() bool { return s.systemCAs || s.tlsDir != "" || s.tlsConfig != nil }
@@ -74,8 +77,11 @@ func WithTokenFile(path string) grpc.DialOption {
 	if path == "" {
 		return grpc.EmptyDialOption{}
 	}
-	read := func() (string, error) { return readTokenFile(path) }
-	return option{set: func(s *settings) { s.token = read }}
+	return withToken("WithTokenFile", func() (string, error) { return readTokenFile(path) })
+}
+
+func withToken(name string, read func() (string, error)) grpc.DialOption {
+	return option{set: func(s *settings) { s.token, s.tokenOption = read, name }}
 }
 
 // WithToken is like [WithTokenFile] for a token that never changes. An empty one changes nothing.
@@ -83,21 +89,23 @@ func WithToken(token string) grpc.DialOption {
 	if token == "" {
 		return grpc.EmptyDialOption{}
 	}
-	return WithTokenFunc(func() (string, error) { return token, nil })
+	return withToken("WithToken", func() (string, error) { return parseToken("the token", token) })
 }
 
 // WithTokenFunc is like [WithTokenFile], and calls the function instead of reading a file. All
 // calls wait for it, so it should return a token that it already has. If it fails after its first
 // call, the last token stays in use.
 func WithTokenFunc(get func() (string, error)) grpc.DialOption {
-	read := func() (string, error) {
+	return withToken("WithTokenFunc", func() (string, error) {
+		if get == nil {
+			return "", errors.New("the function is nil")
+		}
 		text, err := get()
 		if err != nil {
 			return "", fmt.Errorf("cannot get a token: %w", err)
 		}
 		return parseToken("the token", text)
-	}
-	return option{set: func(s *settings) { s.token = read }}
+	})
 }
 
 // WithDirect sends all calls to the given addresses, also while these nodes report that they are

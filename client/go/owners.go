@@ -63,6 +63,9 @@ func ownersOf(message *pb.Owners) Owners {
 
 // Owners returns the members of a group with their shards. The group "" is "lead".
 func (c *Client) Owners(ctx context.Context, topic, group string) (Owners, error) {
+	if failure := checkText("the group", group, nameBytesMax); failure != nil {
+		return Owners{}, failure.during("owners of " + topic)
+	}
 	answer, failure := ask(ctx, c, c.lead.DescribeOwners, &pb.DescribeOwnersRequest{
 		Topic: topic, Name: group, Timeout: attemptTime(), ClusterId: c.clusterID})
 	if failure != nil {
@@ -81,6 +84,10 @@ const rejoinTime = 5 * time.Second
 // reconnect, the loop also skips states in which a partition has lost its owner.
 func (c *Client) WatchOwners(ctx context.Context, topic, group string) iter.Seq2[Owners, error] {
 	return func(yield func(Owners, error) bool) {
+		if failure := checkText("the group", group, nameBytesMax); failure != nil {
+			yield(Owners{}, failure.during("owners of "+topic))
+			return
+		}
 		ctx, release := c.bind(ctx)
 		w := &ownersWatch{client: c, states: make(chan ownersState), request: &pb.WatchOwnersRequest{
 			Topic: topic, Name: group, ClusterId: c.clusterID}}

@@ -30,17 +30,13 @@ type ProducerOptions struct {
 
 func (o *ProducerOptions) complete() (ProducerOptions, *Error) {
 	full := orZero(o)
-	if full.BufferBytes < 0 || full.Timeout < 0 || full.BatchBytes < 0 || full.BatchBytes > 4<<20 {
-		return full, invalid("options must not be negative, and BatchBytes must not exceed 4 MiB")
+	if failure := full.check(); failure != nil {
+		return full, failure
 	}
 	full.BufferBytes = cmp.Or(full.BufferBytes, 32<<20)
 	full.BatchBytes = cmp.Or(full.BatchBytes, 512<<10)
 	full.Timeout = cmp.Or(full.Timeout, defaultTimeout)
 	return full, nil
-}
-
-func invalid(message string) *Error {
-	return &Error{Code: codes.InvalidArgument, Reason: "INVALID_REQUEST", Message: message}
 }
 
 // Producer appends to the partitions of one topic, each record once, through failovers.
@@ -186,7 +182,7 @@ func (c *Client) NamedProducer(
 	if name == "" {
 		failure = invalid("the name is empty")
 	}
-	if failure != nil {
+	if failure = cmp.Or(failure, checkText("the name", name, nameBytesMax)); failure != nil {
 		return nil, failure.during(action)
 	}
 	id, topicID, failure := c.initProducer(ctx, &pb.InitProducerRequest{

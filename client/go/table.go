@@ -98,6 +98,9 @@ func (c *Client) Table(
 	ctx context.Context, topic string, partition uint32, options *TableOptions,
 ) (*Table, error) {
 	t := newTable(c, partitionName{topic, partition}, orZero(options))
+	if failure := orZero(options).check(); failure != nil {
+		return nil, t.describe(failure)
+	}
 	var life context.Context
 	life, t.end = context.WithCancelCause(c.life)
 	// If the log ends with a record of the system, the table learns that only from a heartbeat.

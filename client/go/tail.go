@@ -87,6 +87,10 @@ func (c *Client) Tail(
 ) iter.Seq2[Entry, error] {
 	at, o := partitionName{topic, partition}, orZero(options)
 	return func(yield func(Entry, error) bool) {
+		if failure := o.check(); failure != nil {
+			yield(Entry{}, failure.during("tail "+at.String()))
+			return
+		}
 		ctx, release := c.bind(ctx)
 		defer release()
 		to := &loop{options: o, yield: yield, fresh: o.Start == Start{}}

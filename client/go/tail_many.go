@@ -1,11 +1,11 @@
 package quorum
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"sync"
 	"sync/atomic"
-	"unicode/utf8"
 )
 
 // PartitionEntry is an [Entry] with its partition.
@@ -47,11 +47,11 @@ func (t *Tails) Add(topic string, partition uint32, options *TailOptions) {
 	defer t.mutex.Unlock()
 	t.remove(f.at)
 	t.feeds[f.at] = f
-	if utf8.ValidString(topic) {
-		t.multiplexer.add(f, 0)
+	// A topic that is not UTF-8 would fail the whole request, which has other partitions too.
+	if failure := cmp.Or(o.check(), checkText("the topic", topic, nameBytesMax)); failure != nil {
+		t.multiplexer.orders.post(func() { t.ended(f, failure) })
 	} else {
-		// gRPC could not send the request, which has other partitions too.
-		t.multiplexer.orders.post(func() { t.ended(f, invalid("the topic's name is not UTF-8")) })
+		t.multiplexer.add(f, 0)
 	}
 }
 

@@ -74,7 +74,7 @@ func newReloadingTLS(s settings) (*reloadingTLS, error) {
 	}
 	files, err := readTLSFiles(s)
 	if err != nil {
-		return nil, fmt.Errorf("quorum: cannot use the TLS directory: %w", err)
+		return nil, fmt.Errorf("quorum: WithTLSDir: cannot use the TLS directory: %w", err)
 	}
 	return &reloadingTLS{TransportCredentials: credentials.NewTLS(nil), settings: s, good: files}, nil
 }

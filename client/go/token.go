@@ -33,7 +33,7 @@ type tokenSource struct {
 func newTokenSource(read func() (string, error)) (*tokenSource, error) {
 	token, err := read()
 	if err != nil {
-		return nil, fmt.Errorf("quorum: %w", err)
+		return nil, err
 	}
 	return &tokenSource{read: read, token: token, stale: time.Now().Add(tokenLife)}, nil
 }

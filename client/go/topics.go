@@ -62,6 +62,9 @@ func topicOf(message *pb.TopicDescription) Topic {
 // nil.
 func (c *Client) CreateTopic(ctx context.Context, name string, options *TopicOptions) error {
 	o := orZero(options)
+	if failure := checkConfig("TopicOptions.Config", o.Config); failure != nil {
+		return failure.with(ErrRefused).during("create topic " + name)
+	}
 	_, failure := change(ctx, c, c.admin.CreateTopic, &pb.CreateTopicRequest{
 		Name: name, ClusterId: c.clusterID, Config: o.Config,
 		Partitions: unlessZero(o.Partitions), Replicas: unlessZero(o.Replicas)})
@@ -97,6 +100,9 @@ func (c *Client) IncreaseReplicas(ctx context.Context, name string, count uint32
 }
 
 func (c *Client) alter(ctx context.Context, request *pb.AlterTopicRequest) (Topic, error) {
+	if failure := checkConfig("config", request.Config); failure != nil {
+		return Topic{}, failure.with(ErrRefused).during("alter topic " + request.Name)
+	}
 	request.ClusterId = c.clusterID
 	answer, failure := change(ctx, c, c.admin.AlterTopic, request)
 	if failure != nil {
