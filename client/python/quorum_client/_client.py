@@ -27,13 +27,17 @@ from ._values import (
     Start,
     TableState,
     Topic,
+    check_flag,
     check_int,
     check_text,
     check_timeout,
+    check_type,
+    naming,
 )
 
 _TIMEOUT_SECONDS = 30.0
 _TOPICS_PER_PAGE = 1000
+_SETTING_BYTES_MAX = 1 << 20
 _TAIL_HEARTBEAT_SECONDS = 5
 
 
@@ -60,6 +64,14 @@ def _check_topic_id(topic_id: int | None) -> int | None:
     return None if topic_id is None else check_int("topic_id", topic_id, 1, 2**64 - 1)
 
 
+def _settings(config: Mapping[str, str | int | None]) -> dict[str, str]:
+    """The cluster judges their names and ranges, because it may be newer than the client."""
+    check_type("config", config, Mapping)
+    with naming("config"):
+        return {check_text("a name", key): check_text(key, str(value), 0, _SETTING_BYTES_MAX)
+                for key, value in config.items()}
+
+
 def _described(topic: admin_pb2.TopicDescription) -> Topic:
     config = dict(topic.config)
     return Topic(topic.name, topic.topic_id, topic.partition_count, topic.replica_count, config)
@@ -77,7 +89,7 @@ class ClientCore:
     ) -> None:
         self._given_timeout = None if timeout is None else check_timeout(timeout)
         self.timeout = self._given_timeout or _TIMEOUT_SECONDS
-        self._nodes = Nodes(parse_bootstrap(bootstrap), credentials, direct)
+        self._nodes = Nodes(parse_bootstrap(bootstrap), credentials, check_flag("direct", direct))
         self._producers: set[ProducerCore] = set()
         self._readers: set[Reader | TableCore | ManyCore | Member] = set()
 
@@ -120,8 +132,9 @@ class ClientCore:
             name=check_text("name", name),
             partitions=check_int("partitions", partitions, 1, 2**32 - 1),
             replicas=None if replicas is None else check_int("replicas", replicas, 1, 2**32 - 1),
-            config={key: str(value) for key, value in (config or {}).items()},
+            config=_settings(config or {}),
         )
+        check_flag("exist_ok", exist_ok)
         attempts = Attempts(Kind.IDEMPOTENT if exist_ok else Kind.CHANGE, self.timeout)
         try:
             return await self._nodes.call(CREATE_TOPIC, request, attempts, _topic_of)
@@ -156,9 +169,10 @@ class ClientCore:
     async def alter_topic(
         self, name: str, config: Mapping[str, str | int | None], topic_id: int | None
     ) -> Topic:
+        settings = _settings(config)
         request = admin_pb2.AlterTopicRequest(
-            config={key: str(value) for key, value in config.items() if value is not None},
-            remove_config=[key for key, value in config.items() if value is None],
+            config={key: value for key, value in settings.items() if config[key] is not None},
+            remove_config=[key for key in settings if config[key] is None],
         )
         return await self._alter(request, name, topic_id)
 
@@ -208,7 +222,7 @@ class ClientCore:
         self, topic: str, partition: int, start: Start, follow: bool
     ) -> tuple[Reader, Position | None]:
         self._check_open()
-        cursor = Cursor(topic, partition, start, follow)
+        cursor = Cursor(topic, partition, start, check_flag("follow", follow))
         reader = Reader(self._nodes, cursor, self.timeout, _TAIL_HEARTBEAT_SECONDS)
         self._readers.add(reader)
         return reader, cursor.position
@@ -228,6 +242,7 @@ class ClientCore:
 
     def many(self, topic: str, follow: bool) -> ManyCore:
         self._check_open()
+        check_flag("follow", follow)
         many = ManyCore(self._nodes, check_text("topic", topic), follow, self.timeout)
         self._readers.add(many)
         return many

@@ -13,7 +13,7 @@ from typing import TypeAlias
 
 import grpc
 
-from ._values import to_bytes
+from ._values import check_flag, check_type, naming, to_bytes
 
 _LOG = logging.getLogger("quorum_client")
 _TOKEN_SECONDS = 60
@@ -59,13 +59,15 @@ class Credentials:
         self._tls_source = tls
         self._token_source = token
         # The program may change its directory later.
-        self._folder = None if tls_dir is None else pathlib.Path(tls_dir).absolute()
-        self._token_file = None if token_file is None else pathlib.Path(token_file).absolute()
+        self._folder = _absolute("tls_dir", tls_dir)
+        self._token_file = _absolute("token_file", token_file)
         self._server_name = server_name
         # The parts that the last good reading had.
         self._parts: set[str] = set()
-        self._tls = self._load_tls() if tls or tls_dir is not None else None
-        self._token = self._load_token()
+        with naming("tls" if tls_dir is None else "tls_dir"):
+            self._tls = self._load_tls() if tls or tls_dir is not None else None
+        with naming("token" if token_file is None else "token_file"):
+            self._token = self._load_token()
         self._token_read_at = time.monotonic()
 
     def dial(self, address: str, options: Sequence[tuple[str, int | str]]) -> grpc.aio.Channel:
@@ -121,6 +123,11 @@ class Credentials:
         return grpc.ssl_channel_credentials(authorities, parts.get("tls.key"), parts.get("tls.crt"))
 
 
+def _absolute(option: str, path: Path | None) -> pathlib.Path | None:
+    with naming(option):
+        return None if path is None else pathlib.Path(path).absolute()
+
+
 def _check_options(
     tls: Tls,
     tls_dir: Path | None,
@@ -128,6 +135,10 @@ def _check_options(
     token_file: Path | None,
     token: Token | None,
 ) -> None:
+    if not isinstance(tls, Pem) and not callable(tls):
+        check_flag("tls", tls)
+    if server_name is not None:
+        check_type("tls_server_name", server_name, str)
     if tls_dir == "":
         raise ValueError("tls_dir is empty; pass a directory or None")
     if tls_dir is not None and (isinstance(tls, Pem) or callable(tls)):

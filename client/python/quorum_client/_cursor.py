@@ -16,10 +16,10 @@ from ._values import (
     SnapshotEnd,
     SnapshotPiece,
     Start,
-    check_int,
-    check_offset,
     check_partition,
+    check_position,
     check_text,
+    naming,
 )
 
 
@@ -59,16 +59,15 @@ class Cursor:
         # The base offset of a batch whose last part may still come.
         self._open_batch: int | None = None
         if isinstance(start, datetime):
-            self._start.timestamp_ms = max(0, round(start.timestamp() * 1000))
+            with naming("start"):
+                self._start.timestamp_ms = max(0, round(start.timestamp() * 1000))
         elif isinstance(start, str):
             if start not in ("earliest", "latest"):
                 raise ValueError(f'start must be "earliest" or "latest" as text, not {start!r}')
             setattr(self._start, start, True)
         else:
             position = start if isinstance(start, Position) else Position(start)
-            check_offset("start", position.offset)
-            check_offset("last_epoch", position.last_epoch or 0)
-            check_int("topic_id", position.topic_id or 0, 0, 2**64 - 1)
+            check_position("start", position)
             self._topic_id = position.topic_id
             self.position = self._delivered = position
 

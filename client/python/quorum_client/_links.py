@@ -21,6 +21,7 @@ from ._errors import Failure
 from ._identity import Identity
 from ._link import SILENCE_SECONDS, Link
 from ._v1.admin_pb2 import DescribeClusterResponse
+from ._values import naming
 
 Result = TypeVar("Result")
 
@@ -44,7 +45,8 @@ def _is_address(text: str) -> bool:
 
 
 def parse_bootstrap(bootstrap: str | Iterable[str]) -> list[str]:
-    text = bootstrap if isinstance(bootstrap, str) else ",".join(bootstrap)
+    with naming("bootstrap"):
+        text = bootstrap if isinstance(bootstrap, str) else ",".join(bootstrap)
     entries = [entry.strip().removeprefix("dns:///") for entry in text.split(",") if entry.strip()]
     if not entries:
         raise ValueError("the bootstrap list is empty")

@@ -31,7 +31,7 @@ from ._rows import Rows, check_bytes_max
 from ._session import Session
 from ._shard import Lease, ShardCore
 from ._v1.lead_pb2 import Holding, LeadRequest, LeadResponse
-from ._values import OnError, Position, TableState, check_text, check_timeout
+from ._values import OnError, Position, TableState, check_flag, check_text, check_timeout
 
 # Runs the user's function, and returns what it has raised.
 Work: TypeAlias = Callable[[ShardCore], Coroutine[Any, Any, BaseException | None]]
@@ -72,16 +72,14 @@ class LeadOptions:
     def __post_init__(self) -> None:
         check_bytes_max("table_bytes_max", self.table_bytes_max)
         if self.append_timeout is not None:
-            check_timeout(self.append_timeout)
+            check_timeout(self.append_timeout, "append_timeout")
+        for flag in ("table", "restart_on_error", "leave_on_hang"):
+            check_flag(flag, getattr(self, flag))
         if self.on_error is not None:
             if not callable(self.on_error) or inspect.iscoroutinefunction(self.on_error):
                 raise TypeError("on_error must be a plain function")
 
     def join(self) -> LeadRequest.Join:
-        if not isinstance(self.address, str):
-            raise TypeError(f"address must be a str, not {type(self.address).__name__}")
-        if len(self.address.encode()) > _ADDRESS_BYTES_MAX:
-            raise ValueError(f"address must have at most {_ADDRESS_BYTES_MAX} bytes")
         # The module `random` would give the same numbers to all copies that seed it.
         unique = f"{socket.gethostname()[:200]}-{os.getpid()}-{secrets.token_hex(3)}"
         return LeadRequest.Join(
@@ -89,7 +87,7 @@ class LeadOptions:
             name=check_text("name", self.name),
             member=check_text("member", unique if self.member is None else self.member),
             instance=1 + secrets.randbelow(2**64 - 1),
-            address=self.address,
+            address=check_text("address", self.address, 0, _ADDRESS_BYTES_MAX),
         )
 
 

@@ -36,6 +36,7 @@ from ._values import (
     TableState,
     Topic,
     check_timeout,
+    check_wait,
 )
 
 
@@ -423,7 +424,7 @@ def _poll(
     source: Reader | ManyCore,
     timeout: float | None,
 ) -> Result | None:
-    deadline = None if timeout is None else time.monotonic() + timeout
+    deadline = None if timeout is None else time.monotonic() + check_wait(timeout)
     waited = False
     while (taken := take()) is None and not is_over():
         left = None if deadline is None else deadline - time.monotonic()

@@ -12,7 +12,7 @@ from ._client import ClientCore
 from ._member import LeadOptions
 from ._shard import ShardBase, ShardCore
 from ._thread import LoopThread
-from ._values import Committed, Data, Headers, NewRecord
+from ._values import Committed, Data, Headers, NewRecord, check_wait
 
 _STOP_POLL_SECONDS = 0.1
 
@@ -31,7 +31,7 @@ class Shard(ShardBase):
 
     def wait(self, timeout: float | None = None) -> bool:
         """Waits until the function must return, and then gives True. False: the time is over."""
-        return self._core.ended.wait(timeout)
+        return self._core.ended.wait(None if timeout is None else check_wait(timeout))
 
     def put(self, key: Data, value: Data | None, *, headers: Headers = ()) -> Committed:
         """Appends a record. The value None deletes the key. When this returns, the table has the
@@ -85,6 +85,8 @@ def lead(
 ) -> None:
     if not callable(function) or inspect.iscoroutinefunction(function):
         raise TypeError("function must be a plain function; for `async def`, use quorum_client.aio")
+    if stop is not None and not hasattr(stop, "is_set"):
+        raise TypeError(f"stop must be a threading.Event, not {type(stop).__name__}")
     thread.check_may_wait()
     member = client.member(options, functools.partial(_in_thread, function, thread))
     running = asyncio.run_coroutine_threadsafe(client.run_member(member), thread.loop)

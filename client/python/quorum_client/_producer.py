@@ -26,6 +26,8 @@ from ._values import (
     check_partition,
     check_text,
     check_timeout,
+    check_type,
+    naming,
     to_bytes,
 )
 
@@ -53,10 +55,11 @@ def _encode(new: NewRecord) -> record_pb2.Record:
     if new.timestamp_ms is not None:
         record.timestamp_ms = check_int("timestamp_ms", new.timestamp_ms, -(2**63), 2**63 - 1)
     if new.headers:
-        for name, value in new.headers.items() if isinstance(new.headers, Mapping) else new.headers:
-            record.headers.add(
-                name=name, value=None if value is None else to_bytes("a header's value", value)
-            )
+        pairs = new.headers.items() if isinstance(new.headers, Mapping) else new.headers
+        with naming("headers"):
+            for name, value in pairs:
+                data = None if value is None else to_bytes("a value", value)
+                record.headers.add(name=name, value=data)
     return record
 
 
@@ -95,6 +98,7 @@ class ProducerCore:
         topic_ids: Mapping[str, int] | None,
         granted: Granted | None = None,
     ) -> None:
+        check_type("topic_ids", topic_ids or {}, Mapping)
         self._loop = loop
         self._buffer_bytes_max = check_int("buffer_bytes_max", buffer_bytes_max, 1, 2**62)
         self._shared = Shared(
@@ -104,7 +108,8 @@ class ProducerCore:
             check_timeout(timeout),
             check_int("batch_bytes_max", batch_bytes_max, 1, _APPEND_BYTES_MAX),
             {
-                topic: check_int("a topic id", topic_id, 1, 2**64 - 1)
+                check_text("a topic in topic_ids", topic):
+                    check_int("an id in topic_ids", topic_id, 1, 2**64 - 1)
                 for topic, topic_id in (topic_ids or {}).items()
             },
             self._on_decided,

@@ -18,6 +18,8 @@ from ._values import (
     SnapshotPiece,
     TableState,
     check_int,
+    check_position,
+    check_type,
     to_bytes,
 )
 
@@ -30,6 +32,16 @@ _ROW_OVERHEAD_BYTES = 120
 
 def check_bytes_max(name: str, bytes_max: int) -> int:
     return check_int(name, bytes_max, 1, 2**62)
+
+
+def _check_saved(saved: TableState) -> None:
+    check_type("saved", saved, TableState)
+    check_position("saved.position", saved.position)
+    check_type("saved.rows", saved.rows, Mapping)
+    # JSON would return text, and no record would ever match such a key.
+    if not all(isinstance(key, bytes) and isinstance(value, bytes | bytearray | memoryview)
+               for key, value in saved.rows.items()):
+        raise TypeError("the keys and values of saved.rows must be bytes")
 
 
 def _size(key: bytes, value: bytes | None) -> int:
@@ -54,6 +66,10 @@ class Rows:
     ) -> None:
         if inspect.iscoroutinefunction(on_change):
             raise TypeError("on_change must be a plain function; hand its work to a queue")
+        if on_change is not None and not callable(on_change):
+            raise TypeError(f"on_change must be a function, not {type(on_change).__name__}")
+        if saved is not None:
+            _check_saved(saved)
         self.on_change = on_change
         self._bytes_max = check_bytes_max("bytes_max", bytes_max)
         # The keys and values that wait for the next Position.

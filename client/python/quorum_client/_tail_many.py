@@ -11,7 +11,7 @@ from ._errors import QuorumError, closed
 from ._feeds import Feed, Feeds
 from ._nodes import Nodes
 from ._reader import Inbox, TailBase
-from ._values import Event, Position, Record, Start
+from ._values import Event, Position, Record, Start, naming
 
 Taken = TypeVar("Taken")
 Starts: TypeAlias = Iterable[int] | Mapping[int, Start]
@@ -52,8 +52,9 @@ class ManyCore:
         if self._stopped:
             raise self._error or closed("tail")
         named: Mapping[int, Start]
-        named = starts if isinstance(starts, Mapping) else dict.fromkeys(starts, "earliest")
-        parts = [_Part(self.topic, index, start, self._follow) for index, start in named.items()]
+        with naming("partitions"):
+            named = starts if isinstance(starts, Mapping) else dict.fromkeys(starts, "earliest")
+            parts = [_Part(self.topic, one, start, self._follow) for one, start in named.items()]
         await self.remove(named)
         for part in parts:
             self._start(part)

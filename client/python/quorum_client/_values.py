@@ -1,6 +1,8 @@
 """The plain values that users give and get."""
 
-from collections.abc import Callable, Iterable, Mapping
+import contextlib
+import math
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Literal, TypeAlias
@@ -161,19 +163,66 @@ def check_partition(partition: int) -> int:
     return check_int("partition", partition, 0, 2**32 - 1)
 
 
-def check_text(name: str, text: str) -> str:
+def check_text(name: str, text: str, bytes_min: int = 1, bytes_max: int = 255) -> str:
     """Checks a text before it shares a request with others, which it would fail too."""
     if not isinstance(text, str):
         raise TypeError(f"{name} must be a str, not {type(text).__name__}")
-    if not 0 < len(text.encode()) <= 255:
-        raise ValueError(f"{name} must have 1 to 255 bytes, not {len(text.encode())}")
+    try:
+        size = len(text.encode())
+    except UnicodeEncodeError:
+        raise ValueError(f"{name} is not UTF-8") from None
+    if not bytes_min <= size <= bytes_max:
+        raise ValueError(f"{name} must have {bytes_min} to {bytes_max} bytes, not {size}")
     return text
 
 
-def check_timeout(seconds: float) -> float:
+def check_flag(name: str, flag: bool) -> bool:
+    """The text "false" from a configuration file would count as true."""
+    if isinstance(flag, str | bytes):
+        raise TypeError(f"{name} must be a bool, not {type(flag).__name__}")
+    return flag
+
+
+def check_type(name: str, value: object, kind: type) -> None:
+    if not isinstance(value, kind):
+        raise TypeError(f"{name} must be a {kind.__name__}, not {type(value).__name__}")
+
+
+def check_position(name: str, position: Position) -> Position:
+    check_type(name, position, Position)
+    check_offset(name, position.offset)
+    check_offset(f"last_epoch of {name}", position.last_epoch or 0)
+    check_int(f"topic_id of {name}", position.topic_id or 0, 0, 2**64 - 1)
+    return position
+
+
+def check_wait(seconds: float, name: str = "timeout") -> float:
+    """Checks a time that may be over already."""
     if not isinstance(seconds, int | float):
-        raise TypeError(f"timeout must be a number of seconds, not {type(seconds).__name__}")
-    if not seconds > 0:
-        raise ValueError(f"timeout must be positive, not {seconds}")
+        raise TypeError(f"{name} must be a number of seconds, not {type(seconds).__name__}")
     # Timers and locks overflow with an endless time. This one is 30 years.
-    return min(seconds, 1e9)
+    if math.isnan(seconds := max(min(seconds, 1e9), -1e9)):
+        raise ValueError(f"{name} must be a number of seconds, not nan")
+    return seconds
+
+
+def check_timeout(seconds: float, name: str = "timeout") -> float:
+    if (limited := check_wait(seconds, name)) <= 0:
+        raise ValueError(f"{name} must be positive, not {seconds}")
+    return limited
+
+
+@contextlib.contextmanager
+def naming(option: str) -> Iterator[None]:
+    """Puts the name of an option in front of the error that its value causes in the block."""
+    try:
+        yield
+    except OSError as error:
+        if error.strerror:
+            error.strerror = f"{option}: {error.strerror}"
+        raise
+    except (UnicodeError, OverflowError) as error:
+        raise ValueError(f"{option}: {error}") from error
+    except (TypeError, ValueError) as error:
+        error.args = (f"{option}: {error}",)
+        raise
