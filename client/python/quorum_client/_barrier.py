@@ -76,7 +76,7 @@ class Barrier:
             for end in topic.partitions:
                 if end.HasField("error"):
                     raise Failure.of_status(end.error)
-                self._nodes.leaders[self._topic, self._partition] = end.leader_id
+                self._nodes.note_leader((self._topic, self._partition), end.leader_id)
                 return Position(end.latest_offset, end.leader_epoch, topic.topic_id or None)
         raise Failure("malformed response: no partition", grpc.StatusCode.INTERNAL)
 

@@ -127,7 +127,7 @@ class Gatherer:
     async def send(self, batch: Batch, alone: bool) -> Commit:
         """Makes one attempt. If it is `alone` in its request, no other batch waits for it."""
         commit = await (self._send_alone(batch) if alone else self._send_shared(batch))
-        self._nodes.leaders[batch.place] = commit.leader_id
+        self._nodes.note_leader(batch.place, commit.leader_id)
         return commit
 
     def close(self) -> list[asyncio.Task[None]]:

@@ -225,6 +225,8 @@ class Links:
             await link.close()
             self._open.discard(link)
 
+        if self._of_node.get(link.node_id) is link:
+            del self._of_node[link.node_id]
         if not self.closed:
             self.spawn(close())
 
@@ -251,7 +253,9 @@ class Links:
         known += [address for address, link in self._links.items() if link.is_usable()]
         for address in set(self.addresses).difference(known):
             self._drop(address)
-            self._failures.pop(address, None)
+        # A restarted pod may have a new address each time.
+        self._familiar.intersection_update(known)
+        self._failures = {at: failure for at, failure in self._failures.items() if at in known}
         kept = [address for address in self.addresses if address in known]
         self.addresses = list(dict.fromkeys(kept + known))
 

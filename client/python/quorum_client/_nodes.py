@@ -6,6 +6,7 @@ only then is "no node could be reached" a certain refusal.
 """
 
 import asyncio
+import collections
 import contextlib
 import logging
 import math
@@ -33,6 +34,7 @@ _FORWARDED_PAUSE_SECONDS = 0.1
 # A failover takes fewer attempts, and needs no warning.
 _FAILURES_TO_WARN = 8
 _WARNING_INTERVAL_SECONDS = 10.0
+_LEADERS_MAX = 65_536
 
 
 class Nodes:
@@ -42,8 +44,8 @@ class Nodes:
         self._current: Link | None = None
         self._search: asyncio.Task[bool] | None = None
         self._warned_at = -math.inf
-        # The node id from the last answer of each partition.
-        self.leaders: dict[Place, int] = {}
+        # The node id from the last answer of each partition, the oldest entry first.
+        self.leaders: collections.OrderedDict[Place, int] = collections.OrderedDict()
 
     @property
     def cluster_id(self) -> str:
@@ -61,6 +63,12 @@ class Nodes:
 
     async def close(self) -> None:
         await self._links.close()
+
+    def note_leader(self, place: Place, node_id: int) -> None:
+        """Topics come and go, so the cache has a limit. Any node forwards a call that it lacks."""
+        self.leaders[place] = node_id
+        if len(self.leaders) > _LEADERS_MAX:
+            self.leaders.popitem(last=False)
 
     async def call(
         self,
