@@ -35,7 +35,7 @@ func TestReasonComesOnlyFromNodes(t *testing.T) {
 
 func TestExhaustedResourcesPassOnlyWithAReason(t *testing.T) {
 	exhausted := status.New(codes.ResourceExhausted, "no room")
-	if Passing(exhausted.Err()) {
+	if IsRetryable(exhausted.Err()) {
 		t.Error("a message that is too large would be asked for again")
 	}
 	passes := map[string]bool{"THROTTLED": true, "STORAGE_FULL": true, "INVALID_REQUEST": false}
@@ -45,8 +45,8 @@ func TestExhaustedResourcesPassOnlyWithAReason(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := Passing(refused.Err()); got != want {
-			t.Errorf("Passing(%s) = %t, want %t", reason, got, want)
+		if got := IsRetryable(refused.Err()); got != want || Passing(refused.Err()) != want {
+			t.Errorf("IsRetryable(%s) = %t, want %t", reason, got, want)
 		}
 	}
 }

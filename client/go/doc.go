@@ -13,7 +13,7 @@
 // value of each key. All of them go on when nodes fail. A failed append is [ErrRefused] or
 // [ErrUnknown].
 //
-// The package quorum/v1 has the stubs of all calls. [Dial], [Retry], [Follow], [Passing] and
+// The package quorum/v1 has the stubs of all calls. [Dial], [Retry], [Follow], [IsRetryable] and
 // [Reason] are for programs that use the stubs alone. The package quorumtest starts a node for
 // your tests.
 package quorum

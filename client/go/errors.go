@@ -195,7 +195,7 @@ func (e *Error) passing() bool {
 		return e.Metadata["cluster_id"] != ""
 	}
 	// A proxy or a node that dies may reset a stream, which gRPC reports with these codes.
-	return Passing(e) || e.Code == codes.Canceled || e.Code == codes.Internal ||
+	return IsRetryable(e) || e.Code == codes.Canceled || e.Code == codes.Internal ||
 		e.Code == codes.Unknown && e.Reason == ""
 }
 

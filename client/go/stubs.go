@@ -14,9 +14,12 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Passing reports whether the same call may succeed a moment later. Every other error is final,
+// Passing is the earlier name of [IsRetryable].
+func Passing(err error) bool { return IsRetryable(err) }
+
+// IsRetryable reports whether the same call may succeed a moment later. Every other error is final,
 // except a Canceled that the caller has not caused. Only the caller can tell that; Retry does.
-func Passing(err error) bool {
+func IsRetryable(err error) bool {
 	switch status.Code(err) {
 	case codes.Unavailable, codes.DeadlineExceeded:
 		return true
