@@ -12,6 +12,16 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/durationpb"
+)
+
+// Round robin also reaches a node that is frozen or cut off, so Retry and Follow wait only briefly
+// for one node. Their limits double when they run out, because the cluster may merely be slow.
+const (
+	stubAttemptTimeout = 2 * time.Second
+	followHeartbeat    = time.Second
+	followSilenceMax   = 3 * followHeartbeat
+	stubTimeoutMax     = time.Minute
 )
 
 // Passing is the earlier name of [IsRetryable].
@@ -56,16 +66,24 @@ func errorInfo(err error) *errdetails.ErrorInfo {
 }
 
 // Retry sends a request until it is answered, fails for good, or ctx ends. The request must be one
-// that may arrive twice: a read, InitProducer, or an append with a ProducerStamp.
+// that may arrive twice: a read, InitProducer, or an append with a ProducerStamp. The first attempt
+// gets two seconds, and each timeout doubles that.
 func Retry[Request, Answer any](
 	ctx context.Context,
 	call func(context.Context, *Request, ...grpc.CallOption) (*Answer, error),
 	request *Request,
 ) (*Answer, error) {
-	for {
-		answer, err := call(ctx, request)
+	for limit := stubAttemptTimeout; ; {
+		began := time.Now()
+		attempt, cancel := context.WithTimeout(ctx, limit)
+		answer, err := call(attempt, request)
+		cancel()
 		if err == nil || !repeatable(err) || ctx.Err() != nil {
 			return answer, err
+		}
+		// A node gives up a little before the deadline.
+		if time.Since(began) > limit/2 {
+			limit = min(2*limit, stubTimeoutMax)
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
@@ -85,7 +103,7 @@ func Follow(
 	ctx context.Context, stub quorumv1.LogServiceClient, topic string, partition uint32,
 	offset int64, visit func(offset int64, record *quorumv1.Record) bool,
 ) error {
-	at := position{offset: offset, visited: offset}
+	at := position{offset: offset, visited: offset, silenceMax: followSilenceMax}
 	for {
 		at.heard = false
 		more, err := tail(ctx, stub, topic, partition, &at, visit)
@@ -112,6 +130,8 @@ type position struct {
 	visitedEpoch *int64
 	// Whether the newest stream has brought a message, and whether any has.
 	heard, worked bool
+	// The longest wait for a message.
+	silenceMax time.Duration
 }
 
 // A stream ends so if its token is revoked. The token file may have the successor already.
@@ -125,15 +145,25 @@ func tail(
 ) (more bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	silence := time.AfterFunc(at.silenceMax, cancel)
+	defer silence.Stop()
 	stream, err := stub.Tail(ctx, &quorumv1.TailRequest{
 		Topic: topic, Partition: &partition, TopicId: at.topicID, LastEpoch: at.lastEpoch,
-		Start: &quorumv1.TailRequest_Offset{Offset: at.offset},
+		Start:            &quorumv1.TailRequest_Offset{Offset: at.offset},
+		ProgressInterval: durationpb.New(followHeartbeat),
 	})
 	if err != nil {
 		return true, err
 	}
 	for {
+		silence.Reset(at.silenceMax)
 		message, err := stream.Recv()
+		// The time of visit does not count.
+		if !silence.Stop() {
+			at.silenceMax = min(2*at.silenceMax, stubTimeoutMax)
+		} else if message.GetProgress().GetCaughtUp() {
+			at.silenceMax = followSilenceMax
+		}
 		if err != nil {
 			return true, err
 		}

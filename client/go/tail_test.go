@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
 	"google.golang.org/grpc/codes"
@@ -191,5 +192,33 @@ func TestTableIsBounded(t *testing.T) {
 			OnChange: func(key string, _ []byte) { changes.add(key) }})
 		expectError(t, err, ErrTableFull)
 		changes.expect(t, "a", "a")
+	})
+}
+
+func TestFollowLeavesASilentNodeButNotASlowVisitor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var starts, visits seen
+		log := playing(&starts, []any{}, []any{recordAt(0, "a", "")}, []any{recordAt(1, "b", "")})
+		began := time.Now()
+		must(0, Follow(patience(t), scripted(t, log).log, "t", 0, 0, func(at int64, _ *pb.Record) bool {
+			visits.add(time.Since(began).Truncate(time.Second))
+			time.Sleep(20 * time.Second)
+			return at == 0
+		}))
+		visits.expect(t, "3s", "29s")
+	})
+}
+
+func TestRetryLeavesASilentNodeAndOutwaitsASlowOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var limits seen
+		slow := func(ctx context.Context, _ *pb.AppendRequest) (*pb.AppendResponse, error) {
+			deadline, _ := ctx.Deadline()
+			limits.add(time.Until(deadline))
+			sleep(ctx, 5*time.Second)
+			return &pb.AppendResponse{}, ctx.Err()
+		}
+		must(Retry(patience(t), scripted(t, &scriptedLog{append: slow}).log.Append, &pb.AppendRequest{}))
+		limits.expect(t, "2s", "4s", "8s")
 	})
 }
