@@ -29,8 +29,8 @@ func balancedConfig() string {
 
 // The keys of the resolver's attributes.
 type (
-	poolKey   struct{}
-	learntKey struct{}
+	poolKey       struct{}
+	discoveredKey struct{}
 )
 
 type balancerBuilder struct{}
@@ -71,7 +71,7 @@ func (b *nodeBalancer) UpdateClientConnState(state balancer.ClientConnState) err
 			b.connect(l)
 		}
 		//lint:ignore SA1019 The resolver sends no endpoints, so only the address can carry this.
-		p.links[slices.IndexFunc(p.links, same)].given = address.BalancerAttributes == nil
+		p.links[slices.IndexFunc(p.links, same)].seed = address.BalancerAttributes == nil
 	}
 	for _, l := range old {
 		l.disconnect()

@@ -32,14 +32,14 @@ type stamp struct {
 	identity
 	sequence int64
 	// The partition refuses the id, so the writer needs a new one.
-	worn bool
+	needsNewID bool
 }
 
 // run works until the queue is empty.
 func (w *Writer) run() {
 	for resends := 0; ; {
-		if w.crowded {
-			fillUp(&w.buffer.mutex, &w.queue)
+		if w.concurrent {
+			yieldWhileGrowing(&w.buffer.mutex, &w.queue)
 		}
 		batch := w.take()
 		if batch == nil {
@@ -48,7 +48,7 @@ func (w *Writer) run() {
 		ctx, cancel := context.WithDeadline(w.buffer.life, batch[len(batch)-1].deadline)
 		if failure := w.write(ctx, batch); failure != nil {
 			// A node whose answers contradict each other must not keep a processor busy.
-			w.buffer.client.pause(ctx, resends, w.describe(failure))
+			w.buffer.client.backOff(ctx, resends, w.describe(failure))
 			resends++
 		} else {
 			resends = 0
@@ -67,7 +67,7 @@ func (w *Writer) take() []*Pending {
 			break
 		}
 		ctx, cancel := context.WithDeadline(b.life, w.queue[0].deadline)
-		w.fail(w.pop(1), interrupted(ctx, w.trouble).with(ErrRefused))
+		w.fail(w.pop(1), interrupted(ctx, w.lastFailure).with(ErrRefused))
 		cancel()
 	}
 	if len(w.queue) == 0 {
@@ -96,10 +96,10 @@ func (w *Writer) pop(count int) []*Pending {
 // write decides the appends of a batch. If it puts them back into the queue instead, for another
 // stamp, it returns the reason, unless they only need batches of their own.
 func (w *Writer) write(ctx context.Context, batch []*Pending) *Error {
-	if w.stamp.worn {
+	if w.stamp.needsNewID {
 		id, _, failure := w.buffer.client.initProducer(ctx, &pb.InitProducerRequest{})
 		if failure != nil {
-			return w.conclude(batch, failure.with(ErrRefused), verdict{})
+			return w.handleFailure(batch, failure.with(ErrRefused), verdict{})
 		}
 		w.stamp = stamp{identity: id}
 	}
@@ -112,7 +112,7 @@ func (w *Writer) write(ctx context.Context, batch []*Pending) *Error {
 		entry.Records = append(entry.Records, p.records...)
 		bytes += p.bytes
 	}
-	committed, failure, floating := w.deliver(ctx, attempt{
+	committed, failure, indeterminate := w.deliver(ctx, attempt{
 		at: w.at, topicID: w.topicID, entry: entry, bytes: bytes})
 	if failure == nil {
 		w.stamp.sequence += int64(len(entry.Records))
@@ -122,20 +122,20 @@ func (w *Writer) write(ctx context.Context, batch []*Pending) *Error {
 		w.commit(batch, committed)
 		return nil
 	}
-	failure = failure.with(outcomeOf(failure, floating, entry))
-	return w.conclude(batch, failure, w.stamp.judge(failure, len(batch)))
+	failure = failure.with(outcomeOf(failure, indeterminate, entry))
+	return w.handleFailure(batch, failure, w.stamp.judge(failure, len(batch)))
 }
 
-// deliver repeats a batch until it is committed, fails for good, or its time is over. It reports
+// deliver repeats a batch until it is committed, fails permanently, or its time is over. It reports
 // whether an attempt may have reached the log.
 func (w *Writer) deliver(
 	ctx context.Context, try attempt,
-) (_ *pb.AppendBatchResponse_Committed, _ *Error, floating bool) {
+) (_ *pb.AppendBatchResponse_Committed, _ *Error, indeterminate bool) {
 	client := w.buffer.client
 	deadline, _ := ctx.Deadline()
 	w.buffer.mutex.Lock()
-	// A partition in trouble must not hold up the others.
-	alone := w.trouble != nil
+	// A failing partition must not hold up the others.
+	alone := w.lastFailure != nil
 	w.buffer.mutex.Unlock()
 	for failures := 0; ; failures++ {
 		node, limit := client.nodes.plan(w.leader)
@@ -146,28 +146,28 @@ func (w *Writer) deliver(
 		if failure == nil {
 			return result.committed, nil, false
 		}
-		floating = floating || failure.outcome == ErrUnknown
-		passing := client.passing(failure) || renewable(failure, false, w.ofShard)
-		if result.shared && !passing && w.buffer.life.Err() == nil {
+		indeterminate = indeterminate || failure.outcome == ErrUnknown
+		retryable := client.retryable(failure) || renewable(failure, false, w.belongsToShard)
+		if result.shared && !retryable && w.buffer.life.Err() == nil {
 			// The stream or another batch may be the cause. A call of its own tells.
 			alone = true
 			continue
 		}
-		if !passing && w.buffer.life.Err() == nil {
-			return nil, failure, floating
+		if !retryable && w.buffer.life.Err() == nil {
+			return nil, failure, indeterminate
 		}
 		alone = alone || !result.shared || failure.outcome == ErrUnknown
 		w.buffer.mutex.Lock()
-		w.trouble = failure
+		w.lastFailure = failure
 		w.buffer.mutex.Unlock()
-		if !client.pause(ctx, failures, w.describe(failure)) {
-			return nil, interrupted(ctx, failure), floating
+		if !client.backOff(ctx, failures, w.describe(failure)) {
+			return nil, interrupted(ctx, failure), indeterminate
 		}
 	}
 }
 
 // outcomeOf judges all attempts of a batch together, by the last failure.
-func outcomeOf(last *Error, floating bool, entry *pb.AppendBatchRequest_Partition) error {
+func outcomeOf(last *Error, indeterminate bool, entry *pb.AppendBatchRequest_Partition) error {
 	switch {
 	case last.outcome != ErrRefused:
 		return ErrUnknown
@@ -179,7 +179,7 @@ func outcomeOf(last *Error, floating bool, entry *pb.AppendBatchRequest_Partitio
 		// A committed record refuses every attempt that may still arrive. It is not of this batch,
 		// because the log looks for duplicates first.
 		return ErrRefused
-	case floating:
+	case indeterminate:
 		return ErrUnknown
 	}
 	return ErrRefused
@@ -200,7 +200,7 @@ func (s *stamp) judge(failure *Error, appends int) verdict {
 	case reason == "TOPIC_REPLACED":
 		return verdict{stop: true}
 	case reason == "PRODUCER_FENCED" || reason == "UNKNOWN_PRODUCER":
-		s.worn = !s.named
+		s.needsNewID = !s.named
 		return verdict{stop: s.named, resend: refused && !s.named}
 	case !refused || reason == "OUT_OF_ORDER_SEQUENCE":
 		// The next epoch fences attempts that may still arrive. Only InitProducer gives one to a
@@ -208,7 +208,7 @@ func (s *stamp) judge(failure *Error, appends int) verdict {
 		if s.named {
 			return verdict{stop: true}
 		}
-		s.worn = s.epoch == math.MaxInt32
+		s.needsNewID = s.epoch == math.MaxInt32
 		s.epoch, s.sequence = s.epoch+1, 0
 		return verdict{resend: refused}
 	case reason == "RECORD_TOO_LARGE" || reason == "INVALID_REQUEST":
@@ -217,7 +217,7 @@ func (s *stamp) judge(failure *Error, appends int) verdict {
 	return verdict{}
 }
 
-func (w *Writer) conclude(batch []*Pending, failure *Error, v verdict) *Error {
+func (w *Writer) handleFailure(batch []*Pending, failure *Error, v verdict) *Error {
 	w.buffer.mutex.Lock()
 	defer w.buffer.mutex.Unlock()
 	if !v.resend || w.ended != nil {
@@ -229,7 +229,7 @@ func (w *Writer) conclude(batch []*Pending, failure *Error, v verdict) *Error {
 	}
 	w.queue = append(batch, w.queue...)
 	if !v.apart {
-		w.trouble = failure
+		w.lastFailure = failure
 		return failure
 	}
 	for _, p := range batch {
@@ -241,7 +241,7 @@ func (w *Writer) conclude(batch []*Pending, failure *Error, v verdict) *Error {
 func (w *Writer) commit(batch []*Pending, answer *pb.AppendBatchResponse_Committed) {
 	w.buffer.mutex.Lock()
 	defer w.buffer.mutex.Unlock()
-	w.trouble, w.crowded = nil, len(batch)+len(w.queue) > 1
+	w.lastFailure, w.concurrent = nil, len(batch)+len(w.queue) > 1
 	next := Position{w.topicID, answer.GetBaseOffset(), answer.GetLeaderEpoch()}
 	for _, p := range batch {
 		first := next.Offset

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// Committed describes an append that is in the log for good.
+// Committed describes an append that is in the log permanently.
 type Committed struct {
 	Topic     string
 	Partition uint32
@@ -36,7 +36,7 @@ type Pending struct {
 	// The part of the buffer that the append holds.
 	share int64
 	// Whether Flush must report a failure.
-	unwatched bool
+	async bool
 	// Whether it needs a batch of its own.
 	apart bool
 }
@@ -71,7 +71,7 @@ func (p *Pending) await(ctx context.Context) bool {
 type buffer struct {
 	client  *Client
 	options ProducerOptions
-	room    *semaphore.Weighted
+	budget  *semaphore.Weighted
 	// Ends when the producer or its client is closed.
 	life context.Context
 	end  context.CancelCauseFunc
@@ -86,7 +86,7 @@ type buffer struct {
 
 func newBuffer(c *Client, options ProducerOptions) *buffer {
 	b := &buffer{client: c, options: options, open: map[*Pending]struct{}{},
-		room: semaphore.NewWeighted(int64(options.BufferBytes))}
+		budget: semaphore.NewWeighted(int64(options.BufferBytes))}
 	b.life, b.end = context.WithCancelCause(c.life)
 	return b
 }
@@ -100,12 +100,12 @@ func (b *buffer) reserve(ctx context.Context, p *Pending) *Error {
 		return interrupted(ctx, nil)
 	}
 	share := int64(min(p.bytes+recordOverhead*len(p.records), b.options.BufferBytes))
-	if !b.room.TryAcquire(share) {
+	if !b.budget.TryAcquire(share) {
 		ctx, cancel := context.WithDeadline(ctx, p.deadline)
 		defer cancel()
 		// The end of a shard does not free the room that the other shards hold.
 		defer context.AfterFunc(b.life, cancel)()
-		if b.room.Acquire(ctx, share) != nil {
+		if b.budget.Acquire(ctx, share) != nil {
 			if b.life.Err() != nil {
 				return interrupted(b.life, nil)
 			}
@@ -121,11 +121,11 @@ func (b *buffer) reserve(ctx context.Context, p *Pending) *Error {
 // settle gives an append its outcome. The caller holds the mutex.
 func (b *buffer) settle(p *Pending, committed Committed, err error) {
 	p.committed, p.err, p.records = committed, err, nil
-	if p.unwatched && b.unreported == nil {
+	if p.async && b.unreported == nil {
 		b.unreported = err
 	}
 	delete(b.open, p)
-	b.room.Release(p.share)
+	b.budget.Release(p.share)
 	close(p.done)
 }
 
@@ -138,7 +138,7 @@ func (b *buffer) flush(ctx context.Context) error {
 		if !p.await(ctx) {
 			return interrupted(ctx, nil).with(ErrUnknown).during("flush")
 		}
-		if p.unwatched && p.err != nil {
+		if p.async && p.err != nil {
 			// A Flush in another goroutine may take the first failure.
 			failed = p.err
 		}

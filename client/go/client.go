@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	learnInterval   = 10 * time.Second
+	refreshInterval = 10 * time.Second
 	messageBytesMax = 16 << 20
 )
 
@@ -55,7 +55,7 @@ type Client struct {
 //
 // The client stays in the cluster of that first answer, and ignores addresses that lead to another
 // one. With grpc.WithDefaultServiceConfig, the balancer of that config chooses the nodes. The
-// client then checks only learnt addresses, each once, and neither prefers leaders nor probes.
+// client then checks only discovered addresses, each once, and neither prefers leaders nor probes.
 func Connect(ctx context.Context, nodes string, options ...grpc.DialOption) (*Client, error) {
 	list, err := parseNodes(nodes)
 	if err != nil {
@@ -65,7 +65,7 @@ func Connect(ctx context.Context, nodes string, options ...grpc.DialOption) (*Cl
 	c := &Client{onRetry: s.onRetry, ownLogger: s.logger}
 	c.nodes, c.newTopics.until = newPool(c), map[string]time.Time{}
 	c.life, c.end = context.WithCancelCause(context.Background())
-	list.learnt, list.pool = &learntNodes{changed: make(chan struct{}, 1)}, c.nodes
+	list.discovered, list.pool = &discoveredNodes{changed: make(chan struct{}, 1)}, c.nodes
 	c.connection, c.token, err = dial(list, append([]grpc.DialOption{
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(messageBytesMax)),
 		// With windows of a fixed size, gRPC sends no ping with each answer.
@@ -79,27 +79,29 @@ func Connect(ctx context.Context, nodes string, options ...grpc.DialOption) (*Cl
 	}
 	c.log, c.admin = pb.NewLogServiceClient(c.connection), pb.NewAdminServiceClient(c.connection)
 	c.lead = pb.NewLeadServiceClient(c.connection)
-	cluster, failure := c.greet(ctx, s)
+	cluster, failure := c.describeAtBootstrap(ctx, s)
 	if failure != nil {
 		_ = c.Close()
 		return nil, failure.during("connect to " + nodes)
 	}
 	c.clusterID = cluster.ClusterId
 	if !s.direct {
-		use := list.learnt.set
+		use := list.discovered.set
 		if !c.nodes.isBalanced() {
-			use = (&addressFilter{client: c, options: slices.Clone(options), to: list.learnt,
+			use = (&addressFilter{client: c, options: slices.Clone(options), to: list.discovered,
 				named: map[string]context.CancelFunc{}}).set
 		}
 		c.adopt(use, cluster)
-		c.spawn(func() { c.learn(use) })
+		c.spawn(func() { c.refreshNodes(use) })
 	}
 	return c, nil
 }
 
-func (c *Client) greet(ctx context.Context, s settings) (*pb.DescribeClusterResponse, *Error) {
-	return repeat(ctx, c, func(ctx context.Context) (*pb.DescribeClusterResponse, *Error, bool) {
-		r := c.nodes.route(ctx, wish{})
+func (c *Client) describeAtBootstrap(
+	ctx context.Context, s settings,
+) (*pb.DescribeClusterResponse, *Error) {
+	return retryLoop(ctx, c, func(ctx context.Context) (*pb.DescribeClusterResponse, *Error, bool) {
+		r := c.nodes.route(ctx, routeOptions{})
 		defer r.close()
 		r.expect(0)
 		cluster, err := c.admin.DescribeCluster(
@@ -114,12 +116,12 @@ func (c *Client) greet(ctx context.Context, s settings) (*pb.DescribeClusterResp
 			failure.Message += "; if the node has TLS, use WithTLS or WithTLSDir"
 		}
 		handshake := says("x509: ") || says("tls: ") || says(errOtherURI.Error())
-		return nil, failure, failure.passing() && !handshake
+		return nil, failure, failure.retryable() && !handshake
 	})
 }
 
-func (c *Client) learn(use func(addresses []string)) {
-	for sleep(c.life, learnInterval) {
+func (c *Client) refreshNodes(use func(addresses []string)) {
+	for sleep(c.life, refreshInterval) {
 		ctx, cancel := context.WithTimeout(c.life, attemptTimeout)
 		request := &pb.DescribeClusterRequest{ClusterId: c.clusterID}
 		if cluster, err := c.admin.DescribeCluster(ctx, request); err == nil {

@@ -80,12 +80,13 @@ func (c *cursor) request() *pb.TailRequest {
 	return r
 }
 
-// survives reports whether a new stream may mend the failure of the last one, and prepares for it.
-func (c *cursor) survives(client *Client, failure *Error, heard bool) bool {
+// mayRetry reports whether a new stream may recover from the failure of the last one, and prepares
+// for it.
+func (c *cursor) mayRetry(client *Client, failure *Error, heard bool) bool {
 	if failure.Reason == "RECORDS_LOST" {
 		return c.stepBack()
 	}
-	return client.passing(failure) || renewable(failure, heard, c.worked)
+	return client.retryable(failure) || renewable(failure, heard, c.worked)
 }
 
 // stepBack answers RECORDS_LOST. The lost records may all be the system's own, such as those of

@@ -39,8 +39,8 @@ func (m *mailbox[T]) take() []T {
 	return items
 }
 
-// switchboard opens streams in both directions for one goroutine, which must never wait for a node.
-type switchboard[Request, Answer any] struct {
+// streamGroup opens streams in both directions for one goroutine, which must never wait for a node.
+type streamGroup[Request, Answer any] struct {
 	call  func(context.Context, ...grpc.CallOption) (grpc.BidiStreamingClient[Request, Answer], error)
 	nodes *pool
 	// The time between the node's heartbeats; 0 if it sends none.
@@ -49,7 +49,7 @@ type switchboard[Request, Answer any] struct {
 	goroutines sync.WaitGroup
 }
 
-// duplex is one stream of a switchboard.
+// duplex is one stream of a streamGroup.
 type duplex[Request, Answer any] struct {
 	requests *mailbox[*Request]
 	*route
@@ -63,7 +63,7 @@ type arrival[Request, Answer any] struct {
 }
 
 // elsewhere prefers another node than that of this stream, which may be nil.
-func (d *duplex[Request, Answer]) elsewhere() (w wish) {
+func (d *duplex[Request, Answer]) elsewhere() (w routeOptions) {
 	if d != nil {
 		w.avoid, _ = d.taken()
 	}
@@ -71,7 +71,9 @@ func (d *duplex[Request, Answer]) elsewhere() (w wish) {
 }
 
 // open starts a stream. It fails when its node is silent, unless onSilent is set.
-func (s *switchboard[Request, Answer]) open(ctx context.Context, w wish) *duplex[Request, Answer] {
+func (s *streamGroup[Request, Answer]) open(
+	ctx context.Context, w routeOptions,
+) *duplex[Request, Answer] {
 	d := &duplex[Request, Answer]{requests: newMailbox[*Request](), route: s.nodes.route(ctx, w)}
 	d.expect(0)
 	s.goroutines.Go(func() {
@@ -84,7 +86,7 @@ func (s *switchboard[Request, Answer]) open(ctx context.Context, w wish) *duplex
 	return d
 }
 
-func (s *switchboard[Request, Answer]) deliver(
+func (s *streamGroup[Request, Answer]) deliver(
 	ctx context.Context, a arrival[Request, Answer],
 ) bool {
 	select {
@@ -95,7 +97,7 @@ func (s *switchboard[Request, Answer]) deliver(
 	}
 }
 
-func (s *switchboard[Request, Answer]) run(d *duplex[Request, Answer]) *Error {
+func (s *streamGroup[Request, Answer]) run(d *duplex[Request, Answer]) *Error {
 	stream, err := s.call(d.ctx, grpc.WaitForReady(true))
 	if err != nil {
 		return errorOf(d.statusOf(err))

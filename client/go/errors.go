@@ -188,8 +188,8 @@ func (e *Error) number(key string) int64 {
 	return number
 }
 
-// passing reports whether a call that may arrive twice should be repeated.
-func (e *Error) passing() bool {
+// retryable reports whether a call that may arrive twice should be repeated.
+func (e *Error) retryable() bool {
 	if e.Reason == otherCluster {
 		// Only a node names its cluster. The pool's own refusal means that no other node is left.
 		return e.Metadata["cluster_id"] != ""

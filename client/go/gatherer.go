@@ -25,7 +25,7 @@ const (
 	requestBytesMax   = 1 << 20
 	requestBatchesMax = 1000
 	// How long no stream is tried after a node did not know the call.
-	olderNodeMemory = time.Minute
+	unaryFallbackTime = time.Minute
 )
 
 // attempt is one try of one batch. Its entry never changes, because a request may outlast its
@@ -53,19 +53,20 @@ type gatherer struct {
 	client *Client
 	// The node to send to; 0 means any.
 	node int32
-	// Has a value for each idle goroutine that is told of work.
+	// Has a value for each idle goroutine that has been woken.
 	wake chan struct{}
-	// Whether the last request had company. A single writer gains nothing by waiting.
-	crowded atomic.Bool
+	// Whether the last request had several batches, or ran beside another. A single writer gains
+	// nothing by waiting.
+	concurrent atomic.Bool
 
 	mutex   sync.Mutex
 	queue   []*attempt
 	workers int
-	// The workers that wait and have not been told of work.
+	// The workers that wait and have not been woken.
 	idle int
 	// The workers that will look at the queue before they send anything.
-	coming     int
-	olderUntil time.Time
+	waking     int
+	unaryUntil time.Time
 }
 
 func (c *Client) gathererOf(node int32) *gatherer {
@@ -77,9 +78,9 @@ func (c *Client) gathererOf(node int32) *gatherer {
 	return g.(*gatherer)
 }
 
-// fillUp yields for as long as a queue grows. One answer wakes many callers, and each appends again
-// at once. Without this, the next request would leave with only the first of them.
-func fillUp[T any](mutex *sync.Mutex, queue *[]T) {
+// yieldWhileGrowing yields for as long as a queue grows. One answer wakes many callers, and each
+// appends again at once. Without this, the next request would leave with only the first of them.
+func yieldWhileGrowing[T any](mutex *sync.Mutex, queue *[]T) {
 	const turnsMax = 8
 	for turn, before := 0, -1; turn < turnsMax; turn++ {
 		runtime.Gosched()
@@ -105,7 +106,7 @@ func (g *gatherer) send(ctx context.Context, try attempt, alone bool) result {
 	try.result = make(chan result, 1)
 	g.mutex.Lock()
 	g.queue = append(g.queue, &try)
-	g.summon()
+	g.wakeWorker()
 	g.mutex.Unlock()
 	select {
 	case r := <-try.result:
@@ -121,28 +122,28 @@ func (g *gatherer) send(ctx context.Context, try attempt, alone bool) result {
 	return result{failure: interrupted(ctx, nil).with(ErrUnknown)}
 }
 
-// summon sends a worker to the queue, unless one is on its way or all are busy. The caller holds
-// the mutex.
-func (g *gatherer) summon() {
+// wakeWorker sends a worker to the queue, unless one is on its way or all are busy. The caller
+// holds the mutex.
+func (g *gatherer) wakeWorker() {
 	switch {
-	case g.coming > 0 || len(g.queue) == 0:
+	case g.waking > 0 || len(g.queue) == 0:
 	case g.idle > 0:
 		g.idle--
-		g.coming++
+		g.waking++
 		g.wake <- struct{}{}
 	case g.workers < streamsMax && g.client.spawn(g.work):
 		g.workers++
-		g.coming++
+		g.waking++
 	}
 }
 
 func (g *gatherer) work() {
 	var stream appendStream
 	defer stream.close()
-	for summoned := true; ; summoned = false {
-		tries := g.take(summoned)
+	for woken := true; ; woken = false {
+		tries := g.take(woken)
 		for ; tries == nil; tries = g.take(true) {
-			if !g.rest() {
+			if !g.awaitWork() {
 				return
 			}
 		}
@@ -159,19 +160,19 @@ func (g *gatherer) work() {
 }
 
 // take returns the attempts of the next request. If there are none, the worker counts as idle.
-func (g *gatherer) take(summoned bool) (tries []*attempt) {
-	if !summoned {
+func (g *gatherer) take(woken bool) (tries []*attempt) {
+	if !woken {
 		// The batches that come meanwhile need no other worker.
 		g.mutex.Lock()
-		g.coming++
+		g.waking++
 		g.mutex.Unlock()
 	}
-	if g.crowded.Load() {
-		fillUp(&g.mutex, &g.queue)
+	if g.concurrent.Load() {
+		yieldWhileGrowing(&g.mutex, &g.queue)
 	}
 	g.mutex.Lock()
 	defer g.mutex.Unlock()
-	g.coming--
+	g.waking--
 	bytes, named := 0, map[partitionName]bool{}
 	for _, try := range g.queue {
 		bytes += try.bytes
@@ -186,14 +187,14 @@ func (g *gatherer) take(summoned bool) (tries []*attempt) {
 	if tries == nil {
 		g.idle++
 	} else {
-		g.crowded.Store(len(tries) > 1 || g.workers-g.idle > 1)
+		g.concurrent.Store(len(tries) > 1 || g.workers-g.idle > 1)
 	}
-	g.summon()
+	g.wakeWorker()
 	return tries
 }
 
-// rest waits for work. It returns false if the worker must end.
-func (g *gatherer) rest() bool {
+// awaitWork waits for work. It returns false if the worker must end.
+func (g *gatherer) awaitWork() bool {
 	select {
 	case <-g.wake:
 		return true
@@ -233,7 +234,7 @@ func (g *gatherer) exchange(
 	stream *appendStream, request *pb.AppendBatchRequest,
 ) (*pb.AppendBatchResponse, *Error) {
 	g.mutex.Lock()
-	older := time.Now().Before(g.olderUntil)
+	older := time.Now().Before(g.unaryUntil)
 	g.mutex.Unlock()
 	if !older {
 		answer, failure := stream.exchange(g.client, g.node, request)
@@ -241,7 +242,7 @@ func (g *gatherer) exchange(
 			return answer, failure
 		}
 		g.mutex.Lock()
-		g.olderUntil = time.Now().Add(olderNodeMemory)
+		g.unaryUntil = time.Now().Add(unaryFallbackTime)
 		g.mutex.Unlock()
 	}
 	return g.call(g.client.life, request)
@@ -252,7 +253,7 @@ func (g *gatherer) call(
 ) (*pb.AppendBatchResponse, *Error) {
 	ctx, cancel := context.WithTimeout(ctx, request.Timeout.AsDuration()+answerGrace)
 	defer cancel()
-	r := g.client.nodes.route(ctx, wish{prefer: g.node})
+	r := g.client.nodes.route(ctx, routeOptions{prefer: g.node})
 	defer r.close()
 	r.expect(0)
 	var node peer.Peer
@@ -272,7 +273,7 @@ type appendStream struct {
 	stream pb.LogService_AppendStreamClient
 	route  *route
 	// Whether it has missed its node, so that it must not be used again.
-	astray bool
+	misrouted bool
 }
 
 func (s *appendStream) close() {
@@ -286,9 +287,9 @@ func (s *appendStream) exchange(
 	c *Client, node int32, request *pb.AppendBatchRequest,
 ) (answer *pb.AppendBatchResponse, failure *Error) {
 	// The pool may have cancelled the stream while it was idle.
-	if s.stream == nil || s.astray || s.route.ctx.Err() != nil {
+	if s.stream == nil || s.misrouted || s.route.ctx.Err() != nil {
 		s.close()
-		s.route = c.nodes.route(c.life, wish{prefer: node})
+		s.route = c.nodes.route(c.life, routeOptions{prefer: node})
 	}
 	r := s.route
 	r.expect(0)
@@ -309,7 +310,7 @@ func (s *appendStream) exchange(
 			return nil, errorOf(r.statusOf(err)).with(ErrRefused)
 		}
 		_, taken := r.taken()
-		s.astray = node != 0 && taken != node
+		s.misrouted = node != 0 && taken != node
 	}
 	// After io.EOF, Recv tells why the stream has ended.
 	if err = s.stream.Send(request); err == nil || err == io.EOF {

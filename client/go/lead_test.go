@@ -296,7 +296,7 @@ func TestAStreamThatAnOlderOneHasReplacedIsFollowedAtOnce(t *testing.T) {
 		l.say(`joined {claims ` + holding + joined + `}`)
 		began := time.Now()
 		l.end(nodeError(codes.Unavailable, "MEMBER_EXPIRED"))
-		if l.nextStream(); time.Since(began) > pauseFirst {
+		if l.nextStream(); time.Since(began) > backoffFirst {
 			t.Errorf("the member has joined after %v", time.Since(began))
 		}
 	})

@@ -43,6 +43,6 @@ func (c *Client) endOf(
 		}
 		return nil, status.Error(codes.Unknown, "malformed response: the partition is missing")
 	}
-	end, failure := askAt(ctx, c, leader, list, request)
+	end, failure := invokeAt(ctx, c, leader, list, request)
 	return orZero(end), failure
 }

@@ -14,8 +14,8 @@ const (
 
 func (c *Client) logger() *slog.Logger { return cmp.Or(c.ownLogger, slog.Default()) }
 
-// tell reports an attempt that will be repeated, after so many earlier failures in a row.
-func (c *Client) tell(failure *Error, failures int) {
+// logRetry reports an attempt that will be repeated, after so many earlier failures in a row.
+func (c *Client) logRetry(failure *Error, failures int) {
 	if failure.Reason == otherCluster {
 		c.nodes.suspect(func(*link) bool { return true })
 	}
@@ -41,5 +41,5 @@ func (c *Client) warn(message string, err error) {
 	}
 }
 
-// note logs for a caller that holds a mutex, because a handler may block or use the client.
-func (c *Client) note(log func()) { c.spawn(log) }
+// logAsync logs for a caller that holds a mutex, because a handler may block or use the client.
+func (c *Client) logAsync(log func()) { c.spawn(log) }

@@ -50,7 +50,8 @@ type PositionedState interface {
 	SetPosition(Token)
 }
 
-// loggedCommand is a record with the leader epoch of its batch. Entry.Next lacks that in a snapshot.
+// loggedCommand is a record with the leader epoch of its batch. Entry.Next lacks that in a
+// snapshot.
 type loggedCommand struct {
 	Entry
 	epoch int64
@@ -126,7 +127,7 @@ func (c *Client) Machine(
 	if err != nil {
 		return nil, err
 	}
-	m.writer, m.told.TopicID = producer.Partition(partition), described.ID
+	m.writer, m.published.TopicID = producer.Partition(partition), described.ID
 	var life context.Context
 	life, m.end = context.WithCancelCause(c.life)
 	if !c.spawn(func() { m.run(life, producer) }) {
@@ -195,11 +196,11 @@ func (m *Machine) run(life context.Context, producer *Producer) {
 	var uploader sync.WaitGroup
 	uploader.Go(func() { m.keepSnapshots(life) })
 	for life.Err() == nil {
-		m.cursor = newCursor(From(m.told))
+		m.cursor = newCursor(From(m.published))
 		m.cursor.delivered = m.applied
 		s := &streams{client: m.client, at: m.at, cursor: m.cursor, to: m, heartbeat: time.Second}
 		if failure := s.follow(life); failure.cause == errOldSnapshot {
-			m.client.pause(life, 0, failure)
+			m.client.backOff(life, 0, failure)
 		} else {
 			m.end(failure)
 		}
@@ -294,10 +295,11 @@ const recoveryEpochGap = 100_000_000_000_000
 func (m *Machine) reset(reset Reset) (err error) {
 	m.dropPending()
 	switch {
-	case m.told.LastEpoch > 0 && m.cursor.next.LastEpoch-m.told.LastEpoch > recoveryEpochGap:
+	case m.published.LastEpoch > 0 &&
+		m.cursor.next.LastEpoch-m.published.LastEpoch > recoveryEpochGap:
 		// The log was trimmed past the recovery, so no node can check the position.
 		return fmt.Errorf("%w: a recovery may have discarded applied commands", ErrRecordsLost)
-	case reset.Offset <= m.told.Offset:
+	case reset.Offset <= m.published.Offset:
 		// A download has moved to a replica that lags. That replica still has the log.
 		return errOldSnapshot
 	case !reset.Snapshot:
@@ -327,7 +329,7 @@ func (m *Machine) reached(position Position) error {
 	}
 	m.mutex.Lock()
 	defer m.mutex.Unlock()
-	if position != m.told {
+	if position != m.published {
 		m.move(position)
 	}
 	return nil

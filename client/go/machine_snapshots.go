@@ -221,8 +221,8 @@ func (m *Machine) saveSnapshot(life context.Context, turn *snapshotTurn) (err er
 		if failure == nil {
 			return nil
 		}
-		waits := failure.Reason == "SNAPSHOT_SUPERSEDED" || failure.passing()
-		if !waits || !sleep(life, pauseAfter(failures, failure)) {
+		waits := failure.Reason == "SNAPSHOT_SUPERSEDED" || failure.retryable()
+		if !waits || !sleep(life, backoffAfter(failures, failure)) {
 			return failure
 		}
 	}
@@ -246,7 +246,7 @@ func (c *Client) upload(
 	}
 	request, piece := &pb.UploadSnapshotRequest{Header: header}, make([]byte, uploadPieceBytes)
 	for {
-		answer, failure := askAt(ctx, c, leader, send, request)
+		answer, failure := invokeAt(ctx, c, leader, send, request)
 		if failure != nil || answer.Adopted {
 			return failure
 		}

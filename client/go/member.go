@@ -48,7 +48,7 @@ type member struct {
 	// The messages of the shards and the tables.
 	events *mailbox[func()]
 
-	board switchboard[pb.LeadRequest, pb.LeadResponse]
+	streams streamGroup[pb.LeadRequest, pb.LeadResponse]
 	// The newest stream. It has ended if broken is set.
 	stream *leadStream
 	broken *Error
@@ -66,8 +66,8 @@ type member struct {
 
 	topicID           uint64
 	timeout, interval time.Duration
-	beatAt            time.Time
-	lastBeat          uint64
+	heartbeatAt       time.Time
+	lastHeartbeat     uint64
 	unanswered        []heartbeat
 	leaseEnd          atomic.Pointer[time.Time]
 	// Closed while the member has a lease.
@@ -82,10 +82,10 @@ type member struct {
 
 	slots map[uint32]*slot
 	// The partitions that have failed.
-	setbacks map[uint32]setback
-	tables   *multiplexer
-	room     *semaphore.Weighted
-	shards   sync.WaitGroup
+	restartBackoffs map[uint32]restartBackoff
+	tables          *multiplexer
+	budget          *semaphore.Weighted
+	shards          sync.WaitGroup
 	// The partitions for the next `ready`, and the shards for the next `release`.
 	ready    []uint32
 	finished []*Shard
@@ -98,10 +98,10 @@ func newMember(
 	m := &member{client: c, topic: topic, options: options, work: work, instance: rand.Uint64() | 1,
 		values: context.WithoutCancel(ctx), events: newMailbox[func()](),
 		topicID: options.Producer.TopicID, timeout: leadTimeoutDefault, leased: make(chan struct{}),
-		slots: map[uint32]*slot{}, setbacks: map[uint32]setback{}, tables: newMultiplexer(c),
-		room: semaphore.NewWeighted(int64(options.Producer.BufferBytes))}
-	m.board.call, m.board.nodes = c.lead.Lead, c.nodes
-	m.board.arrivals = make(chan arrival[pb.LeadRequest, pb.LeadResponse])
+		slots: map[uint32]*slot{}, restartBackoffs: map[uint32]restartBackoff{},
+		tables: newMultiplexer(c), budget: semaphore.NewWeighted(int64(options.Producer.BufferBytes))}
+	m.streams.call, m.streams.nodes = c.lead.Lead, c.nodes
+	m.streams.arrivals = make(chan arrival[pb.LeadRequest, pb.LeadResponse])
 	m.leaseEnd.Store(&time.Time{})
 	return m
 }
@@ -110,7 +110,7 @@ func newMember(
 func (m *member) successor() *member {
 	next := newMember(m.values, m.client, m.topic, m.options, m.work)
 	next.instance, next.topicID, next.timeout = m.instance, m.topicID, m.timeout
-	next.worked, next.setbacks = m.worked, m.setbacks
+	next.worked, next.restartBackoffs = m.worked, m.restartBackoffs
 	return next
 }
 
@@ -135,7 +135,7 @@ func (m *member) run(ctx context.Context) error {
 	defer timer.Stop()
 	for cancelled := ctx.Done(); m.stopCause == nil; {
 		select {
-		case a := <-m.board.arrivals:
+		case a := <-m.streams.arrivals:
 			// A late `alive` must not hide that the lease has had a gap.
 			m.checkLease(time.Now())
 			m.arrive(a)
@@ -155,7 +155,7 @@ func (m *member) run(ctx context.Context) error {
 	m.loseAll(m.stopCause)
 	m.shards.Wait()
 	end()
-	m.board.goroutines.Wait()
+	m.streams.goroutines.Wait()
 	reading.Wait()
 	return m.err
 }
@@ -171,12 +171,12 @@ func (m *member) act(life context.Context, now time.Time) time.Time {
 	}
 	next := m.joinAt
 	if m.joined {
-		if !now.Before(m.beatAt) {
-			m.beat(now)
+		if !now.Before(m.heartbeatAt) {
+			m.sendHeartbeat(now)
 			m.dropUnused(now)
 		}
 		m.report()
-		next = earlier(next, m.beatAt)
+		next = earlier(next, m.heartbeatAt)
 	} else if m.leaving && (!m.hasLease || len(m.claims()) == 0) {
 		m.stopCause = ErrLost
 	}
@@ -186,14 +186,14 @@ func (m *member) act(life context.Context, now time.Time) time.Time {
 	return next
 }
 
-// join opens the next stream. After a silent one, some node may be cut off from its peers. That node
-// answers probes, but would hold the join while the lease runs out. With no_forward it refuses at
-// once, and only a node that names a leader gets to relay the join.
+// join opens the next stream. After a silent one, some node may be cut off from its peers. That
+// node answers probes, but would hold the join while the lease runs out. With no_forward it refuses
+// at once, and only a node that names a leader gets to relay the join.
 func (m *member) join(life context.Context, now time.Time) {
 	if m.stream != nil && m.broken == nil {
 		m.noForwardUntil = now.Add(m.timeout / 3)
 		late := &Error{Code: codes.Unavailable, Message: "the coordinator is unreachable"}
-		m.client.tell(m.describe(late), max(m.failures, failuresBeforeWarning-1))
+		m.client.logRetry(m.describe(late), max(m.failures, failuresBeforeWarning-1))
 		if m.former = append(m.former, m.stream); len(m.former) > formerStreamsMax {
 			m.former[0].close()
 			m.former = m.former[1:]
@@ -203,7 +203,7 @@ func (m *member) join(life context.Context, now time.Time) {
 	relays := m.isRedirect(m.broken)
 	if relays {
 		_, node := m.stream.taken()
-		w = wish{prefer: node}
+		w = routeOptions{prefer: node}
 	}
 	m.noForward = !relays && now.Before(m.noForwardUntil)
 	var stream *leadStream
@@ -214,7 +214,7 @@ func (m *member) join(life context.Context, now time.Time) {
 			}
 		})
 	}
-	stream = m.board.open(life, w)
+	stream = m.streams.open(life, w)
 	m.stream, m.broken = stream, nil
 	// A coordinator may need long for many claims, so each silent stream gets more time.
 	m.joined, m.joinAt = false, now.Add(m.timeout/3*time.Duration(max(1, len(m.former)-1)))
@@ -231,12 +231,13 @@ func (m *member) isRedirect(failure *Error) bool {
 
 func (m *member) send(request *pb.LeadRequest) { m.stream.requests.post(request) }
 
-func (m *member) beat(now time.Time) {
-	m.lastBeat++
+func (m *member) sendHeartbeat(now time.Time) {
+	m.lastHeartbeat++
 	m.stream.expect(0)
-	m.unanswered, m.beatAt = append(m.unanswered, heartbeat{m.lastBeat, now}), now.Add(m.interval)
+	m.unanswered = append(m.unanswered, heartbeat{m.lastHeartbeat, now})
+	m.heartbeatAt = now.Add(m.interval)
 	m.send(&pb.LeadRequest{Kind: &pb.LeadRequest_Heartbeat_{
-		Heartbeat: &pb.LeadRequest_Heartbeat{Number: m.lastBeat}}})
+		Heartbeat: &pb.LeadRequest_Heartbeat{Number: m.lastHeartbeat}}})
 }
 
 // checkLease ends the shards when the lease is over. They stay claimed until their release, so
@@ -303,14 +304,14 @@ func (m *member) fail(failure *Error) {
 		m.stopCause = ErrRevoked
 	case m.isRedirect(failure):
 		m.joined, m.broken, m.joinAt = false, failure, time.Now()
-	case m.client.passing(failure) || renewable(failure, m.failures == 0, m.worked):
-		m.client.tell(m.describe(failure), m.failures)
+	case m.client.retryable(failure) || renewable(failure, m.failures == 0, m.worked):
+		m.client.logRetry(m.describe(failure), m.failures)
 		if m.joined && failure.Reason == "MEMBER_EXPIRED" {
 			// The join of a former stream may have come last. That stream is closed, so the grace runs.
 			m.failures = 0
 		}
 		m.joined, m.broken = false, failure
-		m.joinAt = time.Now().Add(min(pauseAfter(m.failures, failure), m.timeout/20))
+		m.joinAt = time.Now().Add(min(backoffAfter(m.failures, failure), m.timeout/20))
 		m.failures++
 	default:
 		m.stop(failure)
@@ -329,7 +330,7 @@ func (m *member) onJoined(joined *pb.LeadResponse_Joined) {
 	now := time.Now()
 	m.joined, m.former, m.unanswered, m.topicID = true, nil, nil, joined.GetTopicId()
 	m.noForward, m.noForwardUntil = false, time.Time{}
-	m.worked, m.beatAt, m.joinAt = true, now, now.Add(m.timeout/3)
+	m.worked, m.heartbeatAt, m.joinAt = true, now, now.Add(m.timeout/3)
 	m.keepOnly(joined.Claims)
 	if m.leaving {
 		m.sendLeave()

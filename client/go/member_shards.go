@@ -47,7 +47,7 @@ func (m *member) openTable(s *slot) {
 	}
 	options.Saved = TableState{Position: Position{TopicID: m.topicID}}
 	t := newTable(m.client, partitionName{m.topic, s.index}, options)
-	f := &feed{at: t.at, cursor: newCursor(From(t.told)), to: t}
+	f := &feed{at: t.at, cursor: newCursor(From(t.published)), to: t}
 	// The member has worked, so its tables wait for a new signing key too.
 	f.cursor.worked = true
 	f.onCurrent = sync.OnceFunc(func() {
@@ -62,13 +62,13 @@ func (m *member) openTable(s *slot) {
 		m.events.post(func() { m.onTableEnd(s, t.describe(failure)) })
 		t.fail(failure)
 	}
-	t.hurry = func(offset int64) { m.tables.hurry(f, offset) }
+	t.catchUpTo = func(offset int64) { m.tables.catchUpTo(f, offset) }
 	s.table, s.feed = t, f
 	if failure := options.check(); failure != nil {
 		f.onEnd(failure)
 		return
 	}
-	m.tables.add(f, max(0, time.Until(m.setbacks[s.index].until)))
+	m.tables.add(f, max(0, time.Until(m.restartBackoffs[s.index].until)))
 }
 
 func (m *member) onTableEnd(s *slot, err error) {
@@ -129,7 +129,7 @@ func (m *member) onGrant(grant *pb.LeadResponse_Grant_Partition) {
 		return
 	}
 	needs := start{previous: s.shard, leased: m.leased, goal: Position{Offset: grant.GetDataEnd()},
-		notBefore: m.setbacks[s.index].until}
+		notBefore: m.restartBackoffs[s.index].until}
 	if s.shard != nil {
 		s.shard.lose(ErrLost)
 	}
@@ -137,16 +137,16 @@ func (m *member) onGrant(grant *pb.LeadResponse_Grant_Partition) {
 		// A table of an earlier epoch may hold records that a recovery has given up.
 		if epoch := s.table.position().LastEpoch; epoch != 0 && epoch < token.Epoch {
 			needs.goal.LastEpoch = token.Epoch
-			s.table.hurry(token.Offset + 1)
+			s.table.catchUpTo(token.Offset + 1)
 		}
 	}
 	b := newBuffer(m.client, m.options.Producer)
-	b.room = m.room
+	b.budget = m.budget
 	id := identity{grant.GetProducerId(), grant.GetProducerEpoch(), true}
 	shard := &Shard{writer: newWriter(b, partitionName{m.topic, s.index}, m.topicID, id),
 		table: s.table, token: token, lease: &m.leaseEnd, done: make(chan struct{})}
 	shard.life, shard.end = context.WithCancelCause(m.values)
-	shard.writer.onEnd, shard.writer.ofShard = shard.end, true
+	shard.writer.onEnd, shard.writer.belongsToShard = shard.end, true
 	if f := s.feed; s.table != nil {
 		shard.writer.onCommit = func(records []*pb.Record, at *pb.AppendBatchResponse_Committed) {
 			m.tables.offer(f, records, at)

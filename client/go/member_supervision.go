@@ -8,14 +8,14 @@ import (
 )
 
 const (
-	restartPauseFirst = 100 * time.Millisecond
-	restartPauseMax   = 10 * time.Second
+	restartBackoffFirst = 100 * time.Millisecond
+	restartBackoffMax   = 10 * time.Second
 	// A partition that has not failed for so long begins with the first pause again.
-	restartMemory = time.Minute
+	restartBackoffReset = time.Minute
 )
 
-// setback is the pause after the last failure of a partition.
-type setback struct {
+// restartBackoff is the pause after the last failure of a partition.
+type restartBackoff struct {
 	pause time.Duration
 	until time.Time
 }
@@ -59,12 +59,12 @@ func (m *member) onFailure(partition uint32, err error) {
 		m.leave(err)
 		return
 	}
-	last, now := m.setbacks[partition], time.Now()
-	pause := min(2*last.pause, restartPauseMax)
-	if now.Sub(last.until) > restartMemory {
-		pause = restartPauseFirst
+	last, now := m.restartBackoffs[partition], time.Now()
+	pause := min(2*last.pause, restartBackoffMax)
+	if now.Sub(last.until) > restartBackoffReset {
+		pause = restartBackoffFirst
 	}
-	m.setbacks[partition] = setback{pause, now.Add(pause)}
+	m.restartBackoffs[partition] = restartBackoff{pause, now.Add(pause)}
 	m.alert(partition, "quorum: a shard has failed, and will restart", err)
 }
 

@@ -57,12 +57,12 @@ type lane struct {
 // multiplexer reads any number of partitions on one stream. Partitions that stall at its node move
 // to a second stream, so that their search for a better node does not disturb the others.
 //
-// The readers run on the goroutine of run. Any goroutine may call add, offer, remove and hurry.
+// The readers run on the goroutine of run. Any goroutine may call add, offer, remove and catchUpTo.
 type multiplexer struct {
 	client *Client
-	orders *mailbox[func()]
+	tasks  *mailbox[func()]
 
-	board        switchboard[pb.TailManyRequest, pb.TailManyResponse]
+	streams      streamGroup[pb.TailManyRequest, pb.TailManyResponse]
 	first, spare lane
 	lastID       uint64
 	// The feeds without a tail, each with the time of its next one.
@@ -71,16 +71,16 @@ type multiplexer struct {
 }
 
 func newMultiplexer(c *Client) *multiplexer {
-	m := &multiplexer{client: c, orders: newMailbox[func()](), waiting: map[*feed]time.Time{}}
+	m := &multiplexer{client: c, tasks: newMailbox[func()](), waiting: map[*feed]time.Time{}}
 	m.first.open, m.spare.open = map[uint64]*feed{}, map[uint64]*feed{}
-	m.board.call, m.board.nodes, m.board.heartbeat = c.log.TailMany, c.nodes, manyHeartbeat
-	m.board.arrivals = make(chan arrival[pb.TailManyRequest, pb.TailManyResponse])
+	m.streams.call, m.streams.nodes, m.streams.heartbeat = c.log.TailMany, c.nodes, manyHeartbeat
+	m.streams.arrivals = make(chan arrival[pb.TailManyRequest, pb.TailManyResponse])
 	return m
 }
 
 // add opens the feed's tail after the pause.
 func (m *multiplexer) add(f *feed, pause time.Duration) {
-	m.orders.post(func() {
+	m.tasks.post(func() {
 		f.lane = &m.first
 		m.schedule(f, pause)
 	})
@@ -88,7 +88,7 @@ func (m *multiplexer) add(f *feed, pause time.Duration) {
 
 // offer gives the reader a batch that this process has committed. The cursor may ignore it.
 func (m *multiplexer) offer(f *feed, records []*pb.Record, at *pb.AppendBatchResponse_Committed) {
-	m.orders.post(func() {
+	m.tasks.post(func() {
 		if f.lane == nil {
 			return
 		}
@@ -99,13 +99,13 @@ func (m *multiplexer) offer(f *feed, records []*pb.Record, at *pb.AppendBatchRes
 }
 
 func (m *multiplexer) remove(f *feed) {
-	m.orders.post(func() { m.end(f, &Error{Code: codes.Canceled, cause: ErrClosed}) })
+	m.tasks.post(func() { m.end(f, &Error{Code: codes.Canceled, cause: ErrClosed}) })
 }
 
-// hurry makes the reader reach an offset that is committed. On a node of 0.2.0, an idle tail does
-// not report control records, but a new one does.
-func (m *multiplexer) hurry(f *feed, offset int64) {
-	m.orders.post(func() {
+// catchUpTo makes the reader reach an offset that is committed. On a node of 0.2.0, an idle tail
+// does not report control records, but a new one does.
+func (m *multiplexer) catchUpTo(f *feed, offset int64) {
+	m.tasks.post(func() {
 		if f.lane != nil {
 			f.minOffset = max(f.minOffset, offset)
 			m.schedule(f, 0)
@@ -115,7 +115,7 @@ func (m *multiplexer) hurry(f *feed, offset int64) {
 
 // run ends all feeds when the context ends.
 func (m *multiplexer) run(ctx context.Context) {
-	defer m.board.goroutines.Wait()
+	defer m.streams.goroutines.Wait()
 	// A reader may panic. The streams must end before that wait, or the panic would never surface.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -123,9 +123,9 @@ func (m *multiplexer) run(ctx context.Context) {
 	defer timer.Stop()
 	for ctx.Err() == nil {
 		select {
-		case <-m.orders.filled:
-			m.obey()
-		case a := <-m.board.arrivals:
+		case <-m.tasks.filled:
+			m.runTasks()
+		case a := <-m.streams.arrivals:
 			m.arrive(a)
 		case <-timer.C:
 		case <-ctx.Done():
@@ -133,11 +133,11 @@ func (m *multiplexer) run(ctx context.Context) {
 		if now := time.Now(); !now.Before(m.due) {
 			m.openDue(ctx, now)
 		}
-		m.first.tidy()
-		m.spare.tidy()
+		m.first.flushRemovals()
+		m.spare.flushRemovals()
 		timer.Reset(time.Until(m.due))
 	}
-	m.obey()
+	m.runTasks()
 	failure := interrupted(ctx, nil)
 	for _, f := range slices.Concat(m.first.feeds(), m.spare.feeds()) {
 		m.end(f, failure)
@@ -147,9 +147,9 @@ func (m *multiplexer) run(ctx context.Context) {
 	}
 }
 
-func (m *multiplexer) obey() {
-	for _, order := range m.orders.take() {
-		order()
+func (m *multiplexer) runTasks() {
+	for _, task := range m.tasks.take() {
+		task()
 	}
 }
 
@@ -183,7 +183,7 @@ func (m *multiplexer) openDue(ctx context.Context, now time.Time) {
 	m.due = now.Add(never)
 	for f, due := range m.waiting {
 		// Feeds whose times are close share a request.
-		if due.After(now.Add(pauseFirst / 4)) {
+		if due.After(now.Add(backoffFirst / 4)) {
 			m.due = earlier(m.due, due)
 			continue
 		}
@@ -195,7 +195,7 @@ func (m *multiplexer) openDue(ctx context.Context, now time.Time) {
 	}
 	for l, all := range adds {
 		if l.stream == nil {
-			l.stream, l.removed = m.board.open(ctx, l.avoid.elsewhere()), nil
+			l.stream, l.removed = m.streams.open(ctx, l.avoid.elsewhere()), nil
 		}
 		for some := range slices.Chunk(all, requestAddsMax) {
 			l.stream.requests.post(&pb.TailManyRequest{
@@ -224,8 +224,8 @@ func (f *feed) request(clusterID string) *pb.TailRequest {
 
 func (l *lane) feeds() []*feed { return slices.Collect(maps.Values(l.open)) }
 
-// tidy tells the node of the tails that are closed.
-func (l *lane) tidy() {
+// flushRemovals tells the node of the tails that are closed.
+func (l *lane) flushRemovals() {
 	switch {
 	case l.stream == nil:
 	case len(l.open) == 0:
@@ -246,7 +246,7 @@ func (m *multiplexer) arrive(a arrival[pb.TailManyRequest, pb.TailManyResponse])
 		return
 	}
 	if a.failure != nil {
-		m.client.tell(a.failure.during("tail many"), l.failures)
+		m.client.logRetry(a.failure.during("tail many"), l.failures)
 		l.failures++
 		m.abandon(l, a.failure)
 		return
@@ -289,7 +289,7 @@ func (m *multiplexer) fail(f *feed, failure *Error) {
 	if !m.retry(f, failure) {
 		return
 	}
-	m.client.tell(failure.during("tail "+f.at.String()), f.failures-1)
+	m.client.logRetry(failure.during("tail "+f.at.String()), f.failures-1)
 	switch {
 	case failure.Metadata["stalled"] == "":
 	case from == &m.first:
@@ -311,9 +311,9 @@ func (m *multiplexer) abandon(l *lane, failure *Error) {
 	}
 }
 
-// retry ends the feed unless a new tail may mend the failure.
+// retry ends the feed unless a new tail may recover from the failure.
 func (m *multiplexer) retry(f *feed, failure *Error) bool {
-	if !f.cursor.survives(m.client, failure, f.heard) {
+	if !f.cursor.mayRetry(m.client, failure, f.heard) {
 		m.end(f, failure)
 		return false
 	}
@@ -321,7 +321,7 @@ func (m *multiplexer) retry(f *feed, failure *Error) bool {
 		// The recovered log may be too short for it.
 		f.minOffset = 0
 	}
-	m.schedule(f, pauseAfter(f.failures, failure))
+	m.schedule(f, backoffAfter(f.failures, failure))
 	f.failures++
 	return true
 }

@@ -109,7 +109,7 @@ func WithTokenFunc(get func() (string, error)) grpc.DialOption {
 }
 
 // WithDirect sends all calls to the given addresses, also while these nodes report that they are
-// not ready. No other address is learnt. Use it for a peer port, or behind a tunnel.
+// not ready. No other address is discovered. Use it for a peer port, or behind a tunnel.
 func WithDirect() grpc.DialOption {
 	return option{set: func(s *settings) { s.direct = true }}
 }

@@ -2,7 +2,7 @@ package quorum
 
 // A program's grpc.WithDefaultServiceConfig replaces the library's config, and with it the
 // nodeBalancer. Other balancers send calls to every address that they get. So the resolver gets a
-// learnt address only after it has led to the client's cluster, on a connection of its own.
+// discovered address only after it has led to the client's cluster, on a connection of its own.
 
 import (
 	"context"
@@ -14,12 +14,12 @@ import (
 	"google.golang.org/grpc"
 )
 
-// addressFilter passes the checked ones among the learnt addresses on to the resolver.
+// addressFilter passes the checked ones among the discovered addresses on to the resolver.
 type addressFilter struct {
 	client *Client
 	// Those of Connect.
 	options []grpc.DialOption
-	to      *learntNodes
+	to      *discoveredNodes
 
 	mutex sync.Mutex
 	// Each address that the cluster names, with the function that ends its check.
@@ -56,7 +56,7 @@ func (f *addressFilter) check(ctx context.Context, address string) {
 	connection, err := Dial(address, f.options...)
 	for err != nil {
 		// A file of the credentials may be missing for a moment.
-		if !sleep(ctx, pauseMax) {
+		if !sleep(ctx, backoffMax) {
 			return
 		}
 		connection, err = Dial(address, f.options...)
@@ -72,12 +72,12 @@ func (f *addressFilter) check(ctx context.Context, address string) {
 			f.pass(ctx, address)
 			return
 		}
-		pause := pauseAfter(failures, &Error{})
+		pause := backoffAfter(failures, &Error{})
 		if errors.Is(err, errOtherCluster) {
 			if !warned {
 				f.client.warnOfOtherCluster(address, err)
 			}
-			pause, warned = learnInterval, true
+			pause, warned = refreshInterval, true
 		}
 		if !sleep(ctx, pause) {
 			return

@@ -66,7 +66,7 @@ func (c *Client) Owners(ctx context.Context, topic, group string) (Owners, error
 	if failure := checkText("the group", group, nameBytesMax); failure != nil {
 		return Owners{}, failure.during("owners of " + topic)
 	}
-	answer, failure := ask(ctx, c, c.lead.DescribeOwners, &pb.DescribeOwnersRequest{
+	answer, failure := invoke(ctx, c, c.lead.DescribeOwners, &pb.DescribeOwnersRequest{
 		Topic: topic, Name: group, Timeout: attemptTime(), ClusterId: c.clusterID})
 	if failure != nil {
 		return Owners{}, failure.during("owners of " + topic)
@@ -153,10 +153,10 @@ func (w *ownersWatch) follow(ctx context.Context) {
 			failures, worked = 0, true
 		}
 		w.failure = failure.during("owners of " + w.request.Topic)
-		if !w.client.passing(failure) && !renewable(failure, heard, worked) && ctx.Err() == nil {
+		if !w.client.retryable(failure) && !renewable(failure, heard, worked) && ctx.Err() == nil {
 			return
 		}
-		if !w.client.pause(ctx, failures, w.failure) {
+		if !w.client.backOff(ctx, failures, w.failure) {
 			w.failure = interrupted(ctx, w.failure)
 			return
 		}
@@ -164,7 +164,7 @@ func (w *ownersWatch) follow(ctx context.Context) {
 }
 
 func (w *ownersWatch) read(ctx context.Context) (heard bool, _ *Error) {
-	r := w.client.nodes.route(ctx, wish{})
+	r := w.client.nodes.route(ctx, routeOptions{})
 	defer r.close()
 	r.expect(0)
 	stream, err := w.client.lead.WatchOwners(r.ctx, proto.CloneOf(w.request), grpc.WaitForReady(true))

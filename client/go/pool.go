@@ -24,16 +24,16 @@ import (
 // link is one address, with one connection after the other. The pool's mutex guards it.
 type link struct {
 	address resolver.Address
-	// False if the address was learnt.
-	given bool
+	// False if the address was discovered.
+	seed bool
 	// The node that the address has last led to, and whether it ever led into the client's cluster.
-	node     int32
-	familiar bool
+	node         int32
+	everVerified bool
 	// The calls and streams on it, also those on an earlier connection that is draining.
 	routes map[*route]struct{}
 	// The time that a probe gets, and the end of a raised one.
-	patience     time.Duration
-	patientUntil time.Time
+	probeTimeout      time.Duration
+	probeTimeoutUntil time.Time
 
 	linkState
 }
@@ -48,9 +48,9 @@ type linkState struct {
 	// Nil until the node is healthy.
 	stopWatch context.CancelFunc
 	// Has a value if a probe is wanted.
-	wanted          chan struct{}
+	probeRequests   chan struct{}
 	probing, silent bool
-	// Zero unless the running probe has used up its patience.
+	// Zero unless the running probe has timed out.
 	overdueSince time.Time
 	answeredAt   time.Time
 }
@@ -68,7 +68,7 @@ func (l *link) disconnect() {
 	if l.subConn != nil {
 		l.subConn.Shutdown()
 	}
-	l.linkState = linkState{wanted: make(chan struct{}, 1)}
+	l.linkState = linkState{probeRequests: make(chan struct{}, 1)}
 }
 
 func (l *link) usable() bool { return l.healthy && l.checked && !l.silent }
@@ -104,7 +104,7 @@ func (p *pool) publish() {
 	} else {
 		state = connectivity.TransientFailure
 		if p.reachable {
-			p.client.note(func() { p.client.warn("quorum: no node can be reached", err) })
+			p.client.logAsync(func() { p.client.warn("quorum: no node can be reached", err) })
 		}
 		p.reachable = false
 	}
@@ -155,10 +155,10 @@ func (p *pool) Pick(info balancer.PickInfo) (balancer.PickResult, error) {
 // caller holds the mutex.
 func (p *pool) outage() error {
 	var problems []string
-	pending, astray := false, true
+	pending, onlyOtherClusters := false, true
 	for _, l := range p.links {
-		// A cluster that merely has a learnt address must not refuse calls in the name of ours.
-		if isDenial(l.problem) && (l.given || l.familiar) {
+		// A cluster that merely has a discovered address must not refuse calls in the name of ours.
+		if isDenial(l.problem) && (l.seed || l.everVerified) {
 			return l.problem
 		}
 		if l.problem == nil {
@@ -167,13 +167,13 @@ func (p *pool) outage() error {
 			text := strings.ReplaceAll(l.problem.Error(), "\n", ": ")
 			problems = append(problems, l.address.Addr+": "+text)
 		}
-		if l.checked || l.given && !errors.Is(l.problem, errOtherCluster) {
-			astray = false
+		if l.checked || l.seed && !errors.Is(l.problem, errOtherCluster) {
+			onlyOtherClusters = false
 		}
 	}
 	text := strings.Join(problems, "; ")
 	switch {
-	case astray && len(problems) > 0:
+	case onlyOtherClusters && len(problems) > 0:
 		// gRPC allows a picker no FailedPrecondition. restoreCode puts it back.
 		return (&Error{Code: codes.Unavailable, Reason: otherCluster, Message: text,
 			Metadata: map[string]string{"outcome": "refused"}}).GRPCStatus().Err()
@@ -227,7 +227,7 @@ func (p *pool) check(l *link, answer *pb.DescribeClusterResponse, err error) {
 		p.client.warnOfOtherCluster(l.address.Addr, err)
 	}
 	if l.checked = err == nil; l.checked {
-		l.node, l.familiar = answer.NodeId, true
+		l.node, l.everVerified = answer.NodeId, true
 	}
 	if l.healthy {
 		l.problem = err
@@ -236,7 +236,7 @@ func (p *pool) check(l *link, answer *pb.DescribeClusterResponse, err error) {
 
 func (c *Client) warnOfOtherCluster(address string, err error) {
 	cause := fmt.Errorf("%s: %w", address, err)
-	c.note(func() { c.logger().Warn("quorum: ignoring an address", "error", cause) })
+	c.logAsync(func() { c.logger().Warn("quorum: ignoring an address", "error", cause) })
 }
 
 // admit returns nil if the answer is one of the client's cluster.

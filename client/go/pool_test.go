@@ -404,10 +404,10 @@ func TestTheFirstSilentStreamMovesAllStreams(t *testing.T) {
 
 		c.node(1).freeze()
 		c.leader.Store(2)
-		if took := put(t, w); took > probeDelay+probePatience+pauseFirst {
+		if took := put(t, w); took > probeDelay+probeTimeout+backoffFirst {
 			t.Errorf("the append took %v", took)
 		}
-		time.Sleep(pauseFirst)
+		time.Sleep(backoffFirst)
 		synctest.Wait()
 		calls := c.calls.take()
 		if slices.Sort(calls); fmt.Sprint(calls) != "[2 append 2 tail]" {
@@ -486,7 +486,7 @@ func TestAWaitForATableProbesItsNode(t *testing.T) {
 		first := c.calls.take()[0]
 		c.node(int32(first[0] - '0')).freeze()
 		// Its heartbeat alone would need a second longer.
-		ctx, cancel := context.WithTimeout(t.Context(), probeDelay+probePatience+2*pauseFirst)
+		ctx, cancel := context.WithTimeout(t.Context(), probeDelay+probeTimeout+2*backoffFirst)
 		defer cancel()
 		_ = table.WaitFor(ctx, Committed{Topic: "t", Next: Position{Offset: 9}})
 		if calls := c.calls.take(); len(calls) != 1 || calls[0] == first {

@@ -68,7 +68,7 @@ func (c *Client) Producer(
 	if failure != nil {
 		return nil, failure.during(action)
 	}
-	described, failure := ask(ctx, c, c.admin.DescribeTopic,
+	described, failure := invoke(ctx, c, c.admin.DescribeTopic,
 		&pb.DescribeTopicRequest{Name: topic, ClusterId: c.clusterID})
 	if failure != nil {
 		return nil, failure.during(action)
@@ -91,7 +91,7 @@ func (c *Client) initProducer(
 	ctx context.Context, request *pb.InitProducerRequest,
 ) (_ identity, topicID uint64, _ *Error) {
 	request.ClusterId, request.Timeout = c.clusterID, attemptTime()
-	answer, failure := ask(ctx, c, c.log.InitProducer, request)
+	answer, failure := invoke(ctx, c, c.log.InitProducer, request)
 	if failure == nil && (answer.ProducerId == nil || answer.ProducerEpoch == nil) {
 		failure = &Error{Code: codes.Unknown, Message: "malformed response: no producer id"}
 	}

@@ -64,9 +64,9 @@ func murmur2(data []byte) uint32 {
 		hash = (hash * factor) ^ ((word ^ (word >> 24)) * factor)
 	}
 	if len(data) > 0 {
-		var rest [4]byte
-		copy(rest[:], data)
-		hash = (hash ^ binary.LittleEndian.Uint32(rest[:])) * factor
+		var awaitWork [4]byte
+		copy(awaitWork[:], data)
+		hash = (hash ^ binary.LittleEndian.Uint32(awaitWork[:])) * factor
 	}
 	hash = (hash ^ (hash >> 13)) * factor
 	return hash ^ (hash >> 15)

@@ -31,18 +31,18 @@ type nodeList struct {
 	// the caller have their own name, which that would replace.
 	nameHosts bool
 	// Both are nil for a connection of Dial.
-	learnt *learntNodes
-	pool   *pool
+	discovered *discoveredNodes
+	pool       *pool
 }
 
-// learntNodes holds the addresses that the cluster names for its nodes.
-type learntNodes struct {
+// discoveredNodes holds the addresses that the cluster names for its nodes.
+type discoveredNodes struct {
 	changed   chan struct{}
 	mutex     sync.Mutex
 	addresses []string
 }
 
-func (l *learntNodes) set(addresses []string) {
+func (l *discoveredNodes) set(addresses []string) {
 	l.mutex.Lock()
 	defer l.mutex.Unlock()
 	// A node that has not read the catalog yet names nobody.
@@ -56,7 +56,7 @@ func (l *learntNodes) set(addresses []string) {
 	}
 }
 
-func (l *learntNodes) get() []string {
+func (l *discoveredNodes) get() []string {
 	if l == nil {
 		return nil
 	}
@@ -82,9 +82,9 @@ func (list nodeList) Build(
 
 func (list nodeList) follow(ctx context.Context, failed <-chan struct{}, to resolver.ClientConn) {
 	known := map[string][]string{}
-	var learnt <-chan struct{}
-	if list.learnt != nil {
-		learnt = list.learnt.changed
+	var discovered <-chan struct{}
+	if list.discovered != nil {
+		discovered = list.discovered.changed
 	}
 	for left := 0; ctx.Err() == nil; left-- {
 		state := list.resolve(ctx, known)
@@ -95,7 +95,7 @@ func (list nodeList) follow(ctx context.Context, failed <-chan struct{}, to reso
 		_ = to.UpdateState(state)
 		select {
 		case <-time.After(lookUpPause):
-		case <-learnt:
+		case <-discovered:
 			continue
 		case <-ctx.Done():
 		}
@@ -105,7 +105,7 @@ func (list nodeList) follow(ctx context.Context, failed <-chan struct{}, to reso
 		select {
 		case <-failed:
 			left = lookUpsAfterFailure
-		case <-learnt:
+		case <-discovered:
 		case <-ctx.Done():
 		}
 	}
@@ -138,12 +138,13 @@ func (list nodeList) resolve(ctx context.Context, known map[string][]string) res
 			add(net.JoinHostPort(address, port), name)
 		}
 	}
-	for _, node := range list.learnt.get() {
+	for _, node := range list.discovered.get() {
 		same := func(address resolver.Address) bool { return address.Addr == node }
 		if !slices.ContainsFunc(state.Addresses, same) {
 			add(node, node)
+			mark := attributes.New(discoveredKey{}, true)
 			//lint:ignore SA1019 Attributes would be part of the identity of the address.
-			state.Addresses[len(state.Addresses)-1].BalancerAttributes = attributes.New(learntKey{}, true)
+			state.Addresses[len(state.Addresses)-1].BalancerAttributes = mark
 		}
 	}
 	return state

@@ -19,8 +19,8 @@ const (
 	// The client waits so much longer, because the node's own answer may prove a refusal.
 	answerGrace = time.Second
 
-	pauseFirst = 10 * time.Millisecond
-	pauseMax   = time.Second
+	backoffFirst = 10 * time.Millisecond
+	backoffMax   = time.Second
 )
 
 func attemptTime() *durationpb.Duration { return durationpb.New(attemptTimeout) }
@@ -34,18 +34,18 @@ func sleep(ctx context.Context, pause time.Duration) bool {
 	return ctx.Err() == nil
 }
 
-// pause waits before the next attempt, and longer with each failure in a row. It returns false if
+// backOff waits before the next attempt, and longer with each failure in a row. It returns false if
 // the context has ended.
-func (c *Client) pause(ctx context.Context, failures int, last *Error) bool {
+func (c *Client) backOff(ctx context.Context, failures int, last *Error) bool {
 	if ctx.Err() != nil {
 		return false
 	}
-	c.tell(last, failures)
-	return sleep(ctx, pauseAfter(failures, last))
+	c.logRetry(last, failures)
+	return sleep(ctx, backoffAfter(failures, last))
 }
 
-func pauseAfter(failures int, last *Error) time.Duration {
-	step := min(pauseFirst<<min(failures, 10), pauseMax)
+func backoffAfter(failures int, last *Error) time.Duration {
+	step := min(backoffFirst<<min(failures, 10), backoffMax)
 	return max(step/2+rand.N(step/2), last.retryDelay)
 }
 
@@ -59,8 +59,8 @@ func (c *Client) limit(ctx context.Context) (context.Context, context.CancelFunc
 	return ctx, func() { cancel(); release() }
 }
 
-// repeat makes attempts until one succeeds, fails for good, or the time is over.
-func repeat[Answer any](
+// retryLoop makes attempts until one succeeds, fails permanently, or the time is over.
+func retryLoop[Answer any](
 	ctx context.Context, c *Client, try func(context.Context) (_ Answer, _ *Error, again bool),
 ) (Answer, *Error) {
 	ctx, release := c.limit(ctx)
@@ -78,26 +78,26 @@ func repeat[Answer any](
 		if !again && ctx.Err() == nil {
 			return answer, failure
 		}
-		if !c.pause(ctx, failures, failure) {
+		if !c.backOff(ctx, failures, failure) {
 			return answer, interrupted(ctx, last)
 		}
 	}
 }
 
-// ask repeats a call that may arrive twice.
-func ask[Request, Answer any](
+// invoke repeats a call that may arrive twice.
+func invoke[Request, Answer any](
 	ctx context.Context, c *Client,
 	call func(context.Context, *Request, ...grpc.CallOption) (*Answer, error), request *Request,
 ) (*Answer, *Error) {
-	return askAt(ctx, c, 0, call, request)
+	return invokeAt(ctx, c, 0, call, request)
 }
 
-// askAt makes the first attempt at a node, if that one is connected.
-func askAt[Request, Answer any](
+// invokeAt makes the first attempt at a node, if that one is connected.
+func invokeAt[Request, Answer any](
 	ctx context.Context, c *Client, node int32,
 	call func(context.Context, *Request, ...grpc.CallOption) (*Answer, error), request *Request,
 ) (*Answer, *Error) {
-	return repeat(ctx, c, func(ctx context.Context) (*Answer, *Error, bool) {
+	return retryLoop(ctx, c, func(ctx context.Context) (*Answer, *Error, bool) {
 		prefer, limit := c.nodes.plan(node)
 		if node = 0; limit == attemptTimeout {
 			// The request has this timeout too, and the node's own answer names the cause.
@@ -105,7 +105,7 @@ func askAt[Request, Answer any](
 		}
 		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
-		r := c.nodes.route(ctx, wish{prefer: prefer})
+		r := c.nodes.route(ctx, routeOptions{prefer: prefer})
 		defer r.close()
 		r.expect(0)
 		answer, err := call(r.ctx, request)
@@ -113,6 +113,6 @@ func askAt[Request, Answer any](
 			return answer, nil, false
 		}
 		failure := errorOf(r.statusOf(err))
-		return nil, failure, c.passing(failure)
+		return nil, failure, c.retryable(failure)
 	})
 }

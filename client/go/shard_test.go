@@ -144,7 +144,7 @@ func TestWithRestartAnErrorEndsOnlyItsShard(t *testing.T) {
 		l.say(grantOf(10, 0))
 		for turn, pause := range []time.Duration{100, 200, 400, 800, 1600, 3200, 6400, 10_000, 100} {
 			if turn == 8 {
-				l.live(2 * restartMemory)
+				l.live(2 * restartBackoffReset)
 			}
 			(<-l.calls).finish(io.EOF)
 			reports.expect(t, "1 true")
@@ -175,7 +175,7 @@ func TestWithRestartAFullTableIsReadAgainAfterAPause(t *testing.T) {
 		reports.expect(t, "1 false")
 		l.hears()
 		began := time.Now()
-		if node = <-l.manys; time.Since(began) != restartPauseFirst {
+		if node = <-l.manys; time.Since(began) != restartBackoffFirst {
 			t.Errorf("the table is read again after %v", time.Since(began))
 		}
 		node.send(entries(added(node)[1], denied))

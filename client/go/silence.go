@@ -20,10 +20,10 @@ import (
 
 const (
 	// A caller waits so long before each probe.
-	probeDelay    = 250 * time.Millisecond
-	probePatience = 750 * time.Millisecond
-	// How long a slow link keeps its raised patience.
-	slowLinkMemory = time.Minute
+	probeDelay   = 250 * time.Millisecond
+	probeTimeout = 750 * time.Millisecond
+	// How long a slow link keeps its raised probe timeout.
+	slowLinkTime = time.Minute
 	// The other nodes that are probed when a probe is overdue.
 	comparedNodesMax = 2
 
@@ -37,18 +37,18 @@ var errSilent = errors.New("the node is unresponsive")
 // watch checks a new connection, and then probes it on demand until the connection ends.
 func (p *pool) watch(ctx context.Context, l *link, stub pb.AdminServiceClient) {
 	for failures := 0; ctx.Err() == nil; {
-		wanted, problem := p.probe(ctx, l, stub)
+		probeRequests, problem := p.probe(ctx, l, stub)
 		switch {
 		case errors.Is(problem, errOtherCluster):
 			// Behind a proxy, the node can change while the connection stays.
-			sleep(ctx, learnInterval)
+			sleep(ctx, refreshInterval)
 		case problem != nil:
-			sleep(ctx, pauseAfter(failures, errorOf(status.Convert(problem))))
+			sleep(ctx, backoffAfter(failures, errorOf(status.Convert(problem))))
 			failures++
 		default:
 			failures = 0
 			select {
-			case <-wanted:
+			case <-probeRequests:
 			case <-ctx.Done():
 			}
 		}
@@ -58,7 +58,7 @@ func (p *pool) watch(ctx context.Context, l *link, stub pb.AdminServiceClient) {
 // probe returns a problem if the link needs another probe before it can be used.
 func (p *pool) probe(
 	ctx context.Context, l *link, stub pb.AdminServiceClient,
-) (wanted <-chan struct{}, problem error) {
+) (probeRequests <-chan struct{}, problem error) {
 	// The context ends under the mutex, when the link's state passes to another connection.
 	update := func(apply func()) {
 		p.mutex.Lock()
@@ -67,13 +67,13 @@ func (p *pool) probe(
 			apply()
 		}
 	}
-	began, patience, open := time.Now(), probePatience, true
+	began, limit, open := time.Now(), probeTimeout, true
 	update(func() {
-		if l.probing = true; began.Before(l.patientUntil) {
-			patience = l.patience
+		if l.probing = true; began.Before(l.probeTimeoutUntil) {
+			limit = l.probeTimeout
 		}
 	})
-	defer time.AfterFunc(patience, func() {
+	defer time.AfterFunc(limit, func() {
 		update(func() {
 			if open {
 				p.compare(l)
@@ -85,20 +85,20 @@ func (p *pool) probe(
 		wasUsable := l.usable()
 		open, l.probing, l.overdueSince = false, false, time.Time{}
 		if err == nil || Reason(err) != "" {
-			p.revive(l, time.Since(began))
+			p.markResponsive(l, time.Since(began))
 		}
 		p.check(l, answer, err)
 		if l.usable() && err == nil {
-			p.leaveOverdue(began)
+			p.failOverOverdue(began)
 		}
 		if !wasUsable || !l.usable() {
 			p.publish()
 		}
-		if wanted = l.wanted; !l.checked || l.silent {
+		if probeRequests = l.probeRequests; !l.checked || l.silent {
 			problem = cmp.Or(l.problem, errSilent)
 		}
 	})
-	return wanted, problem
+	return probeRequests, problem
 }
 
 func (p *pool) describe(
@@ -124,22 +124,22 @@ func (p *pool) compare(l *link) {
 	for _, other := range p.links {
 		if asked < comparedNodesMax && other.usable() && other.overdueSince.IsZero() &&
 			(l.node == 0 || other.node != l.node) {
-			other.want()
+			other.requestProbe()
 			asked++
 		}
 	}
 }
 
-func (l *link) want() {
+func (l *link) requestProbe() {
 	select {
-	case l.wanted <- struct{}{}:
+	case l.probeRequests <- struct{}{}:
 	default:
 	}
 }
 
-// leaveOverdue moves all calls away from the nodes whose probes were overdue when another probe
+// failOverOverdue moves all calls away from the nodes whose probes were overdue when another probe
 // began, which has its answer now.
-func (p *pool) leaveOverdue(began time.Time) {
+func (p *pool) failOverOverdue(began time.Time) {
 	for _, l := range p.links {
 		if l.overdueSince.IsZero() || l.overdueSince.After(began) || !l.checked || l.silent {
 			continue
@@ -147,7 +147,7 @@ func (p *pool) leaveOverdue(began time.Time) {
 		l.silent, l.problem = true, errSilent
 		p.electionUntil = time.Now().Add(electionTime)
 		address := l.address.Addr
-		p.client.note(func() {
+		p.client.logAsync(func() {
 			p.client.logger().Warn("quorum: a node is unresponsive; failing over", "address", address)
 		})
 		for r := range l.routes {
@@ -156,12 +156,12 @@ func (p *pool) leaveOverdue(began time.Time) {
 	}
 }
 
-// revive notes an answer. A node that was left although it answers has a slow link, on which
-// moving would only lose the bytes that are in flight.
-func (p *pool) revive(l *link, took time.Duration) {
+// markResponsive notes an answer. A node that was left although it answers has a slow link, on
+// which moving would only lose the bytes that are in flight.
+func (p *pool) markResponsive(l *link, took time.Duration) {
 	l.answeredAt = time.Now()
-	if l.silent && took >= probePatience {
-		l.patience, l.patientUntil = 2*took, l.answeredAt.Add(slowLinkMemory)
+	if l.silent && took >= probeTimeout {
+		l.probeTimeout, l.probeTimeoutUntil = 2*took, l.answeredAt.Add(slowLinkTime)
 	}
 	if l.silent && l.healthy {
 		l.problem = nil
@@ -175,7 +175,7 @@ func (p *pool) suspect(fits func(*link) bool) {
 	defer p.mutex.Unlock()
 	for _, l := range p.links {
 		if l.checked && !l.probing && time.Since(l.answeredAt) >= probeDelay && fits(l) {
-			l.want()
+			l.requestProbe()
 		}
 	}
 }
@@ -185,8 +185,8 @@ func (p *pool) suspectBusy() { p.suspect(func(l *link) bool { return len(l.route
 
 type routeKey struct{}
 
-// wish is what a call or stream asks of the pool.
-type wish struct {
+// routeOptions is what a call or stream asks of the pool.
+type routeOptions struct {
 	// The node to take if it is usable; 0 means any.
 	prefer int32
 	// The link whose node to take last; may be nil.
@@ -197,7 +197,7 @@ type wish struct {
 
 // route is the way of one attempt of a call, or of one stream.
 type route struct {
-	wish
+	routeOptions
 	pool   *pool
 	ctx    context.Context
 	cancel context.CancelCauseFunc
@@ -210,8 +210,8 @@ type route struct {
 }
 
 // route returns a route whose context the call must get. The caller must close it.
-func (p *pool) route(ctx context.Context, w wish) *route {
-	r := &route{wish: w, pool: p}
+func (p *pool) route(ctx context.Context, w routeOptions) *route {
+	r := &route{routeOptions: w, pool: p}
 	r.ctx, r.cancel = context.WithCancelCause(context.WithValue(ctx, routeKey{}, r))
 	return r
 }

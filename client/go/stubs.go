@@ -40,15 +40,15 @@ func IsRetryable(err error) bool {
 	return false
 }
 
-// repeatable is for a caller whose context has not ended. gRPC cancels a call that reaches a node
-// in the last moment of its stop. The calls of a closed connection have that code too.
-func repeatable(err error) bool {
+// retryableForStubs is for a caller whose context has not ended. gRPC cancels a call that reaches a
+// node in the last moment of its stop. The calls of a closed connection have that code too.
+func retryableForStubs(err error) bool {
 	failure, fromGRPC := status.FromError(err)
 	if !fromGRPC || failure.Message() == "grpc: the client connection is closing" {
 		return false
 	}
 	// A connection of Dial does not leave a node of another cluster.
-	return Reason(err) != otherCluster && errorOf(failure).passing()
+	return Reason(err) != otherCluster && errorOf(failure).retryable()
 }
 
 // Reason returns the reason why a node refused a call, such as "PRODUCER_FENCED". docs/errors.md
@@ -65,9 +65,9 @@ func errorInfo(err error) *errdetails.ErrorInfo {
 	return nil
 }
 
-// Retry sends a request until it is answered, fails for good, or ctx ends. The request must be one
-// that may arrive twice: a read, InitProducer, or an append with a ProducerStamp. The first attempt
-// gets two seconds, and each timeout doubles that.
+// Retry sends a request until it is answered, fails permanently, or ctx ends. The request must be
+// one that may arrive twice: a read, InitProducer, or an append with a ProducerStamp. The first
+// attempt gets two seconds, and each timeout doubles that.
 func Retry[Request, Answer any](
 	ctx context.Context,
 	call func(context.Context, *Request, ...grpc.CallOption) (*Answer, error),
@@ -78,7 +78,7 @@ func Retry[Request, Answer any](
 		attempt, cancel := context.WithTimeout(ctx, limit)
 		answer, err := call(attempt, request)
 		cancel()
-		if err == nil || !repeatable(err) || ctx.Err() != nil {
+		if err == nil || !retryableForStubs(err) || ctx.Err() != nil {
 			return answer, err
 		}
 		// A node gives up a little before the deadline.
@@ -113,14 +113,14 @@ func Follow(
 		if Reason(err) == "RECORDS_LOST" && at.visited < at.offset {
 			// The lost records may all be the system's own, such as those of elections.
 			at.offset, at.lastEpoch = at.visited, at.visitedEpoch
-		} else if !(repeatable(err) || renewable(err, at.heard, at.worked)) || ctx.Err() != nil {
+		} else if !(retryableForStubs(err) || renewable(err, at.heard, at.worked)) || ctx.Err() != nil {
 			return err
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
 }
 
-// position is a place in a log. The topic id and the epoch are nil until a node has told them.
+// position is a place in a log. The topic id and the epoch are nil until a node has named them.
 type position struct {
 	topicID   *uint64
 	offset    int64

@@ -53,7 +53,7 @@ type Table struct {
 	// The tracker's mutex guards the rows. Its position moves after OnChange has been called.
 	shown rows
 	// The rows after a reset, until they are as new as the shown ones.
-	aside *rows
+	loading *rows
 	// The records of the batch that is being read, and the position behind them.
 	batch    []rowChange
 	batchTop Position
@@ -104,7 +104,8 @@ func (c *Client) Table(
 	var life context.Context
 	life, t.end = context.WithCancelCause(c.life)
 	// If the log ends with a record of the system, the table learns that only from a heartbeat.
-	s := &streams{client: c, at: t.at, cursor: newCursor(From(t.told)), to: t, heartbeat: time.Second}
+	s := &streams{client: c, at: t.at, cursor: newCursor(From(t.published)), to: t,
+		heartbeat: time.Second}
 	run := func() {
 		defer t.end(ErrClosed)
 		t.fail(s.follow(life))
@@ -207,7 +208,7 @@ func (t *Table) Close() {
 }
 
 func (t *Table) fail(failure *Error) {
-	t.aside, t.batch = nil, nil
+	t.loading, t.batch = nil, nil
 	t.finish(failure)
 }
 
@@ -216,12 +217,12 @@ func (t *Table) entry(entry Entry) error {
 	if entry.Key == nil || t.options.Keep != nil && !t.options.Keep(key) {
 		return nil
 	}
-	if t.aside == nil {
+	if t.loading == nil {
 		t.batch, t.batchTop = append(t.batch, rowChange{key: key, value: entry.Value}), entry.Next
 		return nil
 	}
-	before := t.aside.bytes
-	if t.aside.set(key, entry.Value); t.aside.bytes > t.options.BytesMax {
+	before := t.loading.bytes
+	if t.loading.set(key, entry.Value); t.loading.bytes > t.options.BytesMax {
 		return tableFull(before)
 	}
 	return nil
@@ -270,7 +271,7 @@ func (t *Table) showBatch() error {
 
 func (t *Table) reset(Reset) error {
 	t.batch = nil
-	t.aside = &rows{TableState: TableState{Rows: map[string][]byte{}}}
+	t.loading = &rows{TableState: TableState{Rows: map[string][]byte{}}}
 	return nil
 }
 
@@ -279,7 +280,7 @@ func (*Table) snapshotData([]byte) error {
 }
 
 func (t *Table) reached(position Position) error {
-	if t.aside != nil {
+	if t.loading != nil {
 		// The snapshot of a replica that lags can be older than the rows. Its log closes the gap. A
 		// later epoch at a lower offset means that a recovery has given up the shown records.
 		shown := t.shown.Position
@@ -291,7 +292,7 @@ func (t *Table) reached(position Position) error {
 	}
 	t.mutex.Lock()
 	defer t.mutex.Unlock()
-	if position != t.told {
+	if position != t.published {
 		t.shown.Position = position
 		t.move(position)
 	}
@@ -302,7 +303,7 @@ func (t *Table) reached(position Position) error {
 func (t *Table) swap(position Position) {
 	before := t.shown.Rows
 	t.mutex.Lock()
-	t.shown, t.aside = *t.aside, nil
+	t.shown, t.loading = *t.loading, nil
 	t.shown.Position = position
 	t.mutex.Unlock()
 	if t.options.OnChange == nil {

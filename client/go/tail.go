@@ -183,11 +183,11 @@ func (s *streams) follow(ctx context.Context) *Error {
 			return failure
 		case ctx.Err() != nil:
 			return interrupted(ctx, last)
-		case !s.cursor.survives(s.client, failure, s.heard):
+		case !s.cursor.mayRetry(s.client, failure, s.heard):
 			return failure
 		}
 		last = failure
-		if !s.client.pause(ctx, failures, failure.during("tail "+s.at.String())) {
+		if !s.client.backOff(ctx, failures, failure.during("tail "+s.at.String())) {
 			return interrupted(ctx, last)
 		}
 	}
@@ -199,7 +199,7 @@ func (s *streams) read(ctx context.Context) *Error {
 	request := s.cursor.request()
 	request.Topic, request.Partition, request.ClusterId = s.at.topic, &s.at.index, s.client.clusterID
 	request.StaleOk, request.ProgressInterval = s.staleOK, durationpb.New(s.heartbeat)
-	r := s.client.nodes.route(ctx, wish{avoid: s.last})
+	r := s.client.nodes.route(ctx, routeOptions{avoid: s.last})
 	defer func() {
 		r.close()
 		s.last, _ = r.taken()

@@ -49,7 +49,7 @@ func (t *Tails) Add(topic string, partition uint32, options *TailOptions) {
 	t.feeds[f.at] = f
 	// A topic that is not UTF-8 would fail the whole request, which has other partitions too.
 	if failure := cmp.Or(o.check(), checkText("the topic", topic, nameBytesMax)); failure != nil {
-		t.multiplexer.orders.post(func() { t.ended(f, failure) })
+		t.multiplexer.tasks.post(func() { t.ended(f, failure) })
 	} else {
 		t.multiplexer.add(f, 0)
 	}

@@ -120,19 +120,19 @@ func TestTailHasNoGapAndNoRepeat(t *testing.T) {
 
 func TestTailTellsResetsAndSnapshotsInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var told seen
+		var published seen
 		options := &TailOptions{Start: FromOffset(1),
-			OnReset:        func(reset Reset) error { told.add(reset); return nil },
-			OnSnapshotData: func(data []byte) error { told.add(string(data)); return nil },
+			OnReset:        func(reset Reset) error { published.add(reset); return nil },
+			OnSnapshotData: func(data []byte) error { published.add(string(data)); return nil },
 		}
 		log := playing(&seen{}, []any{progressAt(1, 1), snapshotUpTo(8), piece,
 			inSnapshot(3, "a", ""), snapshotEnd, recordAt(8, "b", "")})
 		for entry, err := range scripted(t, log).Tail(patience(t), "t", 0, options) {
-			if told.add(entry.Next, err); entry.Offset == 8 {
+			if published.add(entry.Next, err); entry.Offset == 8 {
 				break
 			}
 		}
-		told.expect(t, "{8 true}", "state", "{7 0 0} <nil>", "{7 9 1} <nil>")
+		published.expect(t, "{8 true}", "state", "{7 0 0} <nil>", "{7 9 1} <nil>")
 	})
 }
 

@@ -126,7 +126,7 @@ func (c *Client) DeleteTopic(ctx context.Context, name string) error {
 // DescribeTopic returns a topic with its settings and the nodes of its partitions. It asks the node
 // that has taken the client's last change of a topic, if it can, so that it shows that change.
 func (c *Client) DescribeTopic(ctx context.Context, name string) (Topic, error) {
-	answer, failure := askAt(ctx, c, c.changedAt.Load(), c.admin.DescribeTopic,
+	answer, failure := invokeAt(ctx, c, c.changedAt.Load(), c.admin.DescribeTopic,
 		&pb.DescribeTopicRequest{Name: name, ClusterId: c.clusterID})
 	if failure != nil {
 		return Topic{}, failure.during("describe topic " + name)
@@ -139,7 +139,7 @@ func (c *Client) DescribeTopic(ctx context.Context, name string) (Topic, error) 
 func (c *Client) ListTopics(ctx context.Context) ([]Topic, error) {
 	var topics []Topic
 	for token := ""; ; {
-		page, failure := askAt(ctx, c, c.changedAt.Load(), c.admin.ListTopics,
+		page, failure := invokeAt(ctx, c, c.changedAt.Load(), c.admin.ListTopics,
 			&pb.ListTopicsRequest{PageSize: 1000, PageToken: token, ClusterId: c.clusterID})
 		if failure != nil {
 			return nil, failure.during("list topics")
@@ -158,9 +158,9 @@ func change[Request, Answer any](
 	ctx context.Context, c *Client,
 	call func(context.Context, *Request, ...grpc.CallOption) (*Answer, error), request *Request,
 ) (*Answer, *Error) {
-	return repeat(ctx, c, func(ctx context.Context) (*Answer, *Error, bool) {
+	return retryLoop(ctx, c, func(ctx context.Context) (*Answer, *Error, bool) {
 		// The call stays at a silent node, because only that node can tell its outcome.
-		r := c.nodes.route(ctx, wish{onSilent: func() {}})
+		r := c.nodes.route(ctx, routeOptions{onSilent: func() {}})
 		defer r.close()
 		r.expect(0)
 		var node peer.Peer
@@ -177,7 +177,7 @@ func change[Request, Answer any](
 				return nil, failure.with(ErrUnknown), false
 			}
 		}
-		again := failure.passing() || failure.Reason == "PARTITION_CREATING"
+		again := failure.retryable() || failure.Reason == "PARTITION_CREATING"
 		return nil, failure.with(ErrRefused), again
 	})
 }
@@ -212,8 +212,8 @@ func (n *newTopics) has(topic string) bool {
 	return time.Now().Before(n.until[topic])
 }
 
-// passing reports whether a call about a topic should be repeated, if it may arrive twice.
-func (c *Client) passing(failure *Error) bool {
+// retryable reports whether a call about a topic should be repeated, if it may arrive twice.
+func (c *Client) retryable(failure *Error) bool {
 	lacksTopic := failure.Is(ErrNotFound) && failure.Metadata["partition"] == ""
-	return failure.passing() || lacksTopic && c.newTopics.has(failure.Metadata["topic"])
+	return failure.retryable() || lacksTopic && c.newTopics.has(failure.Metadata["topic"])
 }

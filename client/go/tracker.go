@@ -22,29 +22,29 @@ type tracker struct {
 	running context.Context
 	stopped context.CancelFunc
 	// The table of a shard has only the second one, and every other reader only the first.
-	end     context.CancelCauseFunc
-	hurry   func(offset int64)
-	barrier barrier
+	end       context.CancelCauseFunc
+	catchUpTo func(offset int64)
+	barrier   barrier
 
 	// The reader's goroutine is the only one that writes these, so it reads them without the mutex.
 	mutex sync.RWMutex
 	// The position up to which the application has got the records.
-	told Position
-	// Closed and replaced when told moves.
+	published Position
+	// Closed and replaced when published moves.
 	moved chan struct{}
 	err   error
 }
 
 func newTracker(c *Client, kind string, at partitionName, start Position) tracker {
 	running, stopped := context.WithCancel(context.Background())
-	return tracker{client: c, kind: kind, at: at, told: start,
+	return tracker{client: c, kind: kind, at: at, published: start,
 		done: running.Done(), running: running, stopped: stopped,
 		moved: make(chan struct{}), barrier: barrier{turn: make(chan struct{}, 1)}}
 }
 
 // move wakes the waiting callers. The caller holds the mutex.
 func (t *tracker) move(position Position) {
-	t.told = position
+	t.published = position
 	close(t.moved)
 	t.moved = make(chan struct{})
 }
@@ -68,19 +68,19 @@ func (t *tracker) failure() error {
 
 func (t *tracker) sync(ctx context.Context) error {
 	t.mutex.RLock()
-	topicID, err := t.told.TopicID, t.err
+	topicID, err := t.published.TopicID, t.err
 	t.mutex.RUnlock()
 	if err != nil {
 		return err
 	}
-	asking, release := t.client.limit(ctx)
+	querying, release := t.client.limit(ctx)
 	defer release()
-	end, failure := t.barrier.pass(asking, func(leader int32) (logEnd, *Error) {
+	end, failure := t.barrier.pass(querying, func(leader int32) (logEnd, *Error) {
 		// A reader that has stopped must not keep its callers waiting for a leader.
 		defer context.AfterFunc(t.running, release)()
-		end, failure := t.client.endOf(asking, t.at, topicID, leader)
-		if failure == nil && t.hurry != nil && t.position().Offset < end.Offset {
-			t.hurry(end.Offset)
+		end, failure := t.client.endOf(querying, t.at, topicID, leader)
+		if failure == nil && t.catchUpTo != nil && t.position().Offset < end.Offset {
+			t.catchUpTo(end.Offset)
 		}
 		return end, failure
 	})
@@ -93,7 +93,7 @@ func (t *tracker) sync(ctx context.Context) error {
 func (t *tracker) position() Position {
 	t.mutex.RLock()
 	defer t.mutex.RUnlock()
-	return t.told
+	return t.published
 }
 
 // await needs the epoch too. After a recovery, the reader may be beyond the offset with lost
@@ -102,7 +102,7 @@ func (t *tracker) await(ctx context.Context, goal Position, abort <-chan struct{
 	var late *time.Ticker
 	for {
 		t.mutex.RLock()
-		at, moved, err := t.told, t.moved, t.err
+		at, moved, err := t.published, t.moved, t.err
 		t.mutex.RUnlock()
 		switch {
 		case err != nil:
@@ -132,14 +132,14 @@ func (t *tracker) await(ctx context.Context, goal Position, abort <-chan struct{
 	}
 }
 
-// barrier lets concurrent callers share one question for the end of the log. An answer serves only
-// the callers that came before its question was sent, because an earlier question may miss an
+// barrier lets concurrent callers share one query for the end of the log. An answer serves only
+// the callers that came before its query was sent, because an earlier query may miss an
 // append that they know of. The callers take turns, and one that finds no such answer asks itself.
 type barrier struct {
 	// Has a value while a caller has its turn.
 	turn chan struct{}
-	// The number of questions so far.
-	asked atomic.Uint64
+	// The number of queries so far.
+	queries atomic.Uint64
 
 	// Only the caller whose turn it is uses these.
 	answered uint64
@@ -148,9 +148,9 @@ type barrier struct {
 
 // pass gives ask the leader of the last answer.
 func (b *barrier) pass(
-	ctx context.Context, ask func(leader int32) (logEnd, *Error),
+	ctx context.Context, query func(leader int32) (logEnd, *Error),
 ) (Position, *Error) {
-	before := b.asked.Load()
+	before := b.queries.Load()
 	select {
 	case b.turn <- struct{}{}:
 	case <-ctx.Done():
@@ -158,8 +158,8 @@ func (b *barrier) pass(
 	}
 	defer func() { <-b.turn }()
 	if b.answered <= before {
-		number := b.asked.Add(1)
-		end, failure := ask(b.end.leader)
+		number := b.queries.Add(1)
+		end, failure := query(b.end.leader)
 		if failure != nil {
 			return Position{}, failure
 		}

@@ -37,7 +37,7 @@ type Writer struct {
 	// Called with the buffer's mutex when the writer ends. May be nil.
 	onEnd func(error)
 	// Whether its token has worked for a member, so that a new signing key is worth waiting for.
-	ofShard bool
+	belongsToShard bool
 	// Called with each committed batch, before its appends return. May be nil.
 	onCommit func([]*pb.Record, *pb.AppendBatchResponse_Committed)
 
@@ -48,14 +48,14 @@ type Writer struct {
 	// The answer to all later appends; nil while the writer works.
 	ended *Error
 	// The newest failed attempt since the last commit. It explains why appends wait.
-	trouble *Error
+	lastFailure *Error
 
 	// Only the goroutine that works on the queue uses these.
 	stamp stamp
 	// The node that the last answer has named; 0 after a failure.
 	leader int32
 	// Whether several appends were open at the last commit.
-	crowded bool
+	concurrent bool
 }
 
 // newWriter needs no call, so the identity may come from any source.
@@ -66,7 +66,7 @@ func newWriter(b *buffer, at partitionName, topicID uint64, id identity) *Writer
 // Send copies the records and returns without waiting for their outcome. It blocks only while the
 // producer's buffer is full, and the context limits only that wait.
 func (w *Writer) Send(ctx context.Context, records ...Record) *Pending {
-	return w.enqueue(ctx, &Pending{unwatched: true}, records)
+	return w.enqueue(ctx, &Pending{async: true}, records)
 }
 
 // Append waits until the records are committed. If the context ends before they are sent, they are
@@ -162,7 +162,7 @@ func (w *Writer) finish(ctx context.Context, p *Pending) (Committed, error) {
 func (w *Writer) withdraw(ctx context.Context, p *Pending) *Error {
 	w.buffer.mutex.Lock()
 	defer w.buffer.mutex.Unlock()
-	failure := interrupted(ctx, w.trouble)
+	failure := interrupted(ctx, w.lastFailure)
 	if i := slices.Index(w.queue, p); i >= 0 {
 		w.queue = slices.Delete(w.queue, i, i+1)
 		w.fail([]*Pending{p}, failure.with(ErrRefused))
