@@ -35,8 +35,8 @@ _LOST = {
     grpc.StatusCode.INTERNAL,
     grpc.StatusCode.UNKNOWN,
 }
-_WAITING = {"THROTTLED", "STORAGE_FULL", "CREDENTIAL_EXPIRED", "PARTITION_CREATING"}
-_ELSEWHERE = {
+_RETRY_LATER = {"THROTTLED", "STORAGE_FULL", "CREDENTIAL_EXPIRED", "PARTITION_CREATING"}
+_RETRY_ELSEWHERE = {
     "NOT_LEADER",
     "LEADER_NOT_AVAILABLE",
     "SHUTTING_DOWN",
@@ -46,18 +46,18 @@ _ELSEWHERE = {
     "MEMBER_EXPIRED",
     "INCONSISTENT_CLUSTER_ID",
 }
-_UNDECIDED = {"REQUEST_TIMED_OUT", "COMMIT_UNKNOWN", "INTERNAL"}
-_PASSING = _WAITING | _ELSEWHERE | _UNDECIDED
+_INDETERMINATE = {"REQUEST_TIMED_OUT", "COMMIT_UNKNOWN", "INTERNAL"}
+_RETRYABLE = _RETRY_LATER | _RETRY_ELSEWHERE | _INDETERMINATE
 
 
-def may_pass(error: QuorumError) -> bool:
+def is_retryable(error: QuorumError) -> bool:
     """Whether the error may disappear later, or at another node."""
-    return error.reason in _PASSING if error.reason else error.code in _LOST
+    return error.reason in _RETRYABLE if error.reason else error.code in _LOST
 
 
-def blames_node(failure: Failure) -> bool:
+def is_node_failure(failure: Failure) -> bool:
     """Whether another node may do better."""
-    return may_pass(failure) and failure.reason not in _WAITING
+    return is_retryable(failure) and failure.reason not in _RETRY_LATER
 
 
 def send_seconds_min(timeout: float) -> float:
@@ -84,9 +84,9 @@ class Attempts:
         self._backoff = _BACKOFF_FIRST
         self._attempt_seconds = _ATTEMPT_SECONDS_MAX if kind is Kind.CHANGE else ATTEMPT_SECONDS
         self._tried_new_token = False
-        self._unproven = False
-        self._judged: Failure | None = None
-        self._hurry_seconds: float | None = None
+        self._indeterminate = False
+        self._last_node_error: Failure | None = None
+        self._short_seconds: float | None = None
         # True if the stream, or the member, behind the call has worked before.
         self.worked = worked
         self.may_repeat = kind is not Kind.CHANGE
@@ -103,29 +103,29 @@ class Attempts:
     def left_to_send(self) -> float:
         return self.left() - self._margin
 
-    def hurry(self, seconds: float) -> None:
+    def shorten(self, seconds: float) -> None:
         """Gives the next attempt less time."""
-        self._hurry_seconds = seconds
+        self._short_seconds = seconds
 
     @property
-    def hurried(self) -> bool:
-        return self._hurry_seconds is not None
+    def shortened(self) -> bool:
+        return self._short_seconds is not None
 
     def attempt_seconds(self) -> float:
-        return max(0.0, min(self._hurry_seconds or self._attempt_seconds, self.left()))
+        return max(0.0, min(self._short_seconds or self._attempt_seconds, self.left()))
 
     def after(self, failure: Failure, renew_token: Callable[[], bool]) -> float:
         """Returns the wait before the next attempt, or raises the outcome of the call."""
         self.sending = False
         self.failures += 1
-        self._unproven |= not self._proves_no_change(failure)
+        self._indeterminate |= not self._proves_no_change(failure)
         if failure.reason:
-            self._judged = failure
-        if failure.code is grpc.StatusCode.DEADLINE_EXCEEDED and not self.hurried:
+            self._last_node_error = failure
+        if failure.code is grpc.StatusCode.DEADLINE_EXCEEDED and not self.shortened:
             # A cluster that is merely slow must get the time to answer.
             self._attempt_seconds = min(2 * self._attempt_seconds, _ATTEMPT_SECONDS_MAX)
-        self._hurry_seconds = None
-        again = may_pass(failure) and (self.may_repeat or not self._unproven)
+        self._short_seconds = None
+        again = is_retryable(failure) and (self.may_repeat or not self._indeterminate)
         if failure.is_other_cluster:
             again = False
         elif failure.reason == "CREDENTIAL_EXPIRED" or (failure.has_unknown_key and self.worked):
@@ -136,17 +136,18 @@ class Attempts:
         left = self.left_to_send()
         if not again or left <= max(0.005, failure.retry_delay):
             # "No node could be reached" would hide the reason that a node has given before.
-            raise self.outcome(failure if failure.sent else self._judged or failure) from None
+            cause = failure if failure.sent else self._last_node_error or failure
+            raise self.outcome(cause) from None
         backoff = random.uniform(self._backoff / 2, self._backoff)
         self._backoff = min(2 * self._backoff, _BACKOFF_MAX)
         return max(min(backoff, left / 2), failure.retry_delay)
 
     def outcome(self, cause: QuorumError) -> QuorumError:
         """The error of the call if it ends now. One attempt without a proof makes it unknown."""
-        unproven = self._kind is not Kind.READ and (self._unproven or self.sending)
-        return unknown(cause) if unproven else refused(cause)
+        indeterminate = self._kind is not Kind.READ and (self._indeterminate or self.sending)
+        return unknown(cause) if indeterminate else refused(cause)
 
     def _proves_no_change(self, failure: Failure) -> bool:
         if self._kind is Kind.CHANGE and failure.reason and failure.sent:
-            return failure.reason not in _UNDECIDED
+            return failure.reason not in _INDETERMINATE
         return failure.proves_refusal

@@ -39,7 +39,7 @@ class Duplex(Generic[Answer]):
     def send(self, message: Message) -> None:
         self._outbox.put_nowait(message)
 
-    async def has_news(self, seconds: float, due_seconds: float = 0) -> bool:
+    async def has_message(self, seconds: float, due_seconds: float = 0) -> bool:
         """Waits until `receive` needs no wait. The next message is expected in `due_seconds`."""
         if self._reader is None:
             self._reader = asyncio.create_task(self._read())
@@ -53,7 +53,7 @@ class Duplex(Generic[Answer]):
         """Returns None if the stream has ended with OK."""
         # After a pause of this process, the timer runs before gRPC has read the socket.
         for limit in (seconds, _LAST_LOOK_SECONDS):
-            await self.has_news(limit, due_seconds)
+            await self.has_message(limit, due_seconds)
         if (reader := self._reader) is None or not reader.done():
             raise Failure.late()
         self._reader = None

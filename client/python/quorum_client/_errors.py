@@ -147,7 +147,7 @@ class Failure(QuorumError):
         return self.reason == "UNAUTHENTICATED" and cause == "unknown_signing_key"
 
     @property
-    def prolongs_stream(self) -> bool:
+    def extends_deadline(self) -> bool:
         """Whether a tail or a watch outlasts this failure for any time."""
         return "stalled" in self.metadata or self.has_unknown_key
 

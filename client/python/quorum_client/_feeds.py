@@ -139,7 +139,7 @@ class Feeds:
                     if entry.id in stream.feeds:
                         self._accept(stream, stream.feeds[entry.id], entry)
         except Failure as failure:
-            self._nodes.blame(stream.duplex.link, failure)
+            self._nodes.note_failure(stream.duplex.link, failure)
             self._retry(list(stream.feeds.values()), failure)
         finally:
             self._streams.pop(stream.duplex.link, None)
@@ -154,7 +154,7 @@ class Feeds:
             elif entry.HasField("end"):
                 raise Failure.lost("the tail ended too early")
         except Failure as failure:
-            self._nodes.blame(stream.duplex.link, failure)
+            self._nodes.note_failure(stream.duplex.link, failure)
             if entry.HasField("response"):
                 stream.duplex.send(TailManyRequest(remove=[entry.id]))
             if failure.reason == "RECORDS_LOST" and feed.cursor.step_back():
@@ -183,7 +183,7 @@ class Feeds:
             self._unplace(feed)
             feed.attempts = feed.attempts or Attempts(Kind.READ, self._timeout)
             feed.attempts.worked = self._worked
-            if failure.prolongs_stream:
+            if failure.extends_deadline:
                 feed.attempts.restart(self._timeout)
             try:
                 delays[feed] = self._nodes.delay(feed.attempts, failure)

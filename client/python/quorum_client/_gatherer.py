@@ -234,7 +234,7 @@ class _Queue:
         try:
             outcomes = _Outcomes(await stream.exchange(request, seconds))
         except Failure as failure:
-            self._nodes.blame(self._link, failure)
+            self._nodes.note_failure(self._link, failure)
             for _, future in taken:
                 _fail(future, failure)
             return
@@ -243,7 +243,7 @@ class _Queue:
                 if not future.done():
                     future.set_result(outcomes.commit_of(batch))
             except Failure as failure:
-                self._nodes.blame(self._link, failure)
+                self._nodes.note_failure(self._link, failure)
                 _fail(future, failure)
 
 

@@ -23,7 +23,7 @@ from typing import Any
 
 import grpc
 
-from ._attempts import Attempts, Kind, may_pass, send_seconds_min
+from ._attempts import Attempts, Kind, is_retryable, send_seconds_min
 from ._errors import Failure, QuorumError, RefusedError, refused, unknown
 from ._gatherer import Batch, Commit, Gatherer
 from ._link import INIT_PRODUCER
@@ -34,7 +34,7 @@ from ._values import Committed
 _EPOCH_MAX = 2**31 - 1
 # The pause before the lane asks for an id again, or sends records under another one.
 _PAUSE_SECONDS = 0.05
-_FORGOTTEN = ("PRODUCER_FENCED", "UNKNOWN_PRODUCER")
+_STALE_ID = ("PRODUCER_FENCED", "UNKNOWN_PRODUCER")
 
 
 @dataclass(slots=True)
@@ -100,7 +100,7 @@ class Shared:
     granted: Granted | None
 
 
-def judge(error: QuorumError, sequence: int, expected_offset: int | None) -> QuorumError:
+def correct_outcome(error: QuorumError, sequence: int, expected_offset: int | None) -> QuorumError:
     """Corrects the outcome of a batch, if the last answer also tells about earlier attempts."""
     if error.metadata.get("outcome") != "refused":
         return error
@@ -131,7 +131,7 @@ class Lane:
         self._init_error: QuorumError | None = None
         # The error of all further appends.
         self._end: RefusedError | None = None
-        self._flying: tuple[list[Append], Attempts] | None = None
+        self._in_flight: tuple[list[Append], Attempts] | None = None
         # A batch shares a request only after a commit, because the other batches wait for it.
         self._commits = False
         # Limits the next batch while the lane searches the append that a node has refused.
@@ -161,8 +161,8 @@ class Lane:
 
     def _abandon(self, cause: RefusedError) -> None:
         self._end = cause
-        if self._flying is not None:
-            (appends, attempts), self._flying = self._flying, None
+        if self._in_flight is not None:
+            (appends, attempts), self._in_flight = self._in_flight, None
             self._fail(appends, attempts.outcome(cause))
         self._refuse_queue(cause)
 
@@ -204,7 +204,7 @@ class Lane:
             await self._shared.nodes.call(INIT_PRODUCER, request, attempts, self._adopt)
         except QuorumError as error:
             self._init_error = error
-            if may_pass(error) and not self._shared.nodes.closed:
+            if is_retryable(error) and not self._shared.nodes.closed:
                 # The appends behind the first one have more time.
                 self._refuse(self._queue.popleft(), error)
                 await asyncio.sleep(_PAUSE_SECONDS)
@@ -261,15 +261,15 @@ class Lane:
         def attempt() -> Awaitable[Commit]:
             return shared.gatherer.send(batch, alone=attempts.failures > 0 or not self._commits)
 
-        self._flying = appends, attempts
+        self._in_flight = appends, attempts
         try:
             commit = await shared.nodes.repeat(attempts, attempt)
         except QuorumError as error:
-            self._flying, self._commits = None, False
-            outcome = judge(error, stamp.base_sequence, appends[0].expected_offset)
+            self._in_flight, self._commits = None, False
+            outcome = correct_outcome(error, stamp.base_sequence, appends[0].expected_offset)
             await self._on_failed(appends, stamp, outcome)
         else:
-            self._flying, self._commits = None, True
+            self._in_flight, self._commits = None, True
             stamp.base_sequence += len(entry.records)
             self._on_committed(appends, commit)
 
@@ -291,7 +291,7 @@ class Lane:
     ) -> None:
         named = self._shared.name is not None
         absent = isinstance(error, RefusedError)
-        out_of_step = error.reason in _FORGOTTEN or error.reason == "OUT_OF_ORDER_SEQUENCE"
+        out_of_step = error.reason in _STALE_ID or error.reason == "OUT_OF_ORDER_SEQUENCE"
         invalid = absent and error.reason in ("INVALID_REQUEST", "RECORD_TOO_LARGE")
         if invalid and len(appends) > 1 and self._end is None:
             # One append may have caused this, and the others must not fail with it.
@@ -303,7 +303,7 @@ class Lane:
             self._queue.extendleft(reversed(appends))
             await asyncio.sleep(_PAUSE_SECONDS)
             return
-        if error.reason == "TOPIC_REPLACED" or (named and error.reason in _FORGOTTEN):
+        if error.reason == "TOPIC_REPLACED" or (named and error.reason in _STALE_ID):
             self._end = refused(error)
         elif named and not absent:
             self._end = RefusedError(
@@ -312,7 +312,7 @@ class Lane:
                 "new producer",
                 grpc.StatusCode.FAILED_PRECONDITION,
             )
-        elif not absent and (error.reason in _FORGOTTEN or stamp.producer_epoch == _EPOCH_MAX):
+        elif not absent and (error.reason in _STALE_ID or stamp.producer_epoch == _EPOCH_MAX):
             self._stamp = None
         elif not absent:
             # The first batch of the next epoch fences the attempts that are still on their way.

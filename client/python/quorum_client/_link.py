@@ -183,7 +183,7 @@ class Link:
     ) -> None:
         self.address = address
         self.node_id = 0
-        self.blamed = False
+        self.failed = False
         self.silent = False
         self.silence_seconds = SILENCE_SECONDS
         self.waits: set[_Wait] = set()
@@ -196,7 +196,7 @@ class Link:
         self._on_late = on_late
         self._holders = 1
         # Stands for the present connection, from its check on.
-        self._trusted: object | None = None
+        self._verified: object | None = None
 
     def hold(self) -> None:
         self._holders += 1
@@ -204,25 +204,25 @@ class Link:
     def release(self) -> None:
         self._holders -= 1
         if self._holders == 0:
-            self._trusted = None
+            self._verified = None
             self._on_unused(self)
 
     async def close(self) -> None:
-        self._trusted = None
+        self._verified = None
         await self._channel.close(None)
 
     def is_usable(self) -> bool:
-        return self._trusted is not None and not self.silent and self._is_connected()
+        return self._verified is not None and not self.silent and self._is_connected()
 
-    def is_spent(self, if_blamed: bool) -> bool:
+    def needs_replacement(self, if_failed: bool) -> bool:
         """Whether a new channel should take its place. That one looks up the name and reads the TLS
         files again, and does not wait for the back-off of gRPC."""
         is_old = time.monotonic() - self._made_at >= _FAILED_LIFE_SECONDS
-        return self.silent or (is_old and (not self.is_usable() or (if_blamed and self.blamed)))
+        return self.silent or (is_old and (not self.is_usable() or (if_failed and self.failed)))
 
     async def open(self, seconds: float) -> admin_pb2.DescribeClusterResponse:
         """Connects, and returns what the node says of its cluster."""
-        self._trusted = None
+        self._verified = None
         try:
             return await self.describe(seconds)
         except Failure as failure:
@@ -231,23 +231,23 @@ class Link:
             # The error of the call tells the cause, such as a wrong certificate.
             raise Failure.not_sent(failure.message.rpartition("last error: ")[2]) from None
 
-    def trust(self, node_id: int) -> Coroutine[Any, Any, None]:
+    def mark_verified(self, node_id: int) -> Coroutine[Any, Any, None]:
         """Lets calls use the present connection. The result must run, and watches for its end."""
         self.node_id = node_id
-        self._trusted = connection = object()
+        self._verified = connection = object()
 
         async def watch() -> None:
             with contextlib.suppress(Failure), failures():
                 await self._channel.wait_for_state_change(grpc.ChannelConnectivity.READY)
-            if self._trusted is connection:
-                self._trusted = None
+            if self._verified is connection:
+                self._verified = None
 
         return watch()
 
     def suspect(self) -> None:
         self._on_late(self)
 
-    def fall_silent(self) -> None:
+    def mark_silent(self) -> None:
         self.silent = True
         for wait in self.waits:
             wait.abort()

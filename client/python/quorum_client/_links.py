@@ -26,7 +26,7 @@ from ._values import naming
 Result = TypeVar("Result")
 
 _LOG = logging.getLogger("quorum_client")
-_LEARN_SECONDS = 10
+_DISCOVERY_SECONDS = 10
 # The search tries the next address after this time, and keeps waiting for the earlier ones.
 _STAGGER_SECONDS = 0.25
 _SEARCH_SECONDS = 1.0
@@ -78,7 +78,7 @@ class Links:
         # An address that fails moves to the end. Chance spreads many clients over the nodes.
         self.addresses = random.sample(bootstrap, len(bootstrap))
         self._advertised: dict[int, str] = {}
-        self._learn_after = 0.0
+        self._discover_after = 0.0
         # The newest link of each address, and of each node id.
         self._links: dict[str, Link] = {}
         self._of_node: dict[int, Link] = {}
@@ -89,7 +89,7 @@ class Links:
         # Why each address could not be used the last time.
         self._failures: dict[str, Failure] = {}
         # The addresses that were given, or have led into the client's cluster.
-        self._familiar = set(bootstrap)
+        self._verified_addresses = set(bootstrap)
         # By node id: the time of the next try to connect, and the pause before it.
         self._redials: dict[int, tuple[float, float]] = {}
         self._tasks: set[asyncio.Task[Any]] = set()
@@ -134,8 +134,8 @@ class Links:
         failures = {address: self._failures.get(address) for address in self.addresses}
         foreign = {address for address, one in failures.items() if one and one.is_other_cluster}
         opening = {link.address for link in self._openings}
-        # A cluster that merely has a learnt address must not refuse calls in the name of ours.
-        witnesses = self._familiar - foreign - opening
+        # A cluster that merely has a discovered address must not refuse calls in the name of ours.
+        witnesses = self._verified_addresses - foreign - opening
         for address, failure in failures.items():
             if failure is not None and failure.reason and address in witnesses:
                 # A node has refused the credentials, for example.
@@ -183,11 +183,11 @@ class Links:
 
     def _dial(self, address: str, renew: bool = False) -> Link:
         """Returns the link of an address, and begins to open it if necessary. `renew` also replaces
-        a link that was blamed, because its address may stand for several nodes."""
+        a link that has failed, because its address may stand for several nodes."""
         link = self._links.get(address)
         if link is not None and (link in self._openings or (link.silent and link in self._probed)):
             return link
-        if link is None or link.is_spent(renew):
+        if link is None or link.needs_replacement(renew):
             self._drop(address)
             link = Link(address, self._credentials, self._on_unused, self._suspect)
             self._links[address] = link
@@ -199,7 +199,7 @@ class Links:
     async def _check(self, link: Link) -> None:
         link.hold()
         try:
-            self._learn(answer := await link.open(_CHECK_SECONDS))
+            self._discover(answer := await link.open(_CHECK_SECONDS))
         except Failure as failure:
             before = self._failures.get(link.address)
             if failure.is_other_cluster and not (before and before.is_other_cluster):
@@ -208,10 +208,10 @@ class Links:
             self.demote(link.address)
         else:
             self._failures.pop(link.address, None)
-            self._familiar.add(link.address)
+            self._verified_addresses.add(link.address)
             self._redials.pop(answer.node_id, None)
             self._of_node[answer.node_id] = link
-            self.spawn(link.trust(answer.node_id))
+            self.spawn(link.mark_verified(answer.node_id))
         finally:
             del self._openings[link]
             link.release()
@@ -234,17 +234,18 @@ class Links:
 
     def refresh(self, link: Link) -> None:
         """Learns the nodes again from time to time, while the client makes calls."""
-        if time.monotonic() >= self._learn_after:
-            self._learn_after = time.monotonic() + _LEARN_SECONDS
+        if time.monotonic() >= self._discover_after:
+            self._discover_after = time.monotonic() + _DISCOVERY_SECONDS
             self.spawn(self._ask_for_nodes(link))
 
     async def _ask_for_nodes(self, link: Link) -> None:
         with contextlib.suppress(Failure):
-            self._learn(await link.describe(_PROBE_SECONDS))
+            self._discover(await link.describe(_PROBE_SECONDS))
 
-    def _learn(self, cluster: DescribeClusterResponse) -> None:
+    def _discover(self, cluster: DescribeClusterResponse) -> None:
         self.identity.check(cluster)
-        self._learn_after = time.monotonic() + (_LEARN_SECONDS if self.identity.is_known() else 1)
+        interval = _DISCOVERY_SECONDS if self.identity.is_known() else 1
+        self._discover_after = time.monotonic() + interval
         if self._direct or not cluster.nodes:
             return
         self._advertised = _client_addresses(cluster)
@@ -254,7 +255,7 @@ class Links:
         for address in set(self.addresses).difference(known):
             self._drop(address)
         # A restarted pod may have a new address each time.
-        self._familiar.intersection_update(known)
+        self._verified_addresses.intersection_update(known)
         self._failures = {at: failure for at, failure in self._failures.items() if at in known}
         kept = [address for address in self.addresses if address in known]
         self.addresses = list(dict.fromkeys(kept + known))
@@ -275,7 +276,7 @@ class Links:
                 _LOG.warning("the node at %s is unresponsive; failing over", link.address)
                 self.silence_at = time.monotonic()
                 self.demote(link.address)
-                link.fall_silent()
+                link.mark_silent()
             await asyncio.wait([probe], timeout=_STAGGER_SECONDS)
         if await probe:
             link.silent = False

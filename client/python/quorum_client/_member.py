@@ -24,7 +24,7 @@ from ._feeds import Feeds
 from ._gatherer import Gatherer
 from ._lane import Granted
 from ._nodes import Nodes
-from ._pauses import Pauses
+from ._pauses import RestartBackoff
 from ._producer import BATCH_BYTES, ProducerCore
 from ._replica import Replica
 from ._rows import Rows, check_bytes_max
@@ -113,7 +113,7 @@ class Member:
         self._tasks: set[asyncio.Task[None]] = set()
         # The call of the function that runs for each partition.
         self._calls: dict[int, asyncio.Task[BaseException | None]] = {}
-        self._pauses = Pauses()
+        self._pauses = RestartBackoff()
         # The group's `lead.timeout.ms`, in seconds.
         self._group_timeout = ENDLESS_SECONDS
         # The member stays out of the group while this has a call, and until it has left.
@@ -135,7 +135,7 @@ class Member:
     async def run(self) -> BaseException | None:
         """Returns the error that has ended the member, after all its functions have returned. A
         cancellation makes it leave, and a second one stops it at once."""
-        talk = asyncio.create_task(self._talk())
+        session = asyncio.create_task(self._run_session())
         try:
             try:
                 await self._leaving.wait()
@@ -154,11 +154,11 @@ class Member:
                 if self._tasks:
                     await asyncio.wait(list(self._tasks))
             finally:
-                talk.cancel()
+                session.cancel()
                 self._session.close()
                 for partition in list(self._replicas):
                     self._drop_replica(partition)
-                await asyncio.wait([talk, *self._feeds.close(), *self._gatherer.close()])
+                await asyncio.wait([session, *self._feeds.close(), *self._gatherer.close()])
         return self._error
 
     def leave(self) -> None:
@@ -181,12 +181,12 @@ class Member:
             shard.lose()
         return []
 
-    async def _talk(self) -> None:
+    async def _run_session(self) -> None:
         try:
             while True:
                 await self._session.run()
                 if not self._leaving.is_set():
-                    await self._stay_out()
+                    await self._await_hung_calls()
                 if self._leaving.is_set():
                     return
         except Exception as error:
@@ -194,7 +194,7 @@ class Member:
         finally:
             self.stop()
 
-    async def _stay_out(self) -> None:
+    async def _await_hung_calls(self) -> None:
         """Waits outside the group until no function hangs."""
         self._session.close()
         self._keep_only([])
@@ -267,7 +267,7 @@ class Member:
             self._standby.add(partition)
             self._unready.add(partition)
             self._review(partition)
-            self._on_news(partition, None)
+            self._on_progress(partition, None)
 
     def _on_lease_over(self) -> None:
         if any(shard.work and not shard.ended.is_set() for shard in self._shards.values()):
@@ -359,7 +359,7 @@ class Member:
             self._hung.add(work)
             shard.lose()
             self._release(shard)
-        self._tell(partition, error)
+        self._notify(partition, error)
 
     def _fail(self, partition: int, error: BaseException, may_restart: bool) -> None:
         """The function or the table of a partition has failed."""
@@ -367,7 +367,7 @@ class Member:
         if may_restart and self._options.restart_on_error:
             _LOG.error("%s:%d failed; restarting in %g s", self._join.topic, partition,
                        pause, exc_info=error)
-            self._tell(partition, error)
+            self._notify(partition, error)
             return
         if self._error is None and not self._cancelled:
             self._error = error
@@ -375,7 +375,7 @@ class Member:
             _LOG.error("%s:%d has failed", self._join.topic, partition, exc_info=error)
         self.leave()
 
-    def _tell(self, partition: int, error: BaseException) -> None:
+    def _notify(self, partition: int, error: BaseException) -> None:
         try:
             if self._options.on_error is not None:
                 self._options.on_error(partition, error)
@@ -420,7 +420,9 @@ class Member:
             empty = TableState({}, Position(0, None, self._topic_id))
             rows = Rows(empty, None, self._options.table_bytes_max)
             delay = self._pauses.left(partition)
-            replica = Replica(self._feeds, self._join.topic, partition, rows, self._on_news, delay)
+            replica = Replica(
+                self._feeds, self._join.topic, partition, rows, self._on_progress, delay
+            )
             self._replicas[partition] = replica
         if replica is not None and replica.expiry is not None:
             replica.expiry.cancel()
@@ -441,7 +443,7 @@ class Member:
     def _drop_replica(self, partition: int) -> None:
         self._replicas.pop(partition).close()
 
-    def _on_news(self, partition: int, error: QuorumError | None) -> None:
+    def _on_progress(self, partition: int, error: QuorumError | None) -> None:
         replica = self._replicas.get(partition)
         if error is not None and (_concerns_whole_topic(error) or self._nodes.closed):
             self.stop(error)

@@ -16,7 +16,7 @@ from typing import Any, TypeAlias, TypeVar
 
 from google.protobuf.message import Message
 
-from ._attempts import Attempts, Kind, blames_node
+from ._attempts import Attempts, Kind, is_node_failure
 from ._credentials import Credentials
 from ._errors import Failure, closed
 from ._link import Answer, Link, Method
@@ -95,11 +95,11 @@ class Nodes:
 
     def delay(self, attempts: Attempts, failure: Failure) -> float:
         """Returns the wait before the next attempt, or raises the outcome of the call."""
-        hurried = attempts.hurried
+        shortened = attempts.shortened
         seconds = attempts.after(failure, self._credentials.renew_token)
         if self.closed:
             raise attempts.outcome(closed("client")) from None
-        if hurried:
+        if shortened:
             seconds = max(min(seconds, _FORWARDED_PAUSE_SECONDS), failure.retry_delay)
         _LOG.debug("next attempt in %.3f s, after %s", seconds, failure)
         now = time.monotonic()
@@ -146,7 +146,7 @@ class Nodes:
             return link
         link = await self.acquire(attempts.left_to_send())
         if time.monotonic() - self._links.silence_at < _ELECTION_SECONDS:
-            attempts.hurry(_FORWARDED_ATTEMPT_SECONDS)
+            attempts.shorten(_FORWARDED_ATTEMPT_SECONDS)
         return link
 
     async def acquire(self, seconds: float) -> Link:
@@ -170,15 +170,15 @@ class Nodes:
         try:
             yield link
         except Failure as failure:
-            self.blame(link, failure)
+            self.note_failure(link, failure)
             raise
         finally:
             link.release()
 
-    def blame(self, link: Link, failure: Failure) -> None:
+    def note_failure(self, link: Link, failure: Failure) -> None:
         """Sends the next calls to another node, if that may help."""
-        if link is self._current and blames_node(failure):
-            link.blamed = True
+        if link is self._current and is_node_failure(failure):
+            link.failed = True
             self._current = None
             self._links.demote(link.address)
 

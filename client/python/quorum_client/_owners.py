@@ -56,7 +56,7 @@ class _Watch:
         while self.reconnected and self.last and set(message.owners.unowned) - {*self.last.unowned}:
             self._hold_until = self._hold_until or time.monotonic() + _HOLD_SECONDS
             left = self._hold_until - time.monotonic()
-            if left <= 0 or not await stream.has_news(left, ENDLESS_SECONDS):
+            if left <= 0 or not await stream.has_message(left, ENDLESS_SECONDS):
                 break
             message = await _receive(stream, 0)
         self.reconnected, self._hold_until = False, None

@@ -7,7 +7,7 @@ _SECONDS_MAX = 10.0
 _RESET_SECONDS = 60.0
 
 
-class Pauses:
+class RestartBackoff:
     def __init__(self) -> None:
         # By partition: the time of the last failure, and the pause after it.
         self._last: dict[int, tuple[float, float]] = {}

@@ -225,7 +225,7 @@ class ProducerCore:
         self._distribute()
         tasks = [task for lane in list(self._lanes.values()) for task in lane.close(cause)]
         self._stopped = True
-        self._pulse()
+        self._notify_all()
         return tasks if self._shared.granted else tasks + self._shared.gatherer.close()
 
     async def _within_deadline(self, append: Append, wait: Callable[[], Awaitable[bool]]) -> None:
@@ -268,8 +268,8 @@ class ProducerCore:
             graver = isinstance(error, UnknownOutcomeError)
             if self._failure is None or (graver and isinstance(self._failure, RefusedError)):
                 self._failure = error
-        self._pulse()
+        self._notify_all()
 
-    def _pulse(self) -> None:
+    def _notify_all(self) -> None:
         self._changed.set()
         self._changed.clear()

@@ -98,11 +98,11 @@ class Reader(Inbox):
                 return
             except Failure as failure:
                 if self._stream is not None:
-                    self._nodes.blame(self._stream[0], failure)
+                    self._nodes.note_failure(self._stream[0], failure)
                 self._drop_stream()
                 if failure.reason == "RECORDS_LOST" and self._cursor.step_back():
                     continue
-                if failure.prolongs_stream:
+                if failure.extends_deadline:
                     attempts.restart(self._timeout)
                 await self._nodes.pause(attempts, failure)
 

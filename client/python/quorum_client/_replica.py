@@ -18,18 +18,18 @@ class Replica:
         topic: str,
         partition: int,
         rows: Rows,
-        on_news: Callable[[int, QuorumError | None], None],
+        on_progress: Callable[[int, QuorumError | None], None],
         delay: float,
     ) -> None:
         """Begins to read after `delay` seconds."""
         self._feeds = feeds
         self._partition = partition
-        self._on_news = on_news
+        self._on_progress = on_progress
         self._changed = asyncio.Event()
         self._rows = rows
         self._collectors: dict[int, dict[bytes, None]] = {}
         cursor = Cursor(topic, partition, rows.position, follow=True, by_batch=True)
-        self.feed = Feed(cursor, self._apply, lambda error: on_news(partition, error))
+        self.feed = Feed(cursor, self._apply, lambda error: on_progress(partition, error))
         # Runs while the member has no use for the rows.
         self.expiry: asyncio.TimerHandle | None = None
         self._start: asyncio.TimerHandle | None = None
@@ -78,7 +78,7 @@ class Replica:
             for event in events:
                 self._rows.apply(event)
         except QuorumError as error:
-            self._on_news(self._partition, error)
+            self._on_progress(self._partition, error)
             return
         self.wake()
-        self._on_news(self._partition, None)
+        self._on_progress(self._partition, None)

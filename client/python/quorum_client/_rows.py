@@ -74,8 +74,8 @@ class Rows:
         self._bytes_max = check_bytes_max("bytes_max", bytes_max)
         # The keys and values that wait for the next Position.
         self._batch: list[tuple[bytes, bytes | None]] = []
-        self._aside: dict[bytes, bytes] | None = None
-        self._aside_bytes = 0
+        self._loading: dict[bytes, bytes] | None = None
+        self._loading_bytes = 0
         # Guards the members below, so that no other thread sees a part of a batch.
         self._lock = threading.Lock()
         self._rows = {} if saved is None else dict(saved.rows)
@@ -99,10 +99,10 @@ class Rows:
         if isinstance(event, Record):
             self._take(event)
         elif isinstance(event, Position):
-            (self._show_batch if self._aside is None else self._show_snapshot)(event)
+            (self._show_batch if self._loading is None else self._show_snapshot)(event)
         elif isinstance(event, Reset):
             # Also without a snapshot, because the table may have missed tombstones.
-            self._batch, self._aside, self._aside_bytes = [], {}, 0
+            self._batch, self._loading, self._loading_bytes = [], {}, 0
         elif isinstance(event, SnapshotPiece):
             raise RefusedError(
                 "the partition begins with an uploaded snapshot, which has no keys; a "
@@ -114,11 +114,11 @@ class Rows:
         key, value = record.key, record.value
         if key is None:
             return
-        if self._aside is None:
+        if self._loading is None:
             self._batch.append((key, value))
             return
-        self._aside_bytes += _size(key, value) - _size(key, _put(self._aside, key, value))
-        self._check_size(self._aside_bytes)
+        self._loading_bytes += _size(key, value) - _size(key, _put(self._loading, key, value))
+        self._check_size(self._loading_bytes)
 
     def _show_batch(self, position: Position) -> None:
         batch, self._batch = self._batch, []
@@ -140,11 +140,11 @@ class Rows:
         # the gap. A later epoch at a lower offset means that a recovery has shortened the log.
         epoch = self.position.last_epoch
         recovered = epoch is not None and (position.last_epoch or 0) > epoch
-        if self._aside is None or (position.offset < self.position.offset and not recovered):
+        if self._loading is None or (position.offset < self.position.offset and not recovered):
             return
         with self._lock:
-            before, self._rows, self._aside = self._rows, self._aside, None
-            self._bytes, self.position = self._aside_bytes, position
+            before, self._rows, self._loading = self._rows, self._loading, None
+            self._bytes, self.position = self._loading_bytes, position
         if self.on_change is not None:
             for key in before:
                 if key not in self._rows:

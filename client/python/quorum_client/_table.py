@@ -51,7 +51,7 @@ class TableCore:
     def stop(self, error: QuorumError | None = None) -> list[asyncio.Task[None]]:
         """Ends the table, and returns the tasks that are about to end."""
         self._closed = self._closed or error or closed("table")
-        self._pulse()
+        self._notify_all()
         tasks = [self._task] if self._task is not None and self._task.cancel() else []
         return tasks + self._reader.stop() + self._barrier.stop(self._closed)
 
@@ -100,18 +100,18 @@ class TableCore:
                 await self._reader.fill()
                 while self._reader.pending:
                     self._rows.apply(self._reader.pending.popleft())
-                self._pulse()
+                self._notify_all()
             self._error = self._reader.error
         except Exception as error:
             self._error = error
         finally:
             self._reader.stop()
-            self._pulse()
+            self._notify_all()
 
     def _check_open(self) -> None:
         if self._closed is not None:
             raise copy.copy(self._closed)
 
-    def _pulse(self) -> None:
+    def _notify_all(self) -> None:
         self._changed.set()
         self._changed.clear()

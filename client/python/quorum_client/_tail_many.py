@@ -40,7 +40,7 @@ class ManyCore:
         self._parts: dict[int, _Part] = {}
         self._running: set[_Part] = set()
         # A part enters after it has got its news, and may be here twice.
-        self._news: collections.deque[_Part] = collections.deque()
+        self._readable: collections.deque[_Part] = collections.deque()
         # Parts that have failed in `take`. Only the loop may remove their feeds.
         self._failed: collections.deque[_Part] = collections.deque()
         self._changed = asyncio.Event()
@@ -79,7 +79,7 @@ class ManyCore:
         """Waits for news."""
         while self._failed:
             self._drop(self._failed.popleft())
-        if not self._news and not self.is_over():
+        if not self._readable and not self.is_over():
             try:
                 async with asyncio.timeout(seconds):
                     await self._wait()
@@ -96,7 +96,7 @@ class ManyCore:
         """Whether no event will come. Raises if the client was closed."""
         if self._error is not None:
             raise copy.copy(self._error)
-        return self._stopped or not (self._follow or self._running or self._news)
+        return self._stopped or not (self._follow or self._running or self._readable)
 
     def position(self, partition: int) -> Position | None:
         part = self._parts[partition]
@@ -104,8 +104,8 @@ class ManyCore:
         return part.position
 
     def _take(self, take: Callable[[_Part], Taken | None]) -> tuple[int, Taken] | None:
-        while self._news and not self._stopped:
-            part = self._news[0]
+        while self._readable and not self._stopped:
+            part = self._readable[0]
             try:
                 if (taken := take(part)) is not None:
                     return part.partition, taken
@@ -115,18 +115,18 @@ class ManyCore:
                 self._failed.append(part)
                 error.metadata["partition"] = str(part.partition)
                 raise
-            self._news.popleft()
+            self._readable.popleft()
         return None
 
     def _start(self, part: _Part) -> None:
         def on_events(events: list[Event | Position]) -> None:
             part.inbox.pending += events
-            self._tell(part)
+            self._notify(part)
 
         def on_end(error: QuorumError | None) -> None:
             part.inbox.error = error
             part.inbox.ended = True
-            self._tell(part)
+            self._notify(part)
             self._running.discard(part)
 
         part.feed = Feed(part.cursor, on_events, on_end)
@@ -140,9 +140,9 @@ class ManyCore:
         if part.feed is not None:
             self._feeds.remove(part.feed)
 
-    def _tell(self, part: _Part) -> None:
+    def _notify(self, part: _Part) -> None:
         part.started = True
-        self._news.append(part)
+        self._readable.append(part)
         self._feeds.wanted.clear()
         self._changed.set()
 

@@ -108,7 +108,8 @@ class ClientTest(Refusals):
             function=[None, coroutine], member=NAMES, address=["x" * 1025, "\udc80", None],
             table=FLAGS, table_bytes_max=SIZES, append_timeout=TIMEOUTS, restart_on_error=FLAGS,
             leave_on_hang=FLAGS, on_error=["print", coroutine], stop=[True])
-        for ask in (self.client.owners, lambda **options: next(self.client.watch_owners(**options))):
+        client = self.client
+        for ask in (client.owners, lambda **options: next(client.watch_owners(**options))):
             self.refuses(ask, {"topic": "t"}, topic=NAMES, name=NAMES)
 
 

@@ -16,10 +16,10 @@ from quorum_client._credentials import Credentials
 from quorum_client._cursor import Cursor
 from quorum_client._errors import Failure
 from quorum_client._identity import Identity
-from quorum_client._lane import judge
+from quorum_client._lane import correct_outcome
 from quorum_client._links import parse_bootstrap
 from quorum_client._partitioner import murmur2
-from quorum_client._pauses import Pauses
+from quorum_client._pauses import RestartBackoff
 from quorum_client._rows import Rows
 from quorum_client._v1.admin_pb2 import DescribeClusterResponse
 from quorum_client._v1.log_pb2 import TailResponse
@@ -119,7 +119,7 @@ class AttemptsTest(unittest.TestCase):
 
     def test_the_last_answer_may_tell_about_earlier_attempts(self) -> None:
         def judged(*failures: Failure) -> type:
-            return type(judge(self.outcome(Kind.IDEMPOTENT, *failures), 5, 10))
+            return type(correct_outcome(self.outcome(Kind.IDEMPOTENT, *failures), 5, 10))
 
         lost, unknown, refused = Failure.lost(""), quorum.UnknownOutcomeError, quorum.RefusedError
         self.assertIs(judged(refusal("OUT_OF_ORDER_SEQUENCE", expected_sequence="6")), unknown)
@@ -164,7 +164,7 @@ class IdentityTest(unittest.TestCase):
 class PausesTest(unittest.TestCase):
     @mock.patch("quorum_client._pauses.time")
     def test_the_pause_doubles_up_to_its_limit_and_a_quiet_minute_resets_it(self, time) -> None:
-        pauses, time.monotonic.return_value = Pauses(), 0
+        pauses, time.monotonic.return_value = RestartBackoff(), 0
         wanted = [0.1, 0.2, 0.4, 0.8, 1.6, 3.2, 6.4, 10, 10]
         self.assertEqual([pauses.note_failure(0) for _ in wanted], wanted)
         time.monotonic.return_value = 4

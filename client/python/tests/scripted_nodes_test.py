@@ -109,7 +109,7 @@ class ChoiceTest(TwoNodes):
         self.assertEqual(list(client._core._nodes.leaders), [("b", 0), ("c", 0)])
 
     def test_a_node_that_has_left_the_cluster_is_forgotten(self) -> None:
-        self.enterContext(mock.patch("quorum_client._links._LEARN_SECONDS", 0))
+        self.enterContext(mock.patch("quorum_client._links._DISCOVERY_SECONDS", 0))
         self.first.leader_id = self.second.leader_id = 2
         client = self.connect()
         producer, links = client.producer(), client._core._nodes._links
@@ -118,7 +118,7 @@ class ChoiceTest(TwoNodes):
         self.first.leader_id, self.first.cluster["nodes"] = 1, self.first.cluster["nodes"][:1]
         self.second.close()
         until("only the first node is known", lambda: producer.append("t", "b", partition=0) and (
-            links._familiar == {self.first.address} and list(links._of_node) == [1]))
+            links._verified_addresses == {self.first.address} and list(links._of_node) == [1]))
 
     def test_a_learnt_address_of_another_cluster_gets_no_call(self) -> None:
         self.first.leader_id, self.second.cluster["founding_number"] = 2, 6
