@@ -44,7 +44,7 @@ func (balancerBuilder) Build(to balancer.ClientConn, _ balancer.BuildOptions) ba
 // gRPC calls the methods and listeners of a nodeBalancer one at a time.
 type nodeBalancer struct {
 	channel balancer.ClientConn
-	// Nil until the first addresses arrive.
+	// Nil until the first addresses arrive. It is written once, because the probes read it too.
 	pool *pool
 }
 
@@ -53,7 +53,9 @@ func (b *nodeBalancer) UpdateClientConnState(state balancer.ClientConnState) err
 	if p == nil {
 		return balancer.ErrBadResolverState
 	}
-	b.pool = p
+	if b.pool == nil {
+		b.pool = p
+	}
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
 	p.channel, p.balanced = b.channel, true

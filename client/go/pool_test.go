@@ -358,6 +358,9 @@ func TestANodeThatCannotTellItsClusterIsAskedAgain(t *testing.T) {
 func TestARefusedCheckReachesTheCaller(t *testing.T) {
 	clusterTest(t, func(t *testing.T, c *fakeCluster) {
 		w := writerFor(t, c.connect("node1:1", WithDirect()), false, nil)
+		// The client then waits for its backoff, and cannot connect before the refusal is set.
+		c.node(1).server.Stop()
+		synctest.Wait()
 		c.start(1, ours).refusal.Store(&denied)
 		time.Sleep(3 * time.Second)
 		_, err := w.Append(t.Context(), value("v"))
