@@ -437,7 +437,7 @@ func TestTheFirstSilentStreamMovesAllStreams(t *testing.T) {
 
 // rejoining returns the first join after the member's stream has fallen silent.
 func (c *fakeCluster) rejoining() (*leadPuppet, *pb.LeadRequest_Join) {
-	go c.connect("node1:1").Lead(c.t.Context(), "t", func(context.Context, *Shard) error { return nil })
+	go c.connect("node1:1").Lead(c.t.Context(), "t", idle)
 	lead, join := c.nextJoin()
 	if lead.say(`joined {timeout {seconds: 9} heartbeat_interval {seconds: 1}}`); join.NoForward {
 		c.t.Error("the first join has no_forward")

@@ -57,7 +57,8 @@ func startInstance(t *testing.T) instance {
 	// No other test has this host, so the port stays free.
 	host := fmt.Sprintf("127.%d.%d.1:0", 1+rand.N(250), rand.N(250))
 	listener := must(net.Listen("tcp", host))
-	i := instance{exec.Command(must(os.Executable()), listener.Addr().String()), listener.Addr().String()}
+	address := listener.Addr().String()
+	i := instance{exec.Command(must(os.Executable()), address), address}
 	listener.Close()
 	i.Env, i.Stderr = append(os.Environ(), "LOCKS_INSTANCE=1"), t.Output()
 	must(0, i.Start())

@@ -48,7 +48,8 @@ func TestLateCommandsTakeNothingFromALease(t *testing.T) {
 			text, _ := commandOf(query)
 			commands = append(commands, text)
 		}
-		want := `{"door":{"owner":"ann","epoch":3,"token":` + c.token + `,"expires":"2030-01-01T13:00:00Z"}}`
+		want := `{"door":{"owner":"ann","epoch":3,"token":` + c.token +
+			`,"expires":"2030-01-01T13:00:00Z"}}`
 		if got := replay(&locks{Leases: map[string]lease{}}, commands...); got != want {
 			t.Errorf("%s: got %s, want %s", name, got, want)
 		}

@@ -92,7 +92,8 @@ func step(state, input, output any) (next []any) {
 }
 
 func isLinearizable(history []porcupine.Operation) bool {
-	model := porcupine.NondeterministicModel{Init: func() []any { return []any{holding{}} }, Step: step}
+	model := porcupine.NondeterministicModel{Init: func() []any { return []any{holding{}} },
+		Step: step}
 	return porcupine.CheckOperations(model.ToModel(), history)
 }
 
