@@ -98,7 +98,7 @@ class RemediesTest(unittest.TestCase):
         wait_until(f"{topic} is on {nodes}", lambda: voters() == nodes, BLOCK_SECONDS, 0.2)
 
     def start_in_vain(self, code: int, reason: str) -> None:
-        self.sh('start 3; wait ${pid[3]} || echo "exit code $?"; tail -n 1 node3.log',
+        self.sh('start 3; wait ${pid[3]} || echo "exit code $?"; grep FATAL node3.log | tail -n 1',
                 f"exit code {code}", f"reason={reason}")
 
     def replace_disk_of_node_3(self) -> None:
