@@ -1,0 +1,21 @@
+package io.quorum.client;
+
+/** A member of a group. It rejoins after any outage, until it fails or is closed. */
+public interface Member extends AutoCloseable {
+  /**
+   * Waits until the member has ended, and all its functions have returned.
+   *
+   * @throws ShardFailedException if a function or a table has ended the member
+   * @throws MemberReplacedException if a newer instance has joined with the same id
+   * @throws QuorumException for any other lasting error, such as a deleted topic
+   */
+  void await() throws InterruptedException;
+
+  /**
+   * Hands each shard over once its successor has loaded it, for at most the client's timeout. Then
+   * waits until all functions have returned, for at most {@code lead.timeout.ms}. A shard's own
+   * function may call this, and does not wait. An interrupt ends all shards at once.
+   */
+  @Override
+  void close();
+}

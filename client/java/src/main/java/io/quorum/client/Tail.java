@@ -1,0 +1,28 @@
+package io.quorum.client;
+
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+
+/**
+ * The committed records of one partition, in order and without a gap or a repeat. A tail outlasts
+ * any outage, and reads only a few MiB ahead of {@link #poll}.
+ */
+public interface Tail extends AutoCloseable {
+  /**
+   * Waits for events, and returns all that have arrived. The list is empty if the time passes.
+   *
+   * @throws QuorumException if the tail has failed or is closed
+   */
+  List<TailEvent> poll(Duration timeout) throws InterruptedException;
+
+  /**
+   * Returns the position behind the polled events, for {@link Start#from(Position)}. It is empty
+   * inside a snapshot, and until a node has named the start.
+   */
+  Optional<Position> position();
+
+  /** Stops reading, and wakes {@link #poll}. */
+  @Override
+  void close();
+}

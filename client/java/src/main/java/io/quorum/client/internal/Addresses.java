@@ -1,0 +1,66 @@
+package io.quorum.client.internal;
+
+import static java.util.Objects.requireNonNull;
+
+import io.quorum.v1.DescribeClusterResponse;
+import io.quorum.v1.Endpoint;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Optional;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+
+/** The syntax of node addresses, for any thread. */
+public final class Addresses {
+  private static final String NAME = "[\\w-]+(?:\\.[\\w-]+)*\\.?";
+  private static final Pattern ADDRESS =
+      Pattern.compile("(?:\\[[\\p{XDigit}:.]+(?:%\\w+)?]|" + NAME + "):(\\d{1,5})");
+  private static final int LENGTH_MAX = 300;
+
+  private Addresses() {}
+
+  public static List<String> parse(String bootstrap) {
+    var addresses = new LinkedHashSet<String>();
+    for (String entry : requireNonNull(bootstrap, "bootstrap").split(",", -1)) {
+      String address = entry.strip().replaceFirst("^dns:///", "");
+      if (isValid(address)) {
+        addresses.add(address);
+      } else if (!entry.isBlank()) {
+        throw new IllegalArgumentException(
+            "bootstrap entry \"" + entry + "\" is not HOST:PORT, such as node1:7101 or [::1]:7101");
+      }
+    }
+    if (addresses.isEmpty()) {
+      throw new IllegalArgumentException("bootstrap is empty; name at least one HOST:PORT");
+    }
+    return List.copyOf(addresses);
+  }
+
+  public static String checkHost(String option, String name) {
+    if (requireNonNull(name, option).length() > LENGTH_MAX || !name.matches(NAME)) {
+      throw new IllegalArgumentException(
+          option + " \"" + name + "\" is not a DNS name; grpc-java cannot check a URI");
+    }
+    return name;
+  }
+
+  /** Returns the address at which a node serves clients. */
+  static Optional<String> of(DescribeClusterResponse.Node node) {
+    // The listener without a name serves everybody.
+    return Stream.of("client", "")
+        .flatMap(name -> node.getEndpointsList().stream().filter(e -> e.getListener().equals(name)))
+        .map(Endpoint::getAddress)
+        .findFirst()
+        .filter(Addresses::isValid);
+  }
+
+  private static boolean isValid(String address) {
+    Matcher match = ADDRESS.matcher(address);
+    if (address.length() > LENGTH_MAX || !match.matches()) {
+      return false;
+    }
+    int port = Integer.parseInt(match.group(1));
+    return port > 0 && port < 65536;
+  }
+}

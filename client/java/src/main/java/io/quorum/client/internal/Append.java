@@ -1,0 +1,61 @@
+package io.quorum.client.internal;
+
+import io.quorum.client.Committed;
+import io.quorum.client.Writer;
+import io.quorum.v1.Record;
+import java.util.List;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/** One call of a {@link Writer}. A user's thread makes it, and hands it to the loop. */
+final class Append {
+  static final long UNCONDITIONAL = -1;
+
+  final List<Record> records;
+  final int bytes;
+  final long expectedOffset;
+  final long deadline;
+
+  /** No attempt starts after this, because a late answer would turn a refusal into a doubt. */
+  final long lastSendAt;
+
+  final EventLoop.Timer timer;
+  final Outcome<Committed> outcome = new Outcome<>();
+
+  /** Set while a shard's table has yet to show the records. */
+  @Nullable Committed committed;
+
+  private final Consumer<Append> onDecided;
+
+  Append(
+      EventLoop loop,
+      List<Record> records,
+      int bytes,
+      long expectedOffset,
+      long timeoutMs,
+      Consumer<Append> onDecided) {
+    this.records = records;
+    this.bytes = bytes;
+    this.expectedOffset = expectedOffset;
+    this.onDecided = onDecided;
+    deadline = Time.now() + timeoutMs;
+    lastSendAt = deadline - Math.min(200, timeoutMs / 2);
+    timer = loop.newTimer();
+  }
+
+  void succeed(Committed result) {
+    decide(() -> outcome.succeed(result));
+  }
+
+  void fail(Failure failure) {
+    decide(() -> outcome.fail(failure));
+  }
+
+  private void decide(Runnable decision) {
+    if (!outcome.isDecided()) {
+      timer.cancel();
+      decision.run();
+      onDecided.accept(this);
+    }
+  }
+}

@@ -1,0 +1,261 @@
+package io.quorum.client.internal;
+
+import static java.util.Objects.requireNonNull;
+
+import io.grpc.Status;
+import io.quorum.v1.AppendBatchRequest;
+import io.quorum.v1.AppendBatchResponse;
+import io.quorum.v1.LogServiceGrpc;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Deque;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Sends batches to one node. There is no linger: while all streams wait for an answer, the batches
+ * of all partitions gather for the next request.
+ */
+final class AppendPipeline {
+  // A node answers one request of a stream at a time. With two streams, a partition without a
+  // majority does not stop all others.
+  private static final int STREAMS = 2;
+  private static final int REQUEST_BYTES_MAX = 2 << 20;
+  private static final int REQUEST_BATCHES_MAX = 1000;
+  // A node ends a stream that is idle for a second. The client ends it first.
+  private static final long IDLE_MS = 500;
+
+  /** One attempt to append one batch. */
+  static final class Attempt {
+    private final TopicPartition place;
+    private final long topicId;
+    private final AppendBatchRequest.Partition batch;
+    private final long deadline;
+    private final Consumer<AppendBatchResponse.Committed> onCommit;
+    private final Consumer<Failure> onFailure;
+    private boolean sent;
+    private boolean cancelled;
+
+    Attempt(
+        TopicPartition place,
+        long topicId,
+        AppendBatchRequest.Partition batch,
+        long deadline,
+        Consumer<AppendBatchResponse.Committed> onCommit,
+        Consumer<Failure> onFailure) {
+      this.place = place;
+      this.topicId = topicId;
+      this.batch = batch;
+      this.deadline = deadline;
+      this.onCommit = onCommit;
+      this.onFailure = onFailure;
+    }
+
+    boolean isSent() {
+      return sent;
+    }
+
+    /** Neither consumer is called after this. */
+    void cancel() {
+      cancelled = true;
+    }
+  }
+
+  private final Connection connection;
+  private final Deque<Attempt> queue = new ArrayDeque<>();
+  private final List<AppendStream> streams = new ArrayList<>();
+  private boolean flushIsDue;
+  private boolean nodeHasStreams = true;
+
+  AppendPipeline(Connection connection) {
+    this.connection = connection;
+    for (int i = 0; i < STREAMS; i++) {
+      streams.add(new AppendStream());
+    }
+  }
+
+  /** Sends a batch in a call of its own, so that no other batch waits for it. */
+  void sendAlone(Attempt attempt) {
+    List<Attempt> alone = List.of(attempt);
+    long limitMs = limitMs(alone);
+    Call.unary(
+            connection,
+            LogServiceGrpc.getAppendBatchMethod(),
+            request(alone, limitMs),
+            answer -> complete(alone, answer),
+            failure -> fail(alone, failure))
+        .expect(0, limitMs);
+  }
+
+  void sendShared(Attempt attempt) {
+    if (nodeHasStreams) {
+      queue.add(attempt);
+      flushSoon();
+    } else {
+      sendAlone(attempt);
+    }
+  }
+
+  /** Lets the tasks that wait in the loop add their batches first. */
+  private void flushSoon() {
+    if (!flushIsDue && !queue.isEmpty()) {
+      flushIsDue = true;
+      connection.cluster.loop.execute(this::flush);
+    }
+  }
+
+  private void flush() {
+    flushIsDue = false;
+    if (!connection.isUsable()) {
+      List<Attempt> stranded = List.copyOf(queue);
+      queue.clear();
+      fail(stranded, Failure.notSent("the connection to " + connection.address + " was lost"));
+    }
+    for (AppendStream stream : streams) {
+      if (stream.inFlight.isEmpty() && !queue.isEmpty()) {
+        stream.send(take());
+      }
+    }
+  }
+
+  private List<Attempt> take() {
+    var taken = new ArrayList<Attempt>();
+    var places = new HashSet<TopicPartition>();
+    long bytes = 0;
+    for (var rest = queue.iterator(); rest.hasNext() && taken.size() < REQUEST_BATCHES_MAX; ) {
+      Attempt attempt = rest.next();
+      int size = attempt.batch.getSerializedSize();
+      if (attempt.cancelled) {
+        rest.remove();
+      } else if (!taken.isEmpty() && bytes + size > REQUEST_BYTES_MAX) {
+        break;
+      } else if (places.add(attempt.place)) {
+        // Two producers may write to one partition, but a request may name it only once.
+        rest.remove();
+        taken.add(attempt);
+        bytes += size;
+      }
+    }
+    return taken;
+  }
+
+  private static long limitMs(List<Attempt> attempts) {
+    long deadline = Time.NEVER;
+    for (Attempt attempt : attempts) {
+      deadline = Math.min(deadline, attempt.deadline);
+    }
+    return Math.max(1, deadline - Time.now());
+  }
+
+  private AppendBatchRequest request(List<Attempt> attempts, long limitMs) {
+    record TopicKey(String name, long id) {}
+    var topics = new LinkedHashMap<TopicKey, AppendBatchRequest.Topic.Builder>();
+    for (Attempt attempt : attempts) {
+      attempt.sent = true;
+      topics
+          .computeIfAbsent(
+              new TopicKey(attempt.place.topic(), attempt.topicId),
+              key -> AppendBatchRequest.Topic.newBuilder().setTopic(key.name).setTopicId(key.id))
+          .addPartitions(attempt.batch);
+    }
+    var request = AppendBatchRequest.newBuilder();
+    topics.values().forEach(request::addTopics);
+    return request
+        .setClusterId(connection.cluster.id())
+        .setTimeout(Time.nodeTimeout(limitMs))
+        .build();
+  }
+
+  private void complete(List<Attempt> attempts, AppendBatchResponse answer) {
+    var outcomes = new HashMap<TopicPartition, AppendBatchResponse.Partition>();
+    for (var topic : answer.getTopicsList()) {
+      for (var outcome : topic.getPartitionsList()) {
+        outcomes.put(new TopicPartition(topic.getTopic(), outcome.getPartition()), outcome);
+      }
+    }
+    for (Attempt attempt : attempts) {
+      var outcome =
+          outcomes.getOrDefault(attempt.place, AppendBatchResponse.Partition.getDefaultInstance());
+      if (outcome.hasRefused()) {
+        fail(List.of(attempt), Failure.of(outcome.getRefused()).with(Failure.Effect.REFUSED));
+      } else if (outcome.hasUnknown()) {
+        fail(List.of(attempt), Failure.of(outcome.getUnknown()).with(Failure.Effect.UNKNOWN));
+      } else if (!outcome.getCommitted().hasBaseOffset()) {
+        fail(List.of(attempt), Failure.lost("the response lacks the outcome"));
+      } else if (!attempt.cancelled) {
+        attempt.onCommit.accept(outcome.getCommitted());
+      }
+    }
+  }
+
+  private void fail(List<Attempt> attempts, Failure failure) {
+    connection.cluster.blame(connection, failure);
+    for (Attempt attempt : attempts) {
+      if (!attempt.cancelled) {
+        attempt.onFailure.accept(failure);
+      }
+    }
+  }
+
+  /** Carries one request at a time. The call is open only while it is in use. */
+  private final class AppendStream implements Call.Listener<AppendBatchResponse> {
+    private final EventLoop.Timer idle = connection.cluster.loop.newTimer();
+    private List<Attempt> inFlight = List.of();
+    private @Nullable Call<AppendBatchRequest, AppendBatchResponse> call;
+
+    void send(List<Attempt> attempts) {
+      if (attempts.isEmpty()) {
+        return;
+      }
+      idle.cancel();
+      if (call == null) {
+        call = new Call<>(connection, LogServiceGrpc.getAppendStreamMethod(), this);
+      }
+      inFlight = attempts;
+      long limitMs = limitMs(attempts);
+      call.send(request(attempts, limitMs));
+      call.expect(0, limitMs);
+    }
+
+    @Override
+    public void onMessage(AppendBatchResponse answer) {
+      requireNonNull(call).expectNothing();
+      call.requestNext();
+      idle.set(IDLE_MS, this::close);
+      complete(land(), answer);
+      flushSoon();
+    }
+
+    @Override
+    public void onEnd(@Nullable Failure status) {
+      close();
+      Failure failure = Call.orEarlyEnd(status);
+      if (failure.code() == Status.Code.UNIMPLEMENTED) {
+        nodeHasStreams = false;
+        failure = Failure.notSent("the node is too old for AppendStream");
+      }
+      if (!inFlight.isEmpty()) {
+        fail(land(), failure);
+      }
+      flushSoon();
+    }
+
+    private List<Attempt> land() {
+      List<Attempt> landed = inFlight;
+      inFlight = List.of();
+      return landed;
+    }
+
+    private void close() {
+      idle.cancel();
+      if (call != null) {
+        call.cancel();
+        call = null;
+      }
+    }
+  }
+}

@@ -1,0 +1,67 @@
+package io.quorum.client.internal;
+
+import static java.util.Objects.requireNonNull;
+import static java.util.concurrent.TimeUnit.MILLISECONDS;
+
+import com.google.protobuf.ByteString;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.concurrent.TimeUnit;
+
+/** Checks of arguments, for any thread. Each error names the argument. */
+public final class Checks {
+  private Checks() {}
+
+  public static ByteString utf8(String name, String text) {
+    return ByteString.copyFromUtf8(requireNonNull(text, name));
+  }
+
+  public static String name(String name, String text) {
+    return text(name, text, 1, 255);
+  }
+
+  public static String text(String name, String text, int bytesMin, int bytesMax) {
+    int bytes = utf8(name, text).size();
+    if (bytes < bytesMin || bytes > bytesMax) {
+      throw new IllegalArgumentException(
+          "%s must have %d to %d bytes, but has %d".formatted(name, bytesMin, bytesMax, bytes));
+    }
+    return text;
+  }
+
+  public static long atLeast(String name, long value, long min) {
+    if (value < min) {
+      throw new IllegalArgumentException(name + " must be at least " + min + ", but is " + value);
+    }
+    return value;
+  }
+
+  /** Returns an absolute path. The empty one would silently mean the working directory. */
+  public static Path path(String name, Path path) {
+    if (requireNonNull(path, name).toString().isEmpty()) {
+      throw new IllegalArgumentException(name + " is empty");
+    }
+    return path.toAbsolutePath();
+  }
+
+  public static long epochMillis(String name, Instant time) {
+    try {
+      return requireNonNull(time, name).toEpochMilli();
+    } catch (ArithmeticException e) {
+      throw new IllegalArgumentException(name + " does not fit into milliseconds: " + time, e);
+    }
+  }
+
+  public static long positiveMillis(String name, Duration duration) {
+    if (requireNonNull(duration, name).isNegative() || duration.isZero()) {
+      throw new IllegalArgumentException(name + " must be positive, but is " + duration);
+    }
+    return Math.max(1, Math.min(MILLISECONDS.convert(duration), Time.NEVER));
+  }
+
+  /** The limit of a wait. As in the JDK, zero or less means no wait. */
+  static long waitNanos(Duration timeout) {
+    return TimeUnit.NANOSECONDS.convert(requireNonNull(timeout, "timeout"));
+  }
+}

@@ -1,0 +1,125 @@
+package io.quorum.client.internal;
+
+import io.grpc.Channel;
+import io.grpc.ConnectivityState;
+import io.grpc.ManagedChannel;
+import io.quorum.v1.AdminServiceGrpc;
+import io.quorum.v1.DescribeClusterRequest;
+import io.quorum.v1.DescribeClusterResponse;
+import java.util.LinkedHashSet;
+import java.util.Set;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * One connection to one node. gRPC would reconnect a channel without notice, perhaps to another
+ * cluster, so a channel takes new calls only until its first connection ends.
+ */
+final class Connection {
+  /** A node that ignores a probe for this long may be silent. */
+  static final long SILENCE_MS = 750;
+
+  final Cluster cluster;
+  final String address;
+  final long openedAt = Time.now();
+
+  /** The calls that fail if the node is found silent. */
+  final Set<Call<?, ?>> calls = new LinkedHashSet<>();
+
+  /** 0 until the node has proved that it belongs to the cluster. */
+  int nodeId;
+
+  long silenceMs = SILENCE_MS;
+  boolean silent;
+
+  /** True after a failure that another node behind the same address might not have. */
+  boolean blamed;
+
+  private final ManagedChannel channel;
+  private @Nullable AppendPipeline appends;
+  private boolean probing;
+  private boolean retired;
+
+  Connection(Cluster cluster, String address, ManagedChannel channel) {
+    this.cluster = cluster;
+    this.address = address;
+    this.channel = channel;
+  }
+
+  Channel channel() {
+    return channel;
+  }
+
+  AppendPipeline appends() {
+    if (appends == null) {
+      appends = new AppendPipeline(this);
+    }
+    return appends;
+  }
+
+  void verified(int id) {
+    nodeId = id;
+    channel.notifyWhenStateChanged(
+        ConnectivityState.READY, () -> cluster.loop.execute(this::onDisconnected));
+  }
+
+  boolean isUsable() {
+    return !retired && isConnected();
+  }
+
+  private boolean isConnected() {
+    return nodeId != 0
+        && !silent
+        && !channel.isShutdown()
+        && channel.getState(false) == ConnectivityState.READY;
+  }
+
+  boolean isRetired() {
+    return retired;
+  }
+
+  boolean isTerminated() {
+    return channel.isTerminated();
+  }
+
+  /** Takes no new calls except probes, and closes once the present ones have ended. */
+  void retire() {
+    retired = true;
+    if (calls.isEmpty()) {
+      channel.shutdown();
+    }
+  }
+
+  void forget(Call<?, ?> call) {
+    if (calls.remove(call) && retired) {
+      retire();
+    }
+  }
+
+  private void onDisconnected() {
+    retired = true;
+    channel.shutdown();
+  }
+
+  void close() {
+    channel.shutdownNow();
+  }
+
+  /** Probes the node, because an answer is late. */
+  void suspect() {
+    if (!probing && isConnected()) {
+      probing = true;
+      new SilenceProbe(this, () -> probing = false).start();
+    }
+  }
+
+  /** Asks the node for its own view. The call neither causes a probe, nor ends with one. */
+  void describe(
+      long limitMs, Consumer<DescribeClusterResponse> onAnswer, Consumer<Failure> onFailure) {
+    var request = DescribeClusterRequest.newBuilder().setNoForward(true).build();
+    var call =
+        Call.unary(this, AdminServiceGrpc.getDescribeClusterMethod(), request, onAnswer, onFailure);
+    calls.remove(call);
+    call.expect(Time.NEVER, limitMs);
+  }
+}

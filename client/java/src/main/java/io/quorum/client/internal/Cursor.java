@@ -1,0 +1,225 @@
+package io.quorum.client.internal;
+
+import static java.util.Objects.requireNonNull;
+
+import com.google.protobuf.ByteString;
+import io.grpc.Status;
+import io.quorum.client.Header;
+import io.quorum.client.Position;
+import io.quorum.client.Start;
+import io.quorum.client.TailEvent;
+import io.quorum.v1.Record;
+import io.quorum.v1.RecordBatch;
+import io.quorum.v1.TailRequest;
+import io.quorum.v1.TailResponse;
+import java.time.Instant;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/** Turns the messages of a tail into events, and knows where the next stream must begin. */
+final class Cursor {
+  interface Sink {
+    void onEvent(TailEvent event);
+
+    /** The events so far are the whole log below this position, which is not inside a batch. */
+    default void onBoundary(Position position) {}
+  }
+
+  private static final long NO_BATCH = -1;
+
+  final TopicPartition place;
+  private final TailRequest start;
+  private long topicId;
+  // Null until a node has named the start. Inside a snapshot, the position before it.
+  private @Nullable Position position;
+  // The position behind the last record. Control records may lie between the two.
+  private @Nullable Position delivered;
+  // The end of the snapshot that is being read.
+  private @Nullable Position snapshot;
+  private ByteString resumeToken = ByteString.EMPTY;
+  // The base offset of a batch whose last part may still come.
+  private long openBatch = NO_BATCH;
+
+  /** The start must not be {@code latest}, which a second stream could not repeat. */
+  Cursor(TopicPartition place, Start from) {
+    this.place = place;
+    var request = TailRequest.newBuilder().setTopic(place.topic()).setPartition(place.partition());
+    if (from instanceof Values.AtPosition at) {
+      position = at.position();
+      delivered = position;
+      topicId = position.topicId();
+    } else if (from instanceof Values.AtTime at) {
+      request.setTimestampMs(at.epochMillis());
+    } else {
+      request.setEarliest(true);
+    }
+    start = request.build();
+  }
+
+  /** Null inside a snapshot, and until a node has named the start. */
+  @Nullable Position position() {
+    return snapshot != null || position == null
+        ? null
+        : at(position.offset(), position.lastEpoch());
+  }
+
+  TailRequest.Builder request() {
+    TailRequest.Builder request = start.toBuilder();
+    Position from = snapshot != null ? snapshot : position;
+    if (snapshot != null) {
+      request.setResumeToken(resumeToken);
+    } else if (position != null) {
+      request.setOffset(position.offset());
+    }
+    if (from != null && from.lastEpoch() != 0) {
+      request.setLastEpoch(from.lastEpoch());
+    }
+    return topicId == 0 ? request : request.setTopicId(topicId);
+  }
+
+  /** After RECORDS_LOST, returns true if the lost records may all be control records. */
+  boolean stepBack() {
+    if (snapshot != null
+        || position == null
+        || delivered == null
+        || delivered.offset() >= position.offset()) {
+      return false;
+    }
+    position = delivered;
+    return true;
+  }
+
+  /** Returns a failure if the message cannot be understood. */
+  @Nullable Failure accept(TailResponse message, Sink sink) {
+    long epoch = message.getLastEpoch();
+    if (!message.getResumeToken().isEmpty()) {
+      resumeToken = message.getResumeToken();
+    }
+    if (message.hasRecords()) {
+      TailResponse.Records records = message.getRecords();
+      records.getBatchesList().forEach(batch -> acceptBatch(batch, sink));
+      if (records.hasNextOffset()) {
+        advance(
+            records.getNextOffset(), epoch, records.getHighWatermark() <= records.getNextOffset());
+      }
+    } else if (message.hasProgress()) {
+      TailResponse.Progress progress = message.getProgress();
+      topicId = topicId != 0 ? topicId : progress.getTopicId();
+      if (progress.hasNextOffset()) {
+        advance(
+            progress.getNextOffset(),
+            epoch,
+            progress.getHighWatermark() == progress.getNextOffset());
+      }
+    } else if (message.hasReset()) {
+      if (message.getReset().getPointCase() == TailResponse.Reset.PointCase.POINT_NOT_SET) {
+        return Failure.local(
+            Status.Code.UNIMPLEMENTED,
+            "",
+            "the node sent an unknown kind of reset; upgrade this client");
+      }
+      sink.onEvent(reset(message.getReset(), epoch));
+    } else if (message.hasSnapshotPiece()) {
+      ByteString data = message.getSnapshotPiece().getData();
+      sink.onEvent(new Values.SnapshotPiece(place.topic(), place.partition(), data));
+    } else if (message.hasSnapshotEnd() && snapshot != null) {
+      sink.onEvent(new Values.SnapshotEnd(place.topic(), place.partition(), snapshot.offset()));
+      moveTo(snapshot);
+    }
+    Position reached = position();
+    if (reached != null && openBatch == NO_BATCH) {
+      sink.onBoundary(reached);
+    }
+    return null;
+  }
+
+  private void acceptBatch(RecordBatch batch, Sink sink) {
+    if (snapshot != null) {
+      batch.getRecordsList().forEach(record -> sink.onEvent(entry(batch, record)));
+      return;
+    }
+    if (openBatch != NO_BATCH && openBatch != batch.getBaseOffset()) {
+      openBatch = NO_BATCH;
+      sink.onBoundary(requireNonNull(delivered));
+    }
+    long first = position == null ? 0 : position.offset();
+    long next = first;
+    for (Record record : batch.getRecordsList()) {
+      TailEvent.Entry entry = entry(batch, record);
+      if (entry.offset() >= next) {
+        sink.onEvent(entry);
+        next = entry.offset() + 1;
+      }
+    }
+    if (next > first) {
+      Position end = at(next, batch.getLeaderEpoch());
+      moveTo(end);
+      // The parts of a batch have its base offset, and no CRC.
+      openBatch = batch.hasCrc() ? NO_BATCH : batch.getBaseOffset();
+      if (openBatch == NO_BATCH) {
+        sink.onBoundary(end);
+      }
+    }
+  }
+
+  private void advance(long offset, long epoch, boolean atHighWatermark) {
+    if (snapshot != null) {
+      return;
+    }
+    // An epoch is right only with its own offset, so a step without one forgets the old one.
+    if (position == null
+        || offset > position.offset()
+        || (offset == position.offset() && epoch != 0)) {
+      position = at(offset, epoch);
+    }
+    if (delivered == null || delivered.offset() == position.offset()) {
+      delivered = position;
+    }
+    // No batch reaches beyond the high watermark, or across a control record.
+    if (atHighWatermark || position.offset() > delivered.offset()) {
+      openBatch = NO_BATCH;
+    }
+  }
+
+  private TailEvent reset(TailResponse.Reset reset, long epoch) {
+    openBatch = NO_BATCH;
+    long offset = reset.hasSnapshot() ? reset.getSnapshot().getEndOffset() : reset.getStartOffset();
+    if (reset.hasSnapshot()) {
+      snapshot = at(offset, epoch);
+    } else {
+      moveTo(at(offset, epoch));
+    }
+    return new Values.Reset(place.topic(), place.partition(), offset, reset.hasSnapshot());
+  }
+
+  private void moveTo(Position end) {
+    position = end;
+    delivered = end;
+    snapshot = null;
+  }
+
+  private Position at(long offset, long epoch) {
+    return new Position(offset, epoch, topicId);
+  }
+
+  private TailEvent.Entry entry(RecordBatch batch, Record record) {
+    List<Header> headers = List.of();
+    if (record.getHeadersCount() > 0) {
+      headers =
+          record.getHeadersList().stream()
+              .map(
+                  header ->
+                      new Header(header.getName(), header.hasValue() ? header.getValue() : null))
+              .toList();
+    }
+    return new Values.Entry(
+        place.topic(),
+        place.partition(),
+        batch.getBaseOffset() + record.getOffsetDelta(),
+        record.hasKey() ? record.getKey() : null,
+        record.hasValue() ? record.getValue() : null,
+        headers,
+        Instant.ofEpochMilli(
+            record.hasTimestampMs() ? record.getTimestampMs() : batch.getBaseTimestampMs()));
+  }
+}

@@ -1,0 +1,127 @@
+package io.quorum.client.internal;
+
+import static java.util.concurrent.TimeUnit.MILLISECONDS;
+import static java.util.concurrent.TimeUnit.SECONDS;
+
+import java.util.concurrent.Executor;
+import java.util.concurrent.Future;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.ScheduledThreadPoolExecutor;
+import java.util.concurrent.SynchronousQueue;
+import java.util.concurrent.ThreadPoolExecutor;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The threads of a client. Any thread may call this class.
+ *
+ * <p>No executor is ever shut down, and idle threads end by themselves. So no task is rejected, and
+ * a call that races with {@code close} still gets its answer.
+ */
+final class EventLoop implements Executor {
+  private static final long IDLE_SECONDS = 5;
+
+  private final ScheduledThreadPoolExecutor loop =
+      new ScheduledThreadPoolExecutor(1, task -> daemon("quorum-loop", task));
+  private final ThreadPoolExecutor callbacks =
+      new ThreadPoolExecutor(
+          1, 1, IDLE_SECONDS, SECONDS, new LinkedBlockingQueue<>(), this::newCallbackThread);
+  private final ThreadPoolExecutor workers =
+      new ThreadPoolExecutor(
+          0,
+          Integer.MAX_VALUE,
+          IDLE_SECONDS,
+          SECONDS,
+          new SynchronousQueue<>(),
+          task -> daemon("quorum-worker", task));
+  private final Consumer<Throwable> onCrash;
+  private volatile @Nullable Thread callbackThread;
+
+  /** A task that throws leaves the state in doubt, so {@code onCrash} must fail the client. */
+  EventLoop(Consumer<Throwable> onCrash) {
+    this.onCrash = onCrash;
+    loop.setRemoveOnCancelPolicy(true);
+    loop.setKeepAliveTime(IDLE_SECONDS, SECONDS);
+    loop.allowCoreThreadTimeOut(true);
+    callbacks.allowCoreThreadTimeOut(true);
+  }
+
+  static Thread daemon(String name, Runnable task) {
+    var thread = new Thread(task, name);
+    thread.setDaemon(true);
+    return thread;
+  }
+
+  @Override
+  public void execute(Runnable task) {
+    loop.execute(() -> guard(task));
+  }
+
+  /** Runs a task in the calling thread, which must be the loop's. */
+  void guard(Runnable task) {
+    try {
+      task.run();
+    } catch (RuntimeException | Error e) {
+      onCrash.accept(e);
+    }
+  }
+
+  /** Runs user callbacks, one at a time and in order. */
+  Executor callbacks() {
+    return callbacks;
+  }
+
+  boolean inCallback() {
+    return Thread.currentThread().equals(callbackThread);
+  }
+
+  void checkNotInCallback() {
+    if (inCallback()) {
+      throw new IllegalStateException("a callback cannot flush, because it would wait for itself");
+    }
+  }
+
+  /** Runs tasks that may block, such as reading a file. */
+  Executor workers() {
+    return workers;
+  }
+
+  Timer newTimer() {
+    return new Timer();
+  }
+
+  private Thread newCallbackThread(Runnable task) {
+    Thread thread = daemon("quorum-callbacks", task);
+    callbackThread = thread;
+    return thread;
+  }
+
+  /** Holds at most one delayed task. Only the loop may use it. */
+  final class Timer {
+    private @Nullable Future<?> pending;
+
+    /** Replaces the task. */
+    void set(long delayMs, Runnable task) {
+      cancel();
+      if (delayMs < Time.NEVER / 2) {
+        Runnable fire =
+            () -> {
+              pending = null;
+              guard(task);
+            };
+        pending = loop.schedule(fire, delayMs, MILLISECONDS);
+      }
+    }
+
+    boolean isSet() {
+      return pending != null;
+    }
+
+    void cancel() {
+      if (pending != null) {
+        pending.cancel(false);
+        pending = null;
+      }
+    }
+  }
+}

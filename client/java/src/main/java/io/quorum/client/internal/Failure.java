@@ -1,0 +1,194 @@
+package io.quorum.client.internal;
+
+import com.google.protobuf.Any;
+import com.google.protobuf.InvalidProtocolBufferException;
+import com.google.rpc.ErrorInfo;
+import com.google.rpc.RetryInfo;
+import io.grpc.Metadata;
+import io.grpc.Status;
+import io.grpc.protobuf.StatusProto;
+import io.quorum.client.FencedException;
+import io.quorum.client.MemberReplacedException;
+import io.quorum.client.QuorumException;
+import io.quorum.client.RefusedException;
+import io.quorum.client.UnknownOutcomeException;
+import java.lang.System.Logger.Level;
+import java.util.EnumSet;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+
+/**
+ * The failure of one attempt, or of a whole call. It is an immutable value, so that the exception
+ * can be made in the thread that throws it.
+ *
+ * @param reason the reason of error.proto, or "" if no node has answered
+ * @param retryDelayMs the wait that the node asks for
+ */
+record Failure(
+    Status.Code code,
+    String reason,
+    String message,
+    Map<String, String> metadata,
+    long retryDelayMs,
+    Effect effect) {
+  /** The possible effect of the attempt on the log. */
+  enum Effect {
+    NOT_SENT,
+    REFUSED,
+    UNKNOWN
+  }
+
+  private static final String OTHER_CLUSTER = "INCONSISTENT_CLUSTER_ID";
+  // docs/client-contract.md, "Retries", has these lists. Proxies end streams with any such code.
+  private static final Set<Status.Code> LOST =
+      EnumSet.of(
+          Status.Code.UNAVAILABLE,
+          Status.Code.DEADLINE_EXCEEDED,
+          Status.Code.CANCELLED,
+          Status.Code.INTERNAL,
+          Status.Code.UNKNOWN);
+  private static final Set<String> RETRY_LATER =
+      Set.of("THROTTLED", "STORAGE_FULL", "CREDENTIAL_EXPIRED", "PARTITION_CREATING");
+  private static final Set<String> RETRY_ELSEWHERE =
+      Set.of(
+          "NOT_LEADER",
+          "LEADER_NOT_AVAILABLE",
+          "SHUTTING_DOWN",
+          "REPLICA_BEHIND",
+          "STORAGE_FAILED",
+          "WRONG_PORT",
+          "MEMBER_EXPIRED",
+          "REQUEST_TIMED_OUT",
+          "COMMIT_UNKNOWN",
+          "INTERNAL",
+          OTHER_CLUSTER);
+
+  /** A failure that the client itself has found, without sending anything. */
+  static Failure local(Status.Code code, String reason, String message) {
+    return new Failure(code, reason, message, Map.of(), 0, Effect.NOT_SENT);
+  }
+
+  static Failure notSent(String message) {
+    return local(Status.Code.UNAVAILABLE, "", message);
+  }
+
+  static Failure lost(String message) {
+    return notSent(message).with(Effect.UNKNOWN);
+  }
+
+  static Failure timedOut() {
+    return local(Status.Code.DEADLINE_EXCEEDED, "", "timed out").with(Effect.UNKNOWN);
+  }
+
+  static Failure interrupted() {
+    return local(Status.Code.CANCELLED, "", "the thread was interrupted");
+  }
+
+  static Failure closed(String what) {
+    return local(Status.Code.CANCELLED, "", "the " + what + " is closed");
+  }
+
+  static Failure otherCluster(String message) {
+    return local(Status.Code.FAILED_PRECONDITION, OTHER_CLUSTER, message);
+  }
+
+  static Failure of(Status status, Metadata trailers) {
+    com.google.rpc.Status.Builder details;
+    try {
+      details = StatusProto.fromStatusAndTrailers(status, trailers).toBuilder();
+    } catch (IllegalArgumentException malformed) {
+      details = com.google.rpc.Status.newBuilder().setCode(status.getCode().value());
+    }
+    String message = Objects.toString(status.getDescription(), "");
+    // Only the cause tells a refused connection from a wrong certificate.
+    Throwable cause = status.getCause();
+    return of(details.setMessage(cause == null ? message : message + ": " + cause).build());
+  }
+
+  static Failure of(com.google.rpc.Status status) {
+    ErrorInfo info = ErrorInfo.getDefaultInstance();
+    long retryDelayMs = 0;
+    for (Any detail : status.getDetailsList()) {
+      try {
+        if (detail.is(RetryInfo.class)) {
+          retryDelayMs = Time.millis(detail.unpack(RetryInfo.class).getRetryDelay());
+        } else if (detail.is(ErrorInfo.class)
+            && detail.unpack(ErrorInfo.class).getDomain().equals("quorum.v1")) {
+          info = detail.unpack(ErrorInfo.class);
+        }
+      } catch (InvalidProtocolBufferException e) {
+        Log.LOG.log(Level.DEBUG, "ignoring a malformed detail of an error", e);
+      }
+    }
+    // A status code alone proves nothing, because a proxy may have sent it.
+    boolean refused = info.getMetadataOrDefault("outcome", "").equals("refused");
+    return new Failure(
+        Status.fromCodeValue(status.getCode()).getCode(),
+        info.getReason(),
+        status.getMessage(),
+        info.getMetadataMap(),
+        retryDelayMs,
+        refused ? Effect.REFUSED : Effect.UNKNOWN);
+  }
+
+  Failure with(Effect newEffect) {
+    return new Failure(code, reason, message, metadata, retryDelayMs, newEffect);
+  }
+
+  /** Adds the partition that has failed. */
+  Failure at(String topic, int partition) {
+    var facts = new HashMap<>(metadata);
+    facts.put("topic", topic);
+    facts.put("partition", Integer.toString(partition));
+    return new Failure(code, reason, message, facts, retryDelayMs, effect);
+  }
+
+  boolean is(String someReason) {
+    return reason.equals(someReason);
+  }
+
+  /** Returns a number of the metadata, or -1. */
+  long number(String key) {
+    String text = metadata.getOrDefault(key, "");
+    return text.matches("\\d{1,18}") ? Long.parseLong(text) : -1;
+  }
+
+  boolean isRetryable() {
+    return blamesNode() || RETRY_LATER.contains(reason);
+  }
+
+  /** Whether another node may do better. */
+  boolean blamesNode() {
+    return reason.isEmpty()
+        ? LOST.contains(code)
+        : RETRY_ELSEWHERE.contains(reason) && !isOtherCluster();
+  }
+
+  /** Whether the client itself has found that an address leads to another cluster. */
+  boolean isOtherCluster() {
+    return is(OTHER_CLUSTER) && effect == Effect.NOT_SENT;
+  }
+
+  QuorumException toException() {
+    return effect == Effect.UNKNOWN
+        ? new UnknownOutcomeException(
+            "the outcome is unknown, after " + this, code, reason, metadata)
+        : toRefusal();
+  }
+
+  /** Returns the exception of a call that changes nothing. */
+  RefusedException toRefusal() {
+    return switch (reason) {
+      case "PRODUCER_FENCED" -> new FencedException(toString(), code, reason, metadata);
+      case "MEMBER_REPLACED" -> new MemberReplacedException(toString(), code, reason, metadata);
+      default -> new RefusedException(toString(), code, reason, metadata);
+    };
+  }
+
+  @Override
+  public String toString() {
+    return (reason.isEmpty() ? code : reason) + ": " + message;
+  }
+}

@@ -1,0 +1,70 @@
+package io.quorum.client.internal;
+
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/** The tables of the partitions that a member owns, or will own next. They share one stream. */
+final class MemberTables {
+  // A table outlives its use by this time, because another grant of its partition often follows.
+  private static final long LINGER_MS = 5000;
+
+  // The timer delays the start of a table that has failed.
+  private record Kept(TableFeed feed, EventLoop.Timer start, EventLoop.Timer expiry) {}
+
+  private final ClientCore client;
+  private final String topic;
+  private final Consumer<Integer> onUpdate;
+  private final TailMultiplexer multiplexer;
+  private final Map<Integer, Kept> tables = new HashMap<>();
+
+  MemberTables(ClientCore client, String topic, Consumer<Integer> onUpdate) {
+    this.client = client;
+    this.topic = topic;
+    this.onUpdate = onUpdate;
+    multiplexer = new TailMultiplexer(client.cluster, true);
+  }
+
+  @Nullable TableFeed get(int partition) {
+    Kept kept = tables.get(partition);
+    return kept == null ? null : kept.feed;
+  }
+
+  /** Keeps the table, or begins to load it after the delay. */
+  TableFeed retain(int partition, long topicId, long delayMs) {
+    Kept kept = tables.get(partition);
+    if (kept == null) {
+      var place = new TopicPartition(topic, partition);
+      var feed =
+          new TableFeed(
+              multiplexer, place, topicId, client.tableBytesMax, () -> onUpdate.accept(partition));
+      kept = new Kept(feed, client.loop.newTimer(), client.loop.newTimer());
+      kept.start.set(delayMs, feed.subscription::start);
+      tables.put(partition, kept);
+    }
+    kept.expiry.cancel();
+    return kept.feed;
+  }
+
+  void dropLater(int partition) {
+    Kept kept = tables.get(partition);
+    if (kept != null && !kept.expiry.isSet()) {
+      kept.expiry.set(LINGER_MS, () -> drop(partition));
+    }
+  }
+
+  void drop(int partition) {
+    Kept kept = tables.remove(partition);
+    if (kept != null) {
+      kept.start.cancel();
+      kept.expiry.cancel();
+      kept.feed.subscription.cancel();
+    }
+  }
+
+  void dropAll() {
+    List.copyOf(tables.keySet()).forEach(this::drop);
+  }
+}

@@ -1,0 +1,130 @@
+package io.quorum.client.internal;
+
+import static java.util.Objects.requireNonNull;
+
+import io.grpc.Status;
+import io.quorum.client.Committed;
+import io.quorum.client.Header;
+import io.quorum.client.NewRecord;
+import io.quorum.client.QuorumException;
+import io.quorum.client.RefusedException;
+import io.quorum.client.Writer;
+import io.quorum.v1.Record;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
+
+/** Hands the appends of users' threads to a {@link Sequencer}. Any thread may call this class. */
+final class PartitionWriter implements Writer {
+  // gRPC refuses a request above 16 MiB without a proof, which would make the outcome unknown.
+  private static final int APPEND_BYTES_MAX = (16 << 20) - (64 << 10);
+  // The tag and the length of a record in a request.
+  private static final int FRAME_BYTES = 5;
+
+  private final EventLoop loop;
+  private final Sequencer sequencer;
+  private final AppendBuffer buffer;
+  private final long timeoutMs;
+
+  PartitionWriter(EventLoop loop, Sequencer sequencer, AppendBuffer buffer, long timeoutMs) {
+    this.loop = loop;
+    this.sequencer = sequencer;
+    this.buffer = buffer;
+    this.timeoutMs = timeoutMs;
+  }
+
+  @Override
+  public Committed append(List<NewRecord> records) {
+    return appendAndWait(Append.UNCONDITIONAL, records);
+  }
+
+  @Override
+  public Committed appendIf(long expectedOffset, List<NewRecord> records) {
+    return appendAndWait(Checks.atLeast("expectedOffset", expectedOffset, 0), records);
+  }
+
+  @Override
+  public CompletableFuture<Committed> send(List<NewRecord> records) {
+    var future = new CompletableFuture<Committed>();
+    try {
+      submit(
+          records,
+          Append.UNCONDITIONAL,
+          append -> loop.callbacks().execute(() -> deliver(append, future)));
+    } catch (RefusedException e) {
+      buffer.report(e);
+      future.completeExceptionally(e);
+    }
+    return future;
+  }
+
+  @Override
+  public Writer withTimeout(Duration timeout) {
+    return new PartitionWriter(loop, sequencer, buffer, Checks.positiveMillis("timeout", timeout));
+  }
+
+  private Committed appendAndWait(long expectedOffset, List<NewRecord> records) {
+    if (Thread.currentThread().isInterrupted()) {
+      throw Failure.interrupted().toRefusal();
+    }
+    Append append = submit(records, expectedOffset, buffer::release);
+    return append.outcome.await(
+        () -> loop.execute(() -> sequencer.abandon(append, Failure.interrupted())));
+  }
+
+  /** Releases the memory last, so that slow callbacks slow down the senders. */
+  private void deliver(Append append, CompletableFuture<Committed> future) {
+    try {
+      future.complete(append.outcome.await(loop));
+    } catch (QuorumException e) {
+      buffer.report(e);
+      future.completeExceptionally(e);
+    } finally {
+      buffer.release(append);
+    }
+  }
+
+  private Append submit(List<NewRecord> records, long expectedOffset, Consumer<Append> onDecided) {
+    if (requireNonNull(records, "records").isEmpty()) {
+      throw new IllegalArgumentException("records is empty; an append needs at least one");
+    }
+    var encoded = new ArrayList<Record>(records.size());
+    long bytes = 0;
+    for (NewRecord record : records) {
+      Record one = encode(requireNonNull(record, "record"));
+      encoded.add(one);
+      bytes += FRAME_BYTES + Integer.toUnsignedLong(one.getSerializedSize());
+    }
+    if (bytes > APPEND_BYTES_MAX) {
+      String text = "the append has " + bytes + " bytes, above the limit of " + APPEND_BYTES_MAX;
+      throw Failure.local(Status.Code.INVALID_ARGUMENT, "RECORD_TOO_LARGE", text).toRefusal();
+    }
+    var append = new Append(loop, encoded, (int) bytes, expectedOffset, timeoutMs, onDecided);
+    // A callback would wait for room that only its own thread can make.
+    buffer.admit(append, !loop.inCallback());
+    loop.execute(() -> sequencer.add(append));
+    return append;
+  }
+
+  private static Record encode(NewRecord record) {
+    Record.Builder encoded = Record.newBuilder();
+    if (record.key() != null) {
+      encoded.setKey(record.key());
+    }
+    if (record.value() != null) {
+      encoded.setValue(record.value());
+    }
+    if (record.timestamp() != null) {
+      encoded.setTimestampMs(record.timestamp().toEpochMilli());
+    }
+    for (Header header : record.headers()) {
+      var added = encoded.addHeadersBuilder().setName(header.name());
+      if (header.value() != null) {
+        added.setValue(header.value());
+      }
+    }
+    return encoded.build();
+  }
+}

@@ -1,0 +1,120 @@
+package io.quorum.client.internal;
+
+import io.grpc.MethodDescriptor;
+import java.util.Set;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/** A call that is safe to repeat, with all its attempts. A subclass builds and reads messages. */
+abstract class UnaryCall<Q, R> {
+  private final Cluster cluster;
+  private final MethodDescriptor<Q, R> method;
+  private final Retry retry;
+  private final EventLoop.Timer timer;
+  private long deadline;
+  private Consumer<R> onAnswer = answer -> {};
+  private Consumer<Failure> onFailure = failure -> {};
+  private @Nullable Call<Q, R> attempt;
+  private boolean mayHaveEffect;
+  private boolean ended;
+
+  /** Any thread may make the object. */
+  UnaryCall(Cluster cluster, MethodDescriptor<Q, R> method) {
+    this.cluster = cluster;
+    this.method = method;
+    retry = new Retry(cluster);
+    timer = cluster.loop.newTimer();
+  }
+
+  abstract Q request(String clusterId, com.google.protobuf.Duration timeout);
+
+  /** Returns the failure inside an answer, if the method has any. */
+  @Nullable Failure failureIn(R answer) {
+    return null;
+  }
+
+  /** Whether the call changes the cluster, so that its outcome can be unknown. */
+  boolean isChange() {
+    return false;
+  }
+
+  /** Returns the partition's leader, 0 if it is unknown, or -1 if the call needs none. */
+  int takeLeaderId() {
+    return -1;
+  }
+
+  /** Makes the call from a user's thread. */
+  final R await(long timeoutMs) {
+    var outcome = new Outcome<R>();
+    cluster.loop.execute(() -> start(timeoutMs, outcome::succeed, outcome::fail));
+    return outcome.await(() -> cluster.loop.execute(() -> fail(Failure.interrupted())));
+  }
+
+  final void start(long timeoutMs, Consumer<R> onAnswer, Consumer<Failure> onFailure) {
+    this.onAnswer = onAnswer;
+    this.onFailure = onFailure;
+    deadline = Time.now() + timeoutMs;
+    timer.set(timeoutMs, () -> fail(retry.timeout()));
+    route();
+  }
+
+  private void route() {
+    int leaderId = takeLeaderId();
+    cluster.route(
+        Math.max(leaderId, 0), connection -> send(connection, leaderId), this::onAttemptFailed);
+  }
+
+  private void send(Connection connection, int leaderId) {
+    if (ended) {
+      return;
+    }
+    boolean forwarded = leaderId >= 0 && connection.nodeId != leaderId;
+    long limitMs = Math.min(retry.attemptMs(forwarded), deadline - Time.now());
+    Consumer<Failure> onFailed =
+        failure -> {
+          cluster.blame(connection, failure);
+          onAttemptFailed(failure);
+        };
+    Consumer<R> onAnswered =
+        answer -> {
+          Failure failure = failureIn(answer);
+          if (failure != null) {
+            onFailed.accept(failure);
+          } else {
+            end();
+            onAnswer.accept(answer);
+          }
+        };
+    Q request = request(cluster.id(), Time.nodeTimeout(limitMs));
+    attempt = Call.unary(connection, method, request, onAnswered, onFailed);
+    attempt.expect(0, limitMs);
+  }
+
+  private void onAttemptFailed(Failure failure) {
+    attempt = null;
+    mayHaveEffect |=
+        failure.effect() == Failure.Effect.UNKNOWN
+            && Set.of("", "REQUEST_TIMED_OUT", "COMMIT_UNKNOWN", "INTERNAL")
+                .contains(failure.reason());
+    if (!ended && !retry.schedule(failure, this::route)) {
+      fail(failure);
+    }
+  }
+
+  private void fail(Failure cause) {
+    if (!ended) {
+      boolean unknown = isChange() && (mayHaveEffect || attempt != null);
+      end();
+      onFailure.accept(cause.with(unknown ? Failure.Effect.UNKNOWN : Failure.Effect.REFUSED));
+    }
+  }
+
+  private void end() {
+    ended = true;
+    timer.cancel();
+    retry.cancel();
+    if (attempt != null) {
+      attempt.cancel();
+    }
+  }
+}

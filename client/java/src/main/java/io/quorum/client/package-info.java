@@ -1,0 +1,14 @@
+/**
+ * The Java client of Quorum. Begin with {@link io.quorum.client.QuorumClient}.
+ *
+ * <p>All objects are safe for use by several threads. A method that only waits, such as {@code
+ * poll} or {@code await}, throws {@link java.lang.InterruptedException}. A method that calls the
+ * cluster answers an interrupt with a {@link io.quorum.client.QuorumException}, which tells the
+ * outcome, and keeps the thread's interrupt flag.
+ *
+ * <p>Later releases may add methods to the interfaces, so implement them only as test doubles.
+ */
+@NullMarked
+package io.quorum.client;
+
+import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,314 @@
+package io.quorum.client;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import com.google.protobuf.ByteString;
+import io.grpc.Status;
+import io.grpc.StatusRuntimeException;
+import io.quorum.v1.AdminServiceGrpc;
+import io.quorum.v1.DescribeTopicRequest;
+import java.io.IOException;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.condition.EnabledIfEnvironmentVariable;
+import org.junit.jupiter.api.function.Executable;
+
+/** The API with a real node. tests/faults has the cases with faults. */
+@Timeout(120)
+@EnabledIfEnvironmentVariable(named = "QUORUMD", matches = ".+")
+class DevNodeTest {
+  private static final Duration WAIT = Duration.ofSeconds(100);
+  private static final AtomicInteger TOPICS = new AtomicInteger();
+  private static Process node;
+  private static String address;
+
+  private QuorumClient client;
+  private String topic;
+
+  @BeforeAll
+  static void startNode() throws IOException {
+    node =
+        new ProcessBuilder(System.getenv("QUORUMD"), "dev", "--listen-address=127.0.0.1:0")
+            .redirectError(ProcessBuilder.Redirect.DISCARD)
+            .start();
+    address = node.inputReader(UTF_8).readLine().replaceAll(".*address=(\\S+).*", "$1");
+  }
+
+  @AfterAll
+  static void stopNode() throws InterruptedException {
+    node.destroy();
+    node.waitFor();
+  }
+
+  @BeforeEach
+  void connect() {
+    client = QuorumClient.builder(address).timeout(WAIT).connect();
+    topic = "t" + TOPICS.incrementAndGet();
+  }
+
+  @AfterEach
+  void close() {
+    client.close();
+  }
+
+  @Test
+  void sendsArriveInOrderAndTailResumes() throws Exception {
+    client.createTopic(topic, 1, Map.of());
+    client.createTopic(topic, 2, Map.of());
+    Producer producer = client.producer(topic);
+    assertEquals(1, producer.partitions());
+    // Several times the read-ahead of a tail.
+    ByteString value = ByteString.copyFrom(new byte[10_000]);
+    for (int i = 0; i < 3000; i++) {
+      var unused =
+          producer.partition(0).send(List.of(NewRecord.of(ByteString.copyFromUtf8("" + i), value)));
+    }
+    producer.flush();
+    Tail tail = client.tail(topic, 0, Start.earliest());
+    // The table reads the same records meanwhile, while nobody polls the tail.
+    assertEquals(3000, client.table(topic, 0).size());
+    List<TailEvent.Entry> entries = read(tail, 1);
+    assertTrue(entries.size() < 1000, "the tail has read ahead without a limit");
+    entries.addAll(read(tail, 1000));
+    entries.addAll(
+        read(
+            client.tail(topic, 0, Start.from(tail.position().orElseThrow())),
+            3000 - entries.size()));
+    assertEquals(
+        IntStream.range(0, 3000).mapToObj(i -> ByteString.copyFromUtf8("" + i)).toList(),
+        entries.stream().map(TailEvent.Entry::key).toList());
+  }
+
+  @Test
+  void recordsKeepTheirFields() throws Exception {
+    client.createTopic(topic, 1, Map.of());
+    Writer writer = client.producer(topic).partition(0);
+    Committed old = writer.put("old", "");
+    Tail latest = client.tail(topic, 0, Start.latest());
+    var headers = List.of(new Header("a", null), new Header("a", ByteString.EMPTY));
+    var record = List.of(new NewRecord(null, null, headers, Instant.ofEpochMilli(5)));
+    assertEquals(
+        "OFFSET_MISMATCH",
+        assertThrows(RefusedException.class, () -> writer.appendIf(old.offset(), record)).reason());
+    long offset = writer.appendIf(old.end().offset(), record).offset();
+    TailEvent.Entry entry = read(latest, 1).get(0);
+    assertEquals(offset, entry.offset());
+    assertEquals(
+        record.get(0),
+        new NewRecord(entry.key(), entry.value(), entry.headers(), entry.timestamp()));
+    assertEquals(
+        old.offset(), read(client.tail(topic, 0, Start.from(Instant.EPOCH)), 1).get(0).offset());
+    for (int size : List.of(12 << 20, 17 << 20)) {
+      ByteString large = ByteString.copyFrom(new byte[size]);
+      assertEquals(
+          "RECORD_TOO_LARGE",
+          assertThrows(RefusedException.class, () -> writer.put("k", large)).reason());
+    }
+  }
+
+  @Test
+  void failedPartitionLeavesOthersRunning() throws Exception {
+    client.createTopic(topic, 2, Map.of());
+    Producer producer = client.producer(topic);
+    TailMany tails = client.tailMany();
+    List.of(0, 1, 2).forEach(partition -> tails.add(topic, partition, Start.earliest()));
+    assertEquals(
+        "2",
+        assertThrows(RefusedException.class, () -> tails.poll(WAIT)).metadata().get("partition"));
+    tails.remove(topic, 0);
+    producer.partition(0).put("k", "");
+    Committed kept = producer.partition(1).put("k", "");
+    assertEquals(List.of(1), tails.poll(WAIT).stream().map(TailEvent::partition).toList());
+    assertEquals(Optional.of(kept.end()), tails.position(topic, 1));
+
+    Tail missing = client.tail(topic, 2, Start.earliest());
+    for (int i = 0; i < 2; i++) {
+      assertEquals(
+          "UNKNOWN_TOPIC_OR_PARTITION",
+          assertThrows(RefusedException.class, () -> missing.poll(WAIT)).reason());
+    }
+  }
+
+  @Test
+  void tableLoadsSnapshotAndFollows() throws Exception {
+    client.createTopic(topic, 1, Map.of("cleanup.policy", "compact", "segment.bytes", "4096"));
+    Producer producer = client.producer(topic);
+    producer.put("gone", "");
+    producer.put("kept", "1");
+    producer.delete("gone");
+    for (boolean compacted = false; !compacted; ) {
+      producer.put("filler", "x".repeat(5000));
+      try (Tail tail = client.tail(topic, 0, Start.earliest())) {
+        compacted = tail.poll(WAIT).get(0) instanceof TailEvent.Reset;
+      }
+    }
+    Table table = client.table(topic, 0);
+    assertEquals(
+        Set.of(ByteString.copyFromUtf8("kept"), ByteString.copyFromUtf8("filler")),
+        table.state().rows().keySet());
+    Position seen = table.position();
+    table.waitFor(producer.put("kept", "2"));
+    assertTrue(table.awaitChange(seen));
+    table.close();
+    assertFalse(table.awaitChange(table.position()));
+    assertEquals(Optional.of(ByteString.copyFromUtf8("2")), table.get("kept"));
+
+    try (var small = QuorumClient.builder(address).tableBytesMax(1000).connect()) {
+      assertTrue(
+          assertThrows(RefusedException.class, () -> small.table(topic, 0))
+              .toString()
+              .contains("tableBytesMax"));
+    }
+  }
+
+  @Test
+  void shardSyncsRestartsAndClosesItsOwnMember() throws Exception {
+    client.createTopic(topic, 1, Map.of());
+    var errors = new LinkedBlockingQueue<ShardFailedException>();
+    var tokens = new CopyOnWriteArrayList<Token>();
+    var self = new CompletableFuture<Member>();
+    var options =
+        LeadOptions.builder().address("here").restartOnError(true).onError(errors::add).build();
+    self.complete(
+        client.lead(
+            topic,
+            options,
+            shard -> {
+              // The log ends with the grant, which is a control record.
+              shard.table().sync();
+              tokens.add(shard.token());
+              if (shard.table().get("k").isEmpty()) {
+                shard.send(List.of(NewRecord.of("k", "v"))).get();
+                throw new StackOverflowError();
+              }
+              Owners.Owner owner =
+                  client.owners(topic, LeadOptions.DEFAULT_GROUP).of(0).orElseThrow();
+              assertEquals(
+                  List.of("here", Map.of(0, shard.token())),
+                  List.of(owner.address(), owner.tokens()));
+              self.get().close();
+              shard.awaitEnd();
+            }));
+    self.get().await();
+    assertInstanceOf(StackOverflowError.class, errors.take().getCause());
+    assertTrue(
+        tokens.size() == 2 && tokens.get(0).compareTo(tokens.get(1)) < 0 && errors.isEmpty());
+  }
+
+  @Test
+  void handoverWaitsForSends() throws Exception {
+    client.createTopic(topic, 1, Map.of("lead.timeout.ms", "60000"));
+    var started = new CountDownLatch(1);
+    Member member =
+        client.lead(
+            topic,
+            shard -> {
+              started.countDown();
+              shard.awaitEnd();
+              for (int i = 0; i < 1000; i++) {
+                var unused = shard.send(List.of(NewRecord.of("k" + i, "")));
+              }
+            });
+    started.await();
+    member.close();
+    assertEquals(1000, client.table(topic, 0).size());
+  }
+
+  @Test
+  void closeOutlastsHungFunction() throws Exception {
+    client.createTopic(topic, 1, Map.of("lead.timeout.ms", "3000"));
+    var started = new CountDownLatch(1);
+    var closed = new CountDownLatch(1);
+    Member member =
+        client.lead(
+            topic,
+            shard -> {
+              started.countDown();
+              closed.await();
+            });
+    started.await();
+    member.close();
+    closed.countDown();
+    member.await();
+  }
+
+  @Test
+  void threadFactoryThatFailsEndsMember() {
+    client.createTopic(topic, 1, Map.of());
+    Member member =
+        client.lead(
+            topic, LeadOptions.builder().threadFactory(task -> null).build(), Shard::awaitEnd);
+    assertTrue(
+        assertThrows(ShardFailedException.class, member::await)
+            .toString()
+            .contains("threadFactory"));
+  }
+
+  @Test
+  void closeEndsAllWaitsCallsAndThreads() throws Exception {
+    client.createTopic(topic, 1, Map.of());
+    var admin = AdminServiceGrpc.newBlockingStub(client.channel());
+    var describe = DescribeTopicRequest.newBuilder().setName(topic).build();
+    assertEquals(1, admin.describeTopic(describe).getTopic().getPartitionCount());
+    Member member = client.lead(topic, Shard::awaitEnd);
+    OwnersWatch watch = client.watchOwners(topic, LeadOptions.DEFAULT_GROUP);
+    Tail tail = client.tail(topic, 0, Start.earliest());
+    Table table = client.table(topic, 0);
+    Producer producer = client.producer(topic);
+    client.close();
+    member.await();
+    List<Executable> calls =
+        List.of(
+            () -> tail.poll(WAIT),
+            () -> {
+              while (watch.poll(WAIT).isPresent()) {}
+            },
+            table::sync,
+            () -> producer.put("k", ""),
+            client::tailMany,
+            () -> client.producer(topic));
+    for (Executable call : calls) {
+      assertEquals(Status.Code.CANCELLED, assertThrows(RefusedException.class, call).code());
+    }
+    assertEquals(
+        Status.Code.CANCELLED,
+        assertThrows(StatusRuntimeException.class, () -> admin.describeTopic(describe))
+            .getStatus()
+            .getCode());
+    for (Thread thread : Thread.getAllStackTraces().keySet()) {
+      if (thread.getName().startsWith("quorum-")) {
+        thread.join();
+      }
+    }
+  }
+
+  private static List<TailEvent.Entry> read(Tail tail, int countMin) throws InterruptedException {
+    var entries = new ArrayList<TailEvent.Entry>();
+    while (entries.size() < countMin) {
+      tail.poll(WAIT).forEach(event -> entries.add((TailEvent.Entry) event));
+    }
+    return entries;
+  }
+}

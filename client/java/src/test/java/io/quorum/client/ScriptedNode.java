@@ -1,0 +1,216 @@
+package io.quorum.client;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+
+import com.google.protobuf.Any;
+import com.google.rpc.ErrorInfo;
+import io.grpc.Attributes;
+import io.grpc.Server;
+import io.grpc.ServerTransportFilter;
+import io.grpc.Status;
+import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
+import io.grpc.stub.ServerCallStreamObserver;
+import io.grpc.stub.StreamObserver;
+import io.quorum.v1.AdminServiceGrpc;
+import io.quorum.v1.AppendBatchRequest;
+import io.quorum.v1.AppendBatchResponse;
+import io.quorum.v1.DescribeClusterRequest;
+import io.quorum.v1.DescribeClusterResponse;
+import io.quorum.v1.DescribeTopicRequest;
+import io.quorum.v1.DescribeTopicResponse;
+import io.quorum.v1.InitProducerRequest;
+import io.quorum.v1.InitProducerResponse;
+import io.quorum.v1.LeadRequest;
+import io.quorum.v1.LeadResponse;
+import io.quorum.v1.LeadServiceGrpc;
+import io.quorum.v1.LogServiceGrpc;
+import io.quorum.v1.ProducerStamp;
+import io.quorum.v1.TopicDescription;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Consumer;
+
+/** A node on loopback whose appends and Lead streams the test answers by hand. */
+final class ScriptedNode implements AutoCloseable {
+  /** One request, with the means to answer it. */
+  record Exchange<Q, R>(Q request, StreamObserver<R> answers, boolean unary) {}
+
+  /** A request with one batch. */
+  record Batch(Exchange<AppendBatchRequest, AppendBatchResponse> exchange) {
+    AppendBatchRequest.Partition sent() {
+      return exchange.request().getTopics(0).getPartitions(0);
+    }
+
+    /** The epoch, the sequence and the keys. */
+    String summary() {
+      ProducerStamp stamp = sent().getProducer();
+      var keys = sent().getRecordsList().stream().map(record -> record.getKey().toStringUtf8());
+      return "%d/%d/%d %s"
+          .formatted(
+              stamp.getProducerId(),
+              stamp.getProducerEpoch(),
+              stamp.getBaseSequence(),
+              keys.toList());
+    }
+
+    void commit(long offset) {
+      var committed =
+          AppendBatchResponse.Committed.newBuilder().setBaseOffset(offset).setLeaderId(1);
+      answer(AppendBatchResponse.Partition.newBuilder().setCommitted(committed));
+    }
+
+    void refuse(String reason) {
+      var info = ErrorInfo.newBuilder().setDomain("quorum.v1").setReason(reason).build();
+      var status = com.google.rpc.Status.newBuilder().setCode(9).addDetails(Any.pack(info));
+      answer(AppendBatchResponse.Partition.newBuilder().setRefused(status));
+    }
+
+    /** Fails as a proxy does. */
+    void lose() {
+      exchange.answers().onError(Status.INTERNAL.asException());
+    }
+
+    private void answer(AppendBatchResponse.Partition.Builder outcome) {
+      var topic = AppendBatchResponse.Topic.newBuilder().setTopic("t").addPartitions(outcome);
+      exchange.answers().onNext(AppendBatchResponse.newBuilder().addTopics(topic).build());
+      if (exchange.unary()) {
+        exchange.answers().onCompleted();
+      }
+    }
+  }
+
+  final AtomicInteger connections = new AtomicInteger();
+  private final AtomicInteger producers = new AtomicInteger();
+  private final BlockingQueue<Batch> batches = new LinkedBlockingQueue<>();
+  private final Server server;
+
+  ScriptedNode() throws IOException {
+    var loopback = new InetSocketAddress(InetAddress.getLoopbackAddress(), 0);
+    server =
+        NettyServerBuilder.forAddress(loopback)
+            .addService(new Admin())
+            .addService(new Log())
+            .addService(new Lead())
+            .addTransportFilter(
+                new ServerTransportFilter() {
+                  @Override
+                  public Attributes transportReady(Attributes attributes) {
+                    connections.incrementAndGet();
+                    return attributes;
+                  }
+                })
+            .build()
+            .start();
+  }
+
+  String address() {
+    return "127.0.0.1:" + server.getPort();
+  }
+
+  /** Skips the attempts that have timed out on a busy machine. */
+  Batch next() throws InterruptedException {
+    while (true) {
+      Batch batch = batches.take();
+      if (!((ServerCallStreamObserver<?>) batch.exchange().answers()).isCancelled()) {
+        return batch;
+      }
+    }
+  }
+
+  /** Takes the next batch, and checks its summary. */
+  Batch expect(String summary) throws InterruptedException {
+    Batch batch = next();
+    assertEquals(summary, batch.summary());
+    return batch;
+  }
+
+  @Override
+  public void close() {
+    server.shutdownNow();
+  }
+
+  private static <R> void reply(StreamObserver<R> answers, R answer) {
+    answers.onNext(answer);
+    answers.onCompleted();
+  }
+
+  private static <Q> StreamObserver<Q> onEach(Consumer<Q> handler) {
+    return new StreamObserver<>() {
+      @Override
+      public void onNext(Q request) {
+        handler.accept(request);
+      }
+
+      @Override
+      public void onError(Throwable error) {}
+
+      @Override
+      public void onCompleted() {}
+    };
+  }
+
+  private static final class Admin extends AdminServiceGrpc.AdminServiceImplBase {
+    @Override
+    public void describeCluster(
+        DescribeClusterRequest request, StreamObserver<DescribeClusterResponse> answers) {
+      reply(answers, DescribeClusterResponse.newBuilder().setClusterId("c").setNodeId(1).build());
+    }
+
+    @Override
+    public void describeTopic(
+        DescribeTopicRequest request, StreamObserver<DescribeTopicResponse> answers) {
+      var topic = TopicDescription.newBuilder().setName("t").setTopicId(7).setPartitionCount(1);
+      reply(answers, DescribeTopicResponse.newBuilder().setTopic(topic).build());
+    }
+  }
+
+  private final class Log extends LogServiceGrpc.LogServiceImplBase {
+    @Override
+    public void initProducer(
+        InitProducerRequest request, StreamObserver<InitProducerResponse> answers) {
+      reply(
+          answers,
+          InitProducerResponse.newBuilder().setProducerId(producers.incrementAndGet()).build());
+    }
+
+    @Override
+    public void appendBatch(
+        AppendBatchRequest request, StreamObserver<AppendBatchResponse> answers) {
+      batches.add(new Batch(new Exchange<>(request, answers, true)));
+    }
+
+    @Override
+    public StreamObserver<AppendBatchRequest> appendStream(
+        StreamObserver<AppendBatchResponse> answers) {
+      return onEach(request -> batches.add(new Batch(new Exchange<>(request, answers, false))));
+    }
+  }
+
+  /** Grants partition 0 with the producer 9, once. */
+  private static final class Lead extends LeadServiceGrpc.LeadServiceImplBase {
+    @Override
+    public StreamObserver<LeadRequest> lead(StreamObserver<LeadResponse> answers) {
+      return onEach(
+          request -> {
+            var answer = LeadResponse.newBuilder();
+            if (request.hasJoin()) {
+              var joined = answer.getJoinedBuilder().setTopicId(7);
+              joined.getTimeoutBuilder().setSeconds(600);
+              joined.getHeartbeatIntervalBuilder().setSeconds(60);
+              answers.onNext(answer.build());
+              answer.getGrantBuilder().addPartitionsBuilder().setProducerId(9).setToken(1);
+              answers.onNext(answer.build());
+            } else if (request.hasHeartbeat()) {
+              answer.getAliveBuilder().setNumber(request.getHeartbeat().getNumber());
+              answers.onNext(answer.build());
+            } else if (request.hasLeave()) {
+              answers.onCompleted();
+            }
+          });
+    }
+  }
+}

@@ -1,0 +1,90 @@
+package io.quorum.client.internal;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNull;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import com.google.protobuf.ByteString;
+import io.quorum.client.Position;
+import io.quorum.client.RefusedException;
+import io.quorum.client.Start;
+import io.quorum.v1.Record;
+import io.quorum.v1.RecordBatch;
+import io.quorum.v1.TailResponse;
+import java.util.List;
+import java.util.Set;
+import org.junit.jupiter.api.Test;
+
+/** A cursor that feeds rows, with messages that depend on sizes and recoveries. */
+class CursorTest {
+  private final Cursor cursor = new Cursor(new TopicPartition("t", 0), Start.from(0));
+  private final Rows rows = new Rows(new Position(0, 0, 0), 1 << 20);
+
+  @Test
+  void partsOfBatchShowTogether() {
+    accept(records(batch(0, 0, "a"), 1, 5));
+    accept(records(batch(0, 1, "b"), 2, 5));
+    assertEquals(0, rows.size());
+    assertEquals(2, cursor.request().getOffset());
+    accept(records(batch(2, 0, "c"), 3, 5));
+    assertEquals(List.of(2, 2L), List.of(rows.size(), rows.position().offset()));
+    accept(records(batch(2, 1, "d"), 4, 4));
+    assertEquals(4, rows.size());
+  }
+
+  @Test
+  void snapshotResumesAtItsTokenAndReplacesRows() {
+    accept(records(batch(0, 0, "old").setCrc(1), 1, 1));
+    var reset =
+        TailResponse.newBuilder().setLastEpoch(3).setResumeToken(ByteString.copyFromUtf8("1"));
+    reset.getResetBuilder().getSnapshotBuilder().setEndOffset(10);
+    accept(reset);
+    var part = TailResponse.newBuilder().setResumeToken(ByteString.copyFromUtf8("2"));
+    part.getRecordsBuilder().addBatches(batch(4, 0, "new"));
+    accept(part);
+    assertNull(cursor.position());
+    assertEquals("2", cursor.request().getResumeToken().toStringUtf8());
+    assertEquals(Set.of(ByteString.copyFromUtf8("old")), rows.state().rows().keySet());
+    accept(TailResponse.newBuilder().setSnapshotEnd(TailResponse.SnapshotEnd.getDefaultInstance()));
+    assertEquals(Set.of(ByteString.copyFromUtf8("new")), rows.state().rows().keySet());
+    assertEquals(new Position(10, 3, 0), rows.position());
+  }
+
+  @Test
+  void onlyLossOfControlRecordsIsForgiven() {
+    accept(records(batch(0, 0, "a").setCrc(1), 3, 3).setLastEpoch(2));
+    assertEquals(new Position(3, 2, 0), cursor.position());
+    assertTrue(cursor.stepBack());
+    assertEquals(new Position(1, 1, 0), cursor.position());
+    assertFalse(cursor.stepBack());
+  }
+
+  @Test
+  void uploadedSnapshotFailsTable() {
+    accept(
+        TailResponse.newBuilder()
+            .setSnapshotPiece(TailResponse.SnapshotPiece.getDefaultInstance()));
+    assertThrows(RefusedException.class, rows::size);
+  }
+
+  private void accept(TailResponse.Builder message) {
+    assertNull(cursor.accept(message.build(), rows));
+  }
+
+  private static RecordBatch.Builder batch(long baseOffset, int delta, String key) {
+    var record =
+        Record.newBuilder().setKey(ByteString.copyFromUtf8(key)).setValue(ByteString.EMPTY);
+    return RecordBatch.newBuilder()
+        .setBaseOffset(baseOffset)
+        .setLeaderEpoch(1)
+        .addRecords(record.setOffsetDelta(delta));
+  }
+
+  private static TailResponse.Builder records(RecordBatch.Builder batch, long next, long end) {
+    var message = TailResponse.newBuilder();
+    message.getRecordsBuilder().addBatches(batch).setNextOffset(next).setHighWatermark(end);
+    return message;
+  }
+}
