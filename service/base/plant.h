@@ -1,9 +1,9 @@
 // Planted bugs: bugs that are built in on purpose, to test the tests (docs/internals/testing.md,
-// "Planted bugs"). Core, shard and storage have a second build flavour, with QUORUM_PLANTS, that
-// contains all of them. A test switches one on at run time, and the simulator must find it. In the
-// release flavour Planted() is always false, and the compiler removes the planted code.
+// "Planted bugs"). A test switches one on at run time (plant_testing.h), and the simulator must
+// find it. A release is built without QUORUM_PLANTS. There Planted() is always false, and the
+// compiler removes the planted code.
 //
-// Thread: SetPlant before any other thread starts; Planted from anywhere.
+// Thread: any.
 
 #pragma once
 
@@ -183,12 +183,13 @@ enum class Plant {
 #ifdef QUORUM_PLANTS
 
 namespace plants {
-// Switches one planted bug on for the whole process; kNone switches it off.
-void SetPlant(Plant plant);
-bool IsActive(Plant plant);
+// Only plant_testing.h writes it.
+inline Plant active = Plant::kNone;
+// tools/release/flavour.py refuses a program with this text.
+[[gnu::used, gnu::retain]] inline const char kMark[] = "quorum development build: planted bugs";
 }  // namespace plants
 
-inline bool Planted(Plant plant) { return plants::IsActive(plant); }
+inline bool Planted(Plant plant) { return plants::active == plant; }
 
 #else
 

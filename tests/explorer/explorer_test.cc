@@ -4,7 +4,7 @@
 
 #include <cstddef>
 
-#include "service/base/plant.h"
+#include "service/base/plant_testing.h"
 #include "tests/explorer/history.h"
 #include "tests/explorer/local_steps.h"
 #include "tests/explorer/machine.h"

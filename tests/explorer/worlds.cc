@@ -3,7 +3,7 @@
 #include <cstddef>
 
 #include "service/base/check.h"
-#include "service/base/plant.h"
+#include "service/base/plant_testing.h"
 #include "tests/explorer/history.h"
 #include "tests/sim/plant_names.h"
 

@@ -16,7 +16,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "service/base/check.h"
-#include "service/base/plant.h"
+#include "service/base/plant_testing.h"
 #include "tests/sim/plant_names.h"
 #include "tests/sim/plants.h"
 #include "tests/sim/seed_range.h"

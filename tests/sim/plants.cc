@@ -6,7 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
-#include "service/base/plant.h"
+#include "service/base/plant_testing.h"
 #include "tests/sim/child.h"
 #include "tests/sim/plant_names.h"
 #include "tests/sim/seed_run.h"

@@ -74,12 +74,10 @@ def _targets(paths, read):
 
 
 def _label(package, name):
-    """The full label; both flavours of a library have the same headers."""
+    """The full label."""
     if name.startswith(("//", "@")):
-        label = name if ":" in name else name + ":" + name.split("/")[-1]
-    else:
-        label = f"//{package}:{name.lstrip(':')}"
-    return re.sub("_planted$", "", label)
+        return name if ":" in name else name + ":" + name.split("/")[-1]
+    return f"//{package}:{name.lstrip(':')}"
 
 
 def _headers(package, rule, arguments):
@@ -115,7 +113,7 @@ def undeclared(paths, read):
         if rule == "alias"
     }
     for package, _, arguments in targets:
-        deps = arguments.get("deps", []) + arguments.get("planted_deps", []) + [_TEST_MAIN]
+        deps = arguments.get("deps", []) + [_TEST_MAIN]
         visible = {_label(package, name) for name in deps + [arguments["name"]]}
         visible |= {aliases[label] for label in visible if label in aliases}
         for name in arguments.get("srcs", []) + arguments.get("hdrs", []):

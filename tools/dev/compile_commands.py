@@ -16,7 +16,6 @@ import sys
 # Flags about outputs, and about the module maps of the layering check, which only a build makes.
 _DROPPED = re.compile(r"-MD|-frandom-seed=.*|-fmodule.*|-Wprivate-header")
 _DROPPED_WITH_VALUE = ("-o", "-MF")
-_PLANTED = "-DQUORUM_PLANTS=1"
 
 
 def portable(arguments: list[str], execution_root: str, output_base: str) -> list[str]:
@@ -50,8 +49,7 @@ def main() -> None:
     for action in actions:
         arguments = action["arguments"]
         source = arguments[arguments.index("-c") + 1]
-        # A source with planted bugs is compiled twice. The editor shows the product's flavour.
-        if not source.startswith("bazel-out/") and _PLANTED in commands.get(source, [_PLANTED]):
+        if not source.startswith("bazel-out/"):
             commands[source] = portable(arguments, execution_root, output_base)
     entries = [
         {"directory": os.getcwd(), "file": source, "arguments": arguments}

@@ -29,8 +29,9 @@ if ! mkdir -p "${bin}" || [[ ! -w "${bin}" ]]; then
   die "cannot write into ${bin}; name a folder of your own, such as --prefix=~/.local"
 fi
 
-tools/dev/build.sh //service/server:quorumd //client/quorumctl
+tools/dev/build.sh --config=release //service/server:quorumd //client/quorumctl
 use python
+tools/release/flavour.py bazel-bin/service/server/quorumd bazel-bin/client/quorumctl/quorumctl
 tools/release/install.py bazel-bin/service/server/quorumd bazel-bin/client/quorumctl/quorumctl \
   "${bin%/*}/"
 [[ ":${PATH}:" == *":${bin}:"* ]] || echo "${bin} is not in your PATH"

@@ -15,6 +15,7 @@ Makes a tarball, an image, a .deb, the chart, the list of libraries and checksum
 their libraries come from the locked toolchain, so this needs no root.
 
   --from=DIR    build nothing, and pack quorumd and quorumctl of DIR, which this tree has built
+                with --config=release
   --out=DIR     the folder for the files (default: dist)
   --check       then install the files and a clone of HEAD, and test three nodes of each. Also build
                 the Bazel workspace of a user, and run ./dev kube with the image. This needs root
@@ -73,11 +74,14 @@ fi
 export SOURCE_DATE_EPOCH
 use python
 if [[ -z "${from}" ]]; then
-  tools/dev/build.sh //service/server:quorumd //client/quorumctl
+  tools/dev/build.sh --config=release //service/server:quorumd //client/quorumctl
   from="${scratch}/.programs"
   mkdir "${from}"
   cp bazel-bin/service/server/quorumd bazel-bin/client/quorumctl/quorumctl "${from}/"
 fi
+# The tests of the packages pack the programs that CI has built anyway.
+[[ -n "${QUORUM_PACK_DEVELOPMENT_BUILD:-}" ]] ||
+  tools/release/flavour.py "${from}/quorumd" "${from}/quorumctl"
 tools/release/pack.py "--from=${from}" "--out=${scratch}"
 publish
 if "${check}"; then

@@ -98,9 +98,6 @@ bool Poller::RunNext(gpr_timespec deadline) {
   bool ok = false;
   if (queue_.AsyncNext(&tag, &ok, deadline) != grpc::CompletionQueue::GOT_EVENT) return false;
   auto* const event = static_cast<Event*>(static_cast<grpc::internal::CompletionQueueTag*>(tag));
-#ifdef QUORUM_TSAN
-  __tsan_acquire(event);
-#endif
   event->OnEvent(ok);
   return true;
 }

@@ -23,23 +23,12 @@
 
 #include "service/base/time.h"
 
-#ifdef QUORUM_TSAN
-#include <sanitizer/tsan_interface.h>
-#endif
-
 namespace quorum::transport {
 
 // The end of one operation. Its tag fits gRPC's C++ API and grpc_call_start_batch alike.
 class Event : public grpc::internal::CompletionQueueTag {
  public:
-  void* tag() {
-#ifdef QUORUM_TSAN
-    // The start of an operation happens before its event. The thread sanitizer cannot see that,
-    // because gRPC is not built for it.
-    __tsan_release(this);
-#endif
-    return static_cast<grpc::internal::CompletionQueueTag*>(this);
-  }
+  void* tag() { return static_cast<grpc::internal::CompletionQueueTag*>(this); }
   // May destroy this object.
   virtual void OnEvent(bool ok) = 0;
 

@@ -66,13 +66,15 @@ def _sides(options: argparse.Namespace) -> list[Programs]:
     """Builds the programs that are not given."""
     if not options.bin:
         options.bin = Path("bazel-bin")
-        _output("tools/dev/build.sh", "//tests/bench:quorum_bench", "//service/server:quorumd",
-                "//tests/integration/harness:libstuck_sync.so", "//client/quorumctl")
+        _output("tools/dev/build.sh", "--config=release", "//tests/bench:quorum_bench",
+                "//service/server:quorumd", "//tests/integration/harness:libstuck_sync.so",
+                "//client/quorumctl")
     # These runs have clients of their own.
     unused = set(options.runs) <= {"lead", "clients", "tables", "stubs"}
     generator = options.generator or (Path(GENERATOR) if unused else
                                       _program(GENERATOR, options.bin, Path("bazel-bin")))
     quorumd = _program("service/server/quorumd", options.bin)
+    _output("tools/release/flavour.py", str(quorumd))
     if {"secure", "clients", "stubs"} & set(options.runs):
         options.quorumctl = _program("client/quorumctl/quorumctl", options.bin)
     sides = [Programs("quorum", quorumd, generator.resolve(), options.quorumd)]

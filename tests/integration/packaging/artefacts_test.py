@@ -44,7 +44,8 @@ def setUpModule():
         folder = Path(unittest.enterModuleContext(tempfile.TemporaryDirectory()))
         (folder / "quorumd").symlink_to(FLAGS.quorumd)
         (folder / "quorumctl").symlink_to(FLAGS.quorumctl)
-        run(ROOT / "dev", "release", "--from=.", "--out=the files", cwd=folder, limit=600)
+        run("env", "QUORUM_PACK_DEVELOPMENT_BUILD=1", ROOT / "dev", "release", "--from=.",
+            "--out=the files", cwd=folder, limit=600)
         FLAGS.dist = folder / "the files"
 
 

@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-#include "service/base/plant.h"
+#include "service/base/plant_testing.h"
 #include "service/base/prng.h"
 #include "service/frontend/routing/call_route.h"
 
@@ -139,13 +139,11 @@ TEST(CallRouteModelTest, InAHealthyClusterEveryCallIsDoneSoon) {
   }
 }
 
-#ifdef QUORUM_PLANTS
 TEST(CallRouteModelTest, ThePlantedBugIsFound) {
   plants::SetPlant(Plant::kForwarderRepeatsUnknown);
   EXPECT_EQ(Search(), "executed twice");
   plants::SetPlant(Plant::kNone);
 }
-#endif
 
 }  // namespace
 }  // namespace quorum::transport

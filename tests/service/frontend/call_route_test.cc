@@ -10,7 +10,7 @@
 #include <optional>
 #include <vector>
 
-#include "service/base/plant.h"
+#include "service/base/plant_testing.h"
 #include "service/base/prng.h"
 
 namespace quorum::transport {
@@ -92,7 +92,6 @@ TEST(CallRouteTest, ACallThatMayBeRepeatedIsSentAgainAfterAWait) {
   EXPECT_EQ(stays.After(AttemptResult::kUnknown, NodeId(3), kStart).step, Step::kAnswer);
 }
 
-#ifdef QUORUM_PLANTS
 // With this planted bug the tests above fail.
 TEST(CallRouteTest, ThePlantedBugSendsSuchACallAgain) {
   plants::SetPlant(Plant::kForwarderRepeatsUnknown);
@@ -101,7 +100,6 @@ TEST(CallRouteTest, ThePlantedBugSendsSuchACallAgain) {
   EXPECT_EQ(route.After(AttemptResult::kUnknown, NodeId(3), kStart).step, Step::kForward);
   plants::SetPlant(Plant::kNone);
 }
-#endif
 
 TEST(CallRouteTest, IfTheLeaderIsDownAnotherReplicaIsAsked) {
   CallRoute route = MakeRoute();

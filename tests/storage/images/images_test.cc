@@ -17,7 +17,7 @@
 #include "service/base/log/control_record.h"
 #include "service/base/log/record_codec.h"
 #include "service/base/log/record_image.h"
-#include "service/base/plant.h"
+#include "service/base/plant_testing.h"
 #include "service/base/prng.h"
 #include "service/base/wire.h"
 #include "storage/images/fold.h"
