@@ -38,7 +38,7 @@ class _Names(dict):
     """What a BUILD file may call: each call with a name is a target."""
 
     def __init__(self, package, paths):
-        super().__init__(glob=self._glob)
+        super().__init__(glob=self._glob, select=lambda cases: cases["//conditions:default"])
         self.package = package
         self.files = [os.path.relpath(path, package or ".") for path in paths]
         self.targets = []
@@ -81,14 +81,16 @@ def _label(package, name):
 
 
 def _headers(package, rule, arguments):
-    """The names that other targets include the target's headers by."""
+    """Yields the name by which others include each header of the call, and its target."""
+    name = arguments["name"]
     if rule == "quorum_proto_library":
         folder = package[len(arguments.get("root", "proto")) + 1:]
         for source in arguments["srcs"]:
             stem = os.path.join(folder, source[:-len(".proto")])
-            yield from (stem + ".pb.h", stem + ".grpc.pb.h")
+            yield stem + ".pb.h", name
+            yield stem + ".grpc.pb.h", name + ("_stubs" if arguments.get("separate_stubs") else "")
     for header in arguments.get("hdrs", []):
-        yield os.path.join(package, header)
+        yield os.path.join(package, header), name
 
 
 def listed(paths, read):
@@ -105,8 +107,8 @@ def undeclared(paths, read):
     known, targets = set(paths), list(_targets(paths, read))
     owners = {}
     for package, rule, arguments in targets:
-        for header in _headers(package, rule, arguments):
-            owners.setdefault(header, set()).add(_label(package, arguments["name"]))
+        for header, name in _headers(package, rule, arguments):
+            owners.setdefault(header, set()).add(_label(package, name))
     aliases = {
         _label(package, arguments["name"]): _label(package, arguments["actual"])
         for package, rule, arguments in targets

@@ -23,7 +23,7 @@ def main() -> None:
         try:
             marks = development_marks(program)
         except OSError as error:
-            sys.exit(f"dev: {error}")
+            sys.exit(f"dev: cannot run {program}: {error.strerror}")
         if marks:
             sys.exit(f"dev: {program} has {' and '.join(marks)}; build it with "
                      "./dev build --config=release")

@@ -38,7 +38,7 @@ void TrimWithoutVoters(TrimLog trim, MemoryImage* image) {
   image->DeleteRange(ColumnFamily::kVoters, all.begin, all.end);
 }
 
-// EncodeWriteSet with its planted bugs. They are here because storage/layout has only one flavour.
+// EncodeWriteSet with its planted bugs.
 void Apply(const WriteSet& set, MemoryImage* image) {
   const bool keeps_bound = Planted(Plant::kInstallForgetsEndBound);
   const bool deletes_voters = Planted(Plant::kTrimDeletesVoterSet);
