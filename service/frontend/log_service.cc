@@ -23,9 +23,9 @@
 #include "service/frontend/write/unencoded_text.h"
 #include "service/frontend/write/upload_stream.h"
 #include "service/frontend/write/wire_records.h"
+#include "service/rpc/entrance/exchange.h"
 #include "service/rpc/entry_countdown.h"
 #include "service/rpc/messages.h"
-#include "service/transport/entrance/exchange.h"
 
 namespace quorum::transport {
 namespace {

@@ -16,8 +16,6 @@ _RPC = [
     "service/access/", "service/rpc/", "quorum/v1/",
 ]
 _RUNTIME = _RPC + ["service/transport/runtime/"]
-_ENTRANCE = _RPC + ["service/transport/entrance/"]
-_TRANSPORT = _RUNTIME + _ENTRANCE
 
 # Layer -> prefixes of the includes of ours that it may see (docs/internals/architecture.md,
 # "Layers").
@@ -44,18 +42,18 @@ LAYERS = {
         "service/access/",
     ],
     "service/rpc/": _RPC,
-    "service/frontend/": _ENTRANCE + ["service/frontend/", "service/lead/"],
+    "service/frontend/": _RPC + ["service/frontend/", "service/lead/"],
     "service/transport/runtime/": _RUNTIME,
-    "service/transport/entrance/": _ENTRANCE,
-    "service/transport/gate/": _TRANSPORT + ["service/transport/gate/"],
-    "service/transport/peers/": _TRANSPORT + ["service/transport/peers/"],
-    "service/transport/listener/": _TRANSPORT + ["service/transport/listener/"],
+    "service/transport/gate/": _RUNTIME + ["service/transport/gate/"],
+    "service/transport/peers/": _RUNTIME + ["service/transport/peers/"],
+    "service/transport/listener/": _RUNTIME + ["service/transport/listener/"],
     "service/server/": ["service/", "storage/", "quorum/"],
     "client/": ["service/base/", "service/access/", "client/", "quorum/v1/"],
 }
 
 # Inside a layer, a folder may use only the folders before it. The layer's own folder comes last.
 FOLDERS = {
+    "service/rpc/": ["", "entrance"],
     "service/shard/": ["api", "state", "peers", "calls", "snapshots", ""],
     "service/controller/": ["api", "catalog", "follower", "local", "leader", ""],
     "service/frontend/": ["routing", "write", "read", "lead", "admin", ""],

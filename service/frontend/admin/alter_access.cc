@@ -16,7 +16,7 @@
 #include "service/base/format_level.h"
 #include "service/frontend/admin/handlers.h"
 #include "service/frontend/routing/catalog_change.h"
-#include "service/transport/entrance/caller.h"
+#include "service/rpc/entrance/caller.h"
 
 namespace quorum::transport {
 namespace {

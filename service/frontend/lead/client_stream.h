@@ -25,8 +25,8 @@
 #include "service/frontend/lead/lead_thread.h"
 #include "service/lead/events.h"
 #include "service/rpc/call_error.h"
+#include "service/rpc/entrance/request_reader.h"
 #include "service/rpc/server_call.h"
-#include "service/transport/entrance/request_reader.h"
 
 namespace quorum::transport {
 

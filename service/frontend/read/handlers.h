@@ -8,8 +8,8 @@
 #include "service/frontend/read/partition_tail.h"
 #include "service/frontend/routing/call_options.h"
 #include "service/frontend/routing/client_service.h"
+#include "service/rpc/entrance/request_reader.h"
 #include "service/rpc/server_call.h"
-#include "service/transport/entrance/request_reader.h"
 
 namespace quorum::transport {
 

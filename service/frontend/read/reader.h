@@ -27,8 +27,8 @@
 #include "service/base/time.h"
 #include "service/frontend/read/tail_outlet.h"
 #include "service/frontend/read/tail_plan.h"
+#include "service/rpc/entrance/memory_budget.h"
 #include "service/shard/api/client_calls.h"
-#include "service/transport/entrance/memory_budget.h"
 
 namespace quorum::transport {
 

@@ -19,9 +19,9 @@
 #include "service/frontend/routing/partition_lookup.h"
 #include "service/rpc/call_deadline.h"
 #include "service/rpc/call_error.h"
+#include "service/rpc/entrance/caller.h"
 #include "service/rpc/founding.h"
 #include "service/rpc/server_call.h"
-#include "service/transport/entrance/caller.h"
 
 namespace quorum::transport {
 

@@ -14,12 +14,12 @@
 #include "service/controller/api/catalog_api.h"
 #include "service/frontend/routing/producer_ids.h"
 #include "service/rpc/address_book.h"
+#include "service/rpc/entrance/memory_budget.h"
 #include "service/rpc/leader_hints.h"
 #include "service/rpc/peer_calls.h"
 #include "service/rpc/receiver.h"
 #include "service/rpc/scheduler.h"
 #include "service/shard/api/shard_api.h"
-#include "service/transport/entrance/memory_budget.h"
 
 namespace quorum::transport {
 

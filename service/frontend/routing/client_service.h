@@ -21,8 +21,8 @@
 #include "service/frontend/routing/call_options.h"
 #include "service/frontend/routing/client_parts.h"
 #include "service/rpc/call_error.h"
+#include "service/rpc/entrance/service.h"
 #include "service/rpc/server_call.h"
-#include "service/transport/entrance/service.h"
 
 namespace quorum::transport {
 

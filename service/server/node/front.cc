@@ -12,6 +12,7 @@
 #include "absl/status/statusor.h"
 #include "service/access/jwt.h"
 #include "service/access/key_set.h"
+#include "service/rpc/entrance/methods.h"
 #include "service/rpc/receiver.h"
 #include "service/server/health/metrics.h"
 #include "service/server/health/node_health.h"
@@ -21,7 +22,6 @@
 #include "service/server/process/limits.h"
 #include "service/server/process/log_output.h"
 #include "service/server/process/loop_thread.h"
-#include "service/transport/entrance/methods.h"
 #include "service/transport/runtime/poller_scheduler.h"
 #include "storage/directory/worker_thread.h"
 

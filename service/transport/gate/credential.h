@@ -12,9 +12,9 @@
 #include "service/access/jwt.h"
 #include "service/access/principal.h"
 #include "service/access/table.h"
+#include "service/rpc/entrance/rights.h"
 #include "service/rpc/security_config.h"
 #include "service/rpc/server_call.h"
-#include "service/transport/entrance/rights.h"
 
 namespace quorum::transport {
 

@@ -12,8 +12,8 @@
 #include <memory>
 
 #include "service/access/jwt.h"
+#include "service/rpc/entrance/service.h"
 #include "service/rpc/server_call.h"
-#include "service/transport/entrance/service.h"
 #include "service/transport/gate/gate_state.h"
 #include "service/transport/gate/guarded_call.h"
 #include "service/transport/gate/method_rules.h"

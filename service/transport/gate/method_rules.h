@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "service/rpc/call_error.h"
-#include "service/transport/entrance/methods.h"
+#include "service/rpc/entrance/methods.h"
 
 namespace quorum::transport {
 

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "service/transport/entrance/service.h"
+#include "service/rpc/entrance/service.h"
 
 namespace quorum::transport {
 

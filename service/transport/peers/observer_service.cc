@@ -13,7 +13,7 @@
 #include "service/rpc/call_deadline.h"
 #include "service/rpc/call_error.h"
 #include "service/rpc/endpoint_codec.h"
-#include "service/transport/entrance/caller.h"
+#include "service/rpc/entrance/caller.h"
 #include "service/transport/peers/answer_codec.h"
 #include "service/transport/peers/controller_codec.h"
 #include "service/transport/peers/discover_brokers.h"

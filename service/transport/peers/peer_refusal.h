@@ -11,11 +11,11 @@
 
 #include "absl/status/status.h"
 #include "service/rpc/call_error.h"
+#include "service/rpc/entrance/exchange.h"
 #include "service/rpc/receiver.h"
 #include "service/rpc/scheduler.h"
 #include "service/shard/api/peer_messages.h"
 #include "service/shard/api/shard_api.h"
-#include "service/transport/entrance/exchange.h"
 
 namespace quorum::transport {
 

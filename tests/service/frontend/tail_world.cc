@@ -11,9 +11,9 @@
 #include "service/base/check.h"
 #include "service/frontend/log_service.h"
 #include "service/rpc/call_error.h"
+#include "service/rpc/entrance/caller.h"
 #include "service/rpc/messages.h"
 #include "service/rpc/server_call.h"
-#include "service/transport/entrance/caller.h"
 #include "tests/service/frontend/client_node.h"
 #include "tests/service/transport/common/random_messages.h"
 

@@ -9,8 +9,8 @@
 #include "service/frontend/lead/lead_service.h"
 #include "service/frontend/log_service.h"
 #include "service/frontend/routing/client_parts.h"
+#include "service/rpc/entrance/service.h"
 #include "service/shard/api/shard_api.h"
-#include "service/transport/entrance/service.h"
 
 namespace quorum::sim {
 namespace {

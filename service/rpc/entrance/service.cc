@@ -1,4 +1,4 @@
-#include "service/transport/entrance/service.h"
+#include "service/rpc/entrance/service.h"
 
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"

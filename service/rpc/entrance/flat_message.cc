@@ -10,9 +10,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
+#include "service/rpc/entrance/request_parser.h"
 #include "service/rpc/messages.h"
 #include "service/rpc/wire_limits.h"
-#include "service/transport/entrance/request_parser.h"
 
 namespace quorum::transport {
 namespace {

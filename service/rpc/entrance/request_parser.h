@@ -15,8 +15,8 @@
 
 #include "absl/strings/string_view.h"
 #include "service/rpc/call_error.h"
-#include "service/transport/entrance/methods.h"
-#include "service/transport/entrance/parsed_size.h"
+#include "service/rpc/entrance/methods.h"
+#include "service/rpc/entrance/parsed_size.h"
 
 namespace quorum::transport {
 

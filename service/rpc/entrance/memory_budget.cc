@@ -1,4 +1,4 @@
-#include "service/transport/entrance/memory_budget.h"
+#include "service/rpc/entrance/memory_budget.h"
 
 #include <algorithm>
 #include <chrono>

@@ -26,10 +26,10 @@
 #include "quorum/v1/node.pb.h"
 #include "quorum/v1/observer.pb.h"
 #include "quorum/v1/voter.pb.h"
+#include "service/rpc/entrance/methods.h"
+#include "service/rpc/entrance/parsed_size.h"
+#include "service/rpc/entrance/request_parser.h"
 #include "service/shard/api/shard_config.h"
-#include "service/transport/entrance/methods.h"
-#include "service/transport/entrance/parsed_size.h"
-#include "service/transport/entrance/request_parser.h"
 
 namespace quorum::transport {
 namespace {

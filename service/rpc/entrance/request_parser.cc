@@ -1,4 +1,4 @@
-#include "service/transport/entrance/request_parser.h"
+#include "service/rpc/entrance/request_parser.h"
 
 #include <algorithm>
 #include <cstdint>

@@ -30,10 +30,10 @@
 #include "absl/strings/string_view.h"
 #include "service/base/time.h"
 #include "service/rpc/call_error.h"
+#include "service/rpc/entrance/memory_budget.h"
+#include "service/rpc/entrance/request_reader.h"
 #include "service/rpc/scheduler.h"
 #include "service/rpc/server_call.h"
-#include "service/transport/entrance/memory_budget.h"
-#include "service/transport/entrance/request_reader.h"
 
 namespace quorum::transport {
 

@@ -1,4 +1,4 @@
-#include "service/transport/entrance/methods.h"
+#include "service/rpc/entrance/methods.h"
 
 #include <algorithm>
 #include <iterator>

@@ -33,12 +33,12 @@
 #include <utility>
 
 #include "service/rpc/call_error.h"
+#include "service/rpc/entrance/exchange.h"
+#include "service/rpc/entrance/methods.h"
+#include "service/rpc/entrance/request_parser.h"
+#include "service/rpc/entrance/request_reader.h"
 #include "service/rpc/messages.h"
 #include "service/rpc/server_call.h"
-#include "service/transport/entrance/exchange.h"
-#include "service/transport/entrance/methods.h"
-#include "service/transport/entrance/request_parser.h"
-#include "service/transport/entrance/request_reader.h"
 
 namespace quorum::transport {
 

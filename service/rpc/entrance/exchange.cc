@@ -1,4 +1,4 @@
-#include "service/transport/entrance/exchange.h"
+#include "service/rpc/entrance/exchange.h"
 
 #include <chrono>
 #include <cstdint>
