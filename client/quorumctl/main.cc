@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
-#include "client/quorumctl/cli/command_line.h"
 #include "client/quorumctl/cli/messages.h"
+#include "client/quorumctl/cli/quorumctl.h"
 #include "client/quorumctl/cli/stop_signals.h"
 #include "service/base/grpc_version/grpc_log.h"
 #include "service/base/text/byte_source.h"

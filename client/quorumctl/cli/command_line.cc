@@ -8,7 +8,6 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "client/bootstrap.h"
-#include "client/quorum_client.h"
 #include "client/quorumctl/cli/completion.h"
 #include "client/quorumctl/cli/contexts.h"
 #include "client/quorumctl/cli/line_scan.h"
@@ -19,10 +18,6 @@
 
 namespace quorum::client::quorumctl {
 namespace {
-
-// A user who mistyped a port should not have to wait for the whole timeout. A script gets the whole
-// timeout, because it may have started the nodes a moment ago.
-constexpr Duration kContactTimeMax = std::chrono::milliseconds(1500);
 
 constexpr char kProgramHelp[] =
     R"(Manage topics, append and read records, and inspect a Quorum cluster.
@@ -286,40 +281,6 @@ std::variant<CommandLine, ExitCode> ParseCommandLine(const std::vector<std::stri
   Parser parser(streams);
   if (words.empty() || words.front() != kSuggestVerb) return parser.Parse(words);
   return parser.Complete({words.begin() + 1, words.end()});
-}
-
-int RunQuorumctl(const std::vector<std::string>& words, Streams& streams) {
-  const std::variant<CommandLine, ExitCode> parsed = ParseCommandLine(words, streams);
-  if (const ExitCode* ended = std::get_if<ExitCode>(&parsed)) return static_cast<int>(*ended);
-  const CommandLine& line = *std::get_if<CommandLine>(&parsed);
-  const Globals& globals = line.globals;
-  ClientOptions options;
-  options.bootstrap = line.bootstrap;
-  options.direct = line.direct;
-  const auto credentials = Credentials::Load(line.credentials);
-  if (!credentials.ok() && !line.command->RunsWithoutCredentials(line.bootstrap)) {
-    streams.err << FailureText("the credentials cannot be used, so nothing was sent",
-                               std::string(credentials.status().message()),
-                               "fix that file, or pass another with --tls-dir or --token-file",
-                               streams.err_has_colour);
-    return static_cast<int>(ExitCode::kUsage);
-  }
-  options.credentials = credentials.value_or(nullptr);
-  // The user chose the order of the list.
-  options.spread = false;
-  const bool interactive = streams.typed || line.completes;
-  if (interactive && !globals.timeout.has_value()) options.contact_time_max = kContactTimeMax;
-  QuorumClient client(options);
-  Session session{client, Admin(client), streams, line.timeout};
-  session.json = globals.format == Format::kJson || globals.format == Format::kJsonText;
-  session.raw = globals.format == Format::kRaw;
-  if (globals.format == Format::kJsonText) session.json_bytes = JsonBytes::kText;
-  session.options = options;
-  session.need = line.command->Needs();
-  session.wait_limit = globals.timeout;
-  const ExitCode code = line.command->Run(session);
-  streams.out.flush();
-  return static_cast<int>(code);
 }
 
 }  // namespace quorum::client::quorumctl

@@ -1,5 +1,4 @@
-// Parses the command line of quorumctl, checks it as far as that is possible without a cluster, and
-// runs it. The program is a function, so that tests can call it too.
+// Parses the command line of quorumctl, and checks it as far as that is possible without a cluster.
 //
 // Thread: the main thread.
 
@@ -34,8 +33,5 @@ struct CommandLine {
 // error, the result is the exit code.
 std::variant<CommandLine, ExitCode> ParseCommandLine(const std::vector<std::string>& words,
                                                      Streams& streams);
-
-// Runs the command line `words`, without the program's name, and returns the exit code.
-int RunQuorumctl(const std::vector<std::string>& words, Streams& streams);
 
 }  // namespace quorum::client::quorumctl

@@ -7,7 +7,6 @@
 #include <climits>
 #include <cstdint>
 #include <cstdlib>
-#include <cstring>
 #include <iostream>
 #include <memory>
 #include <optional>
@@ -16,7 +15,6 @@
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
 #include "service/base/net/address.h"
-#include "service/base/net/socket.h"
 #include "service/server/cli/temporary_directory.h"
 #include "service/server/cli/verbs.h"
 #include "service/server/node/server.h"
@@ -24,6 +22,7 @@
 #include "service/server/process/exit.h"
 #include "service/server/process/limits.h"
 #include "service/server/process/log_output.h"
+#include "service/server/process/port_reservation.h"
 #include "service/server/process/signals.h"
 #include "service/transport/listener/accept_guard.h"
 #include "service/transport/runtime/poller.h"
@@ -37,39 +36,6 @@ constexpr size_t kShardsPerPoller = 4;
 constexpr Duration kDevPoll = std::chrono::milliseconds(5);
 // quorumctl calls this address unless it is told another one.
 constexpr char kDefaultBootstrap[] = "127.0.0.1:7101";
-
-// A port that the kernel has chosen, and keeps for this process.
-//
-// A node must know its address before it listens. A port that was found and given back could go to
-// another process in between. So the socket stays bound. It does not listen, and so does not hinder
-// a server that binds the port with SO_REUSEADDR.
-class PortReservation {
- public:
-  PortReservation() = default;
-  ~PortReservation() {
-    if (socket_ >= 0) close(socket_);
-  }
-  PortReservation(const PortReservation&) = delete;
-  PortReservation& operator=(const PortReservation&) = delete;
-
-  // If `address` is HOST:0, replaces the 0 with a port that is free on all addresses of the
-  // machine.
-  std::optional<FatalError> Fill(std::string* address) {
-    std::optional<Address> parsed = ParseListenAddress(*address);
-    if (!parsed.has_value() || parsed->port != 0) return std::nullopt;
-    CHECK_LT(socket_, 0) << "a reservation holds one port";
-    socket_ = BindAllAddresses(&parsed->port);
-    if (socket_ < 0) {
-      return ConfigError(kPortInUse, absl::StrCat("No port can be found for ", *address, ": ",
-                                                  std::strerror(-socket_), "."));
-    }
-    *address = parsed->ToString();
-    return std::nullopt;
-  }
-
- private:
-  int socket_ = -1;
-};
 
 // Sets up signals, log and limits for a node, and draws the seed if there is none. Call it before
 // any other thread is started.

@@ -2,16 +2,15 @@
 
 #include <algorithm>
 #include <iterator>
-#include <map>
 #include <numeric>
-#include <type_traits>
 #include <utility>
 #include <variant>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/log/control_record.h"
 #include "service/base/overloaded.h"
 #include "service/raft/on_fetch.h"
+#include "service/shard/peers/liveness.h"
+#include "service/shard/peers/peer_responses.h"
 #include "service/shard/state/incarnations.h"
 
 namespace quorum::shard {
@@ -51,87 +50,6 @@ std::optional<uint32_t> SharedStride(const ShardConfig& config, const FetchAnswe
   if (!answer.session.has_value() || answer.session->error != SessionError::kNone) return {};
   const uint64_t stride = std::lcm(uint64_t{config.shard_count}, answer.session->shard_count);
   return stride < config.lane_count ? static_cast<uint32_t>(stride) : 0;
-}
-
-// Finds the voter set that a control batch brings. False if the batch cannot be read.
-bool ReadVoters(const RecordBatch& batch, std::optional<VoterSet>* voters) {
-  if (!batch.control()) return true;
-  absl::StatusOr<std::vector<ControlRecord>> records = DecodeControlBatch(batch);
-  if (!records.ok()) return false;
-  for (const ControlRecord& record : *records) {
-    if (const auto* found = std::get_if<VotersRecord>(&record)) *voters = found->voters;
-  }
-  return true;
-}
-
-raft::Event MakeResponse(const LaneRequestBody& kind, const raft::Correlation& correlation,
-                         const HeaderEntry& entry) {
-  if (std::holds_alternative<VoteBatch>(kind)) {
-    return raft::VoteResponded{correlation, raft::VoteResponse{entry.header, entry.granted}};
-  }
-  if (std::holds_alternative<BeginBatch>(kind)) {
-    return raft::BeginQuorumEpochResponded{correlation, {entry.header}};
-  }
-  if (std::holds_alternative<EndBatch>(kind)) {
-    return raft::EndQuorumEpochResponded{correlation, {entry.header}};
-  }
-  // Fetches go through sessions, and the core sends no other kind.
-  return raft::PeerFailed{correlation};
-}
-
-// The answer to a Fetch, as the replica gets it.
-raft::FetchResponse MakeFetchResponse(const FetchAnswerEntry& answer) {
-  raft::FetchResponse response;
-  response.header = answer.header;
-  response.high_watermark = answer.high_watermark;
-  response.committed = answer.committed;
-  response.leader_end = answer.leader_end;
-  if (answer.snapshot.has_value()) {
-    response.payload = raft::FetchedSnapshot{*answer.snapshot};
-    return response;
-  }
-  if (answer.diverging.has_value()) {
-    response.payload = raft::FetchedDivergence{*answer.diverging};
-    return response;
-  }
-  raft::FetchedBatches fetched;
-  for (const RecordBatch& batch : answer.batches) {
-    raft::BatchSummary summary{batch.base_offset(), batch.last_offset(), batch.epoch(), {}};
-    // The replica takes the batches before one that cannot be read, as if that one were damaged.
-    if (!ReadVoters(batch, &summary.voters)) break;
-    fetched.batches.push_back(std::move(summary));
-  }
-  // If not even the first batch can be read, the result must still differ from "nothing new".
-  if (!answer.batches.empty() || answer.damaged) response.payload = std::move(fetched);
-  return response;
-}
-
-// Returns a body of the same kind, without entries.
-LaneRequestBody KindOf(const LaneRequestBody& body) {
-  return std::visit(
-      [](const auto& kind) { return LaneRequestBody(std::decay_t<decltype(kind)>{}); }, body);
-}
-
-// Adds a step for each partition of a request. `kind` tells whether it was a Vote, BeginQuorumEpoch
-// or EndQuorumEpoch. A partition that the answer leaves out has failed. Without an answer, all of
-// them have.
-void AddResponses(const LaneRequestBody& kind,
-                  std::map<PartitionId, raft::Correlation> correlations,
-                  const std::optional<LaneResponse>& response, Steps& steps) {
-  const HeaderAnswer* answer =
-      response.has_value() ? std::get_if<HeaderAnswer>(&response->body) : nullptr;
-  if (answer != nullptr) {
-    for (const HeaderEntry& entry : answer->entries) {
-      const auto asked = correlations.find(entry.partition);
-      // An error without an epoch does not come from the replica, so the request counts as failed.
-      if (asked == correlations.end() || !entry.has_epoch) continue;
-      steps.Add({entry.partition, MakeResponse(kind, asked->second, entry)});
-      correlations.erase(asked);
-    }
-  }
-  for (const auto& [partition, correlation] : correlations) {
-    steps.Add({partition, raft::PeerFailed{correlation}});
-  }
 }
 
 }  // namespace
@@ -184,7 +102,7 @@ void PeerLinks::AskAll() {
 
 // The requests of idle sessions wait for seconds, so their timeouts would show a dead leader too
 // late. So each leader that has been silent for fetch_max_wait is asked again. One session asks for
-// all lanes, because an answer on one lane shows that the whole process is alive (HeardAt).
+// all lanes, because an answer on one lane shows that the whole process is alive (liveness.h).
 std::vector<PeerLinks::SilentLeader> PeerLinks::FindSilentLeaders() {
   if (context_.now < ask_leaders_at_) return {};
   const raft::Config& config = context_.config.raft;

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <vector>
 
+#include "service/shard/peers/liveness.h"
+
 namespace quorum::shard {
 
 HostedReplica* ReplicaTimers::TakeDue() {

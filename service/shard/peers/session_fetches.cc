@@ -7,6 +7,7 @@
 #include "service/raft/claims.h"
 #include "service/shard/peers/fetch_entries.h"
 #include "service/shard/peers/fetches.h"
+#include "service/shard/peers/liveness.h"
 #include "service/shard/state/incarnations.h"
 
 namespace quorum::shard {

@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "client/quorumctl/cli/command_line.h"
 #include "client/quorumctl/cli/exit_code.h"
+#include "client/quorumctl/cli/quorumctl.h"
 #include "client/quorumctl/cli/session.h"
 #include "tests/client/fake_node.h"
 

@@ -16,7 +16,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
-#include "client/quorumctl/cli/command_line.h"
+#include "client/quorumctl/cli/quorumctl.h"
 #include "client/quorumctl/cli/session.h"
 #include "tests/client/quorumctl/fake_cluster.h"
 #include "tests/main/goldens.h"

@@ -1,5 +1,7 @@
 // quorumctl against a scripted node: its output, its streams, and its exit codes.
 
+#include "client/quorumctl/cli/quorumctl.h"
+
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -8,7 +10,6 @@
 #include <string>
 #include <vector>
 
-#include "client/quorumctl/cli/command_line.h"
 #include "tests/client/fake_node.h"
 #include "tests/client/quorumctl/quorumctl_fixture.h"
 
