@@ -57,7 +57,7 @@ std::optional<FatalError> RunFormatOrFounder(const Flags& flags) {
 }
 
 std::optional<FatalError> Run(const CommandLine& line, const Flags& flags) {
-  if (line.help) std::cout << HelpText();
+  if (line.help) std::cout << HelpText(line.verb_given ? line.verb : "");
   if (line.version) {
     std::cout << "quorumd " << kSoftwareVersion << " (commit " << BuildCommit() << ")\n";
   }

@@ -149,7 +149,6 @@ std::optional<FatalError> ParseCommandLine(const std::vector<std::string>& argum
   *result = CommandLine();
   const std::vector<Flag> table = AllFlags(flags);
   Readings readings;
-  bool verb_given = false;
   for (size_t index = 0; index < arguments.size(); ++index) {
     const std::string& argument = arguments[index];
     result->help = argument == "--help" || argument == "-h" || argument == "help";
@@ -157,7 +156,7 @@ std::optional<FatalError> ParseCommandLine(const std::vector<std::string>& argum
     if (result->help || result->version) break;
     if (argument.size() > 1 && argument[0] == '-') {
       if (auto error = AddFlag(arguments, &index, table, &readings)) return error;
-    } else if (!std::exchange(verb_given, true)) {
+    } else if (!std::exchange(result->verb_given, true)) {
       result->verb = absl::AsciiStrToLower(argument);
     } else {
       // The first argument of a verb is a keyword too.

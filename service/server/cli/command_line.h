@@ -25,6 +25,7 @@ namespace quorum::server {
 
 struct CommandLine {
   std::string verb = "serve";
+  bool verb_given = false;
   // The words after the verb that are not flags.
   std::vector<std::string> arguments;
   // If one of these is true, nothing after it was read.

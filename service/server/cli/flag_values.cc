@@ -11,6 +11,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "service/base/net/address.h"
 #include "service/base/text/paths.h"
@@ -20,6 +21,9 @@
 
 namespace quorum::server {
 namespace {
+
+constexpr size_t kHelpColumns = 100;
+constexpr char kHelpIndent[] = "      ";
 
 // Finds our own flags and those of the log library. The flags of gflags itself, such as --fromenv
 // and --helpfull, count as unknown: they would do nothing, because gflags does not do the parsing.
@@ -180,9 +184,22 @@ std::optional<FatalError> SetFlag(Setting setting, const std::vector<Flag>& tabl
 std::string HelpOf(const Flag& flag) {
   const char* units = TakesSize(flag.name) ? " Takes units, as in 64MiB or 1GB." : "";
   if (TakesDuration(flag.name)) units = " Takes units, as in 500ms, 2s or 1d.";
-  return absl::StrCat("  ", DashedName(flag.name), " (", flag.type, ", default ",
-                      flag.initial.empty() ? "\"\"" : flag.initial, ")\n      ", flag.help, units,
-                      "\n");
+  // Scripts find the range in the first line below the name.
+  const size_t text = flag.help.find("] ") + 1;
+  const size_t range = std::min(flag.help.rfind(" Range ["), flag.help.size());
+  std::string help = absl::StrCat("  ", DashedName(flag.name), " (", flag.type, ", default ",
+                                  flag.initial.empty() ? "\"\"" : flag.initial, ")\n");
+  std::string line = absl::StrCat(kHelpIndent, flag.help.substr(0, text), flag.help.substr(range));
+  const std::string words = absl::StrCat(flag.help.substr(text, range - text), units);
+  for (const absl::string_view word : absl::StrSplit(words, ' ', absl::SkipEmpty())) {
+    if (line.size() + 1 + word.size() > kHelpColumns) {
+      absl::StrAppend(&help, line, "\n");
+      line = absl::StrCat(kHelpIndent, word);
+    } else {
+      absl::StrAppend(&line, " ", word);
+    }
+  }
+  return absl::StrCat(help, line, "\n");
 }
 
 void LogToStandardError() {

@@ -33,6 +33,8 @@ struct Flag {
   std::string initial;
   // Stores a value in the field, and returns its normal form. Returns nothing if it is refused.
   std::function<std::optional<std::string>(const std::string&)> set;
+  // The verbs that use it, separated by spaces. The others accept it too, and ignore it.
+  std::string verbs = {};
 };
 
 // The normal form of each value that was set, by the name of its flag.
@@ -99,7 +101,7 @@ bool FlagNeedsValue(const std::string& name, const std::vector<Flag>& table);
 std::optional<FatalError> SetFlag(Setting setting, const std::vector<Flag>& table,
                                   GivenFlags* given);
 
-// The two lines of the flag in --help.
+// The lines of the flag in --help.
 std::string HelpOf(const Flag& flag);
 
 // Makes glog write to standard error, unless a flag of glog says otherwise.

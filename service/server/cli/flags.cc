@@ -2,8 +2,10 @@
 
 #include <algorithm>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "service/base/tls/peer_names.h"
 #include "service/server/cli/initial_voters.h"
 #include "service/server/founding/mark.h"
@@ -48,23 +50,40 @@ std::optional<std::string> NormalPodAddress(const std::string& text) {
   return address.has_value() ? std::optional(address->ToString()) : std::nullopt;
 }
 
+constexpr char kNodeVerbs[] = "serve dev";
+constexpr char kAllVerbs[] = "serve dev format dump verify recover idle";
+
+Flag For(const char* verbs, Flag flag) {
+  flag.verbs = verbs;
+  return flag;
+}
+
+bool HasWord(const std::string& words, const std::string& word) {
+  return absl::c_linear_search(std::vector<std::string>(absl::StrSplit(words, ' ')), word);
+}
+
 std::vector<Flag> CommonFlags(Flags* flags) {
   ServeConfig& serve = flags->serve;
   return {
-      TextFlag("data_dir", &serve.data_dir,
-               "[stable] The data directory. Only format and dev create it, in a folder that "
-               "exists."),
-      TextFlag("cluster_id", &serve.cluster_id, IsClusterIdOrEmpty,
-               "[stable] Name of the cluster, 1 to 255 bytes of printable UTF-8, the same on all "
-               "its nodes. A node refuses a data directory that belongs to another cluster."),
-      NumberFlag(
-          "node_id", &serve.node, 0, INT32_MAX,
-          "[stable] Number of the node in its cluster, 1 or above. 0 means that it is not "
-          "set: format --join then leaves it to the cluster, which generates it at the first "
-          "start, and serve takes it from the data directory."),
-      ChoiceFlag("log_format", &flags->json_log, {{"text", false}, {"json", true}},
-                 "[stable] text, or json for one JSON object per line with the same events. "
-                 "Default: text, because people read it more easily."),
+      For("serve dev format dump verify recover",
+          TextFlag("data_dir", &serve.data_dir,
+                   "[stable] The data directory. Only format and dev create it, in a folder that "
+                   "exists.")),
+      For("serve format",
+          TextFlag(
+              "cluster_id", &serve.cluster_id, IsClusterIdOrEmpty,
+              "[stable] Name of the cluster, 1 to 255 bytes of printable UTF-8, the same on all "
+              "its nodes. A node refuses a data directory that belongs to another cluster.")),
+      For("serve format",
+          NumberFlag(
+              "node_id", &serve.node, 0, INT32_MAX,
+              "[stable] Number of the node in its cluster, 1 or above. 0 means that it is not "
+              "set: format --join then leaves it to the cluster, which generates it at the first "
+              "start, and serve takes it from the data directory.")),
+      For(kAllVerbs,
+          ChoiceFlag("log_format", &flags->json_log, {{"text", false}, {"json", true}},
+                     "[stable] text, or json for one JSON object per line with the same events. "
+                     "Default: text, because people read it more easily.")),
       TextFlag("trace_file", &serve.trace_file,
                "[stable] Appends protocol events to this file, one JSON object per line. Default: "
                "off, because every move of a high watermark writes a line."),
@@ -72,9 +91,11 @@ std::vector<Flag> CommonFlags(Flags* flags) {
                    "[test] Seed of all random choices except identities. 0: a seed is drawn and "
                    "logged, so that no two nodes wait for the same times. Range [0, "
                    "18446744073709551615]."),
-      BoolFlag("check_config", &flags->check_config,
-               "[stable] Only checks the flags, and the TLS and JWKS files that they name: exit "
-               "code 0 if a node can be started with them, else 2."),
+      For("serve dev format recover idle",
+          BoolFlag(
+              "check_config", &flags->check_config,
+              "[stable] Only checks the flags, and the TLS and JWKS files that they name: exit "
+              "code 0 if a node can be started with them, else 2.")),
   };
 }
 
@@ -120,9 +141,11 @@ std::vector<Flag> FormatFlags(Flags* flags) {
                "Lower-case letters, digits, - and . only."),
       ParsedFlag("kube_api", &flags->kube_api, ParseHttpsUrl,
                  "[stable] format --founding-mark: the apiserver, as https://HOST:PORT."),
-      TextFlag("kube_account_dir", &flags->kube_account_dir,
-               "[stable] format --founding-mark, serve --jwt-kube-api: the folder with the files "
-               "token, ca.crt and namespace of the service account."),
+      For("serve dev format",
+          TextFlag(
+              "kube_account_dir", &flags->kube_account_dir,
+              "[stable] format --founding-mark, serve --jwt-kube-api: the folder with the files "
+              "token, ca.crt and namespace of the service account.")),
   };
 }
 
@@ -139,12 +162,15 @@ std::vector<Flag> OfflineFlags(Flags* flags) {
                  "large log from flooding a terminal."),
       BoolFlag("records", &flags->dump.records,
                "[stable] dump log: also print the key and the value of each record."),
-      TextFlag("format", &flags->format, IsDumpFormat,
-               "[stable] dump, verify: text (key=value) or json (one object per line)."),
-      NumberFlag("accept_loss", &flags->accept_loss, 0, 1'000'000'000,
-                 "[unsafe] recover apply: the number that quorumctl recover plan has printed. It "
-                 "confirms that this many partitions may lose acknowledged records. recover "
-                 "unfence: the number of voters whose refusal is overruled."),
+      For("dump verify",
+          TextFlag("format", &flags->format, IsDumpFormat,
+                   "[stable] dump, verify: text (key=value) or json (one object per line).")),
+      For("recover",
+          NumberFlag(
+              "accept_loss", &flags->accept_loss, 0, 1'000'000'000,
+              "[unsafe] recover apply: the number that quorumctl recover plan has printed. It "
+              "confirms that this many partitions may lose acknowledged records. recover "
+              "unfence: the number of voters whose refusal is overruled.")),
   };
 }
 
@@ -160,10 +186,12 @@ std::vector<Flag> AddressFlags(Flags* flags) {
           "[stable] HOST:PORT at which clients and other nodes reach this node. Default: the "
           "listen address. Required if that is 0.0.0.0 or [::]. An IPv6 address may lack its "
           "brackets."),
-      ParsedFlag("bootstrap", &serve.bootstrap, ParseAddresses,
-                 "[stable] Addresses of other nodes, separated by commas. A joining node discovers "
-                 "its cluster through them. Initial voters know each other, and a restarted node "
-                 "remembers its peers."),
+      For("serve format",
+          ParsedFlag(
+              "bootstrap", &serve.bootstrap, ParseAddresses,
+              "[stable] Addresses of other nodes, separated by commas. A joining node discovers "
+              "its cluster through them. Initial voters know each other, and a restarted node "
+              "remembers its peers.")),
       TextFlag("http_address", &serve.http_address, IsListenAddressOrEmpty,
                "[stable] HOST:PORT that serves /metrics, /livez, /readyz and /stoppable. Default: "
                "off, because the port has no authentication."),
@@ -331,8 +359,8 @@ std::vector<Flag> TimeFlags(Flags* flags) {
                  "enough for an election and a retry."),
       NumberFlag("disk_stuck_exit_after_ms", &serve.disk_stuck_exit_after, 100, 86'400'000,
                  "[stable] If one fsync takes longer than this, the process ends with exit code 4. "
-                 "Busy network disks have been seen to take 60000. This is far above the fetch "
-                 "timeout, after which the node transfers its leaderships."),
+                 "The default is far above the fetch timeout, after which the node transfers its "
+                 "leaderships, because a stalled network disk often recovers."),
       NumberFlag("shutdown_timeout_ms", &serve.shutdown_timeout, 0, 600'000,
                  "[stable] Time limit of a graceful shutdown. A value below 2000 counts as 2000. "
                  "Most of the time goes to leadership transfers. 10000 is below the grace period "
@@ -373,7 +401,7 @@ With every code except 0, the last line on standard error is FATAL reason=TOKEN 
 --flagfile=PATH reads flags from a file, and may be repeated. The file may have # comments, quotes,
 several flags in a line, and \ at the end of a line. Variables and ~ are not expanded.
 
-flags ('-' and '_' are the same in a name):
+flags ('-' and '_' are the same in a name; quorumd VERB --help shows only those of that verb):
 )";
 
 }  // namespace
@@ -440,22 +468,28 @@ std::vector<Flag> TlsFlags(Flags* flags) {
 
 std::vector<Flag> AllFlags(Flags* flags) {
   std::vector<Flag> all;
-  for (const auto group : {CommonFlags, FormatFlags, OfflineFlags, AddressFlags, TlsFlags,
-                           SizeFlags, SnapshotFlags, PlacementFlags, TimeFlags}) {
-    const std::vector<Flag> rows = group(flags);
-    all.insert(all.end(), rows.begin(), rows.end());
+  const auto add = [&all](const char* verbs, const std::vector<Flag>& rows) {
+    for (const Flag& row : rows) all.push_back(row.verbs.empty() ? For(verbs, row) : row);
+  };
+  add("format", FormatFlags(flags));
+  add("dump", OfflineFlags(flags));
+  for (const auto group :
+       {CommonFlags, AddressFlags, TlsFlags, SizeFlags, SnapshotFlags, PlacementFlags, TimeFlags}) {
+    add(kNodeVerbs, group(flags));
   }
   std::sort(all.begin(), all.end(), [](const Flag& a, const Flag& b) { return a.name < b.name; });
   return all;
 }
 
-std::string HelpText() {
+std::string HelpText(const std::string& verb) {
   std::string text = kVerbs;
   Flags defaults;
-  for (const Flag& flag : AllFlags(&defaults)) text += HelpOf(flag);
+  for (const Flag& flag : AllFlags(&defaults)) {
+    if (!HasWord(kAllVerbs, verb) || HasWord(flag.verbs, verb)) text += HelpOf(flag);
+  }
   return absl::StrCat(text,
-                      "Flags of the log library, such as --v=1, work too. The log is "
-                      "written to standard error, never to files.\n");
+                      "Flags of the log library, such as --v=1, work too. The log goes to standard "
+                      "error.\n");
 }
 
 }  // namespace quorum::server

@@ -1,5 +1,5 @@
-// The daemon's flags. Each is one row in flags.cc, which names its field, its range and its help.
-// The field's initial value is the default. No other folder knows a flag.
+// The daemon's flags. Each is one row in flags.cc, which names its field, its range, its help and
+// its verbs. The field's initial value is the default. No other folder knows a flag.
 //
 // Thread: plain values.
 
@@ -56,7 +56,8 @@ std::vector<Flag> AllFlags(Flags* flags);
 // Those of them that need --tls-dir.
 std::vector<Flag> TlsFlags(Flags* flags);
 
-// The verbs, and each of our flags with its default and its help.
-std::string HelpText();
+// The verbs, and each flag of `verb` with its default and its help. All flags if `verb` is none of
+// ours.
+std::string HelpText(const std::string& verb = "");
 
 }  // namespace quorum::server

@@ -13,6 +13,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "service/rpc/wire_limits.h"
 #include "service/server/cli/command_line.h"
 #include "service/server/cli/verb_configs.h"
@@ -348,6 +349,24 @@ TEST_F(FlagsTest, HelpNamesEachFlagWithItsDefault) {
   EXPECT_TRUE(absl::StrContains(help, "--election-timeout-ms (int64, default 1000)")) << help;
   EXPECT_TRUE(absl::StrContains(help, "Range [20, 600000]."));
   EXPECT_FALSE(absl::StrContains(help, "--logtostderr"));
+}
+
+TEST_F(FlagsTest, TheHelpOfAVerbHasOnlyItsFlags) {
+  const auto shows = [](const char* verb, const char* flag) {
+    return absl::StrContains(HelpText(verb), absl::StrCat("\n  ", flag, " ("));
+  };
+  EXPECT_TRUE(shows("verify", "--data-dir"));
+  EXPECT_FALSE(shows("verify", "--election-timeout-ms"));
+  EXPECT_TRUE(shows("format", "--initial-voters"));
+  EXPECT_FALSE(shows("serve", "--initial-voters"));
+  EXPECT_TRUE(shows("serve", "--election-timeout-ms"));
+  EXPECT_EQ(Parse({"verify", "--election-timeout-ms=500"}), "");
+}
+
+TEST_F(FlagsTest, TheHelpFitsIntoAHundredColumns) {
+  for (const absl::string_view line : absl::StrSplit(HelpText(), '\n')) {
+    EXPECT_LE(line.size(), 100) << line;
+  }
 }
 
 // The help of every number states a range, and exactly this range must be accepted.
