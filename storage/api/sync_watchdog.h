@@ -14,7 +14,7 @@ namespace quorum::storage {
 
 class SyncWatchdog {
  public:
-  // A sync starts. Syncs never overlap.
+  // A sync starts, which ends the one before.
   void Begin(MonoTime now) { began_.store(now, std::memory_order_release); }
   void End() { began_.store(kNever, std::memory_order_release); }
 

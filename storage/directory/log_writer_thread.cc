@@ -14,6 +14,12 @@
 #include "storage/layout/write_encoder.h"
 
 namespace quorum::storage {
+namespace {
+
+// The writer whose write this thread is committing.
+thread_local LogWriterThread* committing = nullptr;
+
+}  // namespace
 
 void DieOf(const FatalError& error) {
   std::ostringstream line;
@@ -58,6 +64,10 @@ void LogWriterThread::Submit(WriteSet set, std::function<void()> on_durable) {
   }
   // Without the lock, which the writer would wait for as soon as it wakes.
   changed_.NotifyOne();
+}
+
+void LogWriterThread::NoteFsync() {
+  if (committing != nullptr) committing->watchdog_->Begin(committing->options_.clock->Now());
 }
 
 LogWriterThread::Counts LogWriterThread::counts() const {
@@ -133,7 +143,9 @@ void LogWriterThread::Commit(const std::vector<Queued>& group, AtomicWrite* writ
 
   const MonoTime began = options_.clock->Now();
   watchdog_->Begin(began);
+  committing = this;
   const absl::Status status = write->Commit();
+  committing = nullptr;
   if (!status.ok()) {
     options_.fatal(
         DamageError(kIoError, absl::StrCat("A write or its fsync failed: ", status.message())));

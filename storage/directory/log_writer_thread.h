@@ -114,6 +114,11 @@ class LogWriterThread : public LogWriter {
   void Submit(WriteSet set, std::function<void()> on_durable) override;
   void SetErasure(const ErasureRule& rule) override;
 
+  // The engine calls this after each fsync. If the calling thread is a writer inside a write, the
+  // watchdog times the next fsync from now. Fsyncs of other threads do not count, because they
+  // would hide a hung WAL.
+  static void NoteFsync();
+
   Counts counts() const;
   const SyncWatchdog& watchdog() const { return *watchdog_; }
 

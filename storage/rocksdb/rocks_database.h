@@ -112,6 +112,7 @@ class RocksDatabase : public Database {
   // Each of the three wraps the one before it, and all outlive the database.
   std::unique_ptr<rocksdb::Env> cutting_env_;
   std::unique_ptr<rocksdb::Env> preparing_env_;
+  std::unique_ptr<rocksdb::Env> reporting_env_;
   std::unique_ptr<rocksdb::Env> env_;
   std::shared_ptr<BackgroundPace> pace_;
   std::unique_ptr<rocksdb::DB> db_;

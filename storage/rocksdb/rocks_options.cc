@@ -97,11 +97,8 @@ rocksdb::ColumnFamilyOptions MetadataFamily(const RocksTuning& tuning,
 rocksdb::ColumnFamilyOptions LogFamily(const RocksTuning& tuning,
                                        const std::shared_ptr<rocksdb::TableFactory>& table) {
   rocksdb::ColumnFamilyOptions options = MetadataFamily(tuning, table);
-  // A memtable outgrows the WAL limit only while flushes lag. More room would only cost memory.
-  options.write_buffer_size = std::min(tuning.log_memtable_bytes, 2 * tuning.wal_bytes_max);
-  // A small WAL causes more flushes, which must not cause more rewrites of the next level.
-  const size_t flushes = std::max<size_t>(1, tuning.log_memtable_bytes / tuning.wal_bytes_max);
-  options.level0_file_num_compaction_trigger = static_cast<int>(8 * flushes);
+  options.write_buffer_size = tuning.log_memtable_bytes;
+  options.level0_file_num_compaction_trigger = 8;
   // The tables hold only keys, so compactions keep up unless a damaged table blocks them. Writes
   // then go on for long enough to replace the disk.
   options.level0_slowdown_writes_trigger = 4096;

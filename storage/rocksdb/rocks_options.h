@@ -24,6 +24,7 @@ struct RocksTuning {
   size_t log_memtable_bytes = size_t{16} << 20;
   size_t metadata_memtable_bytes = size_t{8} << 20;
   // If all WALs together are larger than this, memtables are flushed so that old WALs can go.
+  // A limit below the memtable of the log causes write stops on a slow disk, and more blob files.
   size_t wal_bytes_max = size_t{128} << 20;
   // A WAL grows in steps of this size (prepared_wal.h).
   size_t wal_step_bytes = size_t{1} << 20;

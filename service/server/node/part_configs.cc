@@ -38,9 +38,6 @@ controller::ControllerConfig ControllerConfigOf(const ServeConfig& config,
 
 storage::RocksTuning TuningOf(const ServeConfig& config) {
   storage::RocksTuning tuning;
-  // Fsyncs queue behind a flush, so flushes start early and stay short. The memtable can still grow
-  // to twice this size while one runs.
-  tuning.wal_bytes_max = size_t{4} << 20;
   if (!config.small_store) return tuning;
   tuning.log_memtable_bytes = size_t{2} << 20;
   tuning.metadata_memtable_bytes = size_t{2} << 20;
