@@ -33,6 +33,7 @@
 #include "absl/strings/strip.h"
 #include "service/base/crc32c.h"
 #include "service/base/little_endian.h"
+#include "storage/layout/key_codec.h"
 #include "storage/rocksdb/write_mark.h"
 
 namespace quorum::storage {
@@ -43,6 +44,8 @@ namespace {
 // block, and only the last fragment of a record ends before that border.
 constexpr size_t kBlockSize = 32'768;
 constexpr size_t kHeaderSize = 7;
+// No write is shorter than a header, the head of a write batch, and the key of its own number.
+constexpr size_t kWriteSizeMin = kHeaderSize + 12 + sizeof(kSyncedNumberKey);
 constexpr char kFull = 1;
 constexpr char kFirst = 2;
 // Type 3 is a middle fragment.
@@ -304,11 +307,17 @@ std::optional<FatalError> ScanLogFiles(rocksdb::Env* env, const std::string& pat
   if (!env->GetChildren(path, &names).ok()) return std::nullopt;
   std::sort(names.begin(), names.end());
   const std::optional<std::string> manifest = CurrentManifest(env, path);
+  std::string newest_wal;
+  for (const std::string& name : names) {
+    if (IsWal(name) && name.size() >= newest_wal.size()) newest_wal = name;
+  }
   std::optional<FatalError> error;
   for (const std::string& name : names) {
     if (!IsWal(name) && name != manifest) continue;
     std::string bytes;
     const rocksdb::Status read = rocksdb::ReadFileToString(env, path + "/" + name, &bytes);
+    // A crash may leave stale bytes in a new file. So few cannot hold an acknowledged write.
+    if (name == newest_wal && bytes.size() < kWriteSizeMin) bytes.clear();
     uint64_t& size = (*sizes)[name];
     const LogEnd end = JudgeLogEnd(IsWal(name) ? LogKind::kWal : LogKind::kManifest, bytes, &size);
     if (error.has_value()) continue;
