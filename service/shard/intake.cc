@@ -274,7 +274,9 @@ void Router::OnResignAll() {
 }
 
 void Router::OnDiskRoom(const DiskRoomCall& call) {
-  rooms_.SetOwn(call.room);
+  const DiskRoom before = rooms_.own();
+  rooms_.SetOwn(call.room, call.compact_early);
+  if (before == DiskRoom::kPlenty && call.room == DiskRoom::kPlenty) return;
   links_.AskAll();
   reads_.CheckAll();
   if (call.room == DiskRoom::kPlenty) return;

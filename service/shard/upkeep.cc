@@ -90,6 +90,7 @@ void Router::PlanUpkeep(const HostedReplica& hosted) {
 }
 
 void Router::Upkeep() {
+  cleaner_.PickEarlyFolds(replicas_, rooms_);
   for (const PartitionId& id : agenda_.TakeDue()) {
     HostedReplica* hosted = replicas_.Find(id);
     if (hosted == nullptr) continue;

@@ -82,10 +82,20 @@ uint64_t CostOf(const std::vector<KeyRange>& ranges, const rocksdb::ColumnFamily
   return bytes;
 }
 
+double GarbageShare(uint64_t garbage, uint64_t headroom) {
+  if (garbage <= headroom) return GarbageCollector::kGarbageShare;
+  return headroom > 0 ? GarbageCollector::kGarbageShareIfScarce
+                      : GarbageCollector::kGarbageShareIfFull;
+}
+
 }  // namespace
 
-size_t FilesToEmpty(const std::vector<BlobFileUse>& files, uint64_t key_bytes, bool settled) {
-  const double allowance = settled ? 0 : GarbageCollector::kGarbageAllowance;
+size_t FilesToEmpty(const std::vector<BlobFileUse>& files, uint64_t key_bytes, bool settled,
+                    uint64_t headroom) {
+  uint64_t garbage = 0;
+  for (const BlobFileUse& file : files) garbage += file.garbage;
+  const double share = GarbageShare(garbage, headroom);
+  const double allowance = settled || garbage > headroom ? 0 : GarbageCollector::kGarbageAllowance;
   auto cost = static_cast<double>(key_bytes);
   double freed = 0;
   double best_gain = 0;
@@ -93,8 +103,7 @@ size_t FilesToEmpty(const std::vector<BlobFileUse>& files, uint64_t key_bytes, b
   for (size_t i = 0; i < files.size(); ++i) {
     cost += static_cast<double>(files[i].live);
     freed += static_cast<double>(files[i].garbage);
-    const double gain =
-        freed - std::min(kCheapMove * cost, GarbageCollector::kGarbageShare * cost + allowance);
+    const double gain = freed - std::min(kCheapMove * cost, share * cost + allowance);
     if (gain <= best_gain) continue;
     best_gain = gain;
     best = i + 1;
@@ -148,6 +157,14 @@ void GarbageCollector::SetErasure(const ErasureRule& rule) {
   if (rule.erase_now) PlanErasure(Duration::zero());
 }
 
+void GarbageCollector::SetHeadroom(uint64_t bytes) {
+  MutexLock lock(&mutex_);
+  const double share_before = GarbageShare(garbage_left_, std::exchange(headroom_, bytes));
+  if (GarbageShare(garbage_left_, bytes) >= share_before) return;
+  needs_space_ = true;
+  changed_.NotifyAll();
+}
+
 void GarbageCollector::PlanErasure(Duration wait) {
   const MonoTime at = clock_.Now() + std::max(wait, options_.delay);
   if (at >= erase_at_) return;
@@ -190,8 +207,10 @@ void GarbageCollector::Run() {
 }
 
 bool GarbageCollector::Wait(Duration time, Backlog* backlog) {
+  const uint64_t garbage = database_.LogProperty(rocksdb::DB::Properties::kLiveBlobFileGarbageSize);
   MutexLock lock(&mutex_);
-  while (!cancelled_ && deleted_.ranges.empty()) {
+  garbage_left_ = garbage;
+  while (!cancelled_ && deleted_.ranges.empty() && !std::exchange(needs_space_, false)) {
     const MonoTime now = clock_.Now();
     const Duration wait = std::min(now + time, erase_at_) - now;
     if (wait <= Duration::zero() || !changed_.WaitFor(&mutex_, wait)) break;
@@ -274,7 +293,7 @@ void GarbageCollector::MoveLiveBatches(bool settled) {
   }
 }
 
-std::optional<double> GarbageCollector::NextCutoff(bool settled) const {
+std::optional<double> GarbageCollector::NextCutoff(bool settled) {
   if (database_.LogProperty(rocksdb::DB::Properties::kLiveBlobFileGarbageSize) == 0) {
     return std::nullopt;
   }
@@ -285,7 +304,12 @@ std::optional<double> GarbageCollector::NextCutoff(bool settled) const {
     files.push_back({file.total_blob_bytes - file.garbage_blob_bytes, file.garbage_blob_bytes});
     if (file.blob_file_number <= erase_through_) ++to_erase;
   }
-  const size_t worth = std::max(to_erase, FilesToEmpty(files, log.size, settled));
+  uint64_t headroom = 0;
+  {
+    MutexLock lock(&mutex_);
+    headroom = headroom_;
+  }
+  const size_t worth = std::max(to_erase, FilesToEmpty(files, log.size, settled, headroom));
   DiskSpace space;
   if (worth == 0 || ReadDiskSpace(path_, &space).has_value()) return std::nullopt;
   // The old files stay until their last live batch has moved, and new records need room too.

@@ -19,7 +19,8 @@
 // tombstones. Automatic compactions never move batches (rocks_options.cc). Moving needs free space,
 // and this class can wait for that while an automatic compaction cannot.
 //
-// Thread: OnDeleted and SetErasure from any; construction and destruction by the owner.
+// Thread: OnDeleted, SetErasure and SetHeadroom from any; construction and destruction by the
+// owner.
 
 #pragma once
 
@@ -53,8 +54,10 @@ struct BlobFileUse {
 
 // How many of `files`, which begin with the oldest, are worth emptying. RocksDB can empty only the
 // oldest ones, and it rewrites `key_bytes` of tables for that. While deletions go on (`settled` is
-// false), a move must free more, because the next trim may free the same files at no cost.
-size_t FilesToEmpty(const std::vector<BlobFileUse>& files, uint64_t key_bytes, bool settled);
+// false), a move must free more, because the next trim may free the same files at no cost. A move
+// may free much less if the garbage exceeds `headroom`, the free space above the low-water mark.
+size_t FilesToEmpty(const std::vector<BlobFileUse>& files, uint64_t key_bytes, bool settled,
+                    uint64_t headroom = UINT64_MAX);
 
 class GarbageCollector {
  public:
@@ -62,6 +65,9 @@ class GarbageCollector {
   // disk has no room to move the live ones. Each byte that was deleted costs about 1 /
   // kGarbageShare written bytes at most.
   static constexpr double kGarbageShare = 0.5;
+  // The shares while the garbage exceeds the headroom, and while there is no headroom.
+  static constexpr double kGarbageShareIfScarce = 1.0 / 16;
+  static constexpr double kGarbageShareIfFull = 1.0 / 256;
   // While deletions go on, so many dead bytes may stay in addition.
   static constexpr uint64_t kGarbageAllowance = uint64_t{128} << 20;
 
@@ -87,6 +93,8 @@ class GarbageCollector {
 
   void OnDeleted(const Deletion& deletion);
   void SetErasure(const ErasureRule& rule);
+  // The free space above the low-water mark.
+  void SetHeadroom(uint64_t bytes);
 
  private:
   // Deletions that the collector has not handled yet.
@@ -116,7 +124,7 @@ class GarbageCollector {
   void MoveLiveBatches(bool settled);
   // The share of the blob files, counted from the oldest, that must be emptied next. Absent if
   // there is too little garbage, or no room to move the live batches.
-  std::optional<double> NextCutoff(bool settled) const;
+  std::optional<double> NextCutoff(bool settled) ABSL_LOCKS_EXCLUDED(mutex_);
   // Compacts `range`, or everything if it is null. Batches move only with a `cutoff`. False if the
   // compaction has failed.
   bool Compact(ColumnFamily family, const KeyRange* range, std::optional<double> cutoff);
@@ -137,6 +145,10 @@ class GarbageCollector {
   // ErasureRule::wait of the partitions that have a rule.
   std::map<PartitionId, Duration> erasure_waits_ ABSL_GUARDED_BY(mutex_);
   MonoTime erase_at_ ABSL_GUARDED_BY(mutex_) = kNever;
+  uint64_t headroom_ ABSL_GUARDED_BY(mutex_) = UINT64_MAX;
+  // The garbage that the last run has left, and whether the headroom has fallen too far since.
+  uint64_t garbage_left_ ABSL_GUARDED_BY(mutex_) = 0;
+  bool needs_space_ ABSL_GUARDED_BY(mutex_) = false;
 
   // Declared last, so that the thread ends before anything that it uses is destroyed.
   std::unique_ptr<WorkerThread> thread_;

@@ -105,6 +105,9 @@ rocksdb::ColumnFamilyOptions LogFamily(const RocksTuning& tuning,
   options.level0_stop_writes_trigger = 4096;
   // A trim rewrites whole tables, so they are small.
   options.target_file_size_base = uint64_t{16} << 20;
+  // A compaction starts only if its inputs fit into half of the free space, even if all their keys
+  // are deleted (RocksStore::WatchDisk). The default of 25 tables would not fit on a full disk.
+  options.max_compaction_bytes = 4 * options.target_file_size_base;
   options.max_bytes_for_level_base = uint64_t{8} * tuning.log_memtable_bytes;
   options.bottommost_compression = rocksdb::kLZ4Compression;
   options.enable_blob_files = true;

@@ -91,11 +91,16 @@ class RocksStore {
   // Measures the free space, and adapts the reserve and the compactions to it. The owner calls it
   // from time to time. Absent if the space cannot be measured.
   std::optional<DiskSpace> WatchDisk();
+  // As GarbageCollector::SetHeadroom. Any thread may call it.
+  void SetHeadroom(uint64_t bytes) { collector_->SetHeadroom(bytes); }
 
   // Lists folders on the disk, so it may block. Any thread may call it.
   DiskUse MeasureUse() const;
   // Takes the lock of the database, so it may block too.
   EngineBacklog MeasureBacklog() const;
+  uint64_t CountBlobFiles() const {
+    return database_->LogProperty(rocksdb::DB::Properties::kNumBlobFiles);
+  }
   // As Database::LostFiles. Reads the sizes of files on the disk.
   std::vector<std::string> LostFiles() const { return database_->LostFiles(); }
 

@@ -54,6 +54,7 @@ void Census::Add(const Census& other) {
   lag = std::max(lag, other.lag);
   loading_members += other.loading_members;
   largest_fold = std::max(largest_fold, other.largest_fold);
+  uncompacted += other.uncompacted;
   margin.Add(other.margin);
   voters.insert(other.voters.begin(), other.voters.end());
   leaders.insert(other.leaders.begin(), other.leaders.end());
@@ -108,7 +109,10 @@ void CensusTaker::Take(MonoTime now) {
     if (replica.is_voter() && !replica.quarantine().has_value() && !IsOutsider(id, replica)) {
       census.lag = std::max(census.lag, replica.Lag(now));
     }
-    census.largest_fold = std::max(census.largest_fold, shard.FoldBytes(id));
+    if (const uint64_t fold = shard.FoldBytes(id); fold > 0) {
+      census.largest_fold = std::max(census.largest_fold, fold);
+      census.uncompacted += fold - shard.FindStart(id)->image.size;
+    }
     if (replicas_ <= facts_max_) rows.push_back(FactsOf(id, replica, now));
   });
   // These things change with the time alone.

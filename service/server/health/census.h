@@ -48,6 +48,8 @@ struct Census {
   size_t loading_members = 0;
   // The bytes of the largest image that a fold may have to build.
   uint64_t largest_fold = 0;
+  // The bytes of the logs of compacted topics, without their images.
+  uint64_t uncompacted = 0;
 
   // For the partitions that are led here.
   transport::VoterMargin margin;

@@ -16,7 +16,7 @@ constexpr Duration kPeriod = std::chrono::milliseconds(200);
 constexpr uint64_t kAmpleBytes = uint64_t{8} << 30;
 constexpr Duration kAmplePeriod = std::chrono::seconds(1);
 // While room is short, the shards are told this often, so that they look again for successors with
-// room.
+// room, and for logs to compact.
 constexpr Duration kTellPeriod = std::chrono::seconds(1);
 
 constexpr uint64_t kMiB = uint64_t{1} << 20;
@@ -50,9 +50,13 @@ MonoTime DiskSpaceMonitor::Round() {
       tell_at_ = now;
       Log(room);
     }
+    const uint64_t headroom = after_fold - std::min(after_fold, free_min_ + free_min_ / 8);
+    actions_.set_headroom(headroom);
+    const bool early = actions_.uncompacted() > headroom;
+    if (std::exchange(compact_early_, early) != early) tell_at_ = now;
   }
-  if (now >= tell_at_ && actions_.tell(room_)) {
-    tell_at_ = room_ == shard::DiskRoom::kPlenty ? kNever : now + kTellPeriod;
+  if (now >= tell_at_ && actions_.tell({room_, compact_early_})) {
+    tell_at_ = room_ == shard::DiskRoom::kPlenty && !compact_early_ ? kNever : now + kTellPeriod;
   }
   const bool ample = free_ > low_water_mark() + kAmpleBytes && tell_at_ == kNever;
   return now + (ample ? kAmplePeriod : kPeriod);

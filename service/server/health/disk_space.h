@@ -13,6 +13,9 @@
 // To return to the better step, the free space must exceed the limit by an eighth of M. Otherwise a
 // node near the limit would hand over, compact a little and take back, again and again.
 //
+// The *headroom* is the free space above that return to plenty. Dead data gives way as it shrinks:
+// the store collects garbage sooner, and leaders compact early once the uncompacted logs exceed it.
+//
 // Thread: Round from one thread of its own, because measuring can block if the disk does not
 // answer; space and room from any.
 
@@ -25,6 +28,7 @@
 #include <string>
 
 #include "service/base/time.h"
+#include "service/shard/api/client_calls.h"
 #include "service/shard/api/disk_room.h"
 #include "storage/directory/data_directory.h"
 
@@ -44,9 +48,13 @@ class DiskSpaceMonitor {
     std::function<std::optional<storage::DiskSpace>()> measure;
     // Tells all shards. Returns false if one of them could not be told; the monitor then tries
     // again.
-    std::function<bool(shard::DiskRoom)> tell;
+    std::function<bool(shard::DiskRoomCall)> tell;
     // The bytes of the largest image that the node may have to build.
     std::function<uint64_t()> largest_fold = [] { return uint64_t{0}; };
+    // The bytes of all logs that a compaction would replace.
+    std::function<uint64_t()> uncompacted = [] { return uint64_t{0}; };
+    // Tells the store.
+    std::function<void(uint64_t)> set_headroom = [](uint64_t) {};
   };
 
   DiskSpaceMonitor(const Clock* clock, uint64_t free_min, Actions actions);
@@ -69,7 +77,8 @@ class DiskSpaceMonitor {
   std::atomic<uint64_t> free_{0};
   std::atomic<uint64_t> largest_fold_{0};
   std::atomic<shard::DiskRoom> room_{shard::DiskRoom::kPlenty};
-  // When to tell the shards next; kNever while there is plenty of room and all shards know it.
+  bool compact_early_ = false;
+  // When to tell the shards next; kNever while no space is needed and all shards know it.
   MonoTime tell_at_ = kNever;
 };
 

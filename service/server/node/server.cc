@@ -82,8 +82,10 @@ constexpr Duration kDrainGrace = std::chrono::milliseconds(1000);
 // The least time for a stop. A hand-over also leaves up to this much of the time-out to the later
 // steps.
 constexpr Duration kStopTimeMin = std::chrono::milliseconds(2000);
-// How often the node checks whether files of the store are lost, and measures their sizes.
-constexpr Duration kFilesPeriod = std::chrono::seconds(10);
+// How often the node checks whether files of the store are lost, and measures their sizes. A check
+// takes about 7 us for each file, so the period grows with their count.
+constexpr Duration kFilesPeriodMin = std::chrono::seconds(10);
+constexpr Duration kFilesPeriodPerFile = std::chrono::milliseconds(1);
 constexpr size_t kReasonsNamedMax = 5;
 
 // The partitions that have no known successor yet. Names some of them.
@@ -299,12 +301,12 @@ void Server::Node::MakeShards() {
   disk_space = std::make_unique<DiskSpaceMonitor>(
       &clock, config.disk_free_min,
       DiskSpaceMonitor::Actions{[this] { return store->WatchDisk(); },
-                                [this](shard::DiskRoom room) {
-                                  return shards->PostAll([room] {
-                                    return shard::ShardCall(shard::DiskRoomCall{room});
-                                  });
+                                [this](shard::DiskRoomCall call) {
+                                  return shards->PostAll([call] { return shard::ShardCall(call); });
                                 },
-                                [this] { return shards->census().largest_fold; }});
+                                [this] { return shards->census().largest_fold; },
+                                [this] { return shards->census().uncompacted; },
+                                [this](uint64_t bytes) { store->SetHeadroom(bytes); }});
 }
 
 void Server::Node::MakeController() {
@@ -399,7 +401,8 @@ MonoTime Server::Node::KeepFiles() {
     health_watch->NoteLostFiles(store->LostFiles());
     disk_use.Set(store->MeasureUse());
     backlog.Set(store->MeasureBacklog());
-    look_at_files_at = clock.Now() + kFilesPeriod;
+    const auto files = static_cast<int64_t>(store->CountBlobFiles());
+    look_at_files_at = clock.Now() + std::max(kFilesPeriodMin, kFilesPeriodPerFile * files);
   }
   return clock.Now() + kHousekeepingPeriod;
 }

@@ -517,6 +517,8 @@ struct ResignAllCall {};
 // may be none yet.
 struct DiskRoomCall {
   DiskRoom room = DiskRoom::kPlenty;
+  // The uncompacted logs exceed the free space that is left for them. This repeats the call too.
+  bool compact_early = false;
 };
 
 // Pairs of nodes of which the first cannot connect to the second.

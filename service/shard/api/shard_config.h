@@ -47,6 +47,10 @@ struct SnapshotConfig {
   // A replica that makes no progress delays a trim for at most this time. A leader waits as long
   // for its own fold after a majority has finished.
   Duration patience = std::chrono::hours(1);
+  // While a disk needs space, a leader compacts its largest logs before they reach segment.bytes,
+  // if they have at least so many bytes. It looks for them once per `retry`.
+  uint64_t early_fold_bytes_min = 64 << 10;
+  size_t early_folds_max = 64;
   // The shortest time between two points that are due by time.
   Duration point_interval_min = std::chrono::seconds(10);
   // Two clocks agree if they differ by at most this. The reading of another node counts for

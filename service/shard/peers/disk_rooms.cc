@@ -4,6 +4,14 @@
 
 namespace quorum::shard {
 
+bool DiskRooms::NeedsSpace() const {
+  const auto lacks_room = [](const auto& entry) {
+    return entry.second.disk_room() != DiskRoom::kPlenty;
+  };
+  return compact_early_ || own_ != DiskRoom::kPlenty ||
+         std::any_of(sessions_.all().begin(), sessions_.all().end(), lacks_room);
+}
+
 bool DiskRooms::HasRoomForRecords(const HostedReplica& hosted) const {
   if (hosted.id == kMetadataPartition) return true;
   return own_ != DiskRoom::kNone && MajorityHasPlenty(hosted);

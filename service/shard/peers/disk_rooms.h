@@ -27,7 +27,16 @@ class DiskRooms {
 
   // The room on the disk of this node.
   DiskRoom own() const { return own_; }
-  void SetOwn(DiskRoom room) { own_ = room; }
+  void SetOwn(DiskRoom room, bool compact_early = false) {
+    own_ = room;
+    compact_early_ = compact_early;
+  }
+
+  // Whether this node or any follower needs space, and whether a voter of the partition does.
+  bool NeedsSpace() const;
+  bool NeedsSpace(const HostedReplica& hosted) const {
+    return compact_early_ || SomebodyLacksRoom(hosted);
+  }
 
   // Whether a partition that is led here may take more records of clients.
   bool HasRoomForRecords(const HostedReplica& hosted) const;
@@ -50,6 +59,7 @@ class DiskRooms {
   const ShardContext& context_;
   const LeaderSessions& sessions_;
   DiskRoom own_;
+  bool compact_early_ = false;
 };
 
 }  // namespace quorum::shard

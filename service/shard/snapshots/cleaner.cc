@@ -6,7 +6,9 @@
 #include <cstdlib>
 #include <optional>
 #include <string>
+#include <utility>
 #include <variant>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "service/base/format_level.h"
@@ -50,13 +52,18 @@ int64_t UnfoldedSinceMs(const HostedReplica& hosted) {
 }
 
 // A fold writes the image again. It waits for as many new bytes, so that it at most doubles the
-// writes.
-bool IsFoldDueBySize(const HostedReplica& hosted) {
+// writes. Returns these bytes if there are also `bytes_min` of them, and otherwise 0.
+uint64_t BytesWorthAFold(const HostedReplica& hosted, uint64_t bytes_min) {
   const auto& [start, image] = hosted.points().Newest()->adopted;
-  if (DataEnd(hosted) <= image.end) return false;
-  if (image.end < hosted.fold_below) return true;
+  if (DataEnd(hosted) <= image.end) return 0;
   const uint64_t above = hosted.log.derived.BytesAbove(hosted.points().Find(start).get());
-  return above >= std::max(hosted.policy.segment_bytes, image.size);
+  return above >= std::max(bytes_min, image.size) ? above : 0;
+}
+
+bool IsFoldDueBySize(const HostedReplica& hosted, uint64_t bytes_min) {
+  const Offset image_end = hosted.points().Newest()->adopted.image.end;
+  return image_end < std::min(hosted.fold_below, DataEnd(hosted)) ||
+         BytesWorthAFold(hosted, bytes_min) > 0;
 }
 
 void StandBack(const HostedReplica& hosted, const ReplicaKey& successor, Steps& steps) {
@@ -121,11 +128,37 @@ void Cleaner::Look(const HostedReplica& hosted, Steps& steps) {
 void Cleaner::Forget(PartitionId partition) {
   stuck_.erase(partition);
   unfolded_.erase(partition);
+  early_.erase(partition);
+}
+
+void Cleaner::PickEarlyFolds(const ReplicaTable& replicas, const DiskRooms& rooms) {
+  const SnapshotConfig& config = context_.config.snapshots;
+  if (context_.now < next_pick_) return;
+  early_.clear();
+  if (!rooms.NeedsSpace()) return;
+  next_pick_ = context_.now + config.retry;
+  std::vector<std::pair<uint64_t, PartitionId>> logs;
+  for (const auto& [id, hosted] : replicas) {
+    const PointState* newest = hosted.points().Newest();
+    if (hosted.policy.kind != CleanupPolicy::Kind::kCompact || newest == nullptr ||
+        newest->offer.has_value() || !hosted.replica.is_ready_leader()) {
+      continue;
+    }
+    const uint64_t bytes = BytesWorthAFold(hosted, config.early_fold_bytes_min);
+    if (bytes > 0 && rooms.NeedsSpace(hosted)) logs.emplace_back(bytes, id);
+  }
+  std::sort(logs.rbegin(), logs.rend());
+  logs.resize(std::min(logs.size(), config.early_folds_max));
+  for (const auto& [bytes, id] : logs) {
+    early_.insert(id);
+    agenda_.LookNow(id);
+  }
 }
 
 bool Cleaner::Compact(const HostedReplica& hosted, std::string* dispute, Steps& steps) {
   if (hosted.points().Newest()->offer.has_value()) return ConcludeFold(hosted, dispute, steps);
-  const bool due = IsFoldDueByTime(hosted) || IsFoldDueBySize(hosted);
+  const uint64_t bytes_min = early_.erase(hosted.id) > 0 ? 1 : hosted.policy.segment_bytes;
+  const bool due = IsFoldDueByTime(hosted) || IsFoldDueBySize(hosted, bytes_min);
   if (due) OfferFold(hosted, steps);
   return due;
 }

@@ -12,11 +12,13 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "service/base/ids.h"
 #include "service/base/time.h"
 #include "service/shard/peers/agreement.h"
+#include "service/shard/peers/disk_rooms.h"
 #include "service/shard/peers/session_tables.h"
 #include "service/shard/snapshots/image_shelf.h"
 #include "service/shard/snapshots/point_writer.h"
@@ -36,6 +38,9 @@ class Cleaner {
   // Asks for at most one record, or for the end of a leadership whose copy is the wrong one.
   void Look(const HostedReplica& hosted, Steps& steps);
   void Forget(PartitionId partition);
+  // Call this in each round. While a disk needs space, it puts the largest uncompacted logs on the
+  // agenda, and their next look compacts them whatever their segment.bytes.
+  void PickEarlyFolds(const ReplicaTable& replicas, const DiskRooms& rooms);
 
  private:
   // The records above the image that ends at `image_end`, as this leader has seen them.
@@ -66,6 +71,8 @@ class Cleaner {
   // Since when the open fold of a partition has lacked the leader's image, or a majority.
   std::map<PartitionId, MonoTime> stuck_;
   std::map<PartitionId, Unfolded> unfolded_;
+  std::set<PartitionId> early_;
+  MonoTime next_pick_;
 };
 
 }  // namespace quorum::shard

@@ -27,15 +27,20 @@ class DiskSpaceMonitorTest : public testing::Test {
   std::optional<storage::DiskSpace> space_ = storage::DiskSpace{10'000, 5'000};
   bool can_tell_ = true;
   uint64_t largest_fold_ = 0;
+  uint64_t uncompacted_ = 0;
+  uint64_t headroom_ = 0;
+  bool compact_early_ = false;
   std::vector<DiskRoom> told_;
   DiskSpaceMonitor monitor_{&clock_,
                             kMark,
                             {[this] { return space_; },
-                             [this](DiskRoom room) {
-                               if (can_tell_) told_.push_back(room);
+                             [this](shard::DiskRoomCall call) {
+                               if (can_tell_) told_.push_back(call.room);
+                               compact_early_ = call.compact_early;
                                return can_tell_;
                              },
-                             [this] { return largest_fold_; }}};
+                             [this] { return largest_fold_; }, [this] { return uncompacted_; },
+                             [this](uint64_t bytes) { headroom_ = bytes; }}};
 };
 
 TEST_F(DiskSpaceMonitorTest, PlentyOfRoomIsNotReported) {
@@ -64,6 +69,20 @@ TEST_F(DiskSpaceMonitorTest, LackOfRoomIsReportedAtOnceAndEachSecond) {
   told_.clear();
   Run(std::chrono::seconds(3));
   EXPECT_EQ(told_, std::vector<DiskRoom>{DiskRoom::kPlenty});
+}
+
+TEST_F(DiskSpaceMonitorTest, LogsAboveTheHeadroomAreCompactedEarly) {
+  largest_fold_ = 100;
+  monitor_.Round();
+  EXPECT_EQ(headroom_, 5'000 - 100 - kMark * 9 / 8);
+  uncompacted_ = headroom_ + 1;
+  Run(std::chrono::seconds(3));
+  EXPECT_TRUE(compact_early_);
+  EXPECT_GE(told_.size(), 3u);
+  EXPECT_EQ(monitor_.room(), DiskRoom::kPlenty);
+  uncompacted_ = headroom_;
+  monitor_.Round();
+  EXPECT_FALSE(compact_early_);
 }
 
 TEST_F(DiskSpaceMonitorTest, FullMailboxesAreToldLater) {

@@ -294,6 +294,8 @@ shard::SnapshotConfig DrawSnapshotConfig(Prng& prng, const raft::Config& raft) {
   config.linger = election * prng.Between(1, 3);
   config.patience = election * prng.Between(2, 12);
   config.point_interval_min = election * prng.Between(3, 8);
+  config.early_fold_bytes_min = 256;
+  config.early_folds_max = 2;
   config.clock_age_max = 30 * raft.fetch_timeout;
   config.points_max = 4 + prng.Below(6);
   return config;

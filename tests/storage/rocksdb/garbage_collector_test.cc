@@ -274,6 +274,15 @@ TEST_F(GarbageCollectorTest, ALostFileIsForgottenAfterARefill) {
   EXPECT_TRUE(AwaitTrue([this] { return store_->LostFiles().empty(); }));
 }
 
+TEST(FilesToEmpty, GarbageGivesWayAsTheDiskFills) {
+  const std::vector<BlobFileUse> quarter(4, {750, 250});
+  EXPECT_EQ(FilesToEmpty(quarter, 0, /*settled=*/true, /*headroom=*/1000), 0u);
+  EXPECT_EQ(FilesToEmpty(quarter, 0, /*settled=*/false, /*headroom=*/999), 4u);
+  const std::vector<BlobFileUse> hundredth(4, {990, 10});
+  EXPECT_EQ(FilesToEmpty(hundredth, 0, /*settled=*/true, /*headroom=*/1), 0u);
+  EXPECT_EQ(FilesToEmpty(hundredth, 0, /*settled=*/true, /*headroom=*/0), 4u);
+}
+
 TEST(FilesToEmpty, AMoveMustFreeMoreWhileDeletionsGoOn) {
   const std::vector<BlobFileUse> files = {{1, 99}, {50, 50}, {90, 10}};
   EXPECT_EQ(FilesToEmpty(files, 0, /*settled=*/false), 1u);
