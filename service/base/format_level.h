@@ -25,8 +25,10 @@ inline constexpr uint32_t kLevelOfLead = 2;
 // Level 3.
 inline constexpr uint32_t kLevelOfAddedPartitions = 3;
 inline constexpr uint32_t kLevelOfLogBytes = 3;
+// Level 4.
+inline constexpr uint32_t kLevelOfVoterRowSums = 4;
 // The highest level that this program supports.
-inline constexpr uint32_t kFormatLevelMax = 3;
+inline constexpr uint32_t kFormatLevelMax = 4;
 
 // Something that the programs of some level cannot read.
 enum class Feature {
@@ -58,6 +60,8 @@ enum class Feature {
   kAddedPartitions,
   // The stored size of a log without a point. Older programs treat it as corruption.
   kLogBytes,
+  // The record by which a start notices a lost voter set (storage::PutVoterRowSum).
+  kVoterRowSums,
 };
 
 // The lowest level at which the feature may be written.
@@ -82,6 +86,8 @@ inline constexpr uint32_t LevelOf(Feature feature) {
       return kLevelOfAddedPartitions;
     case Feature::kLogBytes:
       return kLevelOfLogBytes;
+    case Feature::kVoterRowSums:
+      return kLevelOfVoterRowSums;
   }
   return kFormatLevelMax;
 }

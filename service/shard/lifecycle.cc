@@ -57,6 +57,7 @@ void Router::OpenRecovered(const storage::RecoveredReplica& recovered) {
   hosted.log.last_timestamp_ms = recovered.last_timestamp_ms;
   hosted.log.noted_bound = recovered.high_watermark_bound;
   hosted.log.noted_derived = recovered.producers.summary.offset;
+  hosted.log.has_voter_row_sum = recovered.has_voter_row_sum;
   hosted.damage = recovered.damage.value_or("");
   hosted.election_damaged = recovered.election_damaged;
   shelf_.Recover(hosted.id, recovered.images);

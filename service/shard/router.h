@@ -203,7 +203,7 @@ class Router {
   Proofs proofs_{context_, replicas_, &leader_sessions_};
   Cleaner cleaner_{context_, leader_sessions_, points_, shelf_, &agenda_};
   StartCalls start_calls_{context_, replicas_, log_.cache(), points_, &shelf_, &agenda_};
-  Trimmer trimmer_{context_, replicas_, leader_sessions_, rooms_, &shelf_, &agenda_};
+  Trimmer trimmer_{context_, replicas_, leader_sessions_, rooms_, &writer_, &shelf_, &agenda_};
   Downloads downloads_{context_, replicas_, &shelf_, &agenda_};
   SnapshotPieces pieces_{context_, replicas_, &shelf_};
   Refills refills_{context_, replicas_, writer_, &agenda_};

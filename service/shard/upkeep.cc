@@ -78,7 +78,10 @@ void Router::OnCatalogView(const CatalogViewCall& call) {
   writer_.RaiseFormatLevel(call.format_level);
   if (call.format_level <= catalog_level_) return;
   catalog_level_ = call.format_level;
-  for (const auto& [id, hosted] : replicas_) PlanUpkeep(hosted);
+  for (auto& [id, hosted] : replicas_) {
+    log_.NoteVoterRows(hosted);
+    PlanUpkeep(hosted);
+  }
 }
 
 void Router::PlanUpkeep(const HostedReplica& hosted) {

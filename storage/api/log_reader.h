@@ -1,4 +1,4 @@
-// LogReader: reads batches that the cache no longer holds.
+// LogReader: reads batches that the cache no longer holds, and stored points.
 //
 // Thread: Read is called by any shard thread and never blocks. `done` runs on a reader thread, or
 // inside the simulator's step; it must only post to the shard's mailbox.
@@ -11,6 +11,7 @@
 
 #include "absl/status/statusor.h"
 #include "service/base/ids.h"
+#include "service/base/log/log_start.h"
 #include "service/base/log/record_batch.h"
 
 namespace quorum::storage {
@@ -34,12 +35,16 @@ struct ReadRequest {
 // RESOURCE_EXHAUSTED: too many reads are waiting; ask again later. CANCELLED: the store is closing.
 // UNAVAILABLE: the disk could not be read.
 using ReadResult = absl::StatusOr<std::vector<RecordBatch>>;
+using PointResult = absl::StatusOr<SharedPoint>;
 
 class LogReader {
  public:
   virtual ~LogReader() = default;
 
   virtual void Read(const ReadRequest& request, std::function<void(ReadResult)> done) = 0;
+  // Reads the state that a PutPoint has stored. It fails as Read does.
+  virtual void ReadPoint(PartitionId partition, Offset point,
+                         std::function<void(PointResult)> done) = 0;
 };
 
 }  // namespace quorum::storage

@@ -81,6 +81,8 @@ struct RecoveredReplica {
   // The damage may have hidden voter sets. So `voters` may lack any set, and its latest one may be
   // outdated.
   bool voters_unknown = false;
+  // See PutVoterRowSum.
+  bool has_voter_row_sum = false;
 };
 
 struct RecoveredStore {

@@ -48,6 +48,22 @@ struct PutVoters {
   VoterSet voters;
 };
 
+// Stores VoterRowSum of the replica's stored voter sets. A start compares the two, and so notices a
+// lost set without reading the log. Every write that changes the sets deletes the sum.
+struct PutVoterRowSum {
+  PartitionId partition;
+  int64_t sum = 0;
+};
+
+// Changes with each set at or above `log_start` that is added or lost. It is a part of the format.
+inline int64_t VoterRowSum(const VoterSetHistory& voters, Offset log_start) {
+  uint64_t sum = 0;
+  for (const auto& [offset, set] : voters.entries()) {
+    if (offset >= log_start) sum += static_cast<uint64_t>(offset.value()) + 1;
+  }
+  return static_cast<int64_t>(sum % (uint64_t{1} << 62));
+}
+
 // Removes every batch, leader epoch and voter set at or above `end`, which becomes the log end.
 // `end` is always the border between two batches.
 struct TruncateLog {
@@ -155,7 +171,7 @@ struct PutRecoveries {
 using Write = std::variant<PutElectionState, AppendBatch, PutLeaderEpoch, PutVoters, TruncateLog,
                            PutBounds, PutProducers, BirthReplica, BuryReplica, PutCatalogPosition,
                            PutFormatLevel, PutPoint, DeletePoint, TrimLog, ReplaceLog, PutManifest,
-                           ForgetReplica, PutRecoveries>;
+                           ForgetReplica, PutRecoveries, PutVoterRowSum>;
 
 struct WriteSet {
   std::vector<Write> writes;

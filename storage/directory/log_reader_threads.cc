@@ -12,13 +12,24 @@ LogReaderThreads::~LogReaderThreads() {
   reads_.Stop();
 }
 
-void LogReaderThreads::Read(const ReadRequest& request, std::function<void(ReadResult)> done) {
-  auto read = [this, request, done] {
-    done(closing_ ? absl::CancelledError("The store is closing.") : ReadBatches(image_, request));
+template <typename Result>
+void LogReaderThreads::Post(std::function<Result()> read, std::function<void(Result)> done) {
+  auto task = [this, read = std::move(read), done] {
+    done(closing_ ? absl::CancelledError("The store is closing.") : read());
   };
-  if (closing_ || !reads_.Post(std::move(read), kQueueMax)) {
+  if (closing_ || !reads_.Post(std::move(task), kQueueMax)) {
     done(absl::ResourceExhaustedError("Too many reads are waiting for the disk."));
   }
+}
+
+void LogReaderThreads::Read(const ReadRequest& request, std::function<void(ReadResult)> done) {
+  Post<ReadResult>([this, request] { return ReadBatches(image_, request); }, std::move(done));
+}
+
+void LogReaderThreads::ReadPoint(PartitionId partition, Offset point,
+                                 std::function<void(PointResult)> done) {
+  Post<PointResult>([this, partition, point] { return ReadStoredPoint(image_, partition, point); },
+                    std::move(done));
 }
 
 }  // namespace quorum::storage

@@ -26,8 +26,13 @@ class LogReaderThreads : public LogReader {
   ~LogReaderThreads() override;
 
   void Read(const ReadRequest& request, std::function<void(ReadResult)> done) override;
+  void ReadPoint(PartitionId partition, Offset point,
+                 std::function<void(PointResult)> done) override;
 
  private:
+  template <typename Result>
+  void Post(std::function<Result()> read, std::function<void(Result)> done);
+
   const Image& image_;
   std::atomic<bool> closing_{false};
   TaskQueue reads_;

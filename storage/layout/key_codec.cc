@@ -35,6 +35,7 @@ bool IsReplicaField(char tag) {
     case ReplicaField::kEndBound:
     case ReplicaField::kHighWatermarkBound:
     case ReplicaField::kLogStart:
+    case ReplicaField::kVoterRowSum:
       return true;
   }
   return false;

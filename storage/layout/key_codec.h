@@ -44,6 +44,7 @@ enum class ReplicaField : char {
   kEndBound = 'e',
   kHighWatermarkBound = 'h',
   kLogStart = 's',
+  kVoterRowSum = 'v',
 };
 
 inline constexpr char kReplicaPrefix = 'p';

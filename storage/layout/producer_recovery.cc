@@ -20,7 +20,6 @@
 
 #include "absl/status/status_macros.h"
 #include "absl/strings/str_cat.h"
-#include "service/base/log/snapshot_codec.h"
 #include "storage/layout/key_codec.h"
 #include "storage/layout/producer_codec.h"
 #include "storage/layout/read_batches.h"
@@ -88,20 +87,16 @@ absl::Status ReadPoints(const Image& image, RecoveredReplica* replica) {
   const std::unique_ptr<Cursor> cursor =
       CursorOf(image, ColumnFamily::kSnapshots, replica->partition);
   for (cursor->Seek(range.begin); AtPartition(*cursor, replica->partition); cursor->Next()) {
-    const ValuePlace place{ColumnFamily::kSnapshots, cursor->key()};
-    ABSL_ASSIGN_OR_RETURN(const std::string payload, OpenValue(place, cursor->value()));
-    absl::StatusOr<PointState> state = DecodePointState(payload);
-    if (!state.ok() || place.key != PointKey(replica->partition, state->offset())) {
-      return Malformed(place);
-    }
-    const Offset point = state->offset();
+    ABSL_ASSIGN_OR_RETURN(PointState state,
+                          DecodeStoredPoint(replica->partition, cursor->key(), cursor->value()));
+    const Offset point = state.offset();
     if (point > replica->log_end) {
       return absl::DataLossError(absl::StrCat("The log ends at ", replica->log_end.value(),
                                               " but had a point at ", point.value(), "."));
     }
     // The shard computes a point above the stored producers again, when it commits the headers.
     if (point <= replica->log_start || point > replica->producers.summary.offset) continue;
-    replica->points.push_back(std::make_shared<const PointState>(*std::move(state)));
+    replica->points.push_back(WithoutProducers(std::move(state)));
   }
   return cursor->status();
 }

@@ -8,6 +8,7 @@
 
 #include "absl/status/status_macros.h"
 #include "absl/strings/str_cat.h"
+#include "service/base/log/snapshot_codec.h"
 #include "storage/layout/key_codec.h"
 #include "storage/layout/value_codec.h"
 
@@ -86,6 +87,27 @@ ReadResult ReadBatches(const Image& image, const ReadRequest& request) {
 
 std::unique_ptr<Cursor> CursorOf(const Image& image, ColumnFamily family, PartitionId partition) {
   return image.NewRangeCursor(family, RangeOf(partition), /*cold=*/false);
+}
+
+absl::StatusOr<PointState> DecodeStoredPoint(PartitionId partition, absl::string_view key,
+                                             absl::string_view value) {
+  const ValuePlace place{ColumnFamily::kSnapshots, key};
+  ABSL_ASSIGN_OR_RETURN(const std::string payload, OpenValue(place, value));
+  absl::StatusOr<PointState> state = DecodePointState(payload);
+  if (!state.ok() || key != PointKey(partition, state->offset())) return Malformed(place);
+  return state;
+}
+
+PointResult ReadStoredPoint(const Image& image, PartitionId partition, Offset point) {
+  const std::string key = PointKey(partition, point);
+  std::string value;
+  const absl::Status found = image.Get(ColumnFamily::kSnapshots, key, &value);
+  if (absl::IsNotFound(found)) {
+    return absl::DataLossError(absl::StrCat("The point at ", point.value(), " is missing."));
+  }
+  ABSL_RETURN_IF_ERROR(found);
+  ABSL_ASSIGN_OR_RETURN(PointState state, DecodeStoredPoint(partition, key, value));
+  return std::make_shared<const PointState>(std::move(state));
 }
 
 }  // namespace quorum::storage

@@ -15,6 +15,13 @@ namespace quorum::storage {
 // batch is missing between them.
 ReadResult ReadBatches(const Image& image, const ReadRequest& request);
 
+// Answers as LogReader::ReadPoint does.
+PointResult ReadStoredPoint(const Image& image, PartitionId partition, Offset point);
+
+// The state in a value of the family `snapshots`, checked against its key.
+absl::StatusOr<PointState> DecodeStoredPoint(PartitionId partition, absl::string_view key,
+                                             absl::string_view value);
+
 // The batch at the cursor, checked against its key. DATA_LOSS if the checksum does not match, or if
 // the batch belongs to another partition or another offset.
 absl::StatusOr<RecordBatch> BatchAt(const Cursor& cursor, PartitionId partition);

@@ -72,6 +72,8 @@ std::optional<FatalError> TakeReplicaRecord(const Cursor& cursor, Births* births
     records.damage = std::string(number.status().message());
   } else if (key->field == ReplicaField::kEndBound) {
     records.end_bound = Offset(*number);
+  } else if (key->field == ReplicaField::kVoterRowSum) {
+    records.voter_row_sum = *number;
   } else {
     records.high_watermark_bound = Offset(*number);
   }
@@ -253,7 +255,11 @@ std::optional<FatalError> RecoverImage(const Image& image, const RecoveryBudget&
   const size_t tail_bytes = std::max(share, budget.replica_bytes_min);
   for (const auto& [partition, records] : births) {
     RecoveredReplica replica;
-    if (auto error = RecoverReplica(image, partition, records, tail_bytes, &replica)) return error;
+    const size_t divisor =
+        records.voter_row_sum.has_value() ? budget.divisor_with_voter_row_sum : 1;
+    if (auto error = RecoverReplica(image, partition, records,
+                                    std::max<size_t>(tail_bytes / divisor, 1), &replica))
+      return error;
     result->store.replicas.push_back(std::move(replica));
   }
   return std::nullopt;

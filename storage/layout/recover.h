@@ -32,7 +32,13 @@ struct RecoveryBudget {
   size_t total_bytes = size_t{1} << 30;
   // At least this much of each log is checked, even if there are many logs.
   size_t replica_bytes_min = size_t{1} << 20;
+  // Both are divided by this for a log with a PutVoterRowSum. A long check of another log is the
+  // only way to notice that it has lost a voter set.
+  size_t divisor_with_voter_row_sum = 1;
 };
+
+// The budget of a node's start: 16 MiB, and 16 KiB for each log. The scrub reads the rest.
+inline constexpr RecoveryBudget kBudgetOfAStart{size_t{1} << 30, size_t{1} << 20, 64};
 
 // The cluster and node that the caller expects the directory to belong to.
 struct ExpectedIdentity {

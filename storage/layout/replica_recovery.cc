@@ -20,6 +20,7 @@
 #include "absl/status/status_macros.h"
 #include "absl/strings/str_cat.h"
 #include "service/base/log/control_record.h"
+#include "storage/api/write_set.h"
 #include "storage/layout/key_codec.h"
 #include "storage/layout/producer_recovery.h"
 #include "storage/layout/read_batches.h"
@@ -208,7 +209,12 @@ absl::Status RebuildLog(const Image& image, const ReplicaRecords& records, size_
                         RecoveredReplica* replica) {
   absl::Status status = TakeStart(records, replica);
   status.Update(ReadLeaderEpochs(image, replica));
-  const absl::Status voters = ReadVoters(image, replica);
+  absl::Status voters = ReadVoters(image, replica);
+  replica->has_voter_row_sum = records.voter_row_sum.has_value();
+  if (replica->has_voter_row_sum &&
+      *records.voter_row_sum != VoterRowSum(replica->voters, replica->log_start)) {
+    voters.Update(absl::DataLossError("The stored voter sets differ from their stored sum."));
+  }
   status.Update(voters);
   // The start holds the voter set that was in force there.
   replica->voters_unknown = !voters.ok() || records.voters_damaged || !records.start.has_value();

@@ -25,6 +25,7 @@ struct ReplicaRecords {
   std::optional<LogStart> start;
   Offset end_bound;
   Offset high_watermark_bound;
+  std::optional<int64_t> voter_row_sum;
   // The reason why one of the values above, or a table with keys of the replica, could not be read.
   std::optional<std::string> damage;
   // A damaged table of the family `voters` has keys of the replica.

@@ -32,6 +32,10 @@ void PutStart(PartitionId partition, const LogStart& start, OperationSink* sink)
   sink->Put(ColumnFamily::kDefault, key, EncodeReplicaStart({ColumnFamily::kDefault, key}, start));
 }
 
+void DeleteVoterRowSum(PartitionId partition, OperationSink* sink) {
+  sink->Delete(ColumnFamily::kDefault, ReplicaKeyOf(partition, ReplicaField::kVoterRowSum));
+}
+
 // Deletes the log and all state that follows from it. Ranges also take damaged keys and values.
 void DeleteLog(PartitionId partition, OperationSink* sink) {
   const KeyRange all = RangeOf(partition);
@@ -41,6 +45,7 @@ void DeleteLog(PartitionId partition, OperationSink* sink) {
   }
   const KeyRange points = PointsOf(partition);
   sink->DeleteRange(ColumnFamily::kSnapshots, points.begin, points.end);
+  DeleteVoterRowSum(partition, sink);
 }
 
 void Encode(const PutElectionState& write, OperationSink* sink) {
@@ -62,6 +67,11 @@ void Encode(const PutLeaderEpoch& write, OperationSink* sink) {
 void Encode(const PutVoters& write, OperationSink* sink) {
   const std::string key = OffsetKey(write.partition, write.offset);
   sink->Put(ColumnFamily::kVoters, key, EncodeVoters({ColumnFamily::kVoters, key}, write.voters));
+  DeleteVoterRowSum(write.partition, sink);
+}
+
+void Encode(const PutVoterRowSum& write, OperationSink* sink) {
+  PutReplicaNumber(write.partition, ReplicaField::kVoterRowSum, write.sum, sink);
 }
 
 // The end bound must become the new end. With the old, higher bound, recovery would take the
@@ -72,6 +82,7 @@ void Encode(const TruncateLog& write, OperationSink* sink) {
   sink->DeleteRange(ColumnFamily::kLog, begin, end);
   sink->DeleteRange(ColumnFamily::kLeaderEpochs, begin, end);
   sink->DeleteRange(ColumnFamily::kVoters, begin, end);
+  DeleteVoterRowSum(write.partition, sink);
   PutReplicaNumber(write.partition, ReplicaField::kEndBound, write.end.value(), sink);
 }
 
@@ -137,6 +148,7 @@ void Encode(const TrimLog& write, OperationSink* sink) {
   PutStart(write.partition, write.start, sink);
   const Offset start = write.start.point().offset;
   if (start == write.from) return;
+  DeleteVoterRowSum(write.partition, sink);
   for (const ColumnFamily family :
        {ColumnFamily::kLog, ColumnFamily::kLeaderEpochs, ColumnFamily::kVoters}) {
     sink->DeleteRange(family, PartitionKey(write.partition), OffsetKey(write.partition, start));

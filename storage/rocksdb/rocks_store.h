@@ -48,7 +48,7 @@ struct StoreOptions {
   std::string directory;
   ExpectedIdentity expected;
   RocksTuning tuning;
-  RecoveryBudget recovery;
+  RecoveryBudget recovery = kBudgetOfAStart;
   // A random number, not 0, that distinguishes this start of the directory from all others.
   uint64_t start_nonce = 0;
   // writer.clock must be set.

@@ -10,6 +10,7 @@
 
 #include "gtest/gtest.h"
 #include "service/base/log/producer.h"
+#include "storage/layout/read_batches.h"
 #include "tests/conformance/start_fixture.h"
 
 namespace quorum::shard {
@@ -162,6 +163,9 @@ TEST_F(Retention, C167_C168_ACommitOverSeveralPointsStoresTheStateAtEach) {
   Restart(3);
   const std::vector<SharedPoint>& jumped = cluster_->recovered(3).replicas.at(0).points;
   const std::vector<SharedPoint>& stepped = cluster_->recovered(1).replicas.at(0).points;
+  const auto stored = [this](int32_t node, const PointState& point) {
+    return *storage::ReadStoredPoint(cluster_->disk(node).image(), kLog, point.offset()).value();
+  };
   size_t points = 0;
   size_t producers = 0;
   Offset data_end;
@@ -169,12 +173,12 @@ TEST_F(Retention, C167_C168_ACommitOverSeveralPointsStoresTheStateAtEach) {
     if (!batch.control()) data_end = batch.next_offset();
     if (batch.producer().has_value()) ++producers;
     if (HeaderOf(batch)->point == nullptr) continue;
-    const PointState& state = *jumped.at(points);
+    const PointState state = stored(3, *jumped.at(points));
     EXPECT_EQ(state.offset(), batch.next_offset());
     EXPECT_EQ(state.summary.data_end, data_end);
     EXPECT_EQ(state.producers.size(), producers);
     EXPECT_EQ(state.max_timestamp_ms, batch.max_timestamp_ms());
-    EXPECT_TRUE(state == *stepped.at(points++));
+    EXPECT_TRUE(state == stored(1, *stepped.at(points++)));
   }
   EXPECT_GT(points, 3u);
 }

@@ -49,6 +49,9 @@ struct PointState {
   // The earlier points that a later record may still adopt, rising. Fewer than kPointsMax. The list
   // is a part of the state, so that all replicas keep the same points.
   std::vector<Offset> candidates;
+  // True in a copy that lacks `producers` and `batch_epochs`, which only the disk holds. Such a
+  // copy cannot be encoded, or become a start.
+  bool omits_producers = false;
 
   Offset offset() const { return summary.offset; }
 
@@ -62,6 +65,15 @@ struct PointState {
 
 // A state never changes and may be large, so its users share it.
 using SharedPoint = std::shared_ptr<const PointState>;
+
+// The form in which a stored point stays in memory. With their producers, the points of all logs
+// would take memory in proportion to producers, partitions and points at once.
+inline SharedPoint WithoutProducers(PointState state) {
+  state.omits_producers = !state.producers.empty();
+  state.producers = std::vector<ProducerState>();
+  state.batch_epochs = std::vector<std::pair<Epoch, Offset>>();
+  return std::make_shared<const PointState>(std::move(state));
+}
 
 // Where the log of a replica begins. The default value is the start of a whole log.
 struct LogStart {

@@ -12,6 +12,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "service/base/check.h"
 #include "service/base/little_endian.h"
 #include "service/base/log/control_record.h"
 #include "service/base/log/field_sequence.h"
@@ -193,6 +194,7 @@ std::optional<OwnershipGrant> DecodeGrant(absl::string_view bytes) {
 }
 
 std::string EncodePointState(const PointState& state) {
+  CHECK(!state.omits_producers);
   std::string out;
   AddUnlessZero(1, state.offset().value(), &out);
   AddUnlessZero(2, state.epoch.value(), &out);

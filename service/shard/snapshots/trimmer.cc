@@ -31,6 +31,7 @@ void Trimmer::Look(const HostedReplica& hosted, Steps& steps) {
 
 void Trimmer::Forget(PartitionId partition) {
   holds_.erase(partition);
+  reads_.erase(partition);
   failed_.erase(partition);
 }
 
@@ -43,14 +44,47 @@ bool Trimmer::Trim(const HostedReplica& hosted, const Adoption& adopted, Steps& 
   const bool moves =
       state != nullptr && state != present.state && state->summary.data_end <= next.image.end;
   if (!moves || !HoldsBack(hosted, adopted)) {
+    if (moves) next.state = WholePoint(hosted, state);
+    if (moves && next.state == nullptr) return true;
     holds_.erase(hosted.id);
-    if (moves) next.state = state;
   }
+  reads_.erase(hosted.id);
   if (next.state == present.state && next.image == present.image) return false;
   StepWanted step{hosted.id, raft::StartMoved{next.point().offset}};
   step.start = std::move(next);
   steps.Add(std::move(step));
   return true;
+}
+
+SharedPoint Trimmer::WholePoint(const HostedReplica& hosted, const SharedPoint& point) {
+  if (!point->omits_producers) return point;
+  PointRead& read = reads_[hosted.id];
+  if (read.asked == point) return read.whole;
+  read = PointRead{point, nullptr};
+  writer_.AfterWrite(hosted.log.points_write, [this, id = hosted.id, point] {
+    const auto done = [this, id, point](const storage::PointResult& result, Steps& steps) {
+      OnPointRead(id, point, result, steps);
+    };
+    context_.seams.reader.ReadPoint(id, point->offset(), OnShardThread(context_, done));
+  });
+  return nullptr;
+}
+
+void Trimmer::OnPointRead(PartitionId partition, const SharedPoint& asked,
+                          const storage::PointResult& read, Steps& steps) {
+  const auto found = reads_.find(partition);
+  if (found == reads_.end() || found->second.asked != asked) return;
+  if (read.ok()) {
+    found->second.whole = *read;
+    return agenda_.LookNow(partition);
+  }
+  reads_.erase(found);
+  agenda_.LookAfterRetry(partition);
+  // A point that was dropped meanwhile is not missing.
+  const HostedReplica* hosted = replicas_.Find(partition);
+  if (hosted != nullptr && hosted->points().Find(asked->offset()) == asked) {
+    steps.NoteRead(partition, asked->offset(), read.status());
+  }
 }
 
 bool Trimmer::HoldsBack(const HostedReplica& hosted, const Adoption& adopted) {

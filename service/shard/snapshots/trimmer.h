@@ -7,6 +7,8 @@
 // for those others, until its log has grown by one image or segment, or the deadline of
 // deleted values comes near (lag_shares.h).
 //
+// A stored point is in memory without its producers, so it is read from the disk before the trim.
+//
 // Thread: the shard thread.
 
 #pragma once
@@ -21,6 +23,7 @@
 #include "service/shard/snapshots/image_shelf.h"
 #include "service/shard/state/agenda.h"
 #include "service/shard/state/hosted_replica.h"
+#include "service/shard/state/round_writer.h"
 #include "service/shard/state/shard_context.h"
 #include "service/shard/state/steps.h"
 
@@ -29,11 +32,12 @@ namespace quorum::shard {
 class Trimmer {
  public:
   Trimmer(const ShardContext& context, const ReplicaTable& replicas, const LeaderSessions& sessions,
-          const DiskRooms& rooms, ImageShelf* shelf, Agenda* agenda)
+          const DiskRooms& rooms, RoundWriter* writer, ImageShelf* shelf, Agenda* agenda)
       : context_(context),
         replicas_(replicas),
         sessions_(sessions),
         rooms_(rooms),
+        writer_(*writer),
         shelf_(*shelf),
         agenda_(*agenda) {}
 
@@ -46,13 +50,22 @@ class Trimmer {
     MonoTime since;
     uint64_t bytes = 0;
   };
+  struct PointRead {
+    SharedPoint asked;
+    // Null until the read has ended.
+    SharedPoint whole;
+  };
   struct FailedFolds {
     int count = 0;
     MonoTime retry_at;
   };
 
-  // Returns true if it has asked for a new start.
+  // Returns true if it has asked for a new start, or waits for its point.
   bool Trim(const HostedReplica& hosted, const Adoption& adopted, Steps& steps);
+  // Returns the point with its producers, or null while they are read. A look follows the read.
+  SharedPoint WholePoint(const HostedReplica& hosted, const SharedPoint& point);
+  void OnPointRead(PartitionId partition, const SharedPoint& asked,
+                   const storage::PointResult& read, Steps& steps);
   bool HoldsBack(const HostedReplica& hosted, const Adoption& adopted);
   bool FollowerNeeds(const HostedReplica& hosted, Offset start) const;
   void Fold(const HostedReplica& hosted, const PointState& point);
@@ -62,9 +75,11 @@ class Trimmer {
   const ReplicaTable& replicas_;
   const LeaderSessions& sessions_;
   const DiskRooms& rooms_;
+  RoundWriter& writer_;
   ImageShelf& shelf_;
   Agenda& agenda_;
   std::map<PartitionId, Hold> holds_;
+  std::map<PartitionId, PointRead> reads_;
   std::map<PartitionId, FailedFolds> failed_;
 };
 

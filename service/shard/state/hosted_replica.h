@@ -38,8 +38,11 @@ struct KeptLog {
   DerivedState derived;
   // The number of the newest write that contains a part of the log; 0 if there is none.
   uint64_t write = 0;
-  // The same for the start of the log.
+  // The same for the start of the log, and for its stored points.
   uint64_t start_write = 0;
+  uint64_t points_write = 0;
+  // Whether the disk has a PutVoterRowSum for the present voter sets.
+  bool has_voter_row_sum = false;
   // No batch of the log has a later timestamp.
   int64_t last_timestamp_ms = 0;
   // The high watermark that was stored last.

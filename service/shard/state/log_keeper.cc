@@ -49,7 +49,7 @@ void LogKeeper::Append(HostedReplica& hosted, const raft::AppendControlBatch& ef
   BatchDraft draft = EncodeControlBatch(effect.records, 0);
   AddHere(hosted, effect, time_ms, &draft);
   if (effect.voters.has_value()) {
-    writer_.Add(storage::PutVoters{hosted.id, effect.voters->first, effect.voters->second});
+    PutVoters(hosted, effect.voters->first, effect.voters->second);
   }
 }
 
@@ -64,7 +64,7 @@ void LogKeeper::Append(HostedReplica& hosted, const raft::AppendFetchedBatches& 
     writer_.Add(storage::PutLeaderEpoch{hosted.id, epoch, start});
   }
   for (const auto& [offset, voters] : effect.voters) {
-    writer_.Add(storage::PutVoters{hosted.id, offset, voters});
+    PutVoters(hosted, offset, voters);
   }
 }
 
@@ -74,6 +74,7 @@ bool LogKeeper::TruncateTo(HostedReplica& hosted, Offset end, std::optional<Offs
   if (!at_border || !cache_.TruncateTo(hosted.id, end)) return false;
   hosted.log.derived.TruncateTo(end);
   writer_.Add(storage::TruncateLog{hosted.id, end});
+  hosted.log.has_voter_row_sum = false;
   writer_.TouchLog(hosted.id);
   hosted.log.write = writer_.number();
   return true;
@@ -89,6 +90,8 @@ void LogKeeper::Trim(HostedReplica& hosted, const LogStart& start) {
       derived.BytesAbove(before.state.get()) - derived.BytesAbove(start.state.get());
   writer_.Add(storage::TrimLog{hosted.id, start, before.point().offset, bytes});
   derived.MoveStart(start);
+  hosted.log.has_voter_row_sum = false;
+  NoteVoterRows(hosted);
   hosted.log.start_write = writer_.number();
 }
 
@@ -124,6 +127,23 @@ void LogKeeper::Add(HostedReplica& hosted, const RecordBatch& batch) {
   log.write = writer_.number();
 }
 
+void LogKeeper::PutVoters(HostedReplica& hosted, Offset offset, const VoterSet& voters) {
+  writer_.Add(storage::PutVoters{hosted.id, offset, voters});
+  hosted.log.has_voter_row_sum = false;
+}
+
+// A quarantined replica may lack a set, and a new sum would hide that.
+void LogKeeper::NoteVoterRows(HostedReplica& hosted) {
+  if (hosted.log.has_voter_row_sum || !writer_.Allows(Feature::kVoterRowSums) ||
+      hosted.replica.quarantine().has_value()) {
+    return;
+  }
+  const Offset start = hosted.points().start().point().offset;
+  writer_.Add(
+      storage::PutVoterRowSum{hosted.id, storage::VoterRowSum(hosted.replica.voters(), start)});
+  hosted.log.has_voter_row_sum = true;
+}
+
 void LogKeeper::NoteDurable(const HostedReplica& hosted) {
   cache_.SetDurable(hosted.id, hosted.replica.log().durable_end());
 }
@@ -146,6 +166,7 @@ void LogKeeper::NoteDerived(HostedReplica& hosted) {
   if (log.derived.committed() <= log.noted_derived) return;
   log.noted_derived = log.derived.committed();
   log.derived.TakeUnwritten(hosted.id, writer_.format_level(), writer_.writes());
+  log.points_write = writer_.number();
   log.note_derived_at = context_.now + context_.config.producers_interval;
 }
 
@@ -185,6 +206,7 @@ void LogKeeper::FinishRound() {
     if (hosted == nullptr) continue;
     FileBound(*hosted, kNever);
     NoteWatermark(*hosted);
+    NoteVoterRows(*hosted);
     if (hosted->log.note_derived_at <= context_.now) NoteDerived(*hosted);
   }
 }

@@ -56,6 +56,9 @@ class LogKeeper {
   // Call this after each step. It notes which records are final, and plans when the watermark is
   // stored.
   void NoteStep(HostedReplica& hosted);
+  // Stores the sum of the voter sets, unless the disk has it or the format level forbids it.
+  // FinishRound does it for each log that has changed.
+  void NoteVoterRows(HostedReplica& hosted);
   // Call this when the log is synced up to the replica's durable end.
   void NoteDurable(const HostedReplica& hosted);
   // Call this when the replica is quarantined. Nobody waits for its writes any longer, so its
@@ -74,6 +77,7 @@ class LogKeeper {
   template <typename Effect>
   void AddHere(HostedReplica& hosted, const Effect& effect, int64_t time_ms, BatchDraft* draft);
   void NoteWatermark(HostedReplica& hosted);
+  void PutVoters(HostedReplica& hosted, Offset offset, const VoterSet& voters);
   void NoteDerived(HostedReplica& hosted);
   void FileBound(HostedReplica& hosted, MonoTime due);
 

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "service/base/check.h"
 #include "service/base/plant.h"
 
 namespace quorum::shard {
@@ -138,14 +139,16 @@ void LogPoints::TakeUnwritten(PartitionId partition, storage::WriteSet* writes) 
   for (const Offset point : std::exchange(dropped_, {})) {
     writes->writes.push_back(storage::DeletePoint{partition, point});
   }
-  for (const SharedPoint& point : points_) {
+  for (SharedPoint& point : points_) {
     if (point->offset() <= stored_ || point->offset() > committed_) continue;
     writes->writes.push_back(storage::PutPoint{partition, point});
+    if (!point->producers.empty()) point = WithoutProducers(*point);
   }
   stored_ = committed_;
 }
 
 void LogPoints::MoveStart(LogStart start) {
+  CHECK(start.state == nullptr || !start.state->omits_producers);
   start_ = std::move(start);
   const auto above = std::find_if(points_.begin(), points_.end(), [&](const SharedPoint& point) {
     return point->offset() > start_.point().offset;

@@ -2,7 +2,7 @@
 //
 // The state at a point is copied when its record is appended, because the producers at the log end
 // are then exactly those at the point. A truncation drops the copy again. Only committed points are
-// stored.
+// stored. Their producers then leave the memory, and a trim reads them back (trimmer.h).
 //
 // Thread: a plain value.
 

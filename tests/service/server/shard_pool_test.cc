@@ -27,6 +27,9 @@ class NoWriter : public storage::LogWriter {
 
 class NoReader : public storage::LogReader {
  public:
+  void ReadPoint(PartitionId, Offset, std::function<void(storage::PointResult)> done) override {
+    done(absl::DataLossError("no point is stored"));
+  }
   void Read(const storage::ReadRequest&, std::function<void(storage::ReadResult)> done) override {
     done(std::vector<RecordBatch>());
   }

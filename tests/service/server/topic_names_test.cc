@@ -22,6 +22,9 @@ class FakeReader : public storage::LogReader {
     batches_.push_back(RecordBatch::Seal(kMetadataPartition, offset, Epoch(1), builder.Finish(1)));
   }
 
+  void ReadPoint(PartitionId, Offset, std::function<void(storage::PointResult)> done) override {
+    done(absl::DataLossError("no point is stored"));
+  }
   void Read(const storage::ReadRequest& request,
             std::function<void(storage::ReadResult)> done) override {
     const auto index = static_cast<size_t>(request.from.value());

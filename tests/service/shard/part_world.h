@@ -62,6 +62,9 @@ class PartWorld : public storage::LogWriter,
   void Submit(storage::WriteSet set, std::function<void()> on_durable) override;
   void Read(const storage::ReadRequest& request,
             std::function<void(storage::ReadResult)> done) override;
+  void ReadPoint(PartitionId, Offset, std::function<void(storage::PointResult)> done) override {
+    done(absl::DataLossError("no point is stored"));
+  }
   void Send(LaneRequest request, Duration timeout, PeerDone done) override;
   void DialBack(const ReplicaKey&, Duration, std::function<void(bool)> done) override {
     done(false);

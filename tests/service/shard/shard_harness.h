@@ -112,6 +112,10 @@ class ShardHarness : public PeerTransport, public ShardObserver, public storage:
   // --- the shard's reads
   void Read(const storage::ReadRequest& request,
             std::function<void(storage::ReadResult)> done) override;
+  void ReadPoint(PartitionId partition, Offset point,
+                 std::function<void(storage::PointResult)> done) override {
+    disk_.ReadPoint(partition, point, std::move(done));
+  }
 
   // --- peers' requests
   Envelope From(int32_t node, uint64_t incarnation = 1) const;

@@ -158,6 +158,13 @@ void MemoryDisk::Read(const ReadRequest& request, std::function<void(ReadResult)
   QueueRead([this, request, done = std::move(done)] { done(ReadBatches(image_, request)); });
 }
 
+void MemoryDisk::ReadPoint(PartitionId partition, Offset point,
+                           std::function<void(PointResult)> done) {
+  QueueRead([this, partition, point, done = std::move(done)] {
+    done(ReadStoredPoint(image_, partition, point));
+  });
+}
+
 void MemoryDisk::QueueRead(std::function<void()> read) {
   const bool was_empty = reads_.empty();
   reads_.push_back(std::move(read));

@@ -86,6 +86,8 @@ class MemoryDisk : public LogWriter, public LogReader {
 
   void Submit(WriteSet set, std::function<void()> on_durable) override;
   void Read(const ReadRequest& request, std::function<void(ReadResult)> done) override;
+  void ReadPoint(PartitionId partition, Offset point,
+                 std::function<void(PointResult)> done) override;
 
   // The image store, which lives as long as the disk. Each step of its work waits as a read, and
   // each manifest as a write set. So one call may need CompleteReads and CompleteWrites several

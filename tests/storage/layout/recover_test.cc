@@ -229,6 +229,45 @@ TEST_F(RecoverTest, TheTailIsCheckedAtLeastAsFarAsTheBudgetGoes) {
   EXPECT_THAT(DamageOf(kPartition), HasSubstr("batch at offset 0 is corrupt"));
 }
 
+TEST_F(RecoverTest, TheSumOfTheVoterRowsShowsALostSetWithoutReadingTheLog) {
+  MakeLog(kPartition);
+  Apply(PutVoters{kPartition, Offset(2), ThreeVoters()});
+  Apply(PutVoterRowSum{kPartition, 4});
+  ASSERT_EQ(DamageOf(kPartition), "sound");
+  for (const int64_t row : {0, 2}) {
+    MemoryImage lost = image_;
+    lost.Delete(ColumnFamily::kVoters, OffsetKey(kPartition, Offset(row)));
+    ASSERT_FALSE(RecoverImage(lost, RecoveryBudget{1, 1}, &recovered_).has_value());
+    EXPECT_TRUE(FindReplica(recovered_.store, kPartition)->damage.has_value()) << row;
+    EXPECT_TRUE(FindReplica(recovered_.store, kPartition)->voters_unknown) << row;
+  }
+}
+
+TEST_F(RecoverTest, AChangeOfTheVoterRowsDeletesTheirSum) {
+  MakeLog(kPartition);
+  for (const Write& change :
+       {Write(PutVoters{kPartition, Offset(3), ThreeVoters()}),
+        Write(TruncateLog{kPartition, Offset(3)}), Write(ReplaceLog{kPartition, LogStart()})}) {
+    Apply(PutVoterRowSum{kPartition, 99});
+    Apply(change);
+    ASSERT_EQ(DamageOf(kPartition), "sound");
+    EXPECT_FALSE(FindReplica(recovered_.store, kPartition)->has_voter_row_sum);
+  }
+}
+
+TEST_F(RecoverTest, AStartChecksLessOnlyOfALogWithTheSumOfItsVoterRows) {
+  MakeLog(kPartition);
+  Apply(PutProducers{kPartition, ProducerSummary{Offset(8), Offset(8), 0}, {}, {}});
+  ASSERT_TRUE(image_.FlipBit(ColumnFamily::kLog, 0, 300));
+  const auto finds_the_first_batch = [&] {
+    EXPECT_FALSE(RecoverImage(image_, RecoveryBudget{1, 8 << 10, 8}, &recovered_).has_value());
+    return FindReplica(recovered_.store, kPartition)->damage.has_value();
+  };
+  EXPECT_TRUE(finds_the_first_batch());
+  Apply(PutVoterRowSum{kPartition, 1});
+  EXPECT_FALSE(finds_the_first_batch());
+}
+
 // It must not count as missing, because the replica may have voted.
 TEST_F(RecoverTest, C010_AnUnreadableOrNewerQuorumStateStopsTheStore) {
   MakeLog(kPartition);

@@ -100,7 +100,8 @@ TEST_F(StartRecoveryTest, C168_APointIsThereAfterTheProducersHavePassedIt) {
   StoreProducersAt(StartAt(8, 2));
   ASSERT_EQ(Recover(), "sound");
   ASSERT_EQ(replica().points.size(), 1u);
-  EXPECT_EQ(*replica().points[0], *StartAt(4, 1).state);
+  EXPECT_EQ(*replica().points[0], *WithoutProducers(*StartAt(4, 1).state));
+  EXPECT_EQ(*ReadStoredPoint(image_, kPartition, Offset(4)).value(), *StartAt(4, 1).state);
   EXPECT_EQ(image_.family(ColumnFamily::kSnapshots).size(), 1u);
 }
 
