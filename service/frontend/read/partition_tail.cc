@@ -157,7 +157,8 @@ size_t PartitionTail::MessageBytes() const {
 
 void PartitionTail::ReadLog() {
   shard::ReadCall call = reader_->NextRead();
-  call.max_bytes = MessageBytes();
+  // The records of a read with such news are dropped, so it reads only one batch.
+  call.max_bytes = reader_->HasEpochNews() ? 1 : MessageBytes();
   if (reader_->plan().start().page.has_value() && !Hold(call.max_bytes)) return;
   Post(std::move(call), [self = shared_from_this()](shard::ReadResult result) {
     if (self->outlet_->HasEnded()) return;

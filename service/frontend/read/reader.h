@@ -107,6 +107,8 @@ class Reader {
 
   // The calls lack `done` and `max_bytes`.
   shard::ReadCall NextRead() const;
+  // Whether a progress message must come before the records of the next read.
+  bool HasEpochNews() const { return !is_page() && told_epoch_ != replica_.hint.epoch; }
   shard::ReadCall NextWait() const;
   MonoTime WaitDeadline() const;
 
@@ -142,7 +144,6 @@ class Reader {
   // Whether another node relays this stream, and can still choose another replica.
   bool MayRefuse() const { return start().forwarded && !has_sent_; }
 
-  bool HasEpochNews() const { return !is_page() && told_epoch_ != replica_.hint.epoch; }
   bool IsProgressDue() const { return now_ - last_message_ >= start().progress_interval; }
   // Whether the stream has caught up, and the client does not know it yet.
   bool HasCaughtUp() const { return !told_caught_up_ && plan_.IsCaughtUp(replica_); }

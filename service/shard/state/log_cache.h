@@ -28,6 +28,10 @@ namespace quorum::shard {
 
 class LogCache {
  public:
+  // The memory that a batch takes besides its bytes: its entry, its buffer's head and the
+  // allocator's rounding. It counts against the limit.
+  static constexpr size_t kBatchOverhead = 160;
+
   explicit LogCache(size_t bytes_max) : bytes_max_(bytes_max) {}
 
   // Adds a batch at the partition's log end.

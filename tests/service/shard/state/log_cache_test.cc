@@ -19,6 +19,7 @@ using testing::IsEmpty;
 const PartitionId kA = Id(10);
 const PartitionId kB = Id(11);
 const size_t kBatchSize = BatchAt(kA, 0).size();
+const size_t kBatchCost = kBatchSize + LogCache::kBatchOverhead;
 
 // The base offsets of the batches that a read returns; absent if the cache does not reach back.
 std::optional<std::vector<int64_t>> BasesOf(const LogCache& cache, PartitionId partition,
@@ -52,11 +53,11 @@ TEST(LogCacheTest, KeepsTheByteLimitButAlwaysReturnsTheFirstBatch) {
 }
 
 TEST(LogCacheTest, NeverEvictsUnsyncedBatches) {
-  LogCache cache(2 * kBatchSize);
+  LogCache cache(2 * kBatchCost);
   for (int64_t base = 0; base < 10; ++base) cache.Append(kA, BatchAt(kA, base));
   EXPECT_EQ(BasesOf(cache, kA, 0)->size(), 10u);
   cache.SetDurable(kA, Offset(4));
-  EXPECT_EQ(cache.bytes(), 6 * kBatchSize);
+  EXPECT_EQ(cache.bytes(), 6 * kBatchCost);
   EXPECT_EQ(BasesOf(cache, kA, 3), std::nullopt);
   EXPECT_THAT(*BasesOf(cache, kA, 4), ElementsAre(4, 5, 6, 7, 8, 9));
   cache.SetDurable(kA, Offset(10));
@@ -73,7 +74,7 @@ TEST(LogCacheTest, NeverEvictsAPartlyDurableBatch) {
 }
 
 TEST(LogCacheTest, EvictsTheOldestBatchOfAllPartitions) {
-  LogCache cache(3 * kBatchSize);
+  LogCache cache(3 * kBatchCost);
   cache.Append(kB, BatchAt(kB, 0));
   cache.Append(kA, BatchAt(kA, 0));
   cache.Append(kB, BatchAt(kB, 1));
@@ -88,7 +89,7 @@ TEST(LogCacheTest, EvictsTheOldestBatchOfAllPartitions) {
 }
 
 TEST(LogCacheTest, AnUnsyncedPartitionDoesNotProtectOthers) {
-  LogCache cache(kBatchSize);
+  LogCache cache(kBatchCost);
   cache.Append(kA, BatchAt(kA, 0));
   cache.Append(kB, BatchAt(kB, 0));
   cache.SetDurable(kB, Offset(1));
@@ -100,7 +101,7 @@ TEST(LogCacheTest, BatchesThatReplaceATruncatedTailAreNotEvicted) {
   LogCache cache(0);
   for (const int64_t base : {0, 1, 2}) cache.Append(kA, BatchAt(kA, base));
   ASSERT_TRUE(cache.TruncateTo(kA, Offset(1)));
-  EXPECT_EQ(cache.bytes(), kBatchSize);
+  EXPECT_EQ(cache.bytes(), kBatchCost);
   cache.Append(kA, BatchAt(kA, 1, 2));
   EXPECT_EQ(cache.Read(kA, Offset(1), Offset(2), SIZE_MAX)->front().epoch(), Epoch(2));
   cache.SetDurable(kA, Offset(1));
@@ -132,7 +133,7 @@ TEST(LogCacheTest, ADroppedPartitionFreesItsBytes) {
   cache.Append(kB, BatchAt(kB, 0));
   cache.SetDurable(kA, Offset(1));
   cache.Drop(kA);
-  EXPECT_EQ(cache.bytes(), kBatchSize);
+  EXPECT_EQ(cache.bytes(), kBatchCost);
   EXPECT_EQ(BasesOf(cache, kA, 0), std::nullopt);
   // After the partition was created again, its batches may start at any offset.
   cache.Append(kA, BatchAt(kA, 7));
@@ -151,7 +152,7 @@ TEST(LogCacheDeathTest, AGapInALogIsABug) {
 TEST(LogCacheTest, AgreesWithAnUnboundedLogInRandomOrders) {
   for (uint64_t seed = 1; seed <= 50; ++seed) {
     Prng prng(seed);
-    LogCache cache(20 * kBatchSize);
+    LogCache cache(20 * kBatchCost);
     std::map<PartitionId, std::vector<RecordBatch>> logs;
     std::map<PartitionId, size_t> durable;
     for (int step = 0; step < 400; ++step) {
@@ -186,7 +187,7 @@ TEST(LogCacheTest, AgreesWithAnUnboundedLogInRandomOrders) {
           }
         }
       }
-      if (durable_cached > 0) ASSERT_LE(cache.bytes(), 20 * kBatchSize);
+      if (durable_cached > 0) ASSERT_LE(cache.bytes(), 20 * kBatchCost);
     }
   }
 }
