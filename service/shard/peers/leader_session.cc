@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -161,20 +162,25 @@ LeaderSession::Released LeaderSession::AnswerParked(Gathering gathered) {
 LeaderSession::Gathering LeaderSession::GatherReady(const ReadCache& read_cache) {
   Gathering gathering;
   gathering.bytes_left = parked_->max_bytes;
+  gathering.cut_bytes = gathering.piece_bytes = parked_->piece_bytes;
+  // The catalog comes first, because a node needs it before all other partitions.
+  const auto catalog = ready_.find(kMetadataPartition);
+  if (catalog != ready_.end() && Gather(catalog->first, &catalog->second, read_cache, &gathering)) {
+    ready_.erase(catalog);
+  }
+  if (crowded_ || !from_disk_.empty()) GatherSmall(read_cache, &gathering);
   // All partitions once, beginning with the first one that had no room in the last answer.
   std::vector<PartitionId> order;
   order.reserve(ready_.size());
   const auto middle = ready_.lower_bound(gather_from_);
   for (auto it = middle; it != ready_.end(); ++it) order.push_back(it->first);
   for (auto it = ready_.begin(); it != middle; ++it) order.push_back(it->first);
-  // The catalog comes first, because a node needs it before all other partitions.
-  const auto catalog = std::find(order.begin(), order.end(), kMetadataPartition);
-  if (catalog != order.end()) std::rotate(order.begin(), catalog, std::next(catalog));
-  bool full = false;
+  crowded_ = false;
   for (const PartitionId& partition : order) {
+    if (partition == kMetadataPartition) continue;
     if (Gather(partition, &ready_.at(partition), read_cache, &gathering)) {
       ready_.erase(partition);
-    } else if (partition != kMetadataPartition && !std::exchange(full, true)) {
+    } else if (!std::exchange(crowded_, true)) {
       gather_from_ = partition;
     }
   }
@@ -185,6 +191,39 @@ LeaderSession::Gathering LeaderSession::GatherReady(const ReadCache& read_cache)
     gather_from_ = piece->partition;
   }
   return gathering;
+}
+
+// A range is small if the cache holds all of it, and it fits. The smallest go first. The others
+// still get their turn in the rest of an answer.
+void LeaderSession::GatherSmall(const ReadCache& read_cache, Gathering* gathering) {
+  const size_t before = gathering->bytes_left;
+  const size_t room =
+      std::min(before, gathering->piece_bytes > 0 ? gathering->piece_bytes : before) / 2;
+  // Among ranges of one size, the turns count.
+  std::vector<std::tuple<size_t, bool, PartitionId>> small;
+  for (const auto& [partition, ready] : ready_) {
+    if (!ready.range.has_value() || partition == kMetadataPartition) continue;
+    const auto cached = read_cache(partition, *ready.range, room);
+    if (!cached.has_value() || cached->empty() || cached->back().next_offset() < ready.range->end)
+      continue;
+    size_t bytes = 0;
+    for (const RecordBatch& batch : *cached) bytes += batch.size();
+    small.emplace_back(bytes, partition < gather_from_, partition);
+  }
+  std::sort(small.begin(), small.end());
+  const bool had_records = gathering->has_records;
+  for (const auto& [bytes, had_turn, partition] : small) {
+    if (before - gathering->bytes_left + bytes > room) break;
+    if (Gather(partition, &ready_.at(partition), read_cache, gathering)) ready_.erase(partition);
+  }
+  const size_t used = before - gathering->bytes_left;
+  if (used == 0) return;
+  // Pieces and records from the disk wait for an answer without other records. They would starve
+  // if small ranges counted.
+  gathering->has_records = had_records;
+  if (gathering->piece_bytes > 0) gathering->piece_bytes -= used;
+  gathering->cut_bytes =
+      gathering->piece_bytes > 0 ? gathering->piece_bytes : gathering->bytes_left;
 }
 
 bool LeaderSession::Gather(PartitionId partition, Ready* ready, const ReadCache& read_cache,
@@ -199,14 +238,15 @@ bool LeaderSession::Gather(PartitionId partition, Ready* ready, const ReadCache&
     if (cached->empty()) return false;
     batches = *std::move(cached);
   }
-  const size_t piece_bytes = parked_->piece_bytes;
+  const size_t piece_bytes = gathering->piece_bytes;
+  const size_t cut_bytes = gathering->cut_bytes;
   const bool in_pieces = ready->sent > 0 || (piece_bytes > 0 && !batches.empty() &&
                                              batches.front().size() > piece_bytes);
   if (in_pieces && !GatherPiece(partition, ready, gathering)) return false;
   size_t bytes = 0;
   for (size_t count = 0; count < batches.size(); ++count) {
     // Records from the disk were read for an earlier request, which the line may have allowed more.
-    if (count > 0 && piece_bytes > 0 && bytes + batches[count].size() > piece_bytes) {
+    if (count > 0 && cut_bytes > 0 && bytes + batches[count].size() > cut_bytes) {
       batches.erase(batches.begin() + static_cast<ptrdiff_t>(count), batches.end());
       break;
     }
@@ -239,7 +279,7 @@ bool LeaderSession::GatherPiece(PartitionId partition, Ready* ready, Gathering* 
   ready->range.reset();
   batches.erase(std::next(batches.begin()), batches.end());
   const absl::string_view whole = batches.front().bytes();
-  const size_t most = parked_->piece_bytes > 0 ? parked_->piece_bytes : whole.size();
+  const size_t most = gathering->piece_bytes > 0 ? gathering->piece_bytes : whole.size();
   const absl::string_view bytes = whole.substr(ready->sent, most);
   gathering->piece = BatchPiece{partition, ready->sent, whole.size(), std::string(bytes)};
   gathering->has_records = true;

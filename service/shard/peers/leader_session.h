@@ -28,7 +28,9 @@
 //      The partitions stay in the session, so the follower still counts as alive;
 //   6. a request names the newest answer that the follower has received. So it was sent after that
 //      answer, and proves that the follower followed then (read_rounds.h). A request that names an
-//      answer which was never sent ends the session.
+//      answer which was never sent ends the session;
+//   7. while records wait for room, small ranges come first, and take up to half of an answer. So
+//      a commit does not wait for the backlogs of other partitions. One backlog gets the rest.
 //
 // The session decides nothing about a partition. The shard steps the replicas and brings their
 // answers here.
@@ -216,6 +218,10 @@ class LeaderSession {
   // An answer that is being filled.
   struct Gathering {
     size_t bytes_left = 0;
+    // A larger batch leaves in pieces; 0 if the follower takes none.
+    size_t piece_bytes = 0;
+    // Records from the disk are cut to this size; 0 if they are not.
+    size_t cut_bytes = 0;
     bool has_records = false;
     std::vector<FetchAnswerEntry> entries;
     std::optional<BatchPiece> piece;
@@ -225,6 +231,7 @@ class LeaderSession {
   // none.
   const Entry* FindClaim(PartitionId partition, Epoch epoch) const;
   Gathering GatherReady(const ReadCache& read_cache);
+  void GatherSmall(const ReadCache& read_cache, Gathering* gathering);
   // Puts a ready answer into `gathering`, or has its records read from the disk. Returns false if
   // the answer must wait for a later request.
   bool Gather(PartitionId partition, Ready* ready, const ReadCache& read_cache,
@@ -259,6 +266,8 @@ class LeaderSession {
   // The partition with which the next answer begins. It is the first one that had no room in the
   // last answer, so that no partition waits forever behind others.
   PartitionId gather_from_;
+  // A partition had no room in the last answer.
+  bool crowded_ = false;
   std::optional<Parked> parked_;
   std::optional<Held> held_;
 };

@@ -118,6 +118,36 @@ TEST_F(LeaderSessionTest, RequestsAreExecutedInTheOrderOfTheirNumbers) {
   EXPECT_EQ(Admit(4), Admission::kRefuse);
 }
 
+TEST_F(LeaderSessionTest, ASmallRangeDoesNotWaitForTheBacklogsOfOthers) {
+  raft::Token token = 0;
+  for (uint64_t topic = 10; topic < 30; ++topic) {
+    cached_[Id(topic)] = true;
+    Serve(Id(topic), ++token, Records(Id(topic), 0, 1000));
+  }
+  (void)Execute(1, At(0), 10 * kBatchSize);
+  EXPECT_THAT(Says(*Flush()), ElementsAre("10+10"));
+  Serve(kB, ++token, Records(kB));
+  (void)Execute(2, At(0), 10 * kBatchSize);
+  EXPECT_THAT(Says(*Flush()), ElementsAre("2+1", "11+9"));
+}
+
+TEST_F(LeaderSessionTest, SteadySmallRangesLeaveHalfOfAnAnswerToRecordsFromTheDisk) {
+  cached_[kC] = false;
+  (void)Execute(1, At(0), 4 * kBatchSize);
+  Serve(kC, 1, Records(kC, 0, 1000));
+  ASSERT_EQ(Flush(), std::nullopt);
+  ASSERT_THAT(session_.TakeUncached(), SizeIs(1));
+  LeaderSession::Ready read = Nothing(kC);
+  for (int64_t offset = 0; offset < 4; ++offset) read.entry.batches.push_back(BatchAt(kC, offset));
+  session_.Answer(kC, 1, std::move(read));
+  raft::Token token = 1;
+  for (uint64_t topic = 10; topic < 20; ++topic) {
+    cached_[Id(topic)] = true;
+    Serve(Id(topic), ++token, Records(Id(topic)));
+  }
+  EXPECT_THAT(Says(*Flush()), ElementsAre("10+1", "11+1", "3+2"));
+}
+
 TEST_F(LeaderSessionTest, AnEarlyRequestIsHeldUntilItIsTheNext) {
   session_.Hold(
       RequestNo(2), [](LaneResponse) {}, At(500));
