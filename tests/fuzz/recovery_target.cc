@@ -12,7 +12,7 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
-#include "client/quorumctl/backup/manifest.h"
+#include "service/base/backup/manifest.h"
 #include "service/base/check.h"
 #include "service/base/cluster/recovery_files.h"
 #include "service/base/digest.h"

@@ -115,7 +115,7 @@ std::optional<Error> RemovePartial(const std::string& folder) {
 }
 
 bool IsComplete(const std::string& folder) {
-  const Result<Manifest> manifest = ReadManifest(folder);
+  const Result<BackupManifest> manifest = ReadManifest(folder);
   return manifest.ok() && manifest.value().complete();
 }
 
@@ -129,12 +129,12 @@ std::optional<std::string> NewestComplete(const BackupCommand& command, const Se
 // `series` lists the backups before the one in `made`.
 std::optional<Error> Prune(const BackupCommand& command, const File& folder, const Series& series,
                            const std::string& made, const Session& session) {
-  const Result<Manifest> newest = ReadManifest(made);
+  const Result<BackupManifest> newest = ReadManifest(made);
   if (!newest.ok()) return newest.error();
   size_t kept = 1;
   for (auto name = series.dated.rbegin(); name != series.dated.rend(); ++name) {
     const std::string path = PathInSeries(command, *name);
-    const Result<Manifest> manifest = ReadManifest(path);
+    const Result<BackupManifest> manifest = ReadManifest(path);
     if (!manifest.ok() || !Supersedes(newest.value(), manifest.value())) {
       session.Warn(path + " is kept, because it is not a complete backup of this cluster");
     } else if (kept < *command.keep) {

@@ -237,7 +237,7 @@ class PartitionReuse {
 }  // namespace
 
 Result<BackupBase> BackupBase::Open(const std::string& folder) {
-  Result<Manifest> manifest = ReadManifest(folder);
+  Result<BackupManifest> manifest = ReadManifest(folder);
   if (!manifest.ok()) return manifest.error();
   if (!manifest.value().complete()) {
     return ClientError(google::rpc::FAILED_PRECONDITION,

@@ -21,8 +21,8 @@
 #include <string>
 
 #include "client/error.h"
-#include "client/quorumctl/backup/manifest.h"
 #include "client/quorumctl/cli/session.h"
+#include "service/base/backup/manifest.h"
 
 namespace quorum::client::quorumctl {
 

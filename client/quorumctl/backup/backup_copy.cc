@@ -17,10 +17,10 @@
 #include "client/quorumctl/backup/backup_base.h"
 #include "client/quorumctl/backup/backup_folder.h"
 #include "client/quorumctl/backup/backup_stream.h"
-#include "client/quorumctl/backup/manifest.h"
 #include "client/quorumctl/cli/file.h"
 #include "client/quorumctl/cli/node_views.h"
 #include "client/read.h"
+#include "service/base/backup/manifest.h"
 #include "service/base/crc32c.h"
 #include "service/base/digest.h"
 #include "service/base/format_level.h"
@@ -56,7 +56,7 @@ std::optional<Error> FindLeaderless(const std::string& name, const Session& sess
   return std::nullopt;
 }
 
-Result<BackupTopic> PlanTopic(const std::string& name, const Manifest& manifest,
+Result<BackupTopic> PlanTopic(const std::string& name, const BackupManifest& manifest,
                               const Session& session) {
   // An earlier topic has used up the timeout, so the leaders have had their time.
   if (manifest.lacks_topics && !manifest.stale) {
@@ -99,7 +99,7 @@ Result<BackupTopic> PlanTopic(const std::string& name, const Manifest& manifest,
 
 // A node that is cut off from the metadata log may report an old partition count. But only a node
 // with current metadata denies that the next partition exists.
-void WarnOfUnconfirmedCounts(const Manifest& manifest, const Session& session) {
+void WarnOfUnconfirmedCounts(const BackupManifest& manifest, const Session& session) {
   CallOptions brief = session.Call();
   brief.timeout = std::min<Duration>(brief.timeout, std::chrono::seconds(5));
   const Result<ClusterDescription> cluster = session.admin.DescribeCluster(brief);
@@ -119,8 +119,8 @@ void WarnOfUnconfirmedCounts(const Manifest& manifest, const Session& session) {
   }
 }
 
-Result<Manifest> Resume(const Backup& command, const std::string& cluster_id) {
-  Result<Manifest> manifest = ReadManifest(command.folder);
+Result<BackupManifest> Resume(const Backup& command, const std::string& cluster_id) {
+  Result<BackupManifest> manifest = ReadManifest(command.folder);
   if (!manifest.ok()) return manifest;
   // A success would let a daily job believe that it has made a new backup.
   if (manifest.value().complete() && !manifest.value().lacks_topics)
@@ -136,7 +136,7 @@ Result<Manifest> Resume(const Backup& command, const std::string& cluster_id) {
 }
 
 // Returns the manifest of the interrupted backup in the folder, or one without topics.
-Result<Manifest> OpenManifest(const Backup& command, const Session& session) {
+Result<BackupManifest> OpenManifest(const Backup& command, const Session& session) {
   const Result<ClusterDescription> cluster = session.admin.DescribeCluster(session.Call());
   if (!cluster.ok()) return cluster.error();
   const std::string& cluster_id = cluster.value().cluster_id();
@@ -146,7 +146,7 @@ Result<Manifest> OpenManifest(const Backup& command, const Session& session) {
   if (files.value().size() > files.value().count(kPartialManifestName)) {
     return Refusal(command.folder, "holds other files");
   }
-  return Manifest{cluster_id, {}, command.topics.empty()};
+  return BackupManifest{cluster_id, {}, command.topics.empty()};
 }
 
 // Writes the newest file of one partition, and keeps its entry of the manifest up to date.
@@ -235,8 +235,8 @@ class RecordsWriter {
 // One run of `quorumctl backup`: plans the topics of a manifest, and completes their files.
 class BackupRun {
  public:
-  BackupRun(const std::string& path, const std::optional<BackupBase>& base, Manifest& manifest,
-            const Session& session)
+  BackupRun(const std::string& path, const std::optional<BackupBase>& base,
+            BackupManifest& manifest, const Session& session)
       : path_(path), base_(base), manifest_(manifest), session_(session) {}
 
   // Adds the topics of a new backup, or those that an earlier run has left out.
@@ -389,7 +389,7 @@ class BackupRun {
 
   const std::string& path_;
   const std::optional<BackupBase>& base_;
-  Manifest& manifest_;
+  BackupManifest& manifest_;
   const Session& session_;
   const SystemClock clock_;
   MonoTime saved_;
@@ -430,7 +430,7 @@ ExitCode CopyTopics(const Backup& command, const Session& session) {
   const Result<File> folder =
       staged ? File::Open(command.folder, File::Mode::kFolder) : LockFolder(command.folder);
   if (!folder.ok()) return session.GiveUp(what, folder.error(), elsewhere);
-  Result<Manifest> manifest = OpenManifest(command, session);
+  Result<BackupManifest> manifest = OpenManifest(command, session);
   if (!manifest.ok()) {
     const Error& error = manifest.error();
     if (error.code == google::rpc::ALREADY_EXISTS || error.code == google::rpc::DATA_LOSS) {

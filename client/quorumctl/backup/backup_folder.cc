@@ -13,9 +13,9 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
-#include "client/quorumctl/backup/manifest.h"
 #include "client/quorumctl/cli/file.h"
 #include "client/quorumctl/cli/json.h"
+#include "service/base/backup/manifest.h"
 #include "service/base/log/record_image.h"
 
 namespace quorum::client::quorumctl {
@@ -121,7 +121,7 @@ std::optional<Error> RemoveBackupFiles(const std::string& folder) {
   return std::nullopt;
 }
 
-Result<Manifest> ReadManifest(const std::string& folder) {
+Result<BackupManifest> ReadManifest(const std::string& folder) {
   const std::string path = absl::StrCat(folder, "/", kManifestName);
   const Result<File> file = File::Open(path, File::Mode::kRead);
   if (!file.ok()) return file.error();
@@ -135,12 +135,12 @@ Result<Manifest> ReadManifest(const std::string& folder) {
   if (size > kManifestBytesMax) return Unusable(path, "is larger than 64 MiB");
   const Result<std::string> text = file.value().Read(0, size);
   if (!text.ok()) return text.error();
-  absl::StatusOr<Manifest> manifest = ParseManifest(text.value());
+  absl::StatusOr<BackupManifest> manifest = ParseManifest(text.value());
   if (!manifest.ok()) return Unusable(path, manifest.status().message());
   return *std::move(manifest);
 }
 
-std::optional<Error> WriteManifest(const std::string& folder, const Manifest& manifest) {
+std::optional<Error> WriteManifest(const std::string& folder, const BackupManifest& manifest) {
   const std::string text = FormatManifest(manifest);
   if (text.size() > kManifestBytesMax) {
     return ClientError(google::rpc::RESOURCE_EXHAUSTED,
@@ -244,7 +244,7 @@ UploadSource JoinFiles(std::vector<PartFile> files) {
           }};
 }
 
-void WarnOfGaps(const Manifest& manifest, const Session& session) {
+void WarnOfGaps(const BackupManifest& manifest, const Session& session) {
   if (manifest.lacks_topics) session.Warn("this backup lacks topics that could not be read");
   if (manifest.stale) {
     session.Warn(

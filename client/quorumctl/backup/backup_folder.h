@@ -20,10 +20,10 @@
 #include <vector>
 
 #include "client/error.h"
-#include "client/quorumctl/backup/manifest.h"
 #include "client/quorumctl/cli/file.h"
 #include "client/quorumctl/cli/session.h"
 #include "client/upload.h"
+#include "service/base/backup/manifest.h"
 #include "service/base/digest.h"
 #include "service/base/log/record_image.h"
 
@@ -41,10 +41,10 @@ Result<std::set<std::string>> ListBackupFiles(const std::string& folder);
 [[nodiscard]] std::optional<Error> RemoveBackupFiles(const std::string& folder);
 
 // Accepts any file. The error says whether it is missing, damaged, or of a newer version.
-Result<Manifest> ReadManifest(const std::string& folder);
+Result<BackupManifest> ReadManifest(const std::string& folder);
 // Syncs the folder first, so that the manifest lists only files whose names are durable.
 [[nodiscard]] std::optional<Error> WriteManifest(const std::string& folder,
-                                                 const Manifest& manifest);
+                                                 const BackupManifest& manifest);
 
 std::string RecordsPath(const std::string& folder, const BackupTopic& topic, size_t index);
 // `part` is an index of BackupPartition::earlier.
@@ -95,7 +95,7 @@ class PartWriter {
 UploadSource JoinFiles(std::vector<PartFile> files);
 
 // Warns if the backup may lack topics or records.
-void WarnOfGaps(const Manifest& manifest, const Session& session);
+void WarnOfGaps(const BackupManifest& manifest, const Session& session);
 
 // Prints what was done with the topic, such as "verified", and its size.
 void TellTopic(const std::string& outcome, const BackupTopic& topic, const Session& session);

@@ -30,7 +30,7 @@ std::optional<absl::Time> TimeOfName(absl::string_view name) {
   return time;
 }
 
-uint64_t FoundingOf(const Manifest& manifest) {
+uint64_t FoundingOf(const BackupManifest& manifest) {
   return manifest.topics.front().id / static_cast<uint64_t>(kIdsPerFounding);
 }
 
@@ -40,7 +40,7 @@ std::vector<std::string> NewestOfEachFounding(const std::string& folder, const S
   std::vector<std::string> newest;
   for (auto name = series.dated.rbegin(); name != series.dated.rend(); ++name) {
     const std::string path = (std::filesystem::path(folder) / *name).string();
-    const Result<Manifest> manifest = ReadManifest(path);
+    const Result<BackupManifest> manifest = ReadManifest(path);
     if (!manifest.ok() || manifest.value().topics.empty()) continue;
     if (foundings.insert(FoundingOf(manifest.value())).second) newest.push_back(path);
   }
@@ -73,7 +73,7 @@ std::string NextBackupName(const Series& series, int64_t now_ms) {
   return DatedName(time);
 }
 
-bool Supersedes(const Manifest& newer, const Manifest& older) {
+bool Supersedes(const BackupManifest& newer, const BackupManifest& older) {
   return newer.all && older.all && newer.complete() && older.complete() &&
          newer.cluster_id == older.cluster_id && FoundingOf(newer) == FoundingOf(older);
 }

@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "client/error.h"
-#include "client/quorumctl/backup/manifest.h"
 #include "client/quorumctl/cli/session.h"
+#include "service/base/backup/manifest.h"
 
 namespace quorum::client::quorumctl {
 
@@ -36,7 +36,7 @@ std::string NextBackupName(const Series& series, int64_t now_ms);
 // True if `newer` makes `older` dispensable: both are complete backups of --all, and are of the
 // same bootstrap of a cluster. A cluster that was bootstrapped again must not push out the last
 // backups of its predecessor.
-bool Supersedes(const Manifest& newer, const Manifest& older);
+bool Supersedes(const BackupManifest& newer, const BackupManifest& older);
 
 // The newest backup if `folder` is a series, which standard error is told. Otherwise `folder`.
 std::string ChooseBackup(const std::string& folder, const Session& session);

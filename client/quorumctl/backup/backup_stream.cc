@@ -69,7 +69,7 @@ void RemoveAbandoned(const std::string& parent) {
 }
 
 // The manifest comes last.
-std::vector<std::string> PathsOfBackup(const std::string& folder, const Manifest& manifest) {
+std::vector<std::string> PathsOfBackup(const std::string& folder, const BackupManifest& manifest) {
   std::vector<std::string> paths;
   for (const BackupTopic& topic : manifest.topics) {
     for (size_t index = 0; index < topic.partitions.size(); ++index) {
@@ -85,8 +85,8 @@ absl::Status StagingStatus(const std::optional<Error>& error) {
   return absl::UnavailableError(error->message + "; choose another --temp-dir");
 }
 
-Result<Manifest> ReceiveBackup(const std::string& path, const std::string& folder,
-                               const Session& session) {
+Result<BackupManifest> ReceiveBackup(const std::string& path, const std::string& folder,
+                                     const Session& session) {
   std::set<std::string> unlisted;
   std::optional<File> file;
   std::string label;
@@ -108,7 +108,7 @@ Result<Manifest> ReceiveBackup(const std::string& path, const std::string& folde
   const absl::Status status =
       session.UseInput(path, [&](text::ByteSource& source) { return ReadTar(source, sink); });
   if (!status.ok()) return ClientError(google::rpc::DATA_LOSS, std::string(status.message()));
-  Result<Manifest> manifest = ReadManifest(folder);
+  Result<BackupManifest> manifest = ReadManifest(folder);
   if (!manifest.ok() || !manifest.value().complete()) return manifest;
   for (const std::string& listed : PathsOfBackup(folder, manifest.value())) {
     unlisted.erase(listed.substr(folder.size() + 1));
@@ -147,7 +147,7 @@ Result<std::string> Staging::Create() {
   return staging_path;
 }
 
-std::optional<Error> SendBackup(const std::string& folder, const Manifest& manifest,
+std::optional<Error> SendBackup(const std::string& folder, const BackupManifest& manifest,
                                 std::ostream& out, const Session& session) {
   TarWriter tar(out, SystemClock().WallTimeMs());
   for (const std::string& path : PathsOfBackup(folder, manifest)) {
@@ -187,7 +187,8 @@ ExitCode BackupSource::Open(const std::string& verb, const std::vector<std::stri
   const Result<std::string> found = stream ? staging.Create() : ChooseBackup(path, session);
   if (!found.ok()) return session.GiveUp(verb, found.error(), "choose another --temp-dir");
   folder = found.value();
-  Result<Manifest> read = stream ? ReceiveBackup(path, folder, session) : ReadManifest(folder);
+  Result<BackupManifest> read =
+      stream ? ReceiveBackup(path, folder, session) : ReadManifest(folder);
   if (!read.ok()) {
     return session.GiveUp(verb, read.error(),
                           stream ? "give the whole output of backup --to=-, or a backup's directory"

@@ -11,9 +11,9 @@
 #include <vector>
 
 #include "client/error.h"
-#include "client/quorumctl/backup/manifest.h"
 #include "client/quorumctl/cli/options.h"
 #include "client/quorumctl/cli/session.h"
+#include "service/base/backup/manifest.h"
 
 namespace quorum::client::quorumctl {
 
@@ -36,8 +36,9 @@ class Staging {
 };
 
 // Writes the complete backup in `folder` as a tar stream.
-[[nodiscard]] std::optional<Error> SendBackup(const std::string& folder, const Manifest& manifest,
-                                              std::ostream& out, const Session& session);
+[[nodiscard]] std::optional<Error> SendBackup(const std::string& folder,
+                                              const BackupManifest& manifest, std::ostream& out,
+                                              const Session& session);
 
 // The backup that a command reads: a directory, the newest of a series, a tar file, or "-".
 struct BackupSource {
@@ -51,7 +52,7 @@ struct BackupSource {
   std::string path;
   Staging staging;
   std::string folder;
-  Manifest manifest;
+  BackupManifest manifest;
 };
 
 }  // namespace quorum::client::quorumctl

@@ -8,7 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
-#include "client/quorumctl/backup/manifest.h"
+#include "service/base/backup/manifest.h"
 #include "service/base/check.h"
 #include "service/base/text/shown.h"
 

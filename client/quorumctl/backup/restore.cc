@@ -18,9 +18,9 @@
 #include "absl/strings/str_cat.h"
 #include "client/quorumctl/backup/backup_folder.h"
 #include "client/quorumctl/backup/backup_stream.h"
-#include "client/quorumctl/backup/manifest.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/upload.h"
+#include "service/base/backup/manifest.h"
 #include "service/base/format_level.h"
 #include "service/base/mutex.h"
 

@@ -148,7 +148,7 @@ Result<BackupTopic> WriteRewritten(const Rewrite& command, const Session& sessio
     }
   }
   // Without a cluster id, `backup --base` never mistakes these files for the logs of the topic.
-  Manifest manifest{"", {topic}};
+  BackupManifest manifest{"", {topic}};
   manifest.stale = command.source.manifest.stale;
   if (auto error = WriteManifest(command.folder, manifest)) return *error;
   return topic;

@@ -4,7 +4,7 @@
 
 #include <cstdint>
 
-#include "client/quorumctl/backup/manifest.h"
+#include "service/base/backup/manifest.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -26,15 +26,16 @@ TEST(BackupSeriesTest, OnlyNamesOfOurFiles_AreRecognised) {
 
 TEST(BackupSeriesTest, OnlyACompleteBackupOfTheSameFounding_IsSuperseded) {
   const auto backup = [](uint64_t topic_id) {
-    return Manifest{"c", {{"t", topic_id, 3, {}, {{Offset(1), Epoch(1), {}, Digest()}}}}, true};
+    return BackupManifest{
+        "c", {{"t", topic_id, 3, {}, {{Offset(1), Epoch(1), {}, Digest()}}}}, true};
   };
-  const Manifest newer = backup(4817263950000009);
-  const Manifest older = backup(4817263950000002);
+  const BackupManifest newer = backup(4817263950000009);
+  const BackupManifest older = backup(4817263950000002);
   EXPECT_TRUE(Supersedes(newer, older));
   EXPECT_FALSE(Supersedes(newer, backup(1234567890000002)));
   EXPECT_FALSE(Supersedes(newer, {"other", older.topics, true}));
   EXPECT_FALSE(Supersedes(newer, {"c", older.topics, false}));
-  Manifest interrupted = older;
+  BackupManifest interrupted = older;
   interrupted.topics[0].partitions[0].digest.reset();
   EXPECT_FALSE(Supersedes(newer, interrupted));
 }

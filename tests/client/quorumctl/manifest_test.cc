@@ -1,4 +1,4 @@
-#include "client/quorumctl/backup/manifest.h"
+#include "service/base/backup/manifest.h"
 
 #include <cstddef>
 #include <string>
@@ -15,7 +15,7 @@ namespace quorum::client::quorumctl {
 
 namespace {
 
-Manifest ManifestWithParts(size_t parts) {
+BackupManifest ManifestWithParts(size_t parts) {
   BackupPartition complete{Offset(104), Epoch(2), {913, 100}, DigestOf("new")};
   complete.earlier.assign(parts, {70, 8, DigestOf("old")});
   const BackupPartition begun{Offset(977), Epoch(3), {512, 60, 17, Offset(62), "\n\xFF", Epoch(3)}};

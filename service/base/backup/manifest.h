@@ -18,6 +18,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -25,11 +26,10 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
-#include "client/admin.h"
 #include "service/base/digest.h"
 #include "service/base/ids.h"
 
-namespace quorum::client::quorumctl {
+namespace quorum {
 
 inline constexpr char kManifestName[] = "manifest";
 // The next manifest, while ReplaceFile writes it.
@@ -79,12 +79,12 @@ struct BackupTopic {
   std::string name;
   uint64_t id = 0;
   uint32_t replicas = 0;
-  TopicConfig config = {};
+  std::map<std::string, std::string> config = {};
   // By index; at least one.
   std::vector<BackupPartition> partitions = {};
 };
 
-struct Manifest {
+struct BackupManifest {
   std::string cluster_id;
   // At least one. No name and no id occurs twice.
   std::vector<BackupTopic> topics = {};
@@ -101,12 +101,12 @@ struct Manifest {
 // Accepts any bytes, also with a byte order mark, CRLF, or blank space at the end. Time and memory
 // are linear in their number, and nothing nests. The message of an error continues a sentence that
 // begins with the name of the file.
-absl::StatusOr<Manifest> ParseManifest(absl::string_view text);
+absl::StatusOr<BackupManifest> ParseManifest(absl::string_view text);
 
 // Fails if no manifest begins with `text`, which must hold the first line or 64 bytes. So a caller
 // need not read the rest of a wrong file.
 absl::Status CheckManifestBeginning(absl::string_view text);
 
-std::string FormatManifest(const Manifest& manifest);
+std::string FormatManifest(const BackupManifest& manifest);
 
-}  // namespace quorum::client::quorumctl
+}  // namespace quorum

@@ -1,4 +1,4 @@
-#include "client/quorumctl/backup/manifest.h"
+#include "service/base/backup/manifest.h"
 
 #include <algorithm>
 #include <cstddef>
@@ -22,7 +22,7 @@
 #include "service/base/digest.h"
 #include "service/base/ids.h"
 
-namespace quorum::client::quorumctl {
+namespace quorum {
 
 namespace {
 
@@ -133,7 +133,7 @@ class ManifestParser {
     return AddFields(parts.first, fields);
   }
 
-  absl::StatusOr<Manifest> Finish() {
+  absl::StatusOr<BackupManifest> Finish() {
     if (manifest_.topics.empty()) return absl::DataLossError("names no topic");
     if (LacksPartitions()) return absl::DataLossError("names a topic without partitions");
     return std::move(manifest_);
@@ -182,7 +182,7 @@ class ManifestParser {
     return Unless(parsed);
   }
 
-  Manifest manifest_;
+  BackupManifest manifest_;
   bool begun_ = false;
   std::set<std::string> names_;
   std::set<uint64_t> ids_;
@@ -219,7 +219,7 @@ bool IsBackupFileName(const std::string& name) {
           (absl::ConsumePrefix(&file.second, "part") && IsDecimal(file.second)));
 }
 
-bool Manifest::complete() const {
+bool BackupManifest::complete() const {
   for (const BackupTopic& topic : topics) {
     for (const BackupPartition& partition : topic.partitions) {
       if (!partition.digest.has_value()) return false;
@@ -240,7 +240,7 @@ absl::Status CheckManifestBeginning(absl::string_view text) {
   return absl::DataLossError("has an unknown version; a newer quorumctl may have written it");
 }
 
-absl::StatusOr<Manifest> ParseManifest(absl::string_view text) {
+absl::StatusOr<BackupManifest> ParseManifest(absl::string_view text) {
   if (absl::Status status = CheckManifestBeginning(text); !status.ok()) return status;
   if (text.size() > kManifestBytesMax) return absl::DataLossError("is larger than 64 MiB");
   text = absl::StripTrailingAsciiWhitespace(absl::StripPrefix(text, kManifestByteOrderMark));
@@ -255,7 +255,7 @@ absl::StatusOr<Manifest> ParseManifest(absl::string_view text) {
   return parser.Finish();
 }
 
-std::string FormatManifest(const Manifest& manifest) {
+std::string FormatManifest(const BackupManifest& manifest) {
   std::string topics;
   int version = 1;
   for (const BackupTopic& topic : manifest.topics) {
@@ -276,4 +276,4 @@ std::string FormatManifest(const Manifest& manifest) {
   return text;
 }
 
-}  // namespace quorum::client::quorumctl
+}  // namespace quorum
