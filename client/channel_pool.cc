@@ -12,6 +12,7 @@
 #include "client/grpc_time.h"
 #include "client/learn.h"
 #include "client/version.h"
+#include "service/base/grpc_version/grpc_options.h"
 
 namespace quorum::client {
 namespace {
@@ -50,6 +51,8 @@ grpc::ChannelArguments Arguments() {
   // The server accepts one ping per 4 s, not more.
   arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, 15'000);
   arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, 5'000);
+  // An acknowledgement waits behind the records of a tail. 5 s would end a tail at 1 Mbit/s.
+  arguments.SetInt(grpc_version::kPingTimeoutMsArgument, 20'000);
   arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
   arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, 100);
   arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, 1'000);

@@ -14,6 +14,7 @@
 #include "client/quorumctl/cli/quorumctl.h"
 #include "client/quorumctl/cli/stop_signals.h"
 #include "service/base/grpc_version/grpc_log.h"
+#include "service/base/grpc_version/grpc_options.h"
 #include "service/base/text/byte_source.h"
 #include "service/base/text/checked_output.h"
 
@@ -67,6 +68,7 @@ int FinishOutput(int code, text::CheckedOutput* output, const Streams& streams) 
 int Main(const std::vector<std::string>& words) {
   PrepareStandardFiles();
   EndOnSignalsAsFirstProcess();
+  grpc_version::UseSystemResolver();
   // gRPC's log only repeats errors that quorumctl explains better.
   if (std::getenv("GRPC_VERBOSITY") == nullptr) grpc_version::RouteGrpcLog([](const auto&) {});
   std::ios::sync_with_stdio(false);

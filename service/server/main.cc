@@ -12,6 +12,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "service/base/grpc_version/grpc_options.h"
 #include "service/base/stamp/commit.h"
 #include "service/base/text/checked_output.h"
 #include "service/base/text/shown.h"
@@ -129,6 +130,7 @@ void PollSocketsOnPollers() {
 int main(int argc, char** argv) {
   quorum::server::OccupyClosedStreams();
   quorum::server::PollSocketsOnPollers();
+  quorum::grpc_version::UseSystemResolver();
   quorum::server::LogToStandardError();
   google::InitGoogleLogging(argv[0]);
   quorum::server::InstallAssertionExit();

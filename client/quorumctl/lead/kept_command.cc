@@ -20,6 +20,7 @@
 #include <utility>
 
 #include "absl/strings/match.h"
+#include "service/base/grpc_version/grpc_options.h"
 #include "service/base/system_clock.h"
 
 namespace quorum::client::quorumctl {
@@ -170,6 +171,7 @@ std::vector<char*> PointersTo(std::vector<std::string>* texts) {
 std::vector<std::string> WithOwnVariables(const std::vector<std::string>& added) {
   std::vector<std::string> all = added;
   for (char** own = environ; *own != nullptr; ++own) {
+    if (*own == grpc_version::added_resolver_variable) continue;
     const auto replaces = [&own](const std::string& variable) {
       return absl::StartsWith(*own, variable.substr(0, variable.find('=') + 1));
     };

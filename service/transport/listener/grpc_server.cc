@@ -9,6 +9,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "service/base/grpc_version/grpc_options.h"
 #include "service/rpc/wire_limits.h"
 #include "service/transport/listener/accept_guard.h"
 #include "service/transport/listener/acceptor.h"
@@ -46,6 +47,7 @@ void Listen(grpc::ChannelArguments* arguments) {
   // streams.
   arguments->SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, 30'000);
   arguments->SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, kServerKeepaliveTimeoutMs);
+  arguments->SetInt(grpc_version::kPingTimeoutMsArgument, kServerKeepaliveTimeoutMs);
 }
 
 int MillisecondsArgument(Duration time) {

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "service/base/check.h"
+#include "service/base/grpc_version/grpc_options.h"
 #include "service/rpc/wire_limits.h"
 #include "service/transport/runtime/peer_dialer.h"
 
@@ -31,6 +32,7 @@ grpc::ChannelArguments Arguments() {
   arguments.SetMaxSendMessageSize(kPeerMessageBytesMax);
   arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, kPeerKeepaliveMs);
   arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, kPeerKeepaliveMs);
+  arguments.SetInt(grpc_version::kPingTimeoutMsArgument, kPeerKeepaliveMs);
   arguments.SetInt(GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1);
   arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
   // A killed process is back after a moment, and a Kubernetes pod comes back with a new IP address.

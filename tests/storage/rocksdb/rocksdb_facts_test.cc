@@ -141,6 +141,11 @@ TEST(RocksFacts, DefaultsThatAreWrongForAVoter) {
   EXPECT_FALSE(ours.avoid_flush_during_recovery);
   EXPECT_TRUE(ours.atomic_flush);
   EXPECT_TRUE(ours.paranoid_checks);
+  // A missing table must fail the opening, and torn_tail.cc judges only the newest WAL and a
+  // manifest that this start has written.
+  EXPECT_FALSE(ours.open_files_async);
+  EXPECT_FALSE(ours.async_wal_precreate);
+  EXPECT_FALSE(ours.reuse_manifest_on_open);
 }
 
 // A rollback to 0.2.0 opens our tables with RocksDB 9.10, which refuses each of these features.
