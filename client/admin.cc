@@ -178,6 +178,8 @@ Result<Topic> Admin::CreateTopic(const TopicSpec& spec, CallOptions options) con
   for (const v1::PartitionOrigin& origin : spec.origins) *request.add_origins() = origin;
   if (spec.replace_topic_id.has_value()) request.set_replace_topic_id(*spec.replace_topic_id);
   request.set_after_epoch(spec.after_epoch.value());
+  request.set_backup_digest(spec.backup_digest);
+  request.set_allow_absent_nodes(spec.allow_absent_nodes);
   auto result = Send<v1::CreateTopicResponse>(core_, request, std::move(options));
   if (!result.ok()) return result.error();
   const Topic& topic = result.value().topic();

@@ -69,6 +69,9 @@ struct TopicSpec {
   std::optional<uint64_t> replace_topic_id = {};
   // With `origins`: all leaders get a higher epoch than this. Needs format level 3 unless it is 0.
   Epoch after_epoch = {};
+  // See CreateTopicRequest for these two.
+  std::string backup_digest = {};
+  bool allow_absent_nodes = false;
 };
 
 // The leader of a partition, and the epoch in which it leads.

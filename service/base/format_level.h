@@ -27,6 +27,8 @@ inline constexpr uint32_t kLevelOfAddedPartitions = 3;
 inline constexpr uint32_t kLevelOfLogBytes = 3;
 // Level 4.
 inline constexpr uint32_t kLevelOfVoterRowSums = 4;
+inline constexpr uint32_t kLevelOfInheritedEpochs = 4;
+inline constexpr uint32_t kLevelOfBackupDigests = 4;
 // The highest level that this program supports.
 inline constexpr uint32_t kFormatLevelMax = 4;
 
@@ -62,6 +64,10 @@ enum class Feature {
   kLogBytes,
   // The record by which a start notices a lost voter set (storage::PutVoterRowSum).
   kVoterRowSums,
+  // Partitions without an origin that start above the epochs of their topic's restore.
+  kInheritedEpochs,
+  // The digest of the backup that a topic was restored from. Older programs would drop it.
+  kBackupDigests,
 };
 
 // The lowest level at which the feature may be written.
@@ -88,6 +94,10 @@ inline constexpr uint32_t LevelOf(Feature feature) {
       return kLevelOfLogBytes;
     case Feature::kVoterRowSums:
       return kLevelOfVoterRowSums;
+    case Feature::kInheritedEpochs:
+      return kLevelOfInheritedEpochs;
+    case Feature::kBackupDigests:
+      return kLevelOfBackupDigests;
   }
   return kFormatLevelMax;
 }

@@ -211,7 +211,8 @@ void Group::OnLookedUp(uint32_t partition, const BindingReport& report) {
   if (!(slot.binding == report.holder)) slot.turn = ProvedMoment(slot.turn.at());
   slot.known = true;
   slot.binding = report.holder;
-  if (slot.reserved && !slot.binding.has_value()) {
+  const bool may_be_leased = topic_->settings.restored && topic_->settings.leases();
+  if (slot.reserved && !slot.binding.has_value() && !may_be_leased) {
     slot.reserved = false;
     PlanSoon();
   }

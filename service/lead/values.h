@@ -28,6 +28,8 @@ struct Settings {
   Duration timeout = std::chrono::seconds(10);
   Duration grace = std::chrono::milliseconds(300);
   bool standbys = false;
+  // The topic was restored. Its logs then lack the bindings of owners that may still act.
+  bool restored = false;
 
   Duration heartbeat_interval() const { return std::min(timeout / 10, kHeartbeatIntervalMax); }
   // True: a partition that was not released gets no owner while the last one may still act.

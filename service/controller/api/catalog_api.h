@@ -62,6 +62,8 @@ struct TopicView {
   CleanupPolicy policy = {};
   // The replication factor that CreateTopic or AlterTopic has set; 0 for `__metadata`.
   uint32_t configured_replica_count = 0;
+  // See TopicCreation.
+  std::string backup_digest = {};
 };
 
 struct NodeEndpoint {
@@ -288,8 +290,12 @@ struct TopicCreation {
   // repeated call succeeds with the topic of the first one. kUnknownTopic if no topic has the name,
   // kTopicAlreadyExists if another one has it.
   std::optional<TopicId> replaces = std::nullopt;
-  // Partitions with an origin elect leaders above this epoch. Range [0, kEpochLimit / 2].
+  // The partitions elect leaders above this epoch; below format level 4, only those with an origin.
+  // Range [0, kEpochLimit / 2].
   Epoch after_epoch = {};
+  // See CreateTopicRequest for these two.
+  std::string backup_digest = {};
+  bool allow_absent_nodes = false;
 };
 
 // Changes exactly one of `config`, `partitions` and `replicas`.

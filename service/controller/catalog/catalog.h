@@ -90,6 +90,8 @@ struct Topic {
   CleanupPolicy policy = {};
   // The topic that was deleted to give its name to this one.
   std::optional<TopicId> replaces = std::nullopt;
+  // See TopicCreation.
+  std::string backup_digest = {};
 };
 
 enum class PartitionLife {

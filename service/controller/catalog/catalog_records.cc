@@ -127,6 +127,7 @@ std::string Fill(const Topic& topic, wire::CatalogRecord* record) {
   message->set_replica_count(topic.replica_count);
   if (topic.policy != CleanupPolicy()) Fill(topic.policy, message->mutable_settings());
   if (topic.replaces.has_value()) message->set_replaces_topic_id(topic.replaces->value());
+  message->set_backup_digest(topic.backup_digest);
   return TopicKey(topic.id);
 }
 
@@ -141,8 +142,8 @@ std::string Fill(const PartitionPlan& plan, wire::CatalogRecord* record) {
   if (plan.origin.has_value()) {
     message->set_origin_offset(plan.origin->offset.value());
     message->set_origin_epoch(plan.origin->epoch.value());
-    message->set_after_epoch(plan.after_epoch.value());
   }
+  message->set_after_epoch(plan.after_epoch.value());
   message->set_plan_version(plan.version.value());
   for (const ReplicaKey& key : plan.leaving) StoreKey(key, message->add_leaving());
   message->set_move(static_cast<wire::PartitionRecord::Move>(plan.reason));
@@ -321,6 +322,7 @@ absl::StatusOr<CatalogRecord> Read(const wire::TopicRecord& message) {
     topic.policy = *policy;
   }
   if (message.has_replaces_topic_id()) topic.replaces = TopicId(message.replaces_topic_id());
+  topic.backup_digest = message.backup_digest();
   return CatalogRecord(std::move(topic));
 }
 
@@ -365,10 +367,13 @@ absl::StatusOr<CatalogRecord> Read(const wire::PartitionRecord& message) {
   if (plan.recovered_in < Epoch(0) || plan.recovered_in >= kEpochLimit) {
     return absl::DataLossError("it recovers a partition in an invalid epoch");
   }
+  plan.after_epoch = Epoch(message.after_epoch());
+  if (plan.after_epoch != Epoch(0) && !IsLegalOrigin({Offset(1), plan.after_epoch})) {
+    return absl::DataLossError("it starts a partition in an invalid epoch");
+  }
   if (message.origin_offset() != 0) {
     plan.origin = OffsetAndEpoch{Offset(message.origin_offset()), Epoch(message.origin_epoch())};
-    plan.after_epoch = Epoch(message.after_epoch());
-    if (!IsLegalOrigin(*plan.origin) || !IsLegalOrigin(*plan.start())) {
+    if (!IsLegalOrigin(*plan.origin)) {
       return absl::DataLossError("it restores a partition at an invalid offset or epoch");
     }
   }

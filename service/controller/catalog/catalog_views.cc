@@ -37,6 +37,7 @@ std::shared_ptr<const TopicView> MakeTopicView(const Catalog& catalog, const Top
   view->name = topic.name;
   view->configured_replica_count = topic.replica_count;
   view->policy = topic.policy;
+  view->backup_digest = topic.backup_digest;
   for (uint32_t index = 0; index < topic.partition_count; ++index) {
     const PartitionPlan* plan = catalog.FindPartition(PartitionId{topic.id, index});
     // No node may have reported this partition of a found topic, and the later ones must be usable.

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -24,6 +25,7 @@ namespace quorum::controller {
 namespace {
 
 constexpr uint32_t kReplicasDefault = 3;
+constexpr size_t kBackupDigestBytesMax = 32;
 // The most tombstones in one batch of a sweep. Their size is far below the limit of a batch.
 constexpr size_t kSweptAtOnceMax = 5'000;
 
@@ -36,20 +38,38 @@ std::vector<ReplicaKey> LiveReplicas(const Facts& facts) {
   return live;
 }
 
-// The node that gets the third default replica while only two nodes are alive. Those two are a
-// majority, so the topic works at once, and it is whole when the node is back.
-std::optional<ReplicaKey> FindAbsentTaker(const Facts& facts) {
+// The nodes that get the replicas for which live nodes are lacking, the last one heard first. None
+// unless the live ones are a majority, so that the topic works at once.
+std::vector<ReplicaKey> FindAbsentTakers(const Facts& facts, uint32_t replicas, uint32_t live) {
+  if (live >= replicas || live <= replicas / 2) return {};
   std::vector<ReplicaKey> known;
   for (const auto& [id, broker] : facts.catalog.brokers()) known.push_back(broker.key);
   // A founder may never have registered.
   for (const Voter& voter : facts.nodes.metadata_voters) known.push_back(voter.key);
-  std::optional<ReplicaKey> best;
+  std::stable_sort(known.begin(), known.end(), [&](const ReplicaKey& a, const ReplicaKey& b) {
+    return facts.nodes.SilenceOf(a) < facts.nodes.SilenceOf(b);
+  });
+  std::vector<ReplicaKey> takers;
+  std::set<NodeId> taken;
   for (const ReplicaKey& key : known) {
     if (facts.nodes.live.count(key.id) > 0 || facts.catalog.IsLost(key)) continue;
-    if (facts.catalog.FindDrain(key.id) != nullptr) continue;
-    if (!best.has_value() || facts.nodes.SilenceOf(key) < facts.nodes.SilenceOf(*best)) best = key;
+    if (facts.catalog.FindDrain(key.id) != nullptr || !taken.insert(key.id).second) continue;
+    takers.push_back(key);
+    if (takers.size() == replicas - live) return takers;
   }
-  return best;
+  return {};
+}
+
+// The epoch above which a new partition of a restored topic starts. Otherwise its fencing tokens
+// would lie below those of a partition that the restore has removed.
+Epoch InheritedEpoch(const Catalog& catalog, const Topic& topic) {
+  Epoch highest(0);
+  if (!catalog.Allows(Feature::kInheritedEpochs)) return highest;
+  for (uint32_t index = 0; index < topic.partition_count; ++index) {
+    const PartitionPlan* plan = catalog.FindPartition(PartitionId{topic.id, index});
+    if (plan != nullptr) highest = std::max(highest, plan->after_epoch);
+  }
+  return highest;
 }
 
 std::optional<Judgement> RefuseSettings(const Facts& facts, const CleanupPolicy& policy) {
@@ -101,6 +121,9 @@ std::optional<Judgement> RefuseNumbers(const Facts& facts, const TopicCreation& 
       return RefuseField("origins", "each offset and epoch must be in [1, 2^61]");
     }
   }
+  if (creation.backup_digest.size() > kBackupDigestBytesMax) {
+    return RefuseField("backup_digest", "must have at most 32 bytes");
+  }
   if (creation.after_epoch == Epoch(0)) return std::nullopt;
   if (creation.origins.empty() || !IsLegalOrigin({Offset(1), creation.after_epoch})) {
     return RefuseField("after_epoch", "needs origins, and must be in [0, 2^61]");
@@ -115,6 +138,7 @@ Judgement JudgeTakenName(const Facts& facts, const TopicCreation& creation,
   bool repeated = creation.replaces.has_value() && creation.replaces == existing.replaces &&
                   creation.partitions == existing.partition_count && policy == existing.policy &&
                   creation.replicas.value_or(existing.replica_count) == existing.replica_count;
+  repeated &= existing.backup_digest.empty() || existing.backup_digest == creation.backup_digest;
   for (size_t index = 0; repeated && index < view->partitions.size(); ++index) {
     repeated = view->partitions[index].origin == OriginOf(creation, index);
   }
@@ -136,27 +160,36 @@ Judgement PlaceTopic(const Facts& facts, const TopicCreation& creation,
                      const CleanupPolicy& policy) {
   const std::vector<ReplicaKey> live = LiveReplicas(facts);
   const auto live_count = static_cast<uint32_t>(live.size());
-  const uint32_t replicas = creation.replicas.value_or(std::min(kReplicasDefault, live_count));
-  const bool lacks_one = !creation.replicas.has_value() && replicas + 1 == kReplicasDefault;
-  const std::optional<ReplicaKey> absent = lacks_one ? FindAbsentTaker(facts) : std::nullopt;
+  const uint32_t wanted = creation.replicas.value_or(kReplicasDefault);
+  std::vector<ReplicaKey> absent;
+  if (!creation.replicas.has_value() || creation.allow_absent_nodes) {
+    absent = FindAbsentTakers(facts, wanted, live_count);
+  }
+  const auto absent_count = static_cast<uint32_t>(absent.size());
+  // Those on live nodes.
+  const uint32_t replicas =
+      creation.replicas.has_value() ? wanted - absent_count : std::min(wanted, live_count);
   if (replicas > live_count || replicas == 0) return RefuseTooFewNodes(facts, replicas, live_count);
   Judgement judgement;
   if (creation.replaces.has_value()) {
     judgement.records = EncodeDeletion(facts.catalog, *facts.catalog.FindTopic(*creation.replaces));
   }
   judgement.topic = facts.catalog.next_topic_id();
-  judgement.Write(Topic{judgement.topic, creation.name, creation.partitions,
-                        absent.has_value() ? kReplicasDefault : replicas, policy,
-                        creation.replaces});
+  judgement.Write(
+      Topic{judgement.topic, creation.name, creation.partitions, replicas + absent_count, policy,
+            creation.replaces,
+            facts.catalog.Allows(Feature::kBackupDigests) ? creation.backup_digest : ""});
   const auto assignments = Place(live, creation.partitions, replicas, CountLoad(facts.catalog),
                                  ListRacks(facts.catalog), facts.nodes.weak);
   for (uint32_t index = 0; index < creation.partitions; ++index) {
     PartitionPlan plan;
     plan.id = PartitionId{judgement.topic, index};
     plan.assignment = assignments[index];
-    if (absent.has_value()) plan.assignment.push_back(*absent);
+    plan.assignment.insert(plan.assignment.end(), absent.begin(), absent.end());
     plan.origin = OriginOf(creation, index);
-    plan.after_epoch = creation.after_epoch;
+    if (plan.origin.has_value() || facts.catalog.Allows(Feature::kInheritedEpochs)) {
+      plan.after_epoch = creation.after_epoch;
+    }
     judgement.Write(plan);
   }
   judgement.Write(NextIds{TopicId(judgement.topic.value() + 1), facts.catalog.next_producer_id()});
@@ -206,10 +239,12 @@ Judgement AddPartitions(const Facts& facts, Topic topic, uint32_t count) {
                                  ListRacks(catalog), facts.nodes.weak);
   Judgement judgement;
   judgement.Write(topic);
+  const Epoch after_epoch = InheritedEpoch(catalog, topic);
   for (uint32_t index = before; index < count; ++index) {
     PartitionPlan plan;
     plan.id = PartitionId{topic.id, index};
     plan.assignment = assignments[index - before];
+    plan.after_epoch = after_epoch;
     judgement.Write(plan);
   }
   return judgement;

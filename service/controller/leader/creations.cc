@@ -127,7 +127,9 @@ void Creations::Refresh() {
   creations_listed_at_ = catalog_.position();
   for (const auto& [id, plan] : catalog_.partitions()) {
     if (plan.life != PartitionLife::kCreating) continue;
-    creations_[id].origin = plan.start().value_or(OffsetAndEpoch());
+    auto& watch = creations_[id];
+    watch.origin = plan.start().value_or(OffsetAndEpoch());
+    watch.epoch = std::max(watch.epoch, plan.after_epoch);
   }
   for (auto watch = creations_.begin(); watch != creations_.end();) {
     const PartitionPlan* plan = catalog_.FindPartition(watch->first);

@@ -77,6 +77,11 @@ void NodeReplicas::Give(const PartitionPlan& plan, std::optional<size_t> place) 
   call.discovery_peers = Others(plan);
   const auto tombstone = tombstones_.find(plan.id);
   if (tombstone != tombstones_.end()) call.election = tombstone->second;
+  // The log of a restored partition brings its epoch itself.
+  if (!call.origin.has_value() && call.election.epoch < plan.after_epoch) {
+    call.election =
+        ElectionState{plan.after_epoch, std::nullopt, std::nullopt, call.election.promised_end};
+  }
   // Otherwise the new replica could load the log of an old majority, and be superseded with it.
   if (IsLaterGeneration(call.election.epoch, plan.recovered_in)) {
     call.election =

@@ -38,6 +38,7 @@ void EncodeTopic(const controller::TopicView& view, v1::TopicDescription* topic)
     topic->set_configured_replica_count(view.configured_replica_count);
   }
   topic->set_internal(view.internal);
+  topic->set_backup_digest(view.backup_digest);
   const topics::TopicConfig config = topics::FormatTopicConfig(view.policy);
   topic->mutable_config()->insert(config.begin(), config.end());
 }
@@ -72,6 +73,8 @@ std::optional<CallError> DecodeCreation(const v1::CreateTopicRequest& request,
   if (request.has_replicas()) creation->replicas = request.replicas();
   if (request.has_replace_topic_id()) creation->replaces = TopicId(request.replace_topic_id());
   creation->after_epoch = Epoch(request.after_epoch());
+  creation->backup_digest = request.backup_digest();
+  creation->allow_absent_nodes = request.allow_absent_nodes();
   if (request.config().size() > kSettingsMax) return TooManySettings();
   for (const auto& [name, value] : request.config()) creation->config[name] = value;
   if (request.origins().empty()) return std::nullopt;

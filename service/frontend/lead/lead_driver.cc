@@ -27,9 +27,14 @@ constexpr Duration kPublishPause = std::chrono::milliseconds(50);
 // it, and the streams end within this time.
 constexpr Duration kHintCheckPause = std::chrono::seconds(2);
 
-lead::Settings SettingsOf(const LeadSettings& settings) {
+lead::Settings SettingsOf(const controller::TopicView& topic) {
+  const LeadSettings& settings = topic.policy.lead;
+  const auto is_restored = [](const controller::PartitionView& partition) {
+    return partition.origin.has_value();
+  };
   return {std::chrono::milliseconds(settings.timeout_ms),
-          std::chrono::milliseconds(settings.grace_ms), settings.standbys > 0};
+          std::chrono::milliseconds(settings.grace_ms), settings.standbys > 0,
+          std::any_of(topic.partitions.begin(), topic.partitions.end(), is_restored)};
 }
 
 bool LeadsIn(const shard::ReplicaStatus& own, Epoch epoch) {
@@ -51,8 +56,8 @@ LeadDriver::LeadDriver(LeadParts& parts, const controller::TopicView& topic,
       topic_{topic.name, topic.id, static_cast<uint32_t>(topic.partitions.size())},
       epoch_(own.hint.epoch),
       settings_(topic.policy.lead),
-      coordinator_(std::make_shared<lead::Coordinator>(
-          topic_.partition_count, SettingsOf(settings_), own.leads_since.value_or(own.now))),
+      coordinator_(std::make_shared<lead::Coordinator>(topic_.partition_count, SettingsOf(topic),
+                                                       own.leads_since.value_or(own.now))),
       alarm_(parts.thread, parts_.clock, [this] { OnAlarm(); }) {}
 
 template <typename Value>
@@ -255,7 +260,7 @@ void LeadDriver::FollowCatalog() {
   if (grew && Planted(Plant::kGrowthReplacesCoordinator)) return Resign();
   if (grew) topic_.partition_count = static_cast<uint32_t>(topic->partitions.size());
   if (std::exchange(settings_, topic->policy.lead) == topic->policy.lead && !grew) return;
-  Step(lead::SettingsChanged{SettingsOf(settings_), topic_.partition_count});
+  Step(lead::SettingsChanged{SettingsOf(*topic), topic_.partition_count});
 }
 
 void LeadDriver::Resign() {

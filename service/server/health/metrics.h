@@ -70,6 +70,8 @@ struct NodeStats {
   uint64_t disk_low_water_mark = 0;
   // Some seconds old.
   storage::DiskUse disk_use;
+  // See Census.
+  uint64_t uncompacted_bytes = 0;
   storage::EngineBacklog backlog;
   // The committed level in this node's copy of the catalog.
   uint32_t format_level = 0;

@@ -39,6 +39,9 @@ void ReportDisk(const NodeStats& stats, NodeAnswer::Disk* disk) {
   disk->set_free_bytes(stats.disk_space.free);
   disk->set_low_water_bytes(stats.disk_low_water_mark);
   disk->set_room(ReportedRoom(stats.disk_room));
+  disk->set_live_bytes(stats.disk_use.blobs_live + stats.disk_use.images);
+  disk->set_garbage_bytes(stats.disk_use.blobs_garbage);
+  disk->set_uncompacted_bytes(stats.uncompacted_bytes);
   ReportTimes(stats.writer.sync_times, disk->mutable_sync_times());
   ReportTimes(stats.recent_syncs, disk->mutable_recent_sync_times());
   *disk->mutable_sync_outstanding() =

@@ -500,6 +500,7 @@ NodeStats Server::Node::Stats() const {
   stats.disk_room = disk_space->room();
   stats.disk_low_water_mark = disk_space->low_water_mark();
   stats.disk_use = disk_use.Get();
+  stats.uncompacted_bytes = shards->census().uncompacted;
   stats.format_level = controller->view().FormatLevel();
   stats.founding_number = controller->view().FoundingNumber();
   stats.bugs = BugCount().load();

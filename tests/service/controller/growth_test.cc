@@ -9,6 +9,8 @@
 #include <optional>
 #include <string>
 
+#include "absl/strings/str_cat.h"
+#include "service/base/generation.h"
 #include "service/controller/catalog/catalog_views.h"
 #include "tests/service/controller/moving_cluster.h"
 
@@ -53,6 +55,23 @@ TEST_F(Growth, AddedReplicasSpreadOverRacksAndKeepThePreferredLeaders) {
     EXPECT_EQ(View()->partitions[index].assignment[0], before->partitions[index].assignment[0]);
   }
   EXPECT_EQ(ViewOf(4).replicas, 2u);
+}
+
+TEST_F(Growth, AddedPartitionsElectAboveTheEpochOfARestore) {
+  Start(3, 0);
+  for (const Epoch after : {Epoch(700), Epoch(3 * kEpochsPerGeneration + 5)}) {
+    TopicCreation restore{absl::StrCat("after", after.value()), 2, 3};
+    restore.origins = {OffsetAndEpoch{Offset(5), Epoch(1)}, std::nullopt};
+    restore.after_epoch = after;
+    id_ = cluster().Ask(restore).topic->id;
+    ASSERT_EQ(Grow(3, {}).error, ControllerError::kNone);
+    for (const PartitionId id : {PartitionId{id_, 1}, PartitionId{id_, 2}}) {
+      ASSERT_TRUE(cluster().RunUntil(
+          [&] { return catalog().FindPartition(id)->life == PartitionLife::kCreated; }));
+      Append(id);
+      EXPECT_GT(cluster().LeaderOf(id)->Find(id)->election().epoch, after);
+    }
+  }
 }
 
 TEST_F(Growth, TheReplicationFactorFollowsTheLargestAssignment) {

@@ -180,6 +180,17 @@ TEST(MembersTest, WithLeasesAnHeirWaitsATimeoutAfterTheLastAlive) {
   EXPECT_EQ(heir.grants, 1);
 }
 
+TEST(MembersTest, ARestoredTopicWithLeasesWaitsForTheOwnersOfTheOldOne) {
+  Settings restored = kLeases;
+  restored.restored = true;
+  Stage stage(1, restored);
+  const Actor& first = stage.Start("a");
+  stage.Pass(seconds(9));
+  EXPECT_EQ(first.grants, 0);
+  stage.Pass(seconds(2));
+  EXPECT_EQ(first.grants, 1);
+}
+
 TEST(MembersTest, WithLeasesOnlyAReleasedPartitionMovesAtOnce) {
   Stage stage(2, kLeases);
   const std::vector<Actor*> m = stage.StartMany(2);
