@@ -169,7 +169,7 @@ template <typename Traits>
 void ReadKnownPartitions(ClientParts& parts, const typename Traits::Request& request,
                          CallOptions options, typename Traits::Response* response,
                          std::function<void()> done) {
-  options = LeaveTimeToAnswer(options, CountEntries(parts, request), parts.clock.Now());
+  options = LeaveTimeToAnswer(options, parts.clock.Now());
   using Read = PartitionRead<Traits>;
   using Forwarder = typename Read::Forwarder;
   // The answer needs at most a few reads or one round trip, so a node that takes longer hangs.

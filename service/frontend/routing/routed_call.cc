@@ -190,11 +190,9 @@ CallError RoutedCall::GivenUp() const {
   return NotLeader(parts_, hint);
 }
 
-CallOptions LeaveTimeToAnswer(CallOptions options, size_t entries, MonoTime now) {
-  constexpr Duration kEntryTime = std::chrono::microseconds(250);
+CallOptions LeaveTimeToAnswer(CallOptions options, MonoTime now) {
   if (!options.may_forward || options.caller_deadline == kNever) return options;
-  const Duration reserve =
-      std::min(kEntryTime * static_cast<int64_t>(entries), (options.caller_deadline - now) / 3);
+  const Duration reserve = (options.caller_deadline - now) / 3;
   options.deadline = std::min(options.deadline, options.caller_deadline - reserve);
   return options;
 }

@@ -149,8 +149,8 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall> {
   uint64_t answers_before_ = 0;
 };
 
-// The options for `entries` routed calls that share one response. They give up early enough to
-// build and send it, because thousands of errors take longer than the margin of TimeLeft.
-CallOptions LeaveTimeToAnswer(CallOptions options, size_t entries, MonoTime now);
+// The options for routed calls that share one response. They leave it a third of the time, because
+// thousands of errors, or the way to a distant client, take longer than the margin of TimeLeft.
+CallOptions LeaveTimeToAnswer(CallOptions options, MonoTime now);
 
 }  // namespace quorum::transport
