@@ -84,16 +84,19 @@ void Topics::GoOn(Duration length) {
   }
 }
 
-void Topics::Settle(IsLost is_lost) {
+void Topics::Settle() {
   going_on_ = false;
   settled_ = true;
-  is_lost_ = std::move(is_lost);
   // Topics that would be created later are created now.
   for (size_t i = 0; i < topics_.size(); ++i) {
     if (topics_[i].wish == Wish::kIsGone && topics_[i].fulfilled) WishFor(i, Wish::kExists);
   }
   Add(1);
   WishFor(topics_.size() - 1, Wish::kExists);
+}
+
+void Topics::DeleteLost(IsLost is_lost) {
+  is_lost_ = std::move(is_lost);
   DeleteLost();
 }
 

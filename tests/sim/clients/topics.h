@@ -45,9 +45,10 @@ class Topics {
   std::string WhatIsMissing() const;
   // Creates the other topics within `length`, and begins to delete topics.
   void GoOn(Duration length);
-  // Creates all topics that are missing, and one more. From now on, deletes only topics that are
-  // lost.
-  void Settle(IsLost is_lost);
+  // Creates all topics that are missing, and one more.
+  void Settle();
+  // From now on, deletes the topics that are lost.
+  void DeleteLost(IsLost is_lost);
   bool has_deleted_lost() const { return has_deleted_lost_; }
   // Creates one more topic, whose retention keeps no record, and returns its name.
   std::string CreateShortLived();

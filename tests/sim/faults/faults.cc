@@ -338,7 +338,14 @@ void Faults::OnPartition(const PartitionFact& fact) {
   late.StallController(prng_.Between(Duration::zero(), world_.options.safety_length / 2));
 }
 
+// A node with a corrupt copy of the catalog counts as lost for every partition, also for those that
+// will be placed on it later.
 bool Faults::IsDestroyed(PartitionId partition, const ReplicaKey& key) const {
+  return corrupt_logs_.count({partition, key}) > 0 ||
+         corrupt_logs_.count({kMetadataPartition, key}) > 0 || IsBeyondRebuild(partition, key);
+}
+
+bool Faults::IsBeyondRebuild(PartitionId partition, const ReplicaKey& key) const {
   return lost_.count(key) > 0 || destroyed_.count({partition, key}) > 0 ||
          world_.catalog.IsRetired(key);
 }
@@ -351,16 +358,44 @@ bool Faults::Survives(PartitionId partition, const std::vector<ReplicaKey>& vote
   return static_cast<size_t>(destroyed) <= (voters.size() - 1) / 2;
 }
 
-bool Faults::IsLost(TopicId topic) const {
-  if (world_.catalog.WasDeleted(topic)) return true;
-  for (const auto& [partition, fact] : world_.catalog.partitions()) {
-    if (partition.topic != topic) continue;
-    if (HasLostBackup(partition)) return true;
-    for (const VoterSet* voters : world_.oracle.SetsInUse(partition)) {
-      if (!Survives(partition, KeysOf(*voters))) return true;
-    }
+bool Faults::IsLost(PartitionId partition, bool counts_corrupt_logs) const {
+  if (world_.catalog.WasDeleted(partition.topic) || HasLostBackup(partition)) return true;
+  const auto is_gone = [&](const Voter& voter) {
+    return counts_corrupt_logs ? IsDestroyed(partition, voter.key)
+                               : IsBeyondRebuild(partition, voter.key);
+  };
+  for (const VoterSet* voters : world_.oracle.SetsInUse(partition)) {
+    const auto gone = static_cast<size_t>(std::count_if(voters->begin(), voters->end(), is_gone));
+    if (gone > (voters->size() - 1) / 2) return true;
   }
   return false;
+}
+
+bool Faults::IsLost(TopicId topic, bool counts_corrupt_logs) const {
+  if (world_.catalog.WasDeleted(topic)) return true;
+  for (const auto& [partition, fact] : world_.catalog.partitions()) {
+    if (partition.topic == topic && IsLost(partition, counts_corrupt_logs)) return true;
+  }
+  return false;
+}
+
+bool Faults::AwaitsRebuild() const {
+  for (const auto& [partition, fact] : world_.catalog.partitions()) {
+    if (IsLost(partition) && !IsLost(partition, /*counts_corrupt_logs=*/false)) return true;
+  }
+  return false;
+}
+
+void Faults::NoteRebuilds() {
+  for (auto mark = corrupt_logs_.begin(); mark != corrupt_logs_.end();) {
+    const auto& [partition, key] = *mark;
+    const SimNode& node = NodeOf(key);
+    const raft::Replica* replica = node.key() == key ? node.Find(partition) : nullptr;
+    const bool rebuilt = replica != nullptr && !replica->quarantine().has_value() &&
+                         !replica->election().promised_end.has_value() && replica->was_in_step() &&
+                         !world_.oracle.partitions().at(partition).replicas.at(key).damaged;
+    mark = rebuilt ? corrupt_logs_.erase(mark) : std::next(mark);
+  }
 }
 
 bool Faults::MayDestroy(PartitionId partition, const ReplicaKey& key) const {
@@ -374,16 +409,13 @@ bool Faults::MayDestroy(PartitionId partition, const ReplicaKey& key) const {
                      [&](const VoterSet* voters) { return survives(KeysOf(*voters)); });
 }
 
-// A node with a damaged copy of the catalog counts as lost for every partition, also for those that
-// will be placed on it later.
 bool Faults::MayDamage(const SimNode& node, PartitionId partition) const {
   return partition == kMetadataPartition ? MayDestroyAll(node) : MayDestroy(partition, node.key());
 }
 
 void Faults::MarkDamaged(const SimNode& node, PartitionId partition) {
   world_.oracle.OnDamaged(node.key(), partition);
-  if (partition == kMetadataPartition) MarkDestroyed(node);
-  MarkDestroyed(partition, node.key());
+  corrupt_logs_.emplace(partition, node.key());
 }
 
 bool Faults::Damage(SimNode& node, PartitionId partition) {

@@ -63,9 +63,15 @@ class Faults {
   // The catalog has just committed a new plan. May keep it from one voter, and let that one lead
   // after the first step.
   void OnPlan(PartitionId partition);
-  // Whether a partition of the topic has permanently lost too many voters to work, or a recovery
-  // has lost the deletion of the topic.
-  bool IsLost(TopicId topic) const;
+  // Whether the partition has lost too many voters to work, or a recovery has lost the deletion of
+  // its topic. Unless `counts_corrupt_logs` is false, a voter is lost until its log is rebuilt.
+  bool IsLost(PartitionId partition, bool counts_corrupt_logs = true) const;
+  // The same for any partition of the topic.
+  bool IsLost(TopicId topic, bool counts_corrupt_logs = true) const;
+  // Whether a partition is lost only until its corrupt logs are rebuilt.
+  bool AwaitsRebuild() const;
+  // Stops counting the replicas whose corrupt logs were rebuilt as destroyed.
+  void NoteRebuilds();
   // Whether a fault has destroyed or damaged this replica, or the catalog has retired it.
   bool IsDestroyed(PartitionId partition, const ReplicaKey& key) const;
   // Whether fewer than half of the voters are destroyed, if `also` is destroyed in addition.
@@ -226,6 +232,8 @@ class Faults {
   void RefillSuperseded();
   // Whether only lost disks have had the records with which a recovered partition was restored.
   bool HasLostBackup(PartitionId partition) const;
+  // As IsDestroyed, but a corrupt log does not count.
+  bool IsBeyondRebuild(PartitionId partition, const ReplicaKey& key) const;
   // Whether the old voters of a recovered `__metadata` would have a majority with this disk.
   bool WouldReviveCatalog(const SimNode::SpareDisk& spare) const;
 
@@ -264,13 +272,15 @@ class Faults {
   Producers& producers_;
   Prng prng_;
   bool healed_ = false;
-  // Replicas with a flipped bit, a damaged image or a wrong fold, and those with a wrong fold.
+  // Replicas with a flipped bit, until they are rebuilt.
+  std::set<std::pair<PartitionId, ReplicaKey>> corrupt_logs_;
+  // Replicas with a damaged image or a wrong fold, and those with a wrong fold.
   std::set<std::pair<PartitionId, ReplicaKey>> destroyed_;
   std::set<std::pair<PartitionId, NodeId>> skewed_;
   // Only for ForgetLives. With a generator of its own, it does not change the other faults of a
   // seed.
   Prng forgotten_prng_;
-  // Directories that were wiped, or whose copy of the catalog is damaged.
+  // Directories that were wiped.
   std::set<ReplicaKey> lost_;
   // How many milliseconds SetWrongClock has added to the clock of each node.
   std::map<SimNode*, int64_t> wrong_clocks_;

@@ -44,7 +44,7 @@ void SimCluster::RunUntil(Duration limit, const char* what,
 void SimCluster::NoteTargets() {
   targets_.clear();
   for (const auto& [partition, fact] : catalog_.partitions()) {
-    if (partition == kMetadataPartition || faults_->IsLost(partition.topic)) continue;
+    if (partition == kMetadataPartition || faults_->IsLost(partition)) continue;
     Offset target(0);
     for (const auto& node : nodes_) {
       const raft::Replica* replica = node->Find(partition);
@@ -66,8 +66,8 @@ const raft::Replica* SimCluster::LeaderOf(PartitionId partition) const {
 
 std::string SimCluster::WhatLeadersMiss() const {
   for (const auto& [partition, target] : targets_) {
-    // The partition may have been deleted after the targets were noted.
-    if (catalog_.partitions().count(partition) == 0) continue;
+    // The partition may have been deleted or lost after the targets were noted.
+    if (catalog_.partitions().count(partition) == 0 || faults_->IsLost(partition)) continue;
     const raft::Replica* leader = LeaderOf(partition);
     if (leader == nullptr) return absl::StrCat(ToText(partition), " has no leader");
     if (leader->committed() >= target) continue;
@@ -299,6 +299,23 @@ Duration SimCluster::UpkeepTime() const {
   return config.scrub_period + config.patience + 64 * config.retry + 10 * config.linger;
 }
 
+// The other partitions of such a topic have shown by now that they work.
+void SimCluster::DeleteLostTopics(Duration limit) {
+  const WorldTime end = queue_.now() + limit + UpkeepTime() + TransferTime();
+  while (!failure_.over() && faults_->AwaitsRebuild() && queue_.now() < end) {
+    RunFor(options_.raft.election_timeout);
+  }
+  topics_->DeleteLost([this](TopicId topic) {
+    if (!faults_->IsLost(topic)) return false;
+    deleted_unrebuilt_ =
+        deleted_unrebuilt_ || !faults_->IsLost(topic, /*counts_corrupt_logs=*/false);
+    return true;
+  });
+  if (!topics_->has_deleted_lost()) return;
+  RunUntil(limit + options_.topics.deadline_max, "lost topics not deleted",
+           [this] { return topics_->WhatIsMissing(); });
+}
+
 void SimCluster::CheckLiveness() {
   tracer_.Note(NodeId(0), "everything is healed");
   faults_->Heal();
@@ -308,13 +325,14 @@ void SimCluster::CheckLiveness() {
   movers_->Stop();
   operator_->Stop();
   applicants_->Stop();
-  topics_->Settle([this](TopicId topic) { return faults_->IsLost(topic); });
+  topics_->Settle();
   const Duration limit = 30 * (options_.raft.fetch_timeout + options_.disk.worn_extra);
   NoteTargets();
   probing_ = true;
   ProbeSometimes();
   RunUntil(limit + TransferTime(), "not recovered", [this] { return WhatLeadersMiss(); });
   probing_ = false;
+  DeleteLostTopics(limit);
   if (options_.voters.kills_leader) CheckElectionsAfterKill();
   workload_->Stop();
   producers_->Stop();

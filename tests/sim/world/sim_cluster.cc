@@ -165,6 +165,7 @@ void SimCluster::CheckEverythingSometimes() {
                      (growers_ == nullptr ? 0 : growers_->pending()) +
                      (lead_workload_ == nullptr ? 0 : lead_workload_->pending()));
     }
+    faults_->NoteRebuilds();
     if (!faults_->awaits_recovery() && faults_->IsLost(kMetadataPartition.topic))
       failure_.Abandon(Counter::kLostCatalogs);
     CheckEverythingSometimes();
@@ -223,7 +224,8 @@ void SimCluster::Run() {
   } else if (options_.beyond_tolerance) {
     world_.statistics.Add(Counter::kSeedsBeyondTolerance);
   } else if (topics_->has_deleted_lost()) {
-    world_.statistics.Add(Counter::kSeedsWithLostTopics);
+    world_.statistics.Add(deleted_unrebuilt_ ? Counter::kSeedsWithUnrebuiltTopics
+                                             : Counter::kSeedsWithLostTopics);
   }
   world_.statistics.Add(Counter::kEvents, queue_.executed());
 }

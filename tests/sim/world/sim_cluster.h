@@ -74,6 +74,7 @@ class SimCluster {
 
   // --- liveness.cc ---
   void CheckLiveness();
+  void DeleteLostTopics(Duration limit);
   // Runs until `missing` returns an empty text. If that takes longer than `limit`, reports the
   // text.
   void RunUntil(Duration limit, const char* what, const std::function<std::string()>& missing);
@@ -162,6 +163,8 @@ class SimCluster {
   // when everything was healed, so that only a partition that takes new appends can reach it.
   std::map<PartitionId, Offset> targets_;
   bool probing_ = false;
+  // A topic was deleted although a majority of each partition kept its disks.
+  bool deleted_unrebuilt_ = false;
   // The statistics also hold the trims of earlier seeds.
   const uint64_t trims_before_ = world_.statistics.Get(Counter::kTrims);
 };

@@ -190,6 +190,7 @@ constexpr CounterName kNames[] = {
     Limited("ended early, because a forgotten topic exists again", 0.005),
     Limited("ended early, because a majority folds wrongly", 0.02),
     Limited("seeds that deleted a lost topic in order to pass", 0.11),
+    Limited("seeds that deleted a topic whose corrupt logs were not rebuilt", 0.01),
     Limited("seeds that lost too many disks and checked only P6", 0.06),
     {"seeds run twice for their hash", kOptional},
     {"seeds with members"},

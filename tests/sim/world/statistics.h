@@ -165,6 +165,7 @@ enum class Counter : size_t {
   kWrongFoldsOfMajorities,
   // Seeds that have passed with fewer checks.
   kSeedsWithLostTopics,
+  kSeedsWithUnrebuiltTopics,
   kSeedsBeyondTolerance,
   kReplayedSeeds,
   // From here on: only in seeds with members.
