@@ -86,7 +86,7 @@ std::optional<FatalError> Run(const CommandLine& line, const Flags& flags) {
   if (line.verb == "dump") {
     DumpConfig config;
     if (auto error = LoadDumpConfig(flags, line.arguments.front(), &config)) return error;
-    return RunDump(config);
+    return config.subject == DumpSubject::kBackup ? RunRescue(config) : RunDump(config);
   }
   if (line.verb == "verify") {
     if (auto error = RequireDataDir(flags)) return error;

@@ -86,17 +86,11 @@ FieldLine BatchLine(PartitionId partition, const RecordBatch& batch, DumpFormat 
   return line;
 }
 
-// Returns false if the records are malformed. Bytes that are not printable are escaped as in C.
+// Returns false if the records are malformed.
 bool DumpRecords(const RecordBatch& batch, DumpFormat format, const LineSink& sink) {
   std::vector<RecordView> records;
   if (!ViewRecords(batch.bytes(), &records).ok()) return false;
-  for (const RecordView& record : records) {
-    FieldLine line(format);
-    line.AddNumber("offset", record.offset.value());
-    if (record.key.has_value()) line.AddText("key", absl::CHexEscape(*record.key));
-    if (record.value.has_value()) line.AddText("value", absl::CHexEscape(*record.value));
-    sink(line.Finish());
-  }
+  for (const RecordView& record : records) sink(RecordLine(record, format));
   return true;
 }
 
@@ -250,6 +244,14 @@ std::optional<FatalError> DumpQuorumState(const Image& image, std::optional<Part
   return std::nullopt;
 }
 
+std::string RecordLine(const RecordView& record, DumpFormat format) {
+  FieldLine line(format);
+  line.AddNumber("offset", record.offset.value());
+  if (record.key.has_value()) line.AddText("key", absl::CHexEscape(*record.key));
+  if (record.value.has_value()) line.AddText("value", absl::CHexEscape(*record.value));
+  return line.Finish();
+}
+
 std::optional<FatalError> DumpLog(const Image& image, const DumpLogRequest& request,
                                   DumpFormat format, const LineSink& sink) {
   // The last topic id is never given out, and its keys have no end.
@@ -283,6 +285,10 @@ std::optional<FatalError> DumpLog(const Image& image, const DumpLogRequest& requ
     const std::optional<ParsedOffsetKey> key = ParseOffsetKey(cursor->key());
     if (key.has_value()) next = std::max(next, key->offset);
     cursor->Next();
+  }
+  if (request.cut_at != nullptr && AtPartition(*cursor, request.partition)) {
+    const std::optional<ParsedOffsetKey> key = ParseOffsetKey(cursor->key());
+    *request.cut_at = key.has_value() ? key->offset : next;
   }
   if (!unread.ok()) return ErrorOfStatus(unread);
   if (damaged > 0) return DamageError(kCorrupt, absl::StrCat(damaged, " batches are corrupt."));

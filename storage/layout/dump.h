@@ -11,6 +11,7 @@
 #include <string>
 
 #include "service/base/ids.h"
+#include "service/base/log/record_image.h"
 #include "storage/layout/image.h"
 #include "storage/layout/store_error.h"
 
@@ -46,12 +47,17 @@ struct DumpLogRequest {
   uint64_t batches_max = UINT64_MAX;
   // True: each record of a client gets a line after its batch, with its key and value.
   bool records = false;
+  // Gets the offset of the first batch that `batches_max` has left out, if there is one.
+  std::optional<Offset>* cut_at = nullptr;
 };
 
 // The headers of batches, one line each. A damaged batch gives a line with its damage, and the dump
 // continues after it; the result is then CORRUPT.
 std::optional<FatalError> DumpLog(const Image& image, const DumpLogRequest& request,
                                   DumpFormat format, const LineSink& sink);
+
+// The line of one record. Bytes that are not printable are escaped as in C.
+std::string RecordLine(const RecordView& record, DumpFormat format);
 
 // Checks every value of every column family and every batch. Prints one line for each replica with
 // its shape and its damage, then one line for the whole store. CORRUPT if a replica is damaged, or

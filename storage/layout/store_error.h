@@ -27,6 +27,7 @@ inline constexpr char kDirectoryMismatch[] = "DIRECTORY_MISMATCH";
 inline constexpr char kFenced[] = "FENCED";
 // With kExitDamage: promised data is lost, or data cannot be read or written.
 inline constexpr char kCorrupt[] = "CORRUPT";
+inline constexpr char kIncomplete[] = "INCOMPLETE";
 inline constexpr char kUnknownVersion[] = "UNKNOWN_VERSION";
 inline constexpr char kQuorumStateMissing[] = "QUORUM_STATE_MISSING";
 inline constexpr char kQuorumStateBehindLog[] = "QUORUM_STATE_BEHIND_LOG";

@@ -152,7 +152,7 @@ std::optional<Error> WriteManifest(const std::string& folder, const BackupManife
 }
 
 std::string RecordsPath(const std::string& folder, const BackupTopic& topic, size_t index) {
-  return absl::StrCat(folder, "/", topic.id, "-", index, ".records");
+  return absl::StrCat(folder, "/", RecordsFileName(topic, index));
 }
 
 std::string EarlierPath(const std::string& folder, const BackupTopic& topic, size_t index,

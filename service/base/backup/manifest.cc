@@ -219,6 +219,10 @@ bool IsBackupFileName(const std::string& name) {
           (absl::ConsumePrefix(&file.second, "part") && IsDecimal(file.second)));
 }
 
+std::string RecordsFileName(const BackupTopic& topic, size_t index) {
+  return absl::StrCat(topic.id, "-", index, ".records");
+}
+
 bool BackupManifest::complete() const {
   for (const BackupTopic& topic : topics) {
     for (const BackupPartition& partition : topic.partitions) {

@@ -98,6 +98,9 @@ struct BackupManifest {
   bool complete() const;
 };
 
+// The name of the newest file of a partition.
+std::string RecordsFileName(const BackupTopic& topic, size_t index);
+
 // Accepts any bytes, also with a byte order mark, CRLF, or blank space at the end. Time and memory
 // are linear in their number, and nothing nests. The message of an error continues a sentence that
 // begins with the name of the file.

@@ -162,6 +162,18 @@ std::vector<Flag> OfflineFlags(Flags* flags) {
                  "large log from flooding a terminal."),
       BoolFlag("records", &flags->dump.records,
                "[stable] dump log: also print the key and the value of each record."),
+      BoolFlag("snapshot", &flags->dump.snapshot,
+               "[stable] dump log: first print the records of the snapshot, which stands for the "
+               "log below its start."),
+      TextFlag("topic", &flags->dump.topic,
+               "[stable] dump backup: the name or the id of the topic to save. With --partition "
+               "instead, one partition is saved as a topic of its own."),
+      TextFlag("to", &flags->dump.to,
+               "[stable] dump backup: a new directory, or that of a run on another node, which "
+               "then gets the newer copy of each partition."),
+      BoolFlag("committed_only", &flags->dump.committed_only,
+               "[stable] dump backup: leave out the records above the stored high watermark. "
+               "Default: off, because they may be acknowledged."),
       For("dump verify",
           TextFlag("format", &flags->format, IsDumpFormat,
                    "[stable] dump, verify: text (key=value) or json (one object per line).")),
@@ -376,6 +388,7 @@ usage: quorumd dev [--data-dir=DIR] [FLAGS]
        quorumd format --data-dir=DIR --cluster-id=NAME [--node-id=N] --join
        quorumd format --data-dir=DIR --cluster-id=NAME --node-id=N --founder=ID@HOST:PORT [FLAGS]
        quorumd dump (node | quorum-state | log) --data-dir=DIR [--partition=TOPICID:INDEX]
+       quorumd dump backup --data-dir=DIR --topic=NAME --to=DIR
        quorumd verify --data-dir=DIR
        quorumd recover (inspect | apply PLAN --accept-loss=N) --data-dir=DIR
        quorumd recover unfence --data-dir=DIR [--accept-loss=N]
@@ -394,7 +407,7 @@ exit codes:
   0  stopped on request, or done
   2  bad configuration, or a port or the directory is in use
   3  the directory belongs to another cluster or node, is not formatted, or was fenced
-  4  corrupt storage or an I/O error
+  4  corrupt storage, an I/O error, or an incomplete dump backup
   5  an internal assertion failed
 With every code except 0, the last line on standard error is FATAL reason=TOKEN and an explanation.
 

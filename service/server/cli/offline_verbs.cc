@@ -5,6 +5,8 @@
 #include <optional>
 #include <string>
 
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
 #include "service/base/check.h"
 #include "service/base/fatal_error.h"
 #include "service/base/text/shown.h"
@@ -16,8 +18,12 @@
 #include "service/server/process/exit.h"
 #include "storage/directory/data_directory.h"
 #include "storage/directory/format.h"
+#include "storage/directory/image_folder.h"
 #include "storage/directory/read_only_store.h"
+#include "storage/images/replica_records.h"
 #include "storage/layout/dump.h"
+#include "storage/layout/field_line.h"
+#include "storage/layout/recover.h"
 #include "storage/rocksdb/rocks_engine.h"
 
 namespace quorum::server {
@@ -53,6 +59,57 @@ std::optional<FatalError> StoreFirstAdmins(const FormatConfig& config) {
 
 void PrintLine(const std::string& line) { std::cout << line << "\n"; }
 
+// Prints the snapshot with --snapshot. Otherwise says that the dump lacks it.
+std::optional<FatalError> DumpSnapshot(const DumpConfig& config, const storage::Image& database,
+                                       PartitionId partition) {
+  storage::FoundStore found;
+  if (auto error = storage::RecoverImage(database, {0, 1}, &found)) {
+    return config.snapshot ? error : std::nullopt;
+  }
+  for (const storage::RecoveredReplica& replica : found.store.replicas) {
+    const ImageId& image = replica.start.image;
+    if (replica.partition != partition || !image.IsStored()) continue;
+    if (!config.snapshot) {
+      if (config.from >= image.end) break;
+      std::cerr << "WARNING The dump omits the snapshot of the records below offset " << image.end
+                << ". --snapshot prints it, and `quorumd dump backup` saves everything.\n";
+      break;
+    }
+    storage::RecordVisitor print;
+    print.application = [&](absl::string_view bytes) {
+      storage::FieldLine line(config.format);
+      line.AddText("snapshot_data", absl::CHexEscape(bytes));
+      PrintLine(line.Finish());
+      return absl::OkStatus();
+    };
+    print.record = [&](const RecordView& record) {
+      PrintLine(storage::RecordLine(record, config.format));
+      return absl::OkStatus();
+    };
+    const absl::Status read =
+        storage::VisitImage(database, storage::ImageFolder(config.data_dir), replica, print);
+    if (!read.ok())
+      return DamageError(storage::kCorrupt,
+                         absl::StrCat("The snapshot is cut short: ", read.message()));
+  }
+  return std::nullopt;
+}
+
+std::optional<FatalError> DumpBatches(const DumpConfig& config, const storage::Image& database,
+                                      PartitionId partition) {
+  const std::optional<FatalError> snapshot = DumpSnapshot(config, database, partition);
+  std::optional<Offset> cut_at;
+  const std::optional<FatalError> log = storage::DumpLog(
+      database, {partition, config.from, config.batches_max, config.records, &cut_at},
+      config.format, PrintLine);
+  if (cut_at.has_value()) {
+    std::cerr << "WARNING The dump is cut short by --max-batches=" << config.batches_max
+              << ". Continue with --from-offset=" << *cut_at
+              << ", or save everything with `quorumd dump backup`.\n";
+  }
+  return log.has_value() ? log : snapshot;
+}
+
 std::optional<FatalError> Dump(const DumpConfig& config, const storage::ReadOnlyStore& store) {
   std::optional<PartitionId> partition = config.partition;
   if (partition.has_value()) partition = storage::ExpandShortForm(store.database(), *partition);
@@ -62,9 +119,9 @@ std::optional<FatalError> Dump(const DumpConfig& config, const storage::ReadOnly
     case DumpSubject::kQuorumState:
       return storage::DumpQuorumState(store.database(), partition, config.format, PrintLine);
     case DumpSubject::kLog:
-      return storage::DumpLog(store.database(),
-                              {*partition, config.from, config.batches_max, config.records},
-                              config.format, PrintLine);
+      return DumpBatches(config, store.database(), *partition);
+    case DumpSubject::kBackup:
+      LOG(FATAL) << "RunRescue writes backups";
   }
   return std::nullopt;
 }

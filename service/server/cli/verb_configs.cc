@@ -22,6 +22,7 @@
 #include "service/base/digest.h"
 #include "service/base/fatal_error.h"
 #include "service/base/net/address.h"
+#include "service/base/text/paths.h"
 #include "service/base/text/shown.h"
 #include "service/base/tls/peer_names.h"
 #include "service/base/tls/tls_files.h"
@@ -423,8 +424,17 @@ std::optional<FatalError> LoadDumpConfig(const Flags& flags, const std::string& 
   } else if (subject == "log") {
     config->subject = DumpSubject::kLog;
     if (!config->partition.has_value()) return Missing("--partition");
+  } else if (subject == "backup") {
+    config->subject = DumpSubject::kBackup;
+    if (config->to.empty()) return Missing("--to");
+    if (config->to == "-") return ConfigError(kBadFlag, "--to takes a directory, not a stream.");
+    const std::string fault = text::FindPathFault(config->to);
+    if (!fault.empty()) return ConfigError(kBadFlag, "--to: " + fault + ".");
+    if (config->topic.empty() != config->partition.has_value()) {
+      return ConfigError(kBadFlag, "dump backup needs either --topic or --partition.");
+    }
   } else {
-    return ConfigError(kUsage, absl::StrCat("dump takes node, quorum-state or log, not \"",
+    return ConfigError(kUsage, absl::StrCat("dump takes node, quorum-state, log or backup, not \"",
                                             text::Shown(subject), "\"."));
   }
   return std::nullopt;

@@ -103,7 +103,7 @@ struct FormatConfig {
   SecurityFile security = {};
 };
 
-enum class DumpSubject { kNode, kQuorumState, kLog };
+enum class DumpSubject { kNode, kQuorumState, kLog, kBackup };
 
 struct DumpConfig {
   std::string data_dir;
@@ -114,6 +114,11 @@ struct DumpConfig {
   Offset from;
   uint64_t batches_max = 1000;
   bool records = false;
+  bool snapshot = false;
+  // For a backup: the name or id of the topic, unless there is a partition; and the folder.
+  std::string topic;
+  std::string to;
+  bool committed_only = false;
 };
 
 }  // namespace quorum::server
