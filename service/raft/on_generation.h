@@ -25,7 +25,7 @@ namespace quorum::raft {
 
 // The reason of the quarantine.
 inline constexpr char kSupersededReason[] =
-    "SUPERSEDED: the partition was recovered without this replica; `quorumd dump` shows its "
+    "SUPERSEDED: the partition was recovered without this replica; `quorumd dump backup` saves its "
     "records, and `quorumctl replica refill` discards them";
 
 // Call this before the handler of each event, also in quarantine. Returns the event to handle

@@ -42,7 +42,7 @@ namespace quorum::storage {
 // The advice at the end of each error about lost writes.
 inline constexpr char kRejoinAdvice[] =
     "When the other nodes serve all its partitions, empty the directory and run "
-    "`quorumd format --join`.";
+    "`quorumd format --join`. Save any other partition with `quorumd dump backup` first.";
 
 class AckedFloor {
  public:

@@ -24,8 +24,11 @@ std::optional<FatalError> ReadOnlyStore::Open(const std::string& directory, cons
   DirectoryState state = DirectoryState::kMissing;
   if (auto error = InspectDirectory(directory, &state)) return error;
   if (state != DirectoryState::kOurs) {
-    return IdentityError(kNotFormatted,
-                         absl::StrCat(directory, " is not a formatted data directory."));
+    return IdentityError(
+        kNotFormatted,
+        absl::StrCat(directory,
+                     " is not a formatted data directory. Check --data-dir and its mount. For a "
+                     "new disk, run `quorumd format`, with --join if the cluster exists."));
   }
   std::unique_ptr<DirectoryLock> lock;
   if (auto error = DirectoryLock::Take(directory, &lock)) return error;

@@ -99,27 +99,25 @@ std::vector<Inspection> TwoSurvivors(const storage::RecoveredStore& store) {
 }
 
 Rewritten RewriteManifest(absl::string_view input) {
-  client::quorumctl::ParseManifest(input).IgnoreError();
-  const auto manifest = client::quorumctl::ParseManifest(WithDigest(input));
+  ParseManifest(input).IgnoreError();
+  const auto manifest = ParseManifest(WithDigest(input));
   if (!manifest.ok()) return Refused(manifest.status());
   const std::string file = FormatManifest(*manifest);
-  CHECK_EQ(FormatManifest(client::quorumctl::ParseManifest(AsOnWindows(file)).value()), file);
+  CHECK_EQ(FormatManifest(ParseManifest(AsOnWindows(file)).value()), file);
   return WithoutDigest(file);
 }
 
 std::string SampleManifest() {
   const Digest digest = DigestOf("part");
-  const client::quorumctl::BackupPartition complete{
+  const BackupPartition complete{
       Offset(104), Epoch(1), {913, 100}, digest, {{70211, 8000, digest}}};
-  const client::quorumctl::BackupPartition begun{
-      Offset(977), Epoch(3), {512, 60, 17, Offset(62), "token", Epoch(3)}};
-  return client::quorumctl::FormatManifest(
-      {"cluster",
-       {{"orders", 2, 3, {{"cleanup.policy", "compact"}}, {complete, begun}},
-        {"plain", 3, 1, {}, {begun}}},
-       /*all=*/true,
-       /*lacks_topics=*/true,
-       /*stale=*/true});
+  const BackupPartition begun{Offset(977), Epoch(3), {512, 60, 17, Offset(62), "token", Epoch(3)}};
+  return FormatManifest({"cluster",
+                         {{"orders", 2, 3, {{"cleanup.policy", "compact"}}, {complete, begun}},
+                          {"plain", 3, 1, {}, {begun}}},
+                         /*all=*/true,
+                         /*lacks_topics=*/true,
+                         /*stale=*/true});
 }
 
 }  // namespace

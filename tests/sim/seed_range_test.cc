@@ -128,7 +128,8 @@ std::vector<std::string> TooFrequent(Counter counter, uint64_t count, uint64_t s
 TEST(Statistics, AShareFarAboveItsLimitFailsARun) {
   for (const Counter counter :
        {Counter::kAbandonedSeeds, Counter::kLostCatalogs, Counter::kRepeatedIds,
-        Counter::kSeedsWithLostTopics, Counter::kSeedsBeyondTolerance}) {
+        Counter::kSeedsWithLostTopics, Counter::kSeedsWithUnrebuiltTopics,
+        Counter::kSeedsBeyondTolerance}) {
     EXPECT_THAT(TooFrequent(counter, 20, 20), ElementsAre(Name(counter)));
     EXPECT_THAT(TooFrequent(counter, 140, 700), ElementsAre(Name(counter)));
   }

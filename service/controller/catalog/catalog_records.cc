@@ -390,7 +390,7 @@ absl::StatusOr<CatalogRecord> Read(const wire::CatalogRecovery& message) {
 
 absl::StatusOr<CatalogRecord> Read(const wire::FoundingRecord& message) {
   if (message.number() < kFoundingNumberMin || message.number() >= kFoundingNumberEnd) {
-    return absl::DataLossError("it has a founding number that is out of range");
+    return absl::DataLossError("it has a bootstrap id that is out of range");
   }
   return CatalogRecord(FoundingMark{message.number()});
 }

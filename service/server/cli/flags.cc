@@ -237,7 +237,8 @@ std::vector<Flag> SizeFlags(Flags* flags) {
           "unsynced_bytes_max", &serve.shard.unsynced_bytes_max, kMiB, kTiB,
           "[stable] Limit of appended bytes that await their fsync, for all shards together. Above "
           "it, appends are refused. The same limit applies separately to fetched records, and four "
-          "times the limit to uncommitted ones. A disk fsyncs 64 MiB within the fetch timeout."),
+          "times the limit to uncommitted ones. Choose a size that the disk can fsync within the "
+          "fetch timeout."),
       NumberFlag("disk_free_min_bytes", &serve.disk_free_min, 256 * kMiB, kPiB,
                  "[stable] With less free disk space, the node transfers its leaderships, and a "
                  "partition refuses appends if most of its nodes are in this state. Half is "
@@ -327,7 +328,7 @@ std::vector<Flag> PlacementFlags(Flags* flags) {
       NumberFlag("replace_after_ms", &controller.replace_after, 0, kYearMs,
                  "[stable] An empty directory takes over its node id only after the node's old "
                  "directory has been unreachable for this long. The old one is then fenced "
-                 "permanently. The cluster controller's value applies. With 60000, a wrong "
+                 "permanently. The cluster controller's value applies. With a minute, a wrong "
                  "--node-id does not replace a node that only restarts."),
       BoolFlag(
           "await_voters", &flags->serve.await_voters,
@@ -375,8 +376,8 @@ std::vector<Flag> TimeFlags(Flags* flags) {
                  "leaderships, because a stalled network disk often recovers."),
       NumberFlag("shutdown_timeout_ms", &serve.shutdown_timeout, 0, 600'000,
                  "[stable] Time limit of a graceful shutdown. A value below 2000 counts as 2000. "
-                 "Most of the time goes to leadership transfers. 10000 is below the grace period "
-                 "that orchestrators give."),
+                 "Most of the time goes to leadership transfers. Keep it below the grace period of "
+                 "your supervisor."),
   };
 }
 
