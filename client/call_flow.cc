@@ -67,6 +67,12 @@ void CallFlow::ProbeNode() {
   if (state_ == State::kSending && !has_one_way) core_.pool.Probe(address_);
 }
 
+bool CallFlow::IsRelayedToKnownLeader() const {
+  if (!settings_.partition.has_value()) return false;
+  const std::string leader = core_.cache.LeaderAddress(*settings_.partition);
+  return !leader.empty() && leader != address_;
+}
+
 void CallFlow::ExpectAnswer(MonoTime due) {
   if (state_ != State::kSending) return;
   core_.loop.CancelTimer(timer_);

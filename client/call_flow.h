@@ -64,6 +64,8 @@ class CallFlow : public std::enable_shared_from_this<CallFlow> {
   void LeaveSilent(const std::string& address);
   // Probes the node of the current attempt (channel_pool.h), because a caller waits for it.
   void ProbeNode();
+  // Whether the current attempt goes through another node although the leader's address is known.
+  bool IsRelayedToKnownLeader() const;
 
  protected:
   // Starts an attempt. After Send has returned, the subclass calls either AttemptFailed or

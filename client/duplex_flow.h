@@ -103,6 +103,9 @@ class DuplexFlow : public CallFlow {
     EndAttempt(std::move(why));
   }
 
+  // Whether a stream has been left since the last Settle.
+  bool has_left() const { return !left_.empty(); }
+
   void Stop() {
     stopped_ = true;
     Cancel();

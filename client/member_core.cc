@@ -92,6 +92,7 @@ void MemberCore::OpenFlow() {
   steps.may_end = [this] { return leaving_ || stepping_out_; };
   steps.on_finish = [this](const Error* error) { OnFlowEnd(error); };
   const auto on_retry = [this](const RetryNotice& notice) {
+    if (joined_ && flow_->has_left()) no_forward_until_ = loop().Now() + timeout_ / 3;
     joined_ = false;
     last_failure_ = notice.error;
     if (options_.on_retry) options_.on_retry(notice);
@@ -139,6 +140,7 @@ void MemberCore::SendJoin() {
   join.set_member(id_);
   join.set_instance(instance_);
   join.set_address(options_.address);
+  join.set_no_forward(loop().Now() < no_forward_until_ && !flow_->IsRelayedToKnownLeader());
   for (const auto& [partition, place] : places_) {
     if (place.grant.has_value()) *join.add_claims() = HoldingOf(*place.grant);
   }
@@ -181,6 +183,7 @@ void MemberCore::OnMessage(const v1::LeadResponse& message) {
 void MemberCore::OnJoined(const v1::LeadResponse::Joined& joined) {
   if (!has_joined_.exchange(true)) loop().CancelTimer(limit_);
   joined_ = true;
+  no_forward_until_ = MonoTime::min();
   if (joined.has_topic_id()) topic_id_ = joined.topic_id();
   timeout_ = JoinedDuration(joined.timeout());
   heartbeat_interval_ = JoinedDuration(joined.heartbeat_interval());

@@ -126,6 +126,9 @@ class MemberCore : public std::enable_shared_from_this<MemberCore> {
   Duration heartbeat_interval_ = Duration(0);
   // A new coordinator names its standbys only after a while, and mostly the same ones.
   MonoTime keep_tables_until_ = MonoTime::min();
+  // After a silent stream, any node may be the one that is cut off. It would hold a join that it
+  // cannot forward, and the member would lose a second third of its timeout there.
+  MonoTime no_forward_until_ = MonoTime::min();
   // When the heartbeats without an answer were sent on the current stream, by their numbers.
   std::map<uint64_t, MonoTime> beats_;
   uint64_t last_beat_ = 0;

@@ -223,6 +223,17 @@ TEST_F(MemberCoreTest, ANewStreamClaimsAllGrantsAndKeepsOnlyTheConfirmedOnes) {
   EXPECT_EQ(running_->state(), Shard::State::kOwned);
 }
 
+TEST_F(MemberCoreTest, OnlyAJoinAfterASilentStreamForbidsForwarding) {
+  Start();
+  Greet();
+  End(ToStatus({google::rpc::UNAVAILABLE, "LEADER_NOT_AVAILABLE"}));
+  EXPECT_FALSE(Accept().no_forward());
+  Send("joined { timeout { seconds: 9 } heartbeat_interval { seconds: 1 } }");
+  EXPECT_TRUE(Accept().no_forward());
+  // One ending for the silent stream, and the destructor's for the new one.
+  endings_.Put(Replaced());
+}
+
 TEST_F(MemberCoreTest, AReplacedMemberLosesItsShardsAndEnds) {
   Start();
   Send(Greet());
