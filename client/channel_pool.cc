@@ -35,7 +35,7 @@ Error StrangerError(const std::string& address, const v1::DescribeClusterRespons
   Error error = ClientError(
       google::rpc::FAILED_PRECONDITION,
       absl::StrCat(address, " belongs to another cluster than the one that this client pinned (id ",
-                   answer.cluster_id(), ", founding ", answer.founding_number(),
+                   answer.cluster_id(), ", bootstrap id ", answer.founding_number(),
                    "); check the address, or restart the client to use that cluster"));
   error.origin = Error::Origin::kServer;
   error.reason = v1::ERROR_REASON_INCONSISTENT_CLUSTER_ID;

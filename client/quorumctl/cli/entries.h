@@ -79,7 +79,7 @@ inline std::string SettingsOf(const Topic& topic) {
 
 // "  founding 481726395", which tells two clusters of one id apart; empty if there is no number.
 inline std::string FoundingText(const ClusterDescription& cluster) {
-  return cluster.has_founding_number() ? absl::StrCat("  founding ", cluster.founding_number())
+  return cluster.has_founding_number() ? absl::StrCat("  bootstrap id ", cluster.founding_number())
                                        : "";
 }
 

@@ -42,7 +42,7 @@ STATE:
   alarm            retention or compaction is blocked; quorum describe says why
   moving           a reassignment runs; the lines below the table say why, and what blocks it
   behind           a voter lags by more than 1000 records
-  well             healthy
+  healthy          none of the above; "well" in JSON
 
 A voter counts as live if its leader hears it, and it has none of these marks:
   ?                the leader has not heard from it in this epoch
@@ -152,7 +152,7 @@ std::string Summary(const Look& look) {
       look.rows.size(), ": ", Count(look, State::kLeaderless), " leaderless, ", CountShort(look),
       " short of voters, ", CountIfAny(look, State::kRestoring, "restoring"),
       CountIfAny(look, State::kAlarm, "with an alarm"), CountIfAny(look, State::kMoving, "moving"),
-      Count(look, State::kBehind), " behind, ", Count(look, State::kWell), " well\n");
+      Count(look, State::kBehind), " behind, ", Count(look, State::kWell), " healthy\n");
 }
 
 Colour ColourOf(State state) {
@@ -167,7 +167,8 @@ std::string RowsTable(const Look& look, size_t rows_max, bool has_colour) {
     const StatusRow& row = look.rows[i];
     const PartitionQuorum& quorum = row.quorum;
     table.AddRow({row.partition.ToString(),
-                  Coloured(StateName(row), ColourOf(row.state), has_colour),
+                  Coloured(row.state == State::kWell ? "healthy" : StateName(row),
+                           ColourOf(row.state), has_colour),
                   Cell(quorum.has_leader_id(), quorum.leader_id()),
                   Cell(quorum.has_leader_epoch(), quorum.leader_epoch()),
                   Cell(quorum.has_log_start_offset(), quorum.log_start_offset()),

@@ -41,7 +41,7 @@ std::vector<std::string> CellsOfReport(const SurveyedNode& node, int64_t now_ms)
 }
 
 std::string TableOfNodes(const Survey& survey) {
-  Table table({Numeric("NODE"), "ADDRESS", "VERSION", "RACK", Numeric("CLOCK"), Numeric("SYNC"),
+  Table table({Numeric("NODE"), "ADDRESS", "VERSION", "RACK", Numeric("CLOCK"), Numeric("FSYNC"),
                Numeric("FREE"), Numeric("REACHES"), Numeric("CERTIFICATE")});
   for (const SurveyedNode& node : survey.nodes) {
     std::vector<std::string> cells = {absl::StrCat(node.entry.node_id()), text::Shown(node.address),

@@ -435,7 +435,7 @@ TEST_F(FindingsTest, TheTextShowsNodesAndFindingsAndEscapesThem) {
   EXPECT_EQ(DoctorText(survey_, Diagnose(survey_), /*has_colour=*/false),
             R"(cluster shop: 3 nodes, 1 partition
 
-NODE  ADDRESS     VERSION  RACK     CLOCK    SYNC      FREE  REACHES  CERTIFICATE
+NODE  ADDRESS     VERSION  RACK     CLOCK   FSYNC      FREE  REACHES  CERTIFICATE
    1  host1:7101  0.2.0    \x1b[2J   same  1.0 ms  50.0 GiB   2 of 2      30 days
    2  host2:7101  0.2.0    b         same  299 ms  50.0 GiB   2 of 2      30 days
    3  host3:7101  0.2.0    c         same  1.0 ms  50.0 GiB   2 of 2      30 days

@@ -63,7 +63,7 @@ TEST_F(QuorumctlTest, Status_NamesTheFounding_AndDoesNotMissADrainedNode) {
                                         kOneLiveNode + kSecondIsDrained));
   node_.list_topics.Always(Replies(""));
   EXPECT_THAT(Run({"status"}).out,
-              HasSubstr("cluster c  founding 481726395  nodes 1 of 1 live  controller"));
+              HasSubstr("cluster c  bootstrap id 481726395  nodes 1 of 1 live  controller"));
 }
 
 TEST_F(QuorumctlTest, Apply_AcceptsATopicThatAnotherCommandHasJustCreated) {

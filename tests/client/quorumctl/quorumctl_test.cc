@@ -457,7 +457,7 @@ TEST_F(QuorumctlTest, Status_BeginsWithThePartitionsThatHaveLostVoters) {
       Run({"status", "orders"}).out,
       AllOf(StartsWith("partitions with fewer live voters than assigned: 0  would lose their "
                        "majority with one more node: 0\n"),
-            HasSubstr("0 behind, 1 well")));
+            HasSubstr("0 behind, 1 healthy")));
   quorum->mutable_current_voters(2)->set_soundness(v1::SOUNDNESS_STALLED);
   SetAnswer(node_.describe_quorum, answer);
   EXPECT_THAT(Run({"status", "orders"}).out,

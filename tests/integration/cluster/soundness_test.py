@@ -141,7 +141,7 @@ class SoundnessTest(unittest.TestCase):
         for node in cluster.addresses:
             cluster.await_page(node, "readyz", 200)
         cluster.ctl("topic", "create", "orders", "--replicas=3")
-        cluster.await_status("orders", "1 well")
+        cluster.await_status("orders", "1 healthy")
 
     def test_a_full_node_carries_no_majority(self):
         cluster = self.make()
@@ -157,7 +157,7 @@ class SoundnessTest(unittest.TestCase):
         cluster.restart(3)
         cluster.await_page(3, "readyz", 200)
         cluster.await_page(1, "stoppable", 200)
-        cluster.await_status("orders", "1 well")
+        cluster.await_status("orders", "1 healthy")
 
     def test_new_partitions_avoid_full_nodes(self):
         cluster = self.make(5)
@@ -166,7 +166,7 @@ class SoundnessTest(unittest.TestCase):
             cluster.restart(node, FULL)
         cluster.await_status("__metadata", "5 of 5 live", "4(no-room)", "5(no-room)")
         cluster.ctl("topic", "create", "new", "--partitions=5", "--replicas=3")
-        cluster.await_status("new", "5 well")
+        cluster.await_status("new", "5 healthy")
         self.assertEqual(cluster.assignments("new"), [{1, 2, 3}] * 5)
 
     def test_a_node_that_fetches_and_cannot_be_reached_is_not_ready(self):
@@ -214,7 +214,7 @@ class SoundnessTest(unittest.TestCase):
         self.assertIn("replicas 3", cluster.ctl("topic", "create", "late"))
         cluster.await_status("late", "last-majority")
         cluster.start_node(3)
-        cluster.await_status("late", "1 well")
+        cluster.await_status("late", "1 healthy")
         self.assertEqual(cluster.assignments("late"), [{1, 2, 3}])
 
 
