@@ -67,6 +67,14 @@ void WarnOfExpiry(const Result<v1::DescribeCallerResponse>& view, const Session&
                             "; renew it, for example with quorumctl certs node --renew"));
 }
 
+bool SeesAllTopics(const v1::DescribeCallerResponse& caller) {
+  const auto covers_all = [](const v1::AccessGrant& grant) {
+    return grant.topic().empty() || grant.topic() == "*";
+  };
+  return caller.access_mode() != "enforce" || caller.principal() == "node" ||
+         std::any_of(caller.grants().begin(), caller.grants().end(), covers_all);
+}
+
 }  // namespace
 
 std::string AddressOf(const ClusterDescription::Node& node, bool peer) {
@@ -107,14 +115,31 @@ void WarnOfExpiringCertificates(const ClusterDescription& cluster, const Session
   }
 }
 
+std::vector<v1::DescribeNodeResponse> ReportsOfNodes(const ClusterDescription& cluster,
+                                                     const Session& session) {
+  std::vector<v1::DescribeNodeResponse> reports;
+  const auto ask = [&reports](const Admin& admin) {
+    const auto report =
+        admin.DescribeNode(/*with_details=*/false, CallOptions{kViewTimeMax, nullptr});
+    if (report.ok()) reports.push_back(report.value());
+  };
+  if (session.options.direct) {
+    ask(session.admin);
+  } else {
+    for (const auto& [node, client] : ClientsOfLiveNodes(cluster, session)) ask(Admin(*client));
+  }
+  return reports;
+}
+
+bool MayHideTopics(const Session& session) {
+  const auto view = session.admin.DescribeCaller(session.Call());
+  // A node without that method has no ACLs.
+  return view.ok() ? !SeesAllTopics(view.value()) : view.error().code != google::rpc::UNIMPLEMENTED;
+}
+
 void WarnOfHiddenTopics(const Session& session) {
   const auto view = session.admin.DescribeCaller(session.Call());
-  if (!view.ok() || view.value().access_mode() != "enforce") return;
-  const auto& grants = view.value().grants();
-  const bool sees_all = std::any_of(grants.begin(), grants.end(), [](const v1::AccessGrant& grant) {
-    return grant.topic().empty() || grant.topic() == "*";
-  });
-  if (sees_all || view.value().principal() == "node") return;
+  if (!view.ok() || SeesAllTopics(view.value())) return;
   session.Warn(absl::StrCat("this covers only the topics on which ", view.value().principal(),
                             " has a role; the cluster may have others"));
 }

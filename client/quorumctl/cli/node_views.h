@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "client/admin.h"
 #include "client/quorumctl/cli/session.h"
@@ -22,6 +23,13 @@ void AwaitNodes(const ClusterDescription& cluster, int64_t position, const Sessi
 // Warns if the caller or a live node has a certificate in the last fifth of its lifetime. With
 // --direct it asks only one node, and without TLS none.
 void WarnOfExpiringCertificates(const ClusterDescription& cluster, const Session& session);
+
+// The reports of the live nodes that answer within a second. With --direct it asks only one node.
+std::vector<v1::DescribeNodeResponse> ReportsOfNodes(const ClusterDescription& cluster,
+                                                     const Session& session);
+
+// False only if the caller is known to see all topics.
+bool MayHideTopics(const Session& session);
 
 // Warns if the caller's ACL entries may hide topics from a list, for a verb that means all topics.
 void WarnOfHiddenTopics(const Session& session);

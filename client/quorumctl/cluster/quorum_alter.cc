@@ -12,6 +12,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "client/quorumctl/cli/disk_space.h"
 #include "client/quorumctl/cli/entries.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/cluster/moves.h"
@@ -55,6 +56,7 @@ struct QuorumAlter : Command {
   bool cancel = false;
   bool wait = false;
   bool dry_run = false;
+  bool force = false;
 
   void Declare(Options& options) override {
     options.TopicOrPartition(&target).Required();
@@ -69,6 +71,7 @@ struct QuorumAlter : Command {
     options.Flag("--cancel", &cancel, "Stop a reassignment, and keep the current voters");
     options.Flag("--wait", &wait, "Wait until the new voters are committed");
     options.Flag("--dry-run", &dry_run, "Only validate the change").Excludes("--wait");
+    options.Flag("--force", &force, "Skip the check for disk space");
   }
   std::string Check(const Globals&) override {
     return replicas.empty() && !cancel ? "quorum alter needs --nodes or --cancel" : "";
@@ -84,11 +87,13 @@ struct ChangeVoter : Command {
   Target target;
   NodeId node;
   bool no_wait = false;
+  bool force = false;
 
   void Declare(Options& options) override {
     options.TopicOrPartition(&target).Required();
     options.Node("--node", &node, "The voter's node").Required();
     options.Flag("--no-wait", &no_wait, "Do not wait until the new voters are committed");
+    if (add) options.Flag("--force", &force, "Skip the check for disk space");
   }
   Need Needs() const override { return {v1::ACCESS_ROLE_OPERATE}; }
   ExitCode Run(Session& session) override;
@@ -249,6 +254,20 @@ Result<std::vector<Reassignment>> Cancellations(const Target& target, const Sess
   return changes;
 }
 
+// Refuses replicas of the target that cannot fit on those of `nodes` that have none yet.
+std::optional<ExitCode> RefuseCopies(const std::string& what, const Target& target,
+                                     const std::vector<NodeId>& nodes, const Session& session) {
+  std::vector<NewReplicas> copies;
+  for (const PartitionQuorum& quorum : SizedPartitions(target.topic, session)) {
+    if (target.partition.value_or(quorum.partition()) != quorum.partition()) continue;
+    NewReplicas& copy = copies.emplace_back(NewReplicas{ReplicaBytes(quorum)});
+    for (const NodeId node : nodes) copy.on.insert(node.value());
+    for (const int32_t node : AssignedNodes(quorum)) copy.on.erase(node);
+    for (const int32_t node : IdsOf(quorum.current_voters())) copy.on.erase(node);
+  }
+  return RefuseLackOfSpace(what, copies, session);
+}
+
 ExitCode QuorumAlter::Run(Session& session) {
   const std::string what = absl::StrCat("alter quorum ", target.ToString());
   Assigned before;
@@ -261,6 +280,8 @@ ExitCode QuorumAlter::Run(Session& session) {
     const std::variant<Assigned, ExitCode> looked = LookAtTarget(what, target, session);
     if (const ExitCode* failed = std::get_if<ExitCode>(&looked)) return *failed;
     before = std::get<Assigned>(looked);
+    if (const auto code = force ? std::nullopt : RefuseCopies(what, target, replicas, session))
+      return *code;
     for (const uint32_t index : before.indexes) {
       changes.push_back({{target.topic, index}, replicas});
     }
@@ -287,6 +308,9 @@ ExitCode ChangeVoter::Run(Session& session) {
   const std::variant<Assigned, ExitCode> looked = LookAtTarget(what, target, session);
   if (const ExitCode* failed = std::get_if<ExitCode>(&looked)) return *failed;
   const Assigned& before = std::get<Assigned>(looked);
+  if (add && !force) {
+    if (const auto code = RefuseCopies(what, target, {node}, session)) return *code;
+  }
   std::vector<VoterChange> changes;
   for (const uint32_t index : before.indexes) {
     changes.push_back({{target.topic, index}, node});

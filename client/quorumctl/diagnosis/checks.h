@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "client/quorumctl/cli/disk_space.h"
 #include "client/quorumctl/diagnosis/findings.h"
 #include "client/quorumctl/diagnosis/survey.h"
 
@@ -67,5 +68,8 @@ std::string RoughTime(double seconds);
 std::string NodesNamed(const std::set<int32_t>& nodes);
 // "1 partition", "2 partitions".
 std::string Counted(size_t count, const std::string& noun);
+
+// The space of the nodes that may take replicas.
+NodeSpace SpaceOfNodes(const Survey& survey);
 
 }  // namespace quorum::client::quorumctl

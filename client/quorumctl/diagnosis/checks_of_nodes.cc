@@ -67,7 +67,7 @@ bool HasReplicaOn(const StatusRow& row, const SurveyedNode& node) {
   });
 }
 
-// The cluster refuses a drain if the other nodes cannot hold all replicas.
+// The cluster refuses a drain if there are too few other nodes. Their disks must have space too.
 bool OthersCanTakeOver(const Survey& survey, const SurveyedNode& node) {
   const auto others = absl::c_count_if(survey.nodes, [&](const SurveyedNode& other) {
     return &other != &node && !other.entry.draining() && SeemsToRun(survey, other);
@@ -75,7 +75,15 @@ bool OthersCanTakeOver(const Survey& survey, const SurveyedNode& node) {
   const auto fits = [&](const StatusRow& row) {
     return !HasReplicaOn(row, node) || row.quorum.target_replicas_size() <= others;
   };
-  return !survey.partitions.empty() && absl::c_all_of(survey.partitions, fits);
+  NodeSpace space = SpaceOfNodes(survey);
+  space.erase(node.entry.node_id());
+  std::vector<NewReplicas> moved;
+  for (const StatusRow& row : survey.partitions) {
+    if (HasReplicaOn(row, node))
+      moved.push_back({ReplicaBytes(row.quorum), {}, 1, AssignedNodes(row.quorum)});
+  }
+  return !survey.partitions.empty() && absl::c_all_of(survey.partitions, fits) &&
+         FindLackOfSpace(space, moved).empty();
 }
 
 // Replaces the command of a finding about a disk, if a drain would work.
@@ -83,6 +91,35 @@ void OfferDrain(const Survey& survey, const SurveyedNode& node, Finding* finding
   if (!OthersCanTakeOver(survey, node)) return;
   finding->advice += "; or drain the node";
   finding->command = absl::StrCat("quorumctl node drain ", node.entry.node_id());
+}
+
+// A node that has stopped taking appends needs an eighth more than its low-water mark.
+double BytesNeeded(const v1::DescribeNodeResponse::Disk& disk) {
+  const bool returns =
+      disk.has_garbage_bytes() && disk.room() != v1::DescribeNodeResponse::ROOM_PLENTY;
+  return static_cast<double>(disk.low_water_bytes()) * (returns ? 1.125 : 1);
+}
+
+std::string DiskNumbers(const v1::DescribeNodeResponse::Disk& disk) {
+  const auto size = [](uint64_t bytes) { return RoughSize(static_cast<double>(bytes)); };
+  const std::string space = absl::StrCat(size(disk.free_bytes()), " of ", size(disk.size_bytes()),
+                                         " are free, and it needs ", RoughSize(BytesNeeded(disk)));
+  if (!disk.has_garbage_bytes()) return space;
+  return absl::StrCat(space, "; it holds ", size(disk.live_bytes()), " of live data and ",
+                      size(disk.garbage_bytes()), " of garbage");
+}
+
+const char* DiskAdvice(const v1::DescribeNodeResponse::Disk& disk) {
+  const double lack = BytesNeeded(disk) - static_cast<double>(disk.free_bytes());
+  if (lack > 0 && static_cast<double>(disk.garbage_bytes()) >= lack) {
+    return "delete nothing yet, because the node is freeing its garbage; if that does not suffice, "
+           "enlarge the disk";
+  }
+  if (disk.uncompacted_bytes() > disk.live_bytes() / 2) {
+    return "most of the data awaits compaction: set segment.bytes=1MiB for compacted topics; if "
+           "that does not suffice, enlarge the disk, or delete topics";
+  }
+  return "enlarge the disk, delete topics, or trim those with cleanup.policy=delete";
 }
 
 // Returns null unless the certificate is due for renewal.
@@ -255,15 +292,22 @@ void CheckSyncs(const Survey& survey, Findings* found) {
   }
 }
 
+NodeSpace SpaceOfNodes(const Survey& survey) {
+  NodeSpace space;
+  for (const SurveyedNode& node : survey.nodes) {
+    if (node.entry.draining()) continue;
+    space[node.entry.node_id()] = SpaceOf(node.report.value_or(v1::DescribeNodeResponse()).disk());
+  }
+  return space;
+}
+
 void CheckRoom(const Survey& survey, Findings* found) {
   for (const SurveyedNode& node : survey.nodes) {
     if (!node.report.has_value()) continue;
     const v1::DescribeNodeResponse::Disk& disk = node.report->disk();
     const auto free = static_cast<double>(disk.free_bytes());
     const auto size = static_cast<double>(disk.size_bytes());
-    const std::string numbers =
-        absl::StrCat(RoughSize(free), " of ", RoughSize(size), " are free, and it needs ",
-                     RoughSize(static_cast<double>(disk.low_water_bytes())));
+    const std::string numbers = DiskNumbers(disk);
     if (disk.room() == v1::DescribeNodeResponse::ROOM_NONE) {
       AddAbout(node, Severity::kCritical, "room",
                "its disk is full and rejects appends: " + numbers, found);
@@ -277,8 +321,7 @@ void CheckRoom(const Survey& survey, Findings* found) {
     } else {
       continue;
     }
-    found->back().Advise("enlarge the disk, or delete or trim topics",
-                         "quorumctl topic list --sizes", "STORAGE_FULL");
+    found->back().Advise(DiskAdvice(disk), "quorumctl topic list --sizes", "STORAGE_FULL");
     OfferDrain(survey, node, &found->back());
   }
 }
@@ -317,6 +360,11 @@ void CheckReadiness(const Survey& survey, Findings* found) {
           .Advise(damaged ? "restart no other node until the quarantined replicas are rebuilt"
                           : "wait if it has just started, and restart no other node meanwhile",
                   "quorumctl status", damaged ? "A replica is quarantined" : "A node is not ready");
+      if (absl::StrContains(found->back().summary, "SUPERSEDED")) {
+        found->back().advice =
+            "a superseded replica is never rebuilt by itself: save its records with quorumd dump "
+            "backup if you need them, then use quorumctl replica refill";
+      }
     }
     if (report.suspected_bug_count() == 0) continue;
     AddAbout(node, Severity::kWarning, "nodes", "it hit an unexpected state, and keeps running",

@@ -169,20 +169,32 @@ void CheckReplication(const Survey& survey, Findings* found) {
   if (std::count_if(survey.nodes.begin(), survey.nodes.end(), stays) < 3) return;
   std::vector<PartitionName> partitions;
   std::set<std::string> topics;
+  std::map<std::string, std::vector<NewReplicas>> copies;
   for (const StatusRow& row : survey.partitions) {
     if (row.quorum.target_replicas().empty() || row.quorum.target_replicas_size() >= 3) continue;
     partitions.push_back(row.partition);
     topics.insert(row.partition.topic);
+    copies[row.partition.topic].push_back(ReplicasUpTo(3, row.quorum));
   }
   if (topics.empty()) return;
-  AddFinding(found, Severity::kNote, "partitions",
-             absl::StrCat("one node failure would stop ", Counted(topics.size(), "topic"),
-                          " with a replication factor below 3: ", absl::StrJoin(topics, ", ")))
-      .Advise("raise the replication factor of each topic that must stay available",
-              topics.count("__metadata") > 0
-                  ? "quorumctl quorum alter __metadata:0 --nodes=NODE,NODE,NODE"
-                  : absl::StrCat("quorumctl topic alter ", *topics.begin(), " --replicas=3"))
-      .partitions = std::move(partitions);
+  Finding& finding =
+      AddFinding(found, Severity::kNote, "partitions",
+                 absl::StrCat("one node failure would stop ", Counted(topics.size(), "topic"),
+                              " with a replication factor below 3: ", absl::StrJoin(topics, ", ")));
+  finding.partitions = std::move(partitions);
+  const char* const advice = "raise the replication factor of each topic that must stay available";
+  if (topics.count("__metadata") > 0) {
+    finding.Advise(advice, "quorumctl quorum alter __metadata:0 --nodes=NODE,NODE,NODE");
+    return;
+  }
+  const NodeSpace space = SpaceOfNodes(survey);
+  for (const std::string& topic : topics) {
+    if (!FindLackOfSpace(space, copies[topic]).empty()) continue;
+    finding.Advise(advice, absl::StrCat("quorumctl topic alter ", topic, " --replicas=3"));
+    return;
+  }
+  finding.Advise("enlarge the disks first, because more replicas would not fit",
+                 "quorumctl topic list --sizes");
 }
 
 // The metadata log is left out, because no user reads its times, and nothing could reset them.

@@ -1,8 +1,12 @@
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "client/quorumctl/cli/disk_space.h"
 #include "client/quorumctl/cli/entries.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/topics/topic_settings.h"
@@ -11,20 +15,39 @@
 namespace quorum::client::quorumctl {
 namespace {
 
-// Whether the first page of records has a key.
-Result<bool> StartsWithKeys(ReadSpec spec, const Session& session) {
+// Whether the first page of records has a key. Sets `last` to that page.
+Result<bool> StartsWithKeys(ReadSpec spec, const Session& session, v1::ReadResponse* last) {
   for (;;) {
-    const Result<v1::ReadResponse> page = ReadLog(session.client, spec, session.Call());
+    Result<v1::ReadResponse> page = ReadLog(session.client, spec, session.Call());
     if (!page.ok()) return page.error();
+    *last = std::move(page.value());
     bool has_records = false;
-    for (const v1::RecordBatch& batch : page.value().batches()) {
+    for (const v1::RecordBatch& batch : last->batches()) {
       for (const v1::Record& record : batch.records()) {
         if (record.has_key()) return true;
         has_records = true;
       }
     }
-    if (has_records || !ContinueAfter(page.value(), &spec)) return false;
+    if (has_records || !ContinueAfter(*last, &spec)) return false;
   }
+}
+
+// Samples the oldest records, and pages at growing distances from the end, which show today's
+// producers.
+Result<bool> SampleHasKeys(ReadSpec spec, const Session& session) {
+  v1::ReadResponse page;
+  Result<bool> keyed = StartsWithKeys(spec, session, &page);
+  const int64_t sampled_end = page.next_offset();
+  const int64_t end = page.high_watermark();
+  int64_t start = end;
+  for (const int64_t distance : {1, 8, 64, 1024}) {
+    if (!keyed.ok() || keyed.value() || start <= sampled_end) break;
+    start = std::max(sampled_end, end - distance);
+    spec.start = Offset(start);
+    keyed = StartsWithKeys(spec, session, &page);
+    if (!keyed.ok() && keyed.error().reason == v1::ERROR_REASON_OFFSET_OUT_OF_RANGE) return false;
+  }
+  return keyed;
 }
 
 // Returns why the topic seems to be partitioned by key, or "".
@@ -39,7 +62,7 @@ Result<std::string> FindSignOfKeys(const Topic& topic, const Session& session) {
     ReadSpec spec{{topic.name(), index}};
     spec.linearizable = true;
     spec.topic_id = topic.topic_id();
-    const Result<bool> keyed = StartsWithKeys(spec, session);
+    const Result<bool> keyed = SampleHasKeys(spec, session);
     if (!keyed.ok()) return keyed.error();
     if (keyed.value()) return absl::StrCat("partition ", index, " has records with keys");
   }
@@ -61,21 +84,31 @@ struct TopicAlter : Command {
     options.Number("--replicas", &replicas, 1, UINT32_MAX, "Raise the replication factor to this")
         .Excludes("--config")
         .Excludes("--partitions");
-    options.Flag("--force", &force, "Add partitions although keys may lose their order")
-        .Needs("--partitions");
+    options.Flag("--force", &force, "Skip the check for keys, or that for disk space");
   }
   std::string Check(const Globals&) override {
     const bool changes = !config.empty() || partitions.has_value() || replicas.has_value();
+    if (force && !partitions.has_value() && !replicas.has_value())
+      return "--force requires --partitions or --replicas";
     return changes ? "" : "topic alter needs --config, --partitions or --replicas";
   }
   Need Needs() const override { return {v1::ACCESS_ROLE_MANAGE, name}; }
 
   ExitCode Run(Session& session) override {
     if (partitions.has_value()) return AddPartitions(session);
-    if (replicas.has_value()) {
-      return Finish(session.admin.IncreaseReplicas(name, *replicas, session.Call()), session);
-    }
+    if (replicas.has_value()) return AddReplicas(session);
     return Finish(session.admin.AlterTopic(name, config, {}, session.Call()), session);
+  }
+
+  ExitCode AddReplicas(const Session& session) const {
+    if (!force) {
+      std::vector<NewReplicas> copies;
+      for (const PartitionQuorum& quorum : SizedPartitions(name, session)) {
+        copies.push_back(ReplicasUpTo(*replicas, quorum));
+      }
+      if (const auto code = RefuseLackOfSpace("alter topic " + name, copies, session)) return *code;
+    }
+    return Finish(session.admin.IncreaseReplicas(name, *replicas, session.Call()), session);
   }
 
   ExitCode AddPartitions(const Session& session) const {
@@ -110,7 +143,7 @@ struct TopicAlter : Command {
     if (after.ok() && grows) {
       session.Warn(
           "running producers and readers keep the old partition count until they restart, so such "
-          "readers miss the new partitions; Lead members need no restart");
+          "readers miss the new partitions; Lead members and quorumctl need no restart");
     }
     return Finish(after, session);
   }
@@ -139,8 +172,9 @@ An empty value restores the default. quorumctl topic create --help lists the set
 Added partitions are empty and no record moves, so a keyed topic is refused without --force. Use
 quorumctl rewrite to repartition such a topic, or to switch to cleanup.policy=compact.
 
-New replicas catch up in the background, which quorumctl status shows. To choose their nodes, or to
-lower the replication factor, use quorumctl quorum alter.)");
+New replicas catch up in the background, which quorumctl status shows. They are refused without
+--force if they cannot fit. To choose their nodes, or to lower the replication factor, use
+quorumctl quorum alter.)");
 
 }  // namespace
 }  // namespace quorum::client::quorumctl

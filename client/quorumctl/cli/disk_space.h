@@ -1,0 +1,57 @@
+// Checks in advance whether new replicas fit above the low-water marks of the nodes. A copy that
+// does not fit would stop the appends of all topics there.
+//
+// The check refuses only what clearly cannot fit. Garbage counts as free, and a node that does not
+// report its disk has unlimited space.
+//
+// Thread: the main thread.
+
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "client/admin.h"
+#include "client/quorumctl/cli/session.h"
+
+namespace quorum::client::quorumctl {
+
+// The bytes that each node can still take, by node id. Negative below its low-water mark.
+using NodeSpace = std::map<int32_t, double>;
+
+// New replicas of one partition.
+struct NewReplicas {
+  double bytes = 0;
+  // The nodes that get one.
+  std::set<int32_t> on = {};
+  // The number of further ones, for which the controller chooses nodes that are not in `not_on`.
+  size_t elsewhere = 0;
+  std::set<int32_t> not_on = {};
+};
+
+// Unlimited without a report, or for a node that cannot tell its garbage.
+double SpaceOf(const v1::DescribeNodeResponse::Disk& disk);
+// The size of one replica, and the nodes that are assigned one.
+double ReplicaBytes(const PartitionQuorum& quorum);
+std::set<int32_t> AssignedNodes(const PartitionQuorum& quorum);
+// The replicas that raise the partition's replication factor to `count`.
+NewReplicas ReplicasUpTo(size_t count, const PartitionQuorum& quorum);
+
+// Returns why the replicas cannot fit, or "".
+std::string FindLackOfSpace(const NodeSpace& space, const std::vector<NewReplicas>& replicas);
+
+// The partitions of the topic whose leaders answer soon.
+std::vector<PartitionQuorum> SizedPartitions(const std::string& topic, const Session& session);
+
+// Asks the nodes. If the replicas cannot fit although `freed` is deleted first, explains that and
+// returns the exit code.
+std::optional<ExitCode> RefuseLackOfSpace(const std::string& what,
+                                          const std::vector<NewReplicas>& replicas,
+                                          const Session& session,
+                                          const std::vector<PartitionQuorum>& freed = {});
+
+}  // namespace quorum::client::quorumctl
