@@ -47,7 +47,7 @@ std::string Advice(const Error& error, ExitCode code, const std::string& look) {
     case v1::ERROR_REASON_THROTTLED:
       return "reduce the load, or raise --timeout";
     case v1::ERROR_REASON_STORAGE_FULL:
-      return "free disk space on the partition's nodes, for example with quorumctl topic delete";
+      return "free disk space on the partition's nodes; quorumctl doctor shows how";
     case v1::ERROR_REASON_RECORD_TOO_LARGE:
       return "send smaller records, or lower --batch";
     case v1::ERROR_REASON_OFFSET_OUT_OF_RANGE:
@@ -61,7 +61,7 @@ std::string Advice(const Error& error, ExitCode code, const std::string& look) {
     case v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW:
       return "upgrade quorumd on all nodes, then run quorumctl cluster upgrade";
     case v1::ERROR_REASON_WRONG_CLEANUP_POLICY:
-      return "see the topic's cleanup.policy with quorumctl topic describe";
+      return "see the topic's cleanup.policy with quorumctl topic describe TOPIC";
     case v1::ERROR_REASON_OFFSET_MISMATCH:
       return absl::StrCat("read the new records, then use the new end as --expected-offset: ",
                           look);
@@ -80,6 +80,10 @@ std::string Advice(const Error& error, ExitCode code, const std::string& look) {
       return "move its replicas away first: quorumctl node drain NODE --wait";
     case v1::ERROR_REASON_QUOTA_EXCEEDED:
       return "lower --partitions, or raise the quota with quorumctl quota set --topic";
+    case v1::ERROR_REASON_INVALID_REQUEST:
+      return "correct the request; the verb's --help lists its rules";
+    case v1::ERROR_REASON_INTERNAL_TOPIC:
+      return "name one of your own topics: quorumctl topic list";
     default:
       return absl::StrCat("see the current state: ", look);
   }

@@ -1,12 +1,16 @@
 #include "client/quorumctl/cli/sockets.h"
 
 #include <netdb.h>
+#include <pthread.h>
 #include <sys/socket.h>
 #include <sys/time.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
+#include <chrono>
+#include <future>
+#include <memory>
 
 #include "absl/strings/strip.h"
 #include "service/base/net/socket.h"
@@ -32,10 +36,31 @@ struct Knock {
   bool nobody_runs = true;
 };
 
+// A lookup cannot be cancelled, and a silent name server would hold it far beyond --timeout.
+Resolution ResolveBriefly(const std::string& host, const std::string& port) {
+  using Lookup = std::packaged_task<Resolution()>;
+  auto* const lookup = new Lookup([host, port] { return ResolveHost(host, port); });
+  std::future<Resolution> found = lookup->get_future();
+  const auto run = [](void* task) -> void* {
+    (*std::unique_ptr<Lookup>(static_cast<Lookup*>(task)))();
+    return nullptr;
+  };
+  pthread_t thread = {};
+  if (pthread_create(&thread, nullptr, run, lookup) == 0) {
+    pthread_detach(thread);
+  } else {
+    run(lookup);
+  }
+  if (found.wait_for(std::chrono::seconds(2)) == std::future_status::ready) return found.get();
+  Resolution late;
+  late.error = EAI_AGAIN;
+  return late;
+}
+
 // Tries to connect to every address of one HOST:PORT.
 Knock KnockAt(const std::string& address) {
   const auto [host, port] = HostAndPort(address);
-  const Resolution found = ResolveHost(host, port);
+  const Resolution found = ResolveBriefly(host, port);
   if (found.error != 0) return {{}, found.error == EAI_NONAME || found.error == EAI_NODATA};
   Knock knock;
   for (const SocketAddress& at : found.addresses) {
@@ -62,7 +87,7 @@ std::pair<std::string, std::string> HostAndPort(absl::string_view address) {
 
 int ConnectTo(const std::string& address) {
   const auto [host, port] = HostAndPort(address);
-  for (const SocketAddress& at : ResolveHost(host, port).addresses) {
+  for (const SocketAddress& at : ResolveBriefly(host, port).addresses) {
     if (const int descriptor = ConnectedSocket(at); descriptor >= 0) return descriptor;
   }
   return -1;
