@@ -6,12 +6,15 @@
 #include <cstddef>
 #include <filesystem>
 #include <optional>
+#include <set>
 #include <string>
 #include <system_error>
 #include <vector>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "client/quorumctl/backup/backup_copy.h"
 #include "client/quorumctl/backup/backup_folder.h"
 #include "client/quorumctl/backup/backup_series.h"
@@ -45,7 +48,8 @@ matches the base is copied in full, and standard error says why.
 
 --into adds a directory named after the time in UTC, with the newest backup there as its base. An
 interrupted backup is removed. After a success, --keep removes the oldest backups of this cluster,
-and nothing else. A cluster without topics gets no backup, and the exit code is 0.)";
+and nothing else. It keeps the last backup of a topic that ACLs may hide. If the volume is full, it
+prunes first, and tries once more. A cluster without topics gets no backup, and the exit code is 0.)";
 
 struct BackupCommand : Command {
   std::vector<std::string> topics;
@@ -126,35 +130,75 @@ std::optional<std::string> NewestComplete(const BackupCommand& command, const Se
   return std::nullopt;
 }
 
-// `series` lists the backups before the one in `made`.
-std::optional<Error> Prune(const BackupCommand& command, const File& folder, const Series& series,
-                           const std::string& made, const Session& session) {
-  const Result<BackupManifest> newest = ReadManifest(made);
-  if (!newest.ok()) return newest.error();
-  size_t kept = 1;
+bool IsIntact(const std::string& folder, const BackupManifest& manifest, const Session& session) {
+  return absl::c_all_of(manifest.topics, [&](const BackupTopic& topic) {
+    return CheckTopic(folder, topic, session).has_value();
+  });
+}
+
+// Removes the backups beyond --keep that belong to the bootstrap of `live`. With `has_new`, that is
+// the manifest of a new backup. Otherwise the kept ones must do alone, so they are verified.
+// Returns how many it has removed.
+Result<size_t> Prune(const BackupCommand& command, const File& folder, const Series& series,
+                     const BackupManifest& live, bool has_new, const Session& session) {
+  const bool may_hide = MayHideTopics(session);
+  size_t kept = has_new ? 1 : 0;
+  size_t removed = 0;
+  std::set<std::string> kept_topics;
+  // Returns the topics that no kept backup had.
+  const auto keep_topics = [&kept_topics](const BackupManifest& manifest) {
+    std::vector<std::string> added;
+    for (const BackupTopic& topic : manifest.topics) {
+      if (kept_topics.insert(topic.name).second) added.push_back(topic.name);
+    }
+    return absl::StrJoin(added, ", ");
+  };
+  if (has_new) keep_topics(live);
   for (auto name = series.dated.rbegin(); name != series.dated.rend(); ++name) {
     const std::string path = PathInSeries(command, *name);
     const Result<BackupManifest> manifest = ReadManifest(path);
-    if (!manifest.ok() || !Supersedes(newest.value(), manifest.value())) {
+    if (!manifest.ok() || !Supersedes(live, manifest.value())) {
       session.Warn(path + " is kept, because it is not a complete backup of this cluster");
     } else if (kept < *command.keep) {
+      if (!has_new && !IsIntact(path, manifest.value(), session)) continue;
       if (!manifest.value().lacks_topics) ++kept;
+      keep_topics(manifest.value());
+    } else if (const std::string last = keep_topics(manifest.value()); may_hide && !last.empty()) {
+      session.Warn(absl::StrCat(
+          path, " is kept, because it is the last backup of topics that ACLs may hide: ", last));
     } else if (const auto files = ListBackupFiles(path); !files.ok()) {
       session.Warn(files.error().message);
     } else {
-      if (auto error = RenameBackup(folder, path, path + kPartialSuffix)) return error;
-      if (auto error = RemovePartial(path + kPartialSuffix)) return error;
+      if (auto error = RenameBackup(folder, path, path + kPartialSuffix)) return *error;
+      if (auto error = RemovePartial(path + kPartialSuffix)) return *error;
       session.Tell({{"folder", path}, {"outcome", "removed"}}, "removed " + path);
+      ++removed;
     }
   }
-  return std::nullopt;
+  return removed;
+}
+
+// For a copy that has filled the volume. Returns true if it has removed an old backup.
+bool MakeSpace(const BackupCommand& command, const File& folder, const Topic& any_topic,
+               Series* series, const Session& session) {
+  const Result<ClusterDescription> cluster = session.admin.DescribeCluster(session.Call());
+  if (!cluster.ok() || !command.keep.has_value()) return false;
+  const BackupManifest live{
+      cluster.value().cluster_id(), {{any_topic.name(), any_topic.topic_id()}}, /*all=*/true};
+  const Result<size_t> removed = Prune(command, folder, *series, live, /*has_new=*/false, session);
+  const Result<Series> left = ListSeries(command.into);
+  if (!removed.ok()) session.Warn(removed.error().message);
+  if (!removed.ok() || removed.value() == 0 || !left.ok()) return false;
+  *series = left.value();
+  session.Note("the volume was full, so old backups were removed first; trying once more");
+  return true;
 }
 
 ExitCode ExtendSeries(const BackupCommand& command, const Session& session) {
   const std::string what = absl::StrCat("backup into ", command.into);
   const Result<File> folder = LockFolder(command.into);
   if (!folder.ok()) return session.GiveUp(what, folder.error(), kRerunAdvice);
-  const Result<Series> series = ListSeries(command.into);
+  Result<Series> series = ListSeries(command.into);
   if (!series.ok()) return session.GiveUp(what, series.error(), kRerunAdvice);
   for (const std::string& name : series.value().partial) {
     const auto error = RemovePartial(PathInSeries(command, name));
@@ -168,9 +212,21 @@ ExitCode ExtendSeries(const BackupCommand& command, const Session& session) {
   }
   const std::string made =
       PathInSeries(command, NextBackupName(series.value(), SystemClock().WallTimeMs()));
-  const Backup backup{
-      {}, made + kPartialSuffix, NewestComplete(command, series.value()), kRerunAdvice};
-  const ExitCode code = CopyTopics(backup, session);
+  bool full = false;
+  Backup backup{{}, made + kPartialSuffix, {}, kRerunAdvice};
+  backup.volume_full = &full;
+  const auto copy = [&] {
+    full = false;
+    backup.base = NewestComplete(command, series.value());
+    const ExitCode copied = CopyTopics(backup, session);
+    if (const auto error = full ? RemovePartial(backup.folder) : std::nullopt)
+      session.Warn(error->message);
+    return copied;
+  };
+  ExitCode code = copy();
+  if (full && MakeSpace(command, folder.value(), topics.value().front(), &series.value(), session))
+    code = copy();
+  if (full) session.Note("the volume is full: enlarge it, or lower --keep");
   if (code != ExitCode::kDone && !IsComplete(backup.folder)) return code;
   if (const auto error = RenameBackup(folder.value(), backup.folder, made)) {
     return session.GiveUp(what, *error, kRerunAdvice);
@@ -178,13 +234,16 @@ ExitCode ExtendSeries(const BackupCommand& command, const Session& session) {
   session.Tell({{"folder", made}, {"outcome", "completed"}}, "completed " + made);
   // Older backups may hold the last copy of a topic that was left out.
   if (code != ExitCode::kDone || !command.keep.has_value()) return code;
-  if (const auto error = Prune(command, folder.value(), series.value(), made, session)) {
-    return session.GiveUp("remove old backups", *error, kRerunAdvice);
-  }
+  const Result<BackupManifest> newest = ReadManifest(made);
+  const Result<size_t> removed = newest.ok() ? Prune(command, folder.value(), series.value(),
+                                                     newest.value(), /*has_new=*/true, session)
+                                             : newest.error();
+  if (!removed.ok()) return session.GiveUp("remove old backups", removed.error(), kRerunAdvice);
   return ExitCode::kDone;
 }
 
 ExitCode BackupCommand::Run(Session& session) {
+  WarnOfRemoteLook(into.empty() ? single.folder : into, "use --to=- and a pipe", session);
   if (!into.empty()) return ExtendSeries(*this, session);
   if (single.folder != "-") return CopyTopics(single, session);
   Streams& streams = session.streams;

@@ -433,7 +433,8 @@ ExitCode CopyTopics(const Backup& command, const Session& session) {
   Result<BackupManifest> manifest = OpenManifest(command, session);
   if (!manifest.ok()) {
     const Error& error = manifest.error();
-    if (error.code == google::rpc::ALREADY_EXISTS || error.code == google::rpc::DATA_LOSS) {
+    if (error.code == google::rpc::ALREADY_EXISTS || error.code == google::rpc::DATA_LOSS ||
+        error.code == google::rpc::UNIMPLEMENTED) {
       return session.GiveUp(what, error, elsewhere);
     }
     return session.Fail(CallKind::kRead, what, error, "quorumctl status");
@@ -454,8 +455,11 @@ ExitCode CopyTopics(const Backup& command, const Session& session) {
   std::optional<Error> error = run.Run();
   if (staged && !error.has_value())
     error = SendBackup(command.folder, manifest.value(), *command.stream, session);
+  if (error.has_value() && command.volume_full != nullptr)
+    *command.volume_full = IsVolumeFull(*error);
   if (error.has_value()) return session.GiveUp(what, *error, AdviceAfterCopy(*error, command));
-  for (const BackupTopic& topic : manifest.value().topics) TellTopic("saved", topic, session);
+  for (const BackupTopic& topic : manifest.value().topics)
+    TellTopic("saved", topic, manifest.value(), session);
   WarnOfGaps(manifest.value(), session);
   const std::optional<Error>& omission = run.omission();
   return omission.has_value() ? session.GiveUp(what, *omission, kRerunAdvice) : ExitCode::kDone;

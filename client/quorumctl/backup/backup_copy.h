@@ -32,6 +32,8 @@ struct Backup {
   bool stale_ok = false;
   // If set, `folder` is a Staging, and the backup is then written to this stream.
   std::ostream* stream = nullptr;
+  // If set, it becomes true if the copy fails for lack of space in `folder`.
+  bool* volume_full = nullptr;
 };
 
 // Writes the backup, or resumes an interrupted one, and reports the outcome. A backup of all

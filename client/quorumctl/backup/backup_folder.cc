@@ -12,6 +12,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "client/quorumctl/cli/file.h"
 #include "client/quorumctl/cli/json.h"
@@ -130,7 +131,9 @@ Result<BackupManifest> ReadManifest(const std::string& folder) {
       file.value().Read(0, std::min<uint64_t>(size, kManifestLineBytesMax));
   if (!beginning.ok()) return beginning.error();
   if (const absl::Status status = CheckManifestBeginning(beginning.value()); !status.ok()) {
-    return Unusable(path, status.message());
+    Error error = Unusable(path, status.message());
+    if (absl::IsUnimplemented(status)) error.code = google::rpc::UNIMPLEMENTED;
+    return error;
   }
   if (size > kManifestBytesMax) return Unusable(path, "is larger than 64 MiB");
   const Result<std::string> text = file.value().Read(0, size);
@@ -205,6 +208,24 @@ Result<Digest> CheckRecords(const std::string& folder, const BackupTopic& topic,
   return ScanFiles(FilesOf(folder, topic, index), partition.end, session, visit);
 }
 
+std::optional<std::vector<Digest>> CheckTopic(const std::string& folder, const BackupTopic& topic,
+                                              const Session& session) {
+  std::vector<Digest> digests;
+  for (size_t index = 0; index < topic.partitions.size(); ++index) {
+    const Result<Digest> digest = CheckRecords(folder, topic, index, session);
+    if (digest.ok()) {
+      digests.push_back(digest.value());
+      continue;
+    }
+    session.GiveUp(absl::StrCat("verify ", topic.name, ":", index), digest.error(),
+                   kBadBackupAdvice);
+    // All later partitions of an interrupted backup are incomplete too.
+    if (!topic.partitions[index].digest.has_value()) break;
+  }
+  if (digests.size() < topic.partitions.size()) return std::nullopt;
+  return digests;
+}
+
 PartWriter::PartWriter(const std::string& path)
     : file_(File::Open(path, File::Mode::kWritePrivate)) {
   if (!file_.ok()) error_ = file_.error();
@@ -252,7 +273,19 @@ void WarnOfGaps(const BackupManifest& manifest, const Session& session) {
   }
 }
 
-void TellTopic(const std::string& outcome, const BackupTopic& topic, const Session& session) {
+void WarnOfRemoteLook(const std::string& path, const char* instead, const Session& session) {
+  const absl::string_view first = absl::string_view(path).substr(0, path.find('/'));
+  const size_t colon = first.find(':');
+  if (colon == absl::string_view::npos || colon == 0) return;
+  const bool is_time = absl::ascii_isdigit(static_cast<unsigned char>(first[colon - 1])) &&
+                       absl::ascii_isdigit(static_cast<unsigned char>(path[colon + 1]));
+  if (is_time) return;
+  session.Warn(absl::StrCat(path, " is a local path; ", instead,
+                            ", or write ./ before it if you mean that"));
+}
+
+void TellTopic(const std::string& outcome, const BackupTopic& topic, const BackupManifest& manifest,
+               const Session& session) {
   uint64_t records = 0;
   uint64_t bytes = 0;
   uint64_t from_base = 0;
@@ -280,6 +313,7 @@ void TellTopic(const std::string& outcome, const BackupTopic& topic, const Sessi
     object["baseBytes"] = absl::StrCat(from_base);
     absl::StrAppend(&text, " (", from_base, " from the base)");
   }
+  if (manifest.lacks_topics) object["lacksTopics"] = true;
   session.Tell(object, text);
 }
 

@@ -71,6 +71,11 @@ Result<Digest> ScanFiles(const std::vector<PartFile>& files, Offset end, const S
 Result<Digest> CheckRecords(const std::string& folder, const BackupTopic& topic, size_t index,
                             const Session& session, const EntryVisitor& visit = nullptr);
 
+// CheckRecords for each partition. Explains each one that is corrupt, and returns nothing if there
+// is one.
+std::optional<std::vector<Digest>> CheckTopic(const std::string& folder, const BackupTopic& topic,
+                                              const Session& session);
+
 // Writes a new file of records. Finish returns the first error.
 class PartWriter {
  public:
@@ -97,7 +102,11 @@ UploadSource JoinFiles(std::vector<PartFile> files);
 // Warns if the backup may lack topics or records.
 void WarnOfGaps(const BackupManifest& manifest, const Session& session);
 
+// Warns of a target such as remote:bucket or host:backups, which other tools take for a remote one.
+void WarnOfRemoteLook(const std::string& path, const char* instead, const Session& session);
+
 // Prints what was done with the topic, such as "verified", and its size.
-void TellTopic(const std::string& outcome, const BackupTopic& topic, const Session& session);
+void TellTopic(const std::string& outcome, const BackupTopic& topic, const BackupManifest& manifest,
+               const Session& session);
 
 }  // namespace quorum::client::quorumctl

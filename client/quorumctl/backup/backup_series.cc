@@ -78,6 +78,26 @@ bool Supersedes(const BackupManifest& newer, const BackupManifest& older) {
          newer.cluster_id == older.cluster_id && FoundingOf(newer) == FoundingOf(older);
 }
 
+void NameMissingTopics(const std::string& folder, const BackupManifest& newest,
+                       const Session& session) {
+  const Result<Series> series = ListSeries(folder);
+  if (!series.ok()) return;
+  std::set<std::string> seen;
+  for (const BackupTopic& topic : newest.topics) seen.insert(topic.name);
+  for (auto name = series.value().dated.rbegin(); name != series.value().dated.rend(); ++name) {
+    const std::string path = (std::filesystem::path(folder) / *name).string();
+    const Result<BackupManifest> older = ReadManifest(path);
+    if (!older.ok() || !Supersedes(newest, older.value())) continue;
+    std::vector<std::string> missing;
+    for (const BackupTopic& topic : older.value().topics) {
+      if (seen.insert(topic.name).second) missing.push_back(topic.name);
+    }
+    if (!missing.empty())
+      session.Warn("it lacks " + absl::StrJoin(missing, ", ") + "; the newest copy is in " + path);
+    if (!older.value().lacks_topics) return;
+  }
+}
+
 std::string ChooseBackup(const std::string& folder, const Session& session) {
   std::error_code failure;
   if (std::filesystem::exists(std::filesystem::path(folder) / kManifestName, failure))

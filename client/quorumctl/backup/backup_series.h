@@ -38,6 +38,11 @@ std::string NextBackupName(const Series& series, int64_t now_ms);
 // backups of its predecessor.
 bool Supersedes(const BackupManifest& newer, const BackupManifest& older);
 
+// For the backup `newest` of the series in `folder`, which lacks topics: names them, and the older
+// backups that have them.
+void NameMissingTopics(const std::string& folder, const BackupManifest& newest,
+                       const Session& session);
+
 // The newest backup if `folder` is a series, which standard error is told. Otherwise `folder`.
 std::string ChooseBackup(const std::string& folder, const Session& session);
 

@@ -87,7 +87,6 @@ absl::Status StagingStatus(const std::optional<Error>& error) {
 
 Result<BackupManifest> ReceiveBackup(const std::string& path, const std::string& folder,
                                      const Session& session) {
-  std::set<std::string> unlisted;
   std::optional<File> file;
   std::string label;
   uint64_t total = 0;
@@ -96,7 +95,6 @@ Result<BackupManifest> ReceiveBackup(const std::string& path, const std::string&
     Result<File> opened = File::Open(folder + "/" + name, File::Mode::kWritePrivate);
     if (!opened.ok()) return StagingStatus(opened.error());
     file.emplace(std::move(opened.value()));
-    unlisted.insert(name);
     label = "receive " + name;
     total = size;
     return absl::OkStatus();
@@ -107,14 +105,10 @@ Result<BackupManifest> ReceiveBackup(const std::string& path, const std::string&
   };
   const absl::Status status =
       session.UseInput(path, [&](text::ByteSource& source) { return ReadTar(source, sink); });
-  if (!status.ok()) return ClientError(google::rpc::DATA_LOSS, std::string(status.message()));
-  Result<BackupManifest> manifest = ReadManifest(folder);
-  if (!manifest.ok() || !manifest.value().complete()) return manifest;
-  for (const std::string& listed : PathsOfBackup(folder, manifest.value())) {
-    unlisted.erase(listed.substr(folder.size() + 1));
-  }
-  if (unlisted.empty()) return manifest;
-  return ClientError(google::rpc::DATA_LOSS, "the manifest does not list " + *unlisted.begin());
+  if (status.ok()) return ReadManifest(folder);
+  return ClientError(
+      absl::IsDataLoss(status) ? google::rpc::DATA_LOSS : google::rpc::FAILED_PRECONDITION,
+      std::string(status.message()));
 }
 
 }  // namespace
@@ -196,6 +190,8 @@ ExitCode BackupSource::Open(const std::string& verb, const std::vector<std::stri
   }
   manifest = std::move(read.value());
   WarnOfGaps(manifest, session);
+  if (manifest.lacks_topics && !stream && folder != path)
+    NameMissingTopics(path, manifest, session);
   std::set<std::string> missing(topics.begin(), topics.end());
   for (BackupTopic& topic : std::exchange(manifest.topics, {})) {
     if (topics.empty() || missing.erase(topic.name) > 0)

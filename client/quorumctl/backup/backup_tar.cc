@@ -5,9 +5,10 @@
 
 #include <cstddef>
 #include <set>
+#include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/strip.h"
 #include "service/base/backup/manifest.h"
 #include "service/base/check.h"
 #include "service/base/text/shown.h"
@@ -19,6 +20,7 @@ namespace {
 constexpr int64_t kTarEndMarkerBytes = 1024;
 // A manifest has no space for more.
 constexpr size_t kTarFilesMax = kManifestBytesMax / 64;
+constexpr size_t kMagicBytesMax = 4;
 
 struct TarInput {
   // Reads the next piece, and returns its size: 0 at the end, and -1 after an error.
@@ -30,6 +32,7 @@ struct TarInput {
       if (!got.ok()) return -1;
       if (*got == text::ByteSource::Got::kEnd) break;
     }
+    head += piece.substr(0, kMagicBytesMax - head.size());
     const size_t last = piece.find_last_not_of('\0');
     if (last != std::string::npos) zeros_from = size + static_cast<int64_t>(last) + 1;
     size += static_cast<int64_t>(piece.size());
@@ -38,6 +41,8 @@ struct TarInput {
 
   text::ByteSource& source;
   std::string piece = {};
+  // The first bytes of the stream.
+  std::string head = {};
   absl::Status status = {};
   // The number of bytes that were read, and the position from which all of them are zero.
   int64_t size = 0;
@@ -45,25 +50,38 @@ struct TarInput {
 };
 
 absl::Status BrokenTar(const char* why) {
-  return absl::DataLossError(absl::StrCat("it is not a complete, uncompressed tar archive: ",
+  return absl::DataLossError(absl::StrCat("it is not a complete tar archive: ",
                                           text::Shown(why == nullptr ? "it is corrupt" : why)));
+}
+
+// The command that decompresses a stream with these first bytes; null if there is none. quorumctl
+// does not do that itself, because a few bytes could then fill the staging directory.
+const char* DecompressorOf(absl::string_view head) {
+  constexpr std::pair<const char*, const char*> kFormats[] = {
+      {"\x1f\x8b", "gunzip"},        {"BZh", "bunzip2"},
+      {"\xfd\x37zX", "unxz"},        {"\x28\xb5\x2f\xfd", "unzstd"},
+      {"\x04\x22\x4d\x18", "unlz4"}, {"PK\x03\x04", "funzip"}};
+  for (const auto& [magic, command] : kFormats) {
+    if (absl::StartsWith(head, magic)) return command;
+  }
+  return nullptr;
 }
 
 absl::Status ReadTarEntry(archive* tar, archive_entry* entry, std::set<std::string>& names,
                           const TarSink& sink) {
-  // `tar -C DIRECTORY -c .` writes the directory itself, and a prefix before each name.
-  const std::string name(
-      absl::StripPrefix(absl::NullSafeStringView(archive_entry_pathname(entry)), "./"));
-  if (name.empty() && archive_entry_filetype(entry) == AE_IFDIR) return absl::OkStatus();
+  const absl::string_view path = absl::NullSafeStringView(archive_entry_pathname(entry));
+  const std::string name(path.substr(path.rfind('/') + 1));
+  if (archive_entry_filetype(entry) == AE_IFDIR || !IsBackupFileName(name)) return absl::OkStatus();
   const auto refuse = [&](const char* why) {
-    return absl::DataLossError(absl::StrCat("the entry \"", text::Shown(name), "\" ", why));
+    return absl::InvalidArgumentError(
+        absl::StrCat("the entry \"", text::Shown(path), "\" ", why,
+                     "; extract the archive, and name the directory of one backup"));
   };
-  if (!IsBackupFileName(name)) return refuse("is not a file of a backup");
+  if (!names.insert(name).second) return refuse("occurs twice, so the archive has several backups");
   if (archive_entry_filetype(entry) != AE_IFREG || archive_entry_hardlink(entry) != nullptr ||
       archive_entry_sparse_count(entry) > 0) {
     return refuse("is a link, a sparse file or a special file");
   }
-  if (!names.insert(name).second) return refuse("occurs twice");
   if (names.size() > kTarFilesMax) return refuse("exceeds the number of files in any backup");
   const auto size = static_cast<uint64_t>(archive_entry_size(entry));
   absl::Status status = sink.begin(name, size);
@@ -95,10 +113,17 @@ absl::Status ReadTarEntries(TarInput& input, const TarSink& sink) {
   while (result == ARCHIVE_OK) {
     archive_entry* entry = nullptr;
     result = archive_read_next_header(tar.get(), &entry);
+    // A warning is about a name or an owner that the locale cannot show.
+    if (result == ARCHIVE_WARN) result = ARCHIVE_OK;
     if (result != ARCHIVE_OK) break;
     if (auto status = ReadTarEntry(tar.get(), entry, names, sink); !status.ok()) return status;
   }
   if (result != ARCHIVE_EOF) {
+    if (const char* command = names.empty() ? DecompressorOf(input.head) : nullptr) {
+      return absl::InvalidArgumentError(
+          absl::StrCat("it is compressed; decompress it in a pipe, as in ", command,
+                       " <FILE | quorumctl verify -"));
+    }
     return BrokenTar(input.size == 0 ? "it is empty" : archive_error_string(tar.get()));
   }
   // libarchive neither demands the end marker nor reads past it.

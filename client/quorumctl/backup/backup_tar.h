@@ -47,8 +47,10 @@ struct TarSink {
   std::function<absl::Status(absl::string_view bytes)> add;
 };
 
-// Accepts any bytes. The sink gets only regular files that pass IsBackupFileName, and none twice.
-// DATA_LOSS: the stream has another entry, lacks any part of its end marker, or has data after it.
+// Accepts any bytes. The sink gets only regular files whose base names pass IsBackupFileName, under
+// these names, and none twice. Other entries are skipped, because the manifest's digests decide.
+// DATA_LOSS: the stream is corrupt, lacks any part of its end marker, or has data after it.
+// INVALID_ARGUMENT: it may be intact, but must be decompressed or extracted first.
 absl::Status ReadTar(text::ByteSource& source, const TarSink& sink);
 
 }  // namespace quorum::client::quorumctl

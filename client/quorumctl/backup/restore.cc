@@ -1,13 +1,14 @@
-// `quorumctl verify` and `quorumctl restore`.
+// `quorumctl restore`.
 //
 // A restore keeps no state of its own, because the folder may be read-only, and the next attempt
 // may run on another machine. It recognises its earlier work in the cluster: the topic has the
-// backup's ends and epochs as its origins, and no partition has a restored image with another
-// digest.
+// backup's ends and epochs as its origins, and the backup's digest. A topic that was restored below
+// format level 4 has no digest, so those of its restored images decide while they last.
 
 #include <pthread.h>
 
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -18,7 +19,9 @@
 #include "absl/strings/str_cat.h"
 #include "client/quorumctl/backup/backup_folder.h"
 #include "client/quorumctl/backup/backup_stream.h"
+#include "client/quorumctl/cli/disk_space.h"
 #include "client/quorumctl/cli/verb.h"
+#include "client/quorumctl/cli/waiting.h"
 #include "client/upload.h"
 #include "service/base/backup/manifest.h"
 #include "service/base/format_level.h"
@@ -30,6 +33,8 @@ namespace {
 // The old topic may hold elections between our look at its epochs and its deletion.
 constexpr int64_t kEpochMargin = 1000;
 constexpr int64_t kAfterEpochMax = kEpochLimit.value() / 2;
+// The check for disk space leaves smaller topics out, because each takes two lookups.
+constexpr double kCheckedTopicBytesMin = 64 << 10;
 
 constexpr char kRestoreHelp[] = R"(Create topics from a backup.
 
@@ -42,7 +47,8 @@ Examples:
 The files are verified first. Records keep their offsets, but each topic gets a new id, which fences
 the consumers and producers of the old topic. After an interruption, the same command resumes. After
 a success it changes nothing; use --replace-id to roll back to the same backup again. Given a
-directory of backup --into, the command uses the newest backup.
+directory of backup --into, the command uses the newest backup. A backup that cannot fit on the disks
+is refused before anything changes.
 
 Fencing tokens rise above those of a replaced topic. If the old topic is deleted, unavailable or in
 another cluster, give its highest epoch with --after-epoch. Both need format level 3.)";
@@ -58,8 +64,9 @@ struct Restore : Command {
   bool replace = false;
   std::optional<uint64_t> replace_id;
   Epoch after_epoch;
+  bool force = false;
   // Asked in advance, because older nodes would ignore the epoch.
-  bool can_raise_epochs = false;
+  uint32_t format_level = 0;
 
   void Declare(Options& options) override {
     options.Text("NAME", &names, "Topics of the backup; default: all").Utf8();
@@ -74,6 +81,7 @@ struct Restore : Command {
         .Excludes("--replace");
     options.Number("--after-epoch", &after_epoch, 1, kAfterEpochMax,
                    "Give all new fencing tokens a higher epoch than this");
+    options.Flag("--force", &force, "Skip the check for disk space");
   }
 
   std::string Check(const Globals&) override {
@@ -102,26 +110,13 @@ struct CheckedTopic {
   const BackupTopic& backup;
   // Of all files of each partition together, which is the digest of its restored image.
   std::vector<Digest> digests = {};
-};
 
-// Explains each partition that is corrupt, and returns nothing if there is one.
-std::optional<CheckedTopic> CheckTopic(const std::string& folder, const BackupTopic& topic,
-                                       const Session& session) {
-  CheckedTopic checked{topic};
-  for (size_t index = 0; index < topic.partitions.size(); ++index) {
-    const Result<Digest> digest = CheckRecords(folder, topic, index, session);
-    if (digest.ok()) {
-      checked.digests.push_back(digest.value());
-      continue;
-    }
-    session.GiveUp(absl::StrCat("verify ", topic.name, ":", index), digest.error(),
-                   kBadBackupAdvice);
-    // All later partitions of an interrupted backup are incomplete too.
-    if (!topic.partitions[index].digest.has_value()) break;
+  std::string digest() const {
+    Sha256 hash;
+    for (const Digest& partition : digests) hash.Add(partition.bytes());
+    return std::string(hash.Finish().bytes());
   }
-  if (checked.digests.size() < topic.partitions.size()) return std::nullopt;
-  return checked;
-}
+};
 
 bool HasOrigins(const Topic& topic, const BackupTopic& backup) {
   return std::equal(topic.origins().begin(), topic.origins().end(), backup.partitions.begin(),
@@ -138,14 +133,20 @@ bool IsCompacted(const Config& config) {
   return policy != config.end() && policy->second == "compact";
 }
 
+// False if the description alone shows that `topic` was not made from this backup.
+bool MayStemFrom(const Topic& topic, const CheckedTopic& checked) {
+  // `rewrite --compact` may change nothing but the policy.
+  return HasOrigins(topic, checked.backup) &&
+         IsCompacted(topic.config()) == IsCompacted(checked.backup.config) &&
+         (topic.backup_digest().empty() || topic.backup_digest() == checked.digest());
+}
+
 // Empty if `topic` was not made from this backup.
 Result<std::optional<Destination>> Recognise(const Topic& topic, const CheckedTopic& checked,
                                              const Session& session) {
   const BackupTopic& backup = checked.backup;
   const std::optional<Destination> other;
-  if (!HasOrigins(topic, backup)) return other;
-  // `rewrite --compact` may change nothing else.
-  if (IsCompacted(topic.config()) != IsCompacted(backup.config)) return other;
+  if (!MayStemFrom(topic, checked)) return other;
   // Unlike DescribeQuorum, this call waits for the leaders.
   const Result<TopicOffsets> led = session.admin.ListOffsets(topic.name(), {}, session.Call());
   if (!led.ok()) return led.error();
@@ -157,23 +158,45 @@ Result<std::optional<Destination>> Recognise(const Topic& topic, const CheckedTo
     return ClientError(google::rpc::ABORTED, "somebody else has replaced the topic meanwhile");
   }
   Destination destination{topic.topic_id()};
+  bool certain = true;
   for (uint32_t index = 0; index < backup.partitions.size(); ++index) {
     const PartitionQuorum& quorum = quorums.value().partitions(static_cast<int>(index));
     if (auto error = EntryErrorOf(quorum)) return *error;
     if (quorum.restoring()) {
       destination.waiting.push_back(index);
-    } else if (quorum.image().kind() == v1::IMAGE_KIND_RESTORED &&
-               quorum.image().digest() != checked.digests[index].bytes()) {
+    } else if (quorum.image().kind() != v1::IMAGE_KIND_RESTORED) {
+      certain = !topic.backup_digest().empty();
+    } else if (quorum.image().digest() != checked.digests[index].bytes()) {
       return other;
     }
   }
+  if (!certain) {
+    session.Warn(
+        absl::StrCat(topic.name(),
+                     " may stem from another backup with the same offsets, because it was restored "
+                     "below format level 4; to replace it anyway, use --replace-id=",
+                     topic.topic_id()));
+  }
   return std::optional<Destination>(destination);
+}
+
+// The client does not retry a timeout that the node reports for one partition.
+Result<std::optional<Destination>> RecognisePatiently(const Topic& topic,
+                                                      const CheckedTopic& checked,
+                                                      const Session& session) {
+  Waiting waiting(session, session.timeout);
+  for (;;) {
+    auto earlier = Recognise(topic, checked, session);
+    const bool timed_out =
+        !earlier.ok() && earlier.error().reason == v1::ERROR_REASON_REQUEST_TIMED_OUT;
+    if (!timed_out || !waiting.Pause()) return earlier;
+  }
 }
 
 // An epoch above those of all partitions of `topic`, because a rewrite moves keys between them.
 Epoch EpochAbove(const Topic& topic, const Restore& command, const Session& session) {
   const std::string warning = "the fencing tokens of " + topic.name() + " may fall, because ";
-  if (!command.can_raise_epochs) {
+  if (!LevelAllows(command.format_level, Feature::kRestoreAfterEpoch)) {
     session.Warn(warning + "the format level is below 3; see quorumctl cluster upgrade");
     return Epoch(0);
   }
@@ -195,9 +218,9 @@ Epoch EpochAbove(const Topic& topic, const Restore& command, const Session& sess
   return std::max(command.after_epoch, Epoch(highest + kEpochMargin));
 }
 
-// Finds the topic of an earlier attempt, or creates one.
+// Finds the topic of an earlier attempt, or creates one. Sets `creates` before that change.
 Result<Destination> Prepare(const Restore& command, const CheckedTopic& checked,
-                            const Session& session) {
+                            const Session& session, bool* creates) {
   const BackupTopic& backup = checked.backup;
   TopicSpec spec{command.name.value_or(backup.name),
                  static_cast<uint32_t>(backup.partitions.size()),
@@ -209,7 +232,7 @@ Result<Destination> Prepare(const Restore& command, const CheckedTopic& checked,
     spec.replace_topic_id = command.replace_id;
   } else {
     const uint64_t id = existing.value().topic_id();
-    const auto earlier = Recognise(existing.value(), checked, session);
+    const auto earlier = RecognisePatiently(existing.value(), checked, session);
     if (!earlier.ok() && command.replace && !IsDenial(earlier.error())) {
       session.Note(absl::StrCat(spec.name, " may already hold this backup and newer records. ",
                                 "Retry first. If it stays unavailable, --replace-id=", id,
@@ -226,6 +249,15 @@ Result<Destination> Prepare(const Restore& command, const CheckedTopic& checked,
   spec.after_epoch = spec.replace_topic_id.has_value()
                          ? EpochAbove(existing.value(), command, session)
                          : command.after_epoch;
+  if (spec.replace_topic_id.has_value() && existing.value().partition_count() > spec.partitions &&
+      !LevelAllows(command.format_level, Feature::kInheritedEpochs)) {
+    session.Warn(
+        "the backup has fewer partitions than the topic. Below format level 4, their fencing "
+        "tokens fall if you add them again; run quorumctl cluster upgrade first, or use quorumctl "
+        "rewrite --partitions");
+  }
+  spec.backup_digest = checked.digest();
+  spec.allow_absent_nodes = true;
   Destination destination;
   for (uint32_t index = 0; index < backup.partitions.size(); ++index) {
     v1::PartitionOrigin& origin = spec.origins.emplace_back();
@@ -234,6 +266,7 @@ Result<Destination> Prepare(const Restore& command, const CheckedTopic& checked,
     origin.set_epoch(backup.partitions[index].epoch.value());
     destination.waiting.push_back(index);
   }
+  *creates = true;
   const Result<Topic> created = session.admin.CreateTopic(spec, session.Call());
   if (!created.ok()) return created.error();
   destination.topic_id = created.value().topic_id();
@@ -262,7 +295,14 @@ class Uploads {
     // A node that is short of memory throttles concurrent uploads, or makes them begin again.
     const bool crowded = error.has_value() && (error->code == google::rpc::ABORTED ||
                                                error->reason == v1::ERROR_REASON_THROTTLED);
-    return crowded && workers_ > 1 ? RunWith(1) : error;
+    if (crowded && workers_ > 1) error = RunWith(workers_ = 1);
+    // The nodes free the space of a replaced topic in the background.
+    Waiting waiting(session_, session_.wait_limit.value_or(kWaitForSpace));
+    while (error.has_value() && error->reason == v1::ERROR_REASON_STORAGE_FULL &&
+           waiting.Pause("waiting for free disk space")) {
+      error = RunWith(workers_);
+    }
+    return error;
   }
 
  private:
@@ -271,6 +311,7 @@ class Uploads {
   static constexpr uint64_t kBytesMax = 6 * kPieceBytes;
   static constexpr size_t kWorkersMax = 32;
   static constexpr size_t kStackBytes = size_t{512} << 10;
+  static constexpr Duration kWaitForSpace = std::chrono::minutes(2);
 
   // Unlike std::thread, this survives a limit on threads or memory: the caller is a worker too.
   std::optional<Error> RunWith(size_t workers) {
@@ -348,11 +389,15 @@ ExitCode RestoreTopic(const Restore& command, const CheckedTopic& checked, const
   BackupTopic restored = checked.backup;
   restored.name = command.name.value_or(restored.name);
   const std::string what = absl::StrCat("restore ", restored.name);
-  const Result<Destination> destination = Prepare(command, checked, session);
+  bool creates = false;
+  const Result<Destination> destination = Prepare(command, checked, session, &creates);
   if (!destination.ok()) {
     const Error& error = destination.error();
     if (error.reason != v1::ERROR_REASON_TOPIC_ALREADY_EXISTS) {
-      return session.Fail(CallKind::kChange, what, error, "quorumctl status");
+      // The outcome of a read is never unknown.
+      const bool is_read = !creates && ExitCodeOf(CallKind::kChange, error) == ExitCode::kUnknown;
+      return session.Fail(is_read ? CallKind::kRead : CallKind::kChange, what, error,
+                          "quorumctl status");
     }
     return session.Abort(
         ExitCode::kRefused, what, WhyLine(error),
@@ -365,7 +410,7 @@ ExitCode RestoreTopic(const Restore& command, const CheckedTopic& checked, const
   }
   restored.id = destination.value().topic_id;
   const bool kept = destination.value().waiting.empty();
-  TellTopic(kept ? "kept" : "restored", restored, session);
+  TellTopic(kept ? "kept" : "restored", restored, command.source.manifest, session);
   if (kept) {
     session.Note(absl::StrCat(restored.name,
                               " was restored before, so nothing was changed. To discard its newer "
@@ -375,34 +420,37 @@ ExitCode RestoreTopic(const Restore& command, const CheckedTopic& checked, const
   return ExitCode::kDone;
 }
 
-struct Verify : Command {
-  BackupSource source;
-
-  void Declare(Options& options) override { source.Declare("FOLDER", options); }
-  bool NeedsCluster() const override { return false; }
-
-  ExitCode Run(Session& session) override {
-    ExitCode code = source.Open("verify", {}, session);
-    if (code != ExitCode::kDone) return code;
-    for (const BackupTopic& topic : source.manifest.topics) {
-      if (CheckTopic(source.folder, topic, session).has_value()) {
-        TellTopic("verified", topic, session);
-      } else {
-        code = ExitCode::kFailed;
-      }
+// Counts all topics together, so that the first one is not replaced in vain.
+std::optional<ExitCode> RefuseBackupThatCannotFit(const Restore& command,
+                                                  const std::vector<CheckedTopic>& topics,
+                                                  const Session& session) {
+  std::vector<NewReplicas> copies;
+  std::vector<PartitionQuorum> freed;
+  for (const CheckedTopic& checked : topics) {
+    const BackupTopic& backup = checked.backup;
+    std::vector<NewReplicas> own;
+    double total = 0;
+    for (size_t index = 0; index < backup.partitions.size(); ++index) {
+      const auto bytes = static_cast<double>(JoinFiles(FilesOf("", backup, index)).size);
+      own.push_back({bytes, {}, command.replicas.value_or(backup.replicas)});
+      total += bytes;
     }
-    return code;
+    if (total < kCheckedTopicBytesMin) continue;
+    const std::string name = command.name.value_or(backup.name);
+    const Result<Topic> existing = session.admin.DescribeTopic(name, session.Call());
+    if (!existing.ok() && existing.error().code != google::rpc::NOT_FOUND) return std::nullopt;
+    if (existing.ok()) {
+      const bool replaces = existing.value().topic_id() == command.replace_id ||
+                            (command.replace && !MayStemFrom(existing.value(), checked));
+      if (!replaces) continue;
+      const std::vector<PartitionQuorum> old = SizedPartitions(name, session);
+      if (old.size() < existing.value().partition_count()) return std::nullopt;
+      freed.insert(freed.end(), old.begin(), old.end());
+    }
+    copies.insert(copies.end(), own.begin(), own.end());
   }
-};
-
-const Verb<Verify> kVerify("verify", R"(Verify the files of a backup.
-
-Examples:
-  quorumctl verify backups/monday
-  gunzip <monday.tar.gz | quorumctl verify -
-
-The command needs no cluster. The exit code is 1 if the backup is incomplete or corrupt. Given a
-directory of backup --into, it verifies the newest backup.)");
+  return RefuseLackOfSpace("restore", copies, session, freed);
+}
 
 ExitCode Restore::Run(Session& session) {
   if (const auto code = source.Open("restore", names, session); code != ExitCode::kDone)
@@ -410,18 +458,20 @@ ExitCode Restore::Run(Session& session) {
   // All files are checked first, so that a damaged backup never replaces a topic.
   std::vector<CheckedTopic> checked;
   for (const BackupTopic& topic : source.manifest.topics) {
-    std::optional<CheckedTopic> intact = CheckTopic(source.folder, topic, session);
-    if (!intact.has_value()) return ExitCode::kFailed;
-    checked.push_back(*std::move(intact));
+    std::optional<std::vector<Digest>> digests = CheckTopic(source.folder, topic, session);
+    if (!digests.has_value()) return ExitCode::kFailed;
+    checked.push_back({topic, *std::move(digests)});
   }
   const Result<ClusterDescription> cluster = session.admin.DescribeCluster(session.Call());
   if (!cluster.ok())
     return session.Fail(CallKind::kRead, "restore", cluster.error(), "quorumctl status");
-  can_raise_epochs = LevelAllows(cluster.value().format_level(), Feature::kRestoreAfterEpoch);
-  if (after_epoch > Epoch(0) && !can_raise_epochs) {
+  format_level = cluster.value().format_level();
+  if (after_epoch > Epoch(0) && !LevelAllows(format_level, Feature::kRestoreAfterEpoch)) {
     return session.Abort(ExitCode::kRefused, "restore", "--after-epoch needs format level 3",
                          "upgrade quorumd on all nodes, then run quorumctl cluster upgrade");
   }
+  if (const auto code = force ? std::nullopt : RefuseBackupThatCannotFit(*this, checked, session))
+    return *code;
   for (const CheckedTopic& topic : checked) {
     const ExitCode code = RestoreTopic(*this, topic, session);
     if (code != ExitCode::kDone) return code;

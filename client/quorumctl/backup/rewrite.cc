@@ -90,7 +90,9 @@ Result<uint32_t> ChildOf(const Rewrite& command, uint32_t parent, const RecordVi
   if (child % command.old_count() == parent) return child;
   return RewriteRefusal("the key at offset ", record.offset.value(), " of ", command.name, ":",
                         parent, " hashes to partition ", child % command.old_count(),
-                        "; if the producers hash only a prefix, name its end with --key-delimiter");
+                        "; if the producers hash only a prefix, name its end with --key-delimiter; "
+                        "if they use another partitioner, such as CRC-32, export the topic with "
+                        "tail and append it without --keep-partitions");
 }
 
 // Reads the parent once, and completes the files of these children.
@@ -166,6 +168,7 @@ std::optional<Error> ClearUnfinished(const std::string& folder) {
 }
 
 ExitCode Rewrite::Run(Session& session) {
+  WarnOfRemoteLook(folder, "copy the result afterwards", session);
   if (const auto code = source.Open("rewrite", {name}, session); code != ExitCode::kDone)
     return code;
   const std::string what = "rewrite " + name;
@@ -184,7 +187,7 @@ ExitCode Rewrite::Run(Session& session) {
   }
   const Result<BackupTopic> topic = WriteRewritten(*this, session);
   if (topic.ok()) {
-    TellTopic("rewritten", topic.value(), session);
+    TellTopic("rewritten", topic.value(), BackupManifest(), session);
     return ExitCode::kDone;
   }
   if (const auto error = RemoveBackupFiles(folder)) session.Warn(error->message);

@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/producer.h"
+#include "client/quorumctl/backup/backup_folder.h"
 #include "client/quorumctl/cli/file.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/read.h"
@@ -182,6 +183,7 @@ struct SnapshotDownload : Command {
   Need Needs() const override { return {v1::ACCESS_ROLE_READ, partition.topic}; }
 
   ExitCode Run(Session& session) override {
+    WarnOfRemoteLook(path, "copy the file afterwards", session);
     const std::string name = partition.ToString();
     const std::string what = absl::StrCat("download the snapshot of ", name);
     const std::string partial = absl::StrCat(path, ".partial");

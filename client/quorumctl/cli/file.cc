@@ -17,6 +17,7 @@
 #include <string>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 
 namespace quorum::client::quorumctl {
@@ -36,6 +37,12 @@ Error Cannot(const char* verb, const std::string& path, const std::string& why) 
   return ClientError(
       google::rpc::FAILED_PRECONDITION,
       absl::StrCat("cannot ", verb, " ", path, ": ", why.empty() ? std::strerror(errno) : why));
+}
+
+bool IsVolumeFull(const Error& error) {
+  return error.origin != Error::Origin::kServer &&
+         (absl::EndsWith(error.message, std::strerror(ENOSPC)) ||
+          absl::EndsWith(error.message, std::strerror(EDQUOT)));
 }
 
 Result<File> File::Open(const std::string& path, Mode mode) {

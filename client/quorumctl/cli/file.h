@@ -62,6 +62,8 @@ class File {
 
 // "cannot VERB PATH: WHY". Without `why`, errno gives the reason.
 Error Cannot(const char* verb, const std::string& path, const std::string& why = "");
+// Whether such an error is for lack of space or of quota.
+bool IsVolumeFull(const Error& error);
 
 // Makes the folder and its missing parents, durably and only for the owner. A folder that exists
 // stays as it is.

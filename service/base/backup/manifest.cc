@@ -241,7 +241,7 @@ absl::Status CheckManifestBeginning(absl::string_view text) {
     return absl::DataLossError("is not the manifest of a backup");
   }
   if (absl::StartsWith(text, "1 ") || absl::StartsWith(text, "2 ")) return absl::OkStatus();
-  return absl::DataLossError("has an unknown version; a newer quorumctl may have written it");
+  return absl::UnimplementedError("has an unknown version; a newer quorumctl may have written it");
 }
 
 absl::StatusOr<BackupManifest> ParseManifest(absl::string_view text) {
