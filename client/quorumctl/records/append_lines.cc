@@ -131,6 +131,13 @@ absl::Status LineParser::ChoosePartition(const JsonRecord& read, const text::Lin
                        command_.partition_count - 1));
     }
     partition_ = static_cast<uint32_t>(*read.partition);
+    if (read.record.has_key() && PartitionFor(command_, read.record) != partition_) {
+      Warn(Warning::kHash, line,
+           absl::StrCat("stays in partition ", partition_, ", but its key hashes to partition ",
+                        PartitionFor(command_, read.record),
+                        ", where lookups and deletions by key go; if a hash chose the partitions, "
+                        "leave out --keep-partitions"));
+    }
     return absl::OkStatus();
   }
   if (command_.to_topic && !read.record.has_key()) {

@@ -10,6 +10,7 @@
 #include "client/quorumctl/cli/entries.h"
 #include "client/quorumctl/cli/json.h"
 #include "client/quorumctl/cli/verb.h"
+#include "client/quorumctl/records/growth_watch.h"
 #include "client/quorumctl/records/stall_notices.h"
 #include "service/base/system_clock.h"
 #include "service/base/text/shown.h"
@@ -87,7 +88,7 @@ class TablePrinter {
 
   bool printed() const { return printed_; }
 
- private:
+  // From now on, Poll prints the changes of this partition.
   const TableFold& Open(const TopicOffsets& topic, uint32_t index) {
     TableFold::Options options{TableOptions().bytes_max};
     options.keeps = [this](const std::string& key) {
@@ -108,6 +109,7 @@ class TablePrinter {
     return table;
   }
 
+ private:
   // A null `row` is a deletion.
   void PrintRow(uint32_t index, const std::string& key, const TableRow* row) {
     printed_ = true;
@@ -163,7 +165,12 @@ ExitCode ShowTable::Run(Session& session) {
     if (const auto error = printer.Print(listed.value(), offsets)) return fail(*error);
     if (!session.streams.out) break;
   }
+  GrowthWatch growth(target.topic, listed.value().topic_id(),
+                     static_cast<uint32_t>(listed.value().partitions_size()));
   while (watch && session.streams.out.flush()) {
+    if (!target.partition.has_value()) {
+      for (const uint32_t index : growth.TakeAdded(session)) printer.Open(listed.value(), index);
+    }
     if (const auto error = printer.Poll(StallNotices::kTellInterval)) return fail(*error);
   }
   if (watch || !only_key.has_value() || printer.printed()) return ExitCode::kDone;

@@ -16,6 +16,7 @@
 #include "client/consumer.h"
 #include "client/quorumctl/cli/entries.h"
 #include "client/quorumctl/cli/messages.h"
+#include "client/quorumctl/records/growth_watch.h"
 #include "client/quorumctl/records/log_printer.h"
 #include "client/quorumctl/records/reading.h"
 #include "client/quorumctl/records/stall_notices.h"
@@ -47,7 +48,8 @@ until Ctrl-C. With --timeout it exits with code 4 if no record arrives for that 
 
 Given a topic, it reads all partitions. Order holds within each partition, and each line names its
 partition, except with -o raw. --from and --last apply per partition, --max and --timeout to all
-together. The command fails if any partition fails.
+together. Added partitions are found within 10 s, and read from their start. The command fails if
+any partition fails.
 
 --since and --until use the log append time, not a timestamp set by the producer. A snapshot has
 only the producers' timestamps: --until uses those, and --since shows the whole snapshot. --until is
@@ -141,6 +143,8 @@ class TailRun {
     // The first high watermark that the stream has named.
     std::optional<Offset> old_end = {};
     std::string stalled = {};
+    // The partition was added while the command ran, so all its records are new.
+    bool added = false;
   };
 
   std::optional<ExitCode> Prepare() {
@@ -152,6 +156,7 @@ class TailRun {
       if (!topic.ok()) return Fail(command_.target.ToString(), topic.error());
       if (!topic_id_.has_value()) topic_id_ = topic.value().topic_id();
       for (uint32_t index = 0; index < topic.value().partition_count(); ++index) AddPart(index);
+      growth_.emplace(command_.target.topic, *topic_id_, topic.value().partition_count());
     }
     if (IsEndDue() && std::holds_alternative<TailFromLatest>(command_.from)) {
       session_.streams.err << "--until lies in the past, so --from=latest finds no record\n";
@@ -209,7 +214,18 @@ class TailRun {
     return std::nullopt;
   }
 
+  void FollowGrowth() {
+    const bool has_end =
+        command_.until_end || (command_.until_ms.has_value() && !awaited_ms_.has_value());
+    if (!growth_.has_value() || has_end) return;
+    for (const uint32_t index : growth_->TakeAdded(session_)) {
+      AddPart(index);
+      parts_.at(index).added = true;
+    }
+  }
+
   std::optional<ExitCode> Step() {
+    FollowGrowth();
     if (const auto failed = OpenMore()) return failed;
     if (parts_.empty()) return ExitCode::kDone;
     const MonoTime began = clock_.Now();
@@ -251,7 +267,7 @@ class TailRun {
     for (; next != parts_.end() && turns_.HasRoom(); ++next) {
       Part& part = next->second;
       TailSpec spec = SpecOf(part);
-      if (command_.last.has_value()) {
+      if (command_.last.has_value() && !part.added) {
         const Offset end = std::min(part.latest, part.cut.end().value_or(part.latest));
         const Result<LastStart> start = FindLast(
             {spec.partition, topic_id_, part.earliest, end, *command_.last}, part.cut, session_);
@@ -275,6 +291,7 @@ class TailRun {
     TailSpec spec;
     spec.partition = part.printer.partition();
     spec.start = command_.from;
+    if (part.added) spec.start = TailFromEarliest{};
     // The stream would also count the records that the cut leaves out.
     if (!command_.last.has_value() && !command_.until_ms.has_value()) {
       spec.max_records = records_left_;
@@ -388,6 +405,8 @@ class TailRun {
   std::optional<int64_t> awaited_ms_;
   bool offsets_listed_ = false;
   std::map<uint32_t, Part> parts_;
+  // Only if the command reads a whole topic.
+  std::optional<GrowthWatch> growth_;
   // The partitions above this index have no stream yet.
   std::optional<uint32_t> last_opened_;
   TailTurns turns_;
