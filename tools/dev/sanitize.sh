@@ -11,10 +11,9 @@ usage() {
 usage: ./dev sanitize [asan | tsan]
 
   asan   the tests of the parsers, the frontend and the transport, under AddressSanitizer and UBSan
-  tsan   the tests of the frontend and the transport, under ThreadSanitizer
+  tsan   the tests of the event loops, the shard pool and the log writer, under ThreadSanitizer
 
-The default is asan. tsan is only a debugging aid: it reports false races, because the libraries are
-not instrumented (CONTRIBUTING.md). Each needs a build of its own.
+The default is asan. Each needs a build of its own. ./dev test --all runs tsan.
 TEXT
 }
 
@@ -24,19 +23,24 @@ case "$*" in
   *) usage >&2 && exit 2 ;;
 esac
 
-# sanitized CONFIG PATTERN...
+# sanitized CONFIG FILTER PATTERN...: FILTER chooses among the cases, as in GoogleTest.
 sanitized() {
   local config="--config=$1"
   QUORUM_TEST_LOGS="$(bazel info "${config}" --ui_event_filters=-info bazel-testlogs)" || return
   export QUORUM_TEST_LOGS
-  bazel_tests -integration "${config}" "--test_env=${1^^}_SYMBOLIZER_PATH=${symbolizer}" -- "${@:2}"
+  bazel_tests -integration "${config}" "--test_filter=$2" \
+    "--test_env=${1^^}_SYMBOLIZER_PATH=${symbolizer}" -- "${@:3}"
 }
 
 use_bazel
 use python
 symbolizer="$(toolchain lint)/bin/llvm-symbolizer" || exit
-threaded=(//tests/service/frontend/... //tests/service/transport/...)
-[[ "$*" == tsan ]] ||
-  run_stage "AddressSanitizer, UBSan" sanitized asan //tests/fuzz/... "${threaded[@]}"
-[[ "$*" != tsan ]] || run_stage ThreadSanitizer sanitized tsan "${threaded[@]}"
+if [[ "$*" == tsan ]]; then
+  # gRPC is not instrumented, so these tests open no channel. Power cuts take too long.
+  run_stage ThreadSanitizer sanitized tsan '-PowerCut*:Damage*' \
+    //tests/service/server:server_test //tests/storage/rocksdb:rocksdb_test
+else
+  run_stage "AddressSanitizer, UBSan" sanitized asan '*' //tests/fuzz/... \
+    //tests/service/{frontend,rpc,transport}/...
+fi
 summary

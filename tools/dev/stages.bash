@@ -51,16 +51,20 @@ counted() {
   fi
 }
 
-# bazel_tests TAGS [FLAG...] -- PATTERN...: runs the tests with these tags, never from the cache.
+# bazel_tests TAGS [FLAG...] -- PATTERN...: runs the tests with these tags. A test that has passed
+# runs again only if its inputs have changed, or if the variable CI is set.
 bazel_tests() {
   local tags="$1" flags=() started code=0 counts
   shift
   while [[ "$1" != -- ]]; do flags+=("$1") && shift; done
+  [[ -z "${CI:-}" ]] || flags+=(--nocache_test_results)
   started="$(date +%s)"
   bazel test --color=no --curses=no --show_progress --show_progress_rate_limit=1 \
-    --nocache_test_results --keep_going --build_tests_only "${flags[@]}" \
+    --keep_going --build_tests_only "${flags[@]}" \
     --test_tag_filters="${tags}" "$@" 2>&1 | show_progress
   code="${PIPESTATUS[0]}"
+  # With these codes every test was built, so an older report is a cached one.
+  ((code != 0 && code != 3)) || started=0
   counts="$(tools/dev/count_cases.py --since="${started}" --tags="${tags}" "$@")" || return 1
   # shellcheck disable=SC2086 # Three numbers.
   add_counts ${counts}

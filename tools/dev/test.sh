@@ -12,7 +12,8 @@ usage() {
 usage: ./dev test [--fast | --all [--without-default]]
 
 Runs the unit tests, fixed seeds of the simulator, the data of the releases, and a real cluster that
-loses its leader. That needs only the toolchain: no root, no namespaces and no browser.
+loses its leader. That needs only the toolchain: no root, no namespaces and no browser. A test that
+has passed runs again when its inputs change, or with CI=true.
 
   --fast             only the unit tests and a few seeds
   --all              also lint, more seeds, damaged files, all tests with real processes, the
@@ -43,7 +44,9 @@ GROWTH_SEEDS=$((MEMBER_SEEDS / 2))
 TESTS=(//tests/... -//tests/tidy/... -//tests/layering/...)
 # Unit tests have none of these tags. The tag "default" marks those with real processes that
 # ./dev test runs.
-UNIT_TAGS=-sim,-integration,-disk
+UNIT_TAGS=-sim,-integration,-disk,-bench
+# Many tests wait for much of their time, so more of them run than there are cores.
+MORE_JOBS=("--jobs=$(($(nproc) + 2))" "--local_test_jobs=$(($(nproc) + 2))")
 
 build_default() {
   local labels
@@ -94,12 +97,10 @@ needs_namespaces() {
   install_packages iproute2 nftables || exit
 }
 
-# These tests wait for much of their time, so more of them run than there are cores.
 integration() {
-  local jobs=$(($(nproc) + 2))
   needs_namespaces
   install_packages jq || return
-  bazel_tests integration,-default "--jobs=${jobs}" "--local_test_jobs=${jobs}" -- "${TESTS[@]}"
+  bazel_tests integration,-default "${MORE_JOBS[@]}" -- "${TESTS[@]}"
 }
 
 # Packs the programs that were built, and installs and runs the files.
@@ -179,12 +180,16 @@ use_bazel
 use python
 if "${default}"; then
   run_stage build build_default
-  run_stage "unit, conformance, interaction" bazel_tests "${UNIT_TAGS}" -- "${TESTS[@]}"
+  run_stage "unit, conformance, interaction" bazel_tests "${UNIT_TAGS}" "${MORE_JOBS[@]}" \
+    -- "${TESTS[@]}"
   run_stage simulator default_seeds
-  "${fast}" || run_stage "old data, real cluster" bazel_tests default -- "${TESTS[@]}"
+  "${fast}" ||
+    run_stage "old data, real cluster" bazel_tests default "${MORE_JOBS[@]}" -- "${TESTS[@]}"
 fi
 if "${rest}"; then
   run_stage "build of the rest" build_with_progress --keep_going -- //...
+  run_stage "the benchmark's code" bazel_tests bench -- "${TESTS[@]}"
+  run_stage ThreadSanitizer counted tools/dev/sanitize.sh tsan
   run_stage "planted bugs, explorer" bazel_tests sim -- "${TESTS[@]}"
   in_background computing_stages
   waiting_stages
