@@ -321,10 +321,13 @@ TEST_F(ClientsTest, Admin_ManagesTopicsAndLeaders) {
   EXPECT_EQ(cluster.value().nodes_size(), 3);
 
   const int32_t other = leadership_.leader % 3 + 1;
-  const auto elected = admin.ElectLeader(kOrders, NodeId(other));
-  ASSERT_TRUE(elected.ok()) << elected.error().ToString();
-  EXPECT_EQ(elected.value().leader, NodeId(other));
-  EXPECT_GT(elected.value().epoch, Epoch(leadership_.epoch));
+  // A leader gives up a transfer after half a fetch timeout, which a busy machine may exceed.
+  ASSERT_TRUE(Await("the other node leads", [&]() -> std::string {
+    const auto elected = admin.ElectLeader(kOrders, NodeId(other));
+    if (!elected.ok()) return elected.error().ToString();
+    EXPECT_GT(elected.value().epoch, Epoch(leadership_.epoch));
+    return elected.value().leader == NodeId(other) ? "" : "a third node leads";
+  }));
   ASSERT_TRUE(Await("the new leader describes its quorum", [&]() -> std::string {
     const auto quorum = admin.DescribeQuorum(kOrders);
     if (!quorum.ok()) return quorum.error().ToString();

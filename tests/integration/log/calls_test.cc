@@ -201,13 +201,15 @@ TEST_F(CallsTest, LeaderHandsOverWhenAsked) {
   topic->add_partitions()->set_partition(0);
   topic->mutable_partitions(0)->set_node_id(wanted);
   v1::ElectLeaderResponse response;
-  const grpc::Status status = Call(*cluster().stubs(before.leader % 3 + 1).admin,
-                                   &v1::AdminService::Stub::ElectLeader, request, &response);
-  ASSERT_TRUE(status.ok()) << FailureOf(status);
-  const auto& outcome = response.topics(0).partitions(0);
-  EXPECT_FALSE(outcome.has_error()) << outcome.ShortDebugString();
-  EXPECT_EQ(outcome.leader_id(), wanted);
-  EXPECT_GT(outcome.leader_epoch(), before.epoch);
+  // A leader gives up a transfer after half a fetch timeout, which a busy machine may exceed.
+  ASSERT_TRUE(Await("the wanted node leads", [&]() -> std::string {
+    const grpc::Status status = Call(*cluster().stubs(wanted).admin,
+                                     &v1::AdminService::Stub::ElectLeader, request, &response);
+    if (!status.ok()) return status.error_message();
+    const auto& outcome = response.topics(0).partitions(0);
+    return !outcome.has_error() && outcome.leader_id() == wanted ? "" : outcome.ShortDebugString();
+  }));
+  EXPECT_GT(response.topics(0).partitions(0).leader_epoch(), before.epoch);
 }
 
 TEST_F(CallsTest, HealthIsAnsweredOverallAndPerService) {

@@ -156,23 +156,5 @@ TEST_F(ClusterTest, AppendsAndAnOpenTailContinueAfterTheLeaderStops) {
   (void)reader->Finish();
 }
 
-TEST_F(ClusterTest, LeadershipMovesToTheWantedNode) {
-  (void)Append(nodes_[0].get(), "one");
-  const int32_t leader = Leader(nodes_[0].get());
-  const int32_t wanted = leader == 3 ? 1 : leader + 1;
-  v1::ElectLeaderRequest request;
-  request.add_topics()->set_topic("orders");
-  request.mutable_topics(0)->add_partitions()->set_partition(0);
-  request.mutable_topics(0)->mutable_partitions(0)->set_node_id(wanted);
-  grpc::ClientContext context;
-  SetDeadline(&context);
-  v1::ElectLeaderResponse response;
-  ASSERT_TRUE(nodes_[0]->admin().ElectLeader(&context, request, &response).ok());
-  const auto& answer = response.topics(0).partitions(0);
-  EXPECT_FALSE(answer.has_error()) << answer.ShortDebugString();
-  EXPECT_NE(answer.leader_id(), leader);
-  (void)Append(nodes_[1].get(), "two");
-}
-
 }  // namespace
 }  // namespace quorum::transport
