@@ -79,7 +79,10 @@ std::string LastLineOfDoctor(const std::vector<Finding>& findings) {
   const size_t critical = CountOf(Severity::kCritical, findings);
   const size_t problems = critical + CountOf(Severity::kWarning, findings);
   const bool whole = CountOf(Severity::kUnchecked, findings) == 0;
-  if (problems == 0 && whole) return "no problem in " + absl::StrJoin(kChecks, ", ");
+  if (problems == 0 && whole) {
+    return "no problem in nodes, versions, clocks, fsync latency, disk space, links, racks, "
+           "partitions or certificates";
+  }
   return absl::StrCat(problems == 0 ? "no problem found" : Counted(problems, "problem"),
                       critical == 0 ? "" : absl::StrCat(", ", critical, " critical"),
                       whole ? "" : "; some checks were skipped");
