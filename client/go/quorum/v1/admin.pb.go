@@ -542,8 +542,11 @@ type TopicDescription struct {
 	// The replication factor that CreateTopic or AlterTopic has set, if reassignments have made
 	// `replica_count` differ from it. Otherwise 0.
 	ConfiguredReplicaCount uint32 `protobuf:"varint,9,opt,name=configured_replica_count,json=configuredReplicaCount,proto3" json:"configured_replica_count,omitempty"`
-	unknownFields          protoimpl.UnknownFields
-	sizeCache              protoimpl.SizeCache
+	// For a restored topic: the `backup_digest` that it was created with. Empty if that was below
+	// format level 4.
+	BackupDigest  []byte `protobuf:"bytes,10,opt,name=backup_digest,json=backupDigest,proto3" json:"backup_digest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TopicDescription) Reset() {
@@ -639,6 +642,13 @@ func (x *TopicDescription) GetConfiguredReplicaCount() uint32 {
 	return 0
 }
 
+func (x *TopicDescription) GetBackupDigest() []byte {
+	if x != nil {
+		return x.BackupDigest
+	}
+	return nil
+}
+
 // Creates a topic.
 type CreateTopicRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -678,10 +688,17 @@ type CreateTopicRequest struct {
 	ReplaceTopicId *uint64 `protobuf:"varint,10,opt,name=replace_topic_id,json=replaceTopicId,proto3,oneof" json:"replace_topic_id,omitempty"`
 	// For a restore: all leaders of the partitions with an origin get a higher epoch than this, so
 	// that their fencing tokens exceed those of an earlier topic. Range [0, 2^61]. Any value but 0
-	// needs format level 3. A node whose program is older ignores the field.
-	AfterEpoch    int64 `protobuf:"varint,11,opt,name=after_epoch,json=afterEpoch,proto3" json:"after_epoch,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// needs format level 3. A node whose program is older ignores the field. From format level 4, it
+	// also holds for the topic's other partitions, and for those that are added later.
+	AfterEpoch int64 `protobuf:"varint,11,opt,name=after_epoch,json=afterEpoch,proto3" json:"after_epoch,omitempty"`
+	// For a restore: at most 32 bytes that identify the backup, so that a repeated restore knows its
+	// topic. Below format level 4 they are not stored.
+	BackupDigest []byte `protobuf:"bytes,12,opt,name=backup_digest,json=backupDigest,proto3" json:"backup_digest,omitempty"`
+	// True: nodes that are down get the `replicas` for which live nodes are lacking, if the live ones
+	// are a majority. A node whose program is older ignores the field.
+	AllowAbsentNodes bool `protobuf:"varint,13,opt,name=allow_absent_nodes,json=allowAbsentNodes,proto3" json:"allow_absent_nodes,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *CreateTopicRequest) Reset() {
@@ -789,6 +806,20 @@ func (x *CreateTopicRequest) GetAfterEpoch() int64 {
 		return x.AfterEpoch
 	}
 	return 0
+}
+
+func (x *CreateTopicRequest) GetBackupDigest() []byte {
+	if x != nil {
+		return x.BackupDigest
+	}
+	return nil
+}
+
+func (x *CreateTopicRequest) GetAllowAbsentNodes() bool {
+	if x != nil {
+		return x.AllowAbsentNodes
+	}
+	return false
 }
 
 // A created topic.
@@ -6425,8 +6456,16 @@ type DescribeNodeResponse_Disk struct {
 	RecentSyncTimes *DurationHistogram `protobuf:"bytes,6,opt,name=recent_sync_times,json=recentSyncTimes,proto3" json:"recent_sync_times,omitempty"`
 	// How long the current fsync has taken so far; zero if there is none.
 	SyncOutstanding *durationpb.Duration `protobuf:"bytes,7,opt,name=sync_outstanding,json=syncOutstanding,proto3" json:"sync_outstanding,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The bytes of records and snapshots that the node holds. Like the next two, it may be 10 s
+	// old, or older in a store of more than 10,000 files.
+	LiveBytes *uint64 `protobuf:"varint,8,opt,name=live_bytes,json=liveBytes,proto3,oneof" json:"live_bytes,omitempty"`
+	// The bytes of deleted records whose files still exist. The node frees them by itself as the
+	// disk fills.
+	GarbageBytes *uint64 `protobuf:"varint,9,opt,name=garbage_bytes,json=garbageBytes,proto3,oneof" json:"garbage_bytes,omitempty"`
+	// The part of `live_bytes` in logs of compacted topics that the next compactions replace.
+	UncompactedBytes *uint64 `protobuf:"varint,10,opt,name=uncompacted_bytes,json=uncompactedBytes,proto3,oneof" json:"uncompacted_bytes,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *DescribeNodeResponse_Disk) Reset() {
@@ -6506,6 +6545,27 @@ func (x *DescribeNodeResponse_Disk) GetSyncOutstanding() *durationpb.Duration {
 		return x.SyncOutstanding
 	}
 	return nil
+}
+
+func (x *DescribeNodeResponse_Disk) GetLiveBytes() uint64 {
+	if x != nil && x.LiveBytes != nil {
+		return *x.LiveBytes
+	}
+	return 0
+}
+
+func (x *DescribeNodeResponse_Disk) GetGarbageBytes() uint64 {
+	if x != nil && x.GarbageBytes != nil {
+		return *x.GarbageBytes
+	}
+	return 0
+}
+
+func (x *DescribeNodeResponse_Disk) GetUncompactedBytes() uint64 {
+	if x != nil && x.UncompactedBytes != nil {
+		return *x.UncompactedBytes
+	}
+	return 0
 }
 
 // Another node.
@@ -6724,7 +6784,7 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x14\n" +
 	"\x05epoch\x18\x03 \x01(\x03R\x05epochB\f\n" +
 	"\n" +
-	"_partition\"\xeb\x05\n" +
+	"_partition\"\x90\x06\n" +
 	"\x10TopicDescription\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\x04R\atopicId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12'\n" +
@@ -6736,7 +6796,9 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"partitions\x12?\n" +
 	"\x06config\x18\a \x03(\v2'.quorum.v1.TopicDescription.ConfigEntryR\x06config\x124\n" +
 	"\aorigins\x18\b \x03(\v2\x1a.quorum.v1.PartitionOriginR\aorigins\x128\n" +
-	"\x18configured_replica_count\x18\t \x01(\rR\x16configuredReplicaCount\x1a9\n" +
+	"\x18configured_replica_count\x18\t \x01(\rR\x16configuredReplicaCount\x12#\n" +
+	"\rbackup_digest\x18\n" +
+	" \x01(\fR\fbackupDigest\x1a9\n" +
 	"\vConfigEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a\x8a\x02\n" +
@@ -6750,7 +6812,7 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"_partitionB\f\n" +
 	"\n" +
 	"_leader_idB\x0f\n" +
-	"\r_leader_epoch\"\xcf\x04\n" +
+	"\r_leader_epoch\"\xa2\x05\n" +
 	"\x12CreateTopicRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12#\n" +
 	"\n" +
@@ -6768,7 +6830,9 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\x10replace_topic_id\x18\n" +
 	" \x01(\x04H\x03R\x0ereplaceTopicId\x88\x01\x01\x12\x1f\n" +
 	"\vafter_epoch\x18\v \x01(\x03R\n" +
-	"afterEpoch\x1a9\n" +
+	"afterEpoch\x12#\n" +
+	"\rbackup_digest\x18\f \x01(\fR\fbackupDigest\x12,\n" +
+	"\x12allow_absent_nodes\x18\r \x01(\bR\x10allowAbsentNodes\x1a9\n" +
 	"\vConfigEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\r\n" +
@@ -7313,7 +7377,7 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\rbound_seconds\x18\x01 \x03(\x01R\fboundSeconds\x12\x16\n" +
 	"\x06counts\x18\x02 \x03(\x04R\x06counts\x12\x1f\n" +
 	"\vsum_seconds\x18\x03 \x01(\x01R\n" +
-	"sumSeconds\"\xed\x13\n" +
+	"sumSeconds\"\xa4\x15\n" +
 	"\x14DescribeNodeResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x17\n" +
@@ -7344,7 +7408,7 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\x11credential_faults\x18\x18 \x03(\tR\x10credentialFaults\x12/\n" +
 	"\x13refused_credentials\x18\x19 \x03(\tR\x12refusedCredentials\x124\n" +
 	"\n" +
-	"refused_by\x18\x1a \x03(\v2\x15.quorum.v1.ReplicaKeyR\trefusedBy\x1a\xb4\x03\n" +
+	"refused_by\x18\x1a \x03(\v2\x15.quorum.v1.ReplicaKeyR\trefusedBy\x1a\xeb\x04\n" +
 	"\x04Disk\x12\"\n" +
 	"\n" +
 	"size_bytes\x18\x01 \x01(\x04H\x00R\tsizeBytes\x88\x01\x01\x12\"\n" +
@@ -7355,10 +7419,18 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"sync_times\x18\x05 \x01(\v2\x1c.quorum.v1.DurationHistogramR\tsyncTimes\x12H\n" +
 	"\x11recent_sync_times\x18\x06 \x01(\v2\x1c.quorum.v1.DurationHistogramR\x0frecentSyncTimes\x12D\n" +
-	"\x10sync_outstanding\x18\a \x01(\v2\x19.google.protobuf.DurationR\x0fsyncOutstandingB\r\n" +
+	"\x10sync_outstanding\x18\a \x01(\v2\x19.google.protobuf.DurationR\x0fsyncOutstanding\x12\"\n" +
+	"\n" +
+	"live_bytes\x18\b \x01(\x04H\x03R\tliveBytes\x88\x01\x01\x12(\n" +
+	"\rgarbage_bytes\x18\t \x01(\x04H\x04R\fgarbageBytes\x88\x01\x01\x120\n" +
+	"\x11uncompacted_bytes\x18\n" +
+	" \x01(\x04H\x05R\x10uncompactedBytes\x88\x01\x01B\r\n" +
 	"\v_size_bytesB\r\n" +
 	"\v_free_bytesB\x12\n" +
-	"\x10_low_water_bytes\x1a\xa6\x01\n" +
+	"\x10_low_water_bytesB\r\n" +
+	"\v_live_bytesB\x10\n" +
+	"\x0e_garbage_bytesB\x14\n" +
+	"\x12_uncompacted_bytes\x1a\xa6\x01\n" +
 	"\x04Peer\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12\x1d\n" +
 	"\areached\x18\x02 \x01(\bH\x00R\areached\x88\x01\x01\x12.\n" +

@@ -52,6 +52,8 @@ type LeadServiceClient interface {
 	//     ends with UNAVAILABLE or RESOURCE_EXHAUSTED. Do so too, at another node, after a third of
 	//     `timeout` without an `alive`. Work may go on meanwhile. Close the old stream only after
 	//     `joined` has come on the new one, because a closed stream counts as the end of the member.
+	//     After such a silence set `no_forward`, because a node that is cut off would hold the join.
+	//     Clear it for a node that has answered NOT_LEADER, and after another third of `timeout`.
 	//  6. Stop after MEMBER_REPLACED, because another process has the same `member` id.
 	//
 	// Such a member delays each planned move until the coordinator gives up waiting for it. For quick
@@ -161,6 +163,8 @@ type LeadServiceServer interface {
 	//     ends with UNAVAILABLE or RESOURCE_EXHAUSTED. Do so too, at another node, after a third of
 	//     `timeout` without an `alive`. Work may go on meanwhile. Close the old stream only after
 	//     `joined` has come on the new one, because a closed stream counts as the end of the member.
+	//     After such a silence set `no_forward`, because a node that is cut off would hold the join.
+	//     Clear it for a node that has answered NOT_LEADER, and after another third of `timeout`.
 	//  6. Stop after MEMBER_REPLACED, because another process has the same `member` id.
 	//
 	// Such a member delays each planned move until the coordinator gives up waiting for it. For quick

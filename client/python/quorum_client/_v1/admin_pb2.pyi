@@ -83,7 +83,7 @@ class PartitionOrigin(_message.Message):
     def __init__(self, partition: _Optional[int] = ..., offset: _Optional[int] = ..., epoch: _Optional[int] = ...) -> None: ...
 
 class TopicDescription(_message.Message):
-    __slots__ = ("topic_id", "name", "partition_count", "replica_count", "internal", "partitions", "config", "origins", "configured_replica_count")
+    __slots__ = ("topic_id", "name", "partition_count", "replica_count", "internal", "partitions", "config", "origins", "configured_replica_count", "backup_digest")
     class ConfigEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -113,6 +113,7 @@ class TopicDescription(_message.Message):
     CONFIG_FIELD_NUMBER: _ClassVar[int]
     ORIGINS_FIELD_NUMBER: _ClassVar[int]
     CONFIGURED_REPLICA_COUNT_FIELD_NUMBER: _ClassVar[int]
+    BACKUP_DIGEST_FIELD_NUMBER: _ClassVar[int]
     topic_id: int
     name: str
     partition_count: int
@@ -122,10 +123,11 @@ class TopicDescription(_message.Message):
     config: _containers.ScalarMap[str, str]
     origins: _containers.RepeatedCompositeFieldContainer[PartitionOrigin]
     configured_replica_count: int
-    def __init__(self, topic_id: _Optional[int] = ..., name: _Optional[str] = ..., partition_count: _Optional[int] = ..., replica_count: _Optional[int] = ..., internal: _Optional[bool] = ..., partitions: _Optional[_Iterable[_Union[TopicDescription.Partition, _Mapping]]] = ..., config: _Optional[_Mapping[str, str]] = ..., origins: _Optional[_Iterable[_Union[PartitionOrigin, _Mapping]]] = ..., configured_replica_count: _Optional[int] = ...) -> None: ...
+    backup_digest: bytes
+    def __init__(self, topic_id: _Optional[int] = ..., name: _Optional[str] = ..., partition_count: _Optional[int] = ..., replica_count: _Optional[int] = ..., internal: _Optional[bool] = ..., partitions: _Optional[_Iterable[_Union[TopicDescription.Partition, _Mapping]]] = ..., config: _Optional[_Mapping[str, str]] = ..., origins: _Optional[_Iterable[_Union[PartitionOrigin, _Mapping]]] = ..., configured_replica_count: _Optional[int] = ..., backup_digest: _Optional[bytes] = ...) -> None: ...
 
 class CreateTopicRequest(_message.Message):
-    __slots__ = ("name", "partitions", "replicas", "timeout", "no_forward", "forwarded_by", "cluster_id", "config", "origins", "replace_topic_id", "after_epoch")
+    __slots__ = ("name", "partitions", "replicas", "timeout", "no_forward", "forwarded_by", "cluster_id", "config", "origins", "replace_topic_id", "after_epoch", "backup_digest", "allow_absent_nodes")
     class ConfigEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -144,6 +146,8 @@ class CreateTopicRequest(_message.Message):
     ORIGINS_FIELD_NUMBER: _ClassVar[int]
     REPLACE_TOPIC_ID_FIELD_NUMBER: _ClassVar[int]
     AFTER_EPOCH_FIELD_NUMBER: _ClassVar[int]
+    BACKUP_DIGEST_FIELD_NUMBER: _ClassVar[int]
+    ALLOW_ABSENT_NODES_FIELD_NUMBER: _ClassVar[int]
     name: str
     partitions: int
     replicas: int
@@ -155,7 +159,9 @@ class CreateTopicRequest(_message.Message):
     origins: _containers.RepeatedCompositeFieldContainer[PartitionOrigin]
     replace_topic_id: int
     after_epoch: int
-    def __init__(self, name: _Optional[str] = ..., partitions: _Optional[int] = ..., replicas: _Optional[int] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ..., config: _Optional[_Mapping[str, str]] = ..., origins: _Optional[_Iterable[_Union[PartitionOrigin, _Mapping]]] = ..., replace_topic_id: _Optional[int] = ..., after_epoch: _Optional[int] = ...) -> None: ...
+    backup_digest: bytes
+    allow_absent_nodes: bool
+    def __init__(self, name: _Optional[str] = ..., partitions: _Optional[int] = ..., replicas: _Optional[int] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ..., config: _Optional[_Mapping[str, str]] = ..., origins: _Optional[_Iterable[_Union[PartitionOrigin, _Mapping]]] = ..., replace_topic_id: _Optional[int] = ..., after_epoch: _Optional[int] = ..., backup_digest: _Optional[bytes] = ..., allow_absent_nodes: _Optional[bool] = ...) -> None: ...
 
 class CreateTopicResponse(_message.Message):
     __slots__ = ("topic",)
@@ -1010,7 +1016,7 @@ class DescribeNodeResponse(_message.Message):
     ROOM_LOW: DescribeNodeResponse.Room
     ROOM_NONE: DescribeNodeResponse.Room
     class Disk(_message.Message):
-        __slots__ = ("size_bytes", "free_bytes", "low_water_bytes", "room", "sync_times", "recent_sync_times", "sync_outstanding")
+        __slots__ = ("size_bytes", "free_bytes", "low_water_bytes", "room", "sync_times", "recent_sync_times", "sync_outstanding", "live_bytes", "garbage_bytes", "uncompacted_bytes")
         SIZE_BYTES_FIELD_NUMBER: _ClassVar[int]
         FREE_BYTES_FIELD_NUMBER: _ClassVar[int]
         LOW_WATER_BYTES_FIELD_NUMBER: _ClassVar[int]
@@ -1018,6 +1024,9 @@ class DescribeNodeResponse(_message.Message):
         SYNC_TIMES_FIELD_NUMBER: _ClassVar[int]
         RECENT_SYNC_TIMES_FIELD_NUMBER: _ClassVar[int]
         SYNC_OUTSTANDING_FIELD_NUMBER: _ClassVar[int]
+        LIVE_BYTES_FIELD_NUMBER: _ClassVar[int]
+        GARBAGE_BYTES_FIELD_NUMBER: _ClassVar[int]
+        UNCOMPACTED_BYTES_FIELD_NUMBER: _ClassVar[int]
         size_bytes: int
         free_bytes: int
         low_water_bytes: int
@@ -1025,7 +1034,10 @@ class DescribeNodeResponse(_message.Message):
         sync_times: DurationHistogram
         recent_sync_times: DurationHistogram
         sync_outstanding: _duration_pb2.Duration
-        def __init__(self, size_bytes: _Optional[int] = ..., free_bytes: _Optional[int] = ..., low_water_bytes: _Optional[int] = ..., room: _Optional[_Union[DescribeNodeResponse.Room, str]] = ..., sync_times: _Optional[_Union[DurationHistogram, _Mapping]] = ..., recent_sync_times: _Optional[_Union[DurationHistogram, _Mapping]] = ..., sync_outstanding: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
+        live_bytes: int
+        garbage_bytes: int
+        uncompacted_bytes: int
+        def __init__(self, size_bytes: _Optional[int] = ..., free_bytes: _Optional[int] = ..., low_water_bytes: _Optional[int] = ..., room: _Optional[_Union[DescribeNodeResponse.Room, str]] = ..., sync_times: _Optional[_Union[DurationHistogram, _Mapping]] = ..., recent_sync_times: _Optional[_Union[DurationHistogram, _Mapping]] = ..., sync_outstanding: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., live_bytes: _Optional[int] = ..., garbage_bytes: _Optional[int] = ..., uncompacted_bytes: _Optional[int] = ...) -> None: ...
     class Peer(_message.Message):
         __slots__ = ("node_id", "reached", "recent_answer_count", "late_answer_count")
         NODE_ID_FIELD_NUMBER: _ClassVar[int]

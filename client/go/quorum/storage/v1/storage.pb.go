@@ -2271,8 +2271,10 @@ type TopicRecord struct {
 	Settings *TopicSettings `protobuf:"bytes,5,opt,name=settings,proto3" json:"settings,omitempty"`
 	// The topic that the same batch has deleted to give its name to this one.
 	ReplacesTopicId *uint64 `protobuf:"varint,6,opt,name=replaces_topic_id,json=replacesTopicId,proto3,oneof" json:"replaces_topic_id,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// For a restored topic: CreateTopicRequest.backup_digest. Needs format level 4.
+	BackupDigest  []byte `protobuf:"bytes,7,opt,name=backup_digest,json=backupDigest,proto3" json:"backup_digest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TopicRecord) Reset() {
@@ -2345,6 +2347,13 @@ func (x *TopicRecord) GetReplacesTopicId() uint64 {
 		return *x.ReplacesTopicId
 	}
 	return 0
+}
+
+func (x *TopicRecord) GetBackupDigest() []byte {
+	if x != nil {
+		return x.BackupDigest
+	}
+	return nil
 }
 
 // How the partitions of a topic forget old records, and how groups share them.
@@ -2472,7 +2481,8 @@ type PartitionRecord struct {
 	// of an earlier generation are superseded.
 	RecoveredEpoch int64 `protobuf:"varint,12,opt,name=recovered_epoch,json=recoveredEpoch,proto3" json:"recovered_epoch,omitempty"`
 	// With `origin_offset`: the log starts in this epoch if it exceeds `origin_epoch`. Any value but
-	// 0 needs format level 3.
+	// 0 needs format level 3. Without `origin_offset`, from format level 4: the first leader gets
+	// a higher epoch than this.
 	AfterEpoch    int64 `protobuf:"varint,13,opt,name=after_epoch,json=afterEpoch,proto3" json:"after_epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3456,14 +3466,15 @@ const file_quorum_storage_v1_storage_proto_rawDesc = "" +
 	"\tendpoints\x18\x04 \x03(\v2\x13.quorum.v1.EndpointR\tendpoints\x12)\n" +
 	"\x10software_version\x18\x05 \x01(\tR\x0fsoftwareVersion\x12!\n" +
 	"\fformat_level\x18\x06 \x01(\rR\vformatLevel\x12\x12\n" +
-	"\x04rack\x18\a \x01(\tR\x04rack\"\x8f\x02\n" +
+	"\x04rack\x18\a \x01(\tR\x04rack\"\xb4\x02\n" +
 	"\vTopicRecord\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\x04R\atopicId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12'\n" +
 	"\x0fpartition_count\x18\x03 \x01(\rR\x0epartitionCount\x12#\n" +
 	"\rreplica_count\x18\x04 \x01(\rR\freplicaCount\x12<\n" +
 	"\bsettings\x18\x05 \x01(\v2 .quorum.storage.v1.TopicSettingsR\bsettings\x12/\n" +
-	"\x11replaces_topic_id\x18\x06 \x01(\x04H\x00R\x0freplacesTopicId\x88\x01\x01B\x14\n" +
+	"\x11replaces_topic_id\x18\x06 \x01(\x04H\x00R\x0freplacesTopicId\x88\x01\x01\x12#\n" +
+	"\rbackup_digest\x18\a \x01(\fR\fbackupDigestB\x14\n" +
 	"\x12_replaces_topic_id\"\xae\x04\n" +
 	"\rTopicSettings\x12?\n" +
 	"\x06policy\x18\x01 \x01(\x0e2'.quorum.storage.v1.TopicSettings.PolicyR\x06policy\x12&\n" +
