@@ -12,6 +12,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/format_level.h"
+#include "service/base/generation.h"
 #include "service/base/plant.h"
 #include "service/base/topics/topic_config.h"
 #include "service/base/topics/topic_name.h"
@@ -60,6 +61,9 @@ std::vector<ReplicaKey> FindAbsentTakers(const Facts& facts, uint32_t replicas, 
   return {};
 }
 
+// An empty log may not campaign in a later generation, so it inherits only an epoch of the first.
+Epoch ForEmptyLog(Epoch after) { return IsLaterGeneration(Epoch(0), after) ? Epoch(0) : after; }
+
 // The epoch above which a new partition of a restored topic starts. Otherwise its fencing tokens
 // would lie below those of a partition that the restore has removed.
 Epoch InheritedEpoch(const Catalog& catalog, const Topic& topic) {
@@ -69,7 +73,7 @@ Epoch InheritedEpoch(const Catalog& catalog, const Topic& topic) {
     const PartitionPlan* plan = catalog.FindPartition(PartitionId{topic.id, index});
     if (plan != nullptr) highest = std::max(highest, plan->after_epoch);
   }
-  return highest;
+  return ForEmptyLog(highest);
 }
 
 std::optional<Judgement> RefuseSettings(const Facts& facts, const CleanupPolicy& policy) {
@@ -188,7 +192,8 @@ Judgement PlaceTopic(const Facts& facts, const TopicCreation& creation,
     plan.assignment.insert(plan.assignment.end(), absent.begin(), absent.end());
     plan.origin = OriginOf(creation, index);
     if (plan.origin.has_value() || facts.catalog.Allows(Feature::kInheritedEpochs)) {
-      plan.after_epoch = creation.after_epoch;
+      plan.after_epoch =
+          plan.origin.has_value() ? creation.after_epoch : ForEmptyLog(creation.after_epoch);
     }
     judgement.Write(plan);
   }

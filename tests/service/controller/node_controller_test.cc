@@ -98,11 +98,6 @@ TEST(NodeControllerTest, CreateTopic_AvoidsDeadNodes) {
     for (const ReplicaKey& key : partition.assignment) EXPECT_NE(key.id, NodeId(4));
   }
   EXPECT_EQ(cluster.Create("wide", 1, 4).error, ControllerError::kNotEnoughNodes);
-  TopicCreation wide{"wide", 1, 5};
-  wide.allow_absent_nodes = true;
-  EXPECT_EQ(cluster.Ask(wide).error, ControllerError::kNotEnoughNodes);
-  wide.replicas = 4;
-  EXPECT_EQ(cluster.Ask(wide).topic->partitions[0].assignment.at(3).id, NodeId(4));
 }
 
 TEST(NodeControllerTest, Live_FollowsTheNodesWhileNothingChanges) {
