@@ -196,6 +196,7 @@ LeaderSession::Gathering LeaderSession::GatherReady(const ReadCache& read_cache)
 // A range is small if the cache holds all of it, and it fits. The smallest go first. The others
 // still get their turn in the rest of an answer.
 void LeaderSession::GatherSmall(const ReadCache& read_cache, Gathering* gathering) {
+  if (bytes_without_room_ >= kBytesWithoutRoomMax * lanes_.size()) return;
   const size_t before = gathering->bytes_left;
   const size_t room =
       std::min(before, gathering->piece_bytes > 0 ? gathering->piece_bytes : before) / 2;
