@@ -105,6 +105,11 @@ Result<BackupManifest> ReceiveBackup(const std::string& path, const std::string&
   };
   const absl::Status status =
       session.UseInput(path, [&](text::ByteSource& source) { return ReadTar(source, sink); });
+  std::error_code failure;
+  if (status.ok() && !std::filesystem::exists(absl::StrCat(folder, "/", kManifestName), failure)) {
+    return ClientError(google::rpc::FAILED_PRECONDITION,
+                       "the archive holds no backup: it has no manifest");
+  }
   if (status.ok()) return ReadManifest(folder);
   return ClientError(
       absl::IsDataLoss(status) ? google::rpc::DATA_LOSS : google::rpc::FAILED_PRECONDITION,

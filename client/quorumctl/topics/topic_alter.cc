@@ -143,7 +143,7 @@ struct TopicAlter : Command {
     if (after.ok() && grows) {
       session.Warn(
           "running producers and readers keep the old partition count until they restart, so such "
-          "readers miss the new partitions; Lead members and quorumctl need no restart");
+          "readers miss the new partitions; Lead members, tail and table need no restart");
     }
     return Finish(after, session);
   }

@@ -5,7 +5,8 @@
 // are saved too, unless the operator declines, and the output tells the two kinds apart.
 //
 // A partition that the directory lacks stays incomplete in the manifest, so a restore refuses the
-// backup. A run on another node's directory adds it, and replaces each copy that is older.
+// backup. A run on another node's directory adds it, and replaces each copy that is older. A
+// copy that may lack records has a marker file, so that every later run reports it too.
 
 #include <fcntl.h>
 #include <unistd.h>
@@ -26,6 +27,7 @@
 #include <variant>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -56,6 +58,8 @@ struct Survivor {
   const storage::Image& database;
   const storage::ImageFolder images;
   const storage::RecoveredStore store;
+  // The end of the database's write-ahead log is lost.
+  const bool lacks_writes;
 
   const RecoveredReplica* Find(PartitionId partition) const {
     for (const RecoveredReplica& replica : store.replicas) {
@@ -65,6 +69,8 @@ struct Survivor {
   }
 };
 
+std::string UnknownName(TopicId id) { return absl::StrCat("topic-", id.value()); }
+
 // The topics with a replica here. One that the metadata log does not describe is named after its
 // id, and gets the cleanup policy that its images show.
 std::map<TopicId, controller::Topic> ListHeldTopics(const Survivor& survivor) {
@@ -72,7 +78,7 @@ std::map<TopicId, controller::Topic> ListHeldTopics(const Survivor& survivor) {
   for (const RecoveredReplica& replica : survivor.store.replicas) {
     if (replica.tombstone || replica.partition == kMetadataPartition) continue;
     const TopicId id = replica.partition.topic;
-    const controller::Topic unknown{id, absl::StrCat("topic-", id.value()), 0, 1};
+    const controller::Topic unknown{id, UnknownName(id), 0, 1};
     controller::Topic& topic = topics.try_emplace(id, unknown).first->second;
     topic.partition_count = replica.partition.index + 1;
     const ImageKind image = replica.start.image.kind;
@@ -135,6 +141,28 @@ std::optional<FatalError> ChooseReplicas(const DumpConfig& config, const Survivo
   return std::nullopt;
 }
 
+Digest DigestOfFile(const std::string& path) {
+  std::ifstream file(path, std::ios::binary);
+  std::string piece(1 << 16, '\0');
+  Sha256 hash;
+  while (file.read(piece.data(), static_cast<std::streamsize>(piece.size())).gcount() > 0) {
+    hash.Add({piece.data(), static_cast<size_t>(file.gcount())});
+  }
+  return hash.Finish();
+}
+
+// The directory is about to be wiped, and a backup in it would go too.
+std::optional<FatalError> RefuseFolderInDirectory(const DumpConfig& config) {
+  std::error_code failure;
+  const auto resolved = [&failure](const std::string& path) {
+    return (std::filesystem::weakly_canonical(std::filesystem::absolute(path, failure), failure) /
+            "")
+        .string();
+  };
+  if (!absl::StartsWith(resolved(config.to), resolved(config.data_dir))) return std::nullopt;
+  return ConfigError(storage::kBadRequest, "--to must name a directory outside of --data-dir.");
+}
+
 // Takes over the partitions that a run on another node's directory has saved in the folder.
 std::optional<FatalError> ContinueRescue(const std::string& folder, BackupManifest* manifest) {
   if (auto error = storage::MakeDirectory(folder)) return error;
@@ -153,7 +181,11 @@ std::optional<FatalError> ContinueRescue(const std::string& folder, BackupManife
   }
   const std::vector<BackupPartition>& saved = earlier->topics[0].partitions;
   topic.partitions.resize(std::max(topic.partitions.size(), saved.size()));
-  std::copy(saved.begin(), saved.end(), topic.partitions.begin());
+  for (size_t index = 0; index < saved.size(); ++index) {
+    const std::string path = absl::StrCat(folder, "/", RecordsFileName(topic, index));
+    const bool intact = saved[index].digest == DigestOfFile(path);
+    topic.partitions[index] = intact ? saved[index] : BackupPartition{Offset(1), Epoch(1)};
+  }
   return std::nullopt;
 }
 
@@ -205,18 +237,39 @@ std::optional<FatalError> WriteRecords(const Survivor& survivor, const Recovered
   return std::nullopt;
 }
 
-// Saves the replica as partition `index`, and prints its line. Adds a reason to `gaps` if the
-// folder then lacks records that the replica once had.
+// The epoch of the record before `end`.
+Epoch EpochBelow(const RecoveredReplica& replica, Offset end) {
+  Epoch last = replica.start.point().epoch;
+  for (const auto& [epoch, start] : replica.leader_epochs) {
+    if (start < end) last = std::max(last, epoch);
+  }
+  return last;
+}
+
+// Why the replica may lack records that were acknowledged; empty if nothing suggests so.
+std::string FindLack(const Survivor& survivor, const RecoveredReplica& replica,
+                     const SavedReplica& saved) {
+  if (!saved.damage.ok()) return std::string(saved.damage.message());
+  if (replica.damage.has_value()) return *replica.damage;
+  if (survivor.lacks_writes) return "the node's last writes are unreadable";
+  const OffsetAndEpoch end{replica.log_end, EpochBelow(replica, replica.log_end)};
+  if (end < replica.election.promised_end.value_or(end)) return "the replica was being rebuilt";
+  return replica.log_end == Offset(0) ? "the replica has never heard a leader" : "";
+}
+
+std::string MarkerName(const BackupTopic& topic, size_t index) {
+  return RecordsFileName(topic, index) + ".incomplete";
+}
+
+// Saves the replica as partition `index`, unless the folder has a newer copy, and prints its line.
 std::optional<FatalError> SaveReplica(const DumpConfig& config, const Survivor& survivor,
                                       const RecoveredReplica& replica, size_t index,
-                                      BackupTopic* topic, std::vector<std::string>* gaps) {
+                                      BackupTopic* topic) {
   const std::string path = absl::StrCat(config.to, "/", kUnfinishedRecords);
   SavedReplica saved;
   const Offset end = config.committed_only ? replica.high_watermark_bound : kOffsetLimit;
   std::optional<FatalError> error = WriteRecords(survivor, replica, end, path, &saved);
-  for (const auto& [epoch, start] : replica.leader_epochs) {
-    if (start < saved.partition.end) saved.partition.epoch = std::max(saved.partition.epoch, epoch);
-  }
+  saved.partition.epoch = std::max(saved.partition.epoch, EpochBelow(replica, saved.partition.end));
   // As in an election, the epoch of the last record decides before the length.
   BackupPartition& listed = topic->partitions[index];
   const bool replaces =
@@ -229,31 +282,46 @@ std::optional<FatalError> SaveReplica(const DumpConfig& config, const Survivor& 
   unlink(path.c_str());
   if (error.has_value()) return error;
   if (replaces) listed = saved.partition;
-  if (saved.damage.ok() && replica.damage.has_value())
-    saved.damage = absl::DataLossError(*replica.damage);
-  if (!saved.damage.ok() && (replaces || listed.end < replica.log_end)) {
-    gaps->push_back(absl::StrCat("Partition ", replica.partition.index,
-                                 " may lack records: ", saved.damage.message()));
+  const std::string lack = FindLack(survivor, replica, saved);
+  const bool is_listed = saved.partition.digest.has_value() && listed.end == saved.partition.end &&
+                         listed.epoch == saved.partition.epoch;
+  const std::string about = absl::StrCat("WARNING Partition ", replica.partition.index);
+  // The marker holds the highest end that a faulty replica should have had.
+  const std::string marker = absl::StrCat(config.to, "/", MarkerName(*topic, index));
+  int64_t known_end = 0;
+  std::ifstream(marker) >> known_end;
+  if (lack.empty() && is_listed && replica.log_end >= Offset(known_end)) unlink(marker.c_str());
+  const Offset due =
+      std::max(replica.log_end, replica.election.promised_end.value_or(OffsetAndEpoch()).offset);
+  if (!lack.empty() && (replaces || listed.end < due)) {
+    std::cerr << about << " may lack records: " << lack << "\n";
+    error = storage::ReplaceFile(config.to, MarkerName(*topic, index),
+                                 absl::StrCat(std::max(known_end, due.value()), "\n"));
   }
   storage::FieldLine line(config.format);
   line.AddNumber("partition", replica.partition.index);
   line.AddText("outcome", replaces ? "saved" : listed.digest.has_value() ? "kept" : "unreadable");
-  line.AddNumber("records", static_cast<int64_t>(saved.partition.copied.records));
+  line.AddNumber("records", static_cast<int64_t>(listed.copied.records));
   line.AddNumber("committed_end", replica.high_watermark_bound.value());
-  line.AddNumber("end", saved.partition.end.value());
-  line.AddNumber("maybe_uncommitted", static_cast<int64_t>(saved.uncommitted));
+  line.AddNumber("end", listed.end.value());
+  if (is_listed) line.AddNumber("maybe_uncommitted", static_cast<int64_t>(saved.uncommitted));
   std::cout << line.Finish() << "\n";
   if (replaces && saved.uncommitted > 0) {
-    std::cerr << "WARNING Partition " << replica.partition.index << " has " << saved.uncommitted
-              << " records from offset " << replica.high_watermark_bound
-              << " on that may be acknowledged or uncommitted. --committed-only leaves them out.\n";
+    std::cerr << about << " has " << saved.uncommitted << " records from offset "
+              << replica.high_watermark_bound << " on that may be acknowledged or uncommitted. "
+              << "--committed-only, with a new --to, leaves them out.\n";
   }
-  return std::nullopt;
+  if (config.committed_only && !is_listed && listed.digest.has_value()) {
+    std::cerr << about
+              << " keeps the copy of an earlier run, which may have uncommitted records.\n";
+  }
+  return error;
 }
 
 }  // namespace
 
 std::optional<FatalError> RunRescue(const DumpConfig& config) {
+  if (auto error = RefuseFolderInDirectory(config)) return error;
   std::unique_ptr<storage::ReadOnlyStore> store;
   if (auto error = storage::ReadOnlyStore::Salvage(config.data_dir, storage::RocksEngine(), &store))
     return error;
@@ -264,24 +332,32 @@ std::optional<FatalError> RunRescue(const DumpConfig& config) {
     if (loss.has_value()) gaps.push_back("The newest records may be missing: " + loss->message);
   }
   const Survivor survivor{store->database(), storage::ImageFolder(config.data_dir),
-                          std::move(found.store)};
+                          std::move(found.store), !gaps.empty()};
   BackupManifest manifest{survivor.store.node.cluster_id, {BackupTopic()}};
   // Another replica may have had more records.
   manifest.stale = true;
   BackupTopic& topic = manifest.topics.front();
   std::vector<const RecoveredReplica*> replicas;
   if (auto error = ChooseReplicas(config, survivor, &topic, &replicas)) return error;
+  if (topic.name == UnknownName(TopicId(topic.id)) && !config.partition.has_value()) {
+    gaps.emplace_back(
+        "The metadata log here does not describe the topic, so its settings and its partition "
+        "count are guessed. Check them before a restore.");
+  }
   if (auto error = ContinueRescue(config.to, &manifest)) return error;
   const auto save = [&] {
     return storage::ReplaceFile(config.to, kManifestName, FormatManifest(manifest));
   };
   std::optional<FatalError> error = save();
   std::vector<size_t> missing;
+  std::vector<size_t> incomplete;
   for (size_t index = 0; !error.has_value() && index < topic.partitions.size(); ++index) {
     if (index < replicas.size() && replicas[index] != nullptr) {
-      error = SaveReplica(config, survivor, *replicas[index], index, &topic, &gaps);
+      error = SaveReplica(config, survivor, *replicas[index], index, &topic);
     }
     if (!topic.partitions[index].digest.has_value()) missing.push_back(index);
+    const std::string marker = absl::StrCat(config.to, "/", MarkerName(topic, index));
+    if (::access(marker.c_str(), F_OK) == 0) incomplete.push_back(index);
   }
   if (auto unsaved = save(); error || unsaved) return error ? error : unsaved;
   if (!missing.empty()) {
@@ -290,6 +366,11 @@ std::optional<FatalError> RunRescue(const DumpConfig& config) {
                      text::Shown(absl::StrJoin(missing, ", ")),
                      ". Run the command on another node's directory with the same --to, or "
                      "save each partition alone with --partition."));
+  }
+  if (!incomplete.empty()) {
+    gaps.push_back(absl::StrCat(
+        "These partitions may lack records: ", text::Shown(absl::StrJoin(incomplete, ", ")),
+        ". Run the command on another node's directory with the same --to."));
   }
   if (gaps.empty()) return std::nullopt;
   return DamageError(storage::kIncomplete, absl::StrJoin(gaps, " "));
