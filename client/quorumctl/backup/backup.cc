@@ -49,7 +49,7 @@ matches the base is copied in full, and standard error says why.
 --into adds a directory named after the time in UTC, with the newest backup there as its base. An
 interrupted backup is removed. After a success, --keep removes the oldest backups of this cluster,
 and nothing else. It keeps the last backup of a topic that ACLs may hide. If the volume is full, it
-prunes first, and tries once more. A cluster without topics gets no backup, and the exit code is 0.)";
+prunes first, and tries once more. A cluster without topics gets no backup; the exit code is 0.)";
 
 struct BackupCommand : Command {
   std::vector<std::string> topics;

@@ -429,6 +429,8 @@ ExitCode CopyTopics(const Backup& command, const Session& session) {
   }
   const Result<File> folder =
       staged ? File::Open(command.folder, File::Mode::kFolder) : LockFolder(command.folder);
+  if (!folder.ok() && command.volume_full != nullptr)
+    *command.volume_full = IsVolumeFull(folder.error());
   if (!folder.ok()) return session.GiveUp(what, folder.error(), elsewhere);
   Result<BackupManifest> manifest = OpenManifest(command, session);
   if (!manifest.ok()) {

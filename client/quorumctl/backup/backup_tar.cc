@@ -57,10 +57,11 @@ absl::Status BrokenTar(const char* why) {
 // The command that decompresses a stream with these first bytes; null if there is none. quorumctl
 // does not do that itself, because a few bytes could then fill the staging directory.
 const char* DecompressorOf(absl::string_view head) {
-  constexpr std::pair<const char*, const char*> kFormats[] = {
-      {"\x1f\x8b", "gunzip"},        {"BZh", "bunzip2"},
-      {"\xfd\x37zX", "unxz"},        {"\x28\xb5\x2f\xfd", "unzstd"},
-      {"\x04\x22\x4d\x18", "unlz4"}, {"PK\x03\x04", "funzip"}};
+  constexpr std::pair<const char*, const char*> kFormats[] = {{"\x1f\x8b", "gunzip"},
+                                                              {"BZh", "bunzip2"},
+                                                              {"\xfd\x37zX", "unxz"},
+                                                              {"\x28\xb5\x2f\xfd", "unzstd"},
+                                                              {"\x04\x22\x4d\x18", "unlz4"}};
   for (const auto& [magic, command] : kFormats) {
     if (absl::StartsWith(head, magic)) return command;
   }
@@ -109,6 +110,7 @@ absl::Status ReadTarEntries(TarInput& input, const TarSink& sink) {
     return count;
   };
   std::set<std::string> names;
+  bool has_entries = false;
   int result = archive_read_open(tar.get(), &input, nullptr, read, nullptr);
   while (result == ARCHIVE_OK) {
     archive_entry* entry = nullptr;
@@ -116,13 +118,19 @@ absl::Status ReadTarEntries(TarInput& input, const TarSink& sink) {
     // A warning is about a name or an owner that the locale cannot show.
     if (result == ARCHIVE_WARN) result = ARCHIVE_OK;
     if (result != ARCHIVE_OK) break;
+    has_entries = true;
     if (auto status = ReadTarEntry(tar.get(), entry, names, sink); !status.ok()) return status;
   }
   if (result != ARCHIVE_EOF) {
-    if (const char* command = names.empty() ? DecompressorOf(input.head) : nullptr) {
+    if (const char* command = has_entries ? nullptr : DecompressorOf(input.head)) {
       return absl::InvalidArgumentError(
           absl::StrCat("it is compressed; decompress it in a pipe, as in ", command,
                        " <FILE | quorumctl verify -"));
+    }
+    if (!has_entries && input.size > 0) {
+      return absl::InvalidArgumentError(
+          "it does not begin with a tar header; if it is a zip file or compressed, extract it and "
+          "name the directory");
     }
     return BrokenTar(input.size == 0 ? "it is empty" : archive_error_string(tar.get()));
   }

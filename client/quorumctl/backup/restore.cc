@@ -47,8 +47,8 @@ Examples:
 The files are verified first. Records keep their offsets, but each topic gets a new id, which fences
 the consumers and producers of the old topic. After an interruption, the same command resumes. After
 a success it changes nothing; use --replace-id to roll back to the same backup again. Given a
-directory of backup --into, the command uses the newest backup. A backup that cannot fit on the disks
-is refused before anything changes.
+directory of backup --into, the command uses the newest backup. A backup that cannot fit on the
+disks is refused before anything changes.
 
 Fencing tokens rise above those of a replaced topic. If the old topic is deleted, unavailable or in
 another cluster, give its highest epoch with --after-epoch. Both need format level 3.)";

@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/quorumctl/cli/node_views.h"
+#include "service/base/system_clock.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -91,6 +92,25 @@ std::vector<PartitionQuorum> SizedPartitions(const std::string& topic, const Ses
     if (!quorum.has_error()) sized.push_back(quorum);
   }
   return sized;
+}
+
+std::vector<NewReplicas> ReplicasLeaving(const std::set<int32_t>& nodes, const Session& session) {
+  std::vector<NewReplicas> moved;
+  const auto topics = session.admin.ListTopics(/*internal=*/false, BriefCall(session));
+  if (!topics.ok()) return moved;
+  const SystemClock clock;
+  const MonoTime deadline = clock.Now() + 2 * kSizesTimeMax;
+  for (const Topic& topic : topics.value()) {
+    if (clock.Now() >= deadline) break;
+    for (const PartitionQuorum& quorum : SizedPartitions(topic.name(), session)) {
+      NewReplicas replicas{ReplicaBytes(quorum), {}, 0, AssignedNodes(quorum)};
+      for (const int32_t node : nodes) {
+        if (!replicas.not_on.insert(node).second) ++replicas.elsewhere;
+      }
+      if (replicas.elsewhere > 0) moved.push_back(replicas);
+    }
+  }
+  return moved;
 }
 
 std::optional<ExitCode> RefuseLackOfSpace(const std::string& what,

@@ -47,6 +47,9 @@ std::string FindLackOfSpace(const NodeSpace& space, const std::vector<NewReplica
 // The partitions of the topic whose leaders answer soon.
 std::vector<PartitionQuorum> SizedPartitions(const std::string& topic, const Session& session);
 
+// The replicas that other nodes get if these are drained. Omits topics that do not answer soon.
+std::vector<NewReplicas> ReplicasLeaving(const std::set<int32_t>& nodes, const Session& session);
+
 // Asks the nodes. If the replicas cannot fit although `freed` is deleted first, explains that and
 // returns the exit code.
 std::optional<ExitCode> RefuseLackOfSpace(const std::string& what,

@@ -10,6 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "client/quorumctl/cli/disk_space.h"
 #include "client/quorumctl/cli/sockets.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/cli/waiting.h"
@@ -33,11 +34,13 @@ struct ClusterResize : Command {
   int32_t size = 0;
   bool wait = false;
   bool if_running = false;
+  bool force = false;
 
   void Declare(Options& options) override {
     options.Node("SIZE", &size, "The highest node id that stays").Required();
     options.Flag("--wait", &wait, "Wait until the higher nodes are drained");
     options.Flag("--if-running", &if_running, "Succeed if no node runs at --bootstrap");
+    options.Flag("--force", &force, "Skip the check of the remaining nodes' disk space");
   }
   // A hook of the chart may run before the certificates exist.
   bool RunsWithoutCredentials(const std::vector<std::string>& bootstrap) const override {
@@ -153,6 +156,11 @@ class Resizing {
     Drain drain = Drain::kMove;
     if (!plan.drain.empty()) {
       if (std::optional<Standing> refusal = CheckCapacity(plan, &drain)) return *refusal;
+    }
+    // The check does not count the space of nodes that still drain.
+    if (!command_.force && !begun_ && plan.undrain.empty()) {
+      const auto moved = ReplicasLeaving({plan.leaving.begin(), plan.leaving.end()}, session_);
+      if (const auto refusal = RefuseLackOfSpace(what_, moved, session_)) return {refusal};
     }
     // These come first, because the replicas of the leaving nodes may need these nodes.
     for (const int32_t node : plan.undrain) {

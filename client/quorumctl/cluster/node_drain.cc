@@ -5,6 +5,7 @@
 
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
+#include "client/quorumctl/cli/disk_space.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/cli/waiting.h"
 #include "client/quorumctl/cluster/moves.h"
@@ -35,12 +36,14 @@ struct NodeDrain : Command {
   bool wait = false;
   bool reduce = false;
   bool cancel = false;
+  bool force = false;
 
   void Declare(Options& options) override {
     options.Node("NODE", &id, "The node's id").Required();
     options.Flag("--wait", &wait, "Wait until the node has no replica left").Excludes("--cancel");
     options.Flag("--reduce", &reduce, "Drop replicas that fit no other node").Excludes("--cancel");
     options.Flag("--cancel", &cancel, "Let the node receive replicas again");
+    options.Flag("--force", &force, "Skip the check of the other nodes' disk space");
   }
   Need Needs() const override { return {v1::ACCESS_ROLE_OPERATE}; }
   ExitCode Run(Session& session) override;
@@ -77,6 +80,10 @@ Standing LookAtDrain(NodeId id, const std::string& what, const Session& session)
 
 ExitCode NodeDrain::Run(Session& session) {
   const std::string what = absl::StrCat("drain node ", id.value());
+  if (!cancel && !force) {
+    const auto moved = ReplicasLeaving({id.value()}, session);
+    if (const auto refusal = RefuseLackOfSpace(what, moved, session)) return *refusal;
+  }
   const Drain moving = reduce ? Drain::kMoveOrReduce : Drain::kMove;
   const Result<uint32_t> left =
       session.admin.DrainNode(id, cancel ? Drain::kCancel : moving, session.Call());

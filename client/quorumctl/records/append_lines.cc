@@ -151,9 +151,11 @@ absl::Status LineParser::ChoosePartition(const JsonRecord& read, const text::Lin
   if (!first_source_.has_value()) first_source_ = read.partition;
   if (*read.partition != (command_.to_topic ? partition_ : *first_source_)) {
     Warn(Warning::kPartition, line,
-         absl::StrCat("comes from partition ", *read.partition, " and ",
-                      command_.to_topic ? "its key moves it to" : "is merged with others in",
-                      " partition ", partition_, "; append TOPIC --keep-partitions prevents that"));
+         absl::StrCat(
+             "comes from partition ", *read.partition, " and ",
+             command_.to_topic ? "its key moves it to" : "is merged with others in", " partition ",
+             partition_,
+             "; unless a hash chose the partitions, append TOPIC --keep-partitions prevents that"));
   }
   return absl::OkStatus();
 }

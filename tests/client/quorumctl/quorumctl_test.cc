@@ -112,10 +112,10 @@ TEST_F(QuorumctlTest, TopicList_JoinsThePages) {
             "{\"topics\":["
             "{\"topicId\":\"17\",\"name\":\"orders\",\"partitionCount\":2,\"replicaCount\":3,"
             "\"internal\":false,\"partitions\":[],\"config\":{},\"origins\":[],"
-            "\"configuredReplicaCount\":0},"
+            "\"configuredReplicaCount\":0,\"backupDigest\":\"\"},"
             "{\"topicId\":\"118\",\"name\":\"stock\",\"partitionCount\":2,\"replicaCount\":3,"
             "\"internal\":false,\"partitions\":[],\"config\":{},\"origins\":[],"
-            "\"configuredReplicaCount\":0}],\"nextPageToken\":"
+            "\"configuredReplicaCount\":0,\"backupDigest\":\"\"}],\"nextPageToken\":"
             "\"\"}\n");
 }
 
