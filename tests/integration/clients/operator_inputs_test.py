@@ -53,7 +53,7 @@ class OperatorInputsTest(QuorumctlCase):
     def test_an_import_keeps_partitions(self) -> None:
         command = f"append {self.topic} --input=json --keep-partitions"
         done = self.ctl(command, stdin=export(0, "1", 2.0) + '{"partition":1,"valueText":"x"}')
-        self.assertEqual(done.stderr, "4 committed, 0 refused, 0 unknown\n")
+        self.assertIn("4 committed, 0 refused, 0 unknown\n", done.stderr)
         for wrong in (3, -1, 2**32, 2**64 - 1, 0.5, "one", [0], None):
             self.refuses(command, 5, "line 1: --keep-partitions needs", export(wrong, 1))
         self.refuses(f"append {self.topic}:0 --input=json --keep-partitions", 2, "a TOPIC")

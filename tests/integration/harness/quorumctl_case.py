@@ -48,8 +48,9 @@ class QuorumctlCase(unittest.TestCase):
         cls.addClassCleanup(process.kill)
         return process
 
-    def json(self, line: str, **variables: str) -> Any:
-        return json.loads(self.ctl(f"{line} -o json", 0, "", **variables).stdout)
+    @classmethod
+    def json(cls, line: str, **variables: str) -> Any:
+        return json.loads(cls.ctl(f"{line} -o json", 0, "", **variables).stdout)
 
     def refuses(self, line: str, code: int, reason: str, stdin: str = "") -> None:
         with self.subTest(line):

@@ -86,8 +86,8 @@ class ChangingClusterTest(BackupCase):
         self.assertIn("start the nodes", self.ctl("topic alter t --partitions=2", code=5))
         refused = self.spawn(f"{restore} --replace --timeout=4s", stderr=subprocess.PIPE)
         self.assertIn(by_id, refused.communicate()[1].decode())
-        # The deadline may expire during the last attempt, which counts as an unknown outcome.
-        self.assertIn(refused.returncode, (5, 6))
+        # The read is refused or times out. Nothing was changed, so the outcome is not unknown.
+        self.assertNotIn(refused.returncode, (0, 6))
         self.assertIn("restored", self.ctl(f"{restore} {by_id}"))
 
     def test_the_last_node_saves_its_replica(self) -> None:

@@ -53,12 +53,13 @@ class StreamTest(BackupCase):
         for outcome in ("restored", "kept"):
             self.assertIn(outcome, self.ctl("restore --from=- --replace", self.stream))
 
-    def test_only_the_files_of_the_manifest_are_accepted(self) -> None:
+    def test_only_the_files_of_the_manifest_are_used(self) -> None:
+        # tearDown would find a file that has left the staging directory.
+        for name in ("notes", "1-0.records", "../1-0.records"):
+            self.assertEqual(self.ctl("verify -", tarfile.TarInfo(name).tobuf() + self.stream),
+                             self.ctl("verify -", self.stream))
         for name, kind, message in (
             ("manifest", tarfile.REGTYPE, "twice"),
-            ("notes", tarfile.REGTYPE, "not a file of a backup"),
-            ("../1-0.records", tarfile.REGTYPE, "not a file of a backup"),
-            ("1-0.records", tarfile.REGTYPE, "does not list"),
             ("1-0.records", tarfile.SYMTYPE, "link"),
             ("1-0.records", tarfile.LNKTYPE, "link"),
             ("1-0.records", tarfile.FIFOTYPE, "special"),

@@ -62,7 +62,7 @@ class GrowthTest(QuorumctlCase):
             ("--replicas=1,2,3", 2, "whole number"),
             ("--partitions=3 --replicas=3", 2, "--replicas"),
             ("--partitions=3 --config=segment.bytes=8192", 2, "--config"),
-            ("--replicas=3 --force", 2, "--partitions"),
+            ("--config=segment.bytes=8192 --force", 2, "--partitions"),
             ("--partitions=1 --force", 5, "none can be removed"),
             ("--partitions=10001", 5, "10000"),
             ("--replicas=1", 5, "quorumctl quorum alter"),

@@ -1,0 +1,99 @@
+"""quorumctl while one node of three is down, and then two.
+
+usage: outage_test.py QUORUMD QUORUMCTL
+
+The cases share one cluster, and run in the order of their numbers.
+"""
+
+import json
+import os
+import socket
+import time
+from contextlib import suppress
+
+import case_report
+from local_cluster import wait_until
+from operator_case import PATIENCE, OperatorCase
+from tcp_proxy import Proxy
+
+
+class DistantProxy(Proxy):
+    """Adds at least 150 ms to each round trip."""
+
+    def _copy(self, source: socket.socket, sink: socket.socket, counted: bool) -> None:
+        with suppress(OSError):
+            while data := source.recv(65536):
+                time.sleep(0.075)
+                sink.sendall(data)
+            sink.shutdown(socket.SHUT_RDWR)
+
+
+class OutageTest(OperatorCase):
+    nodes = 3
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        super().setUpClass()
+        cls.ctl("topic create orders --replicas=3")
+        cls.ctl("topic create jobs --partitions=3 --replicas=1")
+        cls.ctl("append orders:0 paid")
+        cls.ctl("backup --all --into=nightly")
+        cls.whole = "nightly/" + os.listdir(cls.folder / "nightly")[0]
+        cls.cluster.kill(3)
+        cls.ctl("offsets orders")
+
+    def lacks_topics(self, command: str) -> set[bool]:
+        lines = self.ctl(f"{command} -o json").stdout.splitlines()
+        return {json.loads(line).get("lacksTopics", False) for line in lines}
+
+    def test_1_a_backup_that_lacks_a_topic_is_not_complete(self) -> None:
+        self.ctl("backup --all --into=nightly --timeout=4s", 4)
+        self.shell("tar -cf newest.tar -C nightly/$(ls nightly | tail -n 1) .")
+        self.assertEqual(self.lacks_topics(f"verify {self.whole} --complete"), {False})
+        for backup in ("nightly", "newest.tar"):
+            self.assertEqual(self.lacks_topics(f"verify {backup}"), {True})
+            self.refuses(f"verify {backup} --complete", 1, "lacks")
+
+        restore = "restore --all --from=nightly --replace --replicas=2"
+        said = self.ctl(restore).stderr
+        self.assertRegex(said, r"\bjobs\b")
+        self.assertIn(self.whole, said)
+        self.assertEqual(self.values("orders"), ["paid"])
+        self.assertEqual(self.lacks_topics(restore), {True})
+        self.refuses("restore jobs --from=nightly", 3, self.whole)
+
+    def test_2_a_restore_keeps_its_replication_factor_without_one_node(self) -> None:
+        wait_until("the controller misses node 3", lambda: sum(
+            node.get("live", False) for node in self.json("cluster describe")["nodes"]) == 2)
+        restore = f"restore orders --from={self.whole} --as=copy"
+        self.refuses(f"{restore} --replicas=4", 5, "NOT_ENOUGH_NODES")
+        self.ctl(restore)
+        self.ctl("append copy:0 sent")
+        self.assertEqual(self.json("topic describe copy")["replicaCount"], 3)
+        self.cluster.start()
+        wait_until("all partitions have their voters", lambda: json.loads(
+            self.ctl("status -o json", None).stdout)["partitionsShortOfVoters"] == 0, PATIENCE, 0.2)
+        self.cluster.kill(2)
+        self.assertEqual(self.values("copy"), ["paid", "sent"])
+
+    def test_3_a_distant_operator_sees_the_partitions_without_a_leader(self) -> None:
+        self.ctl(f"read copy:0 --linearizable --direct --bootstrap={self.cluster.addresses[1]}",
+                 None)
+        for node in set(self.cluster.processes) - {1}:
+            self.cluster.kill(node)
+        wait_until("no leader", lambda: self.ctl("status --timeout=2s", None).returncode == 10)
+        proxy = DistantProxy(lambda _: self.cluster.addresses[1])
+        distant = f"--direct --bootstrap={proxy.address} --timeout=6s"
+        doctor = self.spawn(f"doctor -o json {distant}")
+        self.assertIn("orders:0", self.ctl(f"status {distant}", 10).stdout)
+        findings = json.loads(doctor.communicate()[0])["findings"]
+        self.assertIn("orders:0", [name for found in findings for name in found["partitions"]])
+
+    def test_4_a_backup_of_a_surviving_replica_is_not_complete(self) -> None:
+        self.ctl("backup copy --to=survivor --stale-ok")
+        self.ctl("verify survivor")
+        self.refuses("verify survivor --complete", 1, "may lack")
+
+
+if __name__ == "__main__":
+    case_report.main()
