@@ -18,6 +18,8 @@ data. A row without a file names a case of this one.
 | a full or slow disk | `node drain` | test_7_a_full_node_is_drained |
 | a node is gone | `node remove --lost` | test_8_a_lost_node_is_removed |
 | SUPERSEDED | `replica refill` | test_9_a_superseded_replica_is_rebuilt |
+| a rejected disk has the last copy | rescue, then wipe | test_1 and test_3 |
+| STORAGE_FULL or `no_room` | delete, trim or enlarge | cluster/disk_space_test.py |
 | a lost or slow disk | replace the disk | manual/procedures_test.py |
 | a lost majority, or restored volumes | recover | manual/recovery_test.py |
 | the refusing peers are lost | `recover unfence` | cluster/refused_disk_test.py |
@@ -46,6 +48,7 @@ PROGRAMS = [os.path.abspath(path) for path in sys.argv[1:3]]
 CLOCK_LIBRARY = os.path.abspath(sys.argv[3])
 SECTIONS = operations_document.sections()
 EXPORT = SECTIONS["Export records"][0]
+_, RESCUE, RESTORE = SECTIONS["Rescue a topic from a stopped node"]
 STOP = "kill -TERM ${{pid[{0}]}}; wait ${{pid[{0}]}}"
 
 
@@ -107,12 +110,27 @@ class RemediesTest(unittest.TestCase):
             self.shell.run(block)
         self.await_repair()
 
+    def run_for(self, topic: str, block: Block) -> None:
+        """Runs a block about `orders` for another topic."""
+        self.sh(*(text.replace("orders", topic) for text in (block.commands, *block.expected)))
+
+    def check_rescued(self, topic: str, *values: str) -> None:
+        self.run_for(topic, RESTORE)
+        read = self.sh(f"quorumctl read {topic}-rescued:0 --linearizable -o raw 2>/dev/null")
+        self.assertEqual(read.split(), list(values))
+        self.sh(f"quorumctl topic delete {topic}-rescued; rm -r rescued")
+
     def test_1_a_restored_disk_is_replaced(self) -> None:
+        self.sh("quorumctl topic create lonely --replicas=1\n"
+                "quorumctl quorum alter lonely --nodes=3 --wait; quorumctl append lonely:0 only")
         self.sh(f"{STOP.format(3)}; cp -a node3 image; start 3; ready 3")
         self.append("orders")
         self.sh(f"{STOP.format(3)}; rm -r node3; mv image node3")
         self.start_in_vain(3, "FENCED")
+        self.run_for("lonely", RESCUE)
+        self.sh("quorumctl topic delete lonely")
         self.replace_disk_of_node_3()
+        self.check_rescued("lonely", "only")
         self.check_records(3)
 
     def test_2_a_corrupt_disk_is_replaced(self) -> None:
@@ -125,11 +143,17 @@ class RemediesTest(unittest.TestCase):
 
     def test_3_a_stray_joins(self) -> None:
         self.sh(f"{STOP.format(3)}; rm -r node3")
+        # At another address, the cluster does not find it at first.
         self.sh("quorumd format --data-dir=node3 --cluster-id=demo --node-id=3 "
-                "--initial-voters=3@127.0.0.1:7103:3f2a41bd-9b0e-4c55-a6f5-1d1c8e0f9aff; start 3")
-        self.sh("until grep 'this node was bootstrapped' node3.log; do sleep 0.2; done")
+                "--initial-voters=3@127.0.0.2:7103:3f2a41bd-9b0e-4c55-a6f5-1d1c8e0f9aff\n"
+                "host=127.0.0.2 nodes=127.0.0.2:7103 start 3; ready 3\n"
+                "quorumctl append --create astray:0 only --bootstrap=127.0.0.2:7103")
+        self.sh(f"{STOP.format(3)}; start 3\n"
+                "until grep 'this node was bootstrapped' node3.log; do sleep 0.2; done")
         self.sh(STOP.format(3))
+        self.run_for("astray", RESCUE)
         self.replace_disk_of_node_3()
+        self.check_rescued("astray", "only")
         self.check_records(3)
 
     def test_4_a_single_replica_is_copied(self) -> None:
@@ -198,7 +222,7 @@ class RemediesTest(unittest.TestCase):
                        f"quorumctl recover plan node2.inspection --lost={lost} --to=recovery.plan")
         self.sh(re.findall("quorumd recover apply .*", plan)[0].replace("=DIR", "=node2"))
         self.sh("start 2; start 5")
-        self.assertIn("quorumctl replica refill", self.await_finding("SUPERSEDED")["summary"])
+        self.assertIn("quorumctl replica refill", self.await_finding("SUPERSEDED")["advice"])
         self.sh("quorumctl replica refill __metadata:0 --node=5")
         self.replace_disk_of_node_3()
         self.sh("ready 5")
