@@ -2,6 +2,7 @@
 
 import socket
 import threading
+import time
 from collections.abc import Callable
 from contextlib import suppress
 
@@ -12,6 +13,13 @@ class Proxy:
     def __init__(self, choose: Callable[[int], str | None]) -> None:
         self.choose = choose
         self.received = 0
+        self.returned = 0
+        # Gets the port of a caller, and each piece that it sends.
+        self.watch: Callable[[int, bytes], None] = lambda port, data: None
+        # The bandwidth that all responses share.
+        self.bytes_per_second = float("inf")
+        self._link = threading.Lock()
+        self._muted: set[socket.socket] = set()
         self.connections: list[tuple[int, socket.socket]] = []
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.address = f"127.0.0.1:{self.listener.getsockname()[1]}"
@@ -24,6 +32,10 @@ class Proxy:
                 with suppress(OSError):
                     connection.shutdown(socket.SHUT_RDWR)
 
+    def mute(self) -> None:
+        """The open connections lose all bytes from now on, but TCP still acknowledges them."""
+        self._muted = {connection for _, connection in self.connections}
+
     def _accept(self) -> None:
         while True:
             near, (_, port) = self.listener.accept()
@@ -34,16 +46,28 @@ class Proxy:
         with near, socket.socket() as far, suppress(OSError):
             if target := self.choose(port):
                 far.connect(("127.0.0.1", int(target.split(":")[1])))
-                back = threading.Thread(target=self._copy, args=(far, near, False), daemon=True)
+                back = threading.Thread(target=self._copy, args=(far, near, None), daemon=True)
                 back.start()
-                self._copy(near, far, True)
+                self._copy(near, far, port)
                 back.join()
 
-    def _copy(self, source: socket.socket, sink: socket.socket, counted: bool) -> None:
+    def _copy(self, source: socket.socket, sink: socket.socket, caller: int | None) -> None:
+        """`caller` is the port of the source, or None for responses."""
         with suppress(OSError):
             sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             while data := source.recv(65536):
-                self.received += len(data) if counted else 0
-                sink.sendall(data)
+                if caller is None:
+                    self._pace(len(data))
+                else:
+                    self.received += len(data)
+                    self.watch(caller, data)
+                if self._muted.isdisjoint((source, sink)):
+                    sink.sendall(data)
         with suppress(OSError):
-            sink.shutdown(socket.SHUT_RDWR)
+            if self._muted.isdisjoint((source, sink)):
+                sink.shutdown(socket.SHUT_RDWR)
+
+    def _pace(self, size: int) -> None:
+        with self._link:
+            time.sleep(size / self.bytes_per_second)
+            self.returned += size
