@@ -153,6 +153,7 @@ class NewReplicasTest(SpaceCase):
         self.assertEqual(self.probe(), "")
         # Only the new replicas need space.
         self.ctl("quorum alter clicks --nodes=1,2 --wait")
+        self.refuses("node drain 1 --reduce", 5, "--force")
         self.ctl("topic alter forced --replicas=3 --force")
 
         self.await_margin(3, 64)

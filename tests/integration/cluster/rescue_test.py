@@ -117,7 +117,8 @@ class KilledNodeTest(RescueCase):
         self.assertIn("plain", self.dump("backup --topic=absent --to=none", 2).stderr)
         for options in (f"--partition={self.ids['plain']}:3 --to=none", "--to=none",
                         "--topic=plain", "--topic=plain --to=-", "--topic=plain --to=s3://a/b",
-                        "--topic=trimmed --to=untrimmed", "--topic=plain --to=data1"):
+                        "--topic=trimmed --to=untrimmed", "--topic=plain --to=data1",
+                        "--topic=plain --to=other/../data1/new"):
             with self.subTest(options):
                 self.dump(f"backup {options}", 2)
         self.assertFalse((self.folder / "none").exists())
@@ -133,6 +134,13 @@ class KilledNodeTest(RescueCase):
         self.ctl("verify corrupt", 1)
         self.rescue("--topic=large --to=corrupt")
         self.ctl("verify corrupt")
+
+    def test_a_rerun_replaces_a_lost_or_corrupt_file(self) -> None:
+        self.rescue("--topic=plain --to=again")
+        self.shell("rm again/*-0.records; echo corrupt | tee again/*-2.records >/dev/null")
+        lines = self.rescue("--topic=plain --to=again")
+        self.assertEqual([line["outcome"] for line in lines], ["saved", "kept", "saved"])
+        self.ctl("verify again")
 
     def test_dump_log_says_what_it_omits(self) -> None:
         plain, small = (f"log --records --partition={self.ids[name]}:0"

@@ -62,8 +62,9 @@ class ArchiveTest(OperatorCase):
             self.check_readable(f"tar -H pax {arguments} -cf packed -C backups/monday .")
 
     def test_a_compressed_archive_needs_a_pipe(self) -> None:
-        for program in ("gzip", "bzip2", "xz"):
-            self.check_no_data_loss(f"tar -c -C backups/monday . | {program} >packed", "compress")
+        for form in ("gztar", "bztar", "xztar", "zip"):
+            archive = shutil.make_archive(str(self.folder / form), form, self.folder / "backups")
+            self.check_no_data_loss(f"mv {archive} packed", "compress")
 
     def test_an_archive_needs_exactly_one_backup(self) -> None:
         self.shell("mkdir both; cp -r backups/monday both/monday; cp -rl both/monday both/tuesday")

@@ -138,6 +138,8 @@ class RemediesTest(unittest.TestCase):
         self.append("orders")
         self.sh(f"{STOP.format(3)}; rm -r node3/db; mv older node3/db")
         self.start_in_vain(4, "BEHIND_ACKED_FLOOR")
+        self.sh("quorumd dump backup --data-dir=node3 --topic=orders --to=behind || echo code $?\n"
+                "ls behind", "code 4", ".incomplete")
         self.replace_disk_of_node_3()
         self.check_records(3)
 
