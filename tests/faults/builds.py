@@ -8,9 +8,12 @@ import shutil
 import subprocess
 
 from generated_stubs import ROOT
+from network import Cluster
 
 HERE = pathlib.Path(__file__).resolve().parent
 CLIENT = pathlib.Path(ROOT, "client")
+# Many short-lived JVMs share few cores.
+JVM_FLAGS = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-Xmx512m")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -30,10 +33,13 @@ class Bug:
 
 
 BUGS = {
-    # In these two, the shard stays open after a put that has returned without an outcome.
+    # In these three, the shard stays open after a put that has returned without an outcome.
     "python": Bug("deadline", "wrong log", "python/quorum_client/_shard.py",
                   "            else:\n                self.lose()\n", ""),
     "go": Bug("deadline", "wrong log", "go/shard.go", "if s.writer.ended == nil {", "if false {"),
+    "java": Bug("deadline", "wrong log",
+                "java/src/main/java/io/quorum/client/internal/Sequencer.java",
+                "} else if (owner != null) {", "} else if (false) {"),
     # BUILD.bazel plants this one: a put returns before the table shows its record.
     "cpp": Bug("last_word", "wrong log"),
 }
@@ -63,6 +69,32 @@ def _go(programs: pathlib.Path, folder: pathlib.Path, bug: Bug | None) -> list[s
     return [str(folder / "driver")]
 
 
+def _java(programs: pathlib.Path, folder: pathlib.Path, bug: Bug | None) -> list[str]:
+    install = os.path.join(ROOT, "tools/install/java_client.sh")
+    library = subprocess.check_output([install], text=True).splitlines()[-1]
+    sources = [HERE / "FaultDriver.java"]
+    if bug is not None:
+        sources.append(folder / os.path.basename(bug.file))
+        bug.write(sources[-1])
+    subprocess.run(["javac", *(f"-J{flag}" for flag in JVM_FLAGS), "-proc:none", "-Xlint:all",
+                    "-Werror", "-cp", library, "-d", folder / "classes", *sources], check=True)
+    # The JVM archives only the classes of jars.
+    jar = shutil.make_archive(str(folder / "driver"), "zip", folder / "classes")
+    words = [*JVM_FLAGS, "-Xlog:disable", "-cp", f"{jar}:{library}", "FaultDriver"]
+    if bug is not None:
+        return ["java", *words]
+    # An archive of the classes that one driver has loaded makes each later start cheaper.
+    archive = folder / "classes.jsa"
+    with Cluster(programs / "service/server/quorumd", programs / "client/quorumctl/quorumctl",
+                 folder, nodes=1) as cluster:
+        cluster.start()
+        cluster.ctl("topic create t")
+        subprocess.run(["java", f"-XX:ArchiveClassesAtExit={archive}", *words, "table",
+                        cluster.bootstrap(), "t", "t"], stdin=subprocess.DEVNULL,
+                       stdout=subprocess.DEVNULL, check=True)
+    return ["java", f"-XX:SharedArchiveFile={archive}", *words]
+
+
 def _cpp(programs: pathlib.Path, folder: pathlib.Path, bug: Bug | None) -> list[str]:
     path = programs / "tests/faults" / ("driver" if bug is None else "planted_driver")
     assert path.exists(), f"{path} is missing; build //tests/faults:{path.name}"
@@ -72,5 +104,5 @@ def _cpp(programs: pathlib.Path, folder: pathlib.Path, bug: Bug | None) -> list[
 def build(language: str, planted: bool, programs: pathlib.Path, folder: pathlib.Path) -> list[str]:
     """Returns the command of a driver. `programs` has the folders of bazel-bin."""
     folder.mkdir()
-    builder = {"cpp": _cpp, "go": _go, "python": _python}[language]
+    builder = {"cpp": _cpp, "go": _go, "java": _java, "python": _python}[language]
     return builder(programs, folder, BUGS[language] if planted else None)

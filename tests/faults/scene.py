@@ -12,7 +12,7 @@ from group import PATIENT, Group
 from local_cluster import CLUSTER_ID
 from network import PATIENT_NODES, Cluster, Haproxy, RelayedCluster
 
-LANGUAGES = ("cpp", "go", "python")
+LANGUAGES = ("cpp", "go", "java", "python")
 
 
 @dataclasses.dataclass(frozen=True)

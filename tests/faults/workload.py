@@ -63,7 +63,7 @@ class Workload:
             group.nodes, group.options = nodes or group.nodes, list(options)
         self._streams = [_Streams(group) for group in self._topics]
         self._watchers = [self.shards.start("owners", "w") for _ in self._topics]
-        self.members = self.shards.counting("abc"[: len(self._topics)])
+        self.members = self.shards.counting("abcd"[: len(self._topics)])
         self.progress()
         self._grants = [member.said("own") for member in self.members]
         return self

@@ -1,0 +1,271 @@
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static java.util.concurrent.TimeUnit.MILLISECONDS;
+
+import com.google.protobuf.ByteString;
+import io.quorum.client.Committed;
+import io.quorum.client.LeadOptions;
+import io.quorum.client.Member;
+import io.quorum.client.MemberReplacedException;
+import io.quorum.client.NewRecord;
+import io.quorum.client.OwnersWatch;
+import io.quorum.client.Position;
+import io.quorum.client.Producer;
+import io.quorum.client.QuorumClient;
+import io.quorum.client.QuorumException;
+import io.quorum.client.RefusedException;
+import io.quorum.client.Shard;
+import io.quorum.client.Start;
+import io.quorum.client.Table;
+import io.quorum.client.Tail;
+import io.quorum.client.TailEvent;
+import io.quorum.client.TailMany;
+import io.quorum.client.Writer;
+import java.io.BufferedReader;
+import java.io.InputStreamReader;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.Semaphore;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+
+/** The driver of the fault suite for the Java library. README.md describes its protocol. */
+final class FaultDriver {
+  private static final Duration POLL = Duration.ofMillis(50);
+
+  private final String topic;
+  private final String name;
+  private final Map<String, Integer> options = new HashMap<>();
+  private final CountDownLatch counting = new CountDownLatch(1);
+  private final CountDownLatch returning = new CountDownLatch(1);
+  private final Semaphore syncs = new Semaphore(0);
+  private final CompletableFuture<Boolean> inputEnded = new CompletableFuture<>();
+
+  private FaultDriver(List<String> words) {
+    topic = words.get(2);
+    name = words.get(3);
+    for (String option : words.subList(4, words.size())) {
+      String[] parts = option.split("=", 2);
+      options.put(parts[0], parts.length == 1 ? 1 : Integer.parseInt(parts[1]));
+    }
+  }
+
+  public static void main(String[] words) throws InterruptedException {
+    var driver = new FaultDriver(List.of(words));
+    var commands = new Thread(driver::obey);
+    commands.setDaemon(true);
+    commands.start();
+    try (var client = QuorumClient.builder(words[1]).direct(driver.has("direct")).connect()) {
+      driver.play(words[0], client);
+    } catch (MemberReplacedException e) {
+      say("exit replaced");
+      return;
+    } catch (QuorumException e) {
+      say("exit error", e.getMessage());
+      return;
+    }
+    say("exit ok");
+  }
+
+  private void play(String role, QuorumClient client) throws InterruptedException {
+    switch (role) {
+      case "member" -> member(client);
+      case "produce" -> produce(client);
+      case "tail" -> tail(client);
+      case "tail-many" -> tailMany(client);
+      case "table" -> table(client);
+      case "owners" -> owners(client);
+      default -> throw new IllegalArgumentException("unknown role " + role);
+    }
+  }
+
+  private void obey() {
+    for (var lines = new BufferedReader(new InputStreamReader(System.in, UTF_8)).lines().iterator();
+        lines.hasNext(); ) {
+      switch (lines.next()) {
+        case "count" -> counting.countDown();
+        case "return" -> returning.countDown();
+        case "sync" -> syncs.release();
+        default -> {}
+      }
+    }
+    inputEnded.complete(true);
+  }
+
+  private boolean has(String option) {
+    return options.containsKey(option);
+  }
+
+  private static void say(Object... words) {
+    String line = Stream.of(words).map(String::valueOf).collect(Collectors.joining(" "));
+    System.out.println(line.replace('\n', ' '));
+  }
+
+  private void member(QuorumClient client) throws InterruptedException {
+    var lead =
+        LeadOptions.builder()
+            .member(name)
+            .address("at-" + name)
+            .restartOnError(has("restart"))
+            .leaveOnHang(has("leave-stuck"));
+    Member member = client.lead(topic, lead.build(), this::work);
+    var unused = inputEnded.thenRun(member::close);
+    member.await();
+  }
+
+  private void work(Shard shard) throws InterruptedException {
+    say("own", shard.partition(), shard.token().offset(), shard.table().size(), number(shard));
+    try {
+      if (has("hang")) {
+        returning.await();
+      }
+      if (has("changes")) {
+        showChanges(shard);
+      } else {
+        count(shard);
+      }
+    } finally {
+      say("end", shard.partition(), shard.token().offset());
+    }
+  }
+
+  private static int number(Shard shard) {
+    String value = shard.table().get("n").map(ByteString::toStringUtf8).orElse("0");
+    return Integer.parseInt(value.split(" ", 2)[0]);
+  }
+
+  private void count(Shard shard) throws InterruptedException {
+    // Many idle shards must not keep the machine busy.
+    for (Duration pause = POLL; counting.getCount() > 0; ) {
+      if (shard.awaitEnd(pause)) {
+        return;
+      }
+      pause = Duration.ofMillis(Math.min(1000, pause.toMillis() + 10));
+    }
+    for (boolean ended = shard.ended();
+        !ended;
+        ended = shard.awaitEnd(has("last-word") ? Duration.ZERO : POLL)) {
+      try {
+        step(shard);
+      } catch (QuorumException e) {
+        if (!has("deadline")) {
+          throw e;
+        }
+      }
+    }
+    if (has("last-word")) {
+      String outcome = "ok";
+      try {
+        step(shard);
+      } catch (QuorumException e) {
+        outcome = "failed";
+      }
+      say("last", shard.partition(), shard.token().offset(), outcome);
+    }
+  }
+
+  private void step(Shard shard) {
+    if (shard.table().get("poison").isPresent()) {
+      throw new IllegalStateException("the table has the key poison");
+    }
+    Writer writer =
+        has("deadline") ? shard.withTimeout(Duration.ofMillis(options.get("deadline"))) : shard;
+    try {
+      writer.put("n", (number(shard) + 1) + " " + shard.token().offset());
+    } catch (QuorumException e) {
+      say("failed", shard.partition(), shard.token().offset(), e.getMessage());
+      throw e;
+    }
+  }
+
+  private static void showChanges(Shard shard) throws InterruptedException {
+    Optional<ByteString> shown = Optional.empty();
+    Position seen;
+    do {
+      seen = shard.table().position();
+      Optional<ByteString> job = shard.table().get("job");
+      if (job.isPresent() && !job.equals(shown)) {
+        shown = job;
+        say("seen", shard.partition(), job.get().toStringUtf8());
+      }
+    } while (shard.table().awaitChange(seen));
+  }
+
+  private void produce(QuorumClient client) throws InterruptedException {
+    String padding = has("pad") ? " " + "x".repeat(options.get("pad")) : "";
+    while (!counting.await(POLL.toMillis(), MILLISECONDS)) {
+      if (inputEnded.isDone()) {
+        return;
+      }
+    }
+    Producer producer = client.producer(topic);
+    for (int i = 1; !inputEnded.isDone(); i++) {
+      var record = NewRecord.ofValue(ByteString.copyFromUtf8(name + " " + i + padding));
+      try {
+        Committed done =
+            producer.partition(i % options.getOrDefault("partitions", 1)).append(List.of(record));
+        say("acked", i, done.partition(), done.offset());
+      } catch (QuorumException e) {
+        say(e instanceof RefusedException ? "refused" : "unknown", i, e.getMessage());
+      }
+      Thread.sleep(10);
+    }
+  }
+
+  private void tail(QuorumClient client) throws InterruptedException {
+    Tail tail = client.tail(topic, 0, Start.earliest());
+    while (!inputEnded.isDone()) {
+      tail.poll(POLL).forEach(FaultDriver::show);
+    }
+  }
+
+  private void tailMany(QuorumClient client) throws InterruptedException {
+    TailMany tails = client.tailMany();
+    for (int partition = 0; partition < options.getOrDefault("partitions", 1); partition++) {
+      tails.add(topic, partition, Start.earliest());
+    }
+    while (!inputEnded.isDone()) {
+      tails.poll(POLL).forEach(FaultDriver::show);
+    }
+  }
+
+  private static void show(TailEvent event) {
+    if (event instanceof TailEvent.Entry entry) {
+      say("record", entry.partition(), entry.offset(), entry.value().toStringUtf8());
+    }
+  }
+
+  private void table(QuorumClient client) throws InterruptedException {
+    Table table = client.table(topic, 0);
+    for (String shown = ""; !inputEnded.isDone(); Thread.sleep(options.getOrDefault("poll", 50))) {
+      String view = view(table);
+      if (!view.equals(shown)) {
+        shown = view;
+        say("rows", view);
+      }
+      if (syncs.tryAcquire()) {
+        table.sync();
+        say("synced", view(table));
+      }
+    }
+  }
+
+  private static String view(Table table) {
+    Map<ByteString, ByteString> rows = table.state().rows();
+    return Stream.of("a", "b")
+        .map(key -> rows.get(ByteString.copyFromUtf8(key)))
+        .map(value -> value == null ? "-" : value.toStringUtf8())
+        .collect(Collectors.joining(" "));
+  }
+
+  private void owners(QuorumClient client) throws InterruptedException {
+    OwnersWatch watch = client.watchOwners(topic, LeadOptions.DEFAULT_GROUP);
+    while (!inputEnded.isDone()) {
+      watch.poll(POLL).ifPresent(now -> say("owners", now.members().size(), now.unowned().size()));
+    }
+  }
+}
