@@ -14,6 +14,7 @@ from pathlib import Path
 import chart
 import clients
 import instructions
+import java
 import lead
 import options as flags
 import report
@@ -40,6 +41,7 @@ RUNS = {
     "catalog": scenarios.catalog, "voters": scenarios.voters, "secure": secure.secure,
     "relayed": scenarios.relayed, "lead": lead.lead, "clients": clients.clients,
     "tables": lead.idle_tables, "overload": runs.overload, "stubs": stubs.stubs,
+    "java": java.java,
 }
 # The runs that measure peers, with these peers.
 PEERS_OF = {"load": PEERS, "open": PEERS, "syncs": PEERS, "kills": ("etcd",), "lead": ("etcd",),
@@ -70,12 +72,12 @@ def _sides(options: argparse.Namespace) -> list[Programs]:
                 "//service/server:quorumd", "//tests/integration/harness:libstuck_sync.so",
                 "//client/quorumctl")
     # These runs have clients of their own.
-    unused = set(options.runs) <= {"lead", "clients", "tables", "stubs"}
+    unused = set(options.runs) <= {"lead", "clients", "tables", "stubs", "java"}
     generator = options.generator or (Path(GENERATOR) if unused else
                                       _program(GENERATOR, options.bin, Path("bazel-bin")))
     quorumd = _program("service/server/quorumd", options.bin)
     _output("tools/release/flavour.py", str(quorumd))
-    if {"secure", "clients", "stubs"} & set(options.runs):
+    if {"secure", "clients", "stubs", "java"} & set(options.runs):
         options.quorumctl = _program("client/quorumctl/quorumctl", options.bin)
     sides = [Programs("quorum", quorumd, generator.resolve(), options.quorumd)]
     if options.against:

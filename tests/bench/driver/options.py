@@ -14,7 +14,7 @@ SYSTEMS = ("quorum", "etcd", "nats", "kafka", "floors")
 DEFAULT_RUNS = ("writers", "kills", "many", "relayed", "tables", "overload")
 OTHER_RUNS = ("load", "open", "spread", "tails", "catchup", "syncs", "secure", "instructions",
               "idle", "busy", "compact", "space", "install", "catalog", "voters", "lead", "clients",
-              "stubs")
+              "stubs", "java")
 CLIENTS = ("append", "producer", "batch", "idempotent")
 # The value of each flag without and with --quick.
 DEFAULTS = {"seconds": (10, 1), "kafka_warmup": (60, 5), "kills": (0, 2),
@@ -161,7 +161,7 @@ def parse(arguments: Sequence[str]) -> argparse.Namespace:
         parser.error("--save rewrites all figures, so --runs needs the --results of a full run")
     options.runs = ["pair"] if options.load else options.runs or DEFAULT_RUNS
     if "clients" in options.runs:
-        options.runs.append("stubs")
+        options.runs += ["stubs", "java"]
     for name, values in DEFAULTS.items():
         if getattr(options, name) is None:
             setattr(options, name, values[options.quick])

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
 import report_clients
+import report_java
 import report_lead
 import report_page
 import report_scenarios
@@ -140,6 +141,7 @@ SECTIONS: list[tuple[str, str, str, Callable[[Sequence[Run]], Iterable[str]]]] =
     ("costs", "Idle cost and overload", "many tables relayed overload", report_page.costs),
     ("lead", "Lead", "lead", report_lead.lines),
     ("clients", "The Go and Python libraries", "clients", report_clients.lines),
+    ("java", "The Java library", "java", report_java.lines),
     ("stubs", "The examples with plain stubs", "stubs", report_stubs.lines),
     ("secure", "The price of security", "secure", _secure),
     ("instructions", "Instructions of an append", "instructions", _instructions),

@@ -75,6 +75,13 @@ class ClientsTest(unittest.TestCase):
                 for role, ms in (("follower", 5), ("leader", 2000))]
         self.assertEqual([row[1] for row in rows_of(runs, "clients")], ["5 ms", "2,000 ms"])
 
+    def test_java_is_compared_with_go_where_both_were_measured(self):
+        pauses = [("java", "cut", 3000), ("go", "cut", 2000), ("java", "frozen", 1000)]
+        runs = [{"run": "java_pause", "row": "java", "language": language, "fault": fault,
+                 "pause_ms": ms} for language, fault, ms in pauses]
+        self.assertEqual(rows_of(runs, "java"),
+                         [["longest pause in ms, cut", "3,000", "2,000", "1.50"]])
+
     def test_the_stubs_show_their_longest_pause_of_all_rounds(self):
         pauses = [("Java", "cut", 4000), ("Java", "cut", 3000), ("Python", "frozen", 1000)]
         runs = [{"run": "stubs_pause", "row": "stubs", "language": language, "fault": fault,
