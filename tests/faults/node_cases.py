@@ -100,7 +100,7 @@ def cut_leader(scene: Scene) -> None:
     load.check()
 
 
-@case(["go", "java", "python"], together=True)
+@case(together=True)
 def cut_node_with_default_timeouts(scene: Scene) -> None:
     """Node 1 loses its peers. It coordinates one group of each language and relays for another."""
     cluster = scene.cluster(relayed=True, timeouts=DEFAULT_NODES)
