@@ -37,6 +37,8 @@ def leave_free(disk: Path | str, mib: float) -> None:
 
 
 class SmallCluster(LocalCluster):
+    wait_seconds = PATIENCE
+
     def serve_flags(self, node: int) -> list[str]:
         return [*super().serve_flags(node), "--shards=1",
                 f"--disk-free-min-bytes={LOW_WATER_MIB}MiB"]
