@@ -36,8 +36,10 @@ use_bazel
 use python
 symbolizer="$(toolchain lint)/bin/llvm-symbolizer" || exit
 if [[ "$*" == tsan ]]; then
-  # gRPC is not instrumented, so these tests open no channel. Power cuts take too long.
-  run_stage ThreadSanitizer sanitized tsan '-PowerCut*:Damage*' \
+  # The suites that have threads but open no channel, because gRPC is not instrumented.
+  suites='ShardPool*:LoopThread*:InlineRound*:Waker*:StopGuardTest.*:LogOutputTest.*'
+  suites+=':RocksStoreTest.*:HangingDisk.*:BackgroundPaceTest.*:PreparedWalTest.*'
+  run_stage ThreadSanitizer sanitized tsan "${suites}-*DeathTest*" \
     //tests/service/server:server_test //tests/storage/rocksdb:rocksdb_test
 else
   run_stage "AddressSanitizer, UBSan" sanitized asan '*' //tests/fuzz/... \
