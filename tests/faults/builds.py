@@ -37,10 +37,10 @@ BUGS = {
     "python": Bug("deadline", "wrong log", "python/quorum_client/_shard.py",
                   "            else:\n                self.lose()\n", ""),
     "go": Bug("deadline", "wrong log", "go/shard.go", "if s.writer.ended == nil {", "if false {"),
-    "java": Bug("deadline", "wrong log",
-                "java/src/main/java/io/quorum/client/internal/Sequencer.java",
-                "} else if (owner != null) {", "} else if (false) {"),
-    # BUILD.bazel plants this one: a put returns before the table shows its record.
+    "java": Bug("last_word", "wrong log",
+                "java/src/main/java/io/quorum/client/internal/OwnedShard.java",
+                "if (!lost && !tableHas(committed.end().offset())) {", "if (false) {"),
+    # BUILD.bazel plants this one. As in Java, a put returns before the table shows its record.
     "cpp": Bug("last_word", "wrong log"),
 }
 
