@@ -24,8 +24,8 @@ import storm  # noqa: E402
 from network import Cluster  # noqa: E402
 from scene import CASES, LANGUAGES, Scene  # noqa: E402
 
-# Most cases wait most of the time, so several run on each core.
-JOBS = 6
+# Most cases wait most of the time. But each starts several JVMs, and more runs starve them.
+JOBS = 3
 # The faults of a case may miss a bug by chance.
 PLANTED_RUNS = 3
 
