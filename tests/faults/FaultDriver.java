@@ -59,7 +59,9 @@ final class FaultDriver {
     var commands = new Thread(driver::obey);
     commands.setDaemon(true);
     commands.start();
-    try (var client = QuorumClient.builder(words[1]).direct(driver.has("direct")).connect()) {
+    // Many JVMs start at once, so the first connection may take long.
+    var builder = QuorumClient.builder(words[1]).timeout(Duration.ofMinutes(2));
+    try (var client = builder.direct(driver.has("direct")).connect()) {
       driver.play(words[0], client);
     } catch (MemberReplacedException e) {
       say("exit replaced");
