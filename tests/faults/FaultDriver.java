@@ -59,9 +59,7 @@ final class FaultDriver {
     var commands = new Thread(driver::obey);
     commands.setDaemon(true);
     commands.start();
-    // Many JVMs start at once, so the first connection may take long.
-    var builder = QuorumClient.builder(words[1]).timeout(Duration.ofMinutes(2));
-    try (var client = builder.direct(driver.has("direct")).connect()) {
+    try (var client = connect(QuorumClient.builder(words[1]).direct(driver.has("direct")))) {
       driver.play(words[0], client);
     } catch (MemberReplacedException e) {
       say("exit replaced");
@@ -71,6 +69,19 @@ final class FaultDriver {
       return;
     }
     say("exit ok");
+  }
+
+  /** Many JVMs start at once, so the first connection may take longer than the default timeout. */
+  private static QuorumClient connect(QuorumClient.Builder builder) {
+    for (int left = 4; ; left--) {
+      try {
+        return builder.connect();
+      } catch (QuorumException e) {
+        if (left == 0 || e.code() != io.grpc.Status.Code.UNAVAILABLE) {
+          throw e;
+        }
+      }
+    }
   }
 
   private void play(String role, QuorumClient client) throws InterruptedException {
