@@ -100,7 +100,8 @@ clang_tidy_run() {
   # The build reports the compiler's warnings, which are wrong for a header that is read alone.
   local flags=(--quiet -p . --config-file=.clang-tidy --extra-arg=-w --extra-arg=-iquote.
     "--extra-arg=-resource-dir=${CLANG_RESOURCE_DIR}" "--header-filter=(^|/)($(tr ' ,' '||' <<<"$*"))\$")
-  # A header or a unit gets the command of any source nearby, which may use no schema.
+  # A header or a unit gets the command of any source nearby, which may use no schema and no plant.
+  flags+=(--extra-arg=-DQUORUM_PLANTS=1)
   while read -r generated; do
     flags+=("--extra-arg=-isystem${generated}")
   done < <(grep -o '/[^" ]*/bazel-out/[^" ]*/generated' compile_commands.json | sort -u)
