@@ -368,6 +368,9 @@ const (
 	// FAILED_PRECONDITION: the group has the most members that it may have, or the topic the most
 	// groups. Metadata: limit.
 	ErrorReason_ERROR_REASON_GROUP_LIMIT_REACHED ErrorReason = 49
+	// FAILED_PRECONDITION: Get has scanned the most bytes that it may, and has not reached the end of
+	// the partition. A retry does not help. Keep a table, or use more partitions. Metadata: limit.
+	ErrorReason_ERROR_REASON_SCAN_LIMIT_EXCEEDED ErrorReason = 50
 )
 
 // Enum value maps for ErrorReason.
@@ -423,6 +426,7 @@ var (
 		47: "ERROR_REASON_MEMBER_REPLACED",
 		48: "ERROR_REASON_MEMBER_EXPIRED",
 		49: "ERROR_REASON_GROUP_LIMIT_REACHED",
+		50: "ERROR_REASON_SCAN_LIMIT_EXCEEDED",
 	}
 	ErrorReason_value = map[string]int32{
 		"ERROR_REASON_UNSPECIFIED":                0,
@@ -475,6 +479,7 @@ var (
 		"ERROR_REASON_MEMBER_REPLACED":            47,
 		"ERROR_REASON_MEMBER_EXPIRED":             48,
 		"ERROR_REASON_GROUP_LIMIT_REACHED":        49,
+		"ERROR_REASON_SCAN_LIMIT_EXCEEDED":        50,
 	}
 )
 
@@ -540,7 +545,7 @@ const file_quorum_v1_error_proto_rawDesc = "" +
 	"\x1aERROR_CODE_DUPLICATE_VOTER\x10~\x12\x1e\n" +
 	"\x1aERROR_CODE_VOTER_NOT_FOUND\x10\x7f\x12\"\n" +
 	"\x1dERROR_CODE_FENCED_INCARNATION\x10\xe8\a\x12'\n" +
-	"\"ERROR_CODE_INCONSISTENT_LANE_COUNT\x10\xe9\a*\xc2\r\n" +
+	"\"ERROR_CODE_INCONSISTENT_LANE_COUNT\x10\xe9\a*\xe8\r\n" +
 	"\vErrorReason\x12\x1c\n" +
 	"\x18ERROR_REASON_UNSPECIFIED\x10\x00\x12 \n" +
 	"\x1cERROR_REASON_INVALID_REQUEST\x10\x01\x12(\n" +
@@ -592,7 +597,8 @@ const file_quorum_v1_error_proto_rawDesc = "" +
 	"\x1bERROR_REASON_QUOTA_EXCEEDED\x10.\x12 \n" +
 	"\x1cERROR_REASON_MEMBER_REPLACED\x10/\x12\x1f\n" +
 	"\x1bERROR_REASON_MEMBER_EXPIRED\x100\x12$\n" +
-	" ERROR_REASON_GROUP_LIMIT_REACHED\x101B|\n" +
+	" ERROR_REASON_GROUP_LIMIT_REACHED\x101\x12$\n" +
+	" ERROR_REASON_SCAN_LIMIT_EXCEEDED\x102B|\n" +
 	"\fio.quorum.v1B\n" +
 	"ErrorProtoP\x01Z9github.com/quorum-log/quorum/client/go/quorum/v1;quorumv1\xaa\x02\tQuorum.V1\xca\x02\tQuorum\\V1\xea\x02\n" +
 	"Quorum::V1b\x06proto3"

@@ -485,7 +485,15 @@ type AppendRequest struct {
 	TextRecords []*TextRecord `protobuf:"bytes,11,rep,name=text_records,json=textRecords,proto3" json:"text_records,omitempty"`
 	// The id that the topic must have, from an earlier answer. With another id the result is
 	// TOPIC_REPLACED. Absent: not checked.
-	TopicId       *uint64 `protobuf:"varint,12,opt,name=topic_id,json=topicId,proto3,oneof" json:"topic_id,omitempty"`
+	TopicId *uint64 `protobuf:"varint,12,opt,name=topic_id,json=topicId,proto3,oneof" json:"topic_id,omitempty"`
+	// True: `expected_offset` is a condition on the keys of this batch. A record with one of these
+	// keys at or above that offset always breaks it, committed or not, and so does a tombstone.
+	// Records of other keys need not. Requires `expected_offset`, and a key in each record.
+	//
+	// OFFSET_MISMATCH may be spurious, because the leader remembers only recent keys, and only from
+	// the first such condition of its epoch on. An older node ignores this field, and applies the
+	// condition to the whole partition. So read again, and retry.
+	SameKeys      bool `protobuf:"varint,13,opt,name=same_keys,json=sameKeys,proto3" json:"same_keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -602,6 +610,13 @@ func (x *AppendRequest) GetTopicId() uint64 {
 		return *x.TopicId
 	}
 	return 0
+}
+
+func (x *AppendRequest) GetSameKeys() bool {
+	if x != nil {
+		return x.SameKeys
+	}
+	return false
 }
 
 // A committed append.
@@ -1827,6 +1842,305 @@ func (x *ReadResponse) GetLastEpoch() int64 {
 	return 0
 }
 
+// Asks for the last record of one key.
+type GetRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The topic's name.
+	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	// The key. Required.
+	//
+	// Types that are valid to be assigned to KeyKind:
+	//
+	//	*GetRequest_Key
+	//	*GetRequest_BinaryKey
+	KeyKind isGetRequest_KeyKind `protobuf_oneof:"key_kind"`
+	// Where the key is. Required.
+	//
+	// Types that are valid to be assigned to Place:
+	//
+	//	*GetRequest_Partition
+	//	*GetRequest_PartitionCount
+	Place isGetRequest_Place `protobuf_oneof:"place"`
+	// The id that the topic must have, from an earlier answer. With another id the result is
+	// TOPIC_REPLACED. Absent: not checked.
+	TopicId *uint64 `protobuf:"varint,6,opt,name=topic_id,json=topicId,proto3,oneof" json:"topic_id,omitempty"`
+	// True: a replica answers from what it has, without asking the leader. The result may be stale.
+	StaleOk bool `protobuf:"varint,7,opt,name=stale_ok,json=staleOk,proto3" json:"stale_ok,omitempty"`
+	// The node answers only when it has all records below this offset, as in TailRequest.
+	MinOffset *int64 `protobuf:"varint,8,opt,name=min_offset,json=minOffset,proto3,oneof" json:"min_offset,omitempty"`
+	// The longest time to wait for a leader and for the scan, as in AppendRequest.
+	Timeout *durationpb.Duration `protobuf:"bytes,9,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	// True: a node that cannot answer the call itself returns NOT_LEADER with a hint, instead of
+	// forwarding the call.
+	NoForward bool `protobuf:"varint,10,opt,name=no_forward,json=noForward,proto3" json:"no_forward,omitempty"`
+	// The id of the node that forwards the call. The receiver does not forward it again. Clients
+	// leave this field out.
+	ForwardedBy *int32 `protobuf:"varint,11,opt,name=forwarded_by,json=forwardedBy,proto3,oneof" json:"forwarded_by,omitempty"`
+	// The id of the cluster that the caller means. A node of another cluster refuses the call with
+	// INCONSISTENT_CLUSTER_ID. Empty: not checked.
+	ClusterId     string `protobuf:"bytes,12,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetRequest) Reset() {
+	*x = GetRequest{}
+	mi := &file_quorum_v1_log_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetRequest) ProtoMessage() {}
+
+func (x *GetRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_log_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
+func (*GetRequest) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *GetRequest) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *GetRequest) GetKeyKind() isGetRequest_KeyKind {
+	if x != nil {
+		return x.KeyKind
+	}
+	return nil
+}
+
+func (x *GetRequest) GetKey() string {
+	if x != nil {
+		if x, ok := x.KeyKind.(*GetRequest_Key); ok {
+			return x.Key
+		}
+	}
+	return ""
+}
+
+func (x *GetRequest) GetBinaryKey() []byte {
+	if x != nil {
+		if x, ok := x.KeyKind.(*GetRequest_BinaryKey); ok {
+			return x.BinaryKey
+		}
+	}
+	return nil
+}
+
+func (x *GetRequest) GetPlace() isGetRequest_Place {
+	if x != nil {
+		return x.Place
+	}
+	return nil
+}
+
+func (x *GetRequest) GetPartition() uint32 {
+	if x != nil {
+		if x, ok := x.Place.(*GetRequest_Partition); ok {
+			return x.Partition
+		}
+	}
+	return 0
+}
+
+func (x *GetRequest) GetPartitionCount() uint32 {
+	if x != nil {
+		if x, ok := x.Place.(*GetRequest_PartitionCount); ok {
+			return x.PartitionCount
+		}
+	}
+	return 0
+}
+
+func (x *GetRequest) GetTopicId() uint64 {
+	if x != nil && x.TopicId != nil {
+		return *x.TopicId
+	}
+	return 0
+}
+
+func (x *GetRequest) GetStaleOk() bool {
+	if x != nil {
+		return x.StaleOk
+	}
+	return false
+}
+
+func (x *GetRequest) GetMinOffset() int64 {
+	if x != nil && x.MinOffset != nil {
+		return *x.MinOffset
+	}
+	return 0
+}
+
+func (x *GetRequest) GetTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.Timeout
+	}
+	return nil
+}
+
+func (x *GetRequest) GetNoForward() bool {
+	if x != nil {
+		return x.NoForward
+	}
+	return false
+}
+
+func (x *GetRequest) GetForwardedBy() int32 {
+	if x != nil && x.ForwardedBy != nil {
+		return *x.ForwardedBy
+	}
+	return 0
+}
+
+func (x *GetRequest) GetClusterId() string {
+	if x != nil {
+		return x.ClusterId
+	}
+	return ""
+}
+
+type isGetRequest_KeyKind interface {
+	isGetRequest_KeyKind()
+}
+
+type GetRequest_Key struct {
+	// As UTF-8.
+	Key string `protobuf:"bytes,2,opt,name=key,proto3,oneof"`
+}
+
+type GetRequest_BinaryKey struct {
+	// As bytes.
+	BinaryKey []byte `protobuf:"bytes,3,opt,name=binary_key,json=binaryKey,proto3,oneof"`
+}
+
+func (*GetRequest_Key) isGetRequest_KeyKind() {}
+
+func (*GetRequest_BinaryKey) isGetRequest_KeyKind() {}
+
+type isGetRequest_Place interface {
+	isGetRequest_Place()
+}
+
+type GetRequest_Partition struct {
+	// Index of the partition.
+	Partition uint32 `protobuf:"varint,4,opt,name=partition,proto3,oneof"`
+}
+
+type GetRequest_PartitionCount struct {
+	// The number of partitions over which the writers spread their keys. The node hashes the whole
+	// key as the libraries do, with Kafka's murmur2. If the topic has another number, the result is
+	// INVALID_REQUEST, because a key that growth has moved would look absent.
+	PartitionCount uint32 `protobuf:"varint,5,opt,name=partition_count,json=partitionCount,proto3,oneof"`
+}
+
+func (*GetRequest_Partition) isGetRequest_Place() {}
+
+func (*GetRequest_PartitionCount) isGetRequest_Place() {}
+
+// The state of one key. To change it only if nobody else has, append with `same_keys` and these
+// `partition`, `leader_epoch` and `topic_id`, and with `next_offset` as `expected_offset`.
+type GetResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The last record of the key. Absent if the key has none, or if that is a tombstone.
+	Record *TextRecord `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"`
+	// Index of the partition.
+	Partition *uint32 `protobuf:"varint,2,opt,name=partition,proto3,oneof" json:"partition,omitempty"`
+	// The result is the state of the key after all records below this offset.
+	NextOffset *int64 `protobuf:"varint,3,opt,name=next_offset,json=nextOffset,proto3,oneof" json:"next_offset,omitempty"`
+	// The epoch of the record before `next_offset`; not always the leader's current one. Recoveries
+	// and restores reuse offsets, so a condition needs this epoch too. Absent if the log is empty.
+	LeaderEpoch *int64 `protobuf:"varint,4,opt,name=leader_epoch,json=leaderEpoch,proto3,oneof" json:"leader_epoch,omitempty"`
+	// The id of the topic. Offsets and producers are valid only together with it.
+	TopicId       *uint64 `protobuf:"varint,5,opt,name=topic_id,json=topicId,proto3,oneof" json:"topic_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetResponse) Reset() {
+	*x = GetResponse{}
+	mi := &file_quorum_v1_log_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetResponse) ProtoMessage() {}
+
+func (x *GetResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_log_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetResponse.ProtoReflect.Descriptor instead.
+func (*GetResponse) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *GetResponse) GetRecord() *TextRecord {
+	if x != nil {
+		return x.Record
+	}
+	return nil
+}
+
+func (x *GetResponse) GetPartition() uint32 {
+	if x != nil && x.Partition != nil {
+		return *x.Partition
+	}
+	return 0
+}
+
+func (x *GetResponse) GetNextOffset() int64 {
+	if x != nil && x.NextOffset != nil {
+		return *x.NextOffset
+	}
+	return 0
+}
+
+func (x *GetResponse) GetLeaderEpoch() int64 {
+	if x != nil && x.LeaderEpoch != nil {
+		return *x.LeaderEpoch
+	}
+	return 0
+}
+
+func (x *GetResponse) GetTopicId() uint64 {
+	if x != nil && x.TopicId != nil {
+		return *x.TopicId
+	}
+	return 0
+}
+
 // Asks for the first offset and the high watermark of partitions.
 type ListOffsetsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1859,7 +2173,7 @@ type ListOffsetsRequest struct {
 
 func (x *ListOffsetsRequest) Reset() {
 	*x = ListOffsetsRequest{}
-	mi := &file_quorum_v1_log_proto_msgTypes[13]
+	mi := &file_quorum_v1_log_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1871,7 +2185,7 @@ func (x *ListOffsetsRequest) String() string {
 func (*ListOffsetsRequest) ProtoMessage() {}
 
 func (x *ListOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[13]
+	mi := &file_quorum_v1_log_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1884,7 +2198,7 @@ func (x *ListOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*ListOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_log_proto_rawDescGZIP(), []int{13}
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListOffsetsRequest) GetTopics() []*ListOffsetsRequest_Topic {
@@ -1947,7 +2261,7 @@ type ListOffsetsResponse struct {
 
 func (x *ListOffsetsResponse) Reset() {
 	*x = ListOffsetsResponse{}
-	mi := &file_quorum_v1_log_proto_msgTypes[14]
+	mi := &file_quorum_v1_log_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1959,7 +2273,7 @@ func (x *ListOffsetsResponse) String() string {
 func (*ListOffsetsResponse) ProtoMessage() {}
 
 func (x *ListOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[14]
+	mi := &file_quorum_v1_log_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1972,7 +2286,7 @@ func (x *ListOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*ListOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_log_proto_rawDescGZIP(), []int{14}
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListOffsetsResponse) GetTopics() []*ListOffsetsResponse_Topic {
@@ -2019,7 +2333,7 @@ type InitProducerRequest struct {
 
 func (x *InitProducerRequest) Reset() {
 	*x = InitProducerRequest{}
-	mi := &file_quorum_v1_log_proto_msgTypes[15]
+	mi := &file_quorum_v1_log_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2031,7 +2345,7 @@ func (x *InitProducerRequest) String() string {
 func (*InitProducerRequest) ProtoMessage() {}
 
 func (x *InitProducerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[15]
+	mi := &file_quorum_v1_log_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2044,7 +2358,7 @@ func (x *InitProducerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitProducerRequest.ProtoReflect.Descriptor instead.
 func (*InitProducerRequest) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_log_proto_rawDescGZIP(), []int{15}
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *InitProducerRequest) GetName() string {
@@ -2124,7 +2438,7 @@ type InitProducerResponse struct {
 
 func (x *InitProducerResponse) Reset() {
 	*x = InitProducerResponse{}
-	mi := &file_quorum_v1_log_proto_msgTypes[16]
+	mi := &file_quorum_v1_log_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2136,7 +2450,7 @@ func (x *InitProducerResponse) String() string {
 func (*InitProducerResponse) ProtoMessage() {}
 
 func (x *InitProducerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[16]
+	mi := &file_quorum_v1_log_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2149,7 +2463,7 @@ func (x *InitProducerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitProducerResponse.ProtoReflect.Descriptor instead.
 func (*InitProducerResponse) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_log_proto_rawDescGZIP(), []int{16}
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *InitProducerResponse) GetProducerId() int64 {
@@ -2193,7 +2507,7 @@ type UploadSnapshotRequest struct {
 
 func (x *UploadSnapshotRequest) Reset() {
 	*x = UploadSnapshotRequest{}
-	mi := &file_quorum_v1_log_proto_msgTypes[17]
+	mi := &file_quorum_v1_log_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2205,7 +2519,7 @@ func (x *UploadSnapshotRequest) String() string {
 func (*UploadSnapshotRequest) ProtoMessage() {}
 
 func (x *UploadSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[17]
+	mi := &file_quorum_v1_log_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2218,7 +2532,7 @@ func (x *UploadSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*UploadSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_log_proto_rawDescGZIP(), []int{17}
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *UploadSnapshotRequest) GetHeader() *UploadSnapshotRequest_Header {
@@ -2253,7 +2567,7 @@ type UploadSnapshotResponse struct {
 
 func (x *UploadSnapshotResponse) Reset() {
 	*x = UploadSnapshotResponse{}
-	mi := &file_quorum_v1_log_proto_msgTypes[18]
+	mi := &file_quorum_v1_log_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2265,7 +2579,7 @@ func (x *UploadSnapshotResponse) String() string {
 func (*UploadSnapshotResponse) ProtoMessage() {}
 
 func (x *UploadSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[18]
+	mi := &file_quorum_v1_log_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2278,7 +2592,7 @@ func (x *UploadSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*UploadSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_log_proto_rawDescGZIP(), []int{18}
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *UploadSnapshotResponse) GetAdopted() bool {
@@ -2325,7 +2639,7 @@ type AppendBatchRequest_Topic struct {
 
 func (x *AppendBatchRequest_Topic) Reset() {
 	*x = AppendBatchRequest_Topic{}
-	mi := &file_quorum_v1_log_proto_msgTypes[19]
+	mi := &file_quorum_v1_log_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2337,7 +2651,7 @@ func (x *AppendBatchRequest_Topic) String() string {
 func (*AppendBatchRequest_Topic) ProtoMessage() {}
 
 func (x *AppendBatchRequest_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[19]
+	mi := &file_quorum_v1_log_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2389,14 +2703,16 @@ type AppendBatchRequest_Partition struct {
 	// The producer's stamp. Absent: the append is not idempotent.
 	Producer *ProducerStamp `protobuf:"bytes,5,opt,name=producer,proto3" json:"producer,omitempty"`
 	// The records as text, instead of `records`.
-	TextRecords   []*TextRecord `protobuf:"bytes,6,rep,name=text_records,json=textRecords,proto3" json:"text_records,omitempty"`
+	TextRecords []*TextRecord `protobuf:"bytes,6,rep,name=text_records,json=textRecords,proto3" json:"text_records,omitempty"`
+	// True: `expected_offset` is a condition on the keys of this batch, as in AppendRequest.
+	SameKeys      bool `protobuf:"varint,7,opt,name=same_keys,json=sameKeys,proto3" json:"same_keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AppendBatchRequest_Partition) Reset() {
 	*x = AppendBatchRequest_Partition{}
-	mi := &file_quorum_v1_log_proto_msgTypes[20]
+	mi := &file_quorum_v1_log_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2408,7 +2724,7 @@ func (x *AppendBatchRequest_Partition) String() string {
 func (*AppendBatchRequest_Partition) ProtoMessage() {}
 
 func (x *AppendBatchRequest_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[20]
+	mi := &file_quorum_v1_log_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2466,6 +2782,13 @@ func (x *AppendBatchRequest_Partition) GetTextRecords() []*TextRecord {
 	return nil
 }
 
+func (x *AppendBatchRequest_Partition) GetSameKeys() bool {
+	if x != nil {
+		return x.SameKeys
+	}
+	return false
+}
+
 // The partitions of one topic.
 type AppendBatchResponse_Topic struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2479,7 +2802,7 @@ type AppendBatchResponse_Topic struct {
 
 func (x *AppendBatchResponse_Topic) Reset() {
 	*x = AppendBatchResponse_Topic{}
-	mi := &file_quorum_v1_log_proto_msgTypes[21]
+	mi := &file_quorum_v1_log_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2491,7 +2814,7 @@ func (x *AppendBatchResponse_Topic) String() string {
 func (*AppendBatchResponse_Topic) ProtoMessage() {}
 
 func (x *AppendBatchResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[21]
+	mi := &file_quorum_v1_log_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2543,7 +2866,7 @@ type AppendBatchResponse_Partition struct {
 
 func (x *AppendBatchResponse_Partition) Reset() {
 	*x = AppendBatchResponse_Partition{}
-	mi := &file_quorum_v1_log_proto_msgTypes[22]
+	mi := &file_quorum_v1_log_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2555,7 +2878,7 @@ func (x *AppendBatchResponse_Partition) String() string {
 func (*AppendBatchResponse_Partition) ProtoMessage() {}
 
 func (x *AppendBatchResponse_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[22]
+	mi := &file_quorum_v1_log_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2665,7 +2988,7 @@ type AppendBatchResponse_Committed struct {
 
 func (x *AppendBatchResponse_Committed) Reset() {
 	*x = AppendBatchResponse_Committed{}
-	mi := &file_quorum_v1_log_proto_msgTypes[23]
+	mi := &file_quorum_v1_log_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2677,7 +3000,7 @@ func (x *AppendBatchResponse_Committed) String() string {
 func (*AppendBatchResponse_Committed) ProtoMessage() {}
 
 func (x *AppendBatchResponse_Committed) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[23]
+	mi := &file_quorum_v1_log_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2746,7 +3069,7 @@ type TailResponse_Records struct {
 
 func (x *TailResponse_Records) Reset() {
 	*x = TailResponse_Records{}
-	mi := &file_quorum_v1_log_proto_msgTypes[24]
+	mi := &file_quorum_v1_log_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2758,7 +3081,7 @@ func (x *TailResponse_Records) String() string {
 func (*TailResponse_Records) ProtoMessage() {}
 
 func (x *TailResponse_Records) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[24]
+	mi := &file_quorum_v1_log_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2810,7 +3133,7 @@ type TailResponse_TextRecords struct {
 
 func (x *TailResponse_TextRecords) Reset() {
 	*x = TailResponse_TextRecords{}
-	mi := &file_quorum_v1_log_proto_msgTypes[25]
+	mi := &file_quorum_v1_log_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2822,7 +3145,7 @@ func (x *TailResponse_TextRecords) String() string {
 func (*TailResponse_TextRecords) ProtoMessage() {}
 
 func (x *TailResponse_TextRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[25]
+	mi := &file_quorum_v1_log_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2890,7 +3213,7 @@ type TailResponse_Progress struct {
 
 func (x *TailResponse_Progress) Reset() {
 	*x = TailResponse_Progress{}
-	mi := &file_quorum_v1_log_proto_msgTypes[26]
+	mi := &file_quorum_v1_log_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2902,7 +3225,7 @@ func (x *TailResponse_Progress) String() string {
 func (*TailResponse_Progress) ProtoMessage() {}
 
 func (x *TailResponse_Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[26]
+	mi := &file_quorum_v1_log_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2990,7 +3313,7 @@ type TailResponse_Reset struct {
 
 func (x *TailResponse_Reset) Reset() {
 	*x = TailResponse_Reset{}
-	mi := &file_quorum_v1_log_proto_msgTypes[27]
+	mi := &file_quorum_v1_log_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3002,7 +3325,7 @@ func (x *TailResponse_Reset) String() string {
 func (*TailResponse_Reset) ProtoMessage() {}
 
 func (x *TailResponse_Reset) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[27]
+	mi := &file_quorum_v1_log_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3094,7 +3417,7 @@ type TailResponse_SnapshotPiece struct {
 
 func (x *TailResponse_SnapshotPiece) Reset() {
 	*x = TailResponse_SnapshotPiece{}
-	mi := &file_quorum_v1_log_proto_msgTypes[28]
+	mi := &file_quorum_v1_log_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3106,7 +3429,7 @@ func (x *TailResponse_SnapshotPiece) String() string {
 func (*TailResponse_SnapshotPiece) ProtoMessage() {}
 
 func (x *TailResponse_SnapshotPiece) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[28]
+	mi := &file_quorum_v1_log_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3140,7 +3463,7 @@ type TailResponse_SnapshotEnd struct {
 
 func (x *TailResponse_SnapshotEnd) Reset() {
 	*x = TailResponse_SnapshotEnd{}
-	mi := &file_quorum_v1_log_proto_msgTypes[29]
+	mi := &file_quorum_v1_log_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3152,7 +3475,7 @@ func (x *TailResponse_SnapshotEnd) String() string {
 func (*TailResponse_SnapshotEnd) ProtoMessage() {}
 
 func (x *TailResponse_SnapshotEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[29]
+	mi := &file_quorum_v1_log_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3190,7 +3513,7 @@ type TailManyRequest_Add struct {
 
 func (x *TailManyRequest_Add) Reset() {
 	*x = TailManyRequest_Add{}
-	mi := &file_quorum_v1_log_proto_msgTypes[30]
+	mi := &file_quorum_v1_log_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3202,7 +3525,7 @@ func (x *TailManyRequest_Add) String() string {
 func (*TailManyRequest_Add) ProtoMessage() {}
 
 func (x *TailManyRequest_Add) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[30]
+	mi := &file_quorum_v1_log_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3254,7 +3577,7 @@ type TailManyResponse_Entry struct {
 
 func (x *TailManyResponse_Entry) Reset() {
 	*x = TailManyResponse_Entry{}
-	mi := &file_quorum_v1_log_proto_msgTypes[31]
+	mi := &file_quorum_v1_log_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3266,7 +3589,7 @@ func (x *TailManyResponse_Entry) String() string {
 func (*TailManyResponse_Entry) ProtoMessage() {}
 
 func (x *TailManyResponse_Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[31]
+	mi := &file_quorum_v1_log_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3358,7 +3681,7 @@ type TailManyResponse_Progress struct {
 
 func (x *TailManyResponse_Progress) Reset() {
 	*x = TailManyResponse_Progress{}
-	mi := &file_quorum_v1_log_proto_msgTypes[32]
+	mi := &file_quorum_v1_log_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3370,7 +3693,7 @@ func (x *TailManyResponse_Progress) String() string {
 func (*TailManyResponse_Progress) ProtoMessage() {}
 
 func (x *TailManyResponse_Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[32]
+	mi := &file_quorum_v1_log_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3409,7 +3732,7 @@ type ListOffsetsRequest_Topic struct {
 
 func (x *ListOffsetsRequest_Topic) Reset() {
 	*x = ListOffsetsRequest_Topic{}
-	mi := &file_quorum_v1_log_proto_msgTypes[33]
+	mi := &file_quorum_v1_log_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3421,7 +3744,7 @@ func (x *ListOffsetsRequest_Topic) String() string {
 func (*ListOffsetsRequest_Topic) ProtoMessage() {}
 
 func (x *ListOffsetsRequest_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[33]
+	mi := &file_quorum_v1_log_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3434,7 +3757,7 @@ func (x *ListOffsetsRequest_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsRequest_Topic.ProtoReflect.Descriptor instead.
 func (*ListOffsetsRequest_Topic) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_log_proto_rawDescGZIP(), []int{13, 0}
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{15, 0}
 }
 
 func (x *ListOffsetsRequest_Topic) GetTopic() string {
@@ -3475,7 +3798,7 @@ type ListOffsetsResponse_Topic struct {
 
 func (x *ListOffsetsResponse_Topic) Reset() {
 	*x = ListOffsetsResponse_Topic{}
-	mi := &file_quorum_v1_log_proto_msgTypes[34]
+	mi := &file_quorum_v1_log_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3487,7 +3810,7 @@ func (x *ListOffsetsResponse_Topic) String() string {
 func (*ListOffsetsResponse_Topic) ProtoMessage() {}
 
 func (x *ListOffsetsResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[34]
+	mi := &file_quorum_v1_log_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3500,7 +3823,7 @@ func (x *ListOffsetsResponse_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsResponse_Topic.ProtoReflect.Descriptor instead.
 func (*ListOffsetsResponse_Topic) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_log_proto_rawDescGZIP(), []int{14, 0}
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{16, 0}
 }
 
 func (x *ListOffsetsResponse_Topic) GetTopic() string {
@@ -3563,7 +3886,7 @@ type ListOffsetsResponse_Partition struct {
 
 func (x *ListOffsetsResponse_Partition) Reset() {
 	*x = ListOffsetsResponse_Partition{}
-	mi := &file_quorum_v1_log_proto_msgTypes[35]
+	mi := &file_quorum_v1_log_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3575,7 +3898,7 @@ func (x *ListOffsetsResponse_Partition) String() string {
 func (*ListOffsetsResponse_Partition) ProtoMessage() {}
 
 func (x *ListOffsetsResponse_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[35]
+	mi := &file_quorum_v1_log_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3588,7 +3911,7 @@ func (x *ListOffsetsResponse_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsResponse_Partition.ProtoReflect.Descriptor instead.
 func (*ListOffsetsResponse_Partition) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_log_proto_rawDescGZIP(), []int{14, 1}
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{16, 1}
 }
 
 func (x *ListOffsetsResponse_Partition) GetPartition() uint32 {
@@ -3704,7 +4027,7 @@ type UploadSnapshotRequest_Header struct {
 
 func (x *UploadSnapshotRequest_Header) Reset() {
 	*x = UploadSnapshotRequest_Header{}
-	mi := &file_quorum_v1_log_proto_msgTypes[36]
+	mi := &file_quorum_v1_log_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3716,7 +4039,7 @@ func (x *UploadSnapshotRequest_Header) String() string {
 func (*UploadSnapshotRequest_Header) ProtoMessage() {}
 
 func (x *UploadSnapshotRequest_Header) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[36]
+	mi := &file_quorum_v1_log_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3729,7 +4052,7 @@ func (x *UploadSnapshotRequest_Header) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadSnapshotRequest_Header.ProtoReflect.Descriptor instead.
 func (*UploadSnapshotRequest_Header) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_log_proto_rawDescGZIP(), []int{17, 0}
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{19, 0}
 }
 
 func (x *UploadSnapshotRequest_Header) GetTopic() string {
@@ -3867,7 +4190,7 @@ const file_quorum_v1_log_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tH\x00R\x05value\x12#\n" +
 	"\fbinary_value\x18\x03 \x01(\fH\x00R\vbinaryValueB\f\n" +
 	"\n" +
-	"value_kind\"\xc7\x04\n" +
+	"value_kind\"\xe4\x04\n" +
 	"\rAppendRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12!\n" +
 	"\tpartition\x18\x02 \x01(\rH\x00R\tpartition\x88\x01\x01\x12+\n" +
@@ -3883,7 +4206,8 @@ const file_quorum_v1_log_proto_rawDesc = "" +
 	"cluster_id\x18\n" +
 	" \x01(\tR\tclusterId\x128\n" +
 	"\ftext_records\x18\v \x03(\v2\x15.quorum.v1.TextRecordR\vtextRecords\x12\x1e\n" +
-	"\btopic_id\x18\f \x01(\x04H\x04R\atopicId\x88\x01\x01B\f\n" +
+	"\btopic_id\x18\f \x01(\x04H\x04R\atopicId\x88\x01\x01\x12\x1b\n" +
+	"\tsame_keys\x18\r \x01(\bR\bsameKeysB\f\n" +
 	"\n" +
 	"_partitionB\x0f\n" +
 	"\r_leader_epochB\x12\n" +
@@ -3904,7 +4228,7 @@ const file_quorum_v1_log_proto_rawDesc = "" +
 	"_leader_idB\v\n" +
 	"\t_topic_idB\n" +
 	"\n" +
-	"\b_warning\"\xea\x05\n" +
+	"\b_warning\"\x87\x06\n" +
 	"\x12AppendBatchRequest\x12;\n" +
 	"\x06topics\x18\x01 \x03(\v2#.quorum.v1.AppendBatchRequest.TopicR\x06topics\x123\n" +
 	"\atimeout\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x1d\n" +
@@ -3919,14 +4243,15 @@ const file_quorum_v1_log_proto_rawDesc = "" +
 	"partitions\x18\x02 \x03(\v2'.quorum.v1.AppendBatchRequest.PartitionR\n" +
 	"partitions\x12\x1e\n" +
 	"\btopic_id\x18\x03 \x01(\x04H\x00R\atopicId\x88\x01\x01B\v\n" +
-	"\t_topic_id\x1a\xd4\x02\n" +
+	"\t_topic_id\x1a\xf1\x02\n" +
 	"\tPartition\x12!\n" +
 	"\tpartition\x18\x01 \x01(\rH\x00R\tpartition\x88\x01\x01\x12+\n" +
 	"\arecords\x18\x02 \x03(\v2\x11.quorum.v1.RecordR\arecords\x12&\n" +
 	"\fleader_epoch\x18\x03 \x01(\x03H\x01R\vleaderEpoch\x88\x01\x01\x12,\n" +
 	"\x0fexpected_offset\x18\x04 \x01(\x03H\x02R\x0eexpectedOffset\x88\x01\x01\x124\n" +
 	"\bproducer\x18\x05 \x01(\v2\x18.quorum.v1.ProducerStampR\bproducer\x128\n" +
-	"\ftext_records\x18\x06 \x03(\v2\x15.quorum.v1.TextRecordR\vtextRecordsB\f\n" +
+	"\ftext_records\x18\x06 \x03(\v2\x15.quorum.v1.TextRecordR\vtextRecords\x12\x1b\n" +
+	"\tsame_keys\x18\a \x01(\bR\bsameKeysB\f\n" +
 	"\n" +
 	"_partitionB\x0f\n" +
 	"\r_leader_epochB\x12\n" +
@@ -4127,7 +4452,44 @@ const file_quorum_v1_log_proto_rawDesc = "" +
 	"\f_next_offsetB\x11\n" +
 	"\x0f_high_watermarkB\v\n" +
 	"\t_topic_idB\r\n" +
-	"\v_last_epoch\"\xac\x03\n" +
+	"\v_last_epoch\"\xde\x03\n" +
+	"\n" +
+	"GetRequest\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x12\n" +
+	"\x03key\x18\x02 \x01(\tH\x00R\x03key\x12\x1f\n" +
+	"\n" +
+	"binary_key\x18\x03 \x01(\fH\x00R\tbinaryKey\x12\x1e\n" +
+	"\tpartition\x18\x04 \x01(\rH\x01R\tpartition\x12)\n" +
+	"\x0fpartition_count\x18\x05 \x01(\rH\x01R\x0epartitionCount\x12\x1e\n" +
+	"\btopic_id\x18\x06 \x01(\x04H\x02R\atopicId\x88\x01\x01\x12\x19\n" +
+	"\bstale_ok\x18\a \x01(\bR\astaleOk\x12\"\n" +
+	"\n" +
+	"min_offset\x18\b \x01(\x03H\x03R\tminOffset\x88\x01\x01\x123\n" +
+	"\atimeout\x18\t \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x1d\n" +
+	"\n" +
+	"no_forward\x18\n" +
+	" \x01(\bR\tnoForward\x12&\n" +
+	"\fforwarded_by\x18\v \x01(\x05H\x04R\vforwardedBy\x88\x01\x01\x12\x1d\n" +
+	"\n" +
+	"cluster_id\x18\f \x01(\tR\tclusterIdB\n" +
+	"\n" +
+	"\bkey_kindB\a\n" +
+	"\x05placeB\v\n" +
+	"\t_topic_idB\r\n" +
+	"\v_min_offsetB\x0f\n" +
+	"\r_forwarded_by\"\x89\x02\n" +
+	"\vGetResponse\x12-\n" +
+	"\x06record\x18\x01 \x01(\v2\x15.quorum.v1.TextRecordR\x06record\x12!\n" +
+	"\tpartition\x18\x02 \x01(\rH\x00R\tpartition\x88\x01\x01\x12$\n" +
+	"\vnext_offset\x18\x03 \x01(\x03H\x01R\n" +
+	"nextOffset\x88\x01\x01\x12&\n" +
+	"\fleader_epoch\x18\x04 \x01(\x03H\x02R\vleaderEpoch\x88\x01\x01\x12\x1e\n" +
+	"\btopic_id\x18\x05 \x01(\x04H\x03R\atopicId\x88\x01\x01B\f\n" +
+	"\n" +
+	"_partitionB\x0e\n" +
+	"\f_next_offsetB\x0f\n" +
+	"\r_leader_epochB\v\n" +
+	"\t_topic_id\"\xac\x03\n" +
 	"\x12ListOffsetsRequest\x12;\n" +
 	"\x06topics\x18\x01 \x03(\v2#.quorum.v1.ListOffsetsRequest.TopicR\x06topics\x12\x19\n" +
 	"\bstale_ok\x18\x02 \x01(\bR\astaleOk\x12\x1d\n" +
@@ -4243,7 +4605,7 @@ const file_quorum_v1_log_proto_rawDesc = "" +
 	"\x19SNAPSHOT_KIND_UNSPECIFIED\x10\x00\x12\x1b\n" +
 	"\x17SNAPSHOT_KIND_COMPACTED\x10\x01\x12\x1a\n" +
 	"\x16SNAPSHOT_KIND_UPLOADED\x10\x02\x12\x1a\n" +
-	"\x16SNAPSHOT_KIND_RESTORED\x10\x032\xa1\x05\n" +
+	"\x16SNAPSHOT_KIND_RESTORED\x10\x032\xd7\x05\n" +
 	"\n" +
 	"LogService\x12=\n" +
 	"\x06Append\x12\x18.quorum.v1.AppendRequest\x1a\x19.quorum.v1.AppendResponse\x12L\n" +
@@ -4251,7 +4613,8 @@ const file_quorum_v1_log_proto_rawDesc = "" +
 	"\fAppendStream\x12\x1d.quorum.v1.AppendBatchRequest\x1a\x1e.quorum.v1.AppendBatchResponse(\x010\x01\x129\n" +
 	"\x04Tail\x12\x16.quorum.v1.TailRequest\x1a\x17.quorum.v1.TailResponse0\x01\x12G\n" +
 	"\bTailMany\x12\x1a.quorum.v1.TailManyRequest\x1a\x1b.quorum.v1.TailManyResponse(\x010\x01\x127\n" +
-	"\x04Read\x12\x16.quorum.v1.ReadRequest\x1a\x17.quorum.v1.ReadResponse\x12L\n" +
+	"\x04Read\x12\x16.quorum.v1.ReadRequest\x1a\x17.quorum.v1.ReadResponse\x124\n" +
+	"\x03Get\x12\x15.quorum.v1.GetRequest\x1a\x16.quorum.v1.GetResponse\x12L\n" +
 	"\vListOffsets\x12\x1d.quorum.v1.ListOffsetsRequest\x1a\x1e.quorum.v1.ListOffsetsResponse\x12O\n" +
 	"\fInitProducer\x12\x1e.quorum.v1.InitProducerRequest\x1a\x1f.quorum.v1.InitProducerResponse\x12W\n" +
 	"\x0eUploadSnapshot\x12 .quorum.v1.UploadSnapshotRequest\x1a!.quorum.v1.UploadSnapshotResponse(\x01Bz\n" +
@@ -4271,7 +4634,7 @@ func file_quorum_v1_log_proto_rawDescGZIP() []byte {
 }
 
 var file_quorum_v1_log_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_quorum_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
+var file_quorum_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_quorum_v1_log_proto_goTypes = []any{
 	(SnapshotKind)(0),                     // 0: quorum.v1.SnapshotKind
 	(*ProducerStamp)(nil),                 // 1: quorum.v1.ProducerStamp
@@ -4287,113 +4650,119 @@ var file_quorum_v1_log_proto_goTypes = []any{
 	(*TailManyResponse)(nil),              // 11: quorum.v1.TailManyResponse
 	(*ReadRequest)(nil),                   // 12: quorum.v1.ReadRequest
 	(*ReadResponse)(nil),                  // 13: quorum.v1.ReadResponse
-	(*ListOffsetsRequest)(nil),            // 14: quorum.v1.ListOffsetsRequest
-	(*ListOffsetsResponse)(nil),           // 15: quorum.v1.ListOffsetsResponse
-	(*InitProducerRequest)(nil),           // 16: quorum.v1.InitProducerRequest
-	(*InitProducerResponse)(nil),          // 17: quorum.v1.InitProducerResponse
-	(*UploadSnapshotRequest)(nil),         // 18: quorum.v1.UploadSnapshotRequest
-	(*UploadSnapshotResponse)(nil),        // 19: quorum.v1.UploadSnapshotResponse
-	(*AppendBatchRequest_Topic)(nil),      // 20: quorum.v1.AppendBatchRequest.Topic
-	(*AppendBatchRequest_Partition)(nil),  // 21: quorum.v1.AppendBatchRequest.Partition
-	(*AppendBatchResponse_Topic)(nil),     // 22: quorum.v1.AppendBatchResponse.Topic
-	(*AppendBatchResponse_Partition)(nil), // 23: quorum.v1.AppendBatchResponse.Partition
-	(*AppendBatchResponse_Committed)(nil), // 24: quorum.v1.AppendBatchResponse.Committed
-	(*TailResponse_Records)(nil),          // 25: quorum.v1.TailResponse.Records
-	(*TailResponse_TextRecords)(nil),      // 26: quorum.v1.TailResponse.TextRecords
-	(*TailResponse_Progress)(nil),         // 27: quorum.v1.TailResponse.Progress
-	(*TailResponse_Reset)(nil),            // 28: quorum.v1.TailResponse.Reset
-	(*TailResponse_SnapshotPiece)(nil),    // 29: quorum.v1.TailResponse.SnapshotPiece
-	(*TailResponse_SnapshotEnd)(nil),      // 30: quorum.v1.TailResponse.SnapshotEnd
-	(*TailManyRequest_Add)(nil),           // 31: quorum.v1.TailManyRequest.Add
-	(*TailManyResponse_Entry)(nil),        // 32: quorum.v1.TailManyResponse.Entry
-	(*TailManyResponse_Progress)(nil),     // 33: quorum.v1.TailManyResponse.Progress
-	(*ListOffsetsRequest_Topic)(nil),      // 34: quorum.v1.ListOffsetsRequest.Topic
-	(*ListOffsetsResponse_Topic)(nil),     // 35: quorum.v1.ListOffsetsResponse.Topic
-	(*ListOffsetsResponse_Partition)(nil), // 36: quorum.v1.ListOffsetsResponse.Partition
-	(*UploadSnapshotRequest_Header)(nil),  // 37: quorum.v1.UploadSnapshotRequest.Header
-	(*Record)(nil),                        // 38: quorum.v1.Record
-	(*durationpb.Duration)(nil),           // 39: google.protobuf.Duration
-	(*RecordBatch)(nil),                   // 40: quorum.v1.RecordBatch
-	(*status.Status)(nil),                 // 41: google.rpc.Status
-	(*errdetails.ErrorInfo)(nil),          // 42: google.rpc.ErrorInfo
-	(*SnapshotId)(nil),                    // 43: quorum.v1.SnapshotId
+	(*GetRequest)(nil),                    // 14: quorum.v1.GetRequest
+	(*GetResponse)(nil),                   // 15: quorum.v1.GetResponse
+	(*ListOffsetsRequest)(nil),            // 16: quorum.v1.ListOffsetsRequest
+	(*ListOffsetsResponse)(nil),           // 17: quorum.v1.ListOffsetsResponse
+	(*InitProducerRequest)(nil),           // 18: quorum.v1.InitProducerRequest
+	(*InitProducerResponse)(nil),          // 19: quorum.v1.InitProducerResponse
+	(*UploadSnapshotRequest)(nil),         // 20: quorum.v1.UploadSnapshotRequest
+	(*UploadSnapshotResponse)(nil),        // 21: quorum.v1.UploadSnapshotResponse
+	(*AppendBatchRequest_Topic)(nil),      // 22: quorum.v1.AppendBatchRequest.Topic
+	(*AppendBatchRequest_Partition)(nil),  // 23: quorum.v1.AppendBatchRequest.Partition
+	(*AppendBatchResponse_Topic)(nil),     // 24: quorum.v1.AppendBatchResponse.Topic
+	(*AppendBatchResponse_Partition)(nil), // 25: quorum.v1.AppendBatchResponse.Partition
+	(*AppendBatchResponse_Committed)(nil), // 26: quorum.v1.AppendBatchResponse.Committed
+	(*TailResponse_Records)(nil),          // 27: quorum.v1.TailResponse.Records
+	(*TailResponse_TextRecords)(nil),      // 28: quorum.v1.TailResponse.TextRecords
+	(*TailResponse_Progress)(nil),         // 29: quorum.v1.TailResponse.Progress
+	(*TailResponse_Reset)(nil),            // 30: quorum.v1.TailResponse.Reset
+	(*TailResponse_SnapshotPiece)(nil),    // 31: quorum.v1.TailResponse.SnapshotPiece
+	(*TailResponse_SnapshotEnd)(nil),      // 32: quorum.v1.TailResponse.SnapshotEnd
+	(*TailManyRequest_Add)(nil),           // 33: quorum.v1.TailManyRequest.Add
+	(*TailManyResponse_Entry)(nil),        // 34: quorum.v1.TailManyResponse.Entry
+	(*TailManyResponse_Progress)(nil),     // 35: quorum.v1.TailManyResponse.Progress
+	(*ListOffsetsRequest_Topic)(nil),      // 36: quorum.v1.ListOffsetsRequest.Topic
+	(*ListOffsetsResponse_Topic)(nil),     // 37: quorum.v1.ListOffsetsResponse.Topic
+	(*ListOffsetsResponse_Partition)(nil), // 38: quorum.v1.ListOffsetsResponse.Partition
+	(*UploadSnapshotRequest_Header)(nil),  // 39: quorum.v1.UploadSnapshotRequest.Header
+	(*Record)(nil),                        // 40: quorum.v1.Record
+	(*durationpb.Duration)(nil),           // 41: google.protobuf.Duration
+	(*RecordBatch)(nil),                   // 42: quorum.v1.RecordBatch
+	(*status.Status)(nil),                 // 43: google.rpc.Status
+	(*errdetails.ErrorInfo)(nil),          // 44: google.rpc.ErrorInfo
+	(*SnapshotId)(nil),                    // 45: quorum.v1.SnapshotId
 }
 var file_quorum_v1_log_proto_depIdxs = []int32{
 	3,  // 0: quorum.v1.TextRecord.headers:type_name -> quorum.v1.TextHeader
-	38, // 1: quorum.v1.AppendRequest.records:type_name -> quorum.v1.Record
+	40, // 1: quorum.v1.AppendRequest.records:type_name -> quorum.v1.Record
 	1,  // 2: quorum.v1.AppendRequest.producer:type_name -> quorum.v1.ProducerStamp
-	39, // 3: quorum.v1.AppendRequest.timeout:type_name -> google.protobuf.Duration
+	41, // 3: quorum.v1.AppendRequest.timeout:type_name -> google.protobuf.Duration
 	2,  // 4: quorum.v1.AppendRequest.text_records:type_name -> quorum.v1.TextRecord
-	20, // 5: quorum.v1.AppendBatchRequest.topics:type_name -> quorum.v1.AppendBatchRequest.Topic
-	39, // 6: quorum.v1.AppendBatchRequest.timeout:type_name -> google.protobuf.Duration
-	22, // 7: quorum.v1.AppendBatchResponse.topics:type_name -> quorum.v1.AppendBatchResponse.Topic
-	39, // 8: quorum.v1.TailRequest.progress_interval:type_name -> google.protobuf.Duration
-	25, // 9: quorum.v1.TailResponse.records:type_name -> quorum.v1.TailResponse.Records
-	27, // 10: quorum.v1.TailResponse.progress:type_name -> quorum.v1.TailResponse.Progress
-	28, // 11: quorum.v1.TailResponse.reset:type_name -> quorum.v1.TailResponse.Reset
-	26, // 12: quorum.v1.TailResponse.text_records:type_name -> quorum.v1.TailResponse.TextRecords
-	29, // 13: quorum.v1.TailResponse.snapshot_piece:type_name -> quorum.v1.TailResponse.SnapshotPiece
-	30, // 14: quorum.v1.TailResponse.snapshot_end:type_name -> quorum.v1.TailResponse.SnapshotEnd
-	31, // 15: quorum.v1.TailManyRequest.add:type_name -> quorum.v1.TailManyRequest.Add
-	39, // 16: quorum.v1.TailManyRequest.progress_interval:type_name -> google.protobuf.Duration
-	32, // 17: quorum.v1.TailManyResponse.entries:type_name -> quorum.v1.TailManyResponse.Entry
-	33, // 18: quorum.v1.TailManyResponse.progress:type_name -> quorum.v1.TailManyResponse.Progress
-	39, // 19: quorum.v1.ReadRequest.timeout:type_name -> google.protobuf.Duration
-	40, // 20: quorum.v1.ReadResponse.batches:type_name -> quorum.v1.RecordBatch
+	22, // 5: quorum.v1.AppendBatchRequest.topics:type_name -> quorum.v1.AppendBatchRequest.Topic
+	41, // 6: quorum.v1.AppendBatchRequest.timeout:type_name -> google.protobuf.Duration
+	24, // 7: quorum.v1.AppendBatchResponse.topics:type_name -> quorum.v1.AppendBatchResponse.Topic
+	41, // 8: quorum.v1.TailRequest.progress_interval:type_name -> google.protobuf.Duration
+	27, // 9: quorum.v1.TailResponse.records:type_name -> quorum.v1.TailResponse.Records
+	29, // 10: quorum.v1.TailResponse.progress:type_name -> quorum.v1.TailResponse.Progress
+	30, // 11: quorum.v1.TailResponse.reset:type_name -> quorum.v1.TailResponse.Reset
+	28, // 12: quorum.v1.TailResponse.text_records:type_name -> quorum.v1.TailResponse.TextRecords
+	31, // 13: quorum.v1.TailResponse.snapshot_piece:type_name -> quorum.v1.TailResponse.SnapshotPiece
+	32, // 14: quorum.v1.TailResponse.snapshot_end:type_name -> quorum.v1.TailResponse.SnapshotEnd
+	33, // 15: quorum.v1.TailManyRequest.add:type_name -> quorum.v1.TailManyRequest.Add
+	41, // 16: quorum.v1.TailManyRequest.progress_interval:type_name -> google.protobuf.Duration
+	34, // 17: quorum.v1.TailManyResponse.entries:type_name -> quorum.v1.TailManyResponse.Entry
+	35, // 18: quorum.v1.TailManyResponse.progress:type_name -> quorum.v1.TailManyResponse.Progress
+	41, // 19: quorum.v1.ReadRequest.timeout:type_name -> google.protobuf.Duration
+	42, // 20: quorum.v1.ReadResponse.batches:type_name -> quorum.v1.RecordBatch
 	2,  // 21: quorum.v1.ReadResponse.text_records:type_name -> quorum.v1.TextRecord
-	39, // 22: quorum.v1.ReadResponse.as_of:type_name -> google.protobuf.Duration
-	28, // 23: quorum.v1.ReadResponse.snapshot_begin:type_name -> quorum.v1.TailResponse.Reset
-	34, // 24: quorum.v1.ListOffsetsRequest.topics:type_name -> quorum.v1.ListOffsetsRequest.Topic
-	35, // 25: quorum.v1.ListOffsetsResponse.topics:type_name -> quorum.v1.ListOffsetsResponse.Topic
-	39, // 26: quorum.v1.InitProducerRequest.timeout:type_name -> google.protobuf.Duration
-	39, // 27: quorum.v1.InitProducerResponse.expiry:type_name -> google.protobuf.Duration
-	37, // 28: quorum.v1.UploadSnapshotRequest.header:type_name -> quorum.v1.UploadSnapshotRequest.Header
-	21, // 29: quorum.v1.AppendBatchRequest.Topic.partitions:type_name -> quorum.v1.AppendBatchRequest.Partition
-	38, // 30: quorum.v1.AppendBatchRequest.Partition.records:type_name -> quorum.v1.Record
-	1,  // 31: quorum.v1.AppendBatchRequest.Partition.producer:type_name -> quorum.v1.ProducerStamp
-	2,  // 32: quorum.v1.AppendBatchRequest.Partition.text_records:type_name -> quorum.v1.TextRecord
-	23, // 33: quorum.v1.AppendBatchResponse.Topic.partitions:type_name -> quorum.v1.AppendBatchResponse.Partition
-	24, // 34: quorum.v1.AppendBatchResponse.Partition.committed:type_name -> quorum.v1.AppendBatchResponse.Committed
-	41, // 35: quorum.v1.AppendBatchResponse.Partition.refused:type_name -> google.rpc.Status
-	41, // 36: quorum.v1.AppendBatchResponse.Partition.unknown:type_name -> google.rpc.Status
-	40, // 37: quorum.v1.TailResponse.Records.batches:type_name -> quorum.v1.RecordBatch
-	2,  // 38: quorum.v1.TailResponse.TextRecords.records:type_name -> quorum.v1.TextRecord
-	42, // 39: quorum.v1.TailResponse.Progress.stalled:type_name -> google.rpc.ErrorInfo
-	39, // 40: quorum.v1.TailResponse.Progress.as_of:type_name -> google.protobuf.Duration
-	43, // 41: quorum.v1.TailResponse.Reset.snapshot:type_name -> quorum.v1.SnapshotId
-	0,  // 42: quorum.v1.TailResponse.Reset.kind:type_name -> quorum.v1.SnapshotKind
-	8,  // 43: quorum.v1.TailManyRequest.Add.tail:type_name -> quorum.v1.TailRequest
-	9,  // 44: quorum.v1.TailManyResponse.Entry.response:type_name -> quorum.v1.TailResponse
-	41, // 45: quorum.v1.TailManyResponse.Entry.end:type_name -> google.rpc.Status
-	41, // 46: quorum.v1.ListOffsetsResponse.Topic.error:type_name -> google.rpc.Status
-	36, // 47: quorum.v1.ListOffsetsResponse.Topic.partitions:type_name -> quorum.v1.ListOffsetsResponse.Partition
-	41, // 48: quorum.v1.ListOffsetsResponse.Partition.error:type_name -> google.rpc.Status
-	39, // 49: quorum.v1.ListOffsetsResponse.Partition.as_of:type_name -> google.protobuf.Duration
-	1,  // 50: quorum.v1.UploadSnapshotRequest.Header.producer:type_name -> quorum.v1.ProducerStamp
-	39, // 51: quorum.v1.UploadSnapshotRequest.Header.timeout:type_name -> google.protobuf.Duration
-	4,  // 52: quorum.v1.LogService.Append:input_type -> quorum.v1.AppendRequest
-	6,  // 53: quorum.v1.LogService.AppendBatch:input_type -> quorum.v1.AppendBatchRequest
-	6,  // 54: quorum.v1.LogService.AppendStream:input_type -> quorum.v1.AppendBatchRequest
-	8,  // 55: quorum.v1.LogService.Tail:input_type -> quorum.v1.TailRequest
-	10, // 56: quorum.v1.LogService.TailMany:input_type -> quorum.v1.TailManyRequest
-	12, // 57: quorum.v1.LogService.Read:input_type -> quorum.v1.ReadRequest
-	14, // 58: quorum.v1.LogService.ListOffsets:input_type -> quorum.v1.ListOffsetsRequest
-	16, // 59: quorum.v1.LogService.InitProducer:input_type -> quorum.v1.InitProducerRequest
-	18, // 60: quorum.v1.LogService.UploadSnapshot:input_type -> quorum.v1.UploadSnapshotRequest
-	5,  // 61: quorum.v1.LogService.Append:output_type -> quorum.v1.AppendResponse
-	7,  // 62: quorum.v1.LogService.AppendBatch:output_type -> quorum.v1.AppendBatchResponse
-	7,  // 63: quorum.v1.LogService.AppendStream:output_type -> quorum.v1.AppendBatchResponse
-	9,  // 64: quorum.v1.LogService.Tail:output_type -> quorum.v1.TailResponse
-	11, // 65: quorum.v1.LogService.TailMany:output_type -> quorum.v1.TailManyResponse
-	13, // 66: quorum.v1.LogService.Read:output_type -> quorum.v1.ReadResponse
-	15, // 67: quorum.v1.LogService.ListOffsets:output_type -> quorum.v1.ListOffsetsResponse
-	17, // 68: quorum.v1.LogService.InitProducer:output_type -> quorum.v1.InitProducerResponse
-	19, // 69: quorum.v1.LogService.UploadSnapshot:output_type -> quorum.v1.UploadSnapshotResponse
-	61, // [61:70] is the sub-list for method output_type
-	52, // [52:61] is the sub-list for method input_type
-	52, // [52:52] is the sub-list for extension type_name
-	52, // [52:52] is the sub-list for extension extendee
-	0,  // [0:52] is the sub-list for field type_name
+	41, // 22: quorum.v1.ReadResponse.as_of:type_name -> google.protobuf.Duration
+	30, // 23: quorum.v1.ReadResponse.snapshot_begin:type_name -> quorum.v1.TailResponse.Reset
+	41, // 24: quorum.v1.GetRequest.timeout:type_name -> google.protobuf.Duration
+	2,  // 25: quorum.v1.GetResponse.record:type_name -> quorum.v1.TextRecord
+	36, // 26: quorum.v1.ListOffsetsRequest.topics:type_name -> quorum.v1.ListOffsetsRequest.Topic
+	37, // 27: quorum.v1.ListOffsetsResponse.topics:type_name -> quorum.v1.ListOffsetsResponse.Topic
+	41, // 28: quorum.v1.InitProducerRequest.timeout:type_name -> google.protobuf.Duration
+	41, // 29: quorum.v1.InitProducerResponse.expiry:type_name -> google.protobuf.Duration
+	39, // 30: quorum.v1.UploadSnapshotRequest.header:type_name -> quorum.v1.UploadSnapshotRequest.Header
+	23, // 31: quorum.v1.AppendBatchRequest.Topic.partitions:type_name -> quorum.v1.AppendBatchRequest.Partition
+	40, // 32: quorum.v1.AppendBatchRequest.Partition.records:type_name -> quorum.v1.Record
+	1,  // 33: quorum.v1.AppendBatchRequest.Partition.producer:type_name -> quorum.v1.ProducerStamp
+	2,  // 34: quorum.v1.AppendBatchRequest.Partition.text_records:type_name -> quorum.v1.TextRecord
+	25, // 35: quorum.v1.AppendBatchResponse.Topic.partitions:type_name -> quorum.v1.AppendBatchResponse.Partition
+	26, // 36: quorum.v1.AppendBatchResponse.Partition.committed:type_name -> quorum.v1.AppendBatchResponse.Committed
+	43, // 37: quorum.v1.AppendBatchResponse.Partition.refused:type_name -> google.rpc.Status
+	43, // 38: quorum.v1.AppendBatchResponse.Partition.unknown:type_name -> google.rpc.Status
+	42, // 39: quorum.v1.TailResponse.Records.batches:type_name -> quorum.v1.RecordBatch
+	2,  // 40: quorum.v1.TailResponse.TextRecords.records:type_name -> quorum.v1.TextRecord
+	44, // 41: quorum.v1.TailResponse.Progress.stalled:type_name -> google.rpc.ErrorInfo
+	41, // 42: quorum.v1.TailResponse.Progress.as_of:type_name -> google.protobuf.Duration
+	45, // 43: quorum.v1.TailResponse.Reset.snapshot:type_name -> quorum.v1.SnapshotId
+	0,  // 44: quorum.v1.TailResponse.Reset.kind:type_name -> quorum.v1.SnapshotKind
+	8,  // 45: quorum.v1.TailManyRequest.Add.tail:type_name -> quorum.v1.TailRequest
+	9,  // 46: quorum.v1.TailManyResponse.Entry.response:type_name -> quorum.v1.TailResponse
+	43, // 47: quorum.v1.TailManyResponse.Entry.end:type_name -> google.rpc.Status
+	43, // 48: quorum.v1.ListOffsetsResponse.Topic.error:type_name -> google.rpc.Status
+	38, // 49: quorum.v1.ListOffsetsResponse.Topic.partitions:type_name -> quorum.v1.ListOffsetsResponse.Partition
+	43, // 50: quorum.v1.ListOffsetsResponse.Partition.error:type_name -> google.rpc.Status
+	41, // 51: quorum.v1.ListOffsetsResponse.Partition.as_of:type_name -> google.protobuf.Duration
+	1,  // 52: quorum.v1.UploadSnapshotRequest.Header.producer:type_name -> quorum.v1.ProducerStamp
+	41, // 53: quorum.v1.UploadSnapshotRequest.Header.timeout:type_name -> google.protobuf.Duration
+	4,  // 54: quorum.v1.LogService.Append:input_type -> quorum.v1.AppendRequest
+	6,  // 55: quorum.v1.LogService.AppendBatch:input_type -> quorum.v1.AppendBatchRequest
+	6,  // 56: quorum.v1.LogService.AppendStream:input_type -> quorum.v1.AppendBatchRequest
+	8,  // 57: quorum.v1.LogService.Tail:input_type -> quorum.v1.TailRequest
+	10, // 58: quorum.v1.LogService.TailMany:input_type -> quorum.v1.TailManyRequest
+	12, // 59: quorum.v1.LogService.Read:input_type -> quorum.v1.ReadRequest
+	14, // 60: quorum.v1.LogService.Get:input_type -> quorum.v1.GetRequest
+	16, // 61: quorum.v1.LogService.ListOffsets:input_type -> quorum.v1.ListOffsetsRequest
+	18, // 62: quorum.v1.LogService.InitProducer:input_type -> quorum.v1.InitProducerRequest
+	20, // 63: quorum.v1.LogService.UploadSnapshot:input_type -> quorum.v1.UploadSnapshotRequest
+	5,  // 64: quorum.v1.LogService.Append:output_type -> quorum.v1.AppendResponse
+	7,  // 65: quorum.v1.LogService.AppendBatch:output_type -> quorum.v1.AppendBatchResponse
+	7,  // 66: quorum.v1.LogService.AppendStream:output_type -> quorum.v1.AppendBatchResponse
+	9,  // 67: quorum.v1.LogService.Tail:output_type -> quorum.v1.TailResponse
+	11, // 68: quorum.v1.LogService.TailMany:output_type -> quorum.v1.TailManyResponse
+	13, // 69: quorum.v1.LogService.Read:output_type -> quorum.v1.ReadResponse
+	15, // 70: quorum.v1.LogService.Get:output_type -> quorum.v1.GetResponse
+	17, // 71: quorum.v1.LogService.ListOffsets:output_type -> quorum.v1.ListOffsetsResponse
+	19, // 72: quorum.v1.LogService.InitProducer:output_type -> quorum.v1.InitProducerResponse
+	21, // 73: quorum.v1.LogService.UploadSnapshot:output_type -> quorum.v1.UploadSnapshotResponse
+	64, // [64:74] is the sub-list for method output_type
+	54, // [54:64] is the sub-list for method input_type
+	54, // [54:54] is the sub-list for extension type_name
+	54, // [54:54] is the sub-list for extension extendee
+	0,  // [0:54] is the sub-list for field type_name
 }
 
 func init() { file_quorum_v1_log_proto_init() }
@@ -4441,41 +4810,48 @@ func file_quorum_v1_log_proto_init() {
 		(*ReadRequest_ResumeToken)(nil),
 	}
 	file_quorum_v1_log_proto_msgTypes[12].OneofWrappers = []any{}
-	file_quorum_v1_log_proto_msgTypes[13].OneofWrappers = []any{}
+	file_quorum_v1_log_proto_msgTypes[13].OneofWrappers = []any{
+		(*GetRequest_Key)(nil),
+		(*GetRequest_BinaryKey)(nil),
+		(*GetRequest_Partition)(nil),
+		(*GetRequest_PartitionCount)(nil),
+	}
+	file_quorum_v1_log_proto_msgTypes[14].OneofWrappers = []any{}
 	file_quorum_v1_log_proto_msgTypes[15].OneofWrappers = []any{}
-	file_quorum_v1_log_proto_msgTypes[16].OneofWrappers = []any{}
+	file_quorum_v1_log_proto_msgTypes[17].OneofWrappers = []any{}
 	file_quorum_v1_log_proto_msgTypes[18].OneofWrappers = []any{}
-	file_quorum_v1_log_proto_msgTypes[19].OneofWrappers = []any{}
 	file_quorum_v1_log_proto_msgTypes[20].OneofWrappers = []any{}
-	file_quorum_v1_log_proto_msgTypes[22].OneofWrappers = []any{
+	file_quorum_v1_log_proto_msgTypes[21].OneofWrappers = []any{}
+	file_quorum_v1_log_proto_msgTypes[22].OneofWrappers = []any{}
+	file_quorum_v1_log_proto_msgTypes[24].OneofWrappers = []any{
 		(*AppendBatchResponse_Partition_Committed)(nil),
 		(*AppendBatchResponse_Partition_Refused)(nil),
 		(*AppendBatchResponse_Partition_Unknown)(nil),
 	}
-	file_quorum_v1_log_proto_msgTypes[23].OneofWrappers = []any{}
-	file_quorum_v1_log_proto_msgTypes[24].OneofWrappers = []any{}
 	file_quorum_v1_log_proto_msgTypes[25].OneofWrappers = []any{}
 	file_quorum_v1_log_proto_msgTypes[26].OneofWrappers = []any{}
-	file_quorum_v1_log_proto_msgTypes[27].OneofWrappers = []any{
+	file_quorum_v1_log_proto_msgTypes[27].OneofWrappers = []any{}
+	file_quorum_v1_log_proto_msgTypes[28].OneofWrappers = []any{}
+	file_quorum_v1_log_proto_msgTypes[29].OneofWrappers = []any{
 		(*TailResponse_Reset_Snapshot)(nil),
 		(*TailResponse_Reset_StartOffset)(nil),
 	}
-	file_quorum_v1_log_proto_msgTypes[29].OneofWrappers = []any{}
-	file_quorum_v1_log_proto_msgTypes[31].OneofWrappers = []any{
+	file_quorum_v1_log_proto_msgTypes[31].OneofWrappers = []any{}
+	file_quorum_v1_log_proto_msgTypes[33].OneofWrappers = []any{
 		(*TailManyResponse_Entry_Response)(nil),
 		(*TailManyResponse_Entry_End)(nil),
 	}
-	file_quorum_v1_log_proto_msgTypes[33].OneofWrappers = []any{}
-	file_quorum_v1_log_proto_msgTypes[34].OneofWrappers = []any{}
 	file_quorum_v1_log_proto_msgTypes[35].OneofWrappers = []any{}
 	file_quorum_v1_log_proto_msgTypes[36].OneofWrappers = []any{}
+	file_quorum_v1_log_proto_msgTypes[37].OneofWrappers = []any{}
+	file_quorum_v1_log_proto_msgTypes[38].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorum_v1_log_proto_rawDesc), len(file_quorum_v1_log_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   37,
+			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -29,6 +29,7 @@ const (
 	LogService_Tail_FullMethodName           = "/quorum.v1.LogService/Tail"
 	LogService_TailMany_FullMethodName       = "/quorum.v1.LogService/TailMany"
 	LogService_Read_FullMethodName           = "/quorum.v1.LogService/Read"
+	LogService_Get_FullMethodName            = "/quorum.v1.LogService/Get"
 	LogService_ListOffsets_FullMethodName    = "/quorum.v1.LogService/ListOffsets"
 	LogService_InitProducer_FullMethodName   = "/quorum.v1.LogService/InitProducer"
 	LogService_UploadSnapshot_FullMethodName = "/quorum.v1.LogService/UploadSnapshot"
@@ -119,6 +120,17 @@ type LogServiceClient interface {
 	// Errors: those of Tail, and OFFSET_OUT_OF_RANGE if the records were deleted and no snapshot
 	// stands for them.
 	Read(ctx context.Context, in *ReadRequest, opts ...grpc.CallOption) (*ReadResponse, error)
+	// Returns the last record of one key of a topic with `cleanup.policy=compact`. The result covers
+	// every append that was acknowledged before the call, unless `stale_ok` is set.
+	//
+	// There is no index: a replica scans the snapshot and the log of the partition, and the scanned
+	// bytes count against the read quota. Gets that wait for the same partition share one scan. A
+	// caller that reads many keys, or one key often, should keep a table instead.
+	//
+	// Errors: those of Tail, WRONG_CLEANUP_POLICY (also if the log begins with a snapshot that an
+	// application has uploaded), SCAN_LIMIT_EXCEEDED and REQUEST_TIMED_OUT. An older node answers
+	// UNIMPLEMENTED: use Tail there.
+	Get(ctx context.Context, in *GetRequest, opts ...grpc.CallOption) (*GetResponse, error)
 	// Returns the first offset and the high watermark of partitions. Each partition has its own
 	// outcome. The call as a whole fails with the same errors as AppendBatch.
 	ListOffsets(ctx context.Context, in *ListOffsetsRequest, opts ...grpc.CallOption) (*ListOffsetsResponse, error)
@@ -229,6 +241,16 @@ func (c *logServiceClient) Read(ctx context.Context, in *ReadRequest, opts ...gr
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ReadResponse)
 	err := c.cc.Invoke(ctx, LogService_Read_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *logServiceClient) Get(ctx context.Context, in *GetRequest, opts ...grpc.CallOption) (*GetResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetResponse)
+	err := c.cc.Invoke(ctx, LogService_Get_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -353,6 +375,17 @@ type LogServiceServer interface {
 	// Errors: those of Tail, and OFFSET_OUT_OF_RANGE if the records were deleted and no snapshot
 	// stands for them.
 	Read(context.Context, *ReadRequest) (*ReadResponse, error)
+	// Returns the last record of one key of a topic with `cleanup.policy=compact`. The result covers
+	// every append that was acknowledged before the call, unless `stale_ok` is set.
+	//
+	// There is no index: a replica scans the snapshot and the log of the partition, and the scanned
+	// bytes count against the read quota. Gets that wait for the same partition share one scan. A
+	// caller that reads many keys, or one key often, should keep a table instead.
+	//
+	// Errors: those of Tail, WRONG_CLEANUP_POLICY (also if the log begins with a snapshot that an
+	// application has uploaded), SCAN_LIMIT_EXCEEDED and REQUEST_TIMED_OUT. An older node answers
+	// UNIMPLEMENTED: use Tail there.
+	Get(context.Context, *GetRequest) (*GetResponse, error)
 	// Returns the first offset and the high watermark of partitions. Each partition has its own
 	// outcome. The call as a whole fails with the same errors as AppendBatch.
 	ListOffsets(context.Context, *ListOffsetsRequest) (*ListOffsetsResponse, error)
@@ -411,6 +444,9 @@ func (UnimplementedLogServiceServer) TailMany(grpc.BidiStreamingServer[TailManyR
 }
 func (UnimplementedLogServiceServer) Read(context.Context, *ReadRequest) (*ReadResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Read not implemented")
+}
+func (UnimplementedLogServiceServer) Get(context.Context, *GetRequest) (*GetResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Get not implemented")
 }
 func (UnimplementedLogServiceServer) ListOffsets(context.Context, *ListOffsetsRequest) (*ListOffsetsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListOffsets not implemented")
@@ -521,6 +557,24 @@ func _LogService_Read_Handler(srv interface{}, ctx context.Context, dec func(int
 	return interceptor(ctx, in, info, handler)
 }
 
+func _LogService_Get_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LogServiceServer).Get(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: LogService_Get_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LogServiceServer).Get(ctx, req.(*GetRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _LogService_ListOffsets_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ListOffsetsRequest)
 	if err := dec(in); err != nil {
@@ -582,6 +636,10 @@ var LogService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Read",
 			Handler:    _LogService_Read_Handler,
+		},
+		{
+			MethodName: "Get",
+			Handler:    _LogService_Get_Handler,
 		},
 		{
 			MethodName: "ListOffsets",

@@ -68,7 +68,7 @@ class TextHeader(_message.Message):
     def __init__(self, name: _Optional[str] = ..., value: _Optional[str] = ..., binary_value: _Optional[bytes] = ...) -> None: ...
 
 class AppendRequest(_message.Message):
-    __slots__ = ("topic", "partition", "records", "leader_epoch", "expected_offset", "producer", "timeout", "no_forward", "forwarded_by", "cluster_id", "text_records", "topic_id")
+    __slots__ = ("topic", "partition", "records", "leader_epoch", "expected_offset", "producer", "timeout", "no_forward", "forwarded_by", "cluster_id", "text_records", "topic_id", "same_keys")
     TOPIC_FIELD_NUMBER: _ClassVar[int]
     PARTITION_FIELD_NUMBER: _ClassVar[int]
     RECORDS_FIELD_NUMBER: _ClassVar[int]
@@ -81,6 +81,7 @@ class AppendRequest(_message.Message):
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
     TEXT_RECORDS_FIELD_NUMBER: _ClassVar[int]
     TOPIC_ID_FIELD_NUMBER: _ClassVar[int]
+    SAME_KEYS_FIELD_NUMBER: _ClassVar[int]
     topic: str
     partition: int
     records: _containers.RepeatedCompositeFieldContainer[_record_pb2.Record]
@@ -93,7 +94,8 @@ class AppendRequest(_message.Message):
     cluster_id: str
     text_records: _containers.RepeatedCompositeFieldContainer[TextRecord]
     topic_id: int
-    def __init__(self, topic: _Optional[str] = ..., partition: _Optional[int] = ..., records: _Optional[_Iterable[_Union[_record_pb2.Record, _Mapping]]] = ..., leader_epoch: _Optional[int] = ..., expected_offset: _Optional[int] = ..., producer: _Optional[_Union[ProducerStamp, _Mapping]] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ..., text_records: _Optional[_Iterable[_Union[TextRecord, _Mapping]]] = ..., topic_id: _Optional[int] = ...) -> None: ...
+    same_keys: bool
+    def __init__(self, topic: _Optional[str] = ..., partition: _Optional[int] = ..., records: _Optional[_Iterable[_Union[_record_pb2.Record, _Mapping]]] = ..., leader_epoch: _Optional[int] = ..., expected_offset: _Optional[int] = ..., producer: _Optional[_Union[ProducerStamp, _Mapping]] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ..., text_records: _Optional[_Iterable[_Union[TextRecord, _Mapping]]] = ..., topic_id: _Optional[int] = ..., same_keys: _Optional[bool] = ...) -> None: ...
 
 class AppendResponse(_message.Message):
     __slots__ = ("base_offset", "leader_epoch", "leader_id", "duplicate", "topic_id", "warning")
@@ -123,20 +125,22 @@ class AppendBatchRequest(_message.Message):
         topic_id: int
         def __init__(self, topic: _Optional[str] = ..., partitions: _Optional[_Iterable[_Union[AppendBatchRequest.Partition, _Mapping]]] = ..., topic_id: _Optional[int] = ...) -> None: ...
     class Partition(_message.Message):
-        __slots__ = ("partition", "records", "leader_epoch", "expected_offset", "producer", "text_records")
+        __slots__ = ("partition", "records", "leader_epoch", "expected_offset", "producer", "text_records", "same_keys")
         PARTITION_FIELD_NUMBER: _ClassVar[int]
         RECORDS_FIELD_NUMBER: _ClassVar[int]
         LEADER_EPOCH_FIELD_NUMBER: _ClassVar[int]
         EXPECTED_OFFSET_FIELD_NUMBER: _ClassVar[int]
         PRODUCER_FIELD_NUMBER: _ClassVar[int]
         TEXT_RECORDS_FIELD_NUMBER: _ClassVar[int]
+        SAME_KEYS_FIELD_NUMBER: _ClassVar[int]
         partition: int
         records: _containers.RepeatedCompositeFieldContainer[_record_pb2.Record]
         leader_epoch: int
         expected_offset: int
         producer: ProducerStamp
         text_records: _containers.RepeatedCompositeFieldContainer[TextRecord]
-        def __init__(self, partition: _Optional[int] = ..., records: _Optional[_Iterable[_Union[_record_pb2.Record, _Mapping]]] = ..., leader_epoch: _Optional[int] = ..., expected_offset: _Optional[int] = ..., producer: _Optional[_Union[ProducerStamp, _Mapping]] = ..., text_records: _Optional[_Iterable[_Union[TextRecord, _Mapping]]] = ...) -> None: ...
+        same_keys: bool
+        def __init__(self, partition: _Optional[int] = ..., records: _Optional[_Iterable[_Union[_record_pb2.Record, _Mapping]]] = ..., leader_epoch: _Optional[int] = ..., expected_offset: _Optional[int] = ..., producer: _Optional[_Union[ProducerStamp, _Mapping]] = ..., text_records: _Optional[_Iterable[_Union[TextRecord, _Mapping]]] = ..., same_keys: _Optional[bool] = ...) -> None: ...
     TOPICS_FIELD_NUMBER: _ClassVar[int]
     TIMEOUT_FIELD_NUMBER: _ClassVar[int]
     NO_FORWARD_FIELD_NUMBER: _ClassVar[int]
@@ -414,6 +418,48 @@ class ReadResponse(_message.Message):
     resume_token: bytes
     last_epoch: int
     def __init__(self, batches: _Optional[_Iterable[_Union[_record_pb2.RecordBatch, _Mapping]]] = ..., text_records: _Optional[_Iterable[_Union[TextRecord, _Mapping]]] = ..., next_offset: _Optional[int] = ..., high_watermark: _Optional[int] = ..., topic_id: _Optional[int] = ..., as_of: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., snapshot_begin: _Optional[_Union[TailResponse.Reset, _Mapping]] = ..., snapshot_data: _Optional[bytes] = ..., resume_token: _Optional[bytes] = ..., last_epoch: _Optional[int] = ...) -> None: ...
+
+class GetRequest(_message.Message):
+    __slots__ = ("topic", "key", "binary_key", "partition", "partition_count", "topic_id", "stale_ok", "min_offset", "timeout", "no_forward", "forwarded_by", "cluster_id")
+    TOPIC_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    BINARY_KEY_FIELD_NUMBER: _ClassVar[int]
+    PARTITION_FIELD_NUMBER: _ClassVar[int]
+    PARTITION_COUNT_FIELD_NUMBER: _ClassVar[int]
+    TOPIC_ID_FIELD_NUMBER: _ClassVar[int]
+    STALE_OK_FIELD_NUMBER: _ClassVar[int]
+    MIN_OFFSET_FIELD_NUMBER: _ClassVar[int]
+    TIMEOUT_FIELD_NUMBER: _ClassVar[int]
+    NO_FORWARD_FIELD_NUMBER: _ClassVar[int]
+    FORWARDED_BY_FIELD_NUMBER: _ClassVar[int]
+    CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    topic: str
+    key: str
+    binary_key: bytes
+    partition: int
+    partition_count: int
+    topic_id: int
+    stale_ok: bool
+    min_offset: int
+    timeout: _duration_pb2.Duration
+    no_forward: bool
+    forwarded_by: int
+    cluster_id: str
+    def __init__(self, topic: _Optional[str] = ..., key: _Optional[str] = ..., binary_key: _Optional[bytes] = ..., partition: _Optional[int] = ..., partition_count: _Optional[int] = ..., topic_id: _Optional[int] = ..., stale_ok: _Optional[bool] = ..., min_offset: _Optional[int] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ...) -> None: ...
+
+class GetResponse(_message.Message):
+    __slots__ = ("record", "partition", "next_offset", "leader_epoch", "topic_id")
+    RECORD_FIELD_NUMBER: _ClassVar[int]
+    PARTITION_FIELD_NUMBER: _ClassVar[int]
+    NEXT_OFFSET_FIELD_NUMBER: _ClassVar[int]
+    LEADER_EPOCH_FIELD_NUMBER: _ClassVar[int]
+    TOPIC_ID_FIELD_NUMBER: _ClassVar[int]
+    record: TextRecord
+    partition: int
+    next_offset: int
+    leader_epoch: int
+    topic_id: int
+    def __init__(self, record: _Optional[_Union[TextRecord, _Mapping]] = ..., partition: _Optional[int] = ..., next_offset: _Optional[int] = ..., leader_epoch: _Optional[int] = ..., topic_id: _Optional[int] = ...) -> None: ...
 
 class ListOffsetsRequest(_message.Message):
     __slots__ = ("topics", "stale_ok", "no_forward", "forwarded_by", "cluster_id", "linearizable", "timestamp_ms")
