@@ -29,9 +29,9 @@ constexpr Duration kReplacementWait = std::chrono::milliseconds(100);
 constexpr Duration kProbePatienceMin = std::chrono::milliseconds(750);
 constexpr Duration kSlowProbeMax = std::chrono::seconds(5);
 // So many other nodes are probed to find one that answers.
-constexpr size_t kWitnessesMax = 4;
+constexpr size_t kPeerProbesMax = 4;
 
-Error StrangerError(const std::string& address, const v1::DescribeClusterResponse& answer) {
+Error WrongClusterError(const std::string& address, const v1::DescribeClusterResponse& answer) {
   Error error = ClientError(
       google::rpc::FAILED_PRECONDITION,
       absl::StrCat(address, " belongs to another cluster than the one that this client pinned (id ",
@@ -69,7 +69,7 @@ grpc::ChannelArguments Arguments() {
 
 }  // namespace
 
-struct ChannelPool::Question {
+struct ChannelPool::ProbeCall {
   grpc::ClientContext context;
   // Lies in memory that belongs to `context`.
   std::unique_ptr<grpc::ClientAsyncResponseReader<v1::DescribeClusterResponse>> reader;
@@ -113,7 +113,8 @@ ChannelPool::Node& ChannelPool::NodeAt(const std::string& address) {
     if (state != GRPC_CHANNEL_READY) node.checked = false;
     // The name of a stranger may have another IP address by now.
     const bool fails = (state == GRPC_CHANNEL_TRANSIENT_FAILURE || node.IsRejected()) &&
-                       node.question == nullptr && loop_.Now() >= node.made_at + kFailedChannelLife;
+                       node.probe_call == nullptr &&
+                       loop_.Now() >= node.made_at + kFailedChannelLife;
     const bool ended = credentials_ != nullptr && node.was_ready && state == GRPC_CHANNEL_IDLE;
     if (!fails && !ended) return node;
     node.in_doubt = fails;
@@ -142,7 +143,7 @@ void ChannelPool::Advance(Node* node) {
   }
   node->checked = false;
   const bool failed = state == GRPC_CHANNEL_TRANSIENT_FAILURE || state == GRPC_CHANNEL_SHUTDOWN;
-  if (failed) node->stranger.reset();
+  if (failed) node->wrong_cluster.reset();
   if (failed && node->was_checked) LearnAddresses();
   if (failed || node->silent) return Serve(node, false);
   if (node->waiters.empty() || std::exchange(node->watched, true)) return;
@@ -163,8 +164,8 @@ void ChannelPool::Serve(Node* node, bool usable) {
 void ChannelPool::Probe(const std::string& address) {
   if (closed_ || cluster_.cache == nullptr) return;
   Node& node = nodes_.at(address);
-  if (node.question != nullptr) {
-    if (node.question->overdue && !node.silent) OnOverdue(&node);
+  if (node.probe_call != nullptr) {
+    if (node.probe_call->overdue && !node.silent) OnOverdue(&node);
   } else if (node.answered_at + kProbeAfter <= loop_.Now()) {
     Ask(&node);
   }
@@ -173,30 +174,30 @@ void ChannelPool::Probe(const std::string& address) {
 void ChannelPool::Doubt(const std::string& address) { nodes_.at(address).checked = false; }
 
 void ChannelPool::Ask(Node* node) {
-  if (node->question != nullptr) return;
-  const auto question = node->question = std::make_shared<Question>();
+  if (node->probe_call != nullptr) return;
+  const auto probe_call = node->probe_call = std::make_shared<ProbeCall>();
   const Duration patience = std::max(node->patience, kProbePatienceMin);
-  question->sent_at = loop_.Now();
-  question->timer = loop_.RunAfter(patience, [this, node] { OnOverdue(node); });
+  probe_call->sent_at = loop_.Now();
+  probe_call->timer = loop_.RunAfter(patience, [this, node] { OnOverdue(node); });
   // A slow link needs the time, so the deadline only ends a probe that a proxy has lost.
-  question->context.set_deadline(TimeSpan(patience + 4 * kSlowProbeMax));
+  probe_call->context.set_deadline(TimeSpan(patience + 4 * kSlowProbeMax));
   v1::DescribeClusterRequest request;
   request.set_no_forward(true);
-  question->reader =
-      node->stubs.admin->AsyncDescribeCluster(&question->context, request, loop_.queue());
-  question->reader->Finish(
-      &question->answer, &question->status,
-      EventLoop::Tag([this, node, question](bool) { OnAnswer(node, *question); }));
+  probe_call->reader =
+      node->stubs.admin->AsyncDescribeCluster(&probe_call->context, request, loop_.queue());
+  probe_call->reader->Finish(
+      &probe_call->answer, &probe_call->status,
+      EventLoop::Tag([this, node, probe_call](bool) { OnAnswer(node, *probe_call); }));
 }
 
 void ChannelPool::OnOverdue(Node* node) {
-  node->question->overdue = true;
+  node->probe_call->overdue = true;
   if (closed_ || cluster_.cache == nullptr || node->silent) return;
   LearnAddresses();
-  size_t witnesses = 0;
+  size_t peers_probed = 0;
   for (const std::string& address : cluster_.cache->Candidates(std::nullopt, loop_.Now())) {
     if (address == node->address) continue;
-    if (++witnesses > kWitnessesMax) return;
+    if (++peers_probed > kPeerProbesMax) return;
     Node& other = NodeAt(address);
     if (other.checked) {
       Ask(&other);
@@ -206,20 +207,20 @@ void ChannelPool::OnOverdue(Node* node) {
   }
 }
 
-void ChannelPool::OnAnswer(Node* node, const Question& question) {
-  loop_.CancelTimer(question.timer);
-  node->question = nullptr;
+void ChannelPool::OnAnswer(Node* node, const ProbeCall& probe_call) {
+  loop_.CancelTimer(probe_call.timer);
+  node->probe_call = nullptr;
   if (closed_) return Serve(node, false);
   node->answered_at = loop_.Now();
-  const bool usable = Check(node, question);
-  if (question.status.error_code() != grpc::StatusCode::DEADLINE_EXCEEDED) node->silent = false;
-  const Duration took = loop_.Now() - question.sent_at;
+  const bool usable = Check(node, probe_call);
+  if (probe_call.status.error_code() != grpc::StatusCode::DEADLINE_EXCEEDED) node->silent = false;
+  const Duration took = loop_.Now() - probe_call.sent_at;
   if (took < kSlowProbeMax) node->patience = std::max(2 * took, node->patience / 2);
   std::vector<std::string> silent;
   for (auto& [address, other] : nodes_) {
-    if (!node->checked || other.silent || other.question == nullptr) continue;
+    if (!node->checked || other.silent || other.probe_call == nullptr) continue;
     // An earlier probe proves nothing, because this process itself may have stood still.
-    if (!other.question->overdue || question.sent_at < other.question->timer.first) continue;
+    if (!other.probe_call->overdue || probe_call.sent_at < other.probe_call->timer.first) continue;
     other.silent = true;
     other.checked = false;
     silence_at_ = loop_.Now();
@@ -234,11 +235,11 @@ void ChannelPool::OnAnswer(Node* node, const Question& question) {
 
 // A given node that cannot tell is used until some node can, so that a cluster without a catalog
 // can be examined. Its next call checks it again.
-bool ChannelPool::Check(Node* node, const Question& question) {
+bool ChannelPool::Check(Node* node, const ProbeCall& probe_call) {
   const bool given = cluster_.cache == nullptr || cluster_.cache->IsGiven(node->address);
   const bool presumed = given && !identity_.known();
-  if (!question.status.ok()) {
-    const grpc::Status& status = question.status;
+  if (!probe_call.status.ok()) {
+    const grpc::Status& status = probe_call.status;
     const Error error =
         ErrorFromStatus(status.error_code(), status.error_message(), status.error_details());
     if (error.origin == Error::Origin::kTransport) node->checked = false;
@@ -246,18 +247,18 @@ bool ChannelPool::Check(Node* node, const Question& question) {
     if (IsDenial(error)) return given || node->was_checked;
     return node->checked || (presumed && error.code != google::rpc::DEADLINE_EXCEEDED);
   }
-  if (presumed) identity_.Note(question.answer);
-  const ClusterIdentity::Match match = identity_.Compare(question.answer);
-  node->stranger.reset();
+  if (presumed) identity_.Note(probe_call.answer);
+  const ClusterIdentity::Match match = identity_.Compare(probe_call.answer);
+  node->wrong_cluster.reset();
   if (match == ClusterIdentity::Match::kOther) {
-    node->stranger = StrangerError(node->address, question.answer);
+    node->wrong_cluster = WrongClusterError(node->address, probe_call.answer);
     LearnAddresses();
   }
   node->checked = match == ClusterIdentity::Match::kSame;
   if (!node->checked) return presumed;
   node->was_checked = true;
-  identity_.Note(question.answer);
-  answer_ = question.answer;
+  identity_.Note(probe_call.answer);
+  answer_ = probe_call.answer;
   return true;
 }
 
@@ -269,13 +270,13 @@ void ChannelPool::LearnAddresses() {
 
 std::optional<Error> ChannelPool::StrangerAt(const std::string& address) const {
   const auto node = nodes_.find(address);
-  return node == nodes_.end() ? std::nullopt : node->second.stranger;
+  return node == nodes_.end() ? std::nullopt : node->second.wrong_cluster;
 }
 
 void ChannelPool::Close() {
   closed_ = true;
   for (auto& [address, node] : nodes_) {
-    if (node.question != nullptr) node.question->context.TryCancel();
+    if (node.probe_call != nullptr) node.probe_call->context.TryCancel();
   }
 }
 

@@ -102,7 +102,7 @@ class ChannelPool {
   void Close();
 
  private:
-  struct Question;
+  struct ProbeCall;
   struct Node {
     std::string address;
     NodeStubs stubs;
@@ -115,16 +115,16 @@ class ChannelPool {
     bool checked = false;
     bool was_checked = false;
     bool silent = false;
-    std::optional<Error> stranger;
+    std::optional<Error> wrong_cluster;
     // The probe on its way, the end of the last one, and the time that the node has for one.
-    std::shared_ptr<Question> question;
+    std::shared_ptr<ProbeCall> probe_call;
     MonoTime answered_at = MonoTime::min();
     Duration patience = Duration(0);
     // The calls of Connect that wait, in their order.
     std::map<uint64_t, std::pair<EventLoop::TimerId, Connected>> waiters;
 
     // The present channel has shown a stranger.
-    bool IsRejected() const { return stranger.has_value() && answered_at >= made_at; }
+    bool IsRejected() const { return wrong_cluster.has_value() && answered_at >= made_at; }
   };
 
   Node& NodeAt(const std::string& address);
@@ -133,9 +133,9 @@ class ChannelPool {
   void Ask(Node* node);
   void LearnAddresses();
   void OnOverdue(Node* node);
-  void OnAnswer(Node* node, const Question& question);
+  void OnAnswer(Node* node, const ProbeCall& probe_call);
   // Returns whether the waiting calls may use the connection.
-  bool Check(Node* node, const Question& question);
+  bool Check(Node* node, const ProbeCall& probe_call);
 
   EventLoop& loop_;
   const std::shared_ptr<Credentials> credentials_;

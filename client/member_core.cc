@@ -54,7 +54,7 @@ v1::Holding HoldingOf(const Grant& grant) {
 
 }  // namespace
 
-bool MemberCore::Place::RunsGrant() const {
+bool MemberCore::PartitionState::RunsGrant() const {
   return running != nullptr && grant.has_value() && running->grant().token == grant->token &&
          running->grant().leader_epoch == grant->leader_epoch;
 }
@@ -89,7 +89,7 @@ void MemberCore::OpenFlow() {
   };
   steps.on_open = [this] { SendJoin(); };
   steps.on_message = [this](const v1::LeadResponse& message) { OnMessage(message); };
-  steps.may_end = [this] { return leaving_ || stepping_out_; };
+  steps.may_end = [this] { return leaving_ || leaving_for_hang_; };
   steps.on_finish = [this](const Error* error) { OnFlowEnd(error); };
   const auto on_retry = [this](const RetryNotice& notice) {
     if (joined_ && flow_->has_left()) no_forward_until_ = loop().Now() + timeout_ / 3;
@@ -109,7 +109,7 @@ void MemberCore::OnFlowEnd(const Error* error) {
   joined_ = false;
   lease_end_ = keep_tables_until_ = MonoTime::min();
   releases_.clear();
-  for (auto& [partition, place] : places_) {
+  for (auto& [partition, place] : partitions_) {
     Lose(partition);
     place.grant.reset();
     place.standby = false;
@@ -121,8 +121,8 @@ void MemberCore::OnFlowEnd(const Error* error) {
 void MemberCore::Leave() {
   if (stopped_ || std::exchange(leaving_, true)) return;
   const auto is_owned = [](const auto& entry) { return entry.second.grant.has_value(); };
-  const bool hands_over =
-      loop().Now() < lease_end_.load() && std::any_of(places_.begin(), places_.end(), is_owned);
+  const bool hands_over = loop().Now() < lease_end_.load() &&
+                          std::any_of(partitions_.begin(), partitions_.end(), is_owned);
   if (!joined_ && !hands_over) return Stop(std::nullopt);
   Set(&limit_, options_.timeout, [this] { Stop(std::nullopt); });
   if (joined_) SendLeave();
@@ -130,7 +130,7 @@ void MemberCore::Leave() {
 
 void MemberCore::SendJoin() {
   joined_ = false;
-  beats_.clear();
+  heartbeats_.clear();
   readies_.Clear();
   v1::LeadRequest request;
   v1::LeadRequest::Join& join = *request.mutable_join();
@@ -141,15 +141,15 @@ void MemberCore::SendJoin() {
   join.set_instance(instance_);
   join.set_address(options_.address);
   join.set_no_forward(loop().Now() < no_forward_until_ && !flow_->IsRelayedToKnownLeader());
-  for (const auto& [partition, place] : places_) {
+  for (const auto& [partition, place] : partitions_) {
     if (place.grant.has_value()) *join.add_claims() = HoldingOf(*place.grant);
   }
   // A new coordinator would wait a whole timeout for the owner of a partition that nobody claims.
   for (const auto& [partition, returned] : releases_) {
-    if (!places_[partition].grant.has_value()) *join.add_claims() = returned;
+    if (!partitions_[partition].grant.has_value()) *join.add_claims() = returned;
   }
   flow_->Write(std::move(request));
-  flow_->ExpectWithin(has_joined() ? std::max(Patience(), kJoinPatienceMin)
+  flow_->ExpectWithin(has_joined() ? std::max(ResponseTimeout(), kJoinPatienceMin)
                                    : client_.options.attempt_timeout);
 }
 
@@ -159,15 +159,17 @@ void MemberCore::SendLeave() {
   flow_->Write(std::move(request));
 }
 
-Duration MemberCore::Patience() const { return std::max(timeout_ / 3, 2 * heartbeat_interval_); }
+Duration MemberCore::ResponseTimeout() const {
+  return std::max(timeout_ / 3, 2 * heartbeat_interval_);
+}
 
-void MemberCore::Beat() {
+void MemberCore::SendHeartbeat() {
   if (!joined_) return;
-  beats_[++last_beat_] = loop().Now();
+  heartbeats_[++last_heartbeat_] = loop().Now();
   v1::LeadRequest request;
-  request.mutable_heartbeat()->set_number(last_beat_);
+  request.mutable_heartbeat()->set_number(last_heartbeat_);
   flow_->Write(std::move(request));
-  Set(&beat_, heartbeat_interval_, [this] { Beat(); });
+  Set(&heartbeat_timer_, heartbeat_interval_, [this] { SendHeartbeat(); });
 }
 
 void MemberCore::OnMessage(const v1::LeadResponse& message) {
@@ -188,7 +190,7 @@ void MemberCore::OnJoined(const v1::LeadResponse::Joined& joined) {
   timeout_ = JoinedDuration(joined.timeout());
   heartbeat_interval_ = JoinedDuration(joined.heartbeat_interval());
   flow_->Settle();
-  flow_->ExpectWithin(Patience());
+  flow_->ExpectWithin(ResponseTimeout());
   if (options_.tables && !tables_.has_value()) {
     tables_.emplace(client_, topic_, topic_id_, options_,
                     ShardTables::Steps{[this](uint32_t partition) { Advance(partition); },
@@ -199,12 +201,12 @@ void MemberCore::OnJoined(const v1::LeadResponse::Joined& joined) {
   }
   std::set<uint32_t> confirmed;
   for (const v1::Holding& claim : joined.claims()) {
-    const std::optional<Grant>& grant = places_[claim.partition()].grant;
+    const std::optional<Grant>& grant = partitions_[claim.partition()].grant;
     if (grant.has_value() && grant->token == Offset(claim.token())) {
       confirmed.insert(claim.partition());
     }
   }
-  for (auto& [partition, place] : places_) {
+  for (auto& [partition, place] : partitions_) {
     place.standby = false;
     if (place.grant.has_value() && confirmed.count(partition) == 0) {
       Lose(partition);
@@ -213,19 +215,19 @@ void MemberCore::OnJoined(const v1::LeadResponse::Joined& joined) {
   }
   keep_tables_until_ = loop().Now() + timeout_;
   Set(&sweep_, timeout_, [this] { AdvanceAll(); });
-  Beat();
+  SendHeartbeat();
   FlushSoon();
-  if (leaving_ || stepping_out_) SendLeave();
+  if (leaving_ || leaving_for_hang_) SendLeave();
 }
 
 void MemberCore::OnStandby(const v1::LeadResponse::Standby& standby) {
   for (const uint32_t partition : standby.remove()) {
-    places_[partition].standby = false;
+    partitions_[partition].standby = false;
     Advance(partition);
   }
   for (const uint32_t partition : standby.add()) {
-    places_[partition].standby = true;
-    places_[partition].told_ready = false;
+    partitions_[partition].standby = true;
+    partitions_[partition].told_ready = false;
     Advance(partition);
   }
 }
@@ -233,7 +235,7 @@ void MemberCore::OnStandby(const v1::LeadResponse::Standby& standby) {
 void MemberCore::OnGrant(const v1::LeadResponse::Grant::Partition& granted) {
   const uint32_t partition = granted.partition();
   Lose(partition);
-  Place& place = places_[partition];
+  PartitionState& place = partitions_[partition];
   place.standby = false;
   place.grant = Grant{{topic_, partition},
                       Offset(granted.token()),
@@ -245,21 +247,21 @@ void MemberCore::OnGrant(const v1::LeadResponse::Grant::Partition& granted) {
 }
 
 void MemberCore::OnAlive(uint64_t number) {
-  const auto beat = beats_.find(number);
-  if (beat == beats_.end()) return;
+  const auto beat = heartbeats_.find(number);
+  if (beat == heartbeats_.end()) return;
   const bool had_lease = loop().Now() < lease_end_.load();
   LoseAllIfLeaseIsOver();
   lease_end_ = beat->second + timeout_ / 10 * 9;
-  beats_.erase(beats_.begin(), std::next(beat));
+  heartbeats_.erase(heartbeats_.begin(), std::next(beat));
   Set(&lease_, lease_end_.load() - loop().Now(),
       [this] { leaving_ ? Stop(std::nullopt) : LoseAllIfLeaseIsOver(); });
-  flow_->ExpectWithin(Patience(), heartbeat_interval_);
+  flow_->ExpectWithin(ResponseTimeout(), heartbeat_interval_);
   if (!had_lease) AdvanceAll();
 }
 
 void MemberCore::EndGrant(const v1::Holding& holding, Shard::State state) {
   const uint32_t partition = holding.partition();
-  Place& place = places_[partition];
+  PartitionState& place = partitions_[partition];
   if (!place.grant.has_value() || place.grant->token != Offset(holding.token())) return;
   if (state == Shard::State::kLost) {
     Lose(partition);
@@ -274,7 +276,7 @@ void MemberCore::EndGrant(const v1::Holding& holding, Shard::State state) {
 
 // An append that waits for its outcome must not keep the function from returning.
 void MemberCore::Lose(uint32_t partition) {
-  const std::shared_ptr<OwnedShard>& running = places_[partition].running;
+  const std::shared_ptr<OwnedShard>& running = partitions_[partition].running;
   if (running == nullptr) return;
   running->End(Shard::State::kLost);
   producer_.Drop(running->grant().partition);
@@ -282,12 +284,12 @@ void MemberCore::Lose(uint32_t partition) {
 
 void MemberCore::LoseAllIfLeaseIsOver() {
   if (loop().Now() < lease_end_.load()) return;
-  for (const auto& [partition, place] : places_) Lose(partition);
+  for (const auto& [partition, place] : partitions_) Lose(partition);
 }
 
 void MemberCore::Advance(uint32_t partition) {
   if (stopped_) return;
-  Place& place = places_[partition];
+  PartitionState& place = partitions_[partition];
   if (loop().Now() < place.failed_at + place.pause) return;
   if (place.grant.has_value() && place.running == nullptr && loop().Now() < lease_end_.load() &&
       (!tables_.has_value() || tables_->IsComplete(*place.grant))) {
@@ -311,11 +313,11 @@ void MemberCore::Advance(uint32_t partition) {
 }
 
 void MemberCore::AdvanceAll() {
-  for (const auto& [partition, place] : places_) Advance(partition);
+  for (const auto& [partition, place] : partitions_) Advance(partition);
 }
 
 void MemberCore::Run(uint32_t partition) {
-  Place& place = places_[partition];
+  PartitionState& place = partitions_[partition];
   std::optional<TableState> table;
   if (tables_.has_value()) table = tables_->Take(partition);
   const bool follows = options_.follow && table.has_value();
@@ -326,10 +328,10 @@ void MemberCore::Run(uint32_t partition) {
   place.running = shard;
   if (threads_.empty()) Set(&hangs_, timeout_, [this] { LookForHangs(); });
   threads_[shard.get()] = std::thread([self = shared_from_this(), shard, partition, follows] {
-    const auto on_hunger = [&self, partition] {
-      self->loop().Post([self, partition] { self->tables_->NoteHunger(partition); });
+    const auto on_demand = [&self, partition] {
+      self->loop().Post([self, partition] { self->tables_->NoteDemand(partition); });
     };
-    if (follows) shard->Follow(self->options_, on_hunger);
+    if (follows) shard->Follow(self->options_, on_demand);
     self->work_(*shard);
     shard->Shard::AwaitEnd();
     // The successor does not wait while a large table is freed, and neither does the loop.
@@ -344,7 +346,7 @@ void MemberCore::Run(uint32_t partition) {
 }
 
 void MemberCore::OnReturned(uint32_t partition) {
-  Place& place = places_[partition];
+  PartitionState& place = partitions_[partition];
   if (place.RunsGrant()) Release(partition);
   if (tables_.has_value()) tables_->EndFeed(partition);
   const std::optional<Error> failure = std::exchange(place.running, nullptr)->failure();
@@ -354,7 +356,7 @@ void MemberCore::OnReturned(uint32_t partition) {
 }
 
 void MemberCore::OnFailure(uint32_t partition, const Error& error) {
-  Place& place = places_[partition];
+  PartitionState& place = partitions_[partition];
   const bool again = loop().Now() < place.failed_at + kFailureMemory;
   place.failed_at = loop().Now();
   if (!options_.restart_on_error) {
@@ -372,7 +374,7 @@ void MemberCore::OnFailure(uint32_t partition, const Error& error) {
 void MemberCore::LookForHangs() {
   if (threads_.empty()) return;
   Set(&hangs_, timeout_ / 4, [this] { LookForHangs(); });
-  for (auto& [partition, place] : places_) {
+  for (auto& [partition, place] : partitions_) {
     if (place.running == nullptr || place.running->ended_at() > loop().Now() - timeout_) continue;
     if (std::exchange(place.hangs, true)) continue;
     const Error error = ClientError(
@@ -382,7 +384,7 @@ void MemberCore::LookForHangs() {
     if (options_.on_error) options_.on_error(partition, error);
     if (!options_.leave_on_hang || stopped_) continue;
     // `leave` comes first, so that the coordinator gives the partition to another member.
-    if (!std::exchange(stepping_out_, true) && joined_) SendLeave();
+    if (!std::exchange(leaving_for_hang_, true) && joined_) SendLeave();
     Lose(partition);
     if (place.grant.has_value()) Release(partition);
   }
@@ -390,13 +392,14 @@ void MemberCore::LookForHangs() {
 
 void MemberCore::ReturnAfterHangs() {
   const auto hangs = [](const auto& entry) { return entry.second.hangs; };
-  if (stopped_ || flow_ != nullptr || std::any_of(places_.begin(), places_.end(), hangs)) return;
-  stepping_out_ = false;
+  if (stopped_ || flow_ != nullptr || std::any_of(partitions_.begin(), partitions_.end(), hangs))
+    return;
+  leaving_for_hang_ = false;
   OpenFlow();
 }
 
 void MemberCore::Release(uint32_t partition) {
-  const Grant grant = *std::exchange(places_[partition].grant, std::nullopt);
+  const Grant grant = *std::exchange(partitions_[partition].grant, std::nullopt);
   releases_[partition] = HoldingOf(grant);
   FlushSoon();
 }
@@ -424,8 +427,9 @@ void MemberCore::Stop(std::optional<Error> error) {
   if (std::exchange(stopped_, true)) return;
   joined_ = false;
   if (!error_.has_value()) error_ = std::move(error);
-  for (const auto& timer : {limit_, beat_, lease_, sweep_, flush_}) loop().CancelTimer(timer);
-  for (const auto& [partition, place] : places_) Lose(partition);
+  for (const auto& timer : {limit_, heartbeat_timer_, lease_, sweep_, flush_})
+    loop().CancelTimer(timer);
+  for (const auto& [partition, place] : partitions_) Lose(partition);
   if (tables_.has_value()) tables_->Stop();
   if (flow_ != nullptr) flow_->Stop();
   // The caller may be a step of a flow, which goes on using this object.

@@ -49,7 +49,7 @@ class MemberCore : public std::enable_shared_from_this<MemberCore> {
 
  private:
   using Flow = DuplexFlow<v1::LeadRequest, v1::LeadResponse>;
-  struct Place {
+  struct PartitionState {
     // The grant that is neither released nor lost.
     std::optional<Grant> grant;
     // The shard whose function runs. It may belong to an earlier grant.
@@ -69,7 +69,7 @@ class MemberCore : public std::enable_shared_from_this<MemberCore> {
   void OnFlowEnd(const Error* error);
   void SendJoin();
   void SendLeave();
-  void Beat();
+  void SendHeartbeat();
   void OnMessage(const v1::LeadResponse& message);
   void OnJoined(const v1::LeadResponse::Joined& joined);
   void OnStandby(const v1::LeadResponse::Standby& standby);
@@ -80,7 +80,7 @@ class MemberCore : public std::enable_shared_from_this<MemberCore> {
   void Lose(uint32_t partition);
   void LoseAllIfLeaseIsOver();
   // How long the coordinator may take to answer.
-  Duration Patience() const;
+  Duration ResponseTimeout() const;
 
   void Advance(uint32_t partition);
   void AdvanceAll();
@@ -114,7 +114,7 @@ class MemberCore : public std::enable_shared_from_this<MemberCore> {
   // Absent before the first `joined`, and without LeadOptions::tables.
   std::optional<ShardTables> tables_;
   // Bounded by the partitions of the topic.
-  std::map<uint32_t, Place> places_;
+  std::map<uint32_t, PartitionState> partitions_;
   std::map<const OwnedShard*, std::thread> threads_;
   // Not sent yet.
   std::map<uint32_t, v1::Holding> releases_;
@@ -130,8 +130,8 @@ class MemberCore : public std::enable_shared_from_this<MemberCore> {
   // cannot forward, and the member would lose a second third of its timeout there.
   MonoTime no_forward_until_ = MonoTime::min();
   // When the heartbeats without an answer were sent on the current stream, by their numbers.
-  std::map<uint64_t, MonoTime> beats_;
-  uint64_t last_beat_ = 0;
+  std::map<uint64_t, MonoTime> heartbeats_;
+  uint64_t last_heartbeat_ = 0;
   std::atomic<MonoTime> lease_end_{MonoTime::min()};
 
   std::optional<Error> last_failure_;
@@ -140,12 +140,12 @@ class MemberCore : public std::enable_shared_from_this<MemberCore> {
   bool joined_ = false;
   bool leaving_ = false;
   // The member leaves, or has left, because of a hang.
-  bool stepping_out_ = false;
+  bool leaving_for_hang_ = false;
   bool stopped_ = false;
   // The first error that ends the member.
   std::optional<Error> error_;
   // Stop cancels all of them. `limit_` is for the first join, and later for leaving.
-  EventLoop::TimerId limit_, beat_, lease_, sweep_, flush_;
+  EventLoop::TimerId limit_, heartbeat_timer_, lease_, sweep_, flush_;
   // Goes on after Stop, because a function that hangs then keeps Wait from returning.
   EventLoop::TimerId hangs_;
 

@@ -44,11 +44,11 @@ OwnedShard::OwnedShard(Grant grant, std::optional<TableState> table, Producer& p
       clock_(clock),
       table_(std::move(table).value_or(TableState())) {}
 
-void OwnedShard::Follow(const LeadOptions& options, std::function<void()> on_hunger) {
+void OwnedShard::Follow(const LeadOptions& options, std::function<void()> on_demand) {
   const auto note = [this](const std::string& key, const TableRow*) { changed_keys_.insert(key); };
   fold_.emplace(grant_.partition, TableFold::Options{options.table_bytes_max, note},
                 std::move(table_));
-  on_hunger_ = std::move(on_hunger);
+  on_demand_ = std::move(on_demand);
   append_time_ = AppendTimeOf(options);
 }
 
@@ -132,7 +132,7 @@ void OwnedShard::AwaitShown(Offset end, Epoch epoch, MonoTime until) {
   while (table().next_offset < end || table().last_epoch.value_or(epoch) < epoch) {
     if (state() == State::kLost || clock_.Now() >= until) return End(State::kLost);
     if (clock_.Now() >= late) {
-      on_hunger_();
+      on_demand_();
       late = clock_.Now() + ChannelPool::kProbeAfter;
     }
     Pump(std::min(until, late), State::kLost);
@@ -161,7 +161,7 @@ void OwnedShard::Pump(MonoTime until, State stop) {
     events.swap(events_);
     was_full = std::exchange(event_bytes_, 0) >= kShardBacklogMax;
   }
-  if (was_full) on_hunger_();
+  if (was_full) on_demand_();
   for (TailEvent& event : events) {
     const Result<bool> handled = fold_->Handle(event);
     if (!handled.ok()) return Fail(handled.error());

@@ -35,10 +35,10 @@ class OwnedShard final : public Shard {
   OwnedShard(Grant grant, std::optional<TableState> table, Producer& producer,
              const std::atomic<MonoTime>& lease_end, const Clock& clock);
 
-  // Makes the table follow the events of Offer. Must run before the function. `on_hunger` is called
+  // Makes the table follow the events of Offer. Must run before the function. `on_demand` is called
   // on the function's thread when there is room again, and while an append waits for the table.
-  void Follow(const LeadOptions& options, std::function<void()> on_hunger);
-  // Returns false if no further event should come before `on_hunger`.
+  void Follow(const LeadOptions& options, std::function<void()> on_demand);
+  // Returns false if no further event should come before `on_demand`.
   bool Offer(TailEvent event, size_t bytes);
 
   // Moves the state on, never back.
@@ -75,7 +75,7 @@ class OwnedShard final : public Shard {
   TableState table_;
   std::optional<TableFold> fold_;
   std::set<std::string> changed_keys_;
-  std::function<void()> on_hunger_;
+  std::function<void()> on_demand_;
   Duration append_time_ = Duration(0);
 
   Mutex mutex_;

@@ -91,7 +91,7 @@ void ShardTables::OnFedEvent(OwnedShard& shard, TailEvent event, size_t bytes) {
   mux_->Suspend(fed.tail);
 }
 
-void ShardTables::NoteHunger(uint32_t partition) {
+void ShardTables::NoteDemand(uint32_t partition) {
   const auto fed = feeds_.find(partition);
   if (fed == feeds_.end()) return;
   std::exchange(fed->second.suspended, false) ? mux_->Add(fed->second.tail) : mux_->ProbeNode();

@@ -45,7 +45,7 @@ class ShardTables {
   // Offers the events of `rest` to the shard, until EndFeed. A failure of the tail ends the shard.
   void Feed(const std::shared_ptr<OwnedShard>& shard, const TailSpec& rest);
   // The shard wants further events.
-  void NoteHunger(uint32_t partition);
+  void NoteDemand(uint32_t partition);
   void EndFeed(uint32_t partition);
   // Ends all tables. No step runs afterwards.
   void Stop();

@@ -61,7 +61,9 @@ void PauseFor(Duration time) {
   }
 }
 
-bool MayPass(const Error& error) { return RetryPolicy::MayRepeat(CallKind::kIdempotent, error); }
+bool IsTransient(const Error& error) {
+  return RetryPolicy::MayRepeat(CallKind::kIdempotent, error);
+}
 
 bool IsFromController(const ClusterDescription& cluster) {
   return std::any_of(cluster.nodes().begin(), cluster.nodes().end(),

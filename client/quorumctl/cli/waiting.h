@@ -51,7 +51,7 @@ class Waiting {
 void PauseFor(Duration time);
 
 // True if the call may succeed later. Only for calls whose repetition is harmless.
-bool MayPass(const Error& error);
+bool IsTransient(const Error& error);
 
 // True if the controller has given the description. That of another node may be old.
 bool IsFromController(const ClusterDescription& cluster);

@@ -219,7 +219,7 @@ class Resizing {
   }
 
   Standing Failed(CallKind kind, const Error& error) const {
-    if (MayPass(error)) return {{}, WhyLine(error), error};
+    if (IsTransient(error)) return {{}, WhyLine(error), error};
     const std::string look = "quorumctl cluster describe";
     if (!begun_) return {session_.Fail(kind, what_, error, look)};
     session_.Explain(what_ + ": partially applied", error, Advice(error, ExitCode::kFailed, look));

@@ -108,11 +108,12 @@ class StopPreparation {
   };
 
   Step Look() {
-    const Noticed noticed = SetStopNotice(http_, "wanted");
+    const NoticeResult noticed = SetStopNotice(http_, "wanted");
     // Strangers can flood the HTTP port of a secured node, so its silence proves nothing.
-    if (noticed == Noticed::kSilent && session_.options.credentials == nullptr) return Silent();
+    if (noticed == NoticeResult::kSilent && session_.options.credentials == nullptr)
+      return Silent();
     if (NobodyRunsAt(session_.options.bootstrap)) {
-      if (noticed == Noticed::kRefused) return {true, "it does not run"};
+      if (noticed == NoticeResult::kRefused) return {true, "it does not run"};
       return {false, "the node runs, but no node is at the addresses of --bootstrap"};
     }
     const Result<ClusterDescription> cluster = session_.admin.DescribeCluster(waiting_.Call());
@@ -124,7 +125,7 @@ class StopPreparation {
     if (own == nodes.end()) return {true, "it has not joined the cluster"};
     // With a wrong --http the node may run all the same, so its own port decides.
     address_ = AddressOf(*own, session_.options.direct);
-    if (noticed == Noticed::kRefused && !address_.empty() && NobodyRunsAt({address_})) {
+    if (noticed == NoticeResult::kRefused && !address_.empty() && NobodyRunsAt({address_})) {
       return {true, "it does not run"};
     }
     if (!Notify("wanted")) return Silent();
@@ -135,8 +136,7 @@ class StopPreparation {
       return Failed(*error);
     }
     const auto judge = [&] {
-      return JudgeStop(self_, cluster_, rows.value(),
-                       AskNeighbours(cluster_, self_, session_.options));
+      return JudgeStop(self_, cluster_, rows.value(), AskPeers(cluster_, self_, session_.options));
     };
     StopVerdict verdict = judge();
     if (verdict.partitions.empty()) {
@@ -150,15 +150,16 @@ class StopPreparation {
 
   // Sets the notice by a call, or else through the page. Returns false if neither is answered.
   bool Notify(const std::string& stage) {
-    const Noticed called = address_.empty()
-                               ? Noticed::kSilent
-                               : CallStopNotice(cluster_, address_, self_, stage, session_.options);
-    if (called == Noticed::kYes) return true;
-    const Noticed page = SetStopNotice(http_, stage);
-    if (page == Noticed::kSilent && called == Noticed::kSilent) return false;
-    if (stage == "none" || (page == Noticed::kYes && called != Noticed::kDenied)) return true;
+    const NoticeResult called =
+        address_.empty() ? NoticeResult::kSilent
+                         : CallStopNotice(cluster_, address_, self_, stage, session_.options);
+    if (called == NoticeResult::kYes) return true;
+    const NoticeResult page = SetStopNotice(http_, stage);
+    if (page == NoticeResult::kSilent && called == NoticeResult::kSilent) return false;
+    if (stage == "none" || (page == NoticeResult::kYes && called != NoticeResult::kDenied))
+      return true;
     if (std::exchange(warned_, true)) return true;
-    session_.Warn(page == Noticed::kYes
+    session_.Warn(page == NoticeResult::kYes
                       ? "without the operate role, the stop notice can only delay other nodes, "
                         "so they wait even if all nodes are stopping"
                       : absl::StrCat("no node accepts the stop notice at ", http_,

@@ -59,14 +59,14 @@ bool IsForeignOrSilent(const std::shared_ptr<grpc::Channel>& channel,
 }
 
 // Returns the node's stage, and whether it lacks an authorized stop notice.
-std::pair<Neighbour, bool> AskNeighbour(const std::shared_ptr<grpc::Channel>& channel,
-                                        const ClusterDescription& cluster) {
-  Neighbour state = Neighbour::kStays;
+std::pair<PeerStopState, bool> AskNeighbour(const std::shared_ptr<grpc::Channel>& channel,
+                                            const ClusterDescription& cluster) {
+  PeerStopState state = PeerStopState::kStays;
   bool unauthorized = false;
   // The node has reached a stage if it does not serve that health name.
-  for (const auto& [stage, name] : {std::pair(Neighbour::kStays, "no-stop-authorized"),
-                                    std::pair(Neighbour::kWantsToStop, "no-stop-wanted"),
-                                    std::pair(Neighbour::kStops, "no-stop-begun")}) {
+  for (const auto& [stage, name] : {std::pair(PeerStopState::kStays, "no-stop-authorized"),
+                                    std::pair(PeerStopState::kWantsToStop, "no-stop-wanted"),
+                                    std::pair(PeerStopState::kStops, "no-stop-begun")}) {
     ProbeContext context;
     grpc::health::v1::HealthCheckRequest request;
     request.set_service(name);
@@ -74,12 +74,12 @@ std::pair<Neighbour, bool> AskNeighbour(const std::shared_ptr<grpc::Channel>& ch
     const grpc::Status status = Health::NewStub(channel)->Check(&context, request, &response);
     // An older version does not know the name.
     if (status.error_code() == grpc::StatusCode::NOT_FOUND) continue;
-    if (!status.ok()) return {Neighbour::kDown, unauthorized};
+    if (!status.ok()) return {PeerStopState::kDown, unauthorized};
     const bool serving = response.status() == HealthCheckResponse::SERVING;
-    if (stage == Neighbour::kStays) unauthorized = serving;
+    if (stage == PeerStopState::kStays) unauthorized = serving;
     if (!serving) state = stage;
   }
-  return {IsForeignOrSilent(channel, cluster) ? Neighbour::kDown : state, unauthorized};
+  return {IsForeignOrSilent(channel, cluster) ? PeerStopState::kDown : state, unauthorized};
 }
 
 // The id of the node that answers, or 0.
@@ -92,13 +92,13 @@ int32_t NodeBehind(const std::shared_ptr<grpc::Channel>& channel) {
 
 // Behind a port mapping, a node answers only at its bootstrap address.
 void AskAtMappedPorts(const ClusterDescription& cluster, const ClientOptions& options,
-                      Neighbourhood& around) {
+                      PeerStopView& around) {
   std::set<std::string> addresses(options.bootstrap.begin(), options.bootstrap.end());
   std::set<int32_t> missing;
   for (const ClusterDescription::Node& node : cluster.nodes()) {
     addresses.erase(AddressOf(node, options.direct));
     const auto found = around.states.find(node.node_id());
-    if (found == around.states.end() || found->second != Neighbour::kDown) continue;
+    if (found == around.states.end() || found->second != PeerStopState::kDown) continue;
     if (!node.has_live() || node.live()) missing.insert(node.node_id());
   }
   for (const std::string& address : addresses) {
@@ -108,7 +108,7 @@ void AskAtMappedPorts(const ClusterDescription& cluster, const ClientOptions& op
     if (missing.count(node) == 0) continue;
     const auto [state, unauthorized] = AskNeighbour(channel, cluster);
     // A load balancer may have switched to another node meanwhile.
-    if (state == Neighbour::kDown || NodeBehind(channel) != node) continue;
+    if (state == PeerStopState::kDown || NodeBehind(channel) != node) continue;
     missing.erase(node);
     around.states[node] = state;
     if (unauthorized) around.unauthorized.insert(node);
@@ -117,13 +117,13 @@ void AskAtMappedPorts(const ClusterDescription& cluster, const ClientOptions& op
 
 }  // namespace
 
-Neighbourhood AskNeighbours(const ClusterDescription& cluster, int32_t self,
-                            const ClientOptions& options) {
-  Neighbourhood around;
-  std::map<int32_t, std::future<std::pair<Neighbour, bool>>> answers;
+PeerStopView AskPeers(const ClusterDescription& cluster, int32_t self,
+                      const ClientOptions& options) {
+  PeerStopView around;
+  std::map<int32_t, std::future<std::pair<PeerStopState, bool>>> answers;
   for (const ClusterDescription::Node& node : cluster.nodes()) {
     if (node.node_id() == self || node.drained()) continue;
-    around.states[node.node_id()] = Neighbour::kDown;
+    around.states[node.node_id()] = PeerStopState::kDown;
     if (node.endpoints().empty()) continue;
     const auto channel = FreshChannel(AddressOf(node, options.direct), options.credentials.get());
     answers[node.node_id()] = std::async(std::launch::async, AskNeighbour, channel, cluster);
@@ -137,7 +137,7 @@ Neighbourhood AskNeighbours(const ClusterDescription& cluster, int32_t self,
   return around;
 }
 
-Noticed SetStopNotice(const std::string& http, const std::string& stage) {
+NoticeResult SetStopNotice(const std::string& http, const std::string& stage) {
   const auto [host, port_text] = HostAndPort(http);
   int port = 0;
   CHECK(absl::SimpleAtoi(port_text, &port)) << "the command line has checked the address";
@@ -145,14 +145,14 @@ Noticed SetStopNotice(const std::string& http, const std::string& stage) {
   client.set_connection_timeout(kProbeSeconds);
   client.set_read_timeout(kProbeSeconds);
   const httplib::Result answer = client.Get("/stop-notice/" + stage);
-  if (answer) return answer->status == 200 ? Noticed::kYes : Noticed::kUnsupported;
-  return NobodyRunsAt({http}) ? Noticed::kRefused : Noticed::kSilent;
+  if (answer) return answer->status == 200 ? NoticeResult::kYes : NoticeResult::kUnsupported;
+  return NobodyRunsAt({http}) ? NoticeResult::kRefused : NoticeResult::kSilent;
 }
 
-Noticed CallStopNotice(const ClusterDescription& cluster, const std::string& address, int32_t node,
-                       const std::string& stage, const ClientOptions& options) {
+NoticeResult CallStopNotice(const ClusterDescription& cluster, const std::string& address,
+                            int32_t node, const std::string& stage, const ClientOptions& options) {
   const auto channel = FreshChannel(address, options.credentials.get());
-  if (IsForeignOrSilent(channel, cluster)) return Noticed::kSilent;
+  if (IsForeignOrSilent(channel, cluster)) return NoticeResult::kSilent;
   v1::SetStopNoticeRequest request;
   request.set_node_id(node);
   auto parsed = v1::SetStopNoticeRequest::STAGE_UNSPECIFIED;
@@ -162,9 +162,10 @@ Noticed CallStopNotice(const ClusterDescription& cluster, const std::string& add
   v1::SetStopNoticeResponse response;
   const auto stub = v1::AdminService::NewStub(channel);
   const grpc::StatusCode code = stub->SetStopNotice(&context, request, &response).error_code();
-  if (code == grpc::StatusCode::OK) return Noticed::kYes;
-  if (code == grpc::StatusCode::PERMISSION_DENIED) return Noticed::kDenied;
-  return code == grpc::StatusCode::UNIMPLEMENTED ? Noticed::kUnsupported : Noticed::kSilent;
+  if (code == grpc::StatusCode::OK) return NoticeResult::kYes;
+  if (code == grpc::StatusCode::PERMISSION_DENIED) return NoticeResult::kDenied;
+  return code == grpc::StatusCode::UNIMPLEMENTED ? NoticeResult::kUnsupported
+                                                 : NoticeResult::kSilent;
 }
 
 }  // namespace quorum::client::quorumctl

@@ -20,14 +20,14 @@ namespace quorum::client::quorumctl {
 // Asks all nodes at the same time for their stop notices (service/server/health/stop_notice.h).
 // Leaves out `self` and the drained nodes. With `direct` it uses the peer ports, because the caller
 // is then usually a node, which has no role on a client port.
-Neighbourhood AskNeighbours(const ClusterDescription& cluster, int32_t self,
-                            const ClientOptions& options);
+PeerStopView AskPeers(const ClusterDescription& cluster, int32_t self,
+                      const ClientOptions& options);
 
 // Sets the stop notice of the node whose HTTP port is `http`. `stage` is none, wanted or begun.
-enum class Noticed { kYes, kUnsupported, kDenied, kRefused, kSilent };
-Noticed SetStopNotice(const std::string& http, const std::string& stage);
+enum class NoticeResult { kYes, kUnsupported, kDenied, kRefused, kSilent };
+NoticeResult SetStopNotice(const std::string& http, const std::string& stage);
 // The same with the call SetStopNotice, which a secured node authorizes.
-Noticed CallStopNotice(const ClusterDescription& cluster, const std::string& address, int32_t node,
-                       const std::string& stage, const ClientOptions& options);
+NoticeResult CallStopNotice(const ClusterDescription& cluster, const std::string& address,
+                            int32_t node, const std::string& stage, const ClientOptions& options);
 
 }  // namespace quorum::client::quorumctl

@@ -18,21 +18,21 @@ constexpr size_t kNeedyNamedMax = 5;
 // Why other nodes cannot be relied on, by node id.
 using Absences = std::map<int32_t, std::string>;
 
-Neighbour StateOfNeighbour(const Neighbours& neighbours, int32_t node) {
+PeerStopState StateOfNeighbour(const PeerStopStates& neighbours, int32_t node) {
   const auto found = neighbours.find(node);
-  return found == neighbours.end() ? Neighbour::kDown : found->second;
+  return found == neighbours.end() ? PeerStopState::kDown : found->second;
 }
 
 // Empty if the node will run while `self` is away.
-std::string AbsenceOf(int32_t node, int32_t self, const Neighbours& neighbours) {
-  const Neighbour state = StateOfNeighbour(neighbours, node);
-  if (state == Neighbour::kDown) return "does not answer";
-  if (state == Neighbour::kStops) return "is stopping";
-  return state == Neighbour::kWantsToStop && node > self ? "stops first" : "";
+std::string AbsenceOf(int32_t node, int32_t self, const PeerStopStates& neighbours) {
+  const PeerStopState state = StateOfNeighbour(neighbours, node);
+  if (state == PeerStopState::kDown) return "does not answer";
+  if (state == PeerStopState::kStops) return "is stopping";
+  return state == PeerStopState::kWantsToStop && node > self ? "stops first" : "";
 }
 
 // No leader judges the voters, so each assigned node that runs counts.
-bool LeaderlessNeeds(int32_t self, const PartitionQuorum& quorum, const Neighbours& neighbours,
+bool LeaderlessNeeds(int32_t self, const PartitionQuorum& quorum, const PeerStopStates& neighbours,
                      Absences* absences) {
   VoterCount count{static_cast<size_t>(quorum.target_replicas_size())};
   bool assigned = false;
@@ -40,7 +40,7 @@ bool LeaderlessNeeds(int32_t self, const PartitionQuorum& quorum, const Neighbou
   for (const v1::ReplicaName& replica : quorum.target_replicas()) {
     const int32_t node = replica.node_id();
     assigned = assigned || node == self;
-    if (node == self || StateOfNeighbour(neighbours, node) != Neighbour::kDown) ++running;
+    if (node == self || StateOfNeighbour(neighbours, node) != PeerStopState::kDown) ++running;
     const std::string absence = node == self ? "" : AbsenceOf(node, self, neighbours);
     if (absence.empty()) ++count.sound;
     if (!absence.empty()) absences->emplace(node, absence);
@@ -48,7 +48,7 @@ bool LeaderlessNeeds(int32_t self, const PartitionQuorum& quorum, const Neighbou
   return assigned && running >= count.majority() && count.NeedsVoter(/*is_weak=*/false);
 }
 
-bool LedNeeds(int32_t self, const PartitionQuorum& quorum, const Neighbours& neighbours,
+bool LedNeeds(int32_t self, const PartitionQuorum& quorum, const PeerStopStates& neighbours,
               Absences* absences) {
   bool self_sound = false;
   bool self_weak = false;
@@ -81,15 +81,15 @@ bool AlwaysNeeds(int32_t self, const PartitionQuorum& quorum) {
                      [self](const v1::ReplicaName& replica) { return replica.node_id() == self; });
 }
 
-bool AllNodesStop(const ClusterDescription& cluster, const Neighbourhood& around) {
+bool AllNodesStop(const ClusterDescription& cluster, const PeerStopView& around) {
   bool any = false;
   for (const ClusterDescription::Node& node : cluster.nodes()) {
     const auto found = around.states.find(node.node_id());
     if (found == around.states.end()) continue;
     // A node that the controller hears may only have been slow to answer here.
-    const bool down = found->second == Neighbour::kDown;
+    const bool down = found->second == PeerStopState::kDown;
     const bool stays =
-        found->second == Neighbour::kStays || around.unauthorized.count(node.node_id()) > 0;
+        found->second == PeerStopState::kStays || around.unauthorized.count(node.node_id()) > 0;
     if (down ? node.live() : stays) return false;
     any = any || !down;
   }
@@ -111,8 +111,8 @@ std::string WhyNeeded(const std::vector<std::string>& partitions, const Absences
 }  // namespace
 
 StopVerdict JudgeStop(int32_t self, const ClusterDescription& cluster,
-                      const std::vector<StatusRow>& rows, const Neighbourhood& around) {
-  const Neighbours& neighbours = around.states;
+                      const std::vector<StatusRow>& rows, const PeerStopView& around) {
+  const PeerStopStates& neighbours = around.states;
   if (neighbours.size() + 1 < kSurvivableReplicas) {
     return {{}, "a cluster of one or two nodes survives no stop, so waiting does not help"};
   }
@@ -139,7 +139,7 @@ StopVerdict JudgeStop(int32_t self, const ClusterDescription& cluster,
   verdict.why = WhyNeeded(verdict.partitions, absences);
   verdict.drain = self > kSurvivableReplicas &&
                   std::any_of(absences.upper_bound(self), absences.end(), [&](const auto& absence) {
-                    return StateOfNeighbour(neighbours, absence.first) == Neighbour::kDown;
+                    return StateOfNeighbour(neighbours, absence.first) == PeerStopState::kDown;
                   });
   return verdict;
 }

@@ -24,12 +24,12 @@
 namespace quorum::client::quorumctl {
 
 // Another node, by its own answer. A later value is further from running.
-enum class Neighbour { kStays, kWantsToStop, kStops, kDown };
+enum class PeerStopState { kStays, kWantsToStop, kStops, kDown };
 // By node id, without the drained nodes.
-using Neighbours = std::map<int32_t, Neighbour>;
+using PeerStopStates = std::map<int32_t, PeerStopState>;
 
-struct Neighbourhood {
-  Neighbours states;
+struct PeerStopView {
+  PeerStopStates states;
   // The nodes without an authorized notice. Everybody could have set their state, so it may delay
   // a stop, but must not allow one.
   std::set<int32_t> unauthorized = {};
@@ -47,6 +47,6 @@ struct StopVerdict {
 
 // A row without a leader must name its assignment in `target_replicas`.
 StopVerdict JudgeStop(int32_t self, const ClusterDescription& cluster,
-                      const std::vector<StatusRow>& rows, const Neighbourhood& around);
+                      const std::vector<StatusRow>& rows, const PeerStopView& around);
 
 }  // namespace quorum::client::quorumctl

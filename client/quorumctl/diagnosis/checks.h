@@ -27,8 +27,8 @@ Finding& AddFinding(Findings* found, Severity severity, const char* check, std::
 // checks_of_nodes.cc
 void CheckVersions(const Survey& survey, Findings* found);
 void CheckClocks(const Survey& survey, Findings* found);
-void CheckSyncs(const Survey& survey, Findings* found);
-void CheckRoom(const Survey& survey, Findings* found);
+void CheckFsyncs(const Survey& survey, Findings* found);
+void CheckDiskSpace(const Survey& survey, Findings* found);
 void CheckCertificates(const Survey& survey, Findings* found);
 // Must follow the other checks, because it is silent about nodes whose fault is named already.
 void CheckReadiness(const Survey& survey, Findings* found);
@@ -50,7 +50,7 @@ void CheckRacks(const Survey& survey, Findings* found);
 inline constexpr double kClockFarApartSeconds = 600;
 // The offset and the doubt (SurveyedNode) of the clock in the middle. It counts as right, because
 // that of this machine may be the wrong one.
-std::pair<Duration, Duration> MiddleClock(const Survey& survey);
+std::pair<Duration, Duration> MedianClock(const Survey& survey);
 
 // True if the node has answered this process, another node or the controller, or if none of them
 // has asked it.

@@ -224,10 +224,10 @@ void CheckVersions(const Survey& survey, Findings* found) {
   }
 }
 
-std::pair<Duration, Duration> MiddleClock(const Survey& survey) {
+std::pair<Duration, Duration> MedianClock(const Survey& survey) {
   std::vector<std::pair<Duration, Duration>> clocks;
   for (const SurveyedNode& node : survey.nodes) {
-    if (node.report.has_value()) clocks.emplace_back(node.clock_offset, node.clock_doubt);
+    if (node.report.has_value()) clocks.emplace_back(node.clock_offset, node.clock_uncertainty);
   }
   if (clocks.size() % 2 == 0) clocks.emplace_back(Duration::zero(), Duration::zero());
   absl::c_sort(clocks);
@@ -235,11 +235,11 @@ std::pair<Duration, Duration> MiddleClock(const Survey& survey) {
 }
 
 void CheckClocks(const Survey& survey, Findings* found) {
-  const auto [middle, doubt] = MiddleClock(survey);
+  const auto [middle, doubt] = MedianClock(survey);
   for (const SurveyedNode& node : survey.nodes) {
     if (!node.report.has_value()) continue;
     const double apart = InSeconds(node.clock_offset - middle);
-    const double at_least = std::abs(apart) - InSeconds(node.clock_doubt + doubt);
+    const double at_least = std::abs(apart) - InSeconds(node.clock_uncertainty + doubt);
     if (at_least <= kClockApartSeconds) continue;
     AddAbout(node, at_least > kClockFarApartSeconds ? Severity::kCritical : Severity::kWarning,
              "clocks", absl::StrCat("its clock is ", AheadOrBehind(apart), " the others"), found)
@@ -254,7 +254,7 @@ void CheckClocks(const Survey& survey, Findings* found) {
               "A clock is wrong");
 }
 
-void CheckSyncs(const Survey& survey, Findings* found) {
+void CheckFsyncs(const Survey& survey, Findings* found) {
   std::map<int32_t, double> times;
   for (const SurveyedNode& node : survey.nodes) {
     if (const auto time = RecentSyncSeconds(node)) times[node.entry.node_id()] = *time;
@@ -301,7 +301,7 @@ NodeSpace SpaceOfNodes(const Survey& survey) {
   return space;
 }
 
-void CheckRoom(const Survey& survey, Findings* found) {
+void CheckDiskSpace(const Survey& survey, Findings* found) {
   for (const SurveyedNode& node : survey.nodes) {
     if (!node.report.has_value()) continue;
     const v1::DescribeNodeResponse::Disk& disk = node.report->disk();

@@ -200,7 +200,7 @@ void CheckReplication(const Survey& survey, Findings* found) {
 // The metadata log is left out, because no user reads its times, and nothing could reset them.
 void CheckLogTimes(const Survey& survey, Findings* found) {
   const double now = static_cast<double>(survey.taken_ms) / 1000 +
-                     std::chrono::duration<double>(MiddleClock(survey).first).count();
+                     std::chrono::duration<double>(MedianClock(survey).first).count();
   std::vector<PartitionName> partitions;
   double most = 0;
   for (const StatusRow& row : survey.partitions) {

@@ -24,7 +24,7 @@ std::vector<std::string> CellsOfReport(const SurveyedNode& node, int64_t now_ms)
   if (!node.report.has_value()) return std::vector<std::string>(5);
   const v1::DescribeNodeResponse& report = *node.report;
   const double offset = std::chrono::duration<double>(node.clock_offset).count();
-  const bool in_doubt = std::chrono::abs(node.clock_offset) <= node.clock_doubt;
+  const bool in_doubt = std::chrono::abs(node.clock_offset) <= node.clock_uncertainty;
   const std::optional<double> sync = RecentSyncSeconds(node);
   const auto reached = std::count_if(report.peers().begin(), report.peers().end(),
                                      [](const auto& peer) { return peer.reached(); });
@@ -100,7 +100,7 @@ Json DoctorJson(const Survey& survey, const std::vector<Finding>& findings, bool
     if (node.error.has_value()) entry["error"] = node.error->ToString();
     if (node.report.has_value()) {
       entry["clockOffsetMs"] = node.clock_offset / std::chrono::milliseconds(1);
-      entry["clockDoubtMs"] = node.clock_doubt / std::chrono::milliseconds(1);
+      entry["clockDoubtMs"] = node.clock_uncertainty / std::chrono::milliseconds(1);
       entry["report"] = ToJson(*node.report);
       if (!with_details) entry["report"].erase("details");
     }

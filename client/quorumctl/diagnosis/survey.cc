@@ -47,7 +47,7 @@ void AskForReport(const QuorumClient& client, const std::string& address,
       const int64_t its_ms =
           google::protobuf::util::TimeUtil::TimestampToMilliseconds(got.value().time());
       node.clock_offset = std::chrono::milliseconds(its_ms - sent_ms - half_ms);
-      node.clock_doubt = std::chrono::milliseconds(half_ms);
+      node.clock_uncertainty = std::chrono::milliseconds(half_ms);
       node.report = std::move(got.value());
     } else {
       node.error = got.error();

@@ -44,10 +44,10 @@ struct SurveyedNode {
   // A node that was asked has one of these two.
   std::optional<v1::DescribeNodeResponse> report;
   std::optional<Error> error;
-  // The clock of the node minus that of this process. It may be wrong by `clock_doubt` in both
-  // directions, because the call takes time. Only with a report.
+  // The clock of the node minus that of this process. It may be wrong by `clock_uncertainty` in
+  // both directions, because the call takes time. Only with a report.
   Duration clock_offset = Duration::zero();
-  Duration clock_doubt = Duration::zero();
+  Duration clock_uncertainty = Duration::zero();
 };
 
 struct Survey {

@@ -140,7 +140,7 @@ void KeepOnlyOwnFiles(int socket) {
   const pid_t command =
       child_signals >= 0 && pipe2(errors.data(), O_CLOEXEC) == 0 ? ForkWithoutHandlers() : -1;
   if (command == 0) BecomeCommand(words, variables, errors[1]);
-  KeptCommand::End end{126, false, command < 0 ? errno : 0};
+  SupervisedCommand::End end{126, false, command < 0 ? errno : 0};
   if (command > 0) {
     close(errors[1]);
     // Returns after the exec, so the process group exists from here on.
@@ -182,8 +182,8 @@ std::vector<std::string> WithOwnVariables(const std::vector<std::string>& added)
 
 }  // namespace
 
-KeptCommand::KeptCommand(std::vector<std::string> words, std::vector<std::string> variables,
-                         MonoTime kill_at)
+SupervisedCommand::SupervisedCommand(std::vector<std::string> words,
+                                     std::vector<std::string> variables, MonoTime kill_at)
     : kill_at_(kill_at) {
   variables = WithOwnVariables(variables);
   const std::vector<char*> word_pointers = PointersTo(&words);
@@ -207,27 +207,27 @@ KeptCommand::KeptCommand(std::vector<std::string> words, std::vector<std::string
   socket_ = sockets[0];
 }
 
-KeptCommand::~KeptCommand() {
+SupervisedCommand::~SupervisedCommand() {
   if (socket_ >= 0) close(socket_);
   while (keeper_ > 0 && waitpid(keeper_, nullptr, 0) < 0 && errno == EINTR) {
   }
 }
 
-void KeptCommand::Terminate() {
+void SupervisedCommand::Terminate() {
   if (!std::exchange(terminate_, true)) Order();
 }
 
-void KeptCommand::KillAt(MonoTime time) {
+void SupervisedCommand::KillAt(MonoTime time) {
   if (std::exchange(kill_at_, time) != time) Order();
 }
 
 // If the keeper is gone, Await finds that.
-void KeptCommand::Order() {
+void SupervisedCommand::Order() {
   const KeeperOrder order{kill_at_, terminate_};
   send(socket_, &order, sizeof(order), MSG_NOSIGNAL | MSG_DONTWAIT);
 }
 
-std::optional<KeptCommand::End> KeptCommand::Await(Duration time_max) {
+std::optional<SupervisedCommand::End> SupervisedCommand::Await(Duration time_max) {
   if (start_error_ != 0) return End{126, false, start_error_};
   pollfd source = {socket_, POLLIN, 0};
   if (poll(&source, 1, PollMilliseconds(time_max)) <= 0) return std::nullopt;

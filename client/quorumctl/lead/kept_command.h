@@ -1,4 +1,4 @@
-// KeptCommand runs a command so that none of its processes outlives its right to run.
+// SupervisedCommand runs a command so that none of its processes outlives its right to run.
 //
 // quorumctl may be killed or paused, and can then end nothing. So a small process, the *keeper*,
 // stands between the two. It kills the command when its socket to quorumctl closes, and at a
@@ -19,7 +19,7 @@
 
 namespace quorum::client::quorumctl {
 
-class KeptCommand {
+class SupervisedCommand {
  public:
   struct End {
     // As a shell shows it: 128 plus the signal, 127 if there is no such program, 126 if it cannot
@@ -32,11 +32,12 @@ class KeptCommand {
   };
 
   // `variables` are NAME=VALUE, and are added to those of this process. The command has no input.
-  KeptCommand(std::vector<std::string> words, std::vector<std::string> variables, MonoTime kill_at);
+  SupervisedCommand(std::vector<std::string> words, std::vector<std::string> variables,
+                    MonoTime kill_at);
   // Kills the command if it runs, and waits until all its processes are gone.
-  ~KeptCommand();
-  KeptCommand(const KeptCommand&) = delete;
-  KeptCommand& operator=(const KeptCommand&) = delete;
+  ~SupervisedCommand();
+  SupervisedCommand(const SupervisedCommand&) = delete;
+  SupervisedCommand& operator=(const SupervisedCommand&) = delete;
 
   // Sends SIGTERM to the command's process group, once.
   void Terminate();

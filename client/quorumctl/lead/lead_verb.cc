@@ -103,7 +103,7 @@ class LeadRun {
  private:
   LeadOptions MemberOptions() const;
   void Own(Shard& shard);
-  KeptCommand::End RunCommand(Shard& shard);
+  SupervisedCommand::End RunCommand(Shard& shard);
   // Returns the exit code if the time to leave has come.
   std::optional<ExitCode> Verdict();
   // Whether a partition has no owner yet, or belongs to this member and has had no command yet.
@@ -148,7 +148,7 @@ void LeadRun::Own(Shard& shard) {
     ++running_;
     if (!first_start_.has_value()) first_start_ = clock_.Now();
   }
-  KeptCommand::End end = RunCommand(shard);
+  SupervisedCommand::End end = RunCommand(shard);
   // The keeper may have reached its deadline just before it heard that the lease was renewed.
   while (end.stopped && !stopping_ && shard.state() == Shard::State::kOwned) {
     end = RunCommand(shard);
@@ -180,8 +180,8 @@ void LeadRun::Own(Shard& shard) {
   succeeded_.erase(partition.index);
 }
 
-KeptCommand::End LeadRun::RunCommand(Shard& shard) {
-  KeptCommand kept(command_.words, VariablesOf(shard.grant()), shard.lease_end());
+SupervisedCommand::End LeadRun::RunCommand(Shard& shard) {
+  SupervisedCommand kept(command_.words, VariablesOf(shard.grant()), shard.lease_end());
   MonoTime kill_at = kNever;
   for (;;) {
     if (const auto end = kept.Await(kLeadLook)) return *end;

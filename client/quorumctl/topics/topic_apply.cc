@@ -76,7 +76,7 @@ class TopicApplication {
                            error.reason == v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION ||
                            error.reason == v1::ERROR_REASON_NOT_ENOUGH_NODES;
     const ExitCode code = ExitCodeOf(kind, error);
-    return {overtaken || MayPass(error), code,
+    return {overtaken || IsTransient(error), code,
             absl::StrCat(topic, topic.empty() ? "" : ": ", WhyLine(error)),
             Advice(error, code, "quorumctl topic list"), error};
   }

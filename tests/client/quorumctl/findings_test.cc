@@ -332,7 +332,7 @@ TEST_F(FindingsTest, TheClockThatDiffersFromMostIsWrong) {
 
 TEST_F(FindingsTest, ASlowAnswerIsNoWrongClock) {
   Node(1).clock_offset = seconds(2);
-  Node(1).clock_doubt = seconds(2);
+  Node(1).clock_uncertainty = seconds(2);
   EXPECT_EQ(Found(), Lines{});
 }
 

@@ -67,8 +67,8 @@ class OtherClusterTest : public testing::Test {
 
 TEST_F(OtherClusterTest, PrepareStop_DoesNotCountOnATwin) {
   ReplaceByTwin(3);
-  EXPECT_EQ(AskNeighbours(cluster_, 1, options_).states,
-            (Neighbours{{2, Neighbour::kStays}, {3, Neighbour::kDown}}));
+  EXPECT_EQ(AskPeers(cluster_, 1, options_).states,
+            (PeerStopStates{{2, PeerStopState::kStays}, {3, PeerStopState::kDown}}));
 }
 
 TEST_F(OtherClusterTest, PrepareStop_CountsOnANodeThatCannotTellOrDeniesTheCall) {
@@ -76,21 +76,23 @@ TEST_F(OtherClusterTest, PrepareStop_CountsOnANodeThatCannotTellOrDeniesTheCall)
   new_disk.set_cluster_id(cluster_.cluster_id());
   SetAnswer(Node(2).probe, new_disk);
   Node(3).probe.Always(FailWith(grpc::StatusCode::PERMISSION_DENIED));
-  EXPECT_EQ(AskNeighbours(cluster_, 1, options_).states,
-            (Neighbours{{2, Neighbour::kStays}, {3, Neighbour::kStays}}));
+  EXPECT_EQ(AskPeers(cluster_, 1, options_).states,
+            (PeerStopStates{{2, PeerStopState::kStays}, {3, PeerStopState::kStays}}));
 }
 
 TEST_F(OtherClusterTest, PrepareStop_SetsNoNoticeOnATwin) {
   ReplaceByTwin(3);
-  EXPECT_EQ(CallStopNotice(cluster_, Node(2).address(), 2, "begun", options_), Noticed::kYes);
-  EXPECT_EQ(CallStopNotice(cluster_, Node(3).address(), 3, "begun", options_), Noticed::kSilent);
+  EXPECT_EQ(CallStopNotice(cluster_, Node(2).address(), 2, "begun", options_), NoticeResult::kYes);
+  EXPECT_EQ(CallStopNotice(cluster_, Node(3).address(), 3, "begun", options_),
+            NoticeResult::kSilent);
   EXPECT_TRUE(Node(3).set_stop_notice.requests().empty());
 }
 
 TEST_F(OtherClusterTest, PrepareStop_StopsAtAProbeThatTimesOut) {
   Node(3).probe.Always(FailWith(grpc::StatusCode::DEADLINE_EXCEEDED));
-  EXPECT_EQ(AskNeighbours(cluster_, 1, options_).states.at(3), Neighbour::kDown);
-  EXPECT_EQ(CallStopNotice(cluster_, Node(3).address(), 3, "begun", options_), Noticed::kSilent);
+  EXPECT_EQ(AskPeers(cluster_, 1, options_).states.at(3), PeerStopState::kDown);
+  EXPECT_EQ(CallStopNotice(cluster_, Node(3).address(), 3, "begun", options_),
+            NoticeResult::kSilent);
   EXPECT_TRUE(Node(3).set_stop_notice.requests().empty());
 }
 
@@ -98,11 +100,11 @@ TEST_F(OtherClusterTest, PrepareStop_CountsOnANodeButNoTwinAtAMappedPort) {
   // It has no health service, so the probe of the advertised address fails.
   FakeNode advertised;
   cluster_.mutable_nodes(2)->mutable_endpoints(0)->set_address(advertised.address());
-  EXPECT_EQ(AskNeighbours(cluster_, 1, options_).states.at(3), Neighbour::kDown);
+  EXPECT_EQ(AskPeers(cluster_, 1, options_).states.at(3), PeerStopState::kDown);
   options_.bootstrap.push_back(Node(3).address());
-  EXPECT_EQ(AskNeighbours(cluster_, 1, options_).states.at(3), Neighbour::kStays);
+  EXPECT_EQ(AskPeers(cluster_, 1, options_).states.at(3), PeerStopState::kStays);
   ReplaceByTwin(3);
-  EXPECT_EQ(AskNeighbours(cluster_, 1, options_).states.at(3), Neighbour::kDown);
+  EXPECT_EQ(AskPeers(cluster_, 1, options_).states.at(3), PeerStopState::kDown);
 }
 
 TEST_F(OtherClusterTest, Doctor_RejectsTheReportOfATwin) {
