@@ -1,6 +1,6 @@
-// Bucket: one rate of one principal on one node. It holds the bytes of one second, and begins full.
-// A call is let in while the bucket is not in debt and is charged afterwards, so no call is too
-// large for a quota.
+// TokenBucket: one rate of one principal on one node. It holds the bytes of one second, and begins
+// full. A call is let in while the bucket is not in debt and is charged afterwards, so no call is
+// too large for a quota.
 //
 //   const Duration wait = bucket.Wait(rate, now);
 //   if (wait > Duration::zero()) return Throttled(wait);
@@ -23,7 +23,7 @@ namespace quorum::access {
 // A small call costs the node more than its bytes.
 inline constexpr uint64_t CostOfCall(uint64_t bytes) { return std::max<uint64_t>(bytes, 1024); }
 
-class Bucket {
+class TokenBucket {
  public:
   // The time until the debt is paid, at most a day. Zero: the call may come in.
   Duration Wait(uint64_t rate, MonoTime now) const;

@@ -56,13 +56,13 @@ struct NameHolder {
 };
 
 // Asks for a grant, on the condition that nobody else was bound meanwhile.
-struct GrantWish {
+struct ConditionalBind {
   // Absent: the name must not be bound.
   std::optional<BoundProducer> replaces;
   uint64_t instance = 0;
 };
 
-// The answer of a partition to a GrantWish, or to the question who is bound.
+// The answer of a partition to a ConditionalBind, or to the question who is bound.
 struct BindingReport {
   enum class Outcome {
     // The grant is committed. `holder` is the new one.

@@ -1,4 +1,4 @@
-// PeerLines: how many bytes this process may ask a peer for, so that the answer arrives in time.
+// PeerWindows: how many bytes this process may ask a peer for, so that the answer arrives in time.
 //
 // The problem: a request has a fixed deadline. An answer that misses it is thrown away although the
 // line has carried it, and the next answer waits behind it. Sixteen lanes and the downloads share
@@ -28,21 +28,21 @@
 
 namespace quorum {
 
-struct LineLimits {
+struct WindowLimits {
   // The window of a peer that has sent nothing yet. At 1 Mbit/s it takes a quarter of a second.
   size_t window_first = 32 << 10;
   // No request asks for less, because the headers of an answer have a few hundred bytes.
   size_t grant_min = 1 << 10;
 };
 
-class PeerLines {
+class PeerWindows {
  public:
   // The Fetches of a lane, or the download of a partition.
   using Flow = std::variant<Lane, PartitionId>;
 
   // The same for all requests of a process.
   struct Rules {
-    LineLimits limits;
+    WindowLimits limits;
     uint32_t lane_count = 1;
     Duration fetch_timeout;
   };
@@ -53,7 +53,7 @@ class PeerLines {
     Flow flow;
     size_t bytes = 0;
     // The flow expects bytes at once. Otherwise the peer may hold the request until it has some.
-    bool hungry = false;
+    bool backlogged = false;
     MonoTime at;
     // All bytes that had come from the peer by then.
     uint64_t arrived_before = 0;
@@ -77,28 +77,28 @@ class PeerLines {
 
  private:
   // The last answer of a flow that was full, or its last request that timed out.
-  struct Appetite {
+  struct Demand {
     // Zero after a time-out.
     size_t bytes = 0;
     bool of_catalog = false;
     MonoTime at;
   };
-  struct Line {
+  struct Link {
     size_t window = 0;
     uint64_t arrived = 0;
     MonoTime asked_at;
     // The shortest time of any answer, which stands for the round trip.
     Duration fastest = Duration::max();
     // An entry goes after one fetch timeout.
-    std::map<Flow, Appetite> appetites;
+    std::map<Flow, Demand> demands;
   };
 
-  Line& LineOf(const Rules& rules, const ReplicaKey& peer, MonoTime now)
+  Link& LinkTo(const Rules& rules, const ReplicaKey& peer, MonoTime now)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   Mutex mutex_;
   // A new line drops those that nobody has used for minutes.
-  std::map<ReplicaKey, Line> lines_ ABSL_GUARDED_BY(mutex_);
+  std::map<ReplicaKey, Link> links_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace quorum

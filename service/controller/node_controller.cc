@@ -69,10 +69,10 @@ struct NodeController::Impl : CatalogListener, OwnController {
   SelfRegistration registration{user, *this};
   NodeReplicas replicas{user, registration, [this](PartitionId id) { ResetPlan(id); }};
   ShardSettings settings{user, replicas};
-  LeaderReturn leader_return{user, registration, replicas};
-  LocalPlans plans{user, registration, replicas, leader_return, *this};
+  PreferredLeaderElection preferred_election{user, registration, replicas};
+  LocalPlans plans{user, registration, replicas, preferred_election, *this};
   RecoveryReports recoveries{user, registration, replicas};
-  HandingOver handing_over{user};
+  ControllerResignation handing_over{user};
   CatalogLeader leader{user, replicas, settings};
 };
 
@@ -93,7 +93,9 @@ void NodeController::Impl::OnReport(const NodeReport& report) {
           [](const StillAlive&) {},
           [&](const PlansFinished& finished) { leader.NoteFinished(finished.plans); },
           [&](const ReplicaStranded& stranded) { plans.Readmit(report.from, stranded.plan); },
-          [&](const LeadWanted& wanted) { leader_return.GrantLead(wanted.partition, report.from); },
+          [&](const LeadWanted& wanted) {
+            preferred_election.TransferToPreferred(wanted.partition, report.from);
+          },
       },
       report.subject);
 }
@@ -115,7 +117,7 @@ MonoTime NodeController::Impl::RunOnce() {
   replicas.ActOnCatalog(shards_know_level);
   recoveries.ReportRecoveries();
   plans.FollowPlans(shards_know_level);
-  const MonoTime return_at = leader_return.ReturnLeaders();
+  const MonoTime return_at = preferred_election.ReturnLeaders();
   leader.Run();
   if (loop.mailbox.size() > 0 || registrations.size() > 0) return loop.now;
   // Registration, and calls that a full mailbox has refused, are tried again after `retry`.
@@ -134,7 +136,7 @@ void NodeController::Open(const LocalReplicas& replicas) {
   impl_->replicas.Open(replicas.open, replicas.tombstones, replicas.catalog_position);
   impl_->recoveries.Open(replicas.recoveries);
   impl_->leader.Open(replicas.format_level, replicas.founding_level);
-  for (const PartitionId& id : replicas.open) impl_->leader_return.NoteOpened(id);
+  for (const PartitionId& id : replicas.open) impl_->preferred_election.NoteOpened(id);
 }
 
 MonoTime NodeController::RunOnce() { return impl_->RunOnce(); }

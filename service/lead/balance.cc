@@ -73,20 +73,21 @@ class Shares {
   Queue emptiest_;
 };
 
-std::vector<size_t> CountOwners(size_t members, const std::vector<Seat>& seats) {
+std::vector<size_t> CountOwners(size_t members, const std::vector<Assignment>& assignments) {
   std::vector<size_t> counts(members);
-  for (const Seat& seat : seats) {
-    if (seat.owner.has_value()) ++counts[*seat.owner];
+  for (const Assignment& assignment : assignments) {
+    if (assignment.owner.has_value()) ++counts[*assignment.owner];
   }
   return counts;
 }
 
 // Members that keep the most come first. So a second plan leaves the spare seats where the first
 // one has put them, and the moves that have begun go on.
-std::vector<size_t> RankByKept(size_t members, const std::vector<Seat>& seats) {
+std::vector<size_t> RankByKept(size_t members, const std::vector<Assignment>& assignments) {
   std::vector<size_t> kept(members);
-  for (const Seat& seat : seats) {
-    if (seat.owner.has_value() && !seat.successor.has_value()) ++kept[*seat.owner];
+  for (const Assignment& assignment : assignments) {
+    if (assignment.owner.has_value() && !assignment.successor.has_value())
+      ++kept[*assignment.owner];
   }
   std::vector<size_t> ranking(members);
   std::iota(ranking.begin(), ranking.end(), 0);
@@ -97,51 +98,53 @@ std::vector<size_t> RankByKept(size_t members, const std::vector<Seat>& seats) {
 
 }  // namespace
 
-void SpreadOwners(size_t members, std::vector<Seat>* seats) {
+void SpreadOwners(size_t members, std::vector<Assignment>* assignments) {
   CHECK_GE(members, 1u);
-  Shares shares(CountOwners(members, *seats), RankByKept(members, *seats), seats->size());
+  Shares shares(CountOwners(members, *assignments), RankByKept(members, *assignments),
+                assignments->size());
   // Takes the seat from its owner, if it has to move.
-  const auto vacate = [&](const Seat& seat) {
-    if (!seat.owner.has_value()) return true;
-    if (seat.pinned || !shares.HasTooMany(*seat.owner)) return false;
-    shares.Remove(*seat.owner);
+  const auto vacate = [&](const Assignment& assignment) {
+    if (!assignment.owner.has_value()) return true;
+    if (assignment.pinned || !shares.HasTooMany(*assignment.owner)) return false;
+    shares.Remove(*assignment.owner);
     return true;
   };
-  for (const auto preference : {&Seat::successor, &Seat::standby}) {
-    for (Seat& seat : *seats) {
-      const std::optional<size_t> wanted = seat.*preference;
-      if (!wanted.has_value() || !shares.HasRoom(*wanted) || !vacate(seat)) continue;
+  for (const auto preference : {&Assignment::successor, &Assignment::standby}) {
+    for (Assignment& assignment : *assignments) {
+      const std::optional<size_t> wanted = assignment.*preference;
+      if (!wanted.has_value() || !shares.HasRoom(*wanted) || !vacate(assignment)) continue;
       shares.Add(*wanted);
-      seat.owner = wanted;
-      seat.pinned = true;
+      assignment.owner = wanted;
+      assignment.pinned = true;
     }
   }
-  for (Seat& seat : *seats) {
-    if (vacate(seat)) seat.owner = shares.AddToEmptiest();
+  for (Assignment& assignment : *assignments) {
+    if (vacate(assignment)) assignment.owner = shares.AddToEmptiest();
   }
 }
 
-void SpreadStandbys(size_t members, std::vector<Seat>* seats) {
+void SpreadStandbys(size_t members, std::vector<Assignment>* assignments) {
   CHECK_GE(members, 2u);
-  const std::vector<size_t> counts = CountOwners(members, *seats);
-  std::vector<std::vector<Seat*>> owned(members);
-  for (Seat& seat : *seats) owned[seat.owner.value()].push_back(&seat);
+  const std::vector<size_t> counts = CountOwners(members, *assignments);
+  std::vector<std::vector<Assignment*>> owned(members);
+  for (Assignment& assignment : *assignments)
+    owned[assignment.owner.value()].push_back(&assignment);
   std::vector<size_t> others(members - 1);
   for (size_t owner = 0; owner < members; ++owner) {
     if (owned[owner].empty()) continue;
     // Each owner begins with another member, so that no member is the standby of all.
     for (size_t i = 0; i < others.size(); ++i) others[i] = (owner + 1 + i) % members;
-    Shares after_failure(counts, others, seats->size());
-    for (Seat* seat : owned[owner]) {
-      if (seat->standby.has_value() && seat->standby != owner &&
-          after_failure.HasRoom(*seat->standby)) {
-        after_failure.Add(*seat->standby);
+    Shares after_failure(counts, others, assignments->size());
+    for (Assignment* assignment : owned[owner]) {
+      if (assignment->standby.has_value() && assignment->standby != owner &&
+          after_failure.HasRoom(*assignment->standby)) {
+        after_failure.Add(*assignment->standby);
       } else {
-        seat->standby.reset();
+        assignment->standby.reset();
       }
     }
-    for (Seat* seat : owned[owner]) {
-      if (!seat->standby.has_value()) seat->standby = after_failure.AddToEmptiest();
+    for (Assignment* assignment : owned[owner]) {
+      if (!assignment->standby.has_value()) assignment->standby = after_failure.AddToEmptiest();
     }
   }
 }

@@ -11,7 +11,7 @@
 namespace quorum::lead {
 
 // One partition. Members are numbered from 0.
-struct Seat {
+struct Assignment {
   std::optional<size_t> owner = std::nullopt;
   std::optional<size_t> standby = std::nullopt;
   // The member to which an earlier plan is moving the partition. It has begun to read.
@@ -23,10 +23,10 @@ struct Seat {
 // Gives each seat an owner, so that no member has two more than another. It changes the fewest
 // owners, and prefers successors and then standbys. Pinned seats may leave the counts uneven.
 // `members` is at least 1.
-void SpreadOwners(size_t members, std::vector<Seat>* seats);
+void SpreadOwners(size_t members, std::vector<Assignment>* assignments);
 
 // Gives each seat a standby other than its owner, so that the counts stay even if any one member
 // fails. It keeps the standbys that fit. Each seat has an owner, and `members` is at least 2.
-void SpreadStandbys(size_t members, std::vector<Seat>* seats);
+void SpreadStandbys(size_t members, std::vector<Assignment>* assignments);
 
 }  // namespace quorum::lead

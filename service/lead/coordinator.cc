@@ -13,8 +13,9 @@ namespace quorum::lead {
 Coordinator::Coordinator(uint32_t partition_count, const Settings& settings, MonoTime leads_since)
     : partition_count_(partition_count),
       leads_since_(leads_since),
-      topic_{settings, leads_since, ProvedMoment(leads_since + settings.timeout), Proofs()} {
-  if (Planted(Plant::kNewCoordinatorDoesNotWait)) topic_.settling = ProvedMoment(leads_since);
+      topic_{settings, leads_since, ConfirmedDeadline(leads_since + settings.timeout),
+             ReadIndexRounds()} {
+  if (Planted(Plant::kNewCoordinatorDoesNotWait)) topic_.settling = ConfirmedDeadline(leads_since);
 }
 
 Effects Coordinator::Step(const Event& event, MonoTime now) {
@@ -99,7 +100,7 @@ void Coordinator::On(const SettingsChanged& changed) {
   // The members may have learned either timeout from an earlier coordinator.
   const MonoTime longer = leads_since_ + changed.settings.timeout;
   if (topic_.now < topic_.settling.at() && topic_.settling.at() < longer) {
-    topic_.settling = ProvedMoment(longer);
+    topic_.settling = ConfirmedDeadline(longer);
   }
   for (const auto& [name, group] : groups_) Touch(name)->OnSettingsChanged(before);
   if (changed.partition_count <= partition_count_) return;

@@ -84,7 +84,7 @@ struct EndStream {
 
 // Begins a read round on partition 0. It has proved the leadership only if this node still leads in
 // the epoch for which the coordinator was made. At most one is out at a time.
-struct ProveLeadership {
+struct ConfirmLeadership {
   uint64_t round = 0;
   MonoTime deadline;
 };
@@ -94,7 +94,7 @@ struct BindingsCall {
   struct Entry {
     uint32_t partition = 0;
     // Absent: only ask who is bound. The answer must be committed, and no older than this effect.
-    std::optional<GrantWish> wish = std::nullopt;
+    std::optional<ConditionalBind> conditional_bind = std::nullopt;
   };
   std::string group;
   uint64_t call = 0;
@@ -103,7 +103,7 @@ struct BindingsCall {
   MonoTime deadline;
 };
 
-using Effect = std::variant<Send, EndStream, ProveLeadership, BindingsCall>;
+using Effect = std::variant<Send, EndStream, ConfirmLeadership, BindingsCall>;
 using Effects = std::vector<Effect>;
 
 }  // namespace quorum::lead

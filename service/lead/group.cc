@@ -45,7 +45,7 @@ void Group::OnSettingsChanged(const Settings& before) {
 // start like all others: their bindings are looked up, and wait for claims during the first
 // timeout.
 void Group::Grow(uint32_t partition_count) {
-  Slot added;
+  PartitionState added;
   added.reserved = !settled_;
   slots_.resize(partition_count, added);
   MarkAll();
@@ -76,7 +76,7 @@ void Group::Finish() {
     } else {
       Member* member = marked_members_.begin()->second;
       Flush(member);
-      if (member->leaving && member->greeted && member->owns.empty()) {
+      if (member->leaving && member->joined_sent && member->owns.empty()) {
         Remove(member, EndStream::Reason::kLeft);
       }
     }
@@ -108,7 +108,7 @@ void Group::Flush(Member* member) {
   marked_members_.erase(member->id);
   Outbox outbox = std::exchange(member->outbox, {});
   // Joined tells a member everything that it has missed before.
-  if (!member->greeted) return;
+  if (!member->joined_sent) return;
   const auto send = [&](Message message) {
     topic_->effects.emplace_back(Send{*member->stream, std::move(message)});
   };

@@ -82,7 +82,7 @@ class Group {
   void TakeClaims(Member* member, const std::vector<Holding>& claims);
   void JudgeClaims(Member* member);
   void ReviewMembers();
-  void Greet(Member* member);
+  void SendJoined(Member* member);
   void AnswerHeartbeats(Member* member);
   void EndStreamOf(Member* member, EndStream::Reason reason);
   void Detach(Member* member);
@@ -103,7 +103,8 @@ class Group {
   void Take(uint32_t partition);
   void SetReader(uint32_t partition, Member* reader);
   // Adds the partition to the call of the present step.
-  void Request(BindingsCall* call, uint32_t partition, std::optional<GrantWish> wish);
+  void Request(BindingsCall* call, uint32_t partition,
+               std::optional<ConditionalBind> conditional_bind);
   void OnLookedUp(uint32_t partition, const BindingReport& report);
   void OnBindingEnded(uint32_t partition, const BindingReport& report);
   void PauseAfterFailure(uint32_t partition);
@@ -119,7 +120,7 @@ class Group {
   const std::string name_;
   TopicState* const topic_;
   std::map<std::string, Member> members_;
-  std::vector<Slot> slots_;
+  std::vector<PartitionState> slots_;
   // The first timeout of this leadership has passed.
   bool settled_ = false;
   uint64_t version_ = 0;

@@ -28,8 +28,8 @@ void Group::On(const Join& join) {
   member->stream = join.stream;
   CHECK(topic_->streams.emplace(join.stream, std::pair(this, member)).second);
   member->leaving = false;
-  member->expiry = ProvedMoment(now() + timeout());
-  member->greeting_round = topic_->proofs.Now(now());
+  member->expiry = ConfirmedDeadline(now() + timeout());
+  member->join_round = topic_->proofs.Now(now());
   // A member that waits for Joined tries other nodes. That must not prolong its wait.
   member->claims_until = std::min(member->claims_until, now() + timeout() / 2);
   TakeClaims(member, join.claims);
@@ -97,7 +97,7 @@ void Group::TakeClaims(Member* member, const std::vector<Holding>& claims) {
 void Group::JudgeClaims(Member* member) {
   for (auto next = member->claims.begin(); next != member->claims.end();) {
     const auto& [partition, claim] = *next;
-    Slot& slot = slots_[partition];
+    PartitionState& slot = slots_[partition];
     if (slot.claimable && !slot.known) {
       ++next;
       continue;
@@ -125,17 +125,17 @@ void Group::ReviewMembers() {
     // round alone gives them no time if partition 0 has one voter.
     const Duration beat = topic_->settings.heartbeat_interval();
     if (!member->expiry.noticed() && now() > member->expiry.at() + beat) {
-      member->expiry = ProvedMoment(now() + beat);
+      member->expiry = ConfirmedDeadline(now() + beat);
     }
     if (member->expiry.Passed(now(), &topic_->proofs)) {
       Remove(member, EndStream::Reason::kExpired);
       continue;
     }
     JudgeClaims(member);
-    if (member->stream.has_value() && !member->greeted &&
-        topic_->proofs.Covers(member->greeting_round) &&
+    if (member->stream.has_value() && !member->joined_sent &&
+        topic_->proofs.Covers(member->join_round) &&
         (member->claims.empty() || now() >= member->claims_until)) {
-      Greet(member);
+      SendJoined(member);
     }
     AnswerHeartbeats(member);
     for (const MonoTime at : {member->expiry.at(), member->claims_until}) {
@@ -144,22 +144,22 @@ void Group::ReviewMembers() {
   }
 }
 
-void Group::Greet(Member* member) {
+void Group::SendJoined(Member* member) {
   // These partitions have no leader. The member gets them back with new grants.
   for (const auto& [partition, claim] : std::exchange(member->claims, {})) {
     if (slots_[partition].target == nullptr) slots_[partition].target = member;
   }
   member->claims_until = kNever;
-  member->greeted = true;
+  member->joined_sent = true;
   member->acts_until = std::max(member->acts_until, now() + timeout());
   // The member may have waited for long, and sends its first heartbeat only now.
-  member->expiry = ProvedMoment(now() + timeout());
+  member->expiry = ConfirmedDeadline(now() + timeout());
   Outbox& outbox = OutboxOf(member);
   outbox = Outbox();
   outbox.joined = Joined{{}, topic_->settings};
   for (const uint32_t partition : member->owns) {
     outbox.joined->claims.push_back(HoldingOf(partition));
-    if (slots_[partition].phase == Slot::Phase::kRevoked) {
+    if (slots_[partition].phase == PartitionState::Phase::kRevoked) {
       outbox.revoke.partitions.push_back(HoldingOf(partition));
     }
     marked_.push_back(partition);
@@ -176,26 +176,27 @@ void Group::Greet(Member* member) {
 }
 
 void Group::On(Member* member, const Heartbeat& heartbeat) {
-  member->expiry = ProvedMoment(now() + timeout());
+  member->expiry = ConfirmedDeadline(now() + timeout());
   review_at_ = std::min(review_at_, member->expiry.at());
   if (Planted(Plant::kAliveWithoutReadRound)) {
-    member->beats = {Member::Beat{heartbeat.number, 0}};
+    member->pending_heartbeats = {Member::PendingHeartbeat{heartbeat.number, 0}};
     return AnswerHeartbeats(member);
   }
   const uint64_t round =
       topic_->proofs.Soon(topic_->settings.heartbeat_interval() / kRoundsPerHeartbeat);
-  if (!member->beats.empty() && member->beats.back().round == round) member->beats.pop_back();
-  member->beats.push_back(Member::Beat{heartbeat.number, round});
+  if (!member->pending_heartbeats.empty() && member->pending_heartbeats.back().round == round)
+    member->pending_heartbeats.pop_back();
+  member->pending_heartbeats.push_back(Member::PendingHeartbeat{heartbeat.number, round});
   // One waits for the round that is out, and one for the next. Older rounds have failed.
-  if (member->beats.size() > 2) member->beats.pop_front();
+  if (member->pending_heartbeats.size() > 2) member->pending_heartbeats.pop_front();
 }
 
 void Group::AnswerHeartbeats(Member* member) {
-  while (member->greeted && !member->beats.empty() &&
-         topic_->proofs.Covers(member->beats.front().round)) {
-    OutboxOf(member).alive = Alive{member->beats.front().number};
+  while (member->joined_sent && !member->pending_heartbeats.empty() &&
+         topic_->proofs.Covers(member->pending_heartbeats.front().round)) {
+    OutboxOf(member).alive = Alive{member->pending_heartbeats.front().number};
     member->acts_until = std::max(member->acts_until, now() + timeout());
-    member->beats.pop_front();
+    member->pending_heartbeats.pop_front();
   }
 }
 
@@ -228,13 +229,13 @@ void Group::On(Member* member, const Leave&) {
 
 void Group::On(Member* member, const StreamGone& gone) {
   // A member that waits for Joined in vain closes that stream, and tries another node.
-  const bool gave_up = !member->greeted && !(member->owns.empty() && member->claims.empty());
+  const bool gave_up = !member->joined_sent && !(member->owns.empty() && member->claims.empty());
   const bool closed = (gone.cause == StreamGone::Cause::kClosedByMember && !gave_up) ||
                       Planted(Plant::kLostRelayCountsAsClose);
   Detach(member);
   const MonoTime end_of_grace = now() + topic_->settings.grace;
   if (closed && end_of_grace < member->expiry.at()) {
-    member->expiry = ProvedMoment(end_of_grace);
+    member->expiry = ConfirmedDeadline(end_of_grace);
     review_at_ = std::min(review_at_, end_of_grace);
   }
 }
@@ -249,8 +250,8 @@ void Group::EndStreamOf(Member* member, EndStream::Reason reason) {
 void Group::Detach(Member* member) {
   topic_->streams.erase(member->stream.value());
   member->stream.reset();
-  member->greeted = false;
-  member->beats.clear();
+  member->joined_sent = false;
+  member->pending_heartbeats.clear();
   if (std::exchange(member->inherits, false)) PlanNow();
   NoteChange();
 }
@@ -259,7 +260,7 @@ void Group::Remove(Member* member, EndStream::Reason reason) {
   for (const uint32_t partition : std::set(member->owns)) Take(partition);
   EndStreamOf(member, reason);
   for (const uint32_t partition : std::set(member->reads)) SetReader(partition, nullptr);
-  for (Slot& slot : slots_) {
+  for (PartitionState& slot : slots_) {
     if (slot.target == member) slot.target = nullptr;
     if (slot.standby == member) slot.standby = nullptr;
   }

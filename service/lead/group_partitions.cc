@@ -15,7 +15,7 @@ constexpr int kFailuresMax = 16;
 
 // The member that should read the partition. A target that has begun to read goes on until its
 // grant, also if the owner is gone.
-Member* ReaderFor(const Slot& slot) {
+Member* ReaderFor(const PartitionState& slot) {
   if (slot.target != nullptr && slot.target != slot.owner &&
       (slot.owner != nullptr || slot.reader == slot.target)) {
     return slot.target;
@@ -27,18 +27,18 @@ Member* ReaderFor(const Slot& slot) {
 
 void Group::Advance(uint32_t partition) {
   switch (slots_[partition].phase) {
-    case Slot::Phase::kFree:
+    case PartitionState::Phase::kFree:
       AdvanceFree(partition);
       break;
-    case Slot::Phase::kBinding:
+    case PartitionState::Phase::kBinding:
       break;
-    case Slot::Phase::kBound:
+    case PartitionState::Phase::kBound:
       if (HasTurn(partition)) GrantOrFree(partition);
       break;
-    case Slot::Phase::kOwned:
+    case PartitionState::Phase::kOwned:
       AdvanceOwned(partition);
       break;
-    case Slot::Phase::kRevoked:
+    case PartitionState::Phase::kRevoked:
       if (HasTurn(partition)) Take(partition);
       break;
   }
@@ -46,37 +46,38 @@ void Group::Advance(uint32_t partition) {
 }
 
 void Group::AdvanceFree(uint32_t partition) {
-  Slot& slot = slots_[partition];
+  PartitionState& slot = slots_[partition];
   if (!slot.known) {
     if (empty() || slot.call != 0 || !HasWaited(partition)) return;
     return Request(&ask_, partition, std::nullopt);
   }
   if (slot.reserved || slot.target == nullptr) return;
   if (!slot.target->stream.has_value()) return PlanNow();
-  if (!slot.target->greeted) {
+  if (!slot.target->joined_sent) {
     slot.target->inherits = true;
     return;
   }
   if (!HasTurn(partition)) return;
-  slot.phase = Slot::Phase::kBinding;
+  slot.phase = PartitionState::Phase::kBinding;
   slot.claimable = false;
-  GrantWish wish{std::nullopt, slot.target->instance};
-  if (slot.binding.has_value()) wish.replaces = slot.binding->producer;
-  Request(&bind_, partition, wish);
+  ConditionalBind conditional_bind{std::nullopt, slot.target->instance};
+  if (slot.binding.has_value()) conditional_bind.replaces = slot.binding->producer;
+  Request(&bind_, partition, conditional_bind);
 }
 
-void Group::Request(BindingsCall* call, uint32_t partition, std::optional<GrantWish> wish) {
+void Group::Request(BindingsCall* call, uint32_t partition,
+                    std::optional<ConditionalBind> conditional_bind) {
   if (call->entries.empty()) call->call = ++topic_->last_call;
   slots_[partition].call = call->call;
-  call->entries.push_back({partition, wish});
+  call->entries.push_back({partition, conditional_bind});
 }
 
 void Group::GrantOrFree(uint32_t partition) {
-  Slot& slot = slots_[partition];
+  PartitionState& slot = slots_[partition];
   Member* member = slot.target;
-  if (member == nullptr || !member->greeted || !slot.IsBoundFor(member->instance)) {
+  if (member == nullptr || !member->joined_sent || !slot.IsBoundFor(member->instance)) {
     // Nobody has got this binding, so the next one need not wait.
-    slot.phase = Slot::Phase::kFree;
+    slot.phase = PartitionState::Phase::kFree;
     marked_.push_back(partition);
     return;
   }
@@ -89,22 +90,22 @@ void Group::GrantOrFree(uint32_t partition) {
 }
 
 void Group::AdvanceOwned(uint32_t partition) {
-  Slot& slot = slots_[partition];
-  if (slot.target == slot.owner || !slot.owner->greeted) return;
+  PartitionState& slot = slots_[partition];
+  if (slot.target == slot.owner || !slot.owner->joined_sent) return;
   // Without a target, the last member leaves.
   if (slot.target != nullptr) {
-    if (!slot.target->greeted) return PlanNow();
+    if (!slot.target->joined_sent) return PlanNow();
     SetReader(partition, slot.target);
     if (!slot.ready && !HasWaited(partition)) return;
   }
-  slot.phase = Slot::Phase::kRevoked;
-  slot.turn = ProvedMoment(now() + timeout());
+  slot.phase = PartitionState::Phase::kRevoked;
+  slot.turn = ConfirmedDeadline(now() + timeout());
   timers_.emplace(slot.turn.at(), partition);
   OutboxOf(slot.owner).revoke.partitions.push_back(HoldingOf(partition));
 }
 
 bool Group::HasTurn(uint32_t partition) {
-  ProvedMoment& turn = slots_[partition].turn;
+  ConfirmedDeadline& turn = slots_[partition].turn;
   if (turn.Passed(now(), &topic_->proofs)) return true;
   if (now() < turn.at()) {
     timers_.emplace(turn.at(), partition);
@@ -121,10 +122,10 @@ bool Group::HasWaited(uint32_t partition) {
 }
 
 void Group::Own(uint32_t partition, Member* member) {
-  Slot& slot = slots_[partition];
+  PartitionState& slot = slots_[partition];
   CHECK(slot.owner == nullptr);
   if (slot.reader == member) SetReader(partition, nullptr);
-  slot.phase = Slot::Phase::kOwned;
+  slot.phase = PartitionState::Phase::kOwned;
   slot.owner = member;
   slot.target = member;
   slot.reserved = false;
@@ -134,13 +135,13 @@ void Group::Own(uint32_t partition, Member* member) {
 }
 
 void Group::Free(uint32_t partition) {
-  Slot& slot = slots_[partition];
+  PartitionState& slot = slots_[partition];
   Member* owner = std::exchange(slot.owner, nullptr);
   owner->owns.erase(partition);
   marked_members_.emplace(owner->id, owner);
-  slot.phase = Slot::Phase::kFree;
+  slot.phase = PartitionState::Phase::kFree;
   slot.claimable = false;
-  slot.turn = ProvedMoment();
+  slot.turn = ConfirmedDeadline();
   marked_.push_back(partition);
   // A plan may have left this partition where it was, because its owner was away.
   if (owner->leaving && slot.target == owner) PlanNow();
@@ -148,16 +149,16 @@ void Group::Free(uint32_t partition) {
 }
 
 void Group::Take(uint32_t partition) {
-  Slot& slot = slots_[partition];
+  PartitionState& slot = slots_[partition];
   Member* owner = slot.owner;
   OutboxOf(owner).lost.partitions.push_back(HoldingOf(partition));
   Free(partition);
-  slot.turn = ProvedMoment(topic_->settings.leases() ? owner->acts_until : now());
+  slot.turn = ConfirmedDeadline(topic_->settings.leases() ? owner->acts_until : now());
   guarded_until_ = std::max(guarded_until_, slot.turn.at());
 }
 
 void Group::SetReader(uint32_t partition, Member* reader) {
-  Slot& slot = slots_[partition];
+  PartitionState& slot = slots_[partition];
   if (slot.reader == reader) return;
   if (slot.reader != nullptr) {
     slot.reader->reads.erase(partition);
@@ -173,7 +174,7 @@ void Group::SetReader(uint32_t partition, Member* reader) {
 }
 
 void Group::PauseAfterFailure(uint32_t partition) {
-  Slot& slot = slots_[partition];
+  PartitionState& slot = slots_[partition];
   slot.waits_until = now() + std::min(kFirstPause * (1 << slot.failures), timeout() / 10);
   slot.failures = std::min(slot.failures + 1, kFailuresMax);
 }
@@ -181,7 +182,7 @@ void Group::PauseAfterFailure(uint32_t partition) {
 void Group::CheckHoldings() {
   check_at_ = now() + timeout();
   for (uint32_t partition = 0; partition < slots_.size(); ++partition) {
-    const Slot& slot = slots_[partition];
+    const PartitionState& slot = slots_[partition];
     if (slot.owner != nullptr && slot.call == 0) Request(&ask_, partition, std::nullopt);
   }
 }
@@ -189,10 +190,10 @@ void Group::CheckHoldings() {
 void Group::On(const BindingsReported& reported) {
   for (const auto& [partition, report] : reported.entries) {
     CHECK_LT(partition, slots_.size());
-    Slot& slot = slots_[partition];
+    PartitionState& slot = slots_[partition];
     if (slot.call != reported.call) continue;
     slot.call = 0;
-    if (slot.phase == Slot::Phase::kBinding) {
+    if (slot.phase == PartitionState::Phase::kBinding) {
       OnBindingEnded(partition, report);
     } else {
       OnLookedUp(partition, report);
@@ -201,14 +202,14 @@ void Group::On(const BindingsReported& reported) {
 }
 
 void Group::OnLookedUp(uint32_t partition, const BindingReport& report) {
-  Slot& slot = slots_[partition];
+  PartitionState& slot = slots_[partition];
   const bool answered = report.outcome == BindingReport::Outcome::kFound;
   if (slot.known && (!answered || slot.binding == report.holder)) return;
   marked_.push_back(partition);
   if (!answered) return PauseAfterFailure(partition);
   if (slot.owner != nullptr) Take(partition);
   // A newer coordinator may have made this binding. Only a new round can rule that out.
-  if (!(slot.binding == report.holder)) slot.turn = ProvedMoment(slot.turn.at());
+  if (!(slot.binding == report.holder)) slot.turn = ConfirmedDeadline(slot.turn.at());
   slot.known = true;
   slot.binding = report.holder;
   const bool may_be_leased = topic_->settings.restored && topic_->settings.leases();
@@ -220,15 +221,15 @@ void Group::OnLookedUp(uint32_t partition, const BindingReport& report) {
 }
 
 void Group::OnBindingEnded(uint32_t partition, const BindingReport& report) {
-  Slot& slot = slots_[partition];
+  PartitionState& slot = slots_[partition];
   marked_.push_back(partition);
   if (report.outcome == BindingReport::Outcome::kBound) {
-    slot.phase = Slot::Phase::kBound;
+    slot.phase = PartitionState::Phase::kBound;
     slot.binding = report.holder;
     slot.data_end = report.data_end;
-    slot.turn = ProvedMoment(now());
+    slot.turn = ConfirmedDeadline(now());
   } else {
-    slot.phase = Slot::Phase::kFree;
+    slot.phase = PartitionState::Phase::kFree;
     slot.known = false;
     PauseAfterFailure(partition);
   }

@@ -36,25 +36,25 @@ class Roster {
 };
 
 // True if the partition waits for one member, and so stays out of the plan.
-bool IsSpokenFor(const Slot& slot) {
+bool IsSpokenFor(const PartitionState& slot) {
   if (slot.reserved) return true;
-  if (slot.phase == Slot::Phase::kOwned) return !slot.owner->greeted;
-  return slot.target != nullptr && slot.target->stream.has_value() && !slot.target->greeted &&
+  if (slot.phase == PartitionState::Phase::kOwned) return !slot.owner->joined_sent;
+  return slot.target != nullptr && slot.target->stream.has_value() && !slot.target->joined_sent &&
          !slot.target->leaving;
 }
 
-Seat SeatOf(const Slot& slot, const Roster& roster, bool settled) {
-  Seat seat;
-  seat.standby = roster.NumberOf(slot.standby);
-  if (slot.phase != Slot::Phase::kOwned) {
-    seat.owner = roster.NumberOf(slot.target);
-    return seat;
+Assignment AssignmentOf(const PartitionState& slot, const Roster& roster, bool settled) {
+  Assignment assignment;
+  assignment.standby = roster.NumberOf(slot.standby);
+  if (slot.phase != PartitionState::Phase::kOwned) {
+    assignment.owner = roster.NumberOf(slot.target);
+    return assignment;
   }
-  seat.owner = roster.NumberOf(slot.owner);
-  if (slot.target != slot.owner) seat.successor = roster.NumberOf(slot.target);
+  assignment.owner = roster.NumberOf(slot.owner);
+  if (slot.target != slot.owner) assignment.successor = roster.NumberOf(slot.target);
   // A new coordinator does not know yet how many members there are.
-  seat.pinned = slot.claimable && !settled;
-  return seat;
+  assignment.pinned = slot.claimable && !settled;
+  return assignment;
 }
 
 }  // namespace
@@ -67,37 +67,37 @@ void Group::Plan() {
   plan_at_ = kNever;
   Roster roster;
   for (auto& [id, member] : members_) {
-    member.planned = member.greeted && !member.leaving;
+    member.planned = member.joined_sent && !member.leaving;
     if (member.planned) roster.Add(&member);
   }
-  std::vector<Slot*> open;
-  std::vector<Seat> seats;
-  for (Slot& slot : slots_) {
+  std::vector<PartitionState*> open;
+  std::vector<Assignment> assignments;
+  for (PartitionState& slot : slots_) {
     if (!IsSpokenFor(slot)) {
       open.push_back(&slot);
-      seats.push_back(SeatOf(slot, roster, settled_));
-    } else if (slot.phase == Slot::Phase::kOwned) {
+      assignments.push_back(AssignmentOf(slot, roster, settled_));
+    } else if (slot.phase == PartitionState::Phase::kOwned) {
       slot.target = slot.owner;
     }
   }
-  if (roster.size() > 0) SpreadOwners(roster.size(), &seats);
+  if (roster.size() > 0) SpreadOwners(roster.size(), &assignments);
   const bool standbys = topic_->settings.standbys && roster.size() > 1;
-  if (standbys) SpreadStandbys(roster.size(), &seats);
+  if (standbys) SpreadStandbys(roster.size(), &assignments);
   for (size_t i = 0; i < open.size(); ++i) {
-    Slot& slot = *open[i];
-    Member* target = roster.At(seats[i].owner);
-    if (slot.phase == Slot::Phase::kOwned && target != slot.target) {
+    PartitionState& slot = *open[i];
+    Member* target = roster.At(assignments[i].owner);
+    if (slot.phase == PartitionState::Phase::kOwned && target != slot.target) {
       slot.waits_until = now() + timeout();
     }
     slot.target = target;
-    slot.standby = standbys ? roster.At(seats[i].standby) : nullptr;
+    slot.standby = standbys ? roster.At(assignments[i].standby) : nullptr;
   }
   MarkAll();
 }
 
 void Group::Settle() {
   settled_ = true;
-  for (Slot& slot : slots_) slot.reserved = false;
+  for (PartitionState& slot : slots_) slot.reserved = false;
   // In a group that has just begun, the first members still share one plan.
   if (std::any_of(members_.begin(), members_.end(),
                   [](const auto& entry) { return entry.second.planned; })) {

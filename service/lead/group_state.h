@@ -40,7 +40,7 @@ struct Member {
     // The member has released it while it was waiting.
     bool released = false;
   };
-  struct Beat {
+  struct PendingHeartbeat {
     uint64_t number = 0;
     uint64_t round = 0;
   };
@@ -53,17 +53,17 @@ struct Member {
 
   std::optional<StreamId> stream;
   // The present stream has got Joined. No other message is sent before that.
-  bool greeted = false;
+  bool joined_sent = false;
   bool leaving = false;
   // Joined waits for this round, and until `claims_until` for the leaders of `claims`.
-  uint64_t greeting_round = 0;
+  uint64_t join_round = 0;
   std::map<uint32_t, Claim> claims;
   MonoTime claims_until = kNever;
 
   // The heartbeats that wait for their rounds.
-  std::deque<Beat> beats;
+  std::deque<PendingHeartbeat> pending_heartbeats;
   // Then the member loses everything.
-  ProvedMoment expiry;
+  ConfirmedDeadline expiry;
   // No Joined or Alive that was sent so far lets the member act beyond this moment.
   MonoTime acts_until;
 
@@ -79,7 +79,7 @@ struct Member {
 };
 
 // One partition.
-struct Slot {
+struct PartitionState {
   enum class Phase {
     kFree,
     // A binding is requested.
@@ -117,7 +117,7 @@ struct Slot {
   bool reserved = true;
 
   // The end of the phase: in kFree the binding, in kBound the grant, in kRevoked the loss.
-  ProvedMoment turn;
+  ConfirmedDeadline turn;
   // In kFree the end of the pause after a failed call, in kOwned that of the wait for Ready.
   MonoTime waits_until = MonoTime::min();
 
@@ -133,8 +133,8 @@ struct TopicState {
   Settings settings;
   MonoTime now;
   // The end of the first timeout of this leadership.
-  ProvedMoment settling;
-  Proofs proofs;
+  ConfirmedDeadline settling;
+  ReadIndexRounds proofs;
   // Of the present step.
   Effects effects = {};
   std::map<StreamId, std::pair<Group*, Member*>> streams = {};

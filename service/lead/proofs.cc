@@ -11,20 +11,20 @@ constexpr Duration kPauseAfterFailedRound = std::chrono::milliseconds(20);
 
 }  // namespace
 
-uint64_t Proofs::By(MonoTime latest) {
+uint64_t ReadIndexRounds::By(MonoTime latest) {
   wanted_at_ = std::min(wanted_at_, latest);
   return begun_ + 1;
 }
 
-std::optional<ProveLeadership> Proofs::Begin(MonoTime now, Duration limit) {
+std::optional<ConfirmLeadership> ReadIndexRounds::Begin(MonoTime now, Duration limit) {
   if (now < wake_at()) return std::nullopt;
   out_ = true;
   began_at_ = now;
   wanted_at_ = kNever;
-  return ProveLeadership{++begun_, now + limit};
+  return ConfirmLeadership{++begun_, now + limit};
 }
 
-bool Proofs::End(uint64_t round, bool proved, MonoTime now) {
+bool ReadIndexRounds::End(uint64_t round, bool proved, MonoTime now) {
   if (!out_ || round != begun_) return false;
   out_ = false;
   if (proved) {
@@ -36,6 +36,8 @@ bool Proofs::End(uint64_t round, bool proved, MonoTime now) {
   return proved;
 }
 
-MonoTime Proofs::wake_at() const { return out_ ? kNever : std::max(wanted_at_, paused_until_); }
+MonoTime ReadIndexRounds::wake_at() const {
+  return out_ ? kNever : std::max(wanted_at_, paused_until_);
+}
 
 }  // namespace quorum::lead

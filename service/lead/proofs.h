@@ -1,4 +1,4 @@
-// Proofs: the read rounds by which a coordinator shows that it still is one
+// ReadIndexRounds: the read rounds by which a coordinator shows that it still is one
 // (docs/internals/lead.md, "ReadIndex"). All groups of a topic share them.
 //
 // Thread: plain values.
@@ -13,7 +13,7 @@
 
 namespace quorum::lead {
 
-class Proofs {
+class ReadIndexRounds {
  public:
   // Both return the number of a round that has not begun yet. `Soon` lets it wait until `pace` has
   // passed since the last one began, so that many heartbeats share it.
@@ -24,7 +24,7 @@ class Proofs {
   bool Covers(uint64_t round) const { return round <= proved_; }
 
   // Begins the next round, if one is due and none is out.
-  std::optional<ProveLeadership> Begin(MonoTime now, Duration limit);
+  std::optional<ConfirmLeadership> Begin(MonoTime now, Duration limit);
   // Returns whether more rounds are covered now. A failed round is repeated after a pause.
   bool End(uint64_t round, bool proved, MonoTime now);
 
@@ -46,18 +46,18 @@ class Proofs {
 
 // A moment that counts as passed only when a round that began after it has proved the leadership.
 // The clock alone is not enough: a coordinator that was paused sees all its deadlines pass.
-class ProvedMoment {
+class ConfirmedDeadline {
  public:
   // Has passed, and needs no proof.
-  ProvedMoment() = default;
-  explicit ProvedMoment(MonoTime at) : at_(at), round_(std::nullopt) {}
+  ConfirmedDeadline() = default;
+  explicit ConfirmedDeadline(MonoTime at) : at_(at), round_(std::nullopt) {}
 
   MonoTime at() const { return at_; }
   // Whether Passed has seen that the time has come.
   bool noticed() const { return round_.has_value(); }
 
   // Asks for the round when the time has come.
-  bool Passed(MonoTime now, Proofs* proofs) {
+  bool Passed(MonoTime now, ReadIndexRounds* proofs) {
     if (now < at_) return false;
     if (!round_.has_value()) round_ = proofs->Now(now);
     return proofs->Covers(*round_);

@@ -49,7 +49,7 @@ void Router::Describe(HostedReplica& hosted, const DescribeCall& call) {
   description.voters = replica.voters().Latest();
   description.first_voters = replica.voters().First();
   description.quarantine = WhyQuarantined(hosted);
-  description.image_epoch = EpochOfImage(ShownLogOf(replica), description.image);
+  description.image_epoch = EpochOfImage(ExposedLogOf(replica), description.image);
   const PointState* start = hosted.points().start().state.get();
   description.log_bytes = hosted.log.derived.BytesAbove(start);
   // An estimate covers only batches below the first point, so a trim removes it.

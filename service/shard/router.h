@@ -87,7 +87,7 @@ class Router {
 
   // For checks and debug pages; Shard describes them.
   const ReplicaTable& replicas() const { return replicas_; }
-  const SoundnessJudge& soundness() const { return soundness_; }
+  const VoterHealthChecker& soundness() const { return soundness_; }
   const VoterPlans& plans() const { return plans_; }
   const RoundWriter& writer() const { return writer_; }
   const LogKeeper& log() const { return log_; }
@@ -187,7 +187,7 @@ class Router {
   FollowerSessions follower_sessions_{context_};
   ReplicaTimers timers_{context_, &replicas_, leader_sessions_, follower_sessions_};
   DiskRooms rooms_{context_, leader_sessions_};
-  SoundnessJudge soundness_{context_, leader_sessions_, rooms_};
+  VoterHealthChecker soundness_{context_, leader_sessions_, rooms_};
   LogKeeper log_{context_, &replicas_, &writer_};
   Agenda agenda_{context_};
   ImageShelf shelf_{context_, &agenda_};

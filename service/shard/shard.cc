@@ -84,7 +84,7 @@ std::vector<std::pair<NodeId, raft::Soundness>> Shard::JudgeVoters(PartitionId p
   return router_->soundness().JudgeVoters(*found);
 }
 
-bool Shard::KnowsWeakNode() const { return router_->soundness().KnowsWeakNode(); }
+bool Shard::KnowsDegradedNode() const { return router_->soundness().KnowsDegradedNode(); }
 
 const raft::VoterPlan* Shard::FindPlan(PartitionId partition) const {
   const HostedReplica* found = router_->replicas().Find(partition);

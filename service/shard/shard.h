@@ -69,9 +69,9 @@ class Shard : public ShardApi {
   // The number of steps of all replicas so far. While it does not change, nothing about the
   // replicas changes except their lag.
   uint64_t step_count() const;
-  // See SoundnessJudge. The list is empty if the partition is not led here.
+  // See VoterHealthChecker. The list is empty if the partition is not led here.
   std::vector<std::pair<NodeId, raft::Soundness>> JudgeVoters(PartitionId partition) const;
-  bool KnowsWeakNode() const;
+  bool KnowsDegradedNode() const;
   // The plan of the last PlanCall; null if there was none, or if the partition is not open here.
   const raft::VoterPlan* FindPlan(PartitionId partition) const;
   // Only the fields of a description that are about changes of the voters.

@@ -20,7 +20,7 @@ class Grants : public StartFixture {
 
   BindingResult BindIf(std::optional<BoundProducer> replaces = std::nullopt) {
     return Await(Post<BindingResult>(
-        Leader(), BindIfCall{kLog, "lead", GrantWish{replaces, 7}, kNever, nullptr}));
+        Leader(), BindIfCall{kLog, "lead", ConditionalBind{replaces, 7}, kNever, nullptr}));
   }
   std::optional<NameHolder> Holder() {
     const BindingResult result =

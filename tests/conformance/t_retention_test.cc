@@ -538,8 +538,8 @@ TEST_F(Retention, AFullFollowerDoesNotClaimToBeCurrent) {
   Wait(30 * kSecond);
   ASSERT_LT(End(3), End(1));
   EXPECT_GE(Read(3, Offset(0)).as_of.value(), 30 * kSecond);
-  EXPECT_EQ(Read(3, Offset(0)).currency.stall, Stall::kDiskFull);
-  EXPECT_EQ(Read(2, Offset(0)).currency.stall, Stall::kNone);
+  EXPECT_EQ(Read(3, Offset(0)).freshness.stall, Stall::kDiskFull);
+  EXPECT_EQ(Read(2, Offset(0)).freshness.stall, Stall::kNone);
 }
 
 TEST_F(Retention, IdlenessAndElectionsAreNoStall) {
@@ -548,7 +548,7 @@ TEST_F(Retention, IdlenessAndElectionsAreNoStall) {
   const auto expect_no_stall = [this](Duration time) {
     for (Duration passed = Duration::zero(); passed < time; passed += Ms(100)) {
       Wait(Ms(100));
-      for (const int32_t node : {2, 3}) ASSERT_EQ(Describe(node).currency.stall, Stall::kNone);
+      for (const int32_t node : {2, 3}) ASSERT_EQ(Describe(node).freshness.stall, Stall::kNone);
     }
   };
   expect_no_stall(30 * kSecond);
@@ -569,10 +569,10 @@ TEST_F(Retention, ACutOffReplicaStallsWithinSeconds) {
     }
     // The successor of a leader needs two seconds for its first record.
     Wait(node == 1 ? Ms(6'000) : Ms(4'600));
-    EXPECT_EQ(Describe(node).currency.stall, Stall::kNoLeader) << "node " << node;
+    EXPECT_EQ(Describe(node).freshness.stall, Stall::kNoLeader) << "node " << node;
     cluster_->Heal();
     Wait(20 * kSecond);
-    EXPECT_EQ(Describe(node).currency.stall, Stall::kNone) << "node " << node;
+    EXPECT_EQ(Describe(node).freshness.stall, Stall::kNone) << "node " << node;
   }
 }
 
@@ -581,10 +581,10 @@ TEST_F(Retention, AFollowerThatGetsNoRecordsStalls) {
   Starve(3);
   Fill(2);
   Wait(5 * kSecond);
-  EXPECT_EQ(Describe(3).currency.stall, Stall::kBehind);
+  EXPECT_EQ(Describe(3).freshness.stall, Stall::kBehind);
   Untap();
   Wait(5 * kSecond);
-  EXPECT_EQ(Describe(3).currency.stall, Stall::kNone);
+  EXPECT_EQ(Describe(3).freshness.stall, Stall::kNone);
 }
 
 }  // namespace

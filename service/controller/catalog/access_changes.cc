@@ -185,7 +185,7 @@ Judgement Judge(const Facts& facts, const AccessAlteration& alteration) {
 }
 
 // The records that a recovery has lost may have written and revoked the first administrators.
-bool OwesFirstAdmins(const Facts& facts) {
+bool NeedsInitialAdmins(const Facts& facts) {
   return facts.config.first_admins.size() > 0 && !facts.catalog.access_founded() &&
          facts.catalog.generation() == 0;
 }

@@ -47,17 +47,17 @@ Judgement GiveBirth(const Facts& facts) {
 
 bool TakesFirstAdmins(const Facts& facts) {
   const uint32_t level = IsUnborn(facts) ? LevelAtBirth(facts) : facts.catalog.format_level();
-  return LevelAllows(level, Feature::kAccess) && OwesFirstAdmins(facts);
+  return LevelAllows(level, Feature::kAccess) && NeedsInitialAdmins(facts);
 }
 
 }  // namespace
 
-bool AwaitsBirth(const Facts& facts) {
+bool AwaitsBootstrap(const Facts& facts) {
   return (IsUnborn(facts) || TakesFirstAdmins(facts)) && !MustSkipIds(facts);
 }
 
-Judgement Judge(const Facts& facts, const ClusterBirth&) {
-  if (!AwaitsBirth(facts)) return Judgement();
+Judgement Judge(const Facts& facts, const ClusterBootstrap&) {
+  if (!AwaitsBootstrap(facts)) return Judgement();
   Judgement judgement = IsUnborn(facts) ? GiveBirth(facts) : Judgement();
   if (!TakesFirstAdmins(facts)) return judgement;
   const std::vector<RecordFields> admins = EncodeFirstAdmins(facts);

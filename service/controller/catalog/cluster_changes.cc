@@ -178,7 +178,7 @@ Judgement Judge(const Facts& facts, const BrokerRegistration& registration) {
                                   ClusterLevel{registration.format_level})) {
     return *std::move(refusal);
   }
-  if (auto refusal = RefuseForeign(facts, registration.key)) return *std::move(refusal);
+  if (auto refusal = RefuseForeignDirectory(facts, registration.key)) return *std::move(refusal);
   const StartVerdict verdict = JudgeStart(facts, registration);
   if (verdict != StartVerdict::kAccepted) return RefuseStart(facts, registration, verdict);
   const uint32_t level = std::min(registration.format_level, facts.config.format_level_max);

@@ -89,7 +89,7 @@ std::optional<Judgement> RefuseRetired(const Facts& facts, const DirectoryId& id
 }
 
 // Nothing is written, because the record of the directory describes its owner.
-std::optional<Judgement> RefuseForeign(const Facts& facts, const ReplicaKey& key) {
+std::optional<Judgement> RefuseForeignDirectory(const Facts& facts, const ReplicaKey& key) {
   const std::optional<NodeId> owner = FindOwner(facts, key.directory);
   if (!owner.has_value() || *owner == key.id) return std::nullopt;
   return Refuse(

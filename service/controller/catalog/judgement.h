@@ -29,7 +29,7 @@ struct DeletionSweep {};
 
 // The first change of a new catalog, or the part of it that an earlier controller did not know
 // (birth.cc).
-struct ClusterBirth {};
+struct ClusterBootstrap {};
 
 // The next step that a recovered catalog needs (recovery_changes.cc).
 struct CatalogRepair {};
@@ -41,10 +41,10 @@ struct Settlement {};
 using ChangeRequest =
     std::variant<TopicCreation, TopicRemoval, NodeRequest, ProducerIdAllocation, TopicAlteration,
                  ClusterUpgrade, DeletionSweep, CatalogRepair, QuorumAlteration, DrainRequest,
-                 RemovalRequest, Rearrangement, Settlement, ClusterBirth, AccessAlteration>;
+                 RemovalRequest, Rearrangement, Settlement, ClusterBootstrap, AccessAlteration>;
 
 // The nodes that the controller has heard.
-struct HeardNodes {
+struct NodeLiveness {
   // How long a registered directory had been silent when `live` was made. The silence counts from
   // the start of this leadership at the earliest, because a new controller has heard nobody yet.
   Duration SilenceOf(const ReplicaKey& key) const {
@@ -68,9 +68,9 @@ struct Facts {
   const Catalog& catalog;
   const ControllerConfig& config;
   const KnownStarts& starts;
-  const HeardNodes& nodes;
+  const NodeLiveness& nodes;
   // False while this leadership is so young that a live node may not have been heard yet.
-  bool knows_who_is_alive = false;
+  bool liveness_known = false;
   int64_t wall_time_ms = 0;
   Epoch lead_epoch;
   // The level at which this node begins a new catalog, and the level of its directory.
@@ -102,9 +102,9 @@ inline Judgement RefuseField(std::string field, std::string why) {
 }
 
 // --- birth.cc ---
-// True while a new catalog must make no other change than a ClusterBirth.
-bool AwaitsBirth(const Facts& facts);
-Judgement Judge(const Facts& facts, const ClusterBirth& birth);
+// True while a new catalog must make no other change than a ClusterBootstrap.
+bool AwaitsBootstrap(const Facts& facts);
+Judgement Judge(const Facts& facts, const ClusterBootstrap& birth);
 
 // --- topic_changes.cc ---
 Judgement Judge(const Facts& facts, const TopicCreation& creation);
@@ -115,7 +115,7 @@ Judgement Judge(const Facts& facts, const DeletionSweep& sweep);
 // --- access_changes.cc ---
 Judgement Judge(const Facts& facts, const AccessAlteration& alteration);
 // True if this node has first administrators that the catalog still takes, and their records.
-bool OwesFirstAdmins(const Facts& facts);
+bool NeedsInitialAdmins(const Facts& facts);
 std::vector<RecordFields> EncodeFirstAdmins(const Facts& facts);
 // The refusal of a topic that would pass a quota of partitions; absent for any other.
 std::optional<Judgement> RefuseAboveQuota(const Facts& facts, const TopicCreation& creation);
@@ -124,7 +124,7 @@ std::optional<Judgement> RefuseAboveQuota(const Facts& facts, const TopicCreatio
 // The refusal of a retired directory; absent for any other.
 std::optional<Judgement> RefuseRetired(const Facts& facts, const DirectoryId& id);
 // The refusal of a directory id that belongs to another node id; absent for any other.
-std::optional<Judgement> RefuseForeign(const Facts& facts, const ReplicaKey& key);
+std::optional<Judgement> RefuseForeignDirectory(const Facts& facts, const ReplicaKey& key);
 // Decides whether the directory of `key` may have its node id. If it replaces another directory,
 // the records retire that one.
 Judgement JudgeSuccession(const Facts& facts, const ReplicaKey& key);

@@ -97,7 +97,7 @@ std::optional<Judgement> RefuseInUse(const Facts& facts, const RemovalRequest& r
     judgement.result.replicas_left = replicas;
     return judgement;
   }
-  if (facts.knows_who_is_alive) return std::nullopt;
+  if (facts.liveness_known) return std::nullopt;
   return Refuse(ControllerError::kThrottled,
                 absl::StrCat("the controller is new and does not know yet whether node ", node,
                              " is alive; retry"));

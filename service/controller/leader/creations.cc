@@ -60,7 +60,7 @@ void Creations::Learn(const shard::FetchAnswerEntry& entry) {
   if (entry.snapshot.has_value()) NoteCommitted(entry.partition, entry.snapshot->offset);
 }
 
-void Creations::Ask(const Question& question, const std::vector<shard::FetchEntry>& entries) {
+void Creations::Ask(const FetchTarget& question, const std::vector<shard::FetchEntry>& entries) {
   shard::FetchBatch batch;
   batch.max_bytes = 1;
   batch.entries = entries;
@@ -96,7 +96,7 @@ std::vector<PartitionId> Creations::NextAsked() {
 }
 
 void Creations::AskAll() {
-  std::map<Question, std::vector<shard::FetchEntry>> questions;
+  std::map<FetchTarget, std::vector<shard::FetchEntry>> questions;
   for (const PartitionId& id : NextAsked()) {
     CreationWatch& watch = creations_.at(id);
     const PartitionPlan* plan = catalog_.FindPartition(id);
@@ -114,7 +114,7 @@ void Creations::AskAll() {
     entry.current_leader_epoch = std::max(watch.epoch, watch.origin.epoch);
     watch.asking = true;
     const Lane lane = shard::LaneOf(id, config_.lane_count);
-    questions[Question{respondent, lane}].push_back(entry);
+    questions[FetchTarget{respondent, lane}].push_back(entry);
   }
   for (const auto& [question, entries] : questions) Ask(question, entries);
 }

@@ -46,13 +46,13 @@ class Creations : CatalogUser {
   MonoTime next_check() const { return check_creations_at_; }
 
  private:
-  using Question = std::pair<ReplicaKey, Lane>;
+  using FetchTarget = std::pair<ReplicaKey, Lane>;
 
   void NoteCommitted(PartitionId id, Offset end);
   void FinishAsking(PartitionId id);
   void AskOwnReplica(PartitionId id);
   void Learn(const shard::FetchAnswerEntry& entry);
-  void Ask(const Question& question, const std::vector<shard::FetchEntry>& entries);
+  void Ask(const FetchTarget& question, const std::vector<shard::FetchEntry>& entries);
   std::vector<PartitionId> NextAsked();
   void AskAll();
   void Refresh();

@@ -14,7 +14,7 @@ constexpr size_t kDoublingsMax = 5;
 
 // The voters take turns in the order of their keys, and the first turn goes to the one after this
 // node. So several nodes that have failed do not hand over only to each other.
-ReplicaKey HandingOver::NextLeader(const VoterSet& voters) const {
+ReplicaKey ControllerResignation::NextLeader(const VoterSet& voters) const {
   std::vector<ReplicaKey> others;
   for (const Voter& voter : voters) {
     if (voter.key != config_.self) others.push_back(voter.key);
@@ -24,7 +24,7 @@ ReplicaKey HandingOver::NextLeader(const VoterSet& voters) const {
   return others[(first + hand_overs_) % others.size()];
 }
 
-void HandingOver::OnResigned(raft::RaftError error) {
+void ControllerResignation::OnResigned(raft::RaftError error) {
   handing_over_ = false;
   // The chosen voter does not follow, so the next one gets the turn.
   if (error == raft::RaftError::kBrokerNotAvailable) ++hand_overs_;
@@ -34,7 +34,7 @@ void HandingOver::OnResigned(raft::RaftError error) {
   ++hand_overs_;
 }
 
-void HandingOver::OnDescribed(const shard::PartitionDescription& metadata) {
+void ControllerResignation::OnDescribed(const shard::PartitionDescription& metadata) {
   handing_over_ = false;
   if (metadata.error != raft::RaftError::kNone) return;
   // Callers that ask this node for a change learn from the hint which node leads.
@@ -50,7 +50,7 @@ void HandingOver::OnDescribed(const shard::PartitionDescription& metadata) {
                 [this](raft::RaftError error, const shard::LeaderHint&) { OnResigned(error); });
 }
 
-void HandingOver::HandOver() {
+void ControllerResignation::HandOver() {
   if (!follower_.failed() || handing_over_ || loop_.now < hand_over_at_) return;
   hand_over_at_ = loop_.now + config_.retry;
   handing_over_ = loop_.Describe(

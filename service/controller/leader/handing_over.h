@@ -16,9 +16,9 @@
 
 namespace quorum::controller {
 
-class HandingOver : CatalogUser {
+class ControllerResignation : CatalogUser {
  public:
-  explicit HandingOver(const CatalogUser& user) : CatalogUser(user) {}
+  explicit ControllerResignation(const CatalogUser& user) : CatalogUser(user) {}
 
   void HandOver();
   MonoTime NextTry() const { return follower_.failed() && !handing_over_ ? hand_over_at_ : kNever; }

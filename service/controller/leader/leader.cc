@@ -143,11 +143,11 @@ void CatalogLeader::RepairIfDue() {
 }
 
 // The birth goes before all other changes too, because it sets the first ids.
-void CatalogLeader::BeginBirthIfDue() {
-  if (!follower_.leads() || under_way_.has_value() || loop_.now < birth_at_) return;
-  if (!AwaitsBirth(MakeFacts())) return;
-  birth_at_ = loop_.now + config_.retry;
-  changes_.push_front(Change{ClusterBirth(), kNever, nullptr});
+void CatalogLeader::BootstrapIfDue() {
+  if (!follower_.leads() || under_way_.has_value() || loop_.now < bootstrap_at_) return;
+  if (!AwaitsBootstrap(MakeFacts())) return;
+  bootstrap_at_ = loop_.now + config_.retry;
+  changes_.push_front(Change{ClusterBootstrap(), kNever, nullptr});
   Begin();
 }
 
@@ -191,8 +191,8 @@ void CatalogLeader::RunChanges() {
   Conclude();
   Expire();
   RepairIfDue();
-  BeginBirthIfDue();
-  if (follower_.leads() && (MustSkipIds(MakeFacts()) || AwaitsBirth(MakeFacts()))) return;
+  BootstrapIfDue();
+  if (follower_.leads() && (MustSkipIds(MakeFacts()) || AwaitsBootstrap(MakeFacts()))) return;
   SweepIfIdle();
   while (follower_.leads() && !under_way_.has_value() && !changes_.empty()) Begin();
 }
@@ -224,7 +224,7 @@ Facts CatalogLeader::MakeFacts() const {
                config_,
                loop_.seams.starts,
                liveness_.nodes(),
-               planning_.KnowsWhoIsAlive(),
+               planning_.IsLivenessKnown(),
                loop_.seams.clock.WallTimeMs(),
                follower_.lead_epoch(),
                founding_level_,

@@ -82,7 +82,7 @@ class CatalogLeader : CatalogUser {
   void Conclude();
   void Expire();
   void RepairIfDue();
-  void BeginBirthIfDue();
+  void BootstrapIfDue();
   void SweepIfIdle();
   void RunChanges();
   Facts MakeFacts() const;
@@ -98,7 +98,7 @@ class CatalogLeader : CatalogUser {
   std::deque<Change> changes_;
   std::optional<ChangeUnderWay> under_way_;
   MonoTime sweep_at_;
-  MonoTime birth_at_;
+  MonoTime bootstrap_at_;
   // When to look for a CatalogRepair, and the catalog position that needs none.
   MonoTime repair_at_;
   std::optional<Offset> repaired_at_;

@@ -24,12 +24,12 @@ class Liveness : CatalogUser {
   // A report of `from` has arrived, so that node is alive.
   void NoteAlive(const ReplicaKey& from);
   void OnLeadEnded();
-  const HeardNodes& nodes() const { return nodes_; }
+  const NodeLiveness& nodes() const { return nodes_; }
 
  private:
   bool IsOfThisLeadership(const shard::PartitionDescription& metadata) const;
 
-  HeardNodes nodes_;
+  NodeLiveness nodes_;
   // When the last NodeReport of each registered directory has arrived in this leadership.
   std::map<ReplicaKey, MonoTime> reported_at_;
 };

@@ -40,9 +40,9 @@ bool Planning::LacksNodes(const PartitionPlan& plan) const {
 
 // The age alone says little, because a long log takes long to copy.
 bool Planning::IsStalled(PartitionId id) const {
-  const auto move = term_.moves.find(id);
+  const auto move = leader_epoch_.moves.find(id);
   const Duration patience = config_.move_patience;
-  if (move == term_.moves.end() || !HasLasted(move->second.since, patience)) {
+  if (move == leader_epoch_.moves.end() || !HasLasted(move->second.since, patience)) {
     return false;
   }
   const PartitionPlan* plan = catalog_.FindPlan(id);
@@ -55,7 +55,7 @@ Survey Planning::TakeSurvey() const {
   survey.live = nodes_.live;
   survey.weak = nodes_.weak;
   survey.metadata_voters = nodes_.metadata_voters;
-  for (const auto& [id, node] : term_.nodes) {
+  for (const auto& [id, node] : leader_epoch_.nodes) {
     if (node.live && HasLasted(node.since, config_.balance_after)) {
       survey.steady.insert(id);
     }
@@ -75,11 +75,12 @@ Survey Planning::TakeSurvey() const {
 // then prevent all moves.
 void Planning::DiscountSharedSilence() {
   MonoTime shared_since = loop_.now;
-  for (const auto& [id, node] : term_.nodes) {
+  for (const auto& [id, node] : leader_epoch_.nodes) {
     const bool returns = !node.live && nodes_.live.count(id) > 0;
-    if (returns && term_.silent.count(id) > 0) shared_since = std::min(shared_since, node.since);
+    if (returns && leader_epoch_.silent.count(id) > 0)
+      shared_since = std::min(shared_since, node.since);
   }
-  for (auto& [id, node] : term_.nodes) {
+  for (auto& [id, node] : leader_epoch_.nodes) {
     if (!node.live) node.since += loop_.now - std::max(shared_since, node.since);
   }
 }
@@ -89,67 +90,70 @@ void Planning::NoteMoves() {
   for (const PartitionId& id : catalog_.moving()) {
     const PartitionPlan* plan = catalog_.FindPlan(id);
     if (plan == nullptr) continue;
-    const auto known = term_.moves.find(id);
-    const bool same = known != term_.moves.end() && known->second.version == plan->version;
+    const auto known = leader_epoch_.moves.find(id);
+    const bool same = known != leader_epoch_.moves.end() && known->second.version == plan->version;
     moves.emplace(id, same ? known->second : Move{plan->version, loop_.now});
   }
-  term_.moves = std::move(moves);
+  leader_epoch_.moves = std::move(moves);
 }
 
 // `running` stays true until the change has ended in any way.
-void Planning::Submit(ChangeRequest request, bool Term::*running) {
-  term_.*running = true;
-  add_change_(std::move(request),
-              loop_.Here([this, running](const ControllerResult&) { term_.*running = false; }));
+void Planning::Submit(ChangeRequest request, bool LeaderEpoch::*running) {
+  leader_epoch_.*running = true;
+  add_change_(std::move(request), loop_.Here([this, running](const ControllerResult&) {
+    leader_epoch_.*running = false;
+  }));
 }
 
 void Planning::SettleIfDue() {
-  if (term_.settling || term_.finished.empty() || loop_.now < term_.settle_at) return;
-  for (auto done = term_.finished.begin(); done != term_.finished.end();) {
+  if (leader_epoch_.settling || leader_epoch_.finished.empty() ||
+      loop_.now < leader_epoch_.settle_at)
+    return;
+  for (auto done = leader_epoch_.finished.begin(); done != leader_epoch_.finished.end();) {
     const bool open = FindFinished(catalog_, done->first, done->second) != nullptr;
-    done = open ? std::next(done) : term_.finished.erase(done);
+    done = open ? std::next(done) : leader_epoch_.finished.erase(done);
   }
-  if (term_.finished.empty()) return;
-  term_.settle_at = loop_.now + config_.retry;
-  Submit(Settlement(), &Term::settling);
+  if (leader_epoch_.finished.empty()) return;
+  leader_epoch_.settle_at = loop_.now + config_.retry;
+  Submit(Settlement(), &LeaderEpoch::settling);
 }
 
 void Planning::RearrangeIfDue() {
-  if (term_.rearranging || loop_.now < term_.look_at || !KnowsWhoIsAlive()) return;
-  term_.look_at = loop_.now + config_.retry;
+  if (leader_epoch_.rearranging || loop_.now < leader_epoch_.look_at || !IsLivenessKnown()) return;
+  leader_epoch_.look_at = loop_.now + config_.retry;
   NoteMoves();
   std::pair<Offset, Survey> facts(catalog_.position(), TakeSurvey());
-  if (term_.idle_at == facts) return;
+  if (leader_epoch_.idle_at == facts) return;
   Arrangement arrangement = Arrange(catalog_, facts.second, config_);
   loop_.views.SetHolds(std::move(arrangement.holds));
-  term_.silent = std::move(arrangement.silent);
+  leader_epoch_.silent = std::move(arrangement.silent);
   if (arrangement.plans.empty()) {
-    term_.idle_at = std::move(facts);
+    leader_epoch_.idle_at = std::move(facts);
   } else {
-    Submit(Rearrangement(), &Term::rearranging);
+    Submit(Rearrangement(), &LeaderEpoch::rearranging);
   }
 }
 
 void Planning::NotePresence() {
-  if (!term_.began.has_value()) term_.began = loop_.now;
+  if (!leader_epoch_.began.has_value()) leader_epoch_.began = loop_.now;
   DiscountSharedSilence();
   std::map<NodeId, Presence> nodes;
   const auto note = [&](NodeId id) {
     const bool live = nodes_.live.count(id) > 0;
-    const auto known = term_.nodes.find(id);
-    const bool same = known != term_.nodes.end() && known->second.live == live;
+    const auto known = leader_epoch_.nodes.find(id);
+    const bool same = known != leader_epoch_.nodes.end() && known->second.live == live;
     nodes.emplace(id, same ? known->second : Presence{live, loop_.now});
   };
   for (const auto& [id, broker] : catalog_.brokers()) note(id);
   // A founder may never have registered.
   for (const Voter& voter : nodes_.metadata_voters) note(voter.key.id);
-  term_.nodes = std::move(nodes);
+  leader_epoch_.nodes = std::move(nodes);
 }
 
-bool Planning::KnowsWhoIsAlive() const {
-  if (!term_.began.has_value()) return false;
-  return loop_.now - *term_.began >= config_.fetch_timeout * 3 / 2 ||
-         std::all_of(term_.nodes.begin(), term_.nodes.end(),
+bool Planning::IsLivenessKnown() const {
+  if (!leader_epoch_.began.has_value()) return false;
+  return loop_.now - *leader_epoch_.began >= config_.fetch_timeout * 3 / 2 ||
+         std::all_of(leader_epoch_.nodes.begin(), leader_epoch_.nodes.end(),
                      [](const auto& entry) { return entry.second.live; });
 }
 
@@ -157,12 +161,12 @@ void Planning::NoteFinished(const std::vector<FinishedPlan>& finished) {
   if (!follower_.leads()) return;
   for (const FinishedPlan& plan : finished) {
     if (FindFinished(catalog_, plan.partition, plan.version) == nullptr) continue;
-    term_.finished[plan.partition] = plan.version;
+    leader_epoch_.finished[plan.partition] = plan.version;
   }
 }
 
 void Planning::OnLeadEnded() {
-  term_ = Term();
+  leader_epoch_ = LeaderEpoch();
   loop_.views.SetHolds({});
 }
 
@@ -182,7 +186,7 @@ Judgement Planning::JudgeRearrangement() const {
 
 Judgement Planning::JudgeSettlement() const {
   Judgement judgement;
-  for (const auto& [id, version] : term_.finished) {
+  for (const auto& [id, version] : leader_epoch_.finished) {
     if (judgement.records.size() == kSettledAtOnceMax) break;
     const PartitionPlan* plan = FindFinished(catalog_, id, version);
     if (plan != nullptr) judgement.Write(Settle(*plan));

@@ -29,13 +29,13 @@ class Planning : CatalogUser {
  public:
   using AddChange = std::function<void(ChangeRequest, ControllerDone)>;
 
-  Planning(const CatalogUser& user, const HeardNodes& nodes, AddChange add_change)
+  Planning(const CatalogUser& user, const NodeLiveness& nodes, AddChange add_change)
       : CatalogUser(user), nodes_(nodes), add_change_(std::move(add_change)) {}
 
   // Notes since when each node is alive or silent. Call it after each change of the live nodes.
   void NotePresence();
   // See Facts.
-  bool KnowsWhoIsAlive() const;
+  bool IsLivenessKnown() const;
   void NoteFinished(const std::vector<FinishedPlan>& finished);
   void OnLeadEnded();
   void RunPlanning();
@@ -54,7 +54,7 @@ class Planning : CatalogUser {
     MonoTime since;
   };
   // The state of one leadership of `__metadata`.
-  struct Term {
+  struct LeaderEpoch {
     // When this leadership first looked for live nodes.
     std::optional<MonoTime> began;
     std::map<NodeId, Presence> nodes;
@@ -78,13 +78,13 @@ class Planning : CatalogUser {
   Survey TakeSurvey() const;
   void DiscountSharedSilence();
   void NoteMoves();
-  void Submit(ChangeRequest request, bool Term::*running);
+  void Submit(ChangeRequest request, bool LeaderEpoch::*running);
   void SettleIfDue();
   void RearrangeIfDue();
 
-  const HeardNodes& nodes_;
+  const NodeLiveness& nodes_;
   const AddChange add_change_;
-  Term term_;
+  LeaderEpoch leader_epoch_;
 };
 
 }  // namespace quorum::controller

@@ -29,15 +29,15 @@ bool IsCaughtUp(const shard::PartitionDescription& found) {
 
 // `__metadata` is not among the partitions. Its leader stays, because a new controller must first
 // learn who is alive.
-bool LeaderReturn::IsPreferred(PartitionId id, const ReplicaKey& key) const {
+bool PreferredLeaderElection::IsPreferred(PartitionId id, const ReplicaKey& key) const {
   const PartitionPlan* plan = catalog_.FindPartition(id);
   return plan != nullptr && !plan->moving() && plan->assignment.front() == key &&
          catalog_.FindDrain(key.id) == nullptr && replicas_.IsOpen(id);
 }
 
 // A replica that cannot catch up must not keep the leaderships away permanently.
-void LeaderReturn::OnChecked(const shard::PartitionDescription& found) {
-  if (found.ready_leader) wishes_.erase(found.partition);
+void PreferredLeaderElection::OnChecked(const shard::PartitionDescription& found) {
+  if (found.ready_leader) pending_.erase(found.partition);
   const bool leaderless =
       !found.hears_leader && began_.has_value() && loop_.now - *began_ >= config_.move_patience;
   if (IsCaughtUp(found) || leaderless || found.quarantine.has_value() ||
@@ -46,12 +46,12 @@ void LeaderReturn::OnChecked(const shard::PartitionDescription& found) {
   }
 }
 
-void LeaderReturn::BeginCheck() {
-  for (auto wish = wishes_.begin(); wish != wishes_.end();) {
-    const bool stays = IsPreferred(wish->first, config_.self);
-    wish = stays ? std::next(wish) : wishes_.erase(wish);
+void PreferredLeaderElection::BeginCheck() {
+  for (auto pending = pending_.begin(); pending != pending_.end();) {
+    const bool stays = IsPreferred(pending->first, config_.self);
+    pending = stays ? std::next(pending) : pending_.erase(pending);
   }
-  if (wishes_.empty()) return;
+  if (pending_.empty()) return;
   began_ = loop_.now;
   for (const auto& [id, life] : replicas_.all()) {
     const PartitionPlan* plan = catalog_.FindPartition(id);
@@ -61,26 +61,26 @@ void LeaderReturn::BeginCheck() {
   }
 }
 
-void LeaderReturn::Request(PartitionId id, const shard::PartitionDescription& found) {
-  const auto wish = wishes_.find(id);
-  if (wish == wishes_.end()) return;
-  if (found.ready_leader || wish->second.requests == kRequestsMax ||
+void PreferredLeaderElection::Request(PartitionId id, const shard::PartitionDescription& found) {
+  const auto pending = pending_.find(id);
+  if (pending == pending_.end()) return;
+  if (found.ready_leader || pending->second.requests == kRequestsMax ||
       !IsPreferred(id, config_.self)) {
-    wishes_.erase(wish);
+    pending_.erase(pending);
     return;
   }
   const std::optional<ReplicaKey>& leader = found.hint.leader;
   if (!IsCaughtUp(found) || !leader.has_value() || *leader == config_.self) return;
-  wish->second.due = loop_.now + config_.fetch_timeout * (1 << wish->second.requests++);
+  pending->second.due = loop_.now + config_.fetch_timeout * (1 << pending->second.requests++);
   loop_.seams.link.Report(*leader, NodeReport{config_.self, LeadWanted{id}},
                           config_.request_timeout);
 }
 
 // Looks at the next wish that is due.
-void LeaderReturn::AskNext() {
-  auto next = wishes_.upper_bound(cursor_);
-  for (size_t left = wishes_.size(); left > 0; --left, ++next) {
-    if (next == wishes_.end()) next = wishes_.begin();
+void PreferredLeaderElection::AskNext() {
+  auto next = pending_.upper_bound(cursor_);
+  for (size_t left = pending_.size(); left > 0; --left, ++next) {
+    if (next == pending_.end()) next = pending_.begin();
     if (next->second.due > loop_.now) continue;
     const PartitionId id = cursor_ = next->first;
     next->second.due = loop_.now + config_.fetch_timeout;
@@ -90,12 +90,12 @@ void LeaderReturn::AskNext() {
   }
 }
 
-void LeaderReturn::WishToLead(PartitionId id) {
-  if (IsPreferred(id, config_.self)) wishes_[id] = {};
+void PreferredLeaderElection::RequestPreferredElection(PartitionId id) {
+  if (IsPreferred(id, config_.self)) pending_[id] = {};
 }
 
 // Without a running check there is nothing to do, because the next one begins with all replicas.
-void LeaderReturn::AwaitCopy(PartitionId id) {
+void PreferredLeaderElection::AwaitCopy(PartitionId id) {
   if (!began_.has_value() || id == kMetadataPartition) return;
   // The new replica hears no leader yet, and must get the whole `move_patience` to find one.
   began_ = loop_.now;
@@ -103,9 +103,9 @@ void LeaderReturn::AwaitCopy(PartitionId id) {
   request_at_.reset();
 }
 
-MonoTime LeaderReturn::ReturnLeaders() {
-  if (!IsSwitchedOn(config_)) wishes_.clear();
-  if (wishes_.empty()) {
+MonoTime PreferredLeaderElection::ReturnLeaders() {
+  if (!IsSwitchedOn(config_)) pending_.clear();
+  if (pending_.empty()) {
     began_.reset();
     request_at_.reset();
     behind_.replicas.clear();
@@ -126,7 +126,7 @@ MonoTime LeaderReturn::ReturnLeaders() {
   return *request_at_;
 }
 
-void LeaderReturn::GrantLead(PartitionId id, const ReplicaKey& asker) {
+void PreferredLeaderElection::TransferToPreferred(PartitionId id, const ReplicaKey& asker) {
   if (!IsSwitchedOn(config_) || asker == config_.self) return;
   if (!IsPreferred(id, asker)) return;
   shard::ResignCall call;

@@ -19,25 +19,25 @@
 
 namespace quorum::controller {
 
-class LeaderReturn : CatalogUser {
+class PreferredLeaderElection : CatalogUser {
  public:
-  LeaderReturn(const CatalogUser& user, const SelfRegistration& registration,
-               const NodeReplicas& replicas)
+  PreferredLeaderElection(const CatalogUser& user, const SelfRegistration& registration,
+                          const NodeReplicas& replicas)
       : CatalogUser(user), registration_(registration), replicas_(replicas) {}
 
   // The replica was on the disk at the start.
-  void NoteOpened(PartitionId id) { wishes_[id] = Wish(); }
+  void NoteOpened(PartitionId id) { pending_[id] = ElectionRequest(); }
   // This node will ask for the leadership if it is the preferred leader of the partition.
-  void WishToLead(PartitionId id);
+  void RequestPreferredElection(PartitionId id);
   // A move has given this node a new replica. No leadership returns before that one has caught up.
   void AwaitCopy(PartitionId id);
   // Returns the time of the next request, or kNever.
   MonoTime ReturnLeaders();
   // Hands over to `asker` if this node leads the partition and `asker` is its preferred leader.
-  void GrantLead(PartitionId id, const ReplicaKey& asker);
+  void TransferToPreferred(PartitionId id, const ReplicaKey& asker);
 
  private:
-  struct Wish {
+  struct ElectionRequest {
     MonoTime due;
     int requests = 0;
   };
@@ -51,7 +51,7 @@ class LeaderReturn : CatalogUser {
   const SelfRegistration& registration_;
   const NodeReplicas& replicas_;
   // Partitions that this node may be the preferred leader of, and was not seen to lead.
-  std::map<PartitionId, Wish> wishes_;
+  std::map<PartitionId, ElectionRequest> pending_;
   PartitionId cursor_;
   // Since then this node checks whether its replicas have caught up. Each new replica sets it
   // again. Absent without wishes.

@@ -37,14 +37,14 @@ bool LocalPlans::TellPlan(PartitionId id) {
   if (!replicas_.IsOpen(id) || plan == nullptr || plan->life != PartitionLife::kCreated) {
     return true;
   }
-  ToldPlan news{plan->version, plan->moving(), FindUnfit(catalog_, *plan)};
+  SentPlan news{plan->version, plan->moving(), FindUnfit(catalog_, *plan)};
   const auto told = told_.find(id);
   if (told != told_.end() && told->second == news) return true;
   const raft::VoterPlan call{plan->assignment, plan->version, plan->leaving, news.unfit};
   if (!loop_.Post(id, shard::PlanCall{id, call})) return false;
   // A replica that stays during a move has nothing to copy, and knows an earlier plan.
   if (told == told_.end() && plan->moving() && Names(plan->assignment, config_.self)) {
-    leader_return_.AwaitCopy(id);
+    preferred_election_.AwaitCopy(id);
   }
   told_[id] = std::move(news);
   if (plan->moving() || MustGo(*plan)) {
@@ -52,7 +52,7 @@ bool LocalPlans::TellPlan(PartitionId id) {
   } else {
     watched_.replicas.erase(id);
   }
-  if (plan->version > Offset(0)) leader_return_.WishToLead(id);
+  if (plan->version > Offset(0)) preferred_election_.RequestPreferredElection(id);
   return true;
 }
 

@@ -21,11 +21,11 @@ namespace quorum::controller {
 class LocalPlans : CatalogUser {
  public:
   LocalPlans(const CatalogUser& user, const SelfRegistration& registration, NodeReplicas& replicas,
-             LeaderReturn& leader_return, OwnController& controller)
+             PreferredLeaderElection& preferred_election, OwnController& controller)
       : CatalogUser(user),
         registration_(registration),
         replicas_(replicas),
-        leader_return_(leader_return),
+        preferred_election_(preferred_election),
         controller_(controller) {}
 
   // The record was applied, and may have changed the plans of local replicas.
@@ -40,12 +40,12 @@ class LocalPlans : CatalogUser {
 
  private:
   // The facts that tell two PlanCalls for one replica apart.
-  struct ToldPlan {
+  struct SentPlan {
     Offset version;
     bool moving = false;
     std::vector<ReplicaKey> unfit;
 
-    friend bool operator==(const ToldPlan& a, const ToldPlan& b) {
+    friend bool operator==(const SentPlan& a, const SentPlan& b) {
       return a.version == b.version && a.moving == b.moving && a.unfit == b.unfit;
     }
   };
@@ -58,12 +58,12 @@ class LocalPlans : CatalogUser {
 
   const SelfRegistration& registration_;
   NodeReplicas& replicas_;
-  LeaderReturn& leader_return_;
+  PreferredLeaderElection& preferred_election_;
   OwnController& controller_;
   // Replicas whose plan may have changed. With `all_untold_`, that holds for every replica.
   std::set<PartitionId> untold_;
   bool all_untold_ = true;
-  std::map<PartitionId, ToldPlan> told_;
+  std::map<PartitionId, SentPlan> told_;
   // Removed replicas that hear no leader: since when, or when they last introduced themselves.
   std::map<PartitionId, MonoTime> stranded_since_;
   // Replicas that move, or that are no longer assigned.

@@ -27,7 +27,7 @@ bool IsUnreported(const Catalog& catalog, const ReportedPartition& recovered) {
 bool RecoveryReports::AddForgotten(RecoveryReport* report) {
   size_t asked = 0;
   for (const auto& [id, life] : replicas_.all()) {
-    if (life != LocalLife::kOpen) continue;
+    if (life != ReplicaLifecycle::kOpen) continue;
     const bool forgotten = IsForgotten(catalog_, id);
     const PartitionPlan* plan = catalog_.FindPartition(id);
     if (!forgotten && (plan == nullptr || !MayMiss(*plan, config_.self))) continue;

@@ -56,7 +56,7 @@ VoterSet NodeReplicas::InitialVoters(const PartitionPlan& plan) const {
   return VoterSet(std::move(voters));
 }
 
-bool NodeReplicas::IsFirstBirth(const PartitionPlan& plan) const {
+bool NodeReplicas::IsFirstCreation(const PartitionPlan& plan) const {
   if (Planted(Plant::kLateReplicaTakesFirstVoters)) return true;
   return tombstones_.count(plan.id) == 0 && plan.life == PartitionLife::kCreating &&
          plan.created_at >= stored_position_;
@@ -87,21 +87,21 @@ void NodeReplicas::Give(const PartitionPlan& plan, std::optional<size_t> place) 
     call.election =
         ElectionState{plan.recovered_in, std::nullopt, std::nullopt, call.election.promised_end};
   }
-  if (place.has_value() && IsFirstBirth(plan)) {
+  if (place.has_value() && IsFirstCreation(plan)) {
     call.initial_voters = InitialVoters(plan);
     call.position = place;
   }
   const PartitionId id = plan.id;
   const auto born = [this, id] {
-    local_[id] = LocalLife::kOpen;
-    on_birth_or_burial_(id);
+    local_[id] = ReplicaLifecycle::kOpen;
+    on_created_or_deleted_(id);
     FinishAct();
   };
   if (!loop_.Ask(std::move(call), born)) {
     act_again_ = true;
     return;
   }
-  local_[id] = LocalLife::kOpening;
+  local_[id] = ReplicaLifecycle::kOpening;
   ++acts_in_flight_;
 }
 
@@ -110,7 +110,7 @@ void NodeReplicas::Bury(PartitionId id) {
   call.partition = id;
   const auto buried = [this, id](const std::optional<ElectionState>& election) {
     local_.erase(id);
-    on_birth_or_burial_(id);
+    on_created_or_deleted_(id);
     // Absent if the shard has no such replica. The votes that are remembered then stay.
     if (election.has_value()) tombstones_[id] = *election;
     FinishAct();
@@ -119,7 +119,7 @@ void NodeReplicas::Bury(PartitionId id) {
     act_again_ = true;
     return;
   }
-  local_[id] = LocalLife::kBurying;
+  local_[id] = ReplicaLifecycle::kBurying;
   ++acts_in_flight_;
 }
 
@@ -157,7 +157,7 @@ std::map<TopicId, size_t> NodeReplicas::CountElecting() {
 
 // Whether the replica may be created now. If not, it is held back.
 bool NodeReplicas::AdmitToElect(const PartitionPlan& plan, size_t* electing) {
-  if (!IsFirstBirth(plan) || electing_.count(plan.id) > 0) return true;
+  if (!IsFirstCreation(plan) || electing_.count(plan.id) > 0) return true;
   if (*electing >= kElectingMax) {
     held_back_.insert(plan.id);
     return false;
@@ -186,7 +186,7 @@ void NodeReplicas::GiveAssigned() {
 
 void NodeReplicas::TakeDeleted(const Catalog& catalog) {
   for (const auto& [id, life] : local_) {
-    if (life != LocalLife::kOpen || id == kMetadataPartition) continue;
+    if (life != ReplicaLifecycle::kOpen || id == kMetadataPartition) continue;
     const bool deleted = Planted(Plant::kHalfReadCatalogBuries)
                              ? catalog.FindPartition(id) == nullptr
                              : catalog.IsDeleted(id.topic);
@@ -222,13 +222,13 @@ void NodeReplicas::Open(const std::vector<PartitionId>& open,
   stored_position_ = position;
   noted_position_ = position;
   tombstones_ = tombstones;
-  for (const PartitionId& id : open) local_[id] = LocalLife::kOpen;
+  for (const PartitionId& id : open) local_[id] = ReplicaLifecycle::kOpen;
   to_introduce_.insert(open.begin(), open.end());
 }
 
 bool NodeReplicas::IsOpen(PartitionId id) const {
   const auto local = local_.find(id);
-  return local != local_.end() && local->second == LocalLife::kOpen;
+  return local != local_.end() && local->second == ReplicaLifecycle::kOpen;
 }
 
 void NodeReplicas::OpenMetadataReplica() {
@@ -238,11 +238,11 @@ void NodeReplicas::OpenMetadataReplica() {
   shard::BirthCall call;
   call.partition = kMetadataPartition;
   const auto born = [this] {
-    local_[kMetadataPartition] = LocalLife::kOpen;
-    on_birth_or_burial_(kMetadataPartition);
+    local_[kMetadataPartition] = ReplicaLifecycle::kOpen;
+    on_created_or_deleted_(kMetadataPartition);
     follower_.ReadNow();
   };
-  if (loop_.Ask(std::move(call), born)) local_[kMetadataPartition] = LocalLife::kOpening;
+  if (loop_.Ask(std::move(call), born)) local_[kMetadataPartition] = ReplicaLifecycle::kOpening;
 }
 
 void NodeReplicas::ActOnCatalog(bool shards_know_level) {

@@ -35,15 +35,15 @@
 
 namespace quorum::controller {
 
-enum class LocalLife { kOpening, kOpen, kBurying };
+enum class ReplicaLifecycle { kOpening, kOpen, kBurying };
 
 class NodeReplicas : CatalogUser {
  public:
   NodeReplicas(const CatalogUser& user, const SelfRegistration& registration,
-               std::function<void(PartitionId)> on_birth_or_burial)
+               std::function<void(PartitionId)> on_created_or_deleted)
       : CatalogUser(user),
         registration_(registration),
-        on_birth_or_burial_(std::move(on_birth_or_burial)) {}
+        on_created_or_deleted_(std::move(on_created_or_deleted)) {}
 
   // See LocalReplicas.
   void Open(const std::vector<PartitionId>& open,
@@ -55,7 +55,7 @@ class NodeReplicas : CatalogUser {
   // Deletes an open replica, and keeps its tombstone.
   void Bury(PartitionId id);
 
-  const std::map<PartitionId, LocalLife>& all() const { return local_; }
+  const std::map<PartitionId, ReplicaLifecycle>& all() const { return local_; }
   bool IsOpen(PartitionId id) const;
   bool IsHeldBack(PartitionId id) const { return held_back_.count(id) > 0; }
   // A replica is being created or deleted.
@@ -64,7 +64,7 @@ class NodeReplicas : CatalogUser {
  private:
   std::vector<ReplicaKey> Others(const PartitionPlan& plan) const;
   VoterSet InitialVoters(const PartitionPlan& plan) const;
-  bool IsFirstBirth(const PartitionPlan& plan) const;
+  bool IsFirstCreation(const PartitionPlan& plan) const;
   void FinishAct();
   void Give(const PartitionPlan& plan, std::optional<size_t> place);
   void Introduce();
@@ -76,8 +76,8 @@ class NodeReplicas : CatalogUser {
   void NotePosition();
 
   const SelfRegistration& registration_;
-  const std::function<void(PartitionId)> on_birth_or_burial_;
-  std::map<PartitionId, LocalLife> local_;
+  const std::function<void(PartitionId)> on_created_or_deleted_;
+  std::map<PartitionId, ReplicaLifecycle> local_;
   std::map<PartitionId, ElectionState> tombstones_;
   // The catalog position that was stored when this process started. Only partitions that were
   // created at or above it can be new to this directory.

@@ -20,11 +20,11 @@ bool ShardSettings::TellPolicy(PartitionId id) {
   const auto local = replicas_.all().find(id);
   const Topic* topic = catalog_.FindTopic(id.topic);
   if (local == replicas_.all().end()) return true;
-  if (topic == nullptr && local->second == LocalLife::kBurying) return true;
+  if (topic == nullptr && local->second == ReplicaLifecycle::kBurying) return true;
   // The last settings of a topic that the catalog no longer has are unknown, so it keeps
   // everything.
   const CleanupPolicy policy = topic == nullptr ? CleanupPolicy() : topic->policy;
-  return local->second == LocalLife::kOpen && loop_.Post(id, shard::PolicyCall{id, policy});
+  return local->second == ReplicaLifecycle::kOpen && loop_.Post(id, shard::PolicyCall{id, policy});
 }
 
 // A leader folds by itself only after a segment of records, and after as many bytes as the image

@@ -49,18 +49,18 @@ BoundProducer DecodeBound(const v1::BoundProducer& message) {
 
 void EncodeAsked(const BindingsCall::Entry& entry, AskedBinding* asked) {
   asked->set_partition(entry.partition);
-  if (!entry.wish.has_value()) return;
-  asked->set_instance(entry.wish->instance);
-  if (entry.wish->replaces.has_value()) {
-    EncodeBound(*entry.wish->replaces, asked->mutable_replaces());
+  if (!entry.conditional_bind.has_value()) return;
+  asked->set_instance(entry.conditional_bind->instance);
+  if (entry.conditional_bind->replaces.has_value()) {
+    EncodeBound(*entry.conditional_bind->replaces, asked->mutable_replaces());
   }
 }
 
 BindingsCall::Entry DecodeAsked(const AskedBinding& asked) {
   BindingsCall::Entry entry{asked.partition(), std::nullopt};
   if (!asked.has_instance()) return entry;
-  entry.wish = GrantWish{std::nullopt, asked.instance()};
-  if (asked.has_replaces()) entry.wish->replaces = DecodeBound(asked.replaces());
+  entry.conditional_bind = ConditionalBind{std::nullopt, asked.instance()};
+  if (asked.has_replaces()) entry.conditional_bind->replaces = DecodeBound(asked.replaces());
   return entry;
 }
 
@@ -110,8 +110,9 @@ class RoutedBinding : public RoutedCall {
   RoutedBinding(ClientParts& parts, const CallOptions& options,
                 std::shared_ptr<const BindingTarget> target, const BindingsCall::Entry& entry,
                 Done done)
-      : RoutedCall(parts, options,
-                   {/*may_wait=*/options.may_forward, /*may_repeat=*/!entry.wish.has_value()}),
+      : RoutedCall(
+            parts, options,
+            {/*may_wait=*/options.may_forward, /*may_repeat=*/!entry.conditional_bind.has_value()}),
         target_(std::move(target)),
         entry_(entry),
         done_(std::move(done)) {}
@@ -124,8 +125,9 @@ class RoutedBinding : public RoutedCall {
   void TryHere() override {
     auto done = Then(&RoutedBinding::OnResult);
     const MonoTime deadline = options().deadline;
-    if (entry_.wish.has_value()) {
-      PostOrRefuse(shard::BindIfCall{partition().id, target_->name, *entry_.wish, deadline, done});
+    if (entry_.conditional_bind.has_value()) {
+      PostOrRefuse(shard::BindIfCall{partition().id, target_->name, *entry_.conditional_bind,
+                                     deadline, done});
     } else {
       PostOrRefuse(shard::WhoIsBoundCall{partition().id, target_->name, deadline, done});
     }
@@ -175,7 +177,7 @@ class RoutedBinding : public RoutedCall {
       return Ended(AttemptResult::kDone);
     }
     const AttemptResult result = ResultOf(error_, IsRefused(error_));
-    const bool unknown = entry_.wish.has_value() && result == AttemptResult::kUnknown;
+    const bool unknown = entry_.conditional_bind.has_value() && result == AttemptResult::kUnknown;
     report_ = BindingReport();
     if (unknown) report_.outcome = BindingOutcome::kUnknown;
     Ended(result);

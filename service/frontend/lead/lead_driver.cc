@@ -161,7 +161,7 @@ void LeadDriver::Do(const lead::EndStream& end) {
   member.mapped().stream->End(StatusOfEnd(end.reason, member.mapped().id, topic_));
 }
 
-void LeadDriver::Do(const lead::ProveLeadership& prove) {
+void LeadDriver::Do(const lead::ConfirmLeadership& prove) {
   const auto ended = Posting(&LeadDriver::Step);
   const auto done = [ended, epoch = epoch_,
                      round = prove.round](const shard::PartitionDescription& own) {

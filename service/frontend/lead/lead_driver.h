@@ -99,7 +99,7 @@ class LeadDriver : public std::enable_shared_from_this<LeadDriver> {
   void Step(lead::Event event);
   void Do(const lead::Send& send);
   void Do(const lead::EndStream& end);
-  void Do(const lead::ProveLeadership& prove);
+  void Do(const lead::ConfirmLeadership& prove);
   void Do(const lead::BindingsCall& call);
   // Returns a function for any thread, which passes its argument to `handle` on the lead thread,
   // unless the driver has ended by then.

@@ -105,7 +105,7 @@ shard::ReadImageCall ImageCursor::NextRead(size_t max_bytes) const {
           std::max({max_bytes, pending_bytes_, kReadBytesMin}), nullptr};
 }
 
-ImagePage ImageCursor::Take(std::string bytes, int64_t records_max, MessageRoom room) {
+ImagePage ImageCursor::Take(std::string bytes, int64_t records_max, MessageBudget room) {
   ImagePage page;
   if (place_.image.kind == ImageKind::kUpload) {
     place_.position += bytes.size();
@@ -128,7 +128,7 @@ ImagePage ImageCursor::Take(std::string bytes, int64_t records_max, MessageRoom 
   return page;
 }
 
-bool ImageCursor::TakePiece(const ImageEntry& entry, MessageRoom* room, ImagePage* page) {
+bool ImageCursor::TakePiece(const ImageEntry& entry, MessageBudget* room, ImagePage* page) {
   if (place_.bytes_taken > entry.bytes.size()) {
     page->malformed = true;
     return false;
@@ -146,7 +146,7 @@ bool ImageCursor::TakePiece(const ImageEntry& entry, MessageRoom* room, ImagePag
   return true;
 }
 
-bool ImageCursor::TakeEntry(const ImageEntry& entry, int64_t records_max, MessageRoom* room,
+bool ImageCursor::TakeEntry(const ImageEntry& entry, int64_t records_max, MessageBudget* room,
                             ImagePage* page) {
   if (entry.application) return TakePiece(entry, room, page);
   if (page->piece.has_value()) return false;

@@ -66,7 +66,7 @@ class ImageCursor {
   shard::ReadImageCall NextRead(size_t max_bytes) const;
   // Takes the bytes of that call, and moves the position behind the returned page. The page has at
   // most `records_max` records, which must be at least 1, and fits into `room`.
-  ImagePage Take(std::string bytes, int64_t records_max, MessageRoom room);
+  ImagePage Take(std::string bytes, int64_t records_max, MessageBudget room);
 
   // Whether the reader has the whole image.
   bool done() const { return place_.position >= place_.image.size; }
@@ -76,8 +76,9 @@ class ImageCursor {
 
  private:
   // Both return true if the page has room for another entry.
-  bool TakePiece(const ImageEntry& entry, MessageRoom* room, ImagePage* page);
-  bool TakeEntry(const ImageEntry& entry, int64_t records_max, MessageRoom* room, ImagePage* page);
+  bool TakePiece(const ImageEntry& entry, MessageBudget* room, ImagePage* page);
+  bool TakeEntry(const ImageEntry& entry, int64_t records_max, MessageBudget* room,
+                 ImagePage* page);
 
   ImagePlace place_;
   // Exists only until a page is complete, so that a slow reader holds nothing except its message.

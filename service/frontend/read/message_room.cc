@@ -7,7 +7,7 @@
 
 namespace quorum::transport {
 
-int64_t MessageRoom::TakeRecords(absl::string_view batch, int64_t first, int64_t count) {
+int64_t MessageBudget::TakeRecords(absl::string_view batch, int64_t first, int64_t count) {
   const size_t whole = kFraming + batch.size() + static_cast<size_t>(count) * record_growth_;
   if (whole <= left_) {
     left_ -= whole;
@@ -28,7 +28,7 @@ int64_t MessageRoom::TakeRecords(absl::string_view batch, int64_t first, int64_t
   return taken;
 }
 
-size_t MessageRoom::TakeBytes(size_t count) {
+size_t MessageBudget::TakeBytes(size_t count) {
   if (count > left_ && left_ < kContentBytesMax) return 0;
   const size_t taken = std::min(count, left_);
   left_ -= taken;

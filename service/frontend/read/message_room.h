@@ -1,4 +1,4 @@
-// MessageRoom counts what still fits into one message of a Tail or a Read.
+// MessageBudget counts what still fits into one message of a Tail or a Read.
 //
 // A gRPC client with default settings takes messages of 4 MiB at most, and cannot read past a
 // larger one. A batch may be as large as that, and its records grow when they become text. So a
@@ -16,9 +16,9 @@
 
 namespace quorum::transport {
 
-class MessageRoom {
+class MessageBudget {
  public:
-  explicit MessageRoom(bool as_text) : record_growth_(as_text ? kTextGrowth : 0) {}
+  explicit MessageBudget(bool as_text) : record_growth_(as_text ? kTextGrowth : 0) {}
 
   // Returns how many of `count` records fit, from the index `first` of a serialized v1::RecordBatch
   // on. An empty message takes at least one. Any other message takes all or none, so that batches

@@ -29,7 +29,7 @@ constexpr Duration kShardAnswerMax = std::chrono::milliseconds(3'500);
 }  // namespace
 
 PartitionTail::PartitionTail(ReadParts& shared, v1::TailRequest request, CallOptions options,
-                             std::shared_ptr<TailOutlet> outlet)
+                             std::shared_ptr<TailSink> outlet)
     : shared_(shared),
       parts_(shared.parts),
       watch_(std::make_shared<AnswerWatch>(parts_.clock, parts_.scheduler)),

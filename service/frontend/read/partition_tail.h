@@ -1,6 +1,6 @@
 // PartitionTail runs one Reader: it carries out the reader's actions on this node's replica, even
 // if that replica does not lead. If the reader leaves the replica, the messages come from another
-// node (tail_relay.h). They go to a TailOutlet, so this class does not know the call that carries
+// node (tail_relay.h). They go to a TailSink, so this class does not know the call that carries
 // them.
 //
 // Back-pressure: the next message is read only after the client has taken the one before it, so one
@@ -44,7 +44,7 @@ struct ReadParts {
 class PartitionTail : public std::enable_shared_from_this<PartitionTail> {
  public:
   PartitionTail(ReadParts& shared, v1::TailRequest request, CallOptions options,
-                std::shared_ptr<TailOutlet> outlet);
+                std::shared_ptr<TailSink> outlet);
 
   // Checks the request, finds its partition, and begins.
   void Open();
@@ -87,7 +87,7 @@ class PartitionTail : public std::enable_shared_from_this<PartitionTail> {
   ReadParts& shared_;
   ClientParts& parts_;
   const std::shared_ptr<AnswerWatch> watch_;
-  const std::shared_ptr<TailOutlet> outlet_;
+  const std::shared_ptr<TailSink> outlet_;
   // The options of the call, without the parts that refer to gRPC's context.
   CallOptions options_;
   v1::TailRequest request_;

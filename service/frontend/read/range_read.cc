@@ -59,7 +59,7 @@ std::optional<CallError> CheckRead(const v1::ReadRequest& request, TailStart* st
 }
 
 // Turns the messages of one attempt on this node into a page.
-class PageOutlet final : public TailOutlet {
+class PageOutlet final : public TailSink {
  public:
   PageOutlet(v1::ReadResponse& page, std::function<bool()> cancelled,
              std::function<void(const grpc::Status&)> done)

@@ -230,9 +230,9 @@ Action Reader::On(const LogRead& event) {
   if (!read.below_log_start) plan_.NoteEpoch(read);
   replica_ = read;
   has_read_ = true;
-  const bool may_leave = read.currency.stall != shard::Stall::kNone && !start().stale_ok;
+  const bool may_leave = read.freshness.stall != shard::Stall::kNone && !start().stale_ok;
   if (may_leave && MayRefuse() && plan_.MustWaitAfter(read)) {
-    return LeaveStalled(read.currency.stall);
+    return LeaveStalled(read.freshness.stall);
   }
   // The client must learn of a new epoch before it gets records behind the change. The records of
   // this read are dropped here, and read again after the progress message.
@@ -287,7 +287,7 @@ Action Reader::Hold(v1::ErrorReason reason, Action::Kind then) {
 }
 
 std::optional<Action> Reader::HandleStall() {
-  const shard::Stall stall = replica_.currency.stall;
+  const shard::Stall stall = replica_.freshness.stall;
   const bool leaves = stall != shard::Stall::kNone && !start().stale_ok;
   if (stall != told_stall_ && !(leaves && MayRefuse())) return SendProgress();
   if (leaves) return LeaveStalled(stall);
@@ -306,7 +306,7 @@ Action Reader::SendProgress(std::optional<v1::ErrorReason> hold) {
   v1::TailResponse::Progress& progress = *message.mutable_progress();
   told_epoch_ = replica_.hint.epoch;
   told_caught_up_ = plan_.IsCaughtUp(replica_);
-  told_stall_ = replica_.currency.stall;
+  told_stall_ = replica_.freshness.stall;
   told_hold_ = hold;
   progress.set_topic_id(start().partition.topic.value());
   progress.set_caught_up(told_caught_up_);

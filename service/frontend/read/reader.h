@@ -59,7 +59,7 @@ class Reader {
   };
   struct LogRead {
     SharedRead& read;
-    // If false, the records are dropped and read again (TailOutlet::TakesRecords).
+    // If false, the records are dropped and read again (TailSink::TakesRecords).
     bool takes_records;
   };
   struct ImageRead {

@@ -71,7 +71,7 @@ void TailFeeds::Withdraw(uint64_t tail, Feed* feed) {
 
 // A tail stays in its group while it sends a heartbeat, so that the shard needs no new call.
 void TailFeeds::Wait(uint64_t tail, uint64_t ticket, const shard::ReadCall& call, Done done) {
-  const Question question{call.from, call.continues, call.position, call.seen->Version()};
+  const ReadKey question{call.from, call.continues, call.position, call.seen->Version()};
   std::weak_ptr<Group> added;
   {
     MutexLock lock(&mutex_);

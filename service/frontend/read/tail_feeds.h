@@ -60,11 +60,11 @@ class TailFeeds : public std::enable_shared_from_this<TailFeeds> {
 
  private:
   // The fields of a call that decide its answer, except for the size.
-  using Question =
+  using ReadKey =
       std::tuple<Offset, bool, OffsetAndEpoch, decltype(shard::ReplicaStatus().Version())>;
   // Owns the call in the shard.
   struct Group {
-    Question question;
+    ReadKey question;
     shard::ReadCall call;
     // By tail. Empty after the answer.
     std::map<uint64_t, Done> waiters = {};
@@ -75,7 +75,7 @@ class TailFeeds : public std::enable_shared_from_this<TailFeeds> {
   };
   struct Feed {
     std::map<uint64_t, LastWait> tails;
-    std::map<Question, std::shared_ptr<Group>> groups;
+    std::map<ReadKey, std::shared_ptr<Group>> groups;
     MonoTime paused_until = MonoTime::min();
   };
   struct ShardWatch {

@@ -127,7 +127,7 @@ class ManyTails final : public Reactor, public std::enable_shared_from_this<Many
 };
 
 // The place of one tail in the stream. The slot and the tail own each other until Close.
-class ManyTails::Slot final : public TailOutlet, public std::enable_shared_from_this<Slot> {
+class ManyTails::Slot final : public TailSink, public std::enable_shared_from_this<Slot> {
  public:
   Slot(std::shared_ptr<ManyTails> stream, TailTurns::Tail its_number)
       : number(its_number), stream_(std::move(stream)) {}
@@ -308,7 +308,7 @@ void ManyTails::Tick() {
     MutexLock lock(&mutex_);
     if (finished_) return;
     const MonoTime now = parts_.clock.Now();
-    turns_.Lapse(now);
+    turns_.ExpireTurns(now);
     GiveTurns();
     // Half a tick early, because the next tick would be later than that.
     if (!writing_ && now - last_write_ + kManyTick / 2 >= progress_interval_) WriteProgress();

@@ -1,4 +1,4 @@
-// TailOutlet takes the messages of one partition's tail to the client. It is all that PartitionTail
+// TailSink takes the messages of one partition's tail to the client. It is all that PartitionTail
 // knows of the call.
 //
 // Thread: any. End and HasEnded may be called at any time.
@@ -24,9 +24,9 @@ struct TailMessage {
   const MemoryBudget::Charge charge;
 };
 
-class TailOutlet {
+class TailSink {
  public:
-  virtual ~TailOutlet() = default;
+  virtual ~TailSink() = default;
 
   // Sends one message, and calls PartitionTail::OnSent when the client has taken it. That call does
   // not come if the tail has ended. One message at a time can be sent.

@@ -183,7 +183,7 @@ bool TailPlan::StayIn(const ImageId& adopted) {
 }
 
 ImagePage TailPlan::TakeImage(std::string bytes) {
-  ImagePage page = cursor_->Take(std::move(bytes), RecordsLeft(), MessageRoom(start_.as_text));
+  ImagePage page = cursor_->Take(std::move(bytes), RecordsLeft(), MessageBudget(start_.as_text));
   records_sent_ += page.records;
   return page;
 }
@@ -205,7 +205,7 @@ std::string TailPlan::ResumeToken() const {
 TailRecords TailPlan::Take(const shard::ReadResult& read) {
   TailRecords taken;
   const Offset end = end_.value_or(kOffsetLimit);
-  MessageRoom room(start_.as_text);
+  MessageBudget room(start_.as_text);
   continues_ = true;
   // The replica skips control records that it has deleted.
   if (read.batches.empty()) next_ = std::max(next_, std::min(read.next, end));

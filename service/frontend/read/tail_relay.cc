@@ -45,7 +45,7 @@ void ResumeBehind(const v1::TailResponse& message, v1::TailRequest* request) {
 }  // namespace
 
 TailRelay::TailRelay(ClientParts& parts, RelayLinks& links, std::shared_ptr<const Caller> caller,
-                     v1::TailRequest request, std::shared_ptr<TailOutlet> outlet, OnEnd on_end)
+                     v1::TailRequest request, std::shared_ptr<TailSink> outlet, OnEnd on_end)
     : parts_(parts),
       links_(links),
       caller_(std::move(caller)),

@@ -44,7 +44,7 @@ class TailRelay : public std::enable_shared_from_this<TailRelay> {
 
   // `caller` and `request` are the client's.
   TailRelay(ClientParts& parts, RelayLinks& links, std::shared_ptr<const Caller> caller,
-            v1::TailRequest request, std::shared_ptr<TailOutlet> outlet, OnEnd on_end);
+            v1::TailRequest request, std::shared_ptr<TailSink> outlet, OnEnd on_end);
 
   // `stall` is that of this node's replica.
   void Start(shard::Stall stall) { GoOn(stall); }
@@ -70,7 +70,7 @@ class TailRelay : public std::enable_shared_from_this<TailRelay> {
   ClientParts& parts_;
   RelayLinks& links_;
   const std::shared_ptr<const Caller> caller_;
-  const std::shared_ptr<TailOutlet> outlet_;
+  const std::shared_ptr<TailSink> outlet_;
   const OnEnd on_end_;
   // The interval that the client has asked for.
   const Duration progress_interval_;

@@ -12,7 +12,7 @@
 namespace quorum::transport {
 namespace {
 
-class TailStream final : public Reactor, public TailOutlet {
+class TailStream final : public Reactor, public TailSink {
  public:
   explicit TailStream(ServerCall& call) : Reactor(call) {}
 

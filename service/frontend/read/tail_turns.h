@@ -42,7 +42,7 @@ class TailTurns {
   void GiveUp(Tail tail);
   // Begins the turns for which there is room, and returns their work.
   std::vector<Work> Give(MonoTime now);
-  void Lapse(MonoTime now);
+  void ExpireTurns(MonoTime now);
 
   // A message waits for the client, and the client has taken it.
   void Queue(size_t bytes) { queued_ += bytes; }
@@ -64,8 +64,8 @@ class TailTurns {
   };
 
   // All three are bounded by the tails of the stream.
-  std::list<Waiting> line_;
-  std::map<Tail, std::list<Waiting>::iterator> places_;
+  std::list<Waiting> queue_;
+  std::map<Tail, std::list<Waiting>::iterator> positions_;
   std::map<Tail, Turn> turns_;
   size_t reserved_ = 0;
   size_t queued_ = 0;

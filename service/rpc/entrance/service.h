@@ -108,8 +108,8 @@ class Service {
 
   // A method whose stream carries one call of `serve` after the other.
   template <typename Self, typename Request, typename Response>
-  void AddKept(const char* name, Self* self,
-               void (Self::*serve)(const ServedCall<Request, Response>&)) {
+  void AddRequestResponseStream(const char* name, Self* self,
+                                void (Self::*serve)(const ServedCall<Request, Response>&)) {
     AddExchanges(name, *Request::descriptor(),
                  {Exchanges<Request, Response>(Bound(self, serve)), /*kept=*/true});
   }

@@ -93,17 +93,17 @@ class Founder {
     WaitNotice notice(Duration::zero());
     Waker never;
     for (;; never.WaitUntil(clock_.Now() + kFoundingPause, clock_)) {
-      FoundingEvidence evidence = Gather();
-      FoundingStep step = DecideFounding(evidence);
-      if (step.kind == FoundingStep::Kind::kMakeMark) {
+      BootstrapEvidence evidence = Gather();
+      BootstrapStep step = DecideBootstrap(evidence);
+      if (step.kind == BootstrapStep::Kind::kCreateMarker) {
         if (auto error = MakeMark(std::move(evidence), &step)) return error;
       }
-      if (step.kind == FoundingStep::Kind::kWait) {
+      if (step.kind == BootstrapStep::Kind::kWait) {
         LOG_IF(WARNING, notice.IsDue(clock_.Now(), step.why))
             << "this empty directory neither bootstraps nor joins yet: " << step.why;
         continue;
       }
-      const bool founds = step.kind == FoundingStep::Kind::kFound;
+      const bool founds = step.kind == BootstrapStep::Kind::kBootstrap;
       LOG(INFO) << "this node " << (founds ? "bootstraps" : "joins")
                 << " the cluster: " << step.why;
       if (founds) RequestFounding();
@@ -111,35 +111,35 @@ class Founder {
     }
   }
 
-  FoundingEvidence Gather() const {
+  BootstrapEvidence Gather() const {
     const std::string& cluster_id = format_.request.cluster_id;
-    FoundingEvidence evidence;
-    for (const Address& at : config_.witnesses) {
-      evidence.witnesses.push_back(AskWitness(at, cluster_id));
+    BootstrapEvidence evidence;
+    for (const Address& at : config_.required_peers) {
+      evidence.required_peers.push_back(ProbePeer(at, cluster_id));
     }
-    for (const Address& at : config_.others) evidence.others.push_back(AskWitness(at, cluster_id));
-    if (config_.mark.has_value()) evidence.mark = ReadMark(*config_.mark);
+    for (const Address& at : config_.others) evidence.others.push_back(ProbePeer(at, cluster_id));
+    if (config_.mark.has_value()) evidence.mark = ReadMarker(*config_.mark);
     evidence.claimed = claimed_;
     return evidence;
   }
 
   // Sets the step that follows. After a failure, the next round reads what has become of the mark.
-  std::optional<FatalError> MakeMark(FoundingEvidence evidence, FoundingStep* step) {
+  std::optional<FatalError> MakeMark(BootstrapEvidence evidence, BootstrapStep* step) {
     if (claimed_.IsZero()) {
       claimed_ = DrawDirectoryId();
       if (auto error = storage::ReplaceFile(format_.data_dir, kClaimFile, claimed_.ToString())) {
         return error;
       }
     }
-    const absl::Status made = CreateMark(*config_.mark, format_.request.cluster_id, claimed_);
+    const absl::Status made = CreateMarker(*config_.mark, format_.request.cluster_id, claimed_);
     if (!made.ok()) {
-      *step = {FoundingStep::Kind::kWait,
+      *step = {BootstrapStep::Kind::kWait,
                absl::StrCat("the mark ", config_.mark->name, " cannot be made: ", made.message())};
       return std::nullopt;
     }
     evidence.claimed = claimed_;
-    evidence.mark = {config_.mark->name, MarkReading::Kind::kPresent, claimed_};
-    *step = DecideFounding(evidence);
+    evidence.mark = {config_.mark->name, MarkerState::Kind::kPresent, claimed_};
+    *step = DecideBootstrap(evidence);
     return std::nullopt;
   }
 
@@ -155,17 +155,17 @@ class Founder {
   DirectoryId claimed_;
 };
 
-void WarnOfMissingMark(const MarkPlace& place, absl::string_view why) {
+void WarnOfMissingMark(const MarkerLocation& place, absl::string_view why) {
   LOG(WARNING) << "the mark " << place.name << " may be missing: " << why
                << ". The node starts anyway, and its next start tries again";
 }
 
 // Gives a mark to a cluster that was founded without one, or has lost it.
-void MarkExistingCluster(const MarkPlace& place, const storage::NodeIdentity& node) {
-  const MarkReading mark = ReadMark(place);
-  if (mark.kind == MarkReading::Kind::kPresent) return;
-  if (mark.kind == MarkReading::Kind::kUnknown) return WarnOfMissingMark(place, mark.failure);
-  const absl::Status made = CreateMark(place, node.cluster_id, node.directory);
+void MarkExistingCluster(const MarkerLocation& place, const storage::NodeIdentity& node) {
+  const MarkerState mark = ReadMarker(place);
+  if (mark.kind == MarkerState::Kind::kPresent) return;
+  if (mark.kind == MarkerState::Kind::kUnknown) return WarnOfMissingMark(place, mark.failure);
+  const absl::Status made = CreateMarker(place, node.cluster_id, node.directory);
   LOG_IF(INFO, made.ok()) << "the cluster exists, and has got the mark " << place.name;
   if (!made.ok() && !absl::IsAlreadyExists(made)) WarnOfMissingMark(place, made.message());
 }

@@ -43,10 +43,10 @@ void PrintFormatted(const storage::FormatResult& result);
 struct FounderConfig {
   // The address under which the founder is the first voter.
   std::string address;
-  // The HTTP ports of other nodes; see FoundingEvidence.
-  std::vector<Address> witnesses;
+  // The HTTP ports of other nodes; see BootstrapEvidence.
+  std::vector<Address> required_peers;
   std::vector<Address> others;
-  std::optional<MarkPlace> mark;
+  std::optional<MarkerLocation> mark;
 };
 
 // `format --founder`, on the founder. `format` is a request to join. Waits until the directory is

@@ -16,7 +16,7 @@ constexpr size_t kKubernetesNameMax = 253;
 constexpr char kMarkRights[] = "a Role to get and create ConfigMaps";
 
 // `suffix` follows the path of the namespace's ConfigMaps.
-absl::StatusOr<HttpReply> CallConfigMaps(const MarkPlace& place, const std::string& suffix,
+absl::StatusOr<HttpReply> CallConfigMaps(const MarkerLocation& place, const std::string& suffix,
                                          const std::string& body) {
   const absl::StatusOr<std::string> space = ReadAccountFile(place.account_dir, "namespace");
   if (!space.ok()) return space.status();
@@ -40,15 +40,15 @@ bool IsKubernetesName(const std::string& text) {
          is_plain(static_cast<unsigned char>(text.back()));
 }
 
-MarkReading ReadMark(const MarkPlace& place) {
-  MarkReading mark{place.name};
+MarkerState ReadMarker(const MarkerLocation& place) {
+  MarkerState mark{place.name};
   const absl::StatusOr<HttpReply> reply = CallConfigMaps(place, absl::StrCat("/", place.name), "");
   if (!reply.ok()) {
     mark.failure = std::string(reply.status().message());
   } else if (reply->status == 404) {
-    mark.kind = MarkReading::Kind::kAbsent;
+    mark.kind = MarkerState::Kind::kAbsent;
   } else if (reply->status == 200) {
-    mark.kind = MarkReading::Kind::kPresent;
+    mark.kind = MarkerState::Kind::kPresent;
     mark.directory =
         DirectoryId::Parse(TextInJson(reply->body, "/data/directory-id")).value_or(DirectoryId());
   } else {
@@ -57,8 +57,8 @@ MarkReading ReadMark(const MarkPlace& place) {
   return mark;
 }
 
-absl::Status CreateMark(const MarkPlace& place, const std::string& cluster_id,
-                        DirectoryId directory) {
+absl::Status CreateMarker(const MarkerLocation& place, const std::string& cluster_id,
+                          DirectoryId directory) {
   // The mark has no labels and no owner, so that no tool takes it for a part of a release and
   // prunes it.
   nlohmann::json mark = {{"apiVersion", "v1"}, {"kind", "ConfigMap"}, {"immutable", true}};

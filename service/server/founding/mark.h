@@ -13,7 +13,7 @@
 
 namespace quorum::server {
 
-struct MarkPlace {
+struct MarkerLocation {
   // Of the ConfigMap.
   std::string name;
   Address apiserver;
@@ -25,11 +25,11 @@ struct MarkPlace {
 // URL.
 bool IsKubernetesName(const std::string& text);
 
-MarkReading ReadMark(const MarkPlace& place);
+MarkerState ReadMarker(const MarkerLocation& place);
 
 // Creates the mark atomically. ALREADY_EXISTS if there is one. After any other error, the mark may
 // have been made.
-absl::Status CreateMark(const MarkPlace& place, const std::string& cluster_id,
-                        DirectoryId directory);
+absl::Status CreateMarker(const MarkerLocation& place, const std::string& cluster_id,
+                          DirectoryId directory);
 
 }  // namespace quorum::server

@@ -8,19 +8,20 @@
 namespace quorum::server {
 namespace {
 
-const Testimony* FindVeto(const FoundingEvidence& evidence) {
-  for (const std::vector<Testimony>* group : {&evidence.witnesses, &evidence.others}) {
-    for (const Testimony& heard : *group) {
-      if (heard.kind == Testimony::Kind::kMetCluster) return &heard;
+const ProbeResult* FindVeto(const BootstrapEvidence& evidence) {
+  for (const std::vector<ProbeResult>* group : {&evidence.required_peers, &evidence.others}) {
+    for (const ProbeResult& heard : *group) {
+      if (heard.kind == ProbeResult::Kind::kJoined) return &heard;
     }
   }
   return nullptr;
 }
 
-void DoubtWitnesses(const std::vector<Testimony>& witnesses, std::vector<std::string>* doubts) {
+void CheckRequiredPeers(const std::vector<ProbeResult>& required_peers,
+                        std::vector<std::string>* doubts) {
   std::map<NodeId, std::string> heard_at;
-  for (const Testimony& heard : witnesses) {
-    if (heard.kind == Testimony::Kind::kSilent) {
+  for (const ProbeResult& heard : required_peers) {
+    if (heard.kind == ProbeResult::Kind::kSilent) {
       doubts->push_back(absl::StrCat("the peer ", heard.address,
                                      " has not said whether the cluster exists: ", heard.failure));
       continue;
@@ -33,12 +34,12 @@ void DoubtWitnesses(const std::vector<Testimony>& witnesses, std::vector<std::st
   }
 }
 
-void DoubtMark(const MarkReading& mark, DirectoryId claimed, std::vector<std::string>* doubts) {
-  if (mark.kind == MarkReading::Kind::kUnknown) {
+void CheckMarker(const MarkerState& mark, DirectoryId claimed, std::vector<std::string>* doubts) {
+  if (mark.kind == MarkerState::Kind::kUnknown) {
     doubts->push_back(absl::StrCat("the mark ", mark.name, " cannot be read: ", mark.failure));
   }
   const bool own = !claimed.IsZero() && mark.directory == claimed;
-  if (mark.kind == MarkReading::Kind::kPresent && !own) {
+  if (mark.kind == MarkerState::Kind::kPresent && !own) {
     doubts->push_back(absl::StrCat("this cluster has existed, says the ConfigMap ", mark.name,
                                    ". Bring back a volume, or delete the mark to begin empty"));
   }
@@ -46,21 +47,21 @@ void DoubtMark(const MarkReading& mark, DirectoryId claimed, std::vector<std::st
 
 }  // namespace
 
-FoundingStep DecideFounding(const FoundingEvidence& evidence) {
-  using Kind = FoundingStep::Kind;
+BootstrapStep DecideBootstrap(const BootstrapEvidence& evidence) {
+  using Kind = BootstrapStep::Kind;
   // A join is always safe, so it needs neither the mark nor all witnesses.
-  if (const Testimony* veto = FindVeto(evidence)) {
+  if (const ProbeResult* veto = FindVeto(evidence)) {
     return {Kind::kJoin,
             absl::StrCat("node ", veto->node.value(), " at ", veto->address, " has met it")};
   }
   std::vector<std::string> doubts;
-  DoubtWitnesses(evidence.witnesses, &doubts);
-  if (evidence.mark.has_value()) DoubtMark(*evidence.mark, evidence.claimed, &doubts);
+  CheckRequiredPeers(evidence.required_peers, &doubts);
+  if (evidence.mark.has_value()) CheckMarker(*evidence.mark, evidence.claimed, &doubts);
   if (!doubts.empty()) return {Kind::kWait, absl::StrJoin(doubts, "; ")};
-  const char* why = evidence.witnesses.empty() ? "it has no peers" : "no peer has met it";
-  if (!evidence.mark.has_value()) return {Kind::kFound, why};
-  if (evidence.mark->kind == MarkReading::Kind::kAbsent) return {Kind::kMakeMark, why};
-  return {Kind::kFound,
+  const char* why = evidence.required_peers.empty() ? "it has no peers" : "no peer has met it";
+  if (!evidence.mark.has_value()) return {Kind::kBootstrap, why};
+  if (evidence.mark->kind == MarkerState::Kind::kAbsent) return {Kind::kCreateMarker, why};
+  return {Kind::kBootstrap,
           absl::StrCat(why, ", and this directory has made the mark ", evidence.mark->name)};
 }
 

@@ -18,12 +18,12 @@
 namespace quorum::server {
 
 // The answer from one address.
-struct Testimony {
+struct ProbeResult {
   enum class Kind {
     // No node of this cluster has answered the question.
     kSilent,
-    kNeverMetCluster,
-    kMetCluster,
+    kNeverJoined,
+    kJoined,
   };
 
   std::string address;
@@ -35,7 +35,7 @@ struct Testimony {
 };
 
 // The answer of the apiserver about the mark.
-struct MarkReading {
+struct MarkerState {
   enum class Kind { kUnknown, kAbsent, kPresent };
 
   // Of the ConfigMap.
@@ -47,25 +47,25 @@ struct MarkReading {
   std::string failure = {};
 };
 
-struct FoundingEvidence {
+struct BootstrapEvidence {
   // All of them must answer.
-  std::vector<Testimony> witnesses;
+  std::vector<ProbeResult> required_peers;
   // These may veto, but their silence does not matter.
-  std::vector<Testimony> others;
+  std::vector<ProbeResult> others;
   // Absent if the cluster keeps no mark.
-  std::optional<MarkReading> mark;
+  std::optional<MarkerState> mark;
   // The id under which this directory has tried to make the mark; zero if it has not.
   DirectoryId claimed;
 };
 
-struct FoundingStep {
-  enum class Kind { kWait, kJoin, kMakeMark, kFound };
+struct BootstrapStep {
+  enum class Kind { kWait, kJoin, kCreateMarker, kBootstrap };
 
   Kind kind = Kind::kWait;
   // For the log.
   std::string why;
 };
 
-FoundingStep DecideFounding(const FoundingEvidence& evidence);
+BootstrapStep DecideBootstrap(const BootstrapEvidence& evidence);
 
 }  // namespace quorum::server

@@ -19,8 +19,8 @@
 namespace quorum::server {
 namespace {
 
-Testimony Silence(const std::string& address, std::string failure) {
-  return {address, Testimony::Kind::kSilent, NodeId(0), std::move(failure)};
+ProbeResult Silence(const std::string& address, std::string failure) {
+  return {address, ProbeResult::Kind::kSilent, NodeId(0), std::move(failure)};
 }
 
 // The rest of the first line that begins with `start`; empty if there is none.
@@ -38,19 +38,19 @@ absl::string_view LabelOnwards(absl::string_view labels, absl::string_view name)
   return at == absl::string_view::npos ? "" : labels.substr(at + start.size());
 }
 
-Testimony AskAt(const Address& server, const std::string& name, const std::string& cluster_id) {
+ProbeResult AskAt(const Address& server, const std::string& name, const std::string& cluster_id) {
   const absl::StatusOr<HttpReply> reply = SendHttp({server, "/metrics"});
   if (!reply.ok()) return Silence(name, std::string(reply.status().message()));
   if (reply->status != 200) {
     return Silence(name, absl::StrCat("/metrics has the status ", reply->status));
   }
-  return ReadTestimony(name, reply->body, cluster_id);
+  return ParseProbeResult(name, reply->body, cluster_id);
 }
 
 }  // namespace
 
-Testimony ReadTestimony(const std::string& address, const std::string& metrics,
-                        const std::string& cluster_id) {
+ProbeResult ParseProbeResult(const std::string& address, const std::string& metrics,
+                             const std::string& cluster_id) {
   const absl::string_view labels = LineAfter(metrics, "quorum_node_info{");
   const absl::string_view met = LineAfter(metrics, "quorum_has_met_cluster ");
   const absl::string_view id = LabelOnwards(labels, ",node_id");
@@ -64,21 +64,21 @@ Testimony ReadTestimony(const std::string& address, const std::string& metrics,
   if (!absl::StartsWith(labels, absl::StrCat("cluster_id=\"", label, "\","))) {
     return Silence(address, "a node with another cluster id answers there");
   }
-  return {address, met == "1" ? Testimony::Kind::kMetCluster : Testimony::Kind::kNeverMetCluster,
+  return {address, met == "1" ? ProbeResult::Kind::kJoined : ProbeResult::Kind::kNeverJoined,
           NodeId(node)};
 }
 
-Testimony AskWitness(const Address& address, const std::string& cluster_id) {
+ProbeResult ProbePeer(const Address& address, const std::string& cluster_id) {
   const std::string name = address.ToString();
   const Resolution found = ResolveHost(address.host, absl::StrCat(address.port));
   if (found.error != 0) {
     return Silence(name, absl::StrCat("its name has no address (", gai_strerror(found.error), ")"));
   }
-  Testimony best = Silence(name, "its name has no address");
+  ProbeResult best = Silence(name, "its name has no address");
   for (const SocketAddress& at : found.addresses) {
-    Testimony heard = AskAt(FromSocketAddress(at), name, cluster_id);
-    if (heard.kind == Testimony::Kind::kMetCluster) return heard;
-    if (best.kind == Testimony::Kind::kSilent) best = std::move(heard);
+    ProbeResult heard = AskAt(FromSocketAddress(at), name, cluster_id);
+    if (heard.kind == ProbeResult::Kind::kJoined) return heard;
+    if (best.kind == ProbeResult::Kind::kSilent) best = std::move(heard);
   }
   return best;
 }

@@ -1,7 +1,7 @@
 // Asks a node whether it has met its cluster. The answer stands on the page /metrics, because
 // nodes of release 0.1.0 have it there too.
 //
-// Thread: any. AskWitness blocks.
+// Thread: any. ProbePeer blocks.
 
 #pragma once
 
@@ -13,10 +13,10 @@
 namespace quorum::server {
 
 // A node of another cluster counts as silent, because it says nothing about this one.
-Testimony ReadTestimony(const std::string& address, const std::string& metrics,
-                        const std::string& cluster_id);
+ProbeResult ParseProbeResult(const std::string& address, const std::string& metrics,
+                             const std::string& cluster_id);
 
 // Asks each IP address of the name. One node that has met the cluster outweighs all others.
-Testimony AskWitness(const Address& address, const std::string& cluster_id);
+ProbeResult ProbePeer(const Address& address, const std::string& cluster_id);
 
 }  // namespace quorum::server

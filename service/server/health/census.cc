@@ -59,7 +59,7 @@ void Census::Add(const Census& other) {
   voters.insert(other.voters.begin(), other.voters.end());
   leaders.insert(other.leaders.begin(), other.leaders.end());
   leaderless += other.leaderless;
-  unled += other.unled;
+  without_leader_contact += other.without_leader_contact;
   replacing += other.replacing;
 }
 
@@ -76,7 +76,7 @@ MonoTime CensusTaker::Round(MonoTime now) {
   const MonoTime due =
       hurried ? walked_at_ + HurriedWalkPeriod(replicas_) : as_of_ + WalkPeriod(replicas_);
   if (now < due) return hurried ? due : kNever;
-  if (holds_ && !shard.KnowsWeakNode() && now - walked_at_ < kIdleWalkPeriod) {
+  if (holds_ && !shard.KnowsDegradedNode() && now - walked_at_ < kIdleWalkPeriod) {
     census_.Update([now](Census* census) { census->as_of = now; });
   } else {
     Take(now);
@@ -117,7 +117,7 @@ void CensusTaker::Take(MonoTime now) {
   });
   // These things change with the time alone.
   holds_ = census.lag == Duration::zero() && walk.waiting.empty() && !walk.awaits_follower &&
-           !shard.KnowsWeakNode() && shard.resting_count() == replicas_;
+           !shard.KnowsDegradedNode() && shard.resting_count() == replicas_;
   parts_.observer.NoteWaitingPlans(walk.waiting);
   if (parts_.observer.replicas_changed()) {
     parts_.observer.Forget([&shard](PartitionId id) { return shard.Find(id) != nullptr; });
@@ -131,7 +131,7 @@ void CensusTaker::SetGauges(const Census& census) {
   ShardStats& stats = parts_.stats;
   for (size_t i = 0; i < census.roles.size(); ++i) stats.roles[i] = census.roles[i];
   stats.quarantined = census.quarantined;
-  stats.unled = census.unled;
+  stats.without_leader_contact = census.without_leader_contact;
   stats.catching_up = census.catching_up;
   stats.loading = census.loading;
   stats.refilling = census.refilling;
@@ -185,7 +185,7 @@ void CensusTaker::CountVoters(PartitionId id, const raft::Replica& replica, Walk
     return;
   }
   for (const Voter& voter : replica.voters().Latest()) census.voters.insert(voter.key.id);
-  if (!replica.HearsLeader()) ++census.unled;
+  if (!replica.HearsLeader()) ++census.without_leader_contact;
   // Until a leader has committed in its epoch, it has not heard from all voters.
   if (replica.is_ready_leader()) {
     CountLed(id, replica, walk);

@@ -60,7 +60,7 @@ struct Census {
   size_t leaderless = 0;
   // The voters here that neither lead nor get answers from a leader. Unlike `leaderless`, it stays
   // up between two polls, when a replica follows its lost leader again.
-  size_t unled = 0;
+  size_t without_leader_contact = 0;
   // The replicas that must take the vote of an earlier disk of this node, and have not yet. Only
   // those that know a leader count, because the others may wait permanently.
   size_t replacing = 0;

@@ -16,14 +16,14 @@ namespace quorum::server {
 
 class HealthPace {
  public:
-  explicit HealthPace(MonoTime started_at) : hurry_until_(started_at + kStartMax) {}
+  explicit HealthPace(MonoTime started_at) : starting_until_(started_at + kStartMax) {}
 
   void NoteReady() { is_ready_ = true; }
   // Another node has asked for a new count, which it does only during its start.
-  void NoteWish(MonoTime now) { help_until_ = now + kHelp; }
+  void NoteRecountRequest(MonoTime now) { peer_starting_until_ = now + kPeerStartPeriod; }
 
-  bool Hurries(MonoTime now) const {
-    return (!is_ready_ && now < hurry_until_) || now < help_until_;
+  bool PollsFast(MonoTime now) const {
+    return (!is_ready_ && now < starting_until_) || now < peer_starting_until_;
   }
 
   // The time of the oldest count of another node that is good enough. A count from just after the
@@ -36,10 +36,10 @@ class HealthPace {
  private:
   // A start that takes longer waits for something else than the next round.
   static constexpr Duration kStartMax = std::chrono::seconds(30);
-  static constexpr Duration kHelp = std::chrono::seconds(1);
+  static constexpr Duration kPeerStartPeriod = std::chrono::seconds(1);
 
-  const MonoTime hurry_until_;
-  MonoTime help_until_ = MonoTime::min();
+  const MonoTime starting_until_;
+  MonoTime peer_starting_until_ = MonoTime::min();
   bool is_ready_ = false;
 };
 

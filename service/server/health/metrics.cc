@@ -304,7 +304,7 @@ void AddState(const NodeStats& stats, Page* page) {
   page->Gauge(
       "quorum_leaderless_partitions",
       "Partitions whose voter here hears no leader, or of which this node reaches no replica.");
-  page->Row(Sum(stats, &ShardStats::unled) + stats.unreached_partitions);
+  page->Row(Sum(stats, &ShardStats::without_leader_contact) + stats.unreached_partitions);
   page->Gauge("quorum_partitions_short_of_voters",
               "Partitions of the cluster with fewer live voters than voters or assigned replicas.");
   page->Row(stats.margin.short_of_voters);

@@ -55,7 +55,8 @@ void ReportWork(const NodeStats& stats, NodeAnswer* report) {
     report->set_appended_record_count(report->appended_record_count() + shard->appended_records);
     report->set_appended_bytes(report->appended_bytes() + shard->appended_bytes);
     report->set_replica_count(report->replica_count() + shard->replicas);
-    report->set_leaderless_replica_count(report->leaderless_replica_count() + shard->unled);
+    report->set_leaderless_replica_count(report->leaderless_replica_count() +
+                                         shard->without_leader_contact);
     report->set_quarantined_replica_count(report->quarantined_replica_count() + shard->quarantined);
     for (size_t i = 0; i < kRoles.size(); ++i) {
       if (kRoles[i] != raft::RoleKind::kLeader) continue;

@@ -101,8 +101,8 @@ struct ShardStats {
   // In the order of kRoles.
   std::array<Counter, kRoles.size()> roles{};
   Counter quarantined{0};
-  // See Census::unled.
-  Counter unled{0};
+  // See Census::without_leader_contact.
+  Counter without_leader_contact{0};
   // Voters that have not been in step with their leader since the start of the process.
   Counter catching_up{0};
   // How long the worst voter has been behind its leader's high watermark.

@@ -23,8 +23,8 @@ void StopNotice::Refresh(MonoTime now, bool stopping) {
   MutexLock lock(&mutex_);
   stopping_ = stopping;
   for (Notice& notice : notices_) {
-    if (!notice.lapses_at.has_value()) notice.lapses_at = now + kLife;
-    if (now >= *notice.lapses_at) notice.stage = Stage::kNone;
+    if (!notice.expires_at.has_value()) notice.expires_at = now + kLife;
+    if (now >= *notice.expires_at) notice.stage = Stage::kNone;
   }
   PublishChange();
 }

@@ -52,7 +52,7 @@ class StopNotice {
   struct Notice {
     Stage stage = Stage::kNone;
     // Empty until the next Refresh, which knows the time.
-    std::optional<MonoTime> lapses_at = std::nullopt;
+    std::optional<MonoTime> expires_at = std::nullopt;
   };
 
   void PublishChange() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);

@@ -179,9 +179,10 @@ void HealthWatch::NoteEvents(const HealthInputs& inputs) {
   const MonoTime now = parts_.clock.Now();
   if (std::exchange(refills_, refills) != refills) refilled_at_ = now;
   if (inputs.caught_up && !registered_at_.has_value()) registered_at_ = now;
-  const bool wished = parts_.board.TakeWish();
-  if (wished) pace_.NoteWish(now);
-  if (wished || refilled_at_ == now || registered_at_ == now) parts_.shards.AskForCensus(now);
+  const bool recount_requested = parts_.board.TakeRecountRequest();
+  if (recount_requested) pace_.NoteRecountRequest(now);
+  if (recount_requested || refilled_at_ == now || registered_at_ == now)
+    parts_.shards.AskForCensus(now);
 }
 
 void HealthWatch::AddStanding(const Census& census, HealthInputs* inputs) {
@@ -242,7 +243,7 @@ HealthWatch::Heard HealthWatch::ExchangeReports(MonoTime now, const Census& cens
     if (node.key.id != self_.key.id) others.insert(node.key.id);
   }
   const Duration calm = parts_.health.ready() ? kAskPeriod : kAskPeriodAtStart;
-  if (now >= asked_at_ + (pace_.Hurries(now) ? kAskPeriodInHaste : calm)) {
+  if (now >= asked_at_ + (pace_.PollsFast(now) ? kAskPeriodInHaste : calm)) {
     asked_at_ = now;
     std::optional<MonoTime> oldest;
     if (registered_at_.has_value()) oldest = pace_.OldestCount(*registered_at_, now);

@@ -69,7 +69,7 @@ class HealthWatch {
   bool Update(HealthInputs inputs);
 
   // Whether the next Update should follow soon, because this node or another one starts.
-  bool hurries() const { return pace_.Hurries(parts_.clock.Now()); }
+  bool hurries() const { return pace_.PollsFast(parts_.clock.Now()); }
 
   // Keeps the list of files that the database has lost. May wait for the disk.
   void NoteLostFiles(const std::vector<std::string>& files) { lost_files_.Set(files); }

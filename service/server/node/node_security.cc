@@ -145,7 +145,7 @@ absl::Status NodeSecurity::TakeFiles(const tls::TlsFiles& files, tls::TlsFiles* 
   if (checked.ok() && of_node) checked = CheckNames(files);
   if (checked.ok() && serves_clients) checked = CheckHosts(files, *in_use);
   if (!checked.ok()) return checked;
-  WarnOfHabits(files, serves_clients);
+  WarnOfRiskyFiles(files, serves_clients);
   *in_use = files;
   if (of_node) peer_port_.Set(files);
   if (of_node && config().DialsTls()) transport::DialPeersWithTls(files, config().peer_names);
@@ -158,7 +158,7 @@ absl::Status NodeSecurity::TakeFiles(const tls::TlsFiles& files, tls::TlsFiles* 
   return absl::OkStatus();
 }
 
-void NodeSecurity::WarnOfHabits(const tls::TlsFiles& files, bool serves_clients) const {
+void NodeSecurity::WarnOfRiskyFiles(const tls::TlsFiles& files, bool serves_clients) const {
   LOG_IF(WARNING, tls::IsKeyPublic(files))
       << "every user of this machine may read " << files.PathOf(tls::kKeyFile);
   const std::optional<Address> advertised = ParseAddress(serve_.advertised_address);
@@ -239,16 +239,16 @@ MonoTime NodeSecurity::Round() {
     client_port_.EndSessions();
     peer_port_.EndSessions();
   }
-  WarnOfEnds(now);
+  WarnOfExpiry(now);
   PublishFaults();
   return now + kReloadPeriod;
 }
 
-void NodeSecurity::WarnOfEnds(MonoTime now) {
+void NodeSecurity::WarnOfExpiry(MonoTime now) {
   const int64_t now_ms = clock_.WallTimeMs();
   for (const auto& [path, validity] : Validities()) {
     if (!validity.IsDue(now_ms)) continue;
-    const auto [warned, is_first] = warned_of_end_at_.emplace(path, now);
+    const auto [warned, is_first] = warned_of_expiry_at_.emplace(path, now);
     if (!is_first && now < warned->second + kEndWarningPeriod) continue;
     warned->second = now;
     LOG(WARNING) << "a certificate in " << path

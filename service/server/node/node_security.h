@@ -77,9 +77,9 @@ class NodeSecurity {
   absl::Status CheckHosts(const tls::TlsFiles& files, const tls::TlsFiles& in_use)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   absl::Status CheckNames(const tls::TlsFiles& files) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  void WarnOfHabits(const tls::TlsFiles& files, bool serves_clients) const;
+  void WarnOfRiskyFiles(const tls::TlsFiles& files, bool serves_clients) const;
   void PublishFaults() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  void WarnOfEnds(MonoTime now) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void WarnOfExpiry(MonoTime now) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   const ServeConfig& serve_;
   const Clock& clock_;
@@ -100,7 +100,7 @@ class NodeSecurity {
   // Hosts that a renewal has dropped, each with the time until which the node reports it.
   std::map<std::string, MonoTime> dropped_hosts_ ABSL_GUARDED_BY(mutex_);
   // By path.
-  std::map<std::string, MonoTime> warned_of_end_at_ ABSL_GUARDED_BY(mutex_);
+  std::map<std::string, MonoTime> warned_of_expiry_at_ ABSL_GUARDED_BY(mutex_);
 
   // A lock of its own, so that a disk that does not answer holds up no call.
   mutable Mutex published_mutex_;

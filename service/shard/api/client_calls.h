@@ -149,7 +149,7 @@ struct BindIfCall {
   PartitionId partition;
   // 1 to kProducerNameMax bytes.
   std::string name;
-  GrantWish wish;
+  ConditionalBind conditional_bind;
   MonoTime deadline = kNever;
   std::function<void(BindingResult)> done;
 };

@@ -18,11 +18,11 @@ size_t CarriedBytes(const LaneResponse& response, std::optional<PartitionId> onl
   return carried;
 }
 
-std::optional<PeerLines::Arrival> ArrivalOf(const std::optional<LaneResponse>& response,
-                                            bool may_have_waited) {
+std::optional<PeerWindows::Arrival> ArrivalOf(const std::optional<LaneResponse>& response,
+                                              bool may_have_waited) {
   if (!response.has_value()) return std::nullopt;
-  return PeerLines::Arrival{CarriedBytes(*response),
-                            CarriedBytes(*response, kMetadataPartition) > 0, may_have_waited};
+  return PeerWindows::Arrival{CarriedBytes(*response),
+                              CarriedBytes(*response, kMetadataPartition) > 0, may_have_waited};
 }
 
 }  // namespace quorum::shard

@@ -308,8 +308,8 @@ struct LaneResponse {
 
 // The bytes of records and snapshots in an answer; with `only`, those of that partition.
 size_t CarriedBytes(const LaneResponse& response, std::optional<PartitionId> only = std::nullopt);
-// The outcome of a request, for PeerLines::End.
-std::optional<PeerLines::Arrival> ArrivalOf(const std::optional<LaneResponse>& response,
-                                            bool may_have_waited);
+// The outcome of a request, for PeerWindows::End.
+std::optional<PeerWindows::Arrival> ArrivalOf(const std::optional<LaneResponse>& response,
+                                              bool may_have_waited);
 
 }  // namespace quorum::shard

@@ -36,7 +36,7 @@ enum class Stall {
   kBehind,
 };
 
-struct Currency {
+struct Freshness {
   Stall stall = Stall::kNone;
   // When a stall begins unless the replica is stepped before.
   MonoTime stalls_at = kNever;
@@ -46,12 +46,12 @@ struct ReplicaStatus {
   // The facts whose change is reported to a SubscribeCall.
   auto Leadership() const {
     return std::make_tuple(error, hint.leader, hint.epoch, role, ready_leader, hands_over,
-                           currency.stall);
+                           freshness.stall);
   }
   // The facts whose change answers a ReadCall with `seen`.
   auto Version() const {
-    return std::make_tuple(exposed, high_watermark.has_value(), hint.epoch, currency.stall, loading,
-                           image.end, image.kind);
+    return std::make_tuple(exposed, high_watermark.has_value(), hint.epoch, freshness.stall,
+                           loading, image.end, image.kind);
   }
 
   raft::RaftError error = raft::RaftError::kNone;
@@ -74,7 +74,7 @@ struct ReplicaStatus {
   // leader's watermark. Zero on a leader that has committed in its epoch. Absent if nothing has
   // confirmed it yet.
   std::optional<Duration> as_of = std::nullopt;
-  Currency currency = {};
+  Freshness freshness = {};
 };
 
 }  // namespace quorum::shard

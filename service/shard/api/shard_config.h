@@ -150,9 +150,9 @@ struct ShardConfig {
   uint32_t format_level = 0;
   SnapshotConfig snapshots = {};
   // Only tests change them.
-  LineLimits lines = {};
+  WindowLimits windows = {};
 
-  PeerLines::Rules LineRules() const { return {lines, lane_count, raft.fetch_timeout}; }
+  PeerWindows::Rules WindowRules() const { return {windows, lane_count, raft.fetch_timeout}; }
 };
 
 enum class AppendRefusal;
@@ -211,7 +211,7 @@ struct ShardSeams {
   // Shared by all shards of the node.
   KnownStarts& starts;
   PeerPulse& pulse;
-  PeerLines& lines;
+  PeerWindows& windows;
   storage::ImageStore& images;
 };
 

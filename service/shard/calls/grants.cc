@@ -38,9 +38,10 @@ BindingResult Granted(const ProducerBinding& binding, Offset data_end,
   return result;
 }
 
-bool IsExpected(const GrantWish& wish, const std::optional<NameHolder>& holder) {
+bool IsExpected(const ConditionalBind& conditional_bind, const std::optional<NameHolder>& holder) {
   if (Planted(Plant::kBindingIgnoresItsCondition)) return true;
-  return holder.has_value() ? wish.replaces == holder->producer : !wish.replaces.has_value();
+  return holder.has_value() ? conditional_bind.replaces == holder->producer
+                            : !conditional_bind.replaces.has_value();
 }
 
 // A topic that replaces another one repeats its offsets, and an owner in the old topic may still
@@ -61,7 +62,7 @@ void Appends::OnCall(BindIfCall call, Steps& steps) {
   }
   const ProducerStates& producers = hosted->log.derived.producers();
   const Epoch epoch = hosted->replica.election().epoch;
-  if (!IsExpected(call.wish, producers.HolderOf(call.name, epoch))) {
+  if (!IsExpected(call.conditional_bind, producers.HolderOf(call.name, epoch))) {
     return TellHolder(*hosted, call.name, call.deadline, std::move(call.done));
   }
   // The owner could neither read the records of its predecessors nor write.
@@ -77,7 +78,7 @@ void Appends::OnCall(BindIfCall call, Steps& steps) {
   if (binding.producer_id == kNamedProducerIds + offset.value()) {
     binding.producer_id = IdOfFirstGrant(call.partition.topic, offset);
   }
-  binding.instance = call.wish.instance;
+  binding.instance = call.conditional_bind.instance;
   if (Planted(Plant::kGrantLeavesBeforeCommit)) {
     AppendResult early;
     early.outcome = AppendResult::Outcome::kCommitted;

@@ -128,7 +128,7 @@ ReadResult Reads::StatusOf(const HostedReplica& hosted, Offset next) const {
   FillStatus(hosted, &result);
   result.next = next;
   result.watermark_named = hosted.replica.watermark_named();
-  result.last_epoch = EpochBefore(ShownLogOf(hosted.replica), next);
+  result.last_epoch = EpochBefore(ExposedLogOf(hosted.replica), next);
   return result;
 }
 
@@ -147,8 +147,8 @@ void Reads::FillStatus(const HostedReplica& hosted, ReplicaStatus* status) const
   status->as_of = sessions_.AsOf(hosted);
   // A full disk still gets the records of the catalog.
   const bool lacks_room = rooms_.own() == DiskRoom::kNone && hosted.id != kMetadataPartition;
-  status->currency = hosted.stall_clock.Judge(replica, sessions_.Seen(hosted), hosted.resting,
-                                              lacks_room, context_.now);
+  status->freshness = hosted.stall_clock.Judge(replica, sessions_.Seen(hosted), hosted.resting,
+                                               lacks_room, context_.now);
 }
 
 // Answers the call if there is anything to say. False if it has to wait.
@@ -163,7 +163,7 @@ bool Reads::TryRead(const HostedReplica& hosted, const ReadCall& call) {
   };
   if (replica.quarantine().has_value()) return refuse(PositionFate::kKept);
   const LogStart& start = hosted.points().start();
-  const PositionFate fate = FateOf(ShownLogOf(replica), call.position);
+  const PositionFate fate = FateOf(ExposedLogOf(replica), call.position);
   // A reader that may have seen lost records begins again. A call that only waits for news is left
   // alone.
   const bool unsure = fate == PositionFate::kTrimmed && call.from == call.position.offset;
@@ -179,7 +179,7 @@ bool Reads::TryRead(const HostedReplica& hosted, const ReadCall& call) {
     ReadResult result = StatusOf(hosted, start.image.end);
     result.below_log_start = true;
     result.fate = fate;
-    result.last_epoch = EpochOfImage(ShownLogOf(replica), start.image);
+    result.last_epoch = EpochOfImage(ExposedLogOf(replica), start.image);
     call.done(std::move(result));
     return true;
   }
@@ -288,9 +288,9 @@ MonoTime Reads::Report(const HostedReplica& hosted, Parked* parked) {
     }
     parked->subscriptions.push_back({one.subscriber, status});
   }
-  const Currency& currency = status.currency;
-  const bool stalled = currency.stall != Stall::kNone;
-  const MonoTime due = stalled ? context_.now + kStalledCheckPause : currency.stalls_at;
+  const Freshness& freshness = status.freshness;
+  const bool stalled = freshness.stall != Stall::kNone;
+  const MonoTime due = stalled ? context_.now + kStalledCheckPause : freshness.stalls_at;
   return due == kNever ? kNever : RoundUp(due, kStallCheckGrid);
 }
 

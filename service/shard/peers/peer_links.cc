@@ -172,11 +172,11 @@ size_t PeerLinks::RoomForFetched() const {
 void PeerLinks::SendFetch(const LinkKey& link, FollowerSession& session, FetchBatch batch,
                           DiskRoom disk_room) {
   const raft::Config& config = context_.config.raft;
-  const PeerLines::Budget grant = context_.seams.lines.Ask(
-      context_.config.LineRules(), link.peer, link.lane, kPiecedBatchBytesMax, context_.now);
+  const PeerWindows::Budget grant = context_.seams.windows.Ask(
+      context_.config.WindowRules(), link.peer, link.lane, kPiecedBatchBytesMax, context_.now);
   // The answer to a request that names partitions proves for the first time that they are followed,
   // so it must not wait for long.
-  const bool idle = batch.entries.empty() && !grant.hungry;
+  const bool idle = batch.entries.empty() && !grant.backlogged;
   batch.max_wait = idle ? IdleFetchWait(config) : config.fetch_max_wait;
   ask_leaders_at_ =
       std::min(ask_leaders_at_, RoundUp(context_.now + config.fetch_max_wait, config.timer_grid));
@@ -225,8 +225,8 @@ PeerResult PeerLinks::Judge(const ReplicaKey& asked, PeerResult result) const {
 
 void PeerLinks::OnFetchResult(const SentFetch& sent, const PeerResult& result, Steps& steps) {
   // The result tells how much the line carries, even if its session has ended.
-  context_.seams.lines.End(context_.config.LineRules(), sent.grant,
-                           ArrivalOf(result.response, sent.idle), context_.now);
+  context_.seams.windows.End(context_.config.WindowRules(), sent.grant,
+                             ArrivalOf(result.response, sent.idle), context_.now);
   FollowerSession* session = sessions_.Find(sent.link);
   if (session == nullptr) return;
   const MonoTime heard = HeardAt(context_, sent.link.peer, *session);

@@ -84,7 +84,7 @@ class PeerLinks {
   struct SentFetch {
     LinkKey link;
     SessionRequestPlace place;
-    PeerLines::Budget grant;
+    PeerWindows::Budget grant;
     // The leader may hold the request for long, so the time to its answer says nothing about the
     // link.
     bool idle = false;

@@ -8,7 +8,8 @@
 
 namespace quorum::shard {
 
-raft::Soundness SoundnessJudge::Judge(const HostedReplica& hosted, const ReplicaKey& key) const {
+raft::Soundness VoterHealthChecker::Judge(const HostedReplica& hosted,
+                                          const ReplicaKey& key) const {
   if (key != context_.config.self) {
     const raft::Soundness soundness = JudgeFollower(hosted, key);
     if (soundness != raft::Soundness::kSound) return soundness;
@@ -18,7 +19,7 @@ raft::Soundness SoundnessJudge::Judge(const HostedReplica& hosted, const Replica
   return IsCutOff(hosted, key.id) ? raft::Soundness::kUnreachable : raft::Soundness::kSound;
 }
 
-std::vector<std::pair<NodeId, raft::Soundness>> SoundnessJudge::JudgeVoters(
+std::vector<std::pair<NodeId, raft::Soundness>> VoterHealthChecker::JudgeVoters(
     const HostedReplica& hosted) const {
   std::vector<std::pair<NodeId, raft::Soundness>> voters;
   if (!Leads(hosted.replica)) return voters;
@@ -28,7 +29,7 @@ std::vector<std::pair<NodeId, raft::Soundness>> SoundnessJudge::JudgeVoters(
   return voters;
 }
 
-bool SoundnessJudge::KnowsWeakNode() const {
+bool VoterHealthChecker::KnowsDegradedNode() const {
   const auto lacks_room = [](const auto& entry) {
     return entry.second.disk_room() != DiskRoom::kPlenty;
   };
@@ -36,7 +37,7 @@ bool SoundnessJudge::KnowsWeakNode() const {
          std::any_of(sessions_.all().begin(), sessions_.all().end(), lacks_room);
 }
 
-bool SoundnessJudge::Hears(const HostedReplica& hosted, const ReplicaKey& key) const {
+bool VoterHealthChecker::Hears(const HostedReplica& hosted, const ReplicaKey& key) const {
   if (key == context_.config.self) return true;
   const LeaderSession* session = sessions_.FindFollower(key, hosted.lane);
   if (session == nullptr) return false;
@@ -44,8 +45,8 @@ bool SoundnessJudge::Hears(const HostedReplica& hosted, const ReplicaKey& key) c
   return seen.has_value() && context_.now - *seen <= context_.config.raft.fetch_timeout;
 }
 
-raft::Soundness SoundnessJudge::JudgeFollower(const HostedReplica& hosted,
-                                              const ReplicaKey& key) const {
+raft::Soundness VoterHealthChecker::JudgeFollower(const HostedReplica& hosted,
+                                                  const ReplicaKey& key) const {
   const raft::State& state = hosted.replica.state();
   const raft::Leader& leader = std::get<raft::Leader>(state.role);
   const auto found = leader.progress.find(key);
@@ -71,7 +72,7 @@ raft::Soundness SoundnessJudge::JudgeFollower(const HostedReplica& hosted,
 }
 
 // The word of a silent voter does not count, because the fault is probably its own.
-bool SoundnessJudge::IsCutOff(const HostedReplica& hosted, NodeId node) const {
+bool VoterHealthChecker::IsCutOff(const HostedReplica& hosted, NodeId node) const {
   if (cuts_.empty()) return false;
   const VoterSet& voters = hosted.replica.voters().Latest();
   return std::any_of(voters.begin(), voters.end(), [&](const Voter& voter) {

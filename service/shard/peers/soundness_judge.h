@@ -1,4 +1,4 @@
-// SoundnessJudge: the one definition of "this voter would carry the majority now", for the
+// VoterHealthChecker: the one definition of "this voter would carry the majority now", for the
 // partitions that are led here. A replica is sound if all of this holds:
 //
 //   1. the leader has heard it within the fetch timeout, and it neither loads nor is refilled;
@@ -27,15 +27,15 @@
 
 namespace quorum::shard {
 
-class SoundnessJudge {
+class VoterHealthChecker {
  public:
   // The limits of rule 3, in fetch timeouts. A leader notes only about every 1.5 timeouts that an
   // idle follower has all records, so the first limit must be well above that.
   static constexpr int kTimeoutsUntilStalled = 3;
   static constexpr int kTimeoutsUntilBehind = 15;
 
-  SoundnessJudge(const ShardContext& context, const LeaderSessions& sessions,
-                 const DiskRooms& rooms)
+  VoterHealthChecker(const ShardContext& context, const LeaderSessions& sessions,
+                     const DiskRooms& rooms)
       : context_(context), sessions_(sessions), rooms_(rooms) {}
 
   void SetCuts(Cuts cuts) { cuts_ = std::move(cuts); }
@@ -46,7 +46,7 @@ class SoundnessJudge {
   std::vector<std::pair<NodeId, raft::Soundness>> JudgeVoters(const HostedReplica& hosted) const;
 
   // True if a node lacks room or cannot be reached. Both begin and end without a step of a replica.
-  bool KnowsWeakNode() const;
+  bool KnowsDegradedNode() const;
 
  private:
   bool Hears(const HostedReplica& hosted, const ReplicaKey& key) const;

@@ -164,7 +164,8 @@ bool Cleaner::Compact(const HostedReplica& hosted, std::string* dispute, Steps& 
 }
 
 bool Cleaner::IsFoldDueByTime(const HostedReplica& hosted) {
-  const std::optional<LagShares> shares = SharesOf(hosted.policy, context_.config.snapshots);
+  const std::optional<CompactionLagBudget> shares =
+      SharesOf(hosted.policy, context_.config.snapshots);
   if (!shares.has_value()) {
     unfolded_.erase(hosted.id);
     return false;

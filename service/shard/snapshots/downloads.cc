@@ -206,8 +206,8 @@ void Downloads::Ask(PartitionId partition, Download* download) {
   const ShardConfig& config = context_.config;
   SnapshotEntry entry{partition, download->need, download->head.size()};
   const ReplicaKey peer = *download->peer;
-  const PeerLines::Budget grant =
-      context_.seams.lines.Ask(config.LineRules(), peer, partition, PieceBytesMax(), context_.now);
+  const PeerWindows::Budget grant = context_.seams.windows.Ask(
+      config.WindowRules(), peer, partition, PieceBytesMax(), context_.now);
   download->piece_bytes = grant.bytes;
   size_t bytes = grant.bytes;
   // The size of a head is not known before, so its bytes are charged when they come.
@@ -227,8 +227,8 @@ void Downloads::Ask(PartitionId partition, Download* download) {
                           PeerIdentity{peer, std::nullopt}, replicas_.Find(partition)->lane};
   const auto ended = [this, partition, peer, bytes, grant, attempt = download->attempt](
                          PeerResult result, Steps&) {
-    context_.seams.lines.End(context_.config.LineRules(), grant,
-                             ArrivalOf(result.response, /*may_have_waited=*/false), context_.now);
+    context_.seams.windows.End(context_.config.WindowRules(), grant,
+                               ArrivalOf(result.response, /*may_have_waited=*/false), context_.now);
     bytes_out_ -= bytes;
     Download* asked = Find(partition, attempt);
     if (asked == nullptr) return;

@@ -16,7 +16,7 @@
 
 namespace quorum::shard {
 
-struct LagShares {
+struct CompactionLagBudget {
   // From an append to the offer of a fold.
   Duration fold;
   // From the adoption to the end of the old log and the old image, if somebody still needs them.
@@ -26,12 +26,13 @@ struct LagShares {
 };
 
 // Absent if the policy has no deadline.
-inline std::optional<LagShares> SharesOf(const CleanupPolicy& policy,
-                                         const SnapshotConfig& config) {
+inline std::optional<CompactionLagBudget> SharesOf(const CleanupPolicy& policy,
+                                                   const SnapshotConfig& config) {
   if (!policy.compaction_lag_ms.has_value()) return std::nullopt;
   const Duration lag = std::chrono::milliseconds(*policy.compaction_lag_ms);
   // With less, a busy partition would fold without a pause, and no reader could finish an image.
-  return LagShares{std::max(lag / 2, config.retry), std::max(lag / 8, config.linger / 6), lag / 4};
+  return CompactionLagBudget{std::max(lag / 2, config.retry), std::max(lag / 8, config.linger / 6),
+                             lag / 4};
 }
 
 }  // namespace quorum::shard

@@ -81,7 +81,7 @@ std::optional<StartResult> StartCalls::Judge(PartitionId partition, const Waitin
   // The adoption is in the log, so it is too late for a refusal.
   if (Fulfils(NewestAdopted(*hosted), image)) return std::nullopt;
   // This check comes first, because a recovered log may end below the image.
-  const PositionFate fate = FateOf(ShownLogOf(hosted->replica), {image.end, call.last_epoch});
+  const PositionFate fate = FateOf(ExposedLogOf(hosted->replica), {image.end, call.last_epoch});
   if (fate == PositionFate::kUndecided) return Failed(raft::RaftError::kThrottled);
   if (fate != PositionFate::kKept && image.end > result.image.end) {
     return ResultOf(*hosted, StartRefusal::kRecordsLost);

@@ -5,7 +5,7 @@
 
 namespace quorum::shard {
 
-PositionFate FateOf(const ShownLog& shown, const OffsetAndEpoch& position) {
+PositionFate FateOf(const ExposedLog& shown, const OffsetAndEpoch& position) {
   const bool has_seen = position.offset > Offset(0) && position.epoch > Epoch(0);
   if (!has_seen || Planted(Plant::kLostPositionIsServed)) return PositionFate::kKept;
   // This replica has missed a recovery, so its own records may be the lost ones. A leader's
@@ -28,7 +28,7 @@ PositionFate FateOf(const ShownLog& shown, const OffsetAndEpoch& position) {
   return end.offset < shown.exposed ? PositionFate::kLost : PositionFate::kUndecided;
 }
 
-Epoch EpochBefore(const ShownLog& shown, Offset offset) {
+Epoch EpochBefore(const ExposedLog& shown, Offset offset) {
   if (offset == Offset(0)) return Epoch(0);
   if (offset <= shown.log.start()) return shown.log.epochs().base();
   return offset <= shown.exposed ? shown.log.epochs().EpochAt(Offset(offset.value() - 1))
@@ -37,7 +37,7 @@ Epoch EpochBefore(const ShownLog& shown, Offset offset) {
 
 // An image that was just installed may end above the log. Every leader from the replica's epoch on
 // holds its records, so that epoch stands in.
-Epoch EpochOfImage(const ShownLog& shown, const ImageId& image) {
+Epoch EpochOfImage(const ExposedLog& shown, const ImageId& image) {
   const bool above = image.end > shown.exposed && image.end > shown.log.start();
   return above ? shown.epoch : EpochBefore(shown, image.end);
 }

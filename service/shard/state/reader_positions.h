@@ -24,7 +24,7 @@
 namespace quorum::shard {
 
 // The part of a replica that positions depend on.
-struct ShownLog {
+struct ExposedLog {
   const raft::LogShape& log;
   // The records below this offset are committed.
   Offset exposed;
@@ -34,18 +34,18 @@ struct ShownLog {
   bool leads = false;
 };
 
-inline ShownLog ShownLogOf(const raft::Replica& replica) {
-  return ShownLog{replica.log(), replica.exposed(), replica.election().epoch,
-                  replica.is_ready_leader()};
+inline ExposedLog ExposedLogOf(const raft::Replica& replica) {
+  return ExposedLog{replica.log(), replica.exposed(), replica.election().epoch,
+                    replica.is_ready_leader()};
 }
 
-PositionFate FateOf(const ShownLog& shown, const OffsetAndEpoch& position);
+PositionFate FateOf(const ExposedLog& shown, const OffsetAndEpoch& position);
 
 // The epoch for a position at `offset`. 0 if no record lies before it, or if that one is not
 // exposed.
-Epoch EpochBefore(const ShownLog& shown, Offset offset);
+Epoch EpochBefore(const ExposedLog& shown, Offset offset);
 
 // The epoch for the position of a reader that has read the adopted `image`.
-Epoch EpochOfImage(const ShownLog& shown, const ImageId& image);
+Epoch EpochOfImage(const ExposedLog& shown, const ImageId& image);
 
 }  // namespace quorum::shard

@@ -56,8 +56,8 @@ void StallClock::AfterStep(const raft::Replica& replica, const raft::Event& even
   records_.Note(unreached, now);
 }
 
-Currency StallClock::Judge(const raft::Replica& replica, const std::vector<raft::PeerSeen>& seen,
-                           bool resting, bool lacks_room, MonoTime now) const {
+Freshness StallClock::Judge(const raft::Replica& replica, const std::vector<raft::PeerSeen>& seen,
+                            bool resting, bool lacks_room, MonoTime now) const {
   const bool leads = replica.role() == raft::RoleKind::kLeader;
   MonoTime contact = leads ? now : std::max(contact_.value_or(now), LeaderHeardAt(replica, now));
   for (const raft::PeerSeen& leader : seen) contact = std::max(contact, leader.at);

@@ -31,8 +31,8 @@ class StallClock {
 
   // `seen` is what the fetch session knows of the leader, because a resting replica is not stepped.
   // `lacks_room` is true if a leader sends this replica no records, because its disk is full.
-  Currency Judge(const raft::Replica& replica, const std::vector<raft::PeerSeen>& seen,
-                 bool resting, bool lacks_room, MonoTime now) const;
+  Freshness Judge(const raft::Replica& replica, const std::vector<raft::PeerSeen>& seen,
+                  bool resting, bool lacks_room, MonoTime now) const;
 
  private:
   // The wait for an offset. It begins again when the offset changes.

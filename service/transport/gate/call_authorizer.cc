@@ -38,7 +38,7 @@ CallAuthorizer::CallAuthorizer(GateState& gate, const MethodRules& rules, const 
 
 bool CallAuthorizer::MayWaive() const {
   return gate_.config.access == AccessMode::kAudit && rules_.rights().right != Right::kNode &&
-         !rules_.rights().changes_access && credential_.kind != Credential::Kind::kStranger;
+         !rules_.rights().changes_access && credential_.kind != Credential::Kind::kNotANode;
 }
 
 Meter CallAuthorizer::meter() const {
@@ -73,7 +73,7 @@ std::optional<CallError> CallAuthorizer::Admit() {
   }
   if (is_node()) principal_ = access::kNode;
   if (const auto& names = call_.origin().certificate;
-      names.has_value() && credential_.kind == Credential::Kind::kStranger) {
+      names.has_value() && credential_.kind == Credential::Kind::kNotANode) {
     principal_ = access::PrincipalOfCertificate(names->uris, names->common_names, names->dns_names)
                      .value_or(access::kAnonymous);
   }
@@ -413,7 +413,7 @@ void CallAuthorizer::NoteResponse(size_t bytes) {
 void CallAuthorizer::NoteNeed(const Need& need) {
   if (!comes_in_here() || has_written_) return;
   if (!line_.has_value()) {
-    if (!is_key_holders_call() && !(rules_.rights().audited && IsWorthAnAuditLine(need))) return;
+    if (!uses_node_certificate() && !(rules_.rights().audited && IsWorthAnAuditLine(need))) return;
     line_ = EntryOf(Decision::kAllow, "");
   }
   std::vector<std::string>& topics = line_->topics;

@@ -53,7 +53,7 @@ class CallAuthorizer final : public Caller {
   void End(const grpc::Status& status, const grpc::ByteBuffer* response = nullptr);
 
   // The call needs only Admit and Judge.
-  bool is_between_nodes() const { return is_node() && !is_key_holders_call(); }
+  bool is_between_nodes() const { return is_node() && !uses_node_certificate(); }
   const MethodRules& rules() const { return rules_; }
 
   const std::string& principal() const override { return principal_; }
@@ -66,8 +66,8 @@ class CallAuthorizer final : public Caller {
   void AddDenials(google::protobuf::Message* response) const override;
 
  private:
-  bool is_key_holders_call() const {
-    return credential_.kind == Credential::Kind::kKeyHolder && rules_.is_for_clients();
+  bool uses_node_certificate() const {
+    return credential_.kind == Credential::Kind::kNodeCertificate && rules_.is_for_clients();
   }
   // The call has come in at this node, which therefore counts it, logs it and holds its quota.
   bool comes_in_here() const {

@@ -17,14 +17,14 @@ constexpr char kAuthorizationHeader[] = "authorization";
 Credential OnPeerPort(const ServerCall& call, const SecurityConfig& config) {
   const CallOrigin& origin = call.origin();
   if (origin.tls ? !origin.node.has_value() : !config.TakesPlaintextOfNodes()) {
-    return {Kind::kStranger,
+    return {Kind::kNotANode,
             "this is the port for nodes, and the caller has no certificate with a name of "
             "--peer-names: clients must call the port of --listen-address"};
   }
   const std::optional<absl::string_view> named = call.Header(kPrincipalHeader);
-  if (!named.has_value()) return {origin.tls ? Kind::kKeyHolder : Kind::kNode};
+  if (!named.has_value()) return {origin.tls ? Kind::kNodeCertificate : Kind::kNode};
   if (call.HeaderCount(kPrincipalHeader) > 1 || !access::IsPrincipal(*named)) {
-    return {Kind::kStranger, "the header quorum-principal must name exactly one principal"};
+    return {Kind::kNotANode, "the header quorum-principal must name exactly one principal"};
   }
   if (*named == access::kNode) return {Kind::kNode};
   return {Kind::kForwarded, std::string(*named)};
@@ -65,7 +65,7 @@ absl::StatusOr<access::Identity> Credential::Identify(const access::Table* table
                                                       int64_t now_ms) const {
   switch (kind) {
     case Kind::kNode:
-    case Kind::kKeyHolder:
+    case Kind::kNodeCertificate:
       return access::Identity{access::kNode, std::nullopt};
     case Kind::kForwarded:
       if (table != nullptr) return table->IdentifyForwarded(text, now_ms);
@@ -75,7 +75,7 @@ absl::StatusOr<access::Identity> Credential::Identify(const access::Table* table
     case Kind::kConnection:
       return access::Identity{text, std::nullopt};
     case Kind::kFaulty:
-    case Kind::kStranger:
+    case Kind::kNotANode:
     case Kind::kWrongPort:
       break;
   }

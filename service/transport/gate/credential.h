@@ -23,16 +23,16 @@ struct Credential {
     // A node that names itself in the header, or that uses plaintext.
     kNode,
     // A holder of a node's key who has sent no header, such as `quorumctl --direct`.
-    kKeyHolder,
+    kNodeCertificate,
     // `text` is the principal for whom a node calls.
     kForwarded,
     // `text` is the header `authorization`.
     kBearer,
     // `text` is the principal of the certificate, or `anonymous`.
     kConnection,
-    // `text` says what is wrong. kStranger is a caller of the peer port who is no node.
+    // `text` says what is wrong. kNotANode is a caller of the peer port who is no node.
     kFaulty,
-    kStranger,
+    kNotANode,
     // A node has called the client port.
     kWrongPort,
   };
@@ -40,12 +40,12 @@ struct Credential {
   // `right` is the one that the method needs.
   static Credential Of(const ServerCall& call, const SecurityConfig& config, Right right);
 
-  bool is_node() const { return kind == Kind::kNode || kind == Kind::kKeyHolder; }
+  bool is_node() const { return kind == Kind::kNode || kind == Kind::kNodeCertificate; }
   // The errors are those of access::IdentifyBearer, and so is the meaning of null.
   absl::StatusOr<access::Identity> Identify(const access::Table* table,
                                             const access::JwtVerifier* jwts, int64_t now_ms) const;
 
-  Kind kind = Kind::kStranger;
+  Kind kind = Kind::kNotANode;
   std::string text = {};
 };
 

@@ -27,7 +27,7 @@ class QuotaLedger {
   bool Open(const std::string& principal, std::optional<uint32_t> calls_max, MonoTime now);
   void Close(const std::string& principal);
 
-  // As access::Bucket. `rate` is in bytes per second.
+  // As access::TokenBucket. `rate` is in bytes per second.
   Duration Wait(const std::string& principal, Meter meter, uint64_t rate, MonoTime now) const;
   void Charge(const std::string& principal, Meter meter, uint64_t bytes, uint64_t rate,
               MonoTime now);
@@ -39,7 +39,7 @@ class QuotaLedger {
     bool IsIdle(MonoTime now) const;
 
     uint32_t calls = 0;
-    std::array<access::Bucket, 2> buckets;
+    std::array<access::TokenBucket, 2> buckets;
     // The rates of the last charges.
     std::array<uint64_t, 2> rates = {1, 1};
   };

@@ -40,7 +40,7 @@ class Acceptor {
     // Gets HOST:PORT of the other end of each connection, before it is taken. May be empty.
     std::function<void(const std::string&)> on_taken;
     // Present for the client port, which also leaves file descriptors to the peers.
-    std::optional<HandshakePace> pace;
+    std::optional<HandshakeLimiter> pace;
     // Needed with `pace`.
     std::function<Duration()> handshake_cost;
   };

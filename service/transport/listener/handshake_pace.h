@@ -1,4 +1,4 @@
-// HandshakePace says when the next TLS handshake may begin. A handshake runs on a poller, which
+// HandshakeLimiter says when the next TLS handshake may begin. A handshake runs on a poller, which
 // also replicates, and costs as much as dozens of calls.
 //
 // Thread: a plain value.
@@ -13,14 +13,14 @@
 
 namespace quorum::transport {
 
-class HandshakePace {
+class HandshakeLimiter {
  public:
   // So many handshakes may begin at once after a quiet time.
   static constexpr int kBurst = 50;
   // Handshakes get one part in so many of a poller's time.
   static constexpr int kTimeParts = 5;
 
-  explicit HandshakePace(uint32_t per_second)
+  explicit HandshakeLimiter(uint32_t per_second)
       : interval_min_(Duration(std::chrono::seconds(1)) / per_second) {}
 
   // `cost` is the time that one handshake takes on a poller.

@@ -49,11 +49,11 @@ void FillSubject(const controller::BrokerRegistration& registration,
   message->set_format_level_max(registration.format_level);
 }
 
-void FillSubject(const controller::NodeIdRequest& wish, v1::RegisterBrokerRequest* request) {
+void FillSubject(const controller::NodeIdRequest& id_request, v1::RegisterBrokerRequest* request) {
   v1::RegisterBrokerRequest::NodeIdRequest* message = request->mutable_node_id_request();
-  message->set_directory_id(wish.directory.ToBytes());
-  message->set_lane_count(wish.lane_count);
-  message->set_format_level_max(wish.format_level);
+  message->set_directory_id(id_request.directory.ToBytes());
+  message->set_lane_count(id_request.lane_count);
+  message->set_format_level_max(id_request.format_level);
 }
 
 void FillSubject(const controller::RecoveryNotice& notice, v1::RegisterBrokerRequest* request) {
@@ -129,10 +129,10 @@ absl::StatusOr<controller::NodeRequest> DecodeNodeRequest(const v1::RegisterBrok
     if (named.envelope().cluster_id() != receiver.cluster_id) {
       return absl::FailedPreconditionError("this node belongs to another cluster");
     }
-    const v1::RegisterBrokerRequest::NodeIdRequest& wish = named.node_id_request();
+    const v1::RegisterBrokerRequest::NodeIdRequest& id_request = named.node_id_request();
     return controller::NodeRequest(controller::NodeIdRequest{
-        DirectoryId::FromBytes(wish.directory_id()).value_or(DirectoryId()), wish.lane_count(),
-        wish.format_level_max()});
+        DirectoryId::FromBytes(id_request.directory_id()).value_or(DirectoryId()),
+        id_request.lane_count(), id_request.format_level_max()});
   }
   ABSL_ASSIGN_OR_RETURN(const shard::Envelope envelope,
                         DecodeLanelessEnvelope(named.envelope(), receiver));

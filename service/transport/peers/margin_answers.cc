@@ -19,15 +19,15 @@ uint32_t CountLate(const std::vector<Duration>& times) {
 
 }  // namespace
 
-std::vector<MarginAnswers::Question> MarginAnswers::Begin(const std::set<NodeId>& nodes,
-                                                          const std::set<NodeId>& partners,
-                                                          std::optional<MonoTime> wanted_as_of,
-                                                          MonoTime now) {
+std::vector<MarginAnswers::Probe> MarginAnswers::Begin(const std::set<NodeId>& nodes,
+                                                       const std::set<NodeId>& partners,
+                                                       std::optional<MonoTime> wanted_as_of,
+                                                       MonoTime now) {
   for (auto known = answers_.begin(); known != answers_.end();) {
     const bool removed = nodes.count(known->first) == 0;
     known = removed && !known->second.asking ? answers_.erase(known) : std::next(known);
   }
-  std::vector<Question> questions;
+  std::vector<Probe> probes;
   std::vector<std::pair<MonoTime, NodeId>> in_turn;
   for (const NodeId& node : nodes) {
     const Answer& answer = answers_[node];
@@ -39,18 +39,18 @@ std::vector<MarginAnswers::Question> MarginAnswers::Begin(const std::set<NodeId>
     if (calm && !too_old && partners.count(node) == 0) {
       in_turn.emplace_back(answer.asked_at, node);
     } else {
-      questions.push_back({node, too_old});
+      probes.push_back({node, too_old});
     }
   }
   std::sort(in_turn.begin(), in_turn.end());
   in_turn.resize(std::min(in_turn.size(), kTurns));
-  for (const auto& [asked_at, node] : in_turn) questions.push_back({node, false});
-  for (const Question& question : questions) {
-    Answer& answer = answers_[question.node];
+  for (const auto& [asked_at, node] : in_turn) probes.push_back({node, false});
+  for (const Probe& probe : probes) {
+    Answer& answer = answers_[probe.node];
     answer.asking = true;
     answer.asked_at = now;
   }
-  return questions;
+  return probes;
 }
 
 void MarginAnswers::End(NodeId node, const v1::DescribeVoterMarginResponse* response,

@@ -44,15 +44,15 @@ class MarginAnswers {
   static constexpr size_t kTimedAnswers = 20;
   static constexpr Duration kLateBy = std::chrono::milliseconds(200);
 
-  struct Question {
+  struct Probe {
     NodeId node;
     // The counts of the node are older than `wanted_as_of`.
     bool count_again = false;
   };
   // Chooses among `nodes`, and forgets all others. A node whose last question is still open is not
   // chosen. End must follow for each question.
-  std::vector<Question> Begin(const std::set<NodeId>& nodes, const std::set<NodeId>& partners,
-                              std::optional<MonoTime> wanted_as_of, MonoTime now);
+  std::vector<Probe> Begin(const std::set<NodeId>& nodes, const std::set<NodeId>& partners,
+                           std::optional<MonoTime> wanted_as_of, MonoTime now);
   // `response` is null if the question has failed.
   void End(NodeId node, const v1::DescribeVoterMarginResponse* response, MonoTime now);
 

@@ -18,12 +18,12 @@ constexpr Duration kPollTimeout = std::chrono::seconds(2);
 
 void MarginPoll::Ask(const std::set<NodeId>& nodes, const std::set<NodeId>& partners,
                      std::optional<MonoTime> wanted_as_of) {
-  std::vector<MarginAnswers::Question> questions;
+  std::vector<MarginAnswers::Probe> probes;
   {
     MutexLock lock(&mutex_);
-    questions = answers_.Begin(nodes, partners, wanted_as_of, clock_.Now());
+    probes = answers_.Begin(nodes, partners, wanted_as_of, clock_.Now());
   }
-  for (const auto& [node, count_again] : questions) AskOne(node, count_again);
+  for (const auto& [node, count_again] : probes) AskOne(node, count_again);
 }
 
 void MarginPoll::AskOne(NodeId node, bool count_again) {

@@ -41,7 +41,7 @@ MarginReport DecodeReport(const v1::DescribeVoterMarginResponse& message, MonoTi
 
 bool VoterMarginBoard::Answer(const v1::DescribeVoterMarginRequest& request,
                               v1::DescribeVoterMarginResponse* response) {
-  if (request.count_again()) wished_ = true;
+  if (request.count_again()) recount_requested_ = true;
   MutexLock lock(&mutex_);
   if (!report_.has_value()) return false;
   EncodeReport(*report_, NodeId(request.node_id()), clock_.Now(), response);

@@ -57,11 +57,11 @@ class VoterMarginBoard {
               v1::DescribeVoterMarginResponse* response);
 
   // True if a node has asked for newer counts since the last call.
-  bool TakeWish() { return wished_.exchange(false); }
+  bool TakeRecountRequest() { return recount_requested_.exchange(false); }
 
  private:
   const Clock& clock_;
-  std::atomic<bool> wished_{false};
+  std::atomic<bool> recount_requested_{false};
   Mutex mutex_;
   std::optional<MarginReport> report_ ABSL_GUARDED_BY(mutex_);
 };

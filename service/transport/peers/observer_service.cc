@@ -126,7 +126,7 @@ ObserverService::ObserverService(Receiver self, Incarnation incarnation, const P
       incarnation_(incarnation),
       parts_(parts) {
   AddUnary("Fetch", this, &ObserverService::Fetch);
-  AddKept("FetchStream", this, &ObserverService::Fetch);
+  AddRequestResponseStream("FetchStream", this, &ObserverService::Fetch);
   AddUnary("FetchSnapshot", this, &ObserverService::FetchSnapshot);
   AddUnary("Metadata", this, &ObserverService::Metadata);
   AddUnary("DiscoverBrokers", this, &ObserverService::DiscoverBrokers);

@@ -184,7 +184,7 @@ TEST(CurrentTableTest, EachGivesItsOwnNewestTableAndKeepsNoOldOne) {
 constexpr MonoTime kBucketStart{std::chrono::hours(1)};
 
 TEST(BucketTest, HoldsOneSecondAndLetsInACallOfAnySize) {
-  Bucket bucket;
+  TokenBucket bucket;
   bucket.Charge(1'000, 1'000, kBucketStart);
   EXPECT_EQ(bucket.Wait(1'000, kBucketStart), Duration::zero());
   bucket.Charge(2'500, 1'000, kBucketStart);
@@ -200,7 +200,7 @@ TEST(BucketTest, HoldsOneSecondAndLetsInACallOfAnySize) {
 }
 
 TEST(BucketTest, ARaisedQuotaHoldsAtOnce) {
-  Bucket bucket;
+  TokenBucket bucket;
   bucket.Charge(UINT64_MAX, 1, kBucketStart);
   EXPECT_EQ(bucket.Wait(1, kBucketStart), std::chrono::hours(24));
   EXPECT_EQ(bucket.Wait(UINT64_MAX, kBucketStart), Duration::zero());
@@ -208,7 +208,7 @@ TEST(BucketTest, ARaisedQuotaHoldsAtOnce) {
 
 TEST(BucketTest, ACallerAtTenTimesItsQuotaGetsItsQuota) {
   constexpr uint64_t kRate = 102'400;
-  Bucket bucket;
+  TokenBucket bucket;
   uint64_t taken = 0;
   for (int ms = 0; ms < 20'000; ++ms) {
     const MonoTime now = kBucketStart + milliseconds(ms);

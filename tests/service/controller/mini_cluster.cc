@@ -104,7 +104,7 @@ void MiniNode::Start() {
   shard_ = std::make_unique<shard::Shard>(
       shard_config,
       shard::ShardSeams{cluster_.clock(), disk_, disk_, *this, observer_, *store.starts, pulse_,
-                        lines_, disk_.images()},
+                        windows_, disk_.images()},
       [] {});
   shard_->Open(store.replicas);
   watched_shard_ = std::make_unique<WatchedShard>(shard_.get(), [this](shard::ShardCall& call) {

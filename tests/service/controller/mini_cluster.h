@@ -113,7 +113,7 @@ class MiniNode : public shard::PeerTransport, public shard::ShardDirectory, publ
   storage::MemoryDisk disk_;
   std::shared_ptr<KnownStarts> starts_;
   PeerPulse pulse_;
-  PeerLines lines_;
+  PeerWindows windows_;
   shard::ShardObserver observer_;
   std::unique_ptr<shard::Shard> shard_;
   std::unique_ptr<shard::ShardApi> watched_shard_;

@@ -32,8 +32,8 @@ class BindingsTest : public testing::Test {
  protected:
   using Told = BindingReport::Outcome;
   using Answers = std::map<uint32_t, BindingAnswer>;
-  using Script =
-      std::function<shard::BindingResult(uint32_t partition, const std::optional<GrantWish>&)>;
+  using Script = std::function<shard::BindingResult(uint32_t partition,
+                                                    const std::optional<ConditionalBind>&)>;
 
   BindingsTest() {
     one_.Knows(two_);
@@ -45,7 +45,7 @@ class BindingsTest : public testing::Test {
     node->shards.on_call = [script = std::move(script)](shard::ShardCall call) {
       if (const auto* bind = std::get_if<shard::BindIfCall>(&call)) {
         EXPECT_EQ(bind->name, "lead");
-        return bind->done(script(bind->partition.index, bind->wish));
+        return bind->done(script(bind->partition.index, bind->conditional_bind));
       }
       const auto& ask = std::get<shard::WhoIsBoundCall>(call);
       ask.done(script(ask.partition.index, std::nullopt));
@@ -99,17 +99,17 @@ class BindingsTest : public testing::Test {
 };
 
 TEST_F(BindingsTest, WishesAndQuestionsReachTheLeaderAndComeBackWhole) {
-  Play(&two_, [&](uint32_t partition, const std::optional<GrantWish>& wish) {
-    EXPECT_EQ(wish.has_value(), partition < 2);
+  Play(&two_, [&](uint32_t partition, const std::optional<ConditionalBind>& conditional_bind) {
+    EXPECT_EQ(conditional_bind.has_value(), partition < 2);
     if (partition == 2) return Reported({Told::kFound, std::nullopt, Offset(0)});
-    EXPECT_EQ(wish->instance, partition == 0 ? UINT64_MAX : 0);
-    if (!wish->replaces.has_value()) return Reported({Told::kFound, plain_, Offset(0)});
-    EXPECT_EQ(wish->replaces, (BoundProducer{kNamedProducerIds + 5, 3}));
+    EXPECT_EQ(conditional_bind->instance, partition == 0 ? UINT64_MAX : 0);
+    if (!conditional_bind->replaces.has_value()) return Reported({Told::kFound, plain_, Offset(0)});
+    EXPECT_EQ(conditional_bind->replaces, (BoundProducer{kNamedProducerIds + 5, 3}));
     return Reported({Told::kBound, granted_, Offset(0)});
   });
   const Answers answers =
-      Exchange({{0, GrantWish{BoundProducer{kNamedProducerIds + 5, 3}, UINT64_MAX}},
-                {1, GrantWish{}},
+      Exchange({{0, ConditionalBind{BoundProducer{kNamedProducerIds + 5, 3}, UINT64_MAX}},
+                {1, ConditionalBind{}},
                 {2, std::nullopt}});
   EXPECT_EQ(answers.at(0).report.outcome, Told::kBound);
   EXPECT_EQ(answers.at(0).report.holder, granted_);
@@ -125,7 +125,7 @@ TEST_F(BindingsTest, AWishOfUnknownOutcomeIsNotRepeated) {
     ++attempts;
     return Reported({Told::kUnknown, std::nullopt, Offset(0)});
   });
-  const BindingAnswer answer = Exchange({{0, GrantWish{}}}).at(0);
+  const BindingAnswer answer = Exchange({{0, ConditionalBind{}}}).at(0);
   EXPECT_EQ(answer.report.outcome, Told::kUnknown);
   EXPECT_FALSE(IsRefused(answer.error));
   EXPECT_EQ(attempts.load(), 1);
@@ -137,8 +137,8 @@ TEST_F(BindingsTest, APartitionWithoutALeaderDoesNotDelayTheOthers) {
     if (partition == 1 && !elected.load()) return Elsewhere(1);
     return Reported({Told::kBound, granted_, Offset(8)});
   });
-  const Answers answers = Exchange({{0, GrantWish{}}, {1, GrantWish{}}}, Orders(0).topic,
-                                   [&](size_t) { elected = true; });
+  const Answers answers = Exchange({{0, ConditionalBind{}}, {1, ConditionalBind{}}},
+                                   Orders(0).topic, [&](size_t) { elected = true; });
   EXPECT_EQ(answers.at(1).report.outcome, Told::kBound);
   EXPECT_EQ(answers.at(1).report.data_end, Offset(8));
 }
@@ -252,13 +252,13 @@ TEST_F(BindingsTest, RefusalsNameTheirReason) {
     EXPECT_EQ(answer.report.outcome, Told::kRefused);
     EXPECT_TRUE(HasReason(answer.error, reason)) << answer.error.message();
   };
-  const Answers answers = Exchange({{0, GrantWish{}}, {3, GrantWish{}}});
+  const Answers answers = Exchange({{0, ConditionalBind{}}, {3, ConditionalBind{}}});
   expect(answers.at(0), v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW);
   expect(answers.at(3), v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION);
-  expect(Exchange({{0, GrantWish{}}}, TopicId(Orders(0).topic.value() - 1)).at(0),
+  expect(Exchange({{0, ConditionalBind{}}}, TopicId(Orders(0).topic.value() - 1)).at(0),
          v1::ERROR_REASON_TOPIC_REPLACED);
   one_.peers.Shutdown();
-  expect(Exchange({{0, GrantWish{}}}).at(0), v1::ERROR_REASON_SHUTTING_DOWN);
+  expect(Exchange({{0, ConditionalBind{}}}).at(0), v1::ERROR_REASON_SHUTTING_DOWN);
 }
 
 }  // namespace

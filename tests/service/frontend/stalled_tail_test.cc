@@ -28,7 +28,7 @@ struct StallingReplica {
     result.exposed = Offset(exposed.load());
     result.high_watermark = result.exposed;
     result.hint = {KeyOf(2), Epoch(3)};
-    result.currency.stall = stall.load();
+    result.freshness.stall = stall.load();
     return result;
   }
 

@@ -162,7 +162,7 @@ TEST_F(TailRelayTest, TheEndOfOneTailIsPassedOn_AfterItsMessages) {
   TailClient& other = world_.Tail(1, TailAt(0, 1));
   stalled.Pause();
   Append(3);
-  world_.log.Change(0, [](auto& status) { status.currency.stall = shard::Stall::kNoLeader; });
+  world_.log.Change(0, [](auto& status) { status.freshness.stall = shard::Stall::kNoLeader; });
   world_.Run();
   stalled.Resume();
   world_.Run();

@@ -70,9 +70,9 @@ TEST_F(TailTurnsTest, TakesRecordsOf_HalfFullWindow_OnlyInATurn) {
 TEST_F(TailTurnsTest, Lapse_TailsThatDoNotAnswer_MakeRoom) {
   Ask({1, 2, 3});
   EXPECT_EQ(Give(), (Tails{1, 2}));
-  turns_.Lapse(now_ + TailTurns::kTurnMax - Duration(1));
+  turns_.ExpireTurns(now_ + TailTurns::kTurnMax - Duration(1));
   EXPECT_EQ(Give(), Tails{});
-  turns_.Lapse(now_ + TailTurns::kTurnMax);
+  turns_.ExpireTurns(now_ + TailTurns::kTurnMax);
   EXPECT_EQ(Give(), Tails{3});
   EXPECT_FALSE(turns_.HasTurn(1));
 }

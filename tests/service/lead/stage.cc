@@ -90,7 +90,7 @@ void Stage::Pass(Duration time) {
 
 void Stage::Resume() {
   for (const Effect& effect : std::exchange(held_, {})) {
-    if (const auto* prove = std::get_if<ProveLeadership>(&effect)) {
+    if (const auto* prove = std::get_if<ConfirmLeadership>(&effect)) {
       events_.emplace_back(RoundEnded{prove->round, !rounds_fail});
     } else {
       holds_binds = false;
@@ -152,7 +152,7 @@ void Stage::Perform(const EndStream& end) {
   actor.beats_at = kNever;
 }
 
-void Stage::Perform(const ProveLeadership& prove) {
+void Stage::Perform(const ConfirmLeadership& prove) {
   ++rounds;
   if (holds_rounds) {
     held_.emplace_back(prove);
@@ -162,7 +162,7 @@ void Stage::Perform(const ProveLeadership& prove) {
 }
 
 void Stage::Perform(const BindingsCall& call) {
-  const bool binds = call.entries.front().wish.has_value();
+  const bool binds = call.entries.front().conditional_bind.has_value();
   if (binds && holds_binds) {
     held_.emplace_back(call);
     return;
@@ -183,11 +183,11 @@ BindingReport Stage::Execute(const std::string& group, const BindingsCall::Entry
   if (leaderless.count(entry.partition) > 0) return {};
   std::optional<NameHolder>& holder = bindings_[{group, entry.partition}];
   const auto present = holder.has_value() ? std::optional(holder->producer) : std::nullopt;
-  if (!entry.wish.has_value() || present != entry.wish->replaces) {
+  if (!entry.conditional_bind.has_value() || present != entry.conditional_bind->replaces) {
     return {BindingReport::Outcome::kFound, holder, {}};
   }
   holder = NameHolder{{7, present.value_or(BoundProducer()).epoch + 1},
-                      OwnershipGrant{Offset(++writes), Epoch(1), entry.wish->instance}};
+                      OwnershipGrant{Offset(++writes), Epoch(1), entry.conditional_bind->instance}};
   return {BindingReport::Outcome::kBound, holder, {}};
 }
 

@@ -88,7 +88,7 @@ class Stage {
   void Drain();
   void Perform(const Send& send);
   void Perform(const EndStream& end);
-  void Perform(const ProveLeadership& prove);
+  void Perform(const ConfirmLeadership& prove);
   void Perform(const BindingsCall& call);
   BindingReport Execute(const std::string& group, const BindingsCall::Entry& entry);
 

@@ -310,7 +310,7 @@ TEST_F(FlagsTest, OnlyTheFounderAppliesTheFoundingRule) {
   ASSERT_FALSE(LoadFounderConfig(flags_, &founder).has_value());
   ASSERT_TRUE(founder.has_value());
   EXPECT_EQ(founder->address, "a:7101");
-  EXPECT_EQ(founder->witnesses.size(), 2u);
+  EXPECT_EQ(founder->required_peers.size(), 2u);
   EXPECT_EQ(founder->mark->apiserver.ToString(), "[fd00::1]:6443");
 }
 

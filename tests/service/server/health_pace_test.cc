@@ -13,18 +13,18 @@ constexpr MonoTime kStart(seconds(100));
 
 TEST(HealthPaceTest, HurriesUntilTheNodeIsReadyOrItsStartDragsOn) {
   HealthPace pace(kStart);
-  EXPECT_TRUE(pace.Hurries(kStart + seconds(29)));
-  EXPECT_FALSE(pace.Hurries(kStart + seconds(30)));
+  EXPECT_TRUE(pace.PollsFast(kStart + seconds(29)));
+  EXPECT_FALSE(pace.PollsFast(kStart + seconds(30)));
   pace.NoteReady();
-  EXPECT_FALSE(pace.Hurries(kStart));
+  EXPECT_FALSE(pace.PollsFast(kStart));
 }
 
 TEST(HealthPaceTest, HurriesForAMomentWhenAnotherNodeStarts) {
   HealthPace pace(kStart);
   pace.NoteReady();
-  pace.NoteWish(kStart + seconds(60));
-  EXPECT_TRUE(pace.Hurries(kStart + seconds(60)));
-  EXPECT_FALSE(pace.Hurries(kStart + seconds(61)));
+  pace.NoteRecountRequest(kStart + seconds(60));
+  EXPECT_TRUE(pace.PollsFast(kStart + seconds(60)));
+  EXPECT_FALSE(pace.PollsFast(kStart + seconds(61)));
 }
 
 TEST(HealthPaceTest, OnlyAStartingNodeWantsCountsThatAreNewerThanItsRegistration) {

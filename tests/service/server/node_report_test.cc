@@ -18,7 +18,7 @@ namespace {
 TEST(NodeReportTest, AddsUpTheShardsAndKeepsItsTextsUtf8) {
   ShardStats shard;
   shard.appended_records = 5;
-  shard.unled = 1;
+  shard.without_leader_contact = 1;
   NodeStats stats;
   stats.cluster_id = "old\xff";
   stats.shards = {&shard, &shard};

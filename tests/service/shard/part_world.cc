@@ -24,7 +24,7 @@ PartWorld::PartWorld(ShardConfig config)
     : starts(StoredStarts{}),
       mailbox(1000, [] {}),
       context{Complete(std::move(config)),
-              ShardSeams{clock, *this, *this, *this, *this, starts, pulse, lines, disk.images()},
+              ShardSeams{clock, *this, *this, *this, *this, starts, pulse, windows, disk.images()},
               mailbox, tokens, clock.Now()},
       writer(context),
       leader_sessions(context),

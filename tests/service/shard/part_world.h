@@ -82,7 +82,7 @@ class PartWorld : public storage::LogWriter,
   storage::MemoryDisk disk{&clock};
   KnownStarts starts;
   PeerPulse pulse;
-  PeerLines lines;
+  PeerWindows windows;
   Mailbox<MailboxItem> mailbox;
   TokenSource tokens;
   ShardContext context;

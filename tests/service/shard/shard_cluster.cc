@@ -43,13 +43,13 @@ struct ShardCluster::Node : public PeerTransport, public ShardObserver, public C
     due = true;
     seen.alarms.clear();
     pulse.emplace();
-    lines.emplace();
+    windows.emplace();
     CHECK(!disk.Recover({kCluster, config.self.id}, &store).has_value());
     config.incarnation = store.node.incarnation;
     config.format_level = store.format_level;
     shard = std::make_unique<Shard>(
         config,
-        ShardSeams{*this, disk, disk, *this, *this, *store.starts, *pulse, *lines, disk.images()},
+        ShardSeams{*this, disk, disk, *this, *this, *store.starts, *pulse, *windows, disk.images()},
         [this] { due = true; });
     shard->Open(store.replicas);
   }
@@ -115,7 +115,7 @@ struct ShardCluster::Node : public PeerTransport, public ShardObserver, public C
   storage::MemoryDisk disk;
   storage::RecoveredStore store;
   std::optional<PeerPulse> pulse;
-  std::optional<PeerLines> lines;
+  std::optional<PeerWindows> windows;
   uint64_t bytes_per_second = 0;
   uint64_t carried = 0;
   MonoTime line_free_at;

@@ -30,7 +30,8 @@ class ShardGrantsTest : public ShardProducersTest {
   }
   Awaited<BindingResult> BindIf(std::optional<BoundProducer> replaces, uint64_t instance,
                                 MonoTime deadline = kNever) {
-    return Send(BindIfCall{kJudged, "lead", GrantWish{replaces, instance}, deadline, nullptr});
+    return Send(
+        BindIfCall{kJudged, "lead", ConditionalBind{replaces, instance}, deadline, nullptr});
   }
   Awaited<BindingResult> Ask(MonoTime deadline = kNever) {
     return Send(WhoIsBoundCall{kJudged, "lead", deadline, nullptr});
@@ -65,7 +66,8 @@ TEST_F(ShardGrantsTest, AGrantIsToldAfterItsCommitWithItsPlaceInTheLog) {
 TEST_F(ShardGrantsTest, TheOwnerAtTheSameOffsetOfAnotherTopicIsRefused) {
   const PartitionId former = Id(11);
   shard_.Lead(former, VotersOf(3));
-  const auto bound = Send(BindIfCall{former, "lead", GrantWish{std::nullopt, 6}, kNever, nullptr});
+  const auto bound =
+      Send(BindIfCall{former, "lead", ConditionalBind{std::nullopt, 6}, kNever, nullptr});
   CommitAll(shard_, former);
   const NameHolder stale = bound->value().report.holder.value();
   const NameHolder owner = First();

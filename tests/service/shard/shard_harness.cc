@@ -58,7 +58,7 @@ void ShardHarness::Start() {
   config_.format_level = recovered_.format_level;
   shard_ = std::make_unique<Shard>(
       config_,
-      ShardSeams{clock_, disk_, *this, *this, *this, *recovered_.starts, pulse_, lines_,
+      ShardSeams{clock_, disk_, *this, *this, *this, *recovered_.starts, pulse_, windows_,
                  disk_.images()},
       [] {}, meter_);
   shard_->Open(recovered_.replicas);

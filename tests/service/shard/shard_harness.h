@@ -186,7 +186,7 @@ class ShardHarness : public PeerTransport, public ShardObserver, public storage:
   ShardMeter* const meter_;
   storage::RecoveredStore recovered_;
   PeerPulse pulse_;
-  PeerLines lines_;
+  PeerWindows windows_;
   std::unique_ptr<Shard> shard_;
   std::vector<SentRequest> sent_;
   bool answers_questions_ = true;

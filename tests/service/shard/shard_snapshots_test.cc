@@ -68,7 +68,7 @@ TEST(ShardSnapshotsTest, FewDownloadsRunForOnePeerAndAllGetTheirTurn) {
 TEST(ShardSnapshotsTest, RequestedPiecesFitIntoTheMemoryBudget) {
   ShardConfig config;
   config.snapshots.memory = 2 * config.snapshots.piece_bytes_max;
-  config.lines.grant_min = config.snapshots.piece_bytes_max;
+  config.windows.grant_min = config.snapshots.piece_bytes_max;
   ShardHarness shard(1, config);
   OfferSnapshots(&shard);
   shard.Advance(Ms(100));

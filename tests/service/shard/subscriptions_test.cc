@@ -94,10 +94,10 @@ TEST_F(SubscriptionsTest, AStallIsToldWithoutAStep) {
   EXPECT_TRUE(reads_.empty());
   shard_.Advance(Ms(300));
   ASSERT_EQ(reads_.size(), 1u);
-  EXPECT_EQ(reads_[0].currency.stall, Stall::kDiskStuck);
-  EXPECT_EQ(reports_.back().currency.stall, Stall::kDiskStuck);
+  EXPECT_EQ(reads_[0].freshness.stall, Stall::kDiskStuck);
+  EXPECT_EQ(reports_.back().freshness.stall, Stall::kDiskStuck);
   shard_.Sync();
-  EXPECT_EQ(reports_.back().currency.stall, Stall::kNone);
+  EXPECT_EQ(reports_.back().freshness.stall, Stall::kNone);
 }
 
 TEST_F(SubscriptionsTest, ADeletedReplicaEndsBoth) {
@@ -126,17 +126,17 @@ TEST_F(SubscriptionsTest, ARestingFollowerTellsOfAFullDiskAndOfALostLeader) {
   cluster.Advance(Ms(30'000));
   ASSERT_EQ(cluster.shard(2).resting_count(), 1u);
   ASSERT_EQ(reports_.size(), 1u);
-  EXPECT_EQ(reports_[0].currency.stalls_at, kNever) << "so the shard plans no check";
+  EXPECT_EQ(reports_[0].freshness.stalls_at, kNever) << "so the shard plans no check";
   cluster.SetDiskRoom(2, DiskRoom::kNone);
   cluster.Advance(Ms(10));
-  EXPECT_EQ(reports_.back().currency.stall, Stall::kDiskFull);
+  EXPECT_EQ(reports_.back().freshness.stall, Stall::kDiskFull);
   cluster.SetDiskRoom(2, DiskRoom::kPlenty);
   cluster.Advance(Ms(10'000));
-  EXPECT_EQ(reports_.back().currency.stall, Stall::kNone);
+  EXPECT_EQ(reports_.back().freshness.stall, Stall::kNone);
   cluster.Stop(1);
   cluster.Stop(3);
   cluster.Advance(Ms(4'200));
-  EXPECT_EQ(reports_.back().currency.stall, Stall::kNoLeader);
+  EXPECT_EQ(reports_.back().freshness.stall, Stall::kNoLeader);
 }
 
 }  // namespace

@@ -66,7 +66,7 @@ ClusterNode::ClusterNode(int32_t node, const std::vector<int32_t>& voters,
   shard_ = std::make_unique<shard::Shard>(
       config,
       shard::ShardSeams{clock_, disk_, disk_, transport_, keeper_, *recovered.starts, pulse_,
-                        lines_, disk_.images()},
+                        windows_, disk_.images()},
       [] {});
   shard_->Open({});
   observer_service_ = std::make_unique<ObserverService>(

@@ -78,7 +78,7 @@ class ClusterNode : public shard::ShardDirectory {
   GrpcClock clock_;
   storage::MemoryDisk disk_{&clock_};
   PeerPulse pulse_;
-  PeerLines lines_;
+  PeerWindows windows_;
   std::unique_ptr<shard::Shard> shard_;
   ClientParts parts_;
   VoterService voter_service_;

@@ -67,7 +67,7 @@ Topics::Topic& Topics::Add(uint32_t partitions) {
 
 void Topics::Start() {
   for (size_t i = 0; i < topics_.size(); ++i) {
-    if (!topics_[i].late) WishFor(i, Wish::kExists);
+    if (!topics_[i].late) SetGoal(i, Goal::kExists);
   }
 }
 
@@ -76,7 +76,7 @@ void Topics::GoOn(Duration length) {
   for (size_t i = 0; i < topics_.size(); ++i) {
     if (topics_[i].late) {
       world_.queue.After(prng_.Between(Duration::zero(), length), [this, i] {
-        if (topics_[i].wishes == 0) WishFor(i, Wish::kExists);
+        if (topics_[i].goals == 0) SetGoal(i, Goal::kExists);
       });
     } else if (topics_[i].fulfilled) {
       OnFulfilled(i);
@@ -89,10 +89,10 @@ void Topics::Settle() {
   settled_ = true;
   // Topics that would be created later are created now.
   for (size_t i = 0; i < topics_.size(); ++i) {
-    if (topics_[i].wish == Wish::kIsGone && topics_[i].fulfilled) WishFor(i, Wish::kExists);
+    if (topics_[i].goal == Goal::kIsGone && topics_[i].fulfilled) SetGoal(i, Goal::kExists);
   }
   Add(1);
-  WishFor(topics_.size() - 1, Wish::kExists);
+  SetGoal(topics_.size() - 1, Goal::kExists);
 }
 
 void Topics::DeleteLost(IsLost is_lost) {
@@ -102,7 +102,7 @@ void Topics::DeleteLost(IsLost is_lost) {
 
 std::string Topics::CreateShortLived() {
   Add(1).short_lived = true;
-  WishFor(topics_.size() - 1, Wish::kExists);
+  SetGoal(topics_.size() - 1, Goal::kExists);
   return topics_.back().name;
 }
 
@@ -112,7 +112,7 @@ void Topics::AdoptFound() {
     if (std::any_of(topics_.begin(), topics_.end(), is_same)) continue;
     Topic& topic = Add(found.partition_count);
     topic.name = found.name;
-    topic.wish = Wish::kExists;
+    topic.goal = Goal::kExists;
   }
 }
 
@@ -122,10 +122,10 @@ void Topics::DeleteLost() {
     // This topic is created when all nodes work again.
     if (topics_[i].short_lived) continue;
     const controller::Topic* topic = world_.catalog.catalog().FindTopic(topics_[i].name);
-    if (topic == nullptr || topics_[i].wish == Wish::kIsGone || !is_lost_(topic->id)) continue;
+    if (topic == nullptr || topics_[i].goal == Goal::kIsGone || !is_lost_(topic->id)) continue;
     world_.tracer.Note(NodeId(0), absl::StrCat(topic->name, " is lost, and deleted"));
     has_deleted_lost_ = true;
-    WishFor(i, Wish::kIsGone);
+    SetGoal(i, Goal::kIsGone);
   }
   world_.queue.After(world_.options.raft.election_timeout, [this] { DeleteLost(); });
 }
@@ -134,21 +134,21 @@ std::string Topics::WhatIsMissing() const {
   for (const Topic& topic : topics_) {
     if (topic.fulfilled) continue;
     return absl::StrCat(topic.name,
-                        topic.wish == Wish::kExists ? " is not created" : " is not deleted");
+                        topic.goal == Goal::kExists ? " is not created" : " is not deleted");
   }
   return "";
 }
 
-void Topics::WishFor(size_t index, Wish wish) {
+void Topics::SetGoal(size_t index, Goal goal) {
   Topic& topic = topics_[index];
-  topic.wish = wish;
+  topic.goal = goal;
   topic.fulfilled = false;
-  Try(index, ++topic.wishes, Duration::zero());
+  Try(index, ++topic.goals, Duration::zero());
 }
 
-void Topics::Try(size_t index, uint64_t wishes, Duration delay) {
-  world_.queue.After(delay, [this, index, wishes] {
-    if (topics_[index].wishes == wishes && !topics_[index].fulfilled) Ask(index);
+void Topics::Try(size_t index, uint64_t goals, Duration delay) {
+  world_.queue.After(delay, [this, index, goals] {
+    if (topics_[index].goals == goals && !topics_[index].fulfilled) Ask(index);
   });
 }
 
@@ -163,19 +163,19 @@ void Topics::Ask(size_t index) {
   SimNode& node = ChooseNode();
   if (!node.up()) {
     controller_.reset();
-    Try(index, topics_[index].wishes, world_.options.raft.election_timeout / 4);
+    Try(index, topics_[index].goals, world_.options.raft.election_timeout / 4);
     return;
   }
   Attempt attempt;
   attempt.topic = index;
-  attempt.wish = topics_[index].wish;
+  attempt.goal = topics_[index].goal;
   attempt.node = node.id();
   attempt.sent_at = world_.catalog.position();
   attempt.sent_level = world_.catalog.catalog().format_level();
   const uint64_t id = ++last_attempt_;
   attempts_.emplace(id, attempt);
   world_.tracer.Note(
-      node.id(), absl::StrCat("is asked to ", attempt.wish == Wish::kExists ? "create " : "delete ",
+      node.id(), absl::StrCat("is asked to ", attempt.goal == Goal::kExists ? "create " : "delete ",
                               topics_[index].name));
   Send(id, node);
 }
@@ -187,7 +187,7 @@ void Topics::Send(uint64_t id, SimNode& node) {
   const MonoTime deadline =
       node.clock().Now() + prng_.Between(election, world_.options.topics.deadline_max);
   const auto done = [this, id](const ControllerResult& result) { OnAnswer(id, result); };
-  if (attempt.wish == Wish::kIsGone) {
+  if (attempt.goal == Goal::kIsGone) {
     controller::TopicRemoval removal;
     removal.name = topic.name;
     removal.deadline = deadline;
@@ -246,14 +246,14 @@ void Topics::OnAnswer(uint64_t id, const ControllerResult& result) {
   }
   Topic& topic = topics_[attempt.topic];
   // If the administrator wants something else by now, it has already asked for that.
-  if (topic.wish != attempt.wish || topic.fulfilled) return;
+  if (topic.goal != attempt.goal || topic.fulfilled) return;
   if (fulfilled) {
     topic.fulfilled = true;
     OnFulfilled(attempt.topic);
     return;
   }
   const Duration election = world_.options.raft.election_timeout;
-  Try(attempt.topic, topic.wishes, prng_.Between(Duration::zero(), election / 2));
+  Try(attempt.topic, topic.goals, prng_.Between(Duration::zero(), election / 2));
 }
 
 bool Topics::Judge(Attempt& attempt, const ControllerResult& result) {
@@ -269,10 +269,10 @@ bool Topics::Judge(Attempt& attempt, const ControllerResult& result) {
       return false;
     case ControllerError::kTopicAlreadyExists:
       CheckInTheWay(attempt, result);
-      return attempt.wish == Wish::kExists;
+      return attempt.goal == Goal::kExists;
     case ControllerError::kUnknownTopic:
       CheckUnknownTopic(attempt);
-      return attempt.wish == Wish::kIsGone;
+      return attempt.goal == Goal::kIsGone;
     case ControllerError::kLevelTooLow:
       if (attempt.sent_level > 0) {
         world_.failure.Report("admin", topics_[attempt.topic].name,
@@ -293,7 +293,7 @@ bool Topics::Judge(Attempt& attempt, const ControllerResult& result) {
 // An acknowledged change must be in the committed catalog, at the offset that the answer names.
 void Topics::CheckDone(const Attempt& attempt, const ControllerResult& result) {
   const Topic& topic = topics_[attempt.topic];
-  const bool creation = attempt.wish == Wish::kExists;
+  const bool creation = attempt.goal == Goal::kExists;
   const TopicId id = creation && result.topic != nullptr ? result.topic->id : result.deleted;
   const auto found = world_.catalog.topics().find(id);
   const bool known = found != world_.catalog.topics().end() && found->second.name == topic.name;
@@ -313,7 +313,7 @@ void Topics::CheckInTheWay(const Attempt& attempt, const ControllerResult& resul
   const auto found = world_.catalog.topics().find(id);
   const bool existed = found != world_.catalog.topics().end() && found->second.name == topic.name &&
                        found->second.deleted_at.value_or(kOffsetLimit) >= attempt.sent_at;
-  if (existed && attempt.wish == Wish::kExists) return;
+  if (existed && attempt.goal == Goal::kExists) return;
   world_.failure.Report("admin", topic.name, " is said to exist as topic ", id.value(),
                         ", and did not during the call");
 }
@@ -323,7 +323,7 @@ void Topics::CheckUnknownTopic(const Attempt& attempt) {
   const controller::Topic* present = world_.catalog.catalog().FindTopic(topic.name);
   const bool existed =
       present != nullptr && world_.catalog.topics().at(present->id).created_at < attempt.sent_at;
-  if (!existed && attempt.wish == Wish::kIsGone) return;
+  if (!existed && attempt.goal == Goal::kIsGone) return;
   world_.failure.Report("admin", topic.name,
                         " is said not to exist, and did during the whole call");
 }
@@ -331,11 +331,11 @@ void Topics::CheckUnknownTopic(const Attempt& attempt) {
 void Topics::OnFulfilled(size_t index) {
   const Duration mean = world_.options.topics.life_mean;
   if (!going_on_ || mean == Duration::zero()) return;
-  const bool exists = topics_[index].wish == Wish::kExists;
+  const bool exists = topics_[index].goal == Goal::kExists;
   const Duration pause = prng_.Between(Duration::zero(), exists ? 2 * mean : mean / 4);
-  world_.queue.After(pause, [this, index, exists, wishes = topics_[index].wishes] {
-    if (topics_[index].wishes != wishes || !going_on_) return;
-    WishFor(index, exists ? Wish::kIsGone : Wish::kExists);
+  world_.queue.After(pause, [this, index, exists, goals = topics_[index].goals] {
+    if (topics_[index].goals != goals || !going_on_) return;
+    SetGoal(index, exists ? Goal::kIsGone : Goal::kExists);
   });
 }
 
@@ -344,8 +344,8 @@ void Topics::OnStopped(NodeId node) {
     if (attempt.node != node || attempt.outcome != Outcome::kPending) continue;
     attempt.outcome = Outcome::kUnknown;
     Topic& topic = topics_[attempt.topic];
-    if (topic.wish != attempt.wish || topic.fulfilled) continue;
-    Try(attempt.topic, topic.wishes, world_.options.raft.election_timeout / 4);
+    if (topic.goal != attempt.goal || topic.fulfilled) continue;
+    Try(attempt.topic, topic.goals, world_.options.raft.election_timeout / 4);
   }
 }
 
@@ -355,7 +355,7 @@ void Topics::OnRecovered(Offset from) {
     if (lost) attempt.outcome = Outcome::kUnknown;
   }
   for (size_t i = 0; i < topics_.size(); ++i) {
-    if (topics_[i].wishes > 0 && topics_[i].fulfilled) WishFor(i, topics_[i].wish);
+    if (topics_[i].goals > 0 && topics_[i].fulfilled) SetGoal(i, topics_[i].goal);
   }
 }
 
@@ -365,22 +365,22 @@ void Topics::Finish() {
     int perhaps = 0;
     int committed = 0;
   };
-  std::map<std::pair<std::string, Wish>, Count> counts;
+  std::map<std::pair<std::string, Goal>, Count> counts;
   for (const auto& [id, attempt] : attempts_) {
-    Count& count = counts[{topics_[attempt.topic].name, attempt.wish}];
+    Count& count = counts[{topics_[attempt.topic].name, attempt.goal}];
     count.done += attempt.outcome == Outcome::kDone ? 1 : 0;
     count.perhaps += attempt.outcome == Outcome::kUnknown ? 1 : 0;
     if (attempt.outcome != Outcome::kPending) continue;
     world_.failure.Report("liveness", topics_[attempt.topic].name, " a call was never answered");
   }
   for (const auto& [id, fact] : world_.catalog.topics()) {
-    if (!fact.found) ++counts[{fact.name, Wish::kExists}].committed;
-    if (fact.deleted_at.has_value()) ++counts[{fact.name, Wish::kIsGone}].committed;
+    if (!fact.found) ++counts[{fact.name, Goal::kExists}].committed;
+    if (fact.deleted_at.has_value()) ++counts[{fact.name, Goal::kIsGone}].committed;
   }
   for (const auto& [what, count] : counts) {
     if (count.done <= count.committed && count.committed <= count.done + count.perhaps) continue;
     world_.failure.Report("admin", what.first,
-                          what.second == Wish::kExists ? " was created " : " was deleted ",
+                          what.second == Goal::kExists ? " was created " : " was deleted ",
                           count.committed, " times; acknowledged were ", count.done,
                           ", and without a known outcome ", count.perhaps);
   }

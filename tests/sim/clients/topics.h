@@ -60,7 +60,7 @@ class Topics {
   void Finish();
 
  private:
-  enum class Wish { kExists, kIsGone };
+  enum class Goal { kExists, kIsGone };
   struct Topic {
     std::string name;
     uint32_t partitions = 1;
@@ -68,17 +68,17 @@ class Topics {
     bool late = false;
     // The retention keeps no record.
     bool short_lived = false;
-    Wish wish = Wish::kIsGone;
+    Goal goal = Goal::kIsGone;
     // An answer has said that the wish is fulfilled.
     bool fulfilled = true;
     // The number of wishes so far. It tells an old retry that there is a newer wish.
-    uint64_t wishes = 0;
+    uint64_t goals = 0;
   };
   enum class Outcome { kPending, kDone, kRefused, kUnknown };
   // One call.
   struct Attempt {
     size_t topic = 0;
-    Wish wish = Wish::kExists;
+    Goal goal = Goal::kExists;
     NodeId node;
     // The end of the committed catalog when it was sent, and its format level.
     Offset sent_at;
@@ -89,8 +89,8 @@ class Topics {
   };
 
   Topic& Add(uint32_t partitions);
-  void WishFor(size_t topic, Wish wish);
-  void Try(size_t topic, uint64_t wishes, Duration delay);
+  void SetGoal(size_t topic, Goal goal);
+  void Try(size_t topic, uint64_t goals, Duration delay);
   void Ask(size_t topic);
   void Send(uint64_t id, SimNode& node);
   // Gives a new topic a policy, and perhaps the origins of a restore.

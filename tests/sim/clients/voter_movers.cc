@@ -55,37 +55,37 @@ void VoterMovers::Tick() {
   if (prng_.Chance(catalog.drains().empty() ? 100'000 : 400'000)) return DrainOrRemove();
   std::set<PartitionId> partitions = {DrawPartition()};
   while (prng_.Chance(200'000)) partitions.insert(DrawPartition());
-  std::vector<Wish> wishes;
-  wishes.reserve(partitions.size());
-  for (const PartitionId& partition : partitions) wishes.push_back(DrawWish(partition));
-  Alter(std::move(wishes));
+  std::vector<Goal> goals;
+  goals.reserve(partitions.size());
+  for (const PartitionId& partition : partitions) goals.push_back(DrawGoal(partition));
+  Alter(std::move(goals));
 }
 
 void VoterMovers::OnCreating(PartitionId partition) {
   if (!world_.options.voters.moves() || !prng_.Chance(150'000)) return;
   world_.queue.After(Duration::zero(), [this, partition] {
-    if (!stopped_) Alter({DrawWish(partition)});
+    if (!stopped_) Alter({DrawGoal(partition)});
   });
 }
 
 void VoterMovers::ChangeOneVoter() {
   const auto& partitions = world_.catalog.catalog().partitions();
   if (partitions.empty()) return;
-  Wish wish = BeginWish(PickFrom(partitions, prng_)->first);
-  if (DrawOthers(wish.target).empty() || prng_.Chance(300'000)) {
-    Shrink(&wish);
+  Goal goal = BeginGoal(PickFrom(partitions, prng_)->first);
+  if (DrawOthers(goal.target).empty() || prng_.Chance(300'000)) {
+    Shrink(&goal);
   } else {
-    Grow(&wish);
+    Grow(&goal);
   }
-  Alter({wish});
+  Alter({goal});
 }
 
 bool VoterMovers::AddVoterDuringQuestions() {
   for (const auto& [partition, plan] : world_.catalog.catalog().partitions()) {
-    Wish wish = BeginWish(partition);
-    if (wish.target.size() % 2 != 0 || DrawOthers(wish.target).empty()) continue;
-    Grow(&wish);
-    Alter({wish});
+    Goal goal = BeginGoal(partition);
+    if (goal.target.size() % 2 != 0 || DrawOthers(goal.target).empty()) continue;
+    Grow(&goal);
+    Alter({goal});
     AskWhileEven(partition, kQuestionsMax);
     return true;
   }
@@ -143,84 +143,84 @@ VoterMovers::Keys VoterMovers::DrawOthers(const Keys& keys) {
   return others;
 }
 
-void VoterMovers::Grow(Wish* wish) {
-  const Keys others = DrawOthers(wish->target);
+void VoterMovers::Grow(Goal* goal) {
+  const Keys others = DrawOthers(goal->target);
   if (others.empty()) return;
-  wish->change.kind = PlanChange::Kind::kAdd;
-  wish->change.replicas = {others.front()};
-  wish->target.push_back(others.front());
+  goal->change.kind = PlanChange::Kind::kAdd;
+  goal->change.replicas = {others.front()};
+  goal->target.push_back(others.front());
 }
 
-void VoterMovers::Shrink(Wish* wish) {
-  if (wish->target.size() <= 1) return;
-  const auto gone = PickFrom(wish->target, prng_);
-  wish->change.kind = PlanChange::Kind::kRemove;
-  wish->change.replicas = {*gone};
-  wish->target.erase(gone);
+void VoterMovers::Shrink(Goal* goal) {
+  if (goal->target.size() <= 1) return;
+  const auto gone = PickFrom(goal->target, prng_);
+  goal->change.kind = PlanChange::Kind::kRemove;
+  goal->change.replicas = {*gone};
+  goal->target.erase(gone);
 }
 
-VoterMovers::Wish VoterMovers::BeginWish(PartitionId partition) const {
+VoterMovers::Goal VoterMovers::BeginGoal(PartitionId partition) const {
   const PartitionFact& fact = world_.catalog.Fact(partition);
   const bool moving = world_.catalog.catalog().moving().count(partition) > 0;
   const PlanChange change{partition, PlanChange::Kind::kAssign, fact.voters,
                           fact.plans.rbegin()->first};
-  return Wish{change, fact.voters, moving};
+  return Goal{change, fact.voters, moving};
 }
 
-VoterMovers::Wish VoterMovers::DrawWish(PartitionId partition) {
-  Wish wish = BeginWish(partition);
+VoterMovers::Goal VoterMovers::DrawGoal(PartitionId partition) {
+  Goal goal = BeginGoal(partition);
   const size_t least = world_.options.voters.replicas_min;
   const uint64_t kind = prng_.Below(8);
   if (kind < 3) {
-    if (wish.target.size() > least && (kind == 0 || prng_.Chance(300'000))) {
-      Shrink(&wish);
+    if (goal.target.size() > least && (kind == 0 || prng_.Chance(300'000))) {
+      Shrink(&goal);
     } else {
-      Grow(&wish);
+      Grow(&goal);
     }
-    return wish;
+    return goal;
   }
   const auto& plans = world_.catalog.Fact(partition).plans;
-  const Keys others = DrawOthers(wish.target);
-  if (wish.moving && prng_.Chance(400'000)) {
-    wish.target = KeysOf(world_.oracle.partitions().at(partition).CommittedVoters());
-    wish.cancels = true;
+  const Keys others = DrawOthers(goal.target);
+  if (goal.moving && prng_.Chance(400'000)) {
+    goal.target = KeysOf(world_.oracle.partitions().at(partition).CommittedVoters());
+    goal.cancels = true;
   } else if (kind < 5 && plans.size() > 1) {
-    wish.target = std::next(plans.rbegin())->second;
+    goal.target = std::next(plans.rbegin())->second;
   } else if (kind < 7 && !others.empty()) {
-    wish.target[prng_.Below(wish.target.size())] = others.front();
+    goal.target[prng_.Below(goal.target.size())] = others.front();
   } else {
-    wish.target = DrawOthers({});
-    wish.target.resize(std::min<size_t>(wish.target.size(), least + prng_.Below(3)));
+    goal.target = DrawOthers({});
+    goal.target.resize(std::min<size_t>(goal.target.size(), least + prng_.Below(3)));
   }
-  wish.change.replicas = wish.target;
-  if (prng_.Chance(500'000)) wish.change.expected_version.reset();
-  return wish;
+  goal.change.replicas = goal.target;
+  if (prng_.Chance(500'000)) goal.change.expected_version.reset();
+  return goal;
 }
 
-void VoterMovers::Alter(std::vector<Wish> wishes) {
-  const auto is_fatal = [this](const Wish& wish) {
-    return wish.target.empty() || !faults_.Survives(wish.change.partition, wish.target);
+void VoterMovers::Alter(std::vector<Goal> goals) {
+  const auto is_fatal = [this](const Goal& goal) {
+    return goal.target.empty() || !faults_.Survives(goal.change.partition, goal.target);
   };
-  wishes.erase(std::remove_if(wishes.begin(), wishes.end(), is_fatal), wishes.end());
+  goals.erase(std::remove_if(goals.begin(), goals.end(), is_fatal), goals.end());
   SimNode& node = ChooseController();
-  if (wishes.empty() || !node.up()) return;
+  if (goals.empty() || !node.up()) return;
   controller::QuorumAlteration alteration;
   alteration.deadline = DrawDeadline(node);
-  for (const Wish& wish : wishes) {
-    alteration.entries.push_back(wish.change);
-    world_.tracer.Note(node.id(), absl::StrCat("is asked to move ", ToText(wish.change.partition),
-                                               " to ", ToText(wish.target)));
+  for (const Goal& goal : goals) {
+    alteration.entries.push_back(goal.change);
+    world_.tracer.Note(node.id(), absl::StrCat("is asked to move ", ToText(goal.change.partition),
+                                               " to ", ToText(goal.target)));
   }
   node.controller()->ServeClient(
       std::move(alteration),
-      calls_.Expect<ControllerResult>(node, [this, wishes](const ControllerResult* result) {
-        if (result != nullptr) OnAltered(wishes, *result);
+      calls_.Expect<ControllerResult>(node, [this, goals](const ControllerResult* result) {
+        if (result != nullptr) OnAltered(goals, *result);
       }));
 }
 
-void VoterMovers::OnAltered(const std::vector<Wish>& wishes, const ControllerResult& result) {
+void VoterMovers::OnAltered(const std::vector<Goal>& goals, const ControllerResult& result) {
   if (result.error == ControllerError::kNone) {
-    for (size_t i = 0; i < wishes.size(); ++i) CheckPlan(wishes[i], result.plans.at(i));
+    for (size_t i = 0; i < goals.size(); ++i) CheckPlan(goals[i], result.plans.at(i));
     return;
   }
   world_.tracer.Note(NodeId(0), absl::StrCat("the move is refused: ", result.message));
@@ -232,20 +232,20 @@ void VoterMovers::OnAltered(const std::vector<Wish>& wishes, const ControllerRes
   }
 }
 
-void VoterMovers::CheckPlan(const Wish& wish, const controller::AlteredPlan& plan) {
-  const auto& plans = world_.catalog.Fact(wish.change.partition).plans;
+void VoterMovers::CheckPlan(const Goal& goal, const controller::AlteredPlan& plan) {
+  const auto& plans = world_.catalog.Fact(goal.change.partition).plans;
   const auto committed = plans.find(plan.version);
   // The first order of the voters of `__metadata` is not promised.
   const auto is_target = [&](const Keys& keys) {
-    return std::is_permutation(keys.begin(), keys.end(), wish.target.begin(), wish.target.end());
+    return std::is_permutation(keys.begin(), keys.end(), goal.target.begin(), goal.target.end());
   };
   if (committed == plans.end() || !is_target(committed->second) || !is_target(plan.assignment)) {
-    world_.failure.Report("admin", ToText(wish.change.partition), " a move to ",
-                          ToText(wish.target), " is acknowledged as plan ", plan.version.value(),
+    world_.failure.Report("admin", ToText(goal.change.partition), " a move to ",
+                          ToText(goal.target), " is acknowledged as plan ", plan.version.value(),
                           ", and the catalog does not say so");
   }
-  if (!plan.changed || !wish.moving) return;
-  world_.statistics.Add(wish.cancels ? Counter::kPlansCancelled : Counter::kPlansReplaced);
+  if (!plan.changed || !goal.moving) return;
+  world_.statistics.Add(goal.cancels ? Counter::kPlansCancelled : Counter::kPlansReplaced);
 }
 
 bool VoterMovers::IsEmpty(NodeId node) const {

@@ -51,7 +51,7 @@ class VoterMovers {
   using Keys = std::vector<ReplicaKey>;
 
   // One entry of a command, and the facts that its answer must agree with.
-  struct Wish {
+  struct Goal {
     controller::PlanChange change;
     Keys target;
     // When the command was sent.
@@ -67,14 +67,14 @@ class VoterMovers {
   // The registered directories of the nodes that are not in `keys`, in random order.
   Keys DrawOthers(const Keys& keys);
   // Adds a replica to `wish->target`, or removes one.
-  void Grow(Wish* wish);
-  void Shrink(Wish* wish);
-  Wish BeginWish(PartitionId partition) const;
-  Wish DrawWish(PartitionId partition);
+  void Grow(Goal* goal);
+  void Shrink(Goal* goal);
+  Goal BeginGoal(PartitionId partition) const;
+  Goal DrawGoal(PartitionId partition);
   // Leaves out the wishes that would cost a partition its majority.
-  void Alter(std::vector<Wish> wishes);
-  void OnAltered(const std::vector<Wish>& wishes, const controller::ControllerResult& result);
-  void CheckPlan(const Wish& wish, const controller::AlteredPlan& plan);
+  void Alter(std::vector<Goal> goals);
+  void OnAltered(const std::vector<Goal>& goals, const controller::ControllerResult& result);
+  void CheckPlan(const Goal& goal, const controller::AlteredPlan& plan);
   // Asks the leader again and again, until its number of voters is odd, but at most `times` times.
   void AskWhileEven(PartitionId partition, int times);
   void DrainOrRemove();

@@ -132,7 +132,8 @@ void CoordinatorOracle::On(Term& term, const lead::BindingsReported& reported) {
     const bool found = report.outcome == BindingReport::Outcome::kFound;
     const bool answered = found || report.outcome == BindingReport::Outcome::kBound;
     if (!answered || request.mapped().slow_at < Now()) Disturb(Now());
-    if (found && !request.mapped().wish.has_value()) term.told.emplace(reported.group, partition);
+    if (found && !request.mapped().conditional_bind.has_value())
+      term.told.emplace(reported.group, partition);
   }
 }
 
@@ -169,27 +170,29 @@ void CoordinatorOracle::On(Term& term, const lead::EndStream& end) {
 }
 
 void CoordinatorOracle::On(Term& term, const lead::BindingsCall& call) {
-  for (const auto& [partition, wish] : call.entries) {
-    term.requests[{call.call, partition}] = Request{SlowAt(), wish};
-    if (!wish.has_value()) continue;
+  for (const auto& [partition, conditional_bind] : call.entries) {
+    term.requests[{call.call, partition}] = Request{SlowAt(), conditional_bind};
+    if (!conditional_bind.has_value()) continue;
     world_.tracer.Note(term.node->id(), absl::StrCat("binds ", call.group, " in ", partition,
-                                                     " for ", wish->instance));
+                                                     " for ", conditional_bind->instance));
     oracle_.OnBind({{term.topic, partition}, call.group});
   }
 }
 
 void CoordinatorOracle::Watch(shard::BindIfCall* call) {
-  call->done = [this, place = LeadPlace(call->partition, call->name), wish = call->wish,
+  call->done = [this, place = LeadPlace(call->partition, call->name),
+                conditional_bind = call->conditional_bind,
                 done = std::move(call->done)](const shard::BindingResult& result) {
     if (result.report.outcome == BindingReport::Outcome::kBound) {
-      if (!IsAwaited(place.first, wish)) {
+      if (!IsAwaited(place.first, conditional_bind)) {
         world_.statistics.Add(Counter::kLateBindings);
         Disturb(Now());
       }
       // The other oracles see the commit only after the round.
       const OwnershipGrant grant = result.report.holder.value().grant.value();
-      world_.queue.After(Duration::zero(),
-                         [this, place, wish, grant] { oracle_.OnBound(place, wish, grant); });
+      world_.queue.After(Duration::zero(), [this, place, conditional_bind, grant] {
+        oracle_.OnBound(place, conditional_bind, grant);
+      });
     } else if (result.report.outcome == BindingReport::Outcome::kFound) {
       world_.statistics.Add(Counter::kBindingsOutrun);
     }
@@ -197,11 +200,14 @@ void CoordinatorOracle::Watch(shard::BindIfCall* call) {
   };
 }
 
-bool CoordinatorOracle::IsAwaited(PartitionId partition, const GrantWish& wish) const {
+bool CoordinatorOracle::IsAwaited(PartitionId partition,
+                                  const ConditionalBind& conditional_bind) const {
   for (const Term& term : terms_) {
     for (const auto& [key, request] : term.requests) {
-      if (PartitionId{term.topic, key.second} == partition && request.wish.has_value() &&
-          request.wish->instance == wish.instance && request.wish->replaces == wish.replaces) {
+      if (PartitionId{term.topic, key.second} == partition &&
+          request.conditional_bind.has_value() &&
+          request.conditional_bind->instance == conditional_bind.instance &&
+          request.conditional_bind->replaces == conditional_bind.replaces) {
         return true;
       }
     }

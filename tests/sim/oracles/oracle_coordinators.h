@@ -64,7 +64,7 @@ class CoordinatorOracle {
   };
   struct Request {
     WorldTime slow_at;
-    std::optional<GrantWish> wish;
+    std::optional<ConditionalBind> conditional_bind;
   };
   // One coordinator, for one epoch.
   struct Term {
@@ -90,7 +90,7 @@ class CoordinatorOracle {
   // Whether a later leader of partition 0 has committed, in a run without recoveries.
   bool IsSuperseded(const Term& term) const;
   // Whether a coordinator still waits for the answer to this wish.
-  bool IsAwaited(PartitionId partition, const GrantWish& wish) const;
+  bool IsAwaited(PartitionId partition, const ConditionalBind& conditional_bind) const;
 
   void On(Term& term, const lead::Join& join);
   void On(Term& term, const lead::Heartbeat& heartbeat);
@@ -99,7 +99,7 @@ class CoordinatorOracle {
   void On(Term& term, const lead::BindingsReported& reported);
   void On(Term& term, const lead::Send& send);
   void On(Term& term, const lead::EndStream& end);
-  void On(Term& term, const lead::ProveLeadership&) { term.round_slow_at = SlowAt(); }
+  void On(Term& term, const lead::ConfirmLeadership&) { term.round_slow_at = SlowAt(); }
   void On(Term& term, const lead::BindingsCall& call);
   template <typename OtherEvent>
   void On(Term&, const OtherEvent&) {}

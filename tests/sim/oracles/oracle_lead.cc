@@ -61,15 +61,15 @@ const std::map<Offset, LeadOracle::Logged>& LeadOracle::BindingsOf(const LeadPla
   return logs_[place.first].bindings[place.second];
 }
 
-void LeadOracle::OnBound(const LeadPlace& place, const GrantWish& wish,
+void LeadOracle::OnBound(const LeadPlace& place, const ConditionalBind& conditional_bind,
                          const OwnershipGrant& grant) {
   const std::map<Offset, Logged>& bindings = BindingsOf(place);
   const auto own = bindings.find(grant.token);
   if (own == bindings.end() || own == bindings.begin()) return;
   const ProducerBinding& before = std::prev(own)->second.binding;
-  if (wish.replaces == BoundProducer{before.producer_id, before.producer_epoch}) return;
+  if (conditional_bind.replaces == BoundProducer{before.producer_id, before.producer_epoch}) return;
   // A binding of InitProducer expires.
-  if (!wish.replaces.has_value() && !before.instance.has_value()) return;
+  if (!conditional_bind.replaces.has_value() && !before.instance.has_value()) return;
   world_.failure.Report("L2", PlaceText(place), ": the binding ", grant.token.value(),
                         " replaces another one than its condition names");
 }

@@ -40,7 +40,8 @@ class LeadOracle {
   explicit LeadOracle(World* world) : world_(*world) {}
 
   // A partition has answered that the wish is fulfilled.
-  void OnBound(const LeadPlace& place, const GrantWish& wish, const OwnershipGrant& grant);
+  void OnBound(const LeadPlace& place, const ConditionalBind& conditional_bind,
+               const OwnershipGrant& grant);
   // A coordinator sends the message to the member that has joined with `join`.
   void OnMessage(TopicId topic, const lead::Join& join, const lead::Message& message);
   void OnBind(const LeadPlace& place) { OnMove(place, "binds"); }

@@ -59,7 +59,7 @@ shard::ShardConfig SimNode::MakeConfig(const storage::RecoveredStore& store) {
   config.round_items_max = world_.options.round_items_max;
   config.cache_bytes_max = world_.options.cache_bytes_max;
   config.fetch_bytes_max = world_.options.fetch_bytes_max;
-  config.lines = world_.options.lines;
+  config.windows = world_.options.windows;
   config.fetch_entries_max = world_.options.fetch_entries_max;
   config.unsynced_bytes_max = world_.options.unsynced_bytes_max;
   config.gated_max = kGatedMax;
@@ -78,8 +78,8 @@ void SimNode::OpenShards(const storage::RecoveredStore& store) {
   slots_.resize(shard_count_);
   loops_.assign(shard_count_ + 1, Loop());
   const shard::ShardSeams seams{
-      clock_,           *this,  disk_, *this, *this, *store.starts, pulse_.emplace(),
-      lines_.emplace(), images_};
+      clock_, *this, disk_, *this, *this, *store.starts, pulse_.emplace(), windows_.emplace(),
+      images_};
   for (size_t i = 0; i < shard_count_; ++i) {
     slots_[i] = std::make_unique<shard::Shard>(MakeConfig(store), seams,
                                                [this, i] { ScheduleRun(i, WorldTime::zero()); });

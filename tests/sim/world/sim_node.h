@@ -302,7 +302,7 @@ class SimNode : public NetworkHost,
   uint64_t life_ = 0;
   std::shared_ptr<KnownStarts> starts_;
   std::optional<PeerPulse> pulse_;
-  std::optional<PeerLines> lines_;
+  std::optional<PeerWindows> windows_;
   std::vector<std::unique_ptr<shard::Shard>> slots_;
   std::unique_ptr<controller::NodeController> controller_;
   std::vector<Loop> loops_;

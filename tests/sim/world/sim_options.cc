@@ -420,8 +420,8 @@ void DrawGeneratedIds(Prng prng, SimOptions* options) {
 // The batches of the simulator are small, so the limits of its lines are small too.
 void DrawLines(Prng prng, SimOptions* options) {
   if (!prng.Chance(250'000)) return;
-  options->lines.grant_min = static_cast<size_t>(prng.Between(30, 200));
-  options->lines.window_first = 4 * options->lines.grant_min;
+  options->windows.grant_min = static_cast<size_t>(prng.Between(30, 200));
+  options->windows.window_first = 4 * options->windows.grant_min;
   if (!prng.Chance(600'000)) return;
   const int64_t per_timeout = prng.Between(2'000, 40'000);
   options->network.bytes_per_second = static_cast<uint64_t>(

@@ -269,7 +269,7 @@ struct SimOptions {
   size_t round_items_max = 4096;
   size_t cache_bytes_max = 1 << 20;
   size_t fetch_bytes_max = 1 << 20;
-  LineLimits lines;
+  WindowLimits windows;
   size_t fetch_entries_max = 1000;
   size_t mailbox_max = 100'000;
   size_t unsynced_bytes_max = 1 << 20;

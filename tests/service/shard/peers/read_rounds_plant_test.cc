@@ -60,13 +60,13 @@ class ReadRoundsPlantTest : public testing::TestWithParam<bool> {
 
   ShardHarness seams_;
   PeerPulse pulse_;
-  PeerLines lines_;
+  PeerWindows windows_;
   Mailbox<MailboxItem> mailbox_{1, [] {}};
   TokenSource tokens_;
   ShardContext context_{
       seams_.config(),
       ShardSeams{seams_.clock(), seams_.disk(), seams_, seams_, seams_, *seams_.recovered().starts,
-                 pulse_, lines_, seams_.disk().images()},
+                 pulse_, windows_, seams_.disk().images()},
       mailbox_, tokens_};
   LeaderSessions sessions_{context_};
   std::map<int32_t, uint64_t> requests_;

@@ -41,7 +41,7 @@ class SoundnessJudgeTest : public ::testing::Test {
 
 TEST_F(SoundnessJudgeTest, TheFirstRecordAfterALongRestStallsNobody) {
   cluster_.Advance(Ms(60'000));
-  EXPECT_FALSE(cluster_.shard(1).KnowsWeakNode());
+  EXPECT_FALSE(cluster_.shard(1).KnowsDegradedNode());
   const auto committed = cluster_.Append(kTopic);
   for (int i = 0; i < 50; ++i) {
     cluster_.Advance(Ms(1));
@@ -56,7 +56,7 @@ TEST_F(SoundnessJudgeTest, AVoterWithoutRoomIsWeakAlthoughItLacksNothing) {
     cluster_.Advance(Ms(600));
     EXPECT_EQ(Of(3), Soundness::kNoRoom);
     EXPECT_EQ(Of(2), Soundness::kSound);
-    EXPECT_TRUE(cluster_.shard(1).KnowsWeakNode());
+    EXPECT_TRUE(cluster_.shard(1).KnowsDegradedNode());
   }
   cluster_.SetDiskRoom(3, DiskRoom::kPlenty);
   cluster_.Advance(Ms(600));

@@ -16,7 +16,7 @@ constexpr int64_t kRecovered = kEpochsPerGeneration + 7;
 // The base has kept the records below offset 30. Those of epoch 5 were never committed.
 class ReaderPositionsTest : public ::testing::Test {
  protected:
-  ShownLog Shown() const { return ShownLog{log_, exposed_, epoch_}; }
+  ExposedLog Shown() const { return ExposedLog{log_, exposed_, epoch_}; }
   PositionFate Fate(int64_t offset, int64_t epoch) const {
     return FateOf(Shown(), OffsetAndEpoch{Offset(offset), Epoch(epoch)});
   }
@@ -75,7 +75,7 @@ TEST_F(ReaderPositionsTest, AReplicaOfTheOldMajority_ServesNoReaderOfTheNewOne) 
 
 TEST_F(ReaderPositionsTest, ALeader_RefusesAGenerationThatItsLogNeverHad) {
   const OffsetAndEpoch position{Offset(25), Epoch(3 * kEpochsPerGeneration)};
-  EXPECT_EQ(FateOf(ShownLog{log_, exposed_, epoch_, /*leads=*/true}, position),
+  EXPECT_EQ(FateOf(ExposedLog{log_, exposed_, epoch_, /*leads=*/true}, position),
             PositionFate::kLost);
 }
 

@@ -12,7 +12,7 @@ using std::chrono::milliseconds;
 using std::chrono::seconds;
 
 // The handshakes that begin from `start` to the end of `time`, if clients always wait.
-int CountHandshakes(HandshakePace& pace, MonoTime start, Duration time, Duration cost) {
+int CountHandshakes(HandshakeLimiter& pace, MonoTime start, Duration time, Duration cost) {
   int count = 0;
   for (MonoTime now = start; now <= start + time; now += microseconds(100)) {
     for (; pace.NextAt(cost) <= now; ++count) pace.Begin(now, cost);
@@ -21,13 +21,13 @@ int CountHandshakes(HandshakePace& pace, MonoTime start, Duration time, Duration
 }
 
 TEST(HandshakePaceTest, TheRateHoldsAfterOneBurstHoweverLongItWasQuiet) {
-  HandshakePace pace(200);
+  HandshakeLimiter pace(200);
   EXPECT_EQ(CountHandshakes(pace, MonoTime(), seconds(1), microseconds(100)), 50 + 200);
   EXPECT_EQ(CountHandshakes(pace, MonoTime(seconds(900)), seconds(0), microseconds(100)), 50);
 }
 
 TEST(HandshakePaceTest, CostlyHandshakesGetAFifthOfTheTime) {
-  HandshakePace pace(200);
+  HandshakeLimiter pace(200);
   EXPECT_EQ(CountHandshakes(pace, MonoTime(), seconds(1), milliseconds(4)), 50 + 50);
 }
 
