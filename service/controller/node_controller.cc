@@ -10,8 +10,8 @@
 
 #include "service/base/mailbox.h"
 #include "service/base/overloaded.h"
-#include "service/controller/leader/handing_over.h"
 #include "service/controller/leader/leader.h"
+#include "service/controller/leader/resignation.h"
 #include "service/controller/local/local_plans.h"
 #include "service/controller/local/recoveries.h"
 
@@ -72,7 +72,7 @@ struct NodeController::Impl : CatalogListener, OwnController {
   PreferredLeaderElection preferred_election{user, registration, replicas};
   LocalPlans plans{user, registration, replicas, preferred_election, *this};
   RecoveryReports recoveries{user, registration, replicas};
-  ControllerResignation handing_over{user};
+  ControllerResignation resignation{user};
   CatalogLeader leader{user, replicas, settings};
 };
 
@@ -109,7 +109,7 @@ MonoTime NodeController::Impl::RunOnce() {
   replicas.OpenMetadataReplica();
   follower.Follow();
   const MonoTime report_at = follower.ReportAlive();
-  handing_over.HandOver();
+  resignation.HandOver();
   settings.RenewView();
   settings.TellShards();
   const bool shards_know_level = settings.told_level() >= follower.catalog().format_level();
@@ -122,7 +122,7 @@ MonoTime NodeController::Impl::RunOnce() {
   if (loop.mailbox.size() > 0 || registrations.size() > 0) return loop.now;
   // Registration, and calls that a full mailbox has refused, are tried again after `retry`.
   return std::min({loop.now + loop.config.retry, report_at, return_at, follower.NextRead(),
-                   settings.NextRenewal(), handing_over.NextTry(), leader.NextDeadline()});
+                   settings.NextRenewal(), resignation.NextTry(), leader.NextDeadline()});
 }
 
 NodeController::NodeController(const ControllerConfig& config, const ControllerSeams& seams,

@@ -16,7 +16,7 @@
 #include "service/base/grant.h"
 #include "service/base/time.h"
 #include "service/lead/effects.h"
-#include "service/lead/proofs.h"
+#include "service/lead/read_index.h"
 #include "service/lead/values.h"
 
 namespace quorum::lead {

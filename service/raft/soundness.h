@@ -1,5 +1,5 @@
 // Soundness: whether a replica would carry the majority of its partition now, and if not, why. The
-// leader's shard judges it (service/shard/peers/soundness_judge.h). `quorumctl status`, the health
+// leader's shard judges it (service/shard/peers/voter_health.h). `quorumctl status`, the health
 // of a node and the placement of replicas all use that one judgement. No rule of the protocol does.
 //
 // Thread: plain values.

@@ -52,7 +52,7 @@
 #include "service/shard/peers/peer_links.h"
 #include "service/shard/peers/replica_timers.h"
 #include "service/shard/peers/session_tables.h"
-#include "service/shard/peers/soundness_judge.h"
+#include "service/shard/peers/voter_health.h"
 #include "service/shard/peers/witnesses.h"
 #include "service/shard/snapshots/cleaner.h"
 #include "service/shard/snapshots/downloads.h"

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "service/shard/router.h"
-#include "service/shard/snapshots/lag_shares.h"
+#include "service/shard/snapshots/lag_budget.h"
 
 namespace quorum::shard {
 

@@ -16,7 +16,7 @@
 #include "client/lead.h"
 #include "client/quorumctl/cli/stop_signals.h"
 #include "client/quorumctl/lead/group_options.h"
-#include "client/quorumctl/lead/kept_command.h"
+#include "client/quorumctl/lead/supervised_command.h"
 #include "service/base/mutex.h"
 #include "service/base/system_clock.h"
 #include "service/base/text/byte_source.h"

@@ -28,7 +28,7 @@ namespace quorum::controller {
 struct DeletionSweep {};
 
 // The first change of a new catalog, or the part of it that an earlier controller did not know
-// (birth.cc).
+// (bootstrap.cc).
 struct ClusterBootstrap {};
 
 // The next step that a recovered catalog needs (recovery_changes.cc).
@@ -101,7 +101,7 @@ inline Judgement RefuseField(std::string field, std::string why) {
   return judgement;
 }
 
-// --- birth.cc ---
+// --- bootstrap.cc ---
 // True while a new catalog must make no other change than a ClusterBootstrap.
 bool AwaitsBootstrap(const Facts& facts);
 Judgement Judge(const Facts& facts, const ClusterBootstrap& birth);

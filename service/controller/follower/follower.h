@@ -6,7 +6,7 @@
 // high watermark, because it would otherwise decide changes with an old catalog.
 //
 // If a record cannot be decoded, the node stops acting on the catalog, because its catalog would
-// differ from that of its peers. From then on it also hands over its leadership (handing_over.h).
+// differ from that of its peers. From then on it also hands over its leadership (resignation.h).
 //
 // Thread: the controller's thread.
 

@@ -14,7 +14,7 @@
 #include <set>
 #include <vector>
 
-#include "service/controller/local/leader_return.h"
+#include "service/controller/local/preferred_election.h"
 
 namespace quorum::controller {
 

@@ -20,7 +20,7 @@
 #include "service/base/ids.h"
 #include "service/base/log/record_image.h"
 #include "service/base/log_point.h"
-#include "service/frontend/read/message_room.h"
+#include "service/frontend/read/message_budget.h"
 #include "service/shard/api/client_calls.h"
 
 namespace quorum::transport {

@@ -24,8 +24,8 @@
 #include "service/frontend/read/reader.h"
 #include "service/frontend/read/relay_links.h"
 #include "service/frontend/read/tail_feeds.h"
-#include "service/frontend/read/tail_outlet.h"
 #include "service/frontend/read/tail_relay.h"
+#include "service/frontend/read/tail_sink.h"
 #include "service/frontend/routing/call_options.h"
 #include "service/frontend/routing/client_parts.h"
 

@@ -25,8 +25,8 @@
 
 #include "quorum/v1/log.pb.h"
 #include "service/base/time.h"
-#include "service/frontend/read/tail_outlet.h"
 #include "service/frontend/read/tail_plan.h"
+#include "service/frontend/read/tail_sink.h"
 #include "service/rpc/entrance/memory_budget.h"
 #include "service/shard/api/client_calls.h"
 

@@ -27,7 +27,7 @@
 #include "service/frontend/read/partition_tail.h"
 #include "service/frontend/read/reading.h"
 #include "service/frontend/read/tail_codec.h"
-#include "service/frontend/read/tail_outlet.h"
+#include "service/frontend/read/tail_sink.h"
 #include "service/frontend/read/tail_turns.h"
 #include "service/frontend/routing/call_options.h"
 #include "service/rpc/call_deadline.h"

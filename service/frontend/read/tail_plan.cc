@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "service/base/log/record_check.h"
-#include "service/frontend/read/message_room.h"
+#include "service/frontend/read/message_budget.h"
 #include "service/frontend/routing/partition_lookup.h"
 #include "service/rpc/call_deadline.h"
 

@@ -32,7 +32,7 @@
 #include "service/base/mutex.h"
 #include "service/frontend/read/relay_call.h"
 #include "service/frontend/read/relay_links.h"
-#include "service/frontend/read/tail_outlet.h"
+#include "service/frontend/read/tail_sink.h"
 #include "service/frontend/routing/client_parts.h"
 
 namespace quorum::transport {

@@ -8,7 +8,7 @@
 #include "absl/strings/str_split.h"
 #include "service/base/tls/peer_names.h"
 #include "service/server/cli/initial_voters.h"
-#include "service/server/founding/mark.h"
+#include "service/server/founding/marker.h"
 
 namespace quorum::server {
 namespace {

@@ -12,7 +12,7 @@
 
 #include "service/base/fatal_error.h"
 #include "service/base/net/address.h"
-#include "service/server/founding/mark.h"
+#include "service/server/founding/marker.h"
 #include "service/server/node/server_config.h"
 
 namespace quorum::server {

@@ -21,8 +21,8 @@
 
 #include "service/base/cluster/known_starts.h"
 #include "service/base/ids.h"
-#include "service/base/peer_lines.h"
 #include "service/base/peer_pulse.h"
+#include "service/base/peer_windows.h"
 #include "service/base/time.h"
 #include "service/rpc/leader_hints.h"
 #include "service/server/health/census.h"

@@ -15,7 +15,7 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "service/base/ids.h"
-#include "service/base/peer_lines.h"
+#include "service/base/peer_windows.h"
 #include "service/base/time.h"
 #include "service/raft/effect.h"
 #include "service/raft/event.h"

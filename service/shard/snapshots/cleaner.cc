@@ -12,7 +12,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/format_level.h"
-#include "service/shard/snapshots/lag_shares.h"
+#include "service/shard/snapshots/lag_budget.h"
 
 namespace quorum::shard {
 

@@ -10,7 +10,7 @@
 
 #include "service/base/check.h"
 #include "service/base/generation.h"
-#include "service/shard/snapshots/lag_shares.h"
+#include "service/shard/snapshots/lag_budget.h"
 
 namespace quorum::shard {
 

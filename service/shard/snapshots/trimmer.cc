@@ -8,7 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "service/base/plant.h"
 #include "service/raft/claims.h"
-#include "service/shard/snapshots/lag_shares.h"
+#include "service/shard/snapshots/lag_budget.h"
 
 namespace quorum::shard {
 

@@ -5,7 +5,7 @@
 // whole image. A reader that has just finished an image would find the log after it gone, and might
 // never catch up. So a replica gives the new image to new readers at once, but holds the trim back
 // for those others, until its log has grown by one image or segment, or the deadline of
-// deleted values comes near (lag_shares.h).
+// deleted values comes near (lag_budget.h).
 //
 // A stored point is in memory without its producers, so it is read from the disk before the trim.
 //

@@ -21,7 +21,7 @@
 
 #include "service/base/system_clock.h"
 #include "service/base/time.h"
-#include "service/transport/listener/handshake_pace.h"
+#include "service/transport/listener/handshake_limiter.h"
 #include "service/transport/listener/listening_sockets.h"
 
 namespace quorum::transport {

@@ -17,7 +17,7 @@
 
 #include "service/base/check.h"
 #include "service/base/ids.h"
-#include "service/base/peer_lines.h"
+#include "service/base/peer_windows.h"
 #include "service/base/time.h"
 #include "service/controller/catalog/catalog.h"
 #include "service/controller/node_controller.h"

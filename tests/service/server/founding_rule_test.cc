@@ -9,8 +9,8 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "service/server/founding/peer_probe.h"
 #include "service/server/founding/rule.h"
-#include "service/server/founding/witness.h"
 #include "service/server/health/metrics.h"
 
 namespace quorum::server {

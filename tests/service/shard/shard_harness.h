@@ -26,7 +26,7 @@
 #include "absl/status/status.h"
 #include "service/base/cluster/voter_set.h"
 #include "service/base/ids.h"
-#include "service/base/peer_lines.h"
+#include "service/base/peer_windows.h"
 #include "service/base/time.h"
 #include "service/raft/replica.h"
 #include "service/shard/api/client_calls.h"

@@ -16,7 +16,7 @@
 #include <cstdint>
 #include <string>
 
-#include "service/base/peer_lines.h"
+#include "service/base/peer_windows.h"
 #include "service/base/prng.h"
 #include "service/base/time.h"
 #include "service/lead/values.h"

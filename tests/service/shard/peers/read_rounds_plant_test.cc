@@ -7,7 +7,7 @@
 
 #include "gtest/gtest.h"
 #include "service/base/mailbox.h"
-#include "service/base/peer_lines.h"
+#include "service/base/peer_windows.h"
 #include "service/base/plant_testing.h"
 #include "service/shard/peers/read_rounds.h"
 #include "service/shard/peers/session_tables.h"

@@ -1,4 +1,4 @@
-#include "service/shard/peers/soundness_judge.h"
+#include "service/shard/peers/voter_health.h"
 
 #include <algorithm>
 #include <optional>

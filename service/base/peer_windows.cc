@@ -1,4 +1,4 @@
-#include "service/base/peer_lines.h"
+#include "service/base/peer_windows.h"
 
 #include <algorithm>
 #include <chrono>

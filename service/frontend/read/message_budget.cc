@@ -1,4 +1,4 @@
-#include "service/frontend/read/message_room.h"
+#include "service/frontend/read/message_budget.h"
 
 #include <algorithm>
 

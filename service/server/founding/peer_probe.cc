@@ -1,4 +1,4 @@
-#include "service/server/founding/witness.h"
+#include "service/server/founding/peer_probe.h"
 
 #include <netdb.h>
 

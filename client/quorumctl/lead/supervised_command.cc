@@ -1,7 +1,7 @@
 // The keeper is a fork of a process with threads, so it and the command's process before its exec
 // may only call functions that are safe in a signal handler. Neither allocates memory.
 
-#include "client/quorumctl/lead/kept_command.h"
+#include "client/quorumctl/lead/supervised_command.h"
 
 #include <fcntl.h>
 #include <poll.h>

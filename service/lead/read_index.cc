@@ -1,4 +1,4 @@
-#include "service/lead/proofs.h"
+#include "service/lead/read_index.h"
 
 #include <algorithm>
 #include <chrono>

@@ -1,4 +1,4 @@
-#include "service/controller/local/leader_return.h"
+#include "service/controller/local/preferred_election.h"
 
 #include <cstddef>
 #include <iterator>

@@ -1,4 +1,4 @@
-#include "service/controller/leader/handing_over.h"
+#include "service/controller/leader/resignation.h"
 
 #include <algorithm>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "service/server/founding/mark.h"
+#include "service/server/founding/marker.h"
 
 #include <algorithm>
 #include <nlohmann/json.hpp>

@@ -1,4 +1,4 @@
-#include "service/transport/listener/handshake_pace.h"
+#include "service/transport/listener/handshake_limiter.h"
 
 #include <gtest/gtest.h>
 
