@@ -20,11 +20,12 @@ namespace quorum::client {
 
 class ClusterIdentity {
  public:
-  // kUnknown: the node has not read the catalog yet, or no node has before.
+  // kUnknown: the node has not read the cluster metadata yet, or no node has before.
   enum class Match { kSame, kOther, kUnknown };
 
   Match Compare(const v1::DescribeClusterResponse& answer) const;
-  // Takes an answer of the client's own cluster. An answer without a catalog changes nothing.
+  // Takes an answer of the client's own cluster. An answer without cluster metadata changes
+  // nothing.
   void Note(const v1::DescribeClusterResponse& answer);
   bool known() const { return founding_number_.has_value() || !nodes_.empty(); }
 

@@ -2,8 +2,8 @@
 // silent, the flow opens another one, at another node if possible. Its owner begins each stream in
 // `on_open`. The timeout of the flow limits only the time between two streams that work.
 //
-// A stream that the flow has left stays open until Settle, because its end would tell a coordinator
-// that the member has gone. Nothing of it reaches the owner any more.
+// A stream that the flow has left stays open until Settle is called, because its end would tell a
+// coordinator that the member has gone. Nothing of it reaches the owner any more.
 //
 // Thread: the event loop's.
 

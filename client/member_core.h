@@ -3,9 +3,9 @@
 //
 //   standby --> grant --> table complete, lease valid --> function runs --> returns --> release
 //
-// Every event only notes its fact in the partition's Place, and Advance then takes the steps that
-// have become possible. So the order in which a grant, its table and the lease come does not
-// matter.
+// Every event only notes its fact in the partition's PartitionState, and Advance then takes the
+// steps that have become possible. So the order in which a grant, its table and the lease come does
+// not matter.
 //
 // Lifecycle: Start once. After the end nothing refers to the producer or runs on the loop, except a
 // late Leave. Thread: the event loop's, unless a function says otherwise.
@@ -94,7 +94,7 @@ class MemberCore : public std::enable_shared_from_this<MemberCore> {
   void ReturnAfterHangs();
   // Ends the grant, and tells the coordinator as soon as there is one.
   void Release(uint32_t partition);
-  // Sends all releases and readies of this round of the loop together.
+  // Sends all `release` and `ready` messages of this loop iteration together.
   void FlushSoon();
 
   void Set(EventLoop::TimerId* timer, Duration delay, EventLoop::Task task);

@@ -36,7 +36,8 @@ class OwnedShard final : public Shard {
              const std::atomic<MonoTime>& lease_end, const Clock& clock);
 
   // Makes the table follow the events of Offer. Must run before the function. `on_demand` is called
-  // on the function's thread when there is room again, and while an append waits for the table.
+  // on the function's thread when the event queue has space again, and while an append waits for
+  // the table.
   void Follow(const LeadOptions& options, std::function<void()> on_demand);
   // Returns false if no further event should come before `on_demand`.
   bool Offer(TailEvent event, size_t bytes);
@@ -71,7 +72,7 @@ class OwnedShard final : public Shard {
   Producer& producer_;
   const std::atomic<MonoTime>& lease_end_;
   const Clock& clock_;
-  // Follow moves the rows from `table_` to `fold_`.
+  // Follow moves the rows from `table_` to `fold_`, which applies the events.
   TableState table_;
   std::optional<TableFold> fold_;
   std::set<std::string> changed_keys_;

@@ -1,8 +1,8 @@
 // TailMux: serves many tails over one TailMany, each as a TailFlow would.
 //
-// A tail that ends with a passing error is added again after a back-off, at the position of its
+// A tail that ends with a transient error is added again after a back-off, at the position of its
 // TailCursor. So are all tails on a new stream. The stream opens with the first tail. It is not
-// read while the receiver of any tail has no room.
+// read while the receiver of any tail is full.
 //
 // Lifecycle: Stop it before it is destroyed, unless the client has ended. Thread: the event loop's;
 // the constructors run on any.
@@ -87,7 +87,7 @@ class TailMux : public std::enable_shared_from_this<TailMux> {
   std::set<TailPointer> tails_;
   std::map<uint64_t, TailPointer> by_id_;
   std::set<TailPointer> due_;
-  // Their receivers have no room.
+  // Their receivers are full.
   std::set<TailPointer> full_;
   v1::TailManyRequest unsent_;
   uint64_t last_id_ = 0;

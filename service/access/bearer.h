@@ -15,7 +15,7 @@
 namespace quorum::access {
 
 // `header` is the whole value: `Bearer`, and a static token or a JWT. `table` is null while the
-// node has not read the catalog, and `jwts` on a node without --jwt-issuer.
+// node has not read the cluster metadata, and `jwts` on a node without --jwt-issuer.
 //
 // UNAVAILABLE for a static token without a table, because the node cannot judge it yet. Every other
 // error is UNAUTHENTICATED. No message holds a secret.

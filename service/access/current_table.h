@@ -1,5 +1,5 @@
-// CurrentTable: the place where a node's copy of the catalog leaves its newest Table, and where the
-// transport takes it from (CatalogView::Access). Another pointer means another table.
+// CurrentTable: publishes a node's newest ACL table. The reader of the metadata log sets it, and
+// the transport reads it (CatalogView::Access). Another pointer means another table.
 //
 //   const std::shared_ptr<const Table> table = current.Get();
 //   if (table == nullptr) return LeaderNotAvailable();
@@ -21,8 +21,9 @@ class Table;
 
 class CurrentTable {
  public:
-  // Null while the node has not caught up with the catalog, because a replay passes through grants
-  // that were revoked long ago. A thread takes a lock only for its first call after a change.
+  // Null while the node has not caught up with the metadata log, because a replay passes through
+  // grants that were revoked long ago. A thread takes a lock only for its first call after a
+  // change.
   std::shared_ptr<const Table> Get() const;
 
   void Set(std::shared_ptr<const Table> table);

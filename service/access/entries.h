@@ -1,4 +1,4 @@
-// The four kinds of entries that the catalog keeps about access, a change of them, and the checks
+// The four kinds of entries about access in the cluster metadata, a change of them, and the checks
 // that need no knowledge of the cluster. Part of the target `rules`, so quorumctl can check its
 // input exactly as the controller does: it depends on //service/access:rules and calls FindFault.
 //

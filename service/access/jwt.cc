@@ -125,7 +125,8 @@ absl::StatusOr<Identity> JwtVerifier::VerifyUncached(absl::string_view token,
   const absl::StatusOr<nlohmann::json> claims = ParsePart(parts[1], "payload");
   if (!claims.ok()) return claims.status();
   if (!signature.ok()) {
-    // The key of another issuer will never arrive. A stranger is not told the right issuer.
+    // The key of another issuer will never arrive. An unauthenticated caller is not told the right
+    // issuer.
     if (TextMember(*claims, "iss") == wanted_.issuer) return signature;
     return RefuseJwt("the issuer (`iss`) of the JWT is not the node's --jwt-issuer");
   }

@@ -1,4 +1,4 @@
-// Reads the JSON of tokens and key sets, which strangers write.
+// Reads the JSON of tokens and key sets, which is untrusted input.
 //
 // Thread: pure functions.
 

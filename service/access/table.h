@@ -1,4 +1,5 @@
-// Table: the grants, static tokens and quotas of one moment, indexed for the checks of calls.
+// Table: the ACL entries (grants), static tokens and quotas of one moment, indexed for the checks
+// of calls.
 //
 // Guarantees:
 //   1. a table never changes, so a check takes no lock;

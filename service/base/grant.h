@@ -1,5 +1,6 @@
-// Grants: the bindings of a producer's name by which Lead gives a partition to one member of a
-// group. Unlike a binding of InitProducer, a grant names the producer that it replaces, and the
+// Ownership grants. A binding is a log record that gives a producer name to a new producer, and
+// fences the previous one. A grant is the binding by which Lead gives a partition to one member of
+// a group. Unlike a binding of InitProducer, a grant names the producer that it replaces, and the
 // partition remembers its place in the log and its member.
 //
 // Thread: plain values.
@@ -19,7 +20,7 @@ namespace quorum {
 inline constexpr size_t kGrantsMax = 100;
 
 struct OwnershipGrant {
-  // The offset of the binding. All records of earlier owners lie below it.
+  // The fencing token: the offset of the binding. All records of earlier owners lie below it.
   Offset token;
   // The leader epoch of the binding. Offsets can repeat after a recovery, but this pair cannot.
   Epoch leader_epoch;
@@ -62,17 +63,17 @@ struct ConditionalBind {
   uint64_t instance = 0;
 };
 
-// The answer of a partition to a ConditionalBind, or to the question who is bound.
+// The answer of a partition to a ConditionalBind, or to a lookup of who is bound.
 struct BindingReport {
   enum class Outcome {
     // The grant is committed. `holder` is the new one.
     kBound,
-    // Nothing was written, because the call was a question or its condition failed. `holder` is
+    // Nothing was written, because the call was a lookup or its condition failed. `holder` is
     // committed, and was the newest one at some moment during the call.
     kFound,
     // Nothing was written, and nothing was learnt.
     kRefused,
-    // The grant may be committed, now or later. A question never ends so.
+    // The grant may be committed, now or later. A lookup never ends so.
     kUnknown,
   };
   Outcome outcome = Outcome::kRefused;

@@ -1,4 +1,5 @@
-// LogLimit bounds the lines of the log that strangers can cause, such as failed handshakes.
+// LogLimit bounds the lines of the log that unauthenticated callers can cause, such as failed
+// handshakes.
 //
 // Thread: any.
 

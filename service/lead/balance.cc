@@ -11,11 +11,12 @@
 namespace quorum::lead {
 namespace {
 
-// The counts of the members on their way to even shares. Each member may have `base_` seats, and as
-// many as the division leaves over may have one more.
+// The counts of the members on their way to even shares. Each member may have `base_` partitions,
+// and as many as the division leaves over may have one more.
 class Shares {
  public:
-  // Members that have more than the base already get the spare seats, in the order of `ranking`.
+  // Members that have more than the base already get the spare partitions, in the order of
+  // `ranking`.
   Shares(std::vector<size_t> counts, const std::vector<size_t>& ranking, size_t total)
       : counts_(std::move(counts)),
         base_(total / ranking.size()),
@@ -38,8 +39,8 @@ class Shares {
   }
   void Remove(size_t member) { --counts_[member]; }
 
-  // Adds a seat to the member that has the fewest, and among those to the first of the ranking. No
-  // Add may follow.
+  // Adds a partition to the member that has the fewest, and among those to the first of the
+  // ranking. No Add may follow.
   size_t AddToEmptiest() {
     if (emptiest_.empty()) {
       std::vector<Entry> entries;
@@ -81,8 +82,8 @@ std::vector<size_t> CountOwners(size_t members, const std::vector<Assignment>& a
   return counts;
 }
 
-// Members that keep the most come first. So a second plan leaves the spare seats where the first
-// one has put them, and the moves that have begun go on.
+// Members that keep the most come first. So a second plan leaves the spare partitions where the
+// first one has put them, and the moves that have begun go on.
 std::vector<size_t> RankByKept(size_t members, const std::vector<Assignment>& assignments) {
   std::vector<size_t> kept(members);
   for (const Assignment& assignment : assignments) {
@@ -102,7 +103,7 @@ void SpreadOwners(size_t members, std::vector<Assignment>* assignments) {
   CHECK_GE(members, 1u);
   Shares shares(CountOwners(members, *assignments), RankByKept(members, *assignments),
                 assignments->size());
-  // Takes the seat from its owner, if it has to move.
+  // Takes the partition from its owner, if it has to move.
   const auto vacate = [&](const Assignment& assignment) {
     if (!assignment.owner.has_value()) return true;
     if (assignment.pinned || !shares.HasTooMany(*assignment.owner)) return false;

@@ -20,13 +20,14 @@ struct Assignment {
   bool pinned = false;
 };
 
-// Gives each seat an owner, so that no member has two more than another. It changes the fewest
-// owners, and prefers successors and then standbys. Pinned seats may leave the counts uneven.
+// Gives each partition an owner, so that no member has two more than another. It changes the fewest
+// owners, and prefers successors and then standbys. Pinned partitions may leave the counts uneven.
 // `members` is at least 1.
 void SpreadOwners(size_t members, std::vector<Assignment>* assignments);
 
-// Gives each seat a standby other than its owner, so that the counts stay even if any one member
-// fails. It keeps the standbys that fit. Each seat has an owner, and `members` is at least 2.
+// Gives each partition a standby other than its owner, so that the counts stay even if any one
+// member fails. It keeps the standbys that fit. Each partition has an owner, and `members` is at
+// least 2.
 void SpreadStandbys(size_t members, std::vector<Assignment>* assignments);
 
 }  // namespace quorum::lead

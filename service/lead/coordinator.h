@@ -1,8 +1,8 @@
 // Coordinator: decides which member of a group owns which partition of one topic.
 //
 // It only decides whose turn it is. Safety lies in the log of each partition, where a grant is a
-// binding of a producer name. So the state is in memory, and a new coordinator rebuilds it from the
-// claims of the members.
+// record that binds a producer name to the new owner, and so fences the previous one. So the state
+// is in memory, and a new coordinator rebuilds it from the claims of the members.
 //
 // A coordinator lives for one leadership of partition 0: one node, one epoch. It has no thread,
 // clock or socket. Step changes its state and lists effects, and the caller carries them out.

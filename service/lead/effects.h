@@ -82,8 +82,8 @@ struct EndStream {
 
 // --- To partitions. Each call must be answered, at the latest soon after its deadline.
 
-// Begins a read round on partition 0. It has proved the leadership only if this node still leads in
-// the epoch for which the coordinator was made. At most one is out at a time.
+// Begins a ReadIndex round on partition 0. It confirms the leadership only if this node still leads
+// in the epoch for which the coordinator was made. At most one is out at a time.
 struct ConfirmLeadership {
   uint64_t round = 0;
   MonoTime deadline;
@@ -93,7 +93,8 @@ struct ConfirmLeadership {
 struct BindingsCall {
   struct Entry {
     uint32_t partition = 0;
-    // Absent: only ask who is bound. The answer must be committed, and no older than this effect.
+    // Absent: only look up who is bound. The answer must be committed, and no older than this
+    // effect.
     std::optional<ConditionalBind> conditional_bind = std::nullopt;
   };
   std::string group;

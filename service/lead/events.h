@@ -64,7 +64,7 @@ struct StreamGone {
 
 // --- Answers to effects
 
-// Answers ProveLeadership.
+// Answers ConfirmLeadership.
 struct RoundEnded {
   uint64_t round = 0;
   bool proved = false;

@@ -81,7 +81,7 @@ void Group::Finish() {
       }
     }
   }
-  // A question is cheap to repeat, and the next one may go to a leader that lives.
+  // A lookup is cheap to repeat, and the next one may go to a leader that lives.
   FlushCall(&ask_, /*patience=*/4);
   FlushCall(&bind_, /*patience=*/1);
 }

@@ -1,11 +1,12 @@
 // Group: the members of one name and the partitions that they share (docs/internals/lead.md).
 //
 // A handler only changes the state, and marks the partitions and members that it concerns. Finish
-// then plans if that is due, advances the marked partitions, and lists the effects. So a step costs
-// what it changes. Only a plan and the check that comes once per timeout walk all partitions.
+// then computes a new assignment (plan) if that is due, advances the marked partitions, and lists
+// the effects. So a step costs what it changes. Only a plan and the check that comes once per
+// timeout walk all partitions.
 //
-// group.cc has the course of a step, group_members.cc the life of a member, group_partitions.cc
-// that of a partition, and group_plan.cc who should own what.
+// group.cc has the course of a step, group_members.cc the lifecycle of a member,
+// group_partitions.cc that of a partition, and group_plan.cc who should own what.
 //
 // Thread: that of the coordinator.
 
@@ -130,7 +131,8 @@ class Group {
   MonoTime check_at_ = kNever;
   // The latest `turn` of a partition that was taken.
   MonoTime guarded_until_ = MonoTime::min();
-  // Partitions to advance at a time, and after the next round. Entries may be out of date.
+  // Partitions to advance at a time, and after the next ReadIndex round. Entries may be out of
+  // date.
   std::set<std::pair<MonoTime, uint32_t>> timers_;
   std::set<uint32_t> awaiting_round_;
 

@@ -1,4 +1,4 @@
-// The life of a member: it joins with claims, is greeted, sends heartbeats, and goes.
+// The lifecycle of a member: it joins with claims, is sent Joined, sends heartbeats, and goes.
 
 #include <algorithm>
 #include <tuple>

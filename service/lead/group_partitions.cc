@@ -1,4 +1,4 @@
-// The life of a partition: free, binding, bound, owned, revoked, and free again.
+// The lifecycle of a partition: free, binding, bound, owned, revoked, and free again.
 
 #include <algorithm>
 #include <chrono>

@@ -55,12 +55,12 @@ struct Member {
   // The present stream has got Joined. No other message is sent before that.
   bool joined_sent = false;
   bool leaving = false;
-  // Joined waits for this round, and until `claims_until` for the leaders of `claims`.
+  // Joined waits for this ReadIndex round, and until `claims_until` for the leaders of `claims`.
   uint64_t join_round = 0;
   std::map<uint32_t, Claim> claims;
   MonoTime claims_until = kNever;
 
-  // The heartbeats that wait for their rounds.
+  // The heartbeats that wait for their ReadIndex rounds.
   std::deque<PendingHeartbeat> pending_heartbeats;
   // Then the member loses everything.
   ConfirmedDeadline expiry;
@@ -69,7 +69,7 @@ struct Member {
 
   // The last plan has counted with the member as it is now.
   bool planned = false;
-  // A free partition waits until the member is greeted.
+  // A free partition waits until the member has been sent Joined.
   bool inherits = false;
 
   // The partitions whose `owner` or `reader` it is.
@@ -84,7 +84,7 @@ struct PartitionState {
     kFree,
     // A binding is requested.
     kBinding,
-    // The binding is committed, and the grant waits for a round.
+    // The binding is committed, and the grant waits for a ReadIndex round.
     kBound,
     kOwned,
     // The owner was sent Revoke.

@@ -6,7 +6,7 @@
 namespace quorum::lead {
 namespace {
 
-// A leader that hands over fails each round at once, until its epoch ends.
+// A leader that transfers its leadership fails each round at once, until its epoch ends.
 constexpr Duration kPauseAfterFailedRound = std::chrono::milliseconds(20);
 
 }  // namespace

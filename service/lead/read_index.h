@@ -1,4 +1,4 @@
-// ReadIndexRounds: the read rounds by which a coordinator shows that it still is one
+// ReadIndexRounds: the rounds by which a coordinator confirms that its node still leads partition 0
 // (docs/internals/lead.md, "ReadIndex"). All groups of a topic share them.
 //
 // Thread: plain values.
@@ -20,7 +20,7 @@ class ReadIndexRounds {
   uint64_t Now(MonoTime now) { return By(now); }
   uint64_t Soon(Duration pace) { return By(began_at_ + pace); }
 
-  // True if this round or a later one has proved the leadership.
+  // True if this round or a later one has confirmed the leadership.
   bool Covers(uint64_t round) const { return round <= proved_; }
 
   // Begins the next round, if one is due and none is out.
@@ -44,11 +44,12 @@ class ReadIndexRounds {
   MonoTime paused_until_ = MonoTime::min();
 };
 
-// A moment that counts as passed only when a round that began after it has proved the leadership.
-// The clock alone is not enough: a coordinator that was paused sees all its deadlines pass.
+// A moment that counts as passed only when a round that began after it has confirmed the
+// leadership. The clock alone is not enough: a coordinator that was paused sees all its deadlines
+// pass.
 class ConfirmedDeadline {
  public:
-  // Has passed, and needs no proof.
+  // Has passed, and needs no confirmation.
   ConfirmedDeadline() = default;
   explicit ConfirmedDeadline(MonoTime at) : at_(at), round_(std::nullopt) {}
 

@@ -38,7 +38,7 @@ void OnHandOver(State& state, const HandOverRequested& event, StepContext& conte
   }
   if (event.successor == state.self) return;
   if (event.successor.has_value() && !state.voters.Latest().Contains(*event.successor)) return;
-  // The successor may have to finish one sync, and then needs another one for the last records.
+  // The successor may have to finish one fsync, and then needs another one for the last records.
   const Duration patience = state.config.fetch_timeout / 2 + 2 * context.sync_time;
   leader->hand_over = HandOver{event.successor, context.now + patience, event.must_leave};
 }
@@ -54,8 +54,8 @@ void ContinueHandOver(State& state, StepContext& context) {
   }
   const char* reason = state.shutting_down ? "shutting down" : "leadership transfer";
   BecomeResigned(state, hand_over.successor, reason, context);
-  // The successor may need several slow syncs before it can announce itself. If this replica has
-  // the faster disk and campaigned meanwhile, it would win again after each hand-over.
+  // The successor may need several slow fsyncs before it can announce itself. If this replica has
+  // the faster disk and campaigned meanwhile, it would win again after each leadership transfer.
   if (!hand_over.successor.has_value() || state.shutting_down) return;
   std::get<Resigned>(state.role).election_deadline += 2 * state.config.fetch_timeout;
 }

@@ -1,5 +1,6 @@
-// Soundness: whether a replica would carry the majority of its partition now, and if not, why. The
-// leader's shard judges it (service/shard/peers/voter_health.h). `quorumctl status`, the health
+// Soundness is the health of a voter: whether the majority of its partition could rely on it now,
+// and if not, why. The leader's shard judges it (service/shard/peers/voter_health.h). `quorumctl
+// status`, the health
 // of a node and the placement of replicas all use that one judgement. No rule of the protocol does.
 //
 // Thread: plain values.
@@ -16,8 +17,8 @@ enum class Soundness {
   kRefilling,
   kLoading,
 
-  // A replica in one of these states is *weak*. It keeps its leader in office, but appends or the
-  // next election would wait for it if the majority needed it.
+  // A replica in one of these states is degraded (IsWeak). It still counts for the leader's
+  // CheckQuorum, but appends or the next election would wait for it if the majority needed it.
   kNoRoom,
   kRolledBack,
   kStalled,

@@ -1,4 +1,4 @@
-// Each reason why a plan waits, with its name in DescribeQuorum and in /metrics.
+// Each reason why a reassignment (plan) waits, with its name in DescribeQuorum and in /metrics.
 #pragma once
 
 #include <array>

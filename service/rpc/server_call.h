@@ -62,12 +62,13 @@ class ServerCall {
   virtual const CallOrigin& origin() const = 0;
   // The other end of the connection as HOST:PORT, for logs.
   virtual std::string RemoteAddress() const = 0;
-  // The caller as the entrance has judged it, before the handler runs. Null on a shared port.
+  // The caller as the authorizer has authenticated it, before the handler runs. Null on a shared
+  // port.
   const std::shared_ptr<Caller>& caller() const { return caller_; }
   void set_caller(std::shared_ptr<Caller> caller) { caller_ = std::move(caller); }
   // The caller has gone, or the deadline has passed.
   virtual bool IsCancelled() const = 0;
-  // The gate has ended the call. IsCancelled is true too, although the caller has not gone.
+  // The authorizer has ended the call. IsCancelled is true too, although the caller has not gone.
   virtual bool IsInterrupted() const { return false; }
   // The server has begun to shut down.
   virtual bool IsStopping() const = 0;

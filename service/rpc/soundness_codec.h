@@ -1,4 +1,5 @@
-// Translates raft::Soundness to and from the wire (proto/quorum/v1/common.proto).
+// Translates raft::Soundness, the health of a voter, to and from the wire
+// (proto/quorum/v1/common.proto).
 //
 // Thread: pure functions.
 

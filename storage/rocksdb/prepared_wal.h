@@ -1,5 +1,5 @@
-// Gives each WAL its size ahead of the writes. A sync of a file that has grown must also write the
-// inode, which is a second write to the disk.
+// Gives each WAL its size ahead of the writes. An fsync of a file that has grown must also write
+// the inode, which is a second write to the disk.
 //
 // RocksDB allocates the blocks of a WAL in advance anyway, but behind the end of the file. Here the
 // same call moves the end too, so zeros follow the last record (torn_tail.h). RocksDB cuts them off

@@ -12,7 +12,7 @@
 namespace quorum::storage {
 namespace {
 
-// Narrows the keys of a damaged table to those between its sound beginning and its sound end, so
+// Narrows the keys of a damaged table to those between its intact beginning and its intact end, so
 // that the other replicas in the table can start. The keys stay if no block of data is damaged.
 void NarrowToDamage(const rocksdb::Options& options, const std::string& path, DamagedKeys* keys) {
   rocksdb::SstFileReader reader(options);

@@ -1,5 +1,5 @@
-// WriteMark: the last bytes of each write in a WAL. With it, recovery judges a broken write without
-// trusting any byte that a client has chosen (torn_tail.cc).
+// WriteMark: a trailer, the last bytes of each write in a WAL. With it, recovery judges a broken
+// write without trusting any byte that a client has chosen (torn_tail.cc).
 //
 // RocksDB's framing is not enough for that. A value can hold a whole WAL, with valid headers and
 // checksums. And a CRC is linear, so a value can be built whose lost sector leaves the checksum

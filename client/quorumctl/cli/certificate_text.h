@@ -1,4 +1,4 @@
-// Words for the names and the end of a certificate or a token.
+// Formats the names and the expiry of a certificate or a token.
 //
 // Thread: any.
 

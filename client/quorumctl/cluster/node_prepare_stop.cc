@@ -109,7 +109,8 @@ class StopPreparation {
 
   Step Look() {
     const NoticeResult noticed = SetStopNotice(http_, "wanted");
-    // Strangers can flood the HTTP port of a secured node, so its silence proves nothing.
+    // Unauthenticated callers can flood the HTTP port of a secured node, so its silence proves
+    // nothing.
     if (noticed == NoticeResult::kSilent && session_.options.credentials == nullptr)
       return Silent();
     if (NobodyRunsAt(session_.options.bootstrap)) {

@@ -5,7 +5,7 @@
 // wait if all nodes are about to stop.
 //
 // The leaders notice a lost voter only after seconds, and cannot know that one is about to stop. So
-// a voter counts only if its node also answers a direct question, and has not begun to stop. Of two
+// a voter counts only if its node also answers a direct probe, and has not begun to stop. Of two
 // nodes that both want to stop, the one with the higher id goes first.
 //
 // Thread: pure functions.

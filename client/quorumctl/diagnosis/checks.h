@@ -1,4 +1,4 @@
-// The checks of Diagnose (findings.h), and the words for numbers that they share with the output of
+// The checks of Diagnose (findings.h), and the number formatting that they share with the output of
 // `quorumctl doctor`. Each check adds its findings.
 //
 // Thread: pure functions.
@@ -48,7 +48,7 @@ void CheckRacks(const Survey& survey, Findings* found);
 
 // From here on, retention by time stops (the alarm clocks_disagree).
 inline constexpr double kClockFarApartSeconds = 600;
-// The offset and the doubt (SurveyedNode) of the clock in the middle. It counts as right, because
+// The offset and the uncertainty (SurveyedNode) of the median clock. It counts as right, because
 // that of this machine may be the wrong one.
 std::pair<Duration, Duration> MedianClock(const Survey& survey);
 

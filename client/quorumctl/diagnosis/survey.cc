@@ -182,7 +182,7 @@ std::vector<SurveyedNode> Surveyor::AskNodes(const SurveyOptions& options) {
     AddAnswerOfBootstrap(answers[address], cluster_.cluster_id(), lacks_address, &nodes);
   }
   for (auto kept = node_clients_.begin(); kept != node_clients_.end();) {
-    // The cluster that a client has met first may have been the wrong one.
+    // The cluster that a client has reached first may have been the wrong one.
     const SurveyedNode& answer = answers[kept->first];
     const bool misled = answer.error.has_value() &&
                         answer.error->reason == v1::ERROR_REASON_INCONSISTENT_CLUSTER_ID;

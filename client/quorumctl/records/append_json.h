@@ -26,7 +26,7 @@ struct JsonRecord {
   bool reset = false;
   // The partition that `tail` has read the line from.
   std::optional<uint64_t> partition;
-  // Why the line is probably a mistake, although it is valid; empty if there is no such doubt.
+  // Why the line is probably a mistake, although it is valid; empty otherwise.
   std::string doubt;
 };
 

@@ -19,14 +19,14 @@ struct VoterCount {
   // Also true if the majority is lost already.
   bool IsAtLastMajority() const { return IsShortOfVoters() && NeedsVoter(/*is_weak=*/false); }
 
-  // Whether no majority remains if one of the counted voters stops. A weak voter still votes, so it
-  // may stop beside other weak ones.
+  // Whether no majority remains if one of the counted voters stops. A degraded voter still votes,
+  // so it may stop beside other degraded ones.
   bool NeedsVoter(bool is_weak) const { return (is_weak ? sound + weak : sound) <= majority(); }
 
   size_t voters = 0;
   // The size of the assignment; 0 if it is unknown.
   size_t assigned = 0;
-  // The voters in these states of service/raft/soundness.h. The others are missing.
+  // The healthy and the degraded voters (service/raft/soundness.h). The others are missing.
   size_t sound = 0;
   size_t weak = 0;
 };

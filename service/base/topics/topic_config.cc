@@ -159,7 +159,7 @@ absl::StatusOr<CleanupPolicy> ParseTopicConfig(const TopicConfig& config, Cleanu
   return base;
 }
 
-// Other logs may hold records without a key, and a folded log has lost its history.
+// Other logs may hold records without a key, and a compacted log has lost its history.
 absl::Status CheckPolicyChange(const CleanupPolicy& before, const CleanupPolicy& after) {
   if ((before.kind == Kind::kCompact) == (after.kind == Kind::kCompact)) return absl::OkStatus();
   return absl::InvalidArgumentError(absl::StrCat(

@@ -1,5 +1,6 @@
-// A thread that posts work to an event loop, and has nothing else to do, may run the loop's round
-// itself. That saves waking the loop's thread, which costs more than a short round.
+// A thread that posts work to an event loop, and has nothing else to do, may run the loop's next
+// iteration (round) itself. That saves waking the loop's thread, which costs more than a short
+// round.
 //
 //   Borrower borrower;
 //   ... completions, which post to loops ...

@@ -175,7 +175,8 @@ Judgement Judge(const Facts& facts, const AccessAlteration& alteration) {
   if (auto refusal = RefuseFeature(facts, Feature::kAccess, "ACLs, bearer tokens and quotas")) {
     return *std::move(refusal);
   }
-  // A founder that has not led yet may hold the revoked one among its first administrators.
+  // An initial voter that has not led yet may hold the revoked one among its initial
+  // administrators.
   if (!facts.catalog.access_founded() && !judgement.records.empty() &&
       RevokesAdminOrToken(alteration.change)) {
     judgement.Write(AccessFounded());
@@ -184,7 +185,7 @@ Judgement Judge(const Facts& facts, const AccessAlteration& alteration) {
   return judgement;
 }
 
-// The records that a recovery has lost may have written and revoked the first administrators.
+// The records that a recovery has lost may have written and revoked the initial administrators.
 bool NeedsInitialAdmins(const Facts& facts) {
   return facts.config.first_admins.size() > 0 && !facts.catalog.access_founded() &&
          facts.catalog.generation() == 0;

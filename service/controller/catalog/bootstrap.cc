@@ -1,9 +1,9 @@
-// Decides the first change of a new catalog (judgement.h): its format level, its founding number,
-// and the first administrators. These follow later if the first controller was formatted without.
+// Decides the first change of a new catalog (judgement.h): its format level, its bootstrap id, and
+// the initial administrators. These follow later if the first controller was formatted without.
 //
-// `quorumd format` writes the level into the directory of each founder, but only as a wish. The
-// directory has that level when the catalog has committed it. So a founder that is formatted late,
-// by a newer program than the others, writes nothing that they cannot read.
+// `quorumd format` writes the level into the directory of each initial voter, but only as a
+// request. The directory has that level when the catalog has committed it. So an initial voter that
+// is formatted late, by a newer program than the others, writes nothing that they cannot read.
 
 #include <algorithm>
 #include <cstdint>

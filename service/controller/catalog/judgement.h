@@ -1,5 +1,6 @@
-// Decides whether a change of the catalog is allowed, and which records make it. The catalog must
-// hold all earlier changes, and the list of live nodes must be fresh (leader/leader.h).
+// Decides whether a change of the catalog (the applied metadata log) is allowed, and which records
+// make it. The catalog must hold all earlier changes, and the list of live nodes must be fresh
+// (leader/leader.h).
 //
 // Thread: pure functions.
 
@@ -24,7 +25,7 @@
 
 namespace quorum::controller {
 
-// Replaces deletion records of level 0 by tombstones, so that a fold can remove them.
+// Replaces deletion records of format level 0 by tombstones, so that a compaction can remove them.
 struct DeletionSweep {};
 
 // The first change of a new catalog, or the part of it that an earlier controller did not know
@@ -34,7 +35,8 @@ struct ClusterBootstrap {};
 // The next step that a recovered catalog needs (recovery_changes.cc).
 struct CatalogRepair {};
 
-// The controller's own changes: new assignments, and the end of moves that were reported as done.
+// The controller's automatic changes: new assignments, and the end of reassignments that were
+// reported as done.
 struct Rearrangement {};
 struct Settlement {};
 
@@ -43,7 +45,7 @@ using ChangeRequest =
                  ClusterUpgrade, DeletionSweep, CatalogRepair, QuorumAlteration, DrainRequest,
                  RemovalRequest, Rearrangement, Settlement, ClusterBootstrap, AccessAlteration>;
 
-// The nodes that the controller has heard.
+// The liveness of the nodes, as the controller sees it.
 struct NodeLiveness {
   // How long a registered directory had been silent when `live` was made. The silence counts from
   // the start of this leadership at the earliest, because a new controller has heard nobody yet.
@@ -53,7 +55,7 @@ struct NodeLiveness {
   }
 
   std::set<NodeId> live;
-  // The nodes whose replica of the catalog is weak (soundness.h). New replicas avoid them.
+  // The nodes whose replica of the catalog is degraded (soundness.h). New replicas avoid them.
   std::set<NodeId> weak;
   // The voters of `__metadata` when `live` was made.
   VoterSet metadata_voters;
@@ -114,7 +116,7 @@ Judgement Judge(const Facts& facts, const DeletionSweep& sweep);
 
 // --- access_changes.cc ---
 Judgement Judge(const Facts& facts, const AccessAlteration& alteration);
-// True if this node has first administrators that the catalog still takes, and their records.
+// True if this node has initial administrators that the catalog still takes, and their records.
 bool NeedsInitialAdmins(const Facts& facts);
 std::vector<RecordFields> EncodeFirstAdmins(const Facts& facts);
 // The refusal of a topic that would pass a quota of partitions; absent for any other.
@@ -151,9 +153,9 @@ enum class StartVerdict {
   kAccepted,
   // A later start of the same directory has registered.
   kSuperseded,
-  // The directory has forgotten something.
+  // The directory has lost acknowledged writes.
   kRefused,
-  // It is not known whether the directory has forgotten something.
+  // It is not known whether the directory has lost acknowledged writes.
   kUncertain,
 };
 StartVerdict JudgeStart(const Facts& facts, const BrokerRegistration& registration);

@@ -20,7 +20,7 @@ TopicId TopicOf(const CatalogRecord& record) {
   return TopicId(0);
 }
 
-// Notes which of the dead records a fold has removed.
+// Notes which of the dead records a compaction has removed.
 void NoteFolds(const RecordBatch& control, DeadRecords* dead) {
   const absl::StatusOr<std::vector<ControlRecord>> records = DecodeControlBatch(control);
   if (!records.ok()) return;
@@ -125,7 +125,7 @@ void CatalogFollower::OnRead(const shard::ReadResult& result) {
     return;
   }
   read_at_ = loop_.now + config_.retry;
-  // The replica is quarantined, loads a snapshot, is being refilled, or its disk fails.
+  // The replica is quarantined, loads a snapshot, is being rebuilt, or its disk fails.
   if (result.error == raft::RaftError::kBrokerNotAvailable && !failed_) FollowElsewhere();
 }
 
@@ -187,7 +187,7 @@ void CatalogFollower::TakeRead(const shard::ReadResult& result) {
     if (!ApplyBatch(batch, &changed)) return;
   }
   if (!result.batches.empty()) Publish(changed);
-  // Only after the last committed record. After a restart or during a refill this node reads old
+  // Only after the last committed record. After a restart or during a rebuild this node reads old
   // records again, and it may already know of newer starts.
   if (!result.loading && catalog_.position() >= result.exposed) LearnStarts();
   const bool new_epoch = seen_epoch_ != result.hint.epoch;
@@ -335,7 +335,7 @@ void CatalogFollower::OnFetched(const ReplicaKey& asked, const shard::FetchAnswe
   }
   if (!read.has_value()) return;
   TakeRead(*read);
-  // After an answer with records there may be more, so the next question follows at once. After one
+  // After an answer with records there may be more, so the next request follows at once. After one
   // without records it would get the same answer.
   if (read->batches.empty()) read_at_ = loop_.now + config_.retry;
 }
@@ -351,7 +351,7 @@ void CatalogFollower::OnHead(const ReplicaKey& from, const LogStart* start) {
   source_.set_cursor(start->point());
 }
 
-// The reports have their own timer, because a question to a dead node takes a whole timeout. A
+// The reports have their own timer, because a request to a dead node takes a whole timeout. A
 // report does not name its start, so only the registered process sends one.
 MonoTime CatalogFollower::ReportAlive() {
   if (!report_at_.has_value() || failed_) return kNever;

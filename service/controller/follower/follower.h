@@ -1,5 +1,5 @@
-// Follows the catalog: reads this node's own replica of `__metadata` and applies the committed
-// records in order.
+// Maintains the catalog, which is the applied metadata log: reads this node's own replica of
+// `__metadata` and applies the committed records in order.
 //
 // Two states follow from the reading. `caught_up` allows this node to create and delete replicas.
 // `leads` makes it the controller; it is set only after the node has read everything up to its own
@@ -25,11 +25,12 @@
 
 namespace quorum::controller {
 
-// Counts the dead records of the log above the last loaded image: tombstones, and records whose key
-// has a newer one. A start of the process replays them for nothing.
+// Counts the obsolete records of the log above the last loaded snapshot image: tombstones, and
+// records whose key has a newer one. A start of the process replays them for nothing.
 struct DeadRecords {
   uint64_t total = 0;
-  // The values of `total` at the newest offer of a fold, and at the end of the adopted image.
+  // The values of `total` when the newest compaction was requested, and at the end of the current
+  // snapshot image.
   uint64_t offered = 0;
   uint64_t folded = 0;
   // The offset after the newest record, and when it was read.
@@ -37,7 +38,8 @@ struct DeadRecords {
   MonoTime changed_at;
 };
 
-// Hears the news of a CatalogFollower, in the middle of its work. So it must not call the follower.
+// Gets the events of a CatalogFollower, in the middle of its work. So it must not call the
+// follower.
 class CatalogListener {
  public:
   virtual ~CatalogListener() = default;
@@ -64,7 +66,7 @@ class CatalogFollower {
   // Tells the controller that this node is alive, if that is due. Returns the time of the next
   // report, or kNever.
   MonoTime ReportAlive();
-  // Sets CatalogView::CaughtUp. The grants are shown only while it is true.
+  // Sets CatalogView::CaughtUp. The ACL entries are published only while it is true.
   void ShowCaughtUp(bool caught_up);
   // See NodeController::Introduce.
   void Introduce(const std::vector<ReplicaKey>& nodes) { source_.set_introduced(nodes); }
@@ -128,7 +130,7 @@ class CatalogFollower {
   // The time of the next report. Absent while the node reads its own replica.
   std::optional<MonoTime> report_at_;
   bool caught_up_ = false;
-  // The table of the views lacks a record of the access.
+  // The published ACL table lacks an applied record.
   bool access_changed_ = false;
   bool failed_ = false;
   bool leads_ = false;

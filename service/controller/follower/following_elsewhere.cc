@@ -35,7 +35,7 @@ const shard::FetchAnswerEntry* EntryOf(const shard::PeerResult& result, const Re
 
 }  // namespace
 
-// An answer that misses its deadline is thrown away, so on a thin line a fixed size would never
+// An answer that misses its deadline is thrown away, so on a slow link a fixed size would never
 // arrive. The size doubles only after a full answer that took less than half of its time.
 void CatalogSource::FitAnswerBytes(MonoTime asked_at,
                                    const std::optional<shard::LaneResponse>& response) {
@@ -58,7 +58,7 @@ void CatalogSource::Send(const ReplicaKey& to, Batch batch,
   loop_.FetchAsNode(to, lane, std::move(batch), answered);
 }
 
-// The next node to ask. If an answer has named a leader, only every second question goes to it,
+// The next node to ask. If an answer has named a leader, only every second request goes to it,
 // because it may be outdated.
 std::optional<ReplicaKey> CatalogSource::NextRespondent(const Catalog& catalog) {
   const size_t turn = next_++;

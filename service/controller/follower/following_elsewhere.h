@@ -1,7 +1,7 @@
-// Follows the catalog through another node, while this node's own replica of `__metadata` cannot be
-// read because it is quarantined or far behind, or its disk fails. Otherwise this node would never
-// learn that a partition was deleted. It would keep the data, and campaign for partitions that no
-// other node has.
+// Reads the metadata log, from which the catalog is built, through another node, while this node's
+// own replica of `__metadata` cannot be read because it is quarantined or far behind, or its disk
+// fails. Otherwise this node would never learn that a partition was deleted. It would keep the
+// data, and campaign for partitions that no other node has.
 //
 // This node sends a Fetch as a node (shard::AsNode) to the voters of `__metadata` and the other
 // known nodes in turn, until one of them names the leader. Such a Fetch acknowledges nothing, so
@@ -64,17 +64,17 @@ class CatalogSource {
   const ControllerConfig& config_;
   // Voters of `__metadata`, as this node's replica knows them.
   std::vector<ReplicaKey> peers_;
-  // Nodes that the search for the cluster has found last.
+  // Nodes that cluster discovery has found last.
   std::vector<ReplicaKey> introduced_;
   // The leader and the epoch in the newest answer.
   std::optional<ReplicaKey> leader_;
   Epoch epoch_;
-  // Counts the questions, so that the nodes are asked in turn.
+  // Counts the requests, so that the nodes are asked in turn.
   size_t next_ = 0;
   // The end of the last batch that was read from any replica, or the start of another node's log.
   // The next Fetch begins there. The catalog may be further, because an image names no epoch.
   OffsetAndEpoch cursor_;
-  // How many bytes the next question asks for. It follows what the line carries in time.
+  // How many bytes the next request asks for. It adapts to the throughput of the link.
   size_t answer_bytes_ = 4 << 10;
 };
 

@@ -1,5 +1,5 @@
-// Builds a new catalog from an image of `__metadata`, when the records that this node needs next
-// were folded away (docs/internals/snapshots.md).
+// Builds a new catalog (the applied metadata log) from a snapshot image of `__metadata`, when the
+// records that this node needs next were removed by compaction (docs/internals/snapshots.md).
 //
 // An image has no tombstones, so it cannot be applied to the old catalog: deleted topics would
 // stay. And a part of an image is no catalog that ever existed: it lacks live topics, and this node

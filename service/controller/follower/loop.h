@@ -1,6 +1,7 @@
-// ControllerLoop: the settings, the seams and the time of the present round, which all parts of a
-// node's controller share. Answers come on other threads. The loop carries each one into a later
-// round, so no part needs a lock. Later and the results of Here may be called from any thread.
+// ControllerLoop: the settings, the interfaces to other layers (`seams`) and the time of the
+// present loop iteration (round), which all parts of a node's controller share. Answers come on
+// other threads. The loop carries each one into a later round, so no part needs a lock. Later and
+// the results of Here may be called from any thread.
 //
 // Thread: the controller's thread.
 

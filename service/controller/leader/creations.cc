@@ -18,15 +18,15 @@ constexpr size_t kMarkedAtOnceMax = 5'000;
 ReplicaKey Respondent(CreationWatch* watch, const PartitionPlan& plan) {
   const size_t turn = watch->next++;
   if (!watch->leader.has_value()) return plan.assignment[turn % plan.assignment.size()];
-  // The known leader may be outdated, so only every second question goes to it.
+  // The known leader may be outdated, so only every second request goes to it.
   if (turn % 2 == 0) return *watch->leader;
   return plan.assignment[turn / 2 % plan.assignment.size()];
 }
 
 }  // namespace
 
-// The log of the partition is committed below `end`. A restored log is born with its origin as such
-// an end.
+// The log of the partition is committed below `end`. A restored log is created with its origin as
+// such an end.
 void Creations::NoteCommitted(PartitionId id, Offset end) {
   const auto found = creations_.find(id);
   if (found != creations_.end() && end > found->second.origin.offset) {

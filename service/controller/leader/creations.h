@@ -1,6 +1,6 @@
 // Marks partitions as created, on the leader of `__metadata`.
 //
-// A partition is "creating" in the catalog until its first voter set is committed in the
+// A partition is "creating" in the cluster metadata until its first voter set is committed in the
 // partition's own log. If this node has a replica of the partition, the controller asks that
 // replica. But the replica may be quarantined or cut off from its leader, so the controller asks
 // the other replicas too. They get a Fetch of this node (shard::AsNode). A leader that
@@ -27,7 +27,7 @@ struct CreationWatch {
   OffsetAndEpoch origin;
   Epoch epoch;
   std::optional<ReplicaKey> leader;
-  // Counts the questions, so that the replicas are asked in turn.
+  // Counts the requests, so that the replicas are asked in turn.
   size_t next = 0;
   // This node's own replica was asked last, so another one is asked next.
   bool asked_here = false;

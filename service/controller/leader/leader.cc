@@ -42,8 +42,8 @@ void CatalogLeader::OnAppended(const shard::AppendResult& appended) {
   }
 }
 
-// Gives an answer without records when a read round has proved that this node still leads. Nobody
-// else changes the catalog in its epoch, so the answer is still true then.
+// Gives an answer without records when a ReadIndex round has confirmed that this node still leads.
+// Nobody else changes the catalog in its epoch, so the answer is still true then.
 void CatalogLeader::ProveAndFinish() {
   shard::DescribeCall call;
   call.partition = kMetadataPartition;
@@ -142,7 +142,7 @@ void CatalogLeader::RepairIfDue() {
   Begin();
 }
 
-// The birth goes before all other changes too, because it sets the first ids.
+// The bootstrap goes before all other changes too, because it sets the first ids.
 void CatalogLeader::BootstrapIfDue() {
   if (!follower_.leads() || under_way_.has_value() || loop_.now < bootstrap_at_) return;
   if (!AwaitsBootstrap(MakeFacts())) return;

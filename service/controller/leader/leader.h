@@ -1,4 +1,4 @@
-// Changes the catalog, on the leader of `__metadata`.
+// Changes the catalog (the applied metadata log), on the leader of `__metadata`.
 //
 // Each change is checked against the catalog; a new topic needs a free name, for example. The check
 // is worthless if it misses an earlier change that is already committed. Two rules prevent that.
@@ -7,8 +7,8 @@
 // checked them. If another node has become the leader meanwhile, the append is refused.
 //
 // The caller is answered after the change was read back. An answer without records has no commit
-// that proves the leadership: a newer leader may have deleted the topic that "already exists". Such
-// an answer waits for a read round.
+// that confirms the leadership: a newer leader may have deleted the topic that "already exists".
+// Such an answer waits for a ReadIndex round.
 //
 // Thread: the controller's thread.
 
@@ -42,7 +42,7 @@ struct ChangeUnderWay {
   // The offset of its first record; absent until that is committed.
   std::optional<Offset> offset;
   // The answer for the caller after the change was read back. It is a refusal if the catalog
-  // records a refused start.
+  // records a refused node registration.
   ControllerResult result;
   TopicId topic;
 };

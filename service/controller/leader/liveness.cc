@@ -13,7 +13,7 @@ bool Liveness::IsOfThisLeadership(const shard::PartitionDescription& metadata) c
 
 // A node may be silent for 1.5 fetch timeouts, which is also the time that a leader allows its
 // voters. With the fetch timeout alone, a node with a slow disk could count as dead, because it
-// syncs between two fetches.
+// fsyncs between two fetches.
 bool Liveness::CountLive(const shard::PartitionDescription& metadata) {
   if (!IsOfThisLeadership(metadata)) return false;
   std::set<NodeId> live;

@@ -145,7 +145,7 @@ void Planning::NotePresence() {
     nodes.emplace(id, same ? known->second : Presence{live, loop_.now});
   };
   for (const auto& [id, broker] : catalog_.brokers()) note(id);
-  // A founder may never have registered.
+  // An initial voter may never have registered.
   for (const Voter& voter : nodes_.metadata_voters) note(voter.key.id);
   leader_epoch_.nodes = std::move(nodes);
 }

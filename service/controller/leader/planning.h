@@ -1,9 +1,9 @@
 // Makes the controller's own changes of assignments, on the leader of `__metadata`.
 //
 // arrangement.h decides what moves. That decision reads every partition, which an idle cluster must
-// not do. So this file keeps the few facts that the decision depends on besides the catalog: which
-// nodes are alive, since when, and how many moves are running. It asks again only when the catalog
-// or one of these facts has changed.
+// not do. So this file keeps the few facts that the decision depends on besides the catalog (the
+// applied metadata log): which nodes are alive, since when, and how many reassignments are running.
+// It asks again only when the catalog or one of these facts has changed.
 //
 // All times begin with this leadership. A new controller therefore waits longer than it must, and
 // never too short.

@@ -13,7 +13,7 @@ constexpr size_t kDoublingsMax = 5;
 }  // namespace
 
 // The voters take turns in the order of their keys, and the first turn goes to the one after this
-// node. So several nodes that have failed do not hand over only to each other.
+// node. So several nodes that have failed do not transfer the leadership only to each other.
 ReplicaKey ControllerResignation::NextLeader(const VoterSet& voters) const {
   std::vector<ReplicaKey> others;
   for (const Voter& voter : voters) {

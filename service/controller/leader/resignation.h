@@ -1,10 +1,10 @@
-// Hands over the leadership of `__metadata` while this node cannot act on the catalog. Its replica
-// is sound and would go on leading, so the cluster would have no controller.
+// Transfers the leadership of `__metadata` while this node cannot apply its records. Its replica is
+// healthy and would go on leading, so the cluster would have no controller.
 //
 // The next leader may have failed too. For example, several nodes may run an old version that does
-// not know a new kind of record. So each hand-over of this node goes to another voter, until one of
-// them can read the catalog. If all have failed, they would elect without end. So the pause after a
-// hand-over doubles each time.
+// not know a new kind of record. So each transfer from this node goes to another voter, until one
+// of them can read the metadata log. If all have failed, they would elect without end. So the pause
+// after a transfer doubles each time.
 //
 // Thread: the controller's thread.
 
@@ -30,7 +30,7 @@ class ControllerResignation : CatalogUser {
 
   // An answer of this node's replica of `__metadata` is awaited.
   bool handing_over_ = false;
-  // How often this node has handed over, and when it may do so again.
+  // How often this node has transferred the leadership, and when it may do so again.
   size_t hand_overs_ = 0;
   MonoTime hand_over_at_;
 };

@@ -31,7 +31,7 @@ bool LocalPlans::MustGo(const PartitionPlan& plan) const {
   return plan.id != kMetadataPartition && !Names(plan.assignment, config_.self);
 }
 
-// False if the replica must be told later. A birth asks for the call again.
+// False if the replica must be told later. The creation of the replica asks for the call again.
 bool LocalPlans::TellPlan(PartitionId id) {
   const PartitionPlan* plan = catalog_.FindPlan(id);
   if (!replicas_.IsOpen(id) || plan == nullptr || plan->life != PartitionLife::kCreated) {
@@ -73,7 +73,7 @@ void LocalPlans::IntroduceIfStranded(const PartitionPlan& plan, bool hears_leade
   }
 }
 
-// The plan may have changed since the question. So the answer counts only if it carries the version
+// The plan may have changed since the request. So the answer counts only if it carries the version
 // of the present plan.
 void LocalPlans::OnPlanDescribed(const shard::PartitionDescription& found) {
   const PartitionPlan* plan = catalog_.FindPlan(found.partition);
@@ -94,8 +94,8 @@ void LocalPlans::OnPlanDescribed(const shard::PartitionDescription& found) {
   }
 }
 
-// A report may be lost. The next round of questions makes it again, until the catalog shows that
-// the move has ended.
+// A report may be lost. The next round of requests makes it again, until the catalog shows that the
+// move has ended.
 void LocalPlans::SendFinished() {
   const std::vector<FinishedPlan> finished = std::exchange(finished_, {});
   if (!follower_.hint().leader.has_value()) return;

@@ -1,10 +1,11 @@
-// Connects the plans in the catalog with the replicas of this node (docs/internals/voters.md).
+// Connects the plans (partition assignments) in the cluster metadata with the replicas of this node
+// (docs/internals/voters.md).
 //
 // Each replica is told its plan, and the leader among them follows it without further help. Two
-// events end a move, and this node looks for both. Its replica leads and has reached the plan: the
-// controller of the cluster must hear that. Or its replica has read its own committed removal: the
-// data can go. Only replicas of moving partitions and replicas that are no longer assigned are
-// asked, so an idle node asks none.
+// events end a reassignment, and this node looks for both. Its replica leads and has reached the
+// plan: the controller of the cluster must hear that. Or its replica has read its own committed
+// removal: the data can go. Only replicas of moving partitions and replicas that are no longer
+// assigned are asked, so an idle node asks none.
 //
 // Thread: the controller's thread.
 
@@ -31,8 +32,8 @@ class LocalPlans : CatalogUser {
   // The record was applied, and may have changed the plans of local replicas.
   void NotePlans(const CatalogRecord& record);
   void OnReplaced() { all_untold_ = true; }
-  // The replica of `from` is stranded. If this plan has removed it, the local replica listens to it
-  // again.
+  // The replica of `from` is stranded: it was removed, and hears no leader. If this plan has
+  // removed it, the local replica listens to it again.
   void Readmit(const ReplicaKey& from, const FinishedPlan& finished);
   // The replica was created or deleted, so it knows no plan.
   void ResetPlan(PartitionId id);
@@ -64,7 +65,8 @@ class LocalPlans : CatalogUser {
   std::set<PartitionId> untold_;
   bool all_untold_ = true;
   std::map<PartitionId, SentPlan> told_;
-  // Removed replicas that hear no leader: since when, or when they last introduced themselves.
+  // Removed replicas that hear no leader: since when, or when they last contacted the other
+  // replicas.
   std::map<PartitionId, MonoTime> stranded_since_;
   // Replicas that move, or that are no longer assigned.
   ReplicaPoll watched_;

@@ -9,7 +9,7 @@
 namespace quorum::controller {
 namespace {
 
-// The pause between two requests for a partition doubles, and after so many the wish is given up.
+// The pause between two requests for a partition doubles, and after so many the replica gives up.
 constexpr int kRequestsMax = 6;
 // The check is not urgent, and it runs while the node copies. To describe a thousand replicas at
 // once takes their shard 3 ms, which the appends of that moment would wait for.
@@ -19,8 +19,8 @@ bool IsSwitchedOn(const ControllerConfig& config) {
   return config.leader_return_after > Duration::zero();
 }
 
-// The replica has reached the watermark of its leader since it was opened. The age of that proof
-// says nothing, because an idle partition gets no answers.
+// The replica has reached the watermark of its leader since it was opened. The age of that
+// confirmation says nothing, because an idle partition gets no answers.
 bool IsCaughtUp(const shard::PartitionDescription& found) {
   return found.hears_leader && !found.loading && found.as_of.has_value();
 }
@@ -76,7 +76,7 @@ void PreferredLeaderElection::Request(PartitionId id, const shard::PartitionDesc
                           config_.request_timeout);
 }
 
-// Looks at the next wish that is due.
+// Looks at the next pending request that is due.
 void PreferredLeaderElection::AskNext() {
   auto next = pending_.upper_bound(cursor_);
   for (size_t left = pending_.size(); left > 0; --left, ++next) {

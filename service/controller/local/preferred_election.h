@@ -1,11 +1,13 @@
-// Brings leaderships back to their preferred leader, after its start and after a move.
+// Preferred leader election: brings leaderships back to the first replica of the assignment, after
+// its node has started and after a reassignment.
 //
 // The preferred leader asks, because only it knows whether all its replicas have caught up. A node
 // that took leaderships earlier would serve its clients while its disk is busy with old records.
-// It asks for one partition at a time, because each hand-over delays the appends of its partition.
+// It asks for one partition at a time, because each leadership transfer delays the appends of its
+// partition.
 //
-// A wish ends when this node was seen to lead. So an idle node does nothing, and a leader that an
-// operator chooses later stays.
+// A pending request ends when this node was seen to lead. So an idle node does nothing, and a
+// leader that an operator chooses later stays.
 //
 // Thread: the controller's thread.
 
@@ -29,11 +31,13 @@ class PreferredLeaderElection : CatalogUser {
   void NoteOpened(PartitionId id) { pending_[id] = ElectionRequest(); }
   // This node will ask for the leadership if it is the preferred leader of the partition.
   void RequestPreferredElection(PartitionId id);
-  // A move has given this node a new replica. No leadership returns before that one has caught up.
+  // A reassignment has given this node a new replica. No leadership returns before that one has
+  // caught up.
   void AwaitCopy(PartitionId id);
   // Returns the time of the next request, or kNever.
   MonoTime ReturnLeaders();
-  // Hands over to `asker` if this node leads the partition and `asker` is its preferred leader.
+  // Transfers the leadership to `asker` if this node leads the partition and `asker` is its
+  // preferred leader.
   void TransferToPreferred(PartitionId id, const ReplicaKey& asker);
 
  private:
@@ -54,7 +58,7 @@ class PreferredLeaderElection : CatalogUser {
   std::map<PartitionId, ElectionRequest> pending_;
   PartitionId cursor_;
   // Since then this node checks whether its replicas have caught up. Each new replica sets it
-  // again. Absent without wishes.
+  // again. Absent without pending requests.
   std::optional<MonoTime> began_;
   // The replicas that were not seen caught up yet.
   ReplicaPoll behind_;

@@ -1,10 +1,10 @@
 // A node's part in a recovery from a lost majority (docs/internals/voters.md).
 //
-// A recovery is applied to stopped nodes, so the catalog knows nothing of it. Each node therefore
-// compares its directory with the catalog, and reports what the catalog lacks: recovered
-// partitions, lost directories, and the topics and moves that a recovered catalog has forgotten. In
-// the other direction it tells its replicas of the recoveries that the catalog knows, because an
-// old voter may never meet the new leader.
+// A recovery is applied to stopped nodes, so the catalog (the applied metadata log) knows nothing
+// of it. Each node therefore compares its directory with the catalog, and reports what the catalog
+// lacks: recovered partitions, lost directories, and the topics and reassignments that a recovered
+// catalog has forgotten. In the other direction it tells its replicas of the recoveries that the
+// catalog knows, because an old voter may never meet the new leader.
 //
 // Thread: the controller's thread.
 

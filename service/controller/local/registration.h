@@ -1,5 +1,5 @@
-// Registers this process in the catalog: once after each start, and again if the catalog describes
-// it differently.
+// Registers this process in the catalog (the applied metadata log): once after each start, and
+// again if the catalog describes it differently.
 //
 // Thread: the controller's thread.
 

@@ -1,7 +1,7 @@
-// Creates and deletes the replicas of this node as the catalog demands
-// (docs/internals/architecture.md, "The metadata log"). A replica that starts with the wrong voters
-// could elect a leader without the committed records, and a replica that is deleted too early loses
-// data. So there are five rules:
+// Creates and deletes the replicas of this node as the catalog, which is the applied metadata log,
+// demands (docs/internals/architecture.md, "The metadata log"). A replica that starts with the
+// wrong voters could elect a leader without the committed records, and a replica that is deleted
+// too early loses data. So there are five rules:
 //
 //   1. Nothing is done before the catalog was read up to a high watermark that a leader has named
 //      since this start, or while a newer catalog is loaded.
@@ -9,9 +9,9 @@
 //      and directory, the directory never held the partition, no earlier process has acted on its
 //      creation, and the catalog still says "creating". Every other replica starts without voters.
 //   3. Data is deleted only after a committed record has deleted the partition, never because
-//      another node does not know the partition. A fold removes that record. So a topic counts as
-//      deleted if a complete catalog lacks it and has given out its id. A replica of a living topic
-//      is deleted only after it has read its own committed removal (local_plans.h).
+//      another node does not know the partition. Compaction removes that record. So a topic counts
+//      as deleted if a complete catalog lacks it and has given out its id. A replica of a living
+//      topic is deleted only after it has read its own committed removal (local_plans.h).
 //   4. The votes of a deleted replica are kept in its tombstone, and a later replica of the
 //      partition starts with them.
 //   5. From format level 1 on, the tombstones of a deleted topic are dropped. No replica is created

@@ -27,7 +27,7 @@ bool ShardSettings::TellPolicy(PartitionId id) {
   return local->second == ReplicaLifecycle::kOpen && loop_.Post(id, shard::PolicyCall{id, policy});
 }
 
-// A leader folds by itself only after a segment of records, and after as many bytes as the image
+// A leader compacts by itself only after a segment of records, and after as many bytes as the image
 // has. Deleting most topics may write less, and every later start would read them all.
 bool ShardSettings::IsWorthFolding() const {
   const uint64_t dead = follower_.dead().total - follower_.dead().folded;

@@ -2,11 +2,11 @@
 // rely on these settings.
 //
 // A user who has lengthened a retention expects that the records stay. But the leader of a
-// partition may be cut off from the catalog, and still know the short retention. So each node gets
-// the high watermark of `__metadata` by a read round, once in each renewal period. When it has read
-// that far and has told its replicas, retention may run until two periods after the question. A
-// change that the answer lacks was acknowledged after the question, so it is in force two periods
-// later.
+// partition may be cut off from the metadata log, and still know the short retention. So each node
+// gets the high watermark of `__metadata` by a ReadIndex round, once in each renewal period. When
+// it has read that far and has told its replicas, retention may run until two periods after the
+// request. A change that the answer lacks was acknowledged after the request, so it is in force two
+// periods later.
 //
 // Thread: the controller's thread.
 
@@ -30,7 +30,7 @@ class ShardSettings : CatalogUser {
   void NoteSettings(TopicId topic);
   void OnRewound() { confirmed_ = Confirmation(); }
   void TellShards();
-  // Proves from time to time that the catalog is current.
+  // Confirms periodically, by ReadIndex, that the catalog (the applied metadata log) is current.
   void RenewView();
   MonoTime NextRenewal() const { return renew_at_ > loop_.now ? renew_at_ : kNever; }
   // The format level that every shard has got.

@@ -88,7 +88,8 @@ std::optional<CallError> DecodeChange(const v1::AlterAccessRequest& request,
 }  // namespace
 
 void ServeAlterAccess(const ClientCall<v1::AlterAccessRequest, v1::AlterAccessResponse>& call) {
-  // Otherwise a stranger could prepare a grant for the time after the cluster is secured.
+  // Otherwise an unauthenticated caller could prepare a grant for the time after the cluster is
+  // secured.
   if (call.options.caller == nullptr) {
     return call.Fail(
         CallError(v1::ERROR_REASON_UNAUTHENTICATED,

@@ -187,7 +187,7 @@ class RoutedBinding : public RoutedCall {
     done_(BindingAnswer{entry_.partition, report_, std::move(error_)}, leader_epoch_);
   }
 
-  // No attempt of a wish was unknown, because none follows such an attempt.
+  // No attempt of a conditional bind was unknown, because none follows such an attempt.
   void Refuse(const CallError& error) override {
     report_ = BindingReport();
     error_ = CallError(error).Refused().ToRpc();

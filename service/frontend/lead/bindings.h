@@ -1,6 +1,6 @@
-// ExchangeBindings makes grants in many partitions of a topic, and asks who is bound there
-// (service/base/grant.h). Each partition is routed to its leader. Those with the same leader travel
-// in one call, which this node makes with its own rights.
+// ExchangeBindings writes ownership grants in many partitions of a topic, and looks up which
+// producer is bound there (service/base/grant.h). Each partition is routed to its leader. Those
+// with the same leader travel in one call, which this node makes with its own rights.
 //
 // Thread: any.
 
@@ -46,7 +46,7 @@ struct BindingAnswer {
 
 // Each entry gets exactly one answer. `take` runs once or several times, so that a partition
 // without a leader does not delay the others. It runs on any thread, perhaps before this returns,
-// and must return at once. A wish of unknown outcome is not repeated.
+// and must return at once. A conditional bind of unknown outcome is not repeated.
 //
 // The node's shutdown waits for the last answer (Peers::Hold). After it, all entries are refused.
 void ExchangeBindings(ClientParts& parts, BindingsCall call,

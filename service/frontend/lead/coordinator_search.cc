@@ -157,7 +157,7 @@ class StreamSearch final : public CoordinatorSearch {
     }
   }
 
-  // A catalog that is still being read may show a former format level.
+  // Cluster metadata that is still being read may show a former format level.
   std::variant<FoundPartition, CallError> Find() const override {
     std::variant<FoundPartition, CallError> found = CoordinatorSearch::Find();
     if (!kIsMember || std::holds_alternative<CallError>(found)) return found;

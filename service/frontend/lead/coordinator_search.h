@@ -1,5 +1,6 @@
 // Finds the coordinator of a topic, which is the leader of its partition 0, and gives it a stream
-// or a question: directly on this node, and through a relay or a forwarded call on another.
+// or a DescribeOwners call: directly on this node, and through a relay or a forwarded call on
+// another.
 //
 // A stream stays with the first coordinator that takes it. After that one's end the client must
 // call again, because only a member knows its claims.

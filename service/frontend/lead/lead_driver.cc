@@ -105,8 +105,8 @@ void LeadDriver::Take(lead::StreamId id, const v1::LeadRequest& request) {
   stream->Resume();
 }
 
-// An earlier coordinator may have granted a partition that this node's catalog does not show yet.
-// The stream is not resumed meanwhile, so its messages keep their order.
+// An earlier coordinator may have granted a partition that this node's cluster metadata does not
+// show yet. The stream is not resumed meanwhile, so its messages keep their order.
 void LeadDriver::Defer(lead::StreamId id, const v1::LeadRequest& request) {
   CallOptions options;
   options.cancelled = [&parts = parts_, stream = members_.at(id).stream] {
@@ -245,7 +245,7 @@ void LeadDriver::Count(const lead::Census& census) {
 }
 
 void LeadDriver::FollowCatalog() {
-  // While the node loads an image of the catalog, its copy may lack the topic.
+  // While the node loads a snapshot of the metadata log, its copy may lack the topic.
   if (has_ended() || !parts_.catalog.CaughtUp()) return;
   const auto topic = parts_.catalog.FindTopic(topic_.name);
   if (topic == nullptr) {
@@ -254,7 +254,7 @@ void LeadDriver::FollowCatalog() {
                    .With("topic", topic_.name));
   }
   if (const auto replaced = CheckTopicId(CallOptions(), *topic, topic_.id)) return End(*replaced);
-  // A recovered catalog may show fewer partitions until it finds the others.
+  // Recovered cluster metadata may show fewer partitions until it finds the others.
   const bool grew = topic->partitions.size() > topic_.partition_count;
   // A second coordinator in this epoch would not wait for the leases of the first one.
   if (grew && Planted(Plant::kGrowthReplacesCoordinator)) return Resign();

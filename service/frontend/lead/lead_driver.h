@@ -3,8 +3,8 @@
 // also serves the topic's watchers.
 //
 // The shard reports the end of the leadership, and the driver then ends all streams. That report
-// only saves the members time. A stuck shard sends none, but it proves no ReadIndex either, so the
-// coordinator extends no lease.
+// only saves the members time. A stuck shard sends none, but it completes no ReadIndex round
+// either, so the coordinator extends no lease.
 //
 // Lifecycle: owned by LeadDrivers. Thread: the lead thread.
 
@@ -86,7 +86,7 @@ class LeadDriver : public std::enable_shared_from_this<LeadDriver> {
     std::string shown;
   };
 
-  // A message that names an unknown partition, after its wait for a current catalog.
+  // A message that names an unknown partition, after its wait for current cluster metadata.
   struct Deferred {
     lead::StreamId stream = 0;
     v1::LeadRequest request;

@@ -7,7 +7,7 @@
 namespace quorum::transport {
 namespace {
 
-// A change of the catalog visits all drivers, so the changes of this time share one visit.
+// A change of the cluster metadata visits all drivers, so the changes of this time share one visit.
 constexpr Duration kCatalogChangePause = std::chrono::milliseconds(100);
 
 }  // namespace
@@ -15,7 +15,7 @@ constexpr Duration kCatalogChangePause = std::chrono::milliseconds(100);
 LeadDrivers::LeadDrivers(ClientParts& parts, LeadObserver observer)
     : parts_{parts, std::make_shared<LeadThread>(parts.scheduler), std::move(observer)} {}
 
-// A catalog that is still being read may show former settings, such as a shorter timeout.
+// Cluster metadata that is still being read may show former settings, such as a shorter timeout.
 std::shared_ptr<LeadDriver> LeadDrivers::For(const shard::PartitionDescription& own) {
   const controller::CatalogView& catalog = parts_.client.catalog;
   if (!own.ready_leader || own.hands_over || !catalog.CaughtUp()) return nullptr;

@@ -31,14 +31,14 @@ class LeadDrivers : public std::enable_shared_from_this<LeadDrivers> {
   const std::shared_ptr<LeadThread>& thread() const { return parts_.thread; }
 
  private:
-  // Makes the next change of the catalog call OnCatalogChanged.
+  // Makes the next change of the cluster metadata call OnCatalogChanged.
   void WatchCatalog();
   void OnCatalogChanged();
 
   LeadParts parts_;
-  // At most one for each topic. An ended one stays until the catalog changes.
+  // At most one for each topic. An ended one stays until the cluster metadata changes.
   std::map<TopicId, std::shared_ptr<LeadDriver>> drivers_;
-  // Null while nothing waits for the catalog.
+  // Null while nothing waits for the cluster metadata.
   std::shared_ptr<const std::function<void()>> catalog_waiter_;
 };
 

@@ -18,7 +18,7 @@ namespace quorum::transport {
 // Returns the name of a group, which a request may leave empty.
 std::string GroupNamed(const std::string& name);
 
-// These check all that needs no catalog. `prefix` leads to the fields `topic` and `name`.
+// These check all that needs no cluster metadata. `prefix` leads to the fields `topic` and `name`.
 std::optional<CallError> CheckGroup(const std::string& prefix, const std::string& topic,
                                     const std::string& name);
 std::optional<CallError> CheckJoin(const v1::LeadRequest::Join& join);

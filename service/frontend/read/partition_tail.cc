@@ -23,7 +23,7 @@ namespace quorum::transport {
 namespace {
 
 constexpr Duration kFailedReadPause = std::chrono::milliseconds(50);
-// A shard answers no call of a replica whose role is not synced, and a read may hang in the disk.
+// A shard answers no call of a replica whose role is not fsynced, and a read may hang in the disk.
 constexpr Duration kShardAnswerMax = std::chrono::milliseconds(3'500);
 
 }  // namespace

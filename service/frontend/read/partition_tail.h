@@ -7,7 +7,7 @@
 // message at a time is in memory.
 //
 // Lifecycle: owned by shared_ptr. Open or Begin, then OnSent after each message, and Close when the
-// outlet has ended. Completions of the shard hold a reference: a late one finds that the stream has
+// sink has ended. Completions of the shard hold a reference: a late one finds that the stream has
 // ended, and does nothing. Thread: any, one step at a time; Close at any time.
 
 #pragma once

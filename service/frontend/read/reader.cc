@@ -50,7 +50,7 @@ CallError ReplicaFailed() {
                    "this node cannot serve its replica of the partition");
 }
 
-// For a replica that loads a snapshot, is being refilled, or lacks its image.
+// For a replica that loads a snapshot, is being rebuilt, or lacks its image.
 CallError ReplicaLoading() { return Behind("is loading a snapshot"); }
 
 // Returns null if the records cannot be turned into text.

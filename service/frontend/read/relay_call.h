@@ -66,7 +66,7 @@ class RelayCall : public RoutedCall {
   v1::TailRequest request_;
   const Hooks hooks_;
   const std::shared_ptr<AnswerWatch> watch_;
-  // Whether the catalog has named a replica on another node since the start.
+  // Whether the cluster metadata has named a replica on another node since the start.
   mutable bool had_others_;
   // The error of the first stalled replica; OK if there was none.
   grpc::Status stalled_;

@@ -65,13 +65,13 @@ void TailFeeds::Leave(PartitionId partition, uint64_t tail) {
 void TailFeeds::Withdraw(uint64_t tail, Feed* feed) {
   const std::shared_ptr<Group> group = feed->tails.at(tail).group.lock();
   if (group != nullptr && group->waiters.erase(tail) > 0 && group->waiters.empty()) {
-    feed->groups.erase(group->question);
+    feed->groups.erase(group->read_key);
   }
 }
 
 // A tail stays in its group while it sends a heartbeat, so that the shard needs no new call.
 void TailFeeds::Wait(uint64_t tail, uint64_t ticket, const shard::ReadCall& call, Done done) {
-  const ReadKey question{call.from, call.continues, call.position, call.seen->Version()};
+  const ReadKey read_key{call.from, call.continues, call.position, call.seen->Version()};
   std::weak_ptr<Group> added;
   {
     MutexLock lock(&mutex_);
@@ -82,8 +82,8 @@ void TailFeeds::Wait(uint64_t tail, uint64_t ticket, const shard::ReadCall& call
     LastWait& last = feed.tails[tail];
     // The deadline of this wait has passed on another thread, which has begun the next one.
     if (ticket < last.ticket) return;
-    std::shared_ptr<Group>& group = feed.groups[question];
-    if (group == nullptr) added = group = std::make_shared<Group>(Group{question, call});
+    std::shared_ptr<Group>& group = feed.groups[read_key];
+    if (group == nullptr) added = group = std::make_shared<Group>(Group{read_key, call});
     if (last.group.lock() != group) Withdraw(tail, &feed);
     last = {ticket, group};
     group->waiters[tail] = std::move(done);
@@ -119,7 +119,7 @@ void TailFeeds::Answer(const std::weak_ptr<Group>& weak, shard::ReadResult resul
     if (group == nullptr || group->waiters.empty()) return;
     delivery->waiters.swap(group->waiters);
     Feed& feed = feeds_.at(group->call.partition);
-    feed.groups.erase(group->question);
+    feed.groups.erase(group->read_key);
     if (has_batches && feed.tails.size() > kFewTails) {
       const MonoTime now = parts_.clock.Now();
       const Duration cost = message_cost_ * static_cast<int64_t>(delivery->waiters.size());
@@ -155,7 +155,7 @@ void TailFeeds::Probe() {
       if (serves && !stuck) continue;
       for (const auto& [partition, feed] : feeds_) {
         if (&parts_.shards.ForPartition(partition) != watch.shard) continue;
-        for (const auto& [question, group] : feed.groups) failed.emplace_back(group);
+        for (const auto& [read_key, group] : feed.groups) failed.emplace_back(group);
       }
     }
   }

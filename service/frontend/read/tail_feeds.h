@@ -1,5 +1,5 @@
-// TailFeeds holds the tails of a node that wait for news of their replicas
-// (docs/adr/0030-tails-share-reads-and-a-budget.md). A waiting tail costs no work.
+// TailFeeds holds the tails of a node that wait for new records or a status change of their
+// replicas (docs/adr/0030-tails-share-reads-and-a-budget.md). A waiting tail costs no work.
 //
 //   * Tails that wait at the same position share one call, which the shard keeps until it has news.
 //     They get its answer one after the other, so that they share its encoding too.
@@ -64,7 +64,7 @@ class TailFeeds : public std::enable_shared_from_this<TailFeeds> {
       std::tuple<Offset, bool, OffsetAndEpoch, decltype(shard::ReplicaStatus().Version())>;
   // Owns the call in the shard.
   struct Group {
-    ReadKey question;
+    ReadKey read_key;
     shard::ReadCall call;
     // By tail. Empty after the answer.
     std::map<uint64_t, Done> waiters = {};

@@ -1,16 +1,15 @@
 // TailTurns bounds the memory of one TailMany stream, and shares it fairly among its tails.
 //
 // Each tail has at most one message in memory, but thousands of messages of 1 MiB are too many. So
-// a tail with a backlog reads only in its *turn*, which reserves room in a window until the message
-// exists. The message then takes its real size until the client has it. A tail at the end of its
-// log cannot hold a turn while it waits. Its records are taken if the window is half empty.
+// a tail with a backlog reads only in its *turn*, which reserves bytes in a window until the
+// message exists. The message then takes its real size until the client has it. A tail at the end
+// of its log cannot hold a turn while it waits. Its records are taken if the window is half empty.
 // Otherwise it drops them, and has a backlog from then on.
 //
 // Guarantees:
 //   1. Turns are given in the order of the requests, and only while the window is not full.
 //   2. Tails without a turn fill only half of the window, so they cannot keep others from theirs.
-//   3. A turn lapses after kTurnMax, so a partition that does not answer holds up no other for
-//   long.
+//   3. A turn expires after kTurnMax, so a partition that does not answer delays no other for long.
 //
 // Thread: a plain value.
 
@@ -40,7 +39,7 @@ class TailTurns {
   void Ask(Tail tail, size_t bytes, Work work);
   // Ends the tail's turn, or its wait for one.
   void GiveUp(Tail tail);
-  // Begins the turns for which there is room, and returns their work.
+  // Begins the turns that fit into the window, and returns their work.
   std::vector<Work> Give(MonoTime now);
   void ExpireTurns(MonoTime now);
 

@@ -20,7 +20,7 @@ constexpr size_t kUnreadCallBytes = kStreamWindowBytes + (8 << 10);
 constexpr Duration kMemoryWaitMax = std::chrono::milliseconds(500);
 // A call whose message takes longer to arrive is refused if other calls wait for memory.
 constexpr Duration kArrivalMax = std::chrono::seconds(5);
-// A kept stream ends if the next request takes longer to arrive.
+// A request stream ends if the next request takes longer to arrive.
 constexpr Duration kStreamIdleMax = std::chrono::seconds(1);
 // A stream whose first request has not come by then gives up its memory if others wait for it.
 constexpr Duration kFirstRequestGrace = kMemoryWaitMax / 5;
@@ -120,7 +120,7 @@ class ExchangeLoop final : public Reactor,
     // The first request arrives. It may take long, because the line may be slow.
     kReads,
     kServes,
-    // A kept stream waits for a further request.
+    // A request stream waits for a further request.
     kIdle,
     kEnds,
     kDone,

@@ -1,9 +1,9 @@
-// An Exchange is one request with its answer. A unary call has one, and a kept stream has one after
-// the other. So one handler serves both.
+// An Exchange is one request with its answer. A unary call has one, and a long-lived request stream
+// has one after the other. So one handler serves both.
 //
 //   arrives -> [waits for memory] -> request is read -> served -> answered
 //                                         ^                           |
-//                                         +------ a kept stream ------+
+//                                         +---- a request stream -----+
 //
 // A method with a budget reads a request only when the node has memory for it. Otherwise thousands
 // of large appends could use up the memory of the node before any code of ours could refuse one. A
@@ -12,8 +12,8 @@
 //
 // Such a stream holds memory while it waits for its next request, because the client may send that
 // at any time. So the node ends it when it is idle, and when other calls need the memory. Every
-// kept stream ends when the node stops. That status is a refusal too: a request that crosses it is
-// never executed.
+// request stream ends when the node stops. That status is a refusal too: a request that crosses it
+// is never executed.
 //
 // Thread: the functions run on a poller; UnaryAnswer::Finish on any thread.
 

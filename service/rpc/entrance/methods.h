@@ -26,7 +26,8 @@ struct RequestBudget {
 enum class Repeat {
   kNever,
   kAlways,
-  // Only a request that says so: an append with a producer's stamp, or a change with validate_only.
+  // Only a request that says so: an append with a producer id and sequence, or a change with
+  // validate_only.
   kIfMarked,
 };
 

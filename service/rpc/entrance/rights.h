@@ -24,7 +24,7 @@ enum class Right {
   kObserve,
   kOperate,
   kAdmin,
-  // The caller is a node. No grant gives this right.
+  // The caller is a node. No ACL entry gives this right.
   kNode,
 };
 

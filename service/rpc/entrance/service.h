@@ -1,4 +1,4 @@
-// Service is the base of every gRPC service of a node, and so the one entrance of all calls. A
+// Service is the base of every gRPC service of a node, and so the one entry point of all calls. A
 // service adds its handlers by the names of their methods:
 //
 //   NodeService::NodeService(...) : Service("quorum.v1.NodeService") {

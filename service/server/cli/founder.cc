@@ -1,13 +1,13 @@
 // Gathers the evidence for the bootstrap rule (service/server/founding/rule.h), and executes it.
 //
-// A founding has three steps, and the process may end after each:
+// A bootstrap has three steps, and the process may end after each:
 //
 //   1. The file `claim` in the data directory gets a new directory id.
-//   2. The mark is created with that id.
+//   2. The marker is created with that id.
 //   3. The directory is formatted with that id, and `claim` is removed.
 //
-// The mark comes before the formatting, because a formatted directory serves at its next start
-// without a look at the mark. The file comes first, so that the next run knows its own mark.
+// The marker comes before the formatting, because a formatted directory serves at its next start
+// without a look at the marker. The file comes first, so that the next run knows its own marker.
 
 #include <atomic>
 #include <chrono>
@@ -76,13 +76,13 @@ class Founder {
     return std::nullopt;
   }
 
-  // True if the directory has made the mark in this run, or found its own.
+  // True if the directory has made the marker in this run, or found its own.
   bool marked() const { return format_.request.initial_voters.has_value(); }
 
  private:
   std::string ClaimPath() const { return absl::StrCat(format_.data_dir, "/", kClaimFile); }
 
-  // Turns the request into a founding, or leaves it a join.
+  // Turns the request into a bootstrap, or leaves it a join.
   std::optional<FatalError> Decide() {
     // The lock comes first, so that a wrong directory is refused before any wait.
     std::unique_ptr<storage::DirectoryLock> lock;
@@ -123,7 +123,8 @@ class Founder {
     return evidence;
   }
 
-  // Sets the step that follows. After a failure, the next round reads what has become of the mark.
+  // Sets the step that follows. After a failure, the next round reads what has become of the
+  // marker.
   std::optional<FatalError> MakeMark(BootstrapEvidence evidence, BootstrapStep* step) {
     if (claimed_.IsZero()) {
       claimed_ = DrawDirectoryId();
@@ -160,7 +161,7 @@ void WarnOfMissingMark(const MarkerLocation& place, absl::string_view why) {
                << ". The node starts anyway, and its next start tries again";
 }
 
-// Gives a mark to a cluster that was founded without one, or has lost it.
+// Gives a marker to a cluster that was bootstrapped without one, or has lost it.
 void MarkExistingCluster(const MarkerLocation& place, const storage::NodeIdentity& node) {
   const MarkerState mark = ReadMarker(place);
   if (mark.kind == MarkerState::Kind::kPresent) return;

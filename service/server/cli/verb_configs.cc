@@ -80,8 +80,8 @@ std::optional<FatalError> CheckNewClusterId(const Flags& flags) {
 // The least memory that is useful: room for a few of the largest messages.
 constexpr size_t kMemoryMaxLeast = size_t{64} << 20;
 
-// Half of the free space is kept for votes, the catalog and deletions. Data that is on its way to
-// the disk must leave half of that, or it fills the disk after records are refused already.
+// Half of the free space is kept for votes, the metadata log and deletions. Data that is on its way
+// to the disk must leave half of that, or it fills the disk after records are refused already.
 uint64_t DiskFreeNeeded(const ServeConfig& config) { return 4 * config.shard.unsynced_bytes_max; }
 
 // All log lines leave the process through standard error (log_output.h), so that neither a stuck
@@ -241,7 +241,7 @@ std::optional<FatalError> HashAdminToken(const std::string& path, std::string* s
   return std::nullopt;
 }
 
-// Reads --admin and --admin-token-file, the first administrators of a new cluster.
+// Reads --admin and --admin-token-file, the initial administrators of a new cluster.
 std::optional<FatalError> LoadAdminFlags(const Flags& flags, FormatConfig* config) {
   if (flags.admin.empty() && flags.admin_token_file.empty()) return std::nullopt;
   if (flags.join) {
@@ -393,7 +393,8 @@ std::optional<FatalError> LoadFounderConfig(const Flags& flags,
   }
   const Voter& founder = *flags.founder;
   if (founder.key.id != flags.serve.node) return std::nullopt;
-  // A founder without witnesses founds at once, which is right only for a cluster of one node.
+  // A founder without required peers bootstraps at once, which is right only for a cluster of one
+  // node.
   const std::vector<std::string>& bootstrap = flags.serve.bootstrap;
   const bool has_others =
       std::any_of(bootstrap.begin(), bootstrap.end(),

@@ -59,7 +59,7 @@ MarkerState ReadMarker(const MarkerLocation& place) {
 
 absl::Status CreateMarker(const MarkerLocation& place, const std::string& cluster_id,
                           DirectoryId directory) {
-  // The mark has no labels and no owner, so that no tool takes it for a part of a release and
+  // The marker has no labels and no owner, so that no tool takes it for a part of a release and
   // prunes it.
   nlohmann::json mark = {{"apiVersion", "v1"}, {"kind", "ConfigMap"}, {"immutable", true}};
   mark["metadata"]["name"] = place.name;

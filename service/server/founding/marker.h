@@ -1,4 +1,5 @@
-// The mark: a ConfigMap which says that the cluster has existed. It outlives all volumes.
+// The bootstrap marker: a ConfigMap which says that the cluster has existed. It outlives all
+// volumes.
 //
 // Thread: any. The calls block.
 
@@ -27,8 +28,8 @@ bool IsKubernetesName(const std::string& text);
 
 MarkerState ReadMarker(const MarkerLocation& place);
 
-// Creates the mark atomically. ALREADY_EXISTS if there is one. After any other error, the mark may
-// have been made.
+// Creates the marker atomically. ALREADY_EXISTS if there is one. After any other error, the marker
+// may have been made.
 absl::Status CreateMarker(const MarkerLocation& place, const std::string& cluster_id,
                           DirectoryId directory);
 

@@ -1,4 +1,5 @@
-// Asks a node whether it has met its cluster. The answer stands on the page /metrics, because
+// Asks a node whether it has ever joined its cluster. The answer stands on the page /metrics,
+// because
 // nodes of release 0.1.0 have it there too.
 //
 // Thread: any. ProbePeer blocks.
@@ -16,7 +17,7 @@ namespace quorum::server {
 ProbeResult ParseProbeResult(const std::string& address, const std::string& metrics,
                              const std::string& cluster_id);
 
-// Asks each IP address of the name. One node that has met the cluster outweighs all others.
+// Asks each IP address of the name. One node that has joined the cluster outweighs all others.
 ProbeResult ProbePeer(const Address& address, const std::string& cluster_id);
 
 }  // namespace quorum::server

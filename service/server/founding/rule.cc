@@ -49,7 +49,7 @@ void CheckMarker(const MarkerState& mark, DirectoryId claimed, std::vector<std::
 
 BootstrapStep DecideBootstrap(const BootstrapEvidence& evidence) {
   using Kind = BootstrapStep::Kind;
-  // A join is always safe, so it needs neither the mark nor all witnesses.
+  // A join is always safe, so it needs neither the marker nor all required peers.
   if (const ProbeResult* veto = FindVeto(evidence)) {
     return {Kind::kJoin,
             absl::StrCat("node ", veto->node.value(), " at ", veto->address, " has met it")};

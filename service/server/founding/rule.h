@@ -1,8 +1,8 @@
-// The founding rule: what a founder with a blank data directory does next
-// (docs/operations/bootstrap.md).
+// The bootstrap rule: what a founder (the node that may bootstrap the cluster) with a blank data
+// directory does next (docs/operations/bootstrap.md).
 //
 // A blank directory may be the first of a new cluster, or the replacement of a lost one. A second
-// founding would begin an empty history under the old name. So the founder needs proof that there
+// bootstrap would begin an empty history under the old name. So the founder needs proof that there
 // is no cluster, and silence is no proof.
 //
 // Thread: pure functions.
@@ -20,7 +20,7 @@ namespace quorum::server {
 // The answer from one address.
 struct ProbeResult {
   enum class Kind {
-    // No node of this cluster has answered the question.
+    // No node of this cluster has answered the probe.
     kSilent,
     kNeverJoined,
     kJoined,
@@ -34,14 +34,14 @@ struct ProbeResult {
   std::string failure = {};
 };
 
-// The answer of the apiserver about the mark.
+// The answer of the apiserver about the marker.
 struct MarkerState {
   enum class Kind { kUnknown, kAbsent, kPresent };
 
   // Of the ConfigMap.
   std::string name;
   Kind kind = Kind::kUnknown;
-  // The directory that has made the mark; zero if the mark names none.
+  // The directory that has made the marker; zero if the marker names none.
   DirectoryId directory = {};
   // Why it is unknown.
   std::string failure = {};
@@ -52,9 +52,9 @@ struct BootstrapEvidence {
   std::vector<ProbeResult> required_peers;
   // These may veto, but their silence does not matter.
   std::vector<ProbeResult> others;
-  // Absent if the cluster keeps no mark.
+  // Absent if the cluster keeps no marker.
   std::optional<MarkerState> mark;
-  // The id under which this directory has tried to make the mark; zero if it has not.
+  // The id under which this directory has tried to make the marker; zero if it has not.
   DirectoryId claimed;
 };
 

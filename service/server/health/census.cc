@@ -140,10 +140,10 @@ void CensusTaker::SetGauges(const Census& census) {
 }
 
 // True if the replica joins or leaves its partition, so that the partition does not rely on it. The
-// log alone cannot tell that: a voter is blank too when it is refilled, or when it was down while
+// log alone cannot tell that: a voter is blank too when it is rebuilt, or when it was down while
 // its partition was created. And a replica that returns to a partition reads the old voter sets
 // that name it, until it has reached the end that it promised when it left. A node relies on its
-// own replica of the catalog in any case.
+// own replica of the metadata log in any case.
 bool CensusTaker::IsOutsider(PartitionId id, const raft::Replica& replica) const {
   if (id == kMetadataPartition) return false;
   const bool promised = replica.election().promised_end.has_value();

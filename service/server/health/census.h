@@ -1,5 +1,6 @@
-// Census: everything that health and /metrics know about the replicas of a shard, from one walk
-// over them, with the time for which it holds. CensusTaker makes and publishes it.
+// Census: a summary of everything that health and /metrics know about the replicas of a shard (one
+// event loop of the node), from one walk over them, with the time for which it holds. CensusTaker
+// makes and publishes it.
 //
 // A walk over ten thousand replicas takes milliseconds, because they are not in the processor's
 // caches. So walks are rare, and while nothing happens, the last result only gets a newer time. A
@@ -35,8 +36,8 @@ struct Census {
   // In the order of kRoles.
   std::array<size_t, kRoles.size()> roles{};
   size_t quarantined = 0;
-  // Replicas that are not behind: voters that have been in step once, observers, and quarantined
-  // replicas. The replica of the catalog is not counted.
+  // Replicas that are not behind: voters that have caught up once, observers, and quarantined
+  // replicas. The replica of the metadata log is not counted.
   size_t in_step = 0;
   // See ShardStats.
   size_t catching_up = 0;
@@ -46,7 +47,7 @@ struct Census {
   Duration lag = Duration::zero();
   // The replicas that load a snapshot, without those that join.
   size_t loading_members = 0;
-  // The bytes of the largest image that a fold may have to build.
+  // The bytes of the largest snapshot image that a compaction may have to build.
   uint64_t largest_fold = 0;
   // The bytes of the logs of compacted topics, without their images.
   uint64_t uncompacted = 0;
@@ -59,7 +60,7 @@ struct Census {
   // The number of voters here that know no leader.
   size_t leaderless = 0;
   // The voters here that neither lead nor get answers from a leader. Unlike `leaderless`, it stays
-  // up between two polls, when a replica follows its lost leader again.
+  // up between two pre-votes, when a replica follows its lost leader again.
   size_t without_leader_contact = 0;
   // The replicas that must take the vote of an earlier disk of this node, and have not yet. Only
   // those that know a leader count, because the others may wait permanently.

@@ -1,4 +1,5 @@
-// HealthPace: how often a node judges its health, and how new the counts of the others must be.
+// HealthPace: how often a node checks its health, and how fresh the replica counts from other nodes
+// must be.
 //
 // A node becomes ready after several exchanges with the other nodes, and each of them waits for the
 // next round on both sides. So rounds are short while this node or another one starts, and long

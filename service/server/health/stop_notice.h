@@ -1,7 +1,7 @@
 // StopNotice: tells others that this node is about to stop, so that two nodes do not stop together.
 //
 // `quorumctl node prepare-stop` sets the notice of its own node, and reads those of the others as
-// health names. The node itself acts on no notice. A notice lapses unless it is repeated, because
+// health names. The node itself acts on no notice. A notice expires unless it is repeated, because
 // the command may have been killed.
 //
 //   no-stop-wanted      nobody waits to stop this node, and the next name says yes too
@@ -59,7 +59,7 @@ class StopNotice {
 
   const Publish publish_;
   Mutex mutex_;
-  // The authorized notice, and then an open one for each stage, which lapse independently.
+  // The authorized notice, and then an open one for each stage, which expire independently.
   std::array<Notice, 3> notices_ ABSL_GUARDED_BY(mutex_);
   bool stopping_ ABSL_GUARDED_BY(mutex_) = false;
   // The highest stage, and whether a stop is authorized.

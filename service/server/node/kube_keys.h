@@ -1,9 +1,11 @@
-// KubeKeys gives the gate the keys with which Kubernetes signs the tokens of service accounts.
+// KubeKeys gives the authorizer (Gate) the keys with which Kubernetes signs the tokens of service
+// accounts.
 //
 // It fetches them regularly, so that a retired key stops working. But a token of a new key can
 // arrive before the next fetch, and most calls do not survive UNAUTHENTICATED. So such a token
 // starts a fetch, and gets a retriable error until a fetch that began after its arrival has brought
-// nothing new. Strangers can send such tokens, so fetches are at least a second apart.
+// nothing new. Unauthenticated callers can send such tokens, so fetches are at least a second
+// apart.
 //
 // While the apiserver fails, the node keeps its keys.
 //

@@ -1,6 +1,6 @@
 // Translates the configuration of a node into the settings of its parts.
 //
-// Thread: any. ControllerConfigOf reads the first administrators from the data directory.
+// Thread: any. ControllerConfigOf reads the initial administrators from the data directory.
 
 #pragma once
 

@@ -31,11 +31,11 @@ struct SecurityFile {
 // BAD_CONFIG, so that damage never opens a node.
 std::optional<FatalError> LoadSecurityFile(const std::string& data_dir, SecurityFile* file);
 
-// Replaces the file in one step, and syncs it.
+// Replaces the file in one step, and fsyncs it.
 std::optional<FatalError> SaveSecurityFile(const std::string& data_dir, const SecurityFile& file);
 
-// The entries that a founder's controller writes (ControllerConfig::first_admins): a grant of
-// `admin` for each principal. A token is named `admin`, and gets such a grant too.
+// The entries that the controller of a bootstrapping node writes (ControllerConfig::first_admins):
+// a grant of `admin` for each principal. A token is named `admin`, and gets such a grant too.
 access::Change FirstAdminsOf(const SecurityFile& file);
 
 // Logs a fault of the file, and then returns no administrators.

@@ -143,7 +143,7 @@ struct BindingResult {
   LeaderHint hint;
 };
 
-// Writes a grant, if the name is bound as the wish expects. Otherwise the call is answered like a
+// Writes a grant, if the name is bound as the call expects. Otherwise the call is answered like a
 // WhoIsBoundCall. Only the leader takes it.
 struct BindIfCall {
   PartitionId partition;

@@ -22,15 +22,15 @@ struct LeaderHint {
   Epoch epoch;
 };
 
-// Why a replica cannot vouch for being current: records may have been committed that its readers do
-// not get (stall_clock.h).
+// Why a replica may be stale: records may have been committed that its readers do not get
+// (stall_clock.h).
 enum class Stall {
   kNone,
   // The replica has not heard a leader for longer than an election takes.
   kNoLeader,
-  // The leader sends no records, because the disk has no room for them.
+  // The leader sends no records, because the disk has no space for them.
   kDiskFull,
-  // The disk does not sync, or the shard does not answer.
+  // The disk does not fsync, or the shard does not answer.
   kDiskStuck,
   // The replica has lacked committed records for seconds.
   kBehind,
@@ -58,16 +58,17 @@ struct ReplicaStatus {
   LeaderHint hint;
   raft::RoleKind role = raft::RoleKind::kUnattached;
   bool ready_leader = false;
-  // See raft::Replica::hands_over.
+  // A leadership transfer is under way; see raft::Replica::hands_over.
   bool hands_over = false;
-  // Readers may see the records below this offset: they are committed, and synced on this replica.
+  // Readers may see the records below this offset: they are committed, and fsynced on this replica.
   Offset exposed;
   std::optional<Offset> high_watermark;
   Offset log_start;
   Offset log_end;
-  // The adopted image. Its end is the earliest offset that clients are told.
+  // The snapshot image that the log starts with. Its end is the earliest offset that clients are
+  // told.
   ImageId image = {};
-  // The replica loads a snapshot, is being refilled, or waits for restored records. So it is far
+  // The replica loads a snapshot, is being rebuilt, or waits for restored records. So it is far
   // behind. If it has no records for a read, the error is kBrokerNotAvailable.
   bool loading = false;
   // How long ago the request was sent whose answer has last confirmed that `exposed` covers the

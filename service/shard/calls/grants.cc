@@ -1,6 +1,6 @@
-// The bindings of Lead (service/base/grant.h). A grant is an append with a condition on the name.
-// The question who is bound is answered like the refusal of an append: when the records that the
-// answer rests on are committed, and a read round has proved the leadership.
+// The bindings of Lead (service/base/grant.h). A grant is an append with a condition on the name. A
+// lookup of who is bound is answered like the refusal of an append: when the records that the
+// answer rests on are committed, and a ReadIndex round has confirmed the leadership.
 
 #include <cstdint>
 #include <functional>
@@ -118,7 +118,7 @@ const HostedReplica* Appends::AdmitBinding(PartitionId partition, MonoTime deadl
 void Appends::TellHolder(const HostedReplica& hosted, const std::string& name, MonoTime deadline,
                          std::function<void(BindingResult)> done) {
   const ProducerStates& producers = hosted.log.derived.producers();
-  // A refusal without a reason: it waits for the proof, and no metric counts it.
+  // A refusal without a reason: it waits for the ReadIndex round, and no metric counts it.
   Judged judged = JudgedAt(hosted, producers.HolderRestsOn(name), AppendRefusal::kNone);
   judged.token =
       Await(hosted.id, name.size(), deadline, std::nullopt,

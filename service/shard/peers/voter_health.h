@@ -1,14 +1,14 @@
-// VoterHealthChecker: the one definition of "this voter would carry the majority now", for the
-// partitions that are led here. A replica is sound if all of this holds:
+// VoterHealthChecker: the one definition of "the majority can rely on this voter now", for the
+// partitions that are led here. A replica is healthy if all of this holds:
 //
-//   1. the leader has heard it within the fetch timeout, and it neither loads nor is refilled;
-//   2. its disk has plenty of room, because a leader takes records only while a majority has;
+//   1. the leader has heard it within the fetch timeout, and it neither loads nor is rebuilt;
+//   2. its disk has ample space, because a leader takes records only while a majority has;
 //   3. if it lacks records, however few, it has got some lately, and it has not lagged for long;
 //   4. each other voter that the leader hears can reach its node. A follower opens its connections
 //      itself, so it may fetch well although it would get no request for its vote.
 //
-// The catalog takes records without room too. Rule 2 holds for it all the same: every node follows
-// the catalog, so the controller learns from this judgement which nodes can take new replicas.
+// The metadata log takes records on a full disk too. Rule 2 holds for it all the same: every node
+// replicates that log, so the controller learns from this check which nodes can take new replicas.
 //
 // Thread: the shard thread.
 
@@ -45,7 +45,8 @@ class VoterHealthChecker {
   // Judges each voter. Empty if the partition is not led here.
   std::vector<std::pair<NodeId, raft::Soundness>> JudgeVoters(const HostedReplica& hosted) const;
 
-  // True if a node lacks room or cannot be reached. Both begin and end without a step of a replica.
+  // True if a node is low on disk space or cannot be reached. Both begin and end without a step of
+  // a replica.
   bool KnowsDegradedNode() const;
 
  private:

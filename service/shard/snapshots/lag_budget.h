@@ -17,9 +17,10 @@
 namespace quorum::shard {
 
 struct CompactionLagBudget {
-  // From an append to the offer of a fold.
+  // From an append to the control record that requests a compaction.
   Duration fold;
-  // From the adoption to the end of the old log and the old image, if somebody still needs them.
+  // From the move of the log start to the deletion of the old log and the old snapshot image, if
+  // somebody still needs them.
   Duration grace;
   // From there until the store erases their bytes.
   Duration erasure;
@@ -30,7 +31,8 @@ inline std::optional<CompactionLagBudget> SharesOf(const CleanupPolicy& policy,
                                                    const SnapshotConfig& config) {
   if (!policy.compaction_lag_ms.has_value()) return std::nullopt;
   const Duration lag = std::chrono::milliseconds(*policy.compaction_lag_ms);
-  // With less, a busy partition would fold without a pause, and no reader could finish an image.
+  // With less, a busy partition would be compacted without a pause, and no reader could finish an
+  // image.
   return CompactionLagBudget{std::max(lag / 2, config.retry), std::max(lag / 8, config.linger / 6),
                              lag / 4};
 }

@@ -8,8 +8,9 @@
 // the reader has lost nothing if its epoch still reaches its offset in this log. If the epoch of
 // that record is not known, the epoch of a later committed record stands in for it.
 //
-// Only a recovery loses committed records. So a position in the replica's own generation is never
-// refused, even if its epoch is that of an earlier record.
+// Only a recovery loses committed records. So a position in the replica's own generation (the
+// history since the last recovery) is never refused, even if its epoch is that of an earlier
+// record.
 //
 // Thread: pure functions.
 
@@ -42,10 +43,11 @@ inline ExposedLog ExposedLogOf(const raft::Replica& replica) {
 PositionFate FateOf(const ExposedLog& shown, const OffsetAndEpoch& position);
 
 // The epoch for a position at `offset`. 0 if no record lies before it, or if that one is not
-// exposed.
+// visible to readers.
 Epoch EpochBefore(const ExposedLog& shown, Offset offset);
 
-// The epoch for the position of a reader that has read the adopted `image`.
+// The epoch for the position of a reader that has read the snapshot `image` that the log starts
+// with.
 Epoch EpochOfImage(const ExposedLog& shown, const ImageId& image);
 
 }  // namespace quorum::shard

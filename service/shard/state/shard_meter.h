@@ -1,6 +1,7 @@
-// ShardMeter: is told how long the work of a shard takes, for /metrics. A shard works the same with
-// and without a meter. All times are those at which rounds began, so no duration includes the round
-// that ends it. Each function must return at once and must not call the shard.
+// ShardMeter: is told how long the work of a shard (one event loop of the node) takes, for
+// /metrics. A shard works the same with and without a meter. All times are those at which loop
+// iterations (rounds) began, so no duration includes the round that ends it. Each function must
+// return at once and must not call the shard.
 //
 // Thread: the shard thread.
 
@@ -17,7 +18,7 @@ namespace quorum::shard {
 enum class AppendStage {
   // From Shard::Post to the round that takes the call.
   kQueue,
-  // From that round until the leader's own disk has synced the batch.
+  // From that round until the leader's own disk has fsynced the batch.
   kOwnSync,
   // From that round until the batch is committed. It runs beside kOwnSync, and may end first.
   kMajority,
@@ -35,7 +36,7 @@ class ShardMeter {
   // A leader has appended the batch of a client.
   virtual void OnAppended(TopicId topic, size_t records, size_t bytes, MonoTime now) = 0;
   // A follower has acknowledged records `time` after they were sent to it. That is one round trip
-  // and the follower's sync. The wait of a Fetch for new records is not part of it.
+  // and the follower's fsync. The wait of a Fetch for new records is not part of it.
   virtual void OnFetched(NodeId follower, Duration time, MonoTime now) = 0;
 };
 

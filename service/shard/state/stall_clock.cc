@@ -49,7 +49,7 @@ void StallClock::AfterStep(const raft::Replica& replica, const raft::Event& even
   std::optional<Offset> unsynced;
   if (replica.log().durable_end() < replica.log().end()) unsynced = replica.log().durable_end();
   sync_.Note(unsynced, now);
-  // A replica that loads a snapshot or is being refilled may know no watermark to wait for.
+  // A replica that loads a snapshot or is being rebuilt may know no watermark to wait for.
   if (replica.loading().has_value() || replica.election().promised_end.has_value()) {
     unreached = kOffsetLimit;
   }

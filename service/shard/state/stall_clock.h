@@ -1,10 +1,11 @@
-// StallClock decides whether a replica can vouch for being current (Currency in replica_status.h).
+// StallClock decides whether a replica is current or may be stale (Freshness in replica_status.h).
 //
 // A replica that is cut off, or whose disk hangs, looks to its readers like one of an idle
 // partition. The age of the leader's last confirmation cannot tell the two apart in time, because
 // an idle session confirms only every few seconds. So the clock measures how long the replica has
-// been waiting for one of three things: a leader, a sync, or records that it knows to be committed.
-// An idle replica waits for none of them, and an ordinary election ends before the limit.
+// been waiting for one of three things: a leader, an fsync, or records that it knows to be
+// committed. An idle replica waits for none of them, and an ordinary election ends before the
+// limit.
 //
 // Thread: the shard thread.
 
@@ -24,12 +25,12 @@ namespace quorum::shard {
 class StallClock {
  public:
   // Call these around each step. `unreached` is a watermark that a leader has named, and that the
-  // replica has not exposed yet.
+  // replica does not show its readers yet.
   void BeforeStep(const raft::Replica& replica, MonoTime now);
   void AfterStep(const raft::Replica& replica, const raft::Event& event,
                  std::optional<Offset> unreached, MonoTime now);
 
-  // `seen` is what the fetch session knows of the leader, because a resting replica is not stepped.
+  // `seen` is what the fetch session knows of the leader, because an idle replica gets no events.
   // `lacks_room` is true if a leader sends this replica no records, because its disk is full.
   Freshness Judge(const raft::Replica& replica, const std::vector<raft::PeerSeen>& seen,
                   bool resting, bool lacks_room, MonoTime now) const;

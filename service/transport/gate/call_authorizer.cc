@@ -98,7 +98,7 @@ std::optional<CallError> CallAuthorizer::Admit() {
 
 std::optional<CallError> CallAuthorizer::RecheckRequest() {
   MutexLock lock(&mutex_);
-  // Each request of a kept stream is like a call of its own.
+  // Each request of a request stream is like a call of its own.
   const bool is_next = requests_ > 0 && rules_.streams_responses();
   if (is_next) counted_ = false;
   if (rules_.rights().checked_again &&

@@ -44,7 +44,8 @@ class CallAuthorizer final : public Caller {
   std::optional<CallError> Admit();
   // For a request that has arrived. Returns the error that a new call would get.
   std::optional<CallError> RecheckRequest();
-  // For an open stream. It goes on while the node loads the catalog, as on a node that is cut off.
+  // For an open stream. It goes on while the node loads the cluster metadata, as on a node that is
+  // cut off.
   std::optional<CallError> RecheckStream();
   // The time until the quota lets the next message pass.
   Duration QuotaWait() const;
@@ -93,7 +94,7 @@ class CallAuthorizer final : public Caller {
   std::optional<CallError> Deny(const CallError& error, const Need& need, bool may_waive,
                                 const std::string& reason = "")
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  // The node has not read the catalog yet.
+  // The node has not read the cluster metadata yet.
   std::optional<CallError> Postpone() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   std::optional<CallError> OpenQuota() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);

@@ -1,4 +1,4 @@
-// Whether a table of grants meets a need, and the error if it does not.
+// Whether the ACL entries give a caller the right that it needs, and the error if it does not.
 //
 // Thread: pure functions.
 

@@ -1,6 +1,7 @@
-// Gate stands before every handler of a node with TLS. It names the caller, checks the rights of
-// the table in entrance/methods.cc, holds the quotas of principals, and writes the audit lines
-// (docs/adr/0034-one-gate-for-rights.md). A node without TLS has no gate.
+// Gate is the authorizer, which stands before every handler of a node with TLS. It authenticates
+// the caller, checks the rights of the table in entrance/methods.cc, enforces the quotas of
+// principals, and writes the audit lines (docs/adr/0034-one-gate-for-rights.md). A node without TLS
+// has no gate.
 //
 // Lifecycle: it must outlive the gRPC servers. Thread: Guard before they start; the rest from any.
 

@@ -1,4 +1,4 @@
-// GateState: what all calls of a node share in the gate.
+// GateState: what all calls of a node share in the authorizer (gate.h).
 //
 // Thread: any.
 

@@ -1,5 +1,5 @@
-// MarginAnswers: the newest report of each other node (margin_report.h), and the choice of the
-// nodes that are asked next.
+// MarginAnswers: the newest report of each other node on how close its partitions are to losing
+// their majority (margin_report.h), and the choice of the nodes that are asked next.
 //
 // If every node asked all others each second, the calls of a cluster would grow with the square of
 // its size. But only the *partners* of a node, with which it shares a partition, decide whether it
@@ -24,9 +24,9 @@
 
 namespace quorum::transport {
 
-// How another node answers the questions of this one.
+// How another node answers the probes of this one.
 struct PeerReach {
-  // It has answered the last question.
+  // It has answered the last probe.
   bool reached = false;
   // Its latest answers, and those among them that came late, as after a lost packet.
   uint32_t answers = 0;
@@ -49,11 +49,11 @@ class MarginAnswers {
     // The counts of the node are older than `wanted_as_of`.
     bool count_again = false;
   };
-  // Chooses among `nodes`, and forgets all others. A node whose last question is still open is not
-  // chosen. End must follow for each question.
+  // Chooses among `nodes`, and forgets all others. A node whose last probe is still open is not
+  // chosen. End must follow for each probe.
   std::vector<Probe> Begin(const std::set<NodeId>& nodes, const std::set<NodeId>& partners,
                            std::optional<MonoTime> wanted_as_of, MonoTime now);
-  // `response` is null if the question has failed.
+  // `response` is null if the probe has failed.
   void End(NodeId node, const v1::DescribeVoterMarginResponse* response, MonoTime now);
 
   struct Heard {
@@ -63,7 +63,7 @@ class MarginAnswers {
     std::map<NodeId, std::optional<MonoTime>> reached;
     // The same nodes, for people.
     std::map<NodeId, PeerReach> peers;
-    // True if a question to each wanted node has ended, with an answer or with an error.
+    // True if a probe to each wanted node has ended, with an answer or with an error.
     bool complete = true;
   };
   Heard Collect(const std::set<NodeId>& wanted, MonoTime now) const;
@@ -71,12 +71,12 @@ class MarginAnswers {
  private:
   struct Answer {
     bool asking = false;
-    // The time at which the newest question was sent.
+    // The time at which the newest probe was sent.
     MonoTime asked_at;
-    // True once a question has ended, and whether the last one has ended without an answer.
+    // True once a probe has ended, and whether the last one has ended without an answer.
     bool concluded = false;
     bool failed = false;
-    // The newest answer, and the time of its question.
+    // The newest answer, and the time of its probe.
     std::optional<MarginReport> report;
     MonoTime of;
     // How long the latest answers took, oldest first.

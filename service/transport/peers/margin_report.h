@@ -1,8 +1,9 @@
 // MarginReport: what a node tells the others about once a second (proto/quorum/v1/node.proto). It
-// holds the counts of the partitions that the node leads, and says which nodes it can reach.
+// holds the *margin* of the partitions that the node leads, which counts those that are short of
+// voters or one failure away from losing their majority. It also says which nodes it can reach.
 //
 // The clocks of two nodes cannot be compared, so times travel as ages. The receiver counts them
-// back from the moment of its question. A decoded time is therefore never too late.
+// back from the moment of its probe. A decoded time is therefore never too late.
 //
 // Thread: plain values; the board from any.
 
@@ -30,8 +31,8 @@ struct MarginReport {
   VoterMargin margin;
   // `margin` shows everything that has happened before this time.
   MonoTime as_of;
-  // For each node that was asked, the time of the last question; absent if that has failed. Empty
-  // in the report of an earlier version, and incomplete in that of another node (EncodeReport).
+  // For each node that was asked, the time of the last probe; absent if that has failed. Empty in
+  // the report of an earlier version, and incomplete in that of another node (EncodeReport).
   std::map<NodeId, std::optional<MonoTime>> reached;
 };
 

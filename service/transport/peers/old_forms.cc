@@ -18,8 +18,8 @@ std::vector<v1::ReportPlansRequest> WithSubjects(const v1::ReportPlansRequest& m
   if (message.finished_size() > 0) {
     *add().mutable_plans_finished()->mutable_plans() = message.finished();
   }
-  // A stranded replica sends its one plan as finished. The catalog of the receiver decides which of
-  // the two reports counts, because only a plan that still moves can finish.
+  // A stranded replica sends its one plan as finished. The cluster metadata of the receiver decides
+  // which of the two reports counts, because only a plan that still moves can finish.
   if (message.finished_size() == 1) *add().mutable_stranded() = message.finished(0);
   if (message.has_wanted_lead()) *add().mutable_lead() = message.wanted_lead();
   if (named.empty()) add().mutable_alive();

@@ -1,4 +1,4 @@
-// ExchangeBindings takes each wish and question to the leader of its partition, in one call for
+// ExchangeBindings takes each bind and lookup to the leader of its partition, in one call for
 // each node, and tells an unknown outcome from a refusal.
 
 #include "service/frontend/lead/bindings.h"
@@ -98,7 +98,7 @@ class BindingsTest : public testing::Test {
   ClientNode two_{2};
 };
 
-TEST_F(BindingsTest, WishesAndQuestionsReachTheLeaderAndComeBackWhole) {
+TEST_F(BindingsTest, BindsAndLookupsReachTheLeaderAndComeBackWhole) {
   Play(&two_, [&](uint32_t partition, const std::optional<ConditionalBind>& conditional_bind) {
     EXPECT_EQ(conditional_bind.has_value(), partition < 2);
     if (partition == 2) return Reported({Told::kFound, std::nullopt, Offset(0)});
@@ -119,7 +119,7 @@ TEST_F(BindingsTest, WishesAndQuestionsReachTheLeaderAndComeBackWhole) {
   EXPECT_EQ(answers.at(2).report.holder, std::nullopt);
 }
 
-TEST_F(BindingsTest, AWishOfUnknownOutcomeIsNotRepeated) {
+TEST_F(BindingsTest, AConditionalBindOfUnknownOutcomeIsNotRepeated) {
   std::atomic<int> attempts{0};
   Play(&two_, [&](uint32_t, const auto&) {
     ++attempts;

@@ -74,7 +74,7 @@ class Stage {
   bool holds_rounds = false;
   bool holds_binds = false;
   bool rounds_fail = false;
-  // So many of the next calls with wishes are committed, but their answers are lost.
+  // So many of the next calls with binds are committed, but their answers are lost.
   int answers_to_lose = 0;
   std::set<uint32_t> leaderless;
 

@@ -79,7 +79,7 @@ TEST_F(ShardGrantsTest, TheOwnerAtTheSameOffsetOfAnotherTopicIsRefused) {
   ExpectCommitted(written, 3, /*duplicate=*/false);
 }
 
-TEST_F(ShardGrantsTest, AWishThatNamesAnotherProducerWritesNothingAndLearnsTheHolder) {
+TEST_F(ShardGrantsTest, ABindThatNamesAnotherProducerWritesNothingAndLearnsTheHolder) {
   const auto early = BindIf(BoundProducer{kNamedProducerIds + 2, 0}, 8);
   Prove();
   EXPECT_EQ(early->value().report.outcome, Told::kFound);

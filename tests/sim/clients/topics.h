@@ -69,9 +69,9 @@ class Topics {
     // The retention keeps no record.
     bool short_lived = false;
     Goal goal = Goal::kIsGone;
-    // An answer has said that the wish is fulfilled.
+    // An answer has said that the goal is fulfilled.
     bool fulfilled = true;
-    // The number of wishes so far. It tells an old retry that there is a newer wish.
+    // The number of goals so far. It tells an old retry that there is a newer goal.
     uint64_t goals = 0;
   };
   enum class Outcome { kPending, kDone, kRefused, kUnknown };
@@ -97,7 +97,7 @@ class Topics {
   void DrawCleanup(controller::TopicCreation* creation);
   SimNode& ChooseNode();
   void OnAnswer(uint64_t id, const controller::ControllerResult& result);
-  // Checks the answer. Returns whether it says that the wish is fulfilled.
+  // Checks the answer. Returns whether it says that the goal is fulfilled.
   bool Judge(Attempt& attempt, const controller::ControllerResult& result);
   void CheckDone(const Attempt& attempt, const controller::ControllerResult& result);
   void CheckInTheWay(const Attempt& attempt, const controller::ControllerResult& result);

@@ -66,12 +66,12 @@ class VoterMovers {
   PartitionId DrawPartition();
   // The registered directories of the nodes that are not in `keys`, in random order.
   Keys DrawOthers(const Keys& keys);
-  // Adds a replica to `wish->target`, or removes one.
+  // Adds a replica to `goal->target`, or removes one.
   void Grow(Goal* goal);
   void Shrink(Goal* goal);
   Goal BeginGoal(PartitionId partition) const;
   Goal DrawGoal(PartitionId partition);
-  // Leaves out the wishes that would cost a partition its majority.
+  // Leaves out the goals that would cost a partition its majority.
   void Alter(std::vector<Goal> goals);
   void OnAltered(const std::vector<Goal>& goals, const controller::ControllerResult& result);
   void CheckPlan(const Goal& goal, const controller::AlteredPlan& plan);

@@ -89,7 +89,7 @@ class CoordinatorOracle {
   static bool Leads(const Term& term);
   // Whether a later leader of partition 0 has committed, in a run without recoveries.
   bool IsSuperseded(const Term& term) const;
-  // Whether a coordinator still waits for the answer to this wish.
+  // Whether a coordinator still waits for the answer to this conditional bind.
   bool IsAwaited(PartitionId partition, const ConditionalBind& conditional_bind) const;
 
   void On(Term& term, const lead::Join& join);

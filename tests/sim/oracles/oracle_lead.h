@@ -39,7 +39,7 @@ class LeadOracle {
  public:
   explicit LeadOracle(World* world) : world_(*world) {}
 
-  // A partition has answered that the wish is fulfilled.
+  // A partition has answered that the conditional bind has succeeded.
   void OnBound(const LeadPlace& place, const ConditionalBind& conditional_bind,
                const OwnershipGrant& grant);
   // A coordinator sends the message to the member that has joined with `join`.
