@@ -19,7 +19,15 @@ import (
 
 const (
 	// A stream carries one request at a time.
-	streamsMax = 4
+	streamsMax = 16
+	// So many requests may always be in flight.
+	requestsFree = 4
+	// Further ones may while fewer than two count. A request counts while it is young, so that
+	// neither a long round trip nor a partition without a leader limits the others.
+	countedMax = 2
+	youngAge   = 10 * time.Millisecond
+	// A larger request always counts, because many of them would all time out on a slow link.
+	smallRequestBytesMax = 128 << 10
 	// A node ends a stream that is idle for a second.
 	streamIdleMax     = 500 * time.Millisecond
 	requestBytesMax   = 1 << 20
@@ -65,7 +73,10 @@ type gatherer struct {
 	// The workers that wait and have not been woken.
 	idle int
 	// The workers that will look at the queue before they send anything.
-	waking     int
+	waking int
+	// The requests without an answer, and those of them that count.
+	inFlight   int
+	counted    int
 	unaryUntil time.Time
 }
 
@@ -122,11 +133,16 @@ func (g *gatherer) send(ctx context.Context, try attempt, alone bool) result {
 	return result{failure: interrupted(ctx, nil).with(ErrUnknown)}
 }
 
-// wakeWorker sends a worker to the queue, unless one is on its way or all are busy. The caller
-// holds the mutex.
+// hasRoom tells whether a further request may leave. The caller holds the mutex.
+func (g *gatherer) hasRoom() bool {
+	return g.inFlight < requestsFree || g.counted < countedMax
+}
+
+// wakeWorker sends a worker to the queue, unless one is on its way or no request may leave. The
+// caller holds the mutex.
 func (g *gatherer) wakeWorker() {
 	switch {
-	case g.waking > 0 || len(g.queue) == 0:
+	case g.waking > 0 || len(g.queue) == 0 || !g.hasRoom():
 	case g.idle > 0:
 		g.idle--
 		g.waking++
@@ -140,57 +156,75 @@ func (g *gatherer) wakeWorker() {
 func (g *gatherer) work() {
 	var stream appendStream
 	defer stream.close()
-	for woken := true; ; woken = false {
-		tries := g.take(woken)
-		for ; tries == nil; tries = g.take(true) {
-			if !g.awaitWork() {
-				return
-			}
-		}
-		answer, failure := g.exchange(&stream, g.requestOf(tries))
-		entries := entriesOf(answer)
-		for _, try := range tries {
-			if failure != nil {
-				try.result <- result{failure: failure, shared: true}
-			} else {
-				try.result <- resultOf(entries[try.at])
-			}
+	for {
+		if tries, bytes := g.take(); tries != nil {
+			g.serve(&stream, tries, bytes)
+		} else if !g.awaitWork() {
+			return
 		}
 	}
 }
 
-// take returns the attempts of the next request. If there are none, the worker counts as idle.
-func (g *gatherer) take(woken bool) (tries []*attempt) {
-	if !woken {
-		// The batches that come meanwhile need no other worker.
-		g.mutex.Lock()
-		g.waking++
-		g.mutex.Unlock()
+// serve sends one request, and hands out its results.
+func (g *gatherer) serve(stream *appendStream, tries []*attempt, bytes int) {
+	var aging *time.Timer
+	if bytes <= smallRequestBytesMax {
+		aging = time.AfterFunc(youngAge, g.uncount)
 	}
+	answer, failure := g.exchange(stream, g.requestOf(tries))
+	entries := entriesOf(answer)
+	for _, try := range tries {
+		if failure != nil {
+			try.result <- result{failure: failure, shared: true}
+		} else {
+			try.result <- resultOf(entries[try.at])
+		}
+	}
+	g.mutex.Lock()
+	defer g.mutex.Unlock()
+	g.inFlight--
+	if aging == nil || aging.Stop() {
+		g.counted--
+	}
+	// The batches that come before the next take need no other worker.
+	g.waking++
+}
+
+func (g *gatherer) uncount() {
+	g.mutex.Lock()
+	defer g.mutex.Unlock()
+	g.counted--
+	g.wakeWorker()
+}
+
+// take returns the attempts of the next request. If there are none, the worker counts as idle.
+func (g *gatherer) take() (tries []*attempt, bytes int) {
 	if g.concurrent.Load() {
 		yieldWhileGrowing(&g.mutex, &g.queue)
 	}
 	g.mutex.Lock()
 	defer g.mutex.Unlock()
 	g.waking--
-	bytes, named := 0, map[partitionName]bool{}
+	if len(g.queue) == 0 || !g.hasRoom() {
+		g.idle++
+		return nil, 0
+	}
+	named := map[partitionName]bool{}
 	for _, try := range g.queue {
-		bytes += try.bytes
-		full := bytes > requestBytesMax || len(tries) == requestBatchesMax
+		full := bytes+try.bytes > requestBytesMax || len(tries) == requestBatchesMax
 		// Two producers may write to one partition, which a request must not name twice.
 		if len(tries) > 0 && (full || named[try.at]) {
 			break
 		}
 		tries, named[try.at] = append(tries, try), true
+		bytes += try.bytes
 	}
 	g.queue = slices.Delete(g.queue, 0, len(tries))
-	if tries == nil {
-		g.idle++
-	} else {
-		g.concurrent.Store(len(tries) > 1 || g.workers-g.idle > 1)
-	}
+	g.inFlight++
+	g.counted++
+	g.concurrent.Store(len(tries) > 1 || g.workers-g.idle > 1)
 	g.wakeWorker()
-	return tries
+	return tries, bytes
 }
 
 // awaitWork waits for work. It returns false if the worker must end.

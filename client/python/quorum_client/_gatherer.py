@@ -1,14 +1,14 @@
 """Sends the batches of several partitions in one request, over AppendStream.
 
-Each node has its own queue, so that a batch goes to its leader. There is no timer. While all
-streams to a node wait for an answer, batches gather for the next request.
+Each node has its own queue, so that a batch goes to its leader. There is no linger. While two
+young requests to a node wait for an answer, batches gather for the next request.
 """
 
 import asyncio
 import collections
 import contextlib
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from typing import TypeAlias
 
@@ -23,9 +23,14 @@ from ._v1.log_pb2 import AppendBatchRequest, AppendBatchResponse
 
 Commit: TypeAlias = AppendBatchResponse.Committed
 
-# A node answers one request of a stream at a time. With two streams, a partition that has lost its
-# majority does not stop all others.
-_STREAMS_MAX = 2
+# A node answers one request of a stream at a time.
+_STREAMS_MAX = 16
+# A request counts only while it is young, so that neither a long round trip nor a partition that
+# has lost its majority limits the others.
+_COUNTED_MAX = 2
+_YOUNG_SECONDS = 0.01
+# A larger request always counts, because many of them would all time out on a slow link.
+_SMALL_REQUEST_BYTES_MAX = 128 << 10
 _REQUEST_BYTES_MAX = 2 << 20
 _REQUEST_BATCHES_MAX = 1000
 # A node ends a stream that is idle for a second. The client ends it first.
@@ -132,10 +137,7 @@ class Gatherer:
 
     def close(self) -> list[asyncio.Task[None]]:
         """Cancels the workers, and returns them."""
-        workers = [worker for queue in self._queues.values() for worker in queue.workers]
-        for worker in workers:
-            worker.cancel()
-        return workers
+        return [worker for queue in self._queues.values() for worker in queue.close()]
 
     async def _send_alone(self, batch: Batch) -> Commit:
         return await self._nodes.attempt(
@@ -171,19 +173,56 @@ class _Queue:
         self._link = link
         # At most one batch of each partition waits here.
         self._queue: collections.deque[_Waiting] = collections.deque()
-        self._added = asyncio.Event()
-        self._idle = 0
+        self._woken = asyncio.Event()
+        # The streams whose request has no answer, and those whose request counts.
+        self._busy: set[_Stream] = set()
+        self._counted: set[_Stream] = set()
         self.workers: set[asyncio.Task[None]] = set()
 
     def add(self, batch: Batch) -> asyncio.Future[Commit]:
         future: asyncio.Future[Commit] = asyncio.get_running_loop().create_future()
         self._queue.append((batch, future))
-        self._added.set()
-        if not self._idle and len(self.workers) < _STREAMS_MAX:
+        self._wake()
+        return future
+
+    def close(self) -> list[asyncio.Task[None]]:
+        self._queue.clear()
+        for worker in self.workers:
+            worker.cancel()
+        return list(self.workers)
+
+    def _can_send(self) -> bool:
+        return bool(self._queue) and len(self._counted) < _COUNTED_MAX
+
+    def _wake(self) -> None:
+        if not self._can_send():
+            return
+        self._woken.set()
+        if len(self._busy) == len(self.workers) < _STREAMS_MAX:
             self._link.hold()
             self.workers.add(worker := asyncio.create_task(self._work()))
             worker.add_done_callback(lambda _: self._link.release())
-        return future
+
+    def _uncount(self, stream: _Stream) -> None:
+        self._counted.remove(stream)
+        self._wake()
+
+    @contextlib.contextmanager
+    def _in_flight(self, stream: _Stream, size: int) -> Iterator[None]:
+        self._busy.add(stream)
+        self._counted.add(stream)
+        aging = None
+        if size <= _SMALL_REQUEST_BYTES_MAX:
+            aging = asyncio.get_running_loop().call_later(_YOUNG_SECONDS, self._uncount, stream)
+        # The request may not have had room for all batches.
+        self._wake()
+        try:
+            yield
+        finally:
+            if aging is not None:
+                aging.cancel()
+            self._busy.remove(stream)
+            self._counted.discard(stream)
 
     async def _work(self) -> None:
         try:
@@ -195,16 +234,12 @@ class _Queue:
 
     async def _await_batches(self) -> bool:
         deadline = time.monotonic() + _IDLE_SECONDS
-        self._idle += 1
-        try:
-            with contextlib.suppress(TimeoutError):
-                while not self._queue:
-                    self._added.clear()
-                    async with asyncio.timeout(deadline - time.monotonic()):
-                        await self._added.wait()
-        finally:
-            self._idle -= 1
-        return bool(self._queue)
+        with contextlib.suppress(TimeoutError):
+            while not self._can_send():
+                self._woken.clear()
+                async with asyncio.timeout(deadline - time.monotonic()):
+                    await self._woken.wait()
+        return self._can_send()
 
     def _take(self) -> list[_Waiting]:
         taken: list[_Waiting] = []
@@ -232,7 +267,8 @@ class _Queue:
         seconds = min(batch.attempts.attempt_seconds() for batch, _ in taken)
         self._nodes.complete(request, seconds)
         try:
-            outcomes = _Outcomes(await stream.exchange(request, seconds))
+            with self._in_flight(stream, sum(batch.size for batch, _ in taken)):
+                outcomes = _Outcomes(await stream.exchange(request, seconds))
         except Failure as failure:
             self._nodes.note_failure(self._link, failure)
             for _, future in taken:

@@ -34,7 +34,8 @@ _OPTIONS: list[tuple[str, int | str]] = [
     # A node accepts one ping per 4 s.
     ("grpc.keepalive_time_ms", 15_000),
     ("grpc.keepalive_timeout_ms", 5_000),
-    ("grpc.http2.ping_timeout_ms", 5_000),
+    # An acknowledgement waits behind the records of a tail. 5 s would end a tail at 1 Mbit/s.
+    ("grpc.http2.ping_timeout_ms", 20_000),
     ("grpc.http2.max_pings_without_data", 0),
     ("grpc.enable_http_proxy", 0),
     ("grpc.enable_retries", 0),

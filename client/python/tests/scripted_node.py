@@ -100,6 +100,7 @@ class ScriptedNode:
         # The fields of the answer to DescribeCluster.
         self.cluster = cluster
         self.leader_id = 0
+        self.partition_count = 3
         self.describes: collections.deque[Step] = collections.deque()
         self.barriers: collections.deque[Step] = collections.deque()
         self.barrier_count = 0
@@ -116,7 +117,7 @@ class ScriptedNode:
         self.streams = 0
         self._ids = itertools.count(1)
         unary = grpc.unary_unary_rpc_method_handler
-        self._server = grpc.server(ThreadPoolExecutor(16))
+        self._server = grpc.server(ThreadPoolExecutor(32))
         self._server.add_generic_rpc_handlers([
             grpc.method_handlers_generic_handler("quorum.v1.AdminService", {
                 "DescribeCluster": unary(self._describe_cluster),
@@ -169,7 +170,7 @@ class ScriptedNode:
                 yield lead_pb2.WatchOwnersResponse(owners=step).SerializeToString()
 
     def _describe(self, *unused: Any) -> bytes:
-        topic = {"topic_id": 7, "partition_count": 3}
+        topic = {"topic_id": 7, "partition_count": self.partition_count}
         return admin_pb2.DescribeTopicResponse(topic=topic).SerializeToString()
 
     def _init(self, *unused: Any) -> bytes:

@@ -7,6 +7,7 @@ import subprocess
 import sys
 import textwrap
 import threading
+import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
@@ -17,6 +18,7 @@ import quorum_client as quorum
 from quorum_client import FencedError, RefusedError, UnknownOutcomeError
 from scripted_node import Hold, ScriptedNode, fail, refuse
 from support import WAIT, until
+from tcp_proxy import Proxy
 
 START = {"progress": {"next_offset": 0, "topic_id": 7}}
 
@@ -127,6 +129,30 @@ class ProducerTest(Scripted):
         producer.append("t", "b", partition=1)
         self.assertFalse(hanging.done())
 
+    def assert_gathers_behind(self, in_flight: int, value: bytes) -> None:
+        self.node.partition_count = in_flight + 2
+        producer = self.connect().producer(timeout=10 * WAIT)
+        # The first batch of a partition goes alone.
+        for partition in range(in_flight + 2):
+            producer.append("t", "a", partition=partition)
+        self.node.requests.clear()
+        holds = [self.hold() for _ in range(in_flight)]
+        for partition, hold in enumerate(holds):
+            producer.send("t", value, partition=partition)
+            self.assertTrue(hold.reached.wait(WAIT / 4), f"request {partition} waits")
+        for partition in (in_flight, in_flight + 1):
+            producer.send("t", value, partition=partition)
+            time.sleep(0.05)
+        holds[0].go.set()
+        until("the next request", lambda: len(self.node.requests) > in_flight)
+        self.assertEqual([len(entries) for _, entries in self.node.requests], [1] * in_flight + [2])
+
+    def test_old_requests_make_room_up_to_sixteen(self) -> None:
+        self.assert_gathers_behind(16, b"b")
+
+    def test_large_requests_make_no_room(self) -> None:
+        self.assert_gathers_behind(2, bytes(200 << 10))
+
     def test_records_without_a_key_reach_all_partitions(self) -> None:
         with self.connect().producer() as producer:
             futures = [producer.send("t", bytes(9000)) for _ in range(6)]
@@ -211,6 +237,16 @@ class TailTest(Scripted):
     def test_a_silent_stream_is_replaced(self) -> None:
         self.node.tails += [[START]] + [[records(0)]] * 99
         self.assertEqual(next(self.connect().tail("t", 0)).offset, 0)
+
+    def test_a_slow_link_is_not_taken_for_dead(self) -> None:
+        # The record takes 7 s, and the acknowledgement of a ping waits behind it.
+        link = Proxy(lambda _: self.node.address)
+        link.bytes_per_second = 1e6 / 8
+        large = records(0)
+        large["records"]["batches"][0]["records"][0]["value"] = bytes(900_000)
+        self.node.tails += [[START, large], [fail("DATA_LOSS", "RECORDS_LOST")]]
+        with quorum.connect(link.address, timeout=WAIT) as client:
+            self.assertEqual(len(next(client.tail("t", 0)).value), 900_000)
 
     def test_the_position_is_behind_the_last_record_that_was_handed_out(self) -> None:
         self.node.tails.append([START, records(0, 1, 2)])

@@ -39,7 +39,7 @@ final class ScriptedNode implements AutoCloseable {
   /** One request, with the means to answer it. */
   record Exchange<Q, R>(Q request, StreamObserver<R> answers, boolean unary) {}
 
-  /** A request with one batch. */
+  /** A request with one batch, or with several that get the same outcome. */
   record Batch(Exchange<AppendBatchRequest, AppendBatchResponse> exchange) {
     AppendBatchRequest.Partition sent() {
       return exchange.request().getTopics(0).getPartitions(0);
@@ -75,7 +75,10 @@ final class ScriptedNode implements AutoCloseable {
     }
 
     private void answer(AppendBatchResponse.Partition.Builder outcome) {
-      var topic = AppendBatchResponse.Topic.newBuilder().setTopic("t").addPartitions(outcome);
+      var topic = AppendBatchResponse.Topic.newBuilder().setTopic("t");
+      for (var entry : exchange.request().getTopics(0).getPartitionsList()) {
+        topic.addPartitions(outcome.setPartition(entry.getPartition()));
+      }
       exchange.answers().onNext(AppendBatchResponse.newBuilder().addTopics(topic).build());
       if (exchange.unary()) {
         exchange.answers().onCompleted();
@@ -163,7 +166,7 @@ final class ScriptedNode implements AutoCloseable {
     @Override
     public void describeTopic(
         DescribeTopicRequest request, StreamObserver<DescribeTopicResponse> answers) {
-      var topic = TopicDescription.newBuilder().setName("t").setTopicId(7).setPartitionCount(1);
+      var topic = TopicDescription.newBuilder().setName("t").setTopicId(7).setPartitionCount(20);
       reply(answers, DescribeTopicResponse.newBuilder().setTopic(topic).build());
     }
   }

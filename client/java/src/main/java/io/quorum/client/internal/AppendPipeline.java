@@ -13,17 +13,23 @@ import java.util.HashMap;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Set;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Sends batches to one node. There is no linger: while all streams wait for an answer, the batches
- * of all partitions gather for the next request.
+ * Sends batches to one node. There is no linger: while two young requests wait for an answer, the
+ * batches of all partitions gather for the next request.
  */
 final class AppendPipeline {
-  // A node answers one request of a stream at a time. With two streams, a partition without a
-  // majority does not stop all others.
-  private static final int STREAMS = 2;
+  // A node answers one request of a stream at a time.
+  private static final int STREAMS = 16;
+  // A request counts only while it is young, so that neither a long round trip nor a partition
+  // without a majority limits the others.
+  private static final int COUNTED_MAX = 2;
+  private static final long YOUNG_MS = 10;
+  // A larger request always counts, because many of them would all time out on a slow link.
+  private static final int SMALL_REQUEST_BYTES_MAX = 128 << 10;
   private static final int REQUEST_BYTES_MAX = 2 << 20;
   private static final int REQUEST_BATCHES_MAX = 1000;
   // A node ends a stream that is idle for a second. The client ends it first.
@@ -68,6 +74,7 @@ final class AppendPipeline {
   private final Connection connection;
   private final Deque<Attempt> queue = new ArrayDeque<>();
   private final List<AppendStream> streams = new ArrayList<>();
+  private final Set<AppendStream> counted = new HashSet<>();
   private boolean flushIsDue;
   private boolean nodeHasStreams = true;
 
@@ -116,7 +123,7 @@ final class AppendPipeline {
       fail(stranded, Failure.notSent("the connection to " + connection.address + " was lost"));
     }
     for (AppendStream stream : streams) {
-      if (stream.inFlight.isEmpty() && !queue.isEmpty()) {
+      if (stream.inFlight.isEmpty() && !queue.isEmpty() && counted.size() < COUNTED_MAX) {
         stream.send(take());
       }
     }
@@ -203,7 +210,8 @@ final class AppendPipeline {
 
   /** Carries one request at a time. The call is open only while it is in use. */
   private final class AppendStream implements Call.Listener<AppendBatchResponse> {
-    private final EventLoop.Timer idle = connection.cluster.loop.newTimer();
+    // Ends the youth of a request, or else an idle call.
+    private final EventLoop.Timer timer = connection.cluster.loop.newTimer();
     private List<Attempt> inFlight = List.of();
     private @Nullable Call<AppendBatchRequest, AppendBatchResponse> call;
 
@@ -211,21 +219,31 @@ final class AppendPipeline {
       if (attempts.isEmpty()) {
         return;
       }
-      idle.cancel();
+      timer.cancel();
       if (call == null) {
         call = new Call<>(connection, LogServiceGrpc.getAppendStreamMethod(), this);
       }
       inFlight = attempts;
       long limitMs = limitMs(attempts);
-      call.send(request(attempts, limitMs));
+      AppendBatchRequest request = request(attempts, limitMs);
+      counted.add(this);
+      if (request.getSerializedSize() <= SMALL_REQUEST_BYTES_MAX) {
+        timer.set(YOUNG_MS, this::uncount);
+      }
+      call.send(request);
       call.expect(0, limitMs);
+    }
+
+    private void uncount() {
+      counted.remove(this);
+      flushSoon();
     }
 
     @Override
     public void onMessage(AppendBatchResponse answer) {
       requireNonNull(call).expectNothing();
       call.requestNext();
-      idle.set(IDLE_MS, this::close);
+      timer.set(IDLE_MS, this::close);
       complete(land(), answer);
       flushSoon();
     }
@@ -247,11 +265,12 @@ final class AppendPipeline {
     private List<Attempt> land() {
       List<Attempt> landed = inFlight;
       inFlight = List.of();
+      counted.remove(this);
       return landed;
     }
 
     private void close() {
-      idle.cancel();
+      timer.cancel();
       if (call != null) {
         call.cancel();
         call = null;
