@@ -105,7 +105,8 @@ func (w *Writer) write(ctx context.Context, batch []*Pending) *Error {
 	}
 	next := w.stamp
 	entry := &pb.AppendBatchRequest_Partition{
-		Partition: &w.at.index, ExpectedOffset: batch[0].expected, Producer: &pb.ProducerStamp{
+		Partition: &w.at.index, ExpectedOffset: batch[0].expected, SameKeys: batch[0].sameKeys,
+		LeaderEpoch: batch[0].leaderEpoch, Producer: &pb.ProducerStamp{
 			ProducerId: &next.id, ProducerEpoch: &next.epoch, BaseSequence: &next.sequence}}
 	bytes := 0
 	for _, p := range batch {
@@ -123,6 +124,10 @@ func (w *Writer) write(ctx context.Context, batch []*Pending) *Error {
 		return nil
 	}
 	failure = failure.with(outcomeOf(failure, indeterminate, entry))
+	unmet := failure.Is(ErrOffsetMismatch) || failure.Reason == "FENCED_LEADER_EPOCH"
+	if entry.SameKeys && unmet && failure.outcome == ErrRefused && failure.cause == nil {
+		failure.cause = ErrConflict
+	}
 	return w.handleFailure(batch, failure, w.stamp.judge(failure, len(batch)))
 }
 
@@ -175,9 +180,10 @@ func outcomeOf(last *Error, indeterminate bool, entry *pb.AppendBatchRequest_Par
 		last.number("expected_sequence") > entry.Producer.GetBaseSequence():
 		// The log has records with these sequences, in a batch that it no longer remembers.
 		return ErrUnknown
-	case last.Reason == "OFFSET_MISMATCH" && last.number("log_end") > entry.GetExpectedOffset():
+	case last.Reason == "OFFSET_MISMATCH" && !entry.SameKeys &&
+		last.number("log_end") > entry.GetExpectedOffset():
 		// A committed record refuses every attempt that may still arrive. It is not of this batch,
-		// because the log looks for duplicates first.
+		// because the log looks for duplicates first. A record of another key proves nothing.
 		return ErrRefused
 	case indeterminate:
 		return ErrUnknown

@@ -31,8 +31,10 @@ type Pending struct {
 
 	records  []*pb.Record
 	bytes    int
-	expected *int64
 	deadline time.Time
+	// The condition, as in AppendRequest.
+	expected, leaderEpoch *int64
+	sameKeys              bool
 	// The part of the buffer that the append holds.
 	share int64
 	// Whether Flush must report a failure.

@@ -68,15 +68,11 @@ func (c *Client) Producer(
 	if failure != nil {
 		return nil, failure.during(action)
 	}
-	described, failure := invoke(ctx, c, c.admin.DescribeTopic,
-		&pb.DescribeTopicRequest{Name: topic, ClusterId: c.clusterID})
+	described, failure := c.describeForKeys(ctx, topic)
 	if failure != nil {
 		return nil, failure.during(action)
 	}
-	topicID, partitions := described.Topic.GetTopicId(), described.Topic.GetPartitionCount()
-	if partitions == 0 {
-		return nil, &Error{Code: codes.Unknown, action: action, Message: "the topic has no partitions"}
-	}
+	topicID, partitions := described.TopicId, described.PartitionCount
 	id, _, failure := c.initProducer(ctx, &pb.InitProducerRequest{})
 	if failure != nil {
 		return nil, failure.during(action)
@@ -85,6 +81,16 @@ func (c *Client) Producer(
 		buffer: newBuffer(c, o), topic: topic, topicID: cmp.Or(o.TopicID, topicID), id: id,
 		partitions: partitions, writers: map[uint32]*Writer{}, turn: rand.N(partitions),
 	}, nil
+}
+
+// describeForKeys returns a topic that has partitions, as [PartitionOfKey] needs.
+func (c *Client) describeForKeys(ctx context.Context, topic string) (*pb.TopicDescription, *Error) {
+	answer, failure := invoke(ctx, c, c.admin.DescribeTopic,
+		&pb.DescribeTopicRequest{Name: topic, ClusterId: c.clusterID})
+	if failure == nil && answer.Topic.GetPartitionCount() == 0 {
+		failure = &Error{Code: codes.Unknown, Message: "the topic has no partitions"}
+	}
+	return answer.GetTopic(), failure
 }
 
 func (c *Client) initProducer(

@@ -103,16 +103,24 @@ func invokeAt[Request, Answer any](
 			// The request has this timeout too, and the node's own answer names the cause.
 			limit += answerGrace
 		}
-		ctx, cancel := context.WithTimeout(ctx, limit)
-		defer cancel()
-		r := c.nodes.route(ctx, routeOptions{prefer: prefer})
-		defer r.close()
-		r.expect(0)
-		answer, err := call(r.ctx, request)
-		if err == nil {
-			return answer, nil, false
-		}
-		failure := errorOf(r.statusOf(err))
-		return nil, failure, c.retryable(failure)
+		return invokeOnce(ctx, c, prefer, limit, call, request)
 	})
+}
+
+// invokeOnce makes one attempt, at the node if that one is connected.
+func invokeOnce[Request, Answer any](
+	ctx context.Context, c *Client, node int32, limit time.Duration,
+	call func(context.Context, *Request, ...grpc.CallOption) (*Answer, error), request *Request,
+) (_ *Answer, _ *Error, again bool) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	r := c.nodes.route(ctx, routeOptions{prefer: node})
+	defer r.close()
+	r.expect(0)
+	answer, err := call(r.ctx, request)
+	if err == nil {
+		return answer, nil, false
+	}
+	failure := errorOf(r.statusOf(err))
+	return nil, failure, c.retryable(failure)
 }

@@ -25,6 +25,7 @@ type scriptedLog struct {
 	tail   func(*pb.TailRequest, pb.LogService_TailServer) error
 	batch  func(context.Context, *pb.AppendBatchRequest) (*pb.AppendBatchResponse, error)
 	many   func(pb.LogService_TailManyServer) error
+	get    func(*pb.GetRequest) (*pb.GetResponse, error)
 	// Whether the node knows no AppendStream.
 	older bool
 	// The high watermark.
@@ -130,6 +131,10 @@ func expectError(t *testing.T, err error, targets ...error) {
 
 func (s *scriptedLog) Append(ctx context.Context, r *pb.AppendRequest) (*pb.AppendResponse, error) {
 	return s.append(ctx, r)
+}
+
+func (s *scriptedLog) Get(_ context.Context, r *pb.GetRequest) (*pb.GetResponse, error) {
+	return s.get(r)
 }
 
 func (s *scriptedLog) Tail(r *pb.TailRequest, stream pb.LogService_TailServer) error {

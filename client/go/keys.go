@@ -1,0 +1,128 @@
+package quorum
+
+// Reads and conditional writes of one key (docs/client-contract.md, "Get and compare-and-set").
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/types/known/durationpb"
+)
+
+// KeyState is the result of [Client.Get], and the condition of [Producer.CompareAndSet].
+type KeyState struct {
+	Topic     string
+	Partition uint32
+	Key       string
+	// Value is nil if the key is absent or deleted.
+	Value []byte
+	// Next is the position of the read: the value is the result of all records below it.
+	Next Position
+}
+
+// GetOptions are the options of [Client.Get].
+type GetOptions struct {
+	// Partition is where the key is. By default it is where a new [Producer] would put the key, which
+	// takes one more call.
+	Partition *uint32
+	// StaleOK lets a replica answer without asking the leader.
+	StaleOK bool
+}
+
+// Get reads one key of a topic with cleanup.policy=compact. The result covers every append that was
+// acknowledged before the call, unless it may be stale. The options may be nil.
+//
+// A node scans the partition for each call. To read often, keep a [Table].
+func (c *Client) Get(
+	ctx context.Context, topic, key string, options *GetOptions,
+) (KeyState, error) {
+	ctx, release := c.limit(ctx)
+	defer release()
+	o, action := orZero(options), "get a key of "+topic
+	place := &pb.GetRequest_Partition{Partition: orZero(o.Partition)}
+	request := &pb.GetRequest{ClusterId: c.clusterID, Topic: topic, Place: place, StaleOk: o.StaleOK,
+		KeyKind: &pb.GetRequest_BinaryKey{BinaryKey: []byte(key)}}
+	if o.Partition == nil {
+		described, failure := c.describeForKeys(ctx, topic)
+		if failure != nil {
+			return KeyState{}, failure.during(action)
+		}
+		place.Partition = PartitionOfKey([]byte(key), described.PartitionCount)
+		// The number of partitions is valid only for this id.
+		request.TopicId = &described.TopicId
+	}
+	answer, failure := c.scan(ctx, request)
+	if failure != nil {
+		return KeyState{}, failure.during(action)
+	}
+	state := KeyState{Topic: topic, Partition: place.Partition, Key: key,
+		Next: Position{answer.GetTopicId(), answer.GetNextOffset(), answer.GetLeaderEpoch()}}
+	if record := answer.Record; record != nil {
+		// A record has only one of the two.
+		state.Value = append([]byte(record.GetValue()), record.GetBinaryValue()...)
+	}
+	return state, nil
+}
+
+func (c *Client) scan(ctx context.Context, request *pb.GetRequest) (*pb.GetResponse, *Error) {
+	limit := attemptTimeout
+	return retryLoop(ctx, c, func(ctx context.Context) (*pb.GetResponse, *Error, bool) {
+		request.Timeout = durationpb.New(limit)
+		answer, failure, again := invokeOnce(ctx, c, 0, limit+answerGrace, c.log.Get, request)
+		switch orZero(failure).Code {
+		case codes.DeadlineExceeded:
+			// The scan of a large partition must get the time to finish.
+			limit = min(2*limit, defaultTimeout)
+		case codes.Unimplemented:
+			failure.Message = "Get needs nodes of 0.4.0 or later; upgrade them, or use a table"
+		}
+		return answer, failure, again
+	})
+}
+
+// CompareAndSet sets the key of a state, unless the key was written after the state was read. Nil
+// counts as an empty value. Further records go into the same batch in the state's partition, and
+// their keys must be unchanged since that read too.
+//
+// After [ErrConflict], nothing was written: get the key, and decide again. After [ErrUnknown], the
+// update may still commit, so deciding again could apply it twice.
+func (p *Producer) CompareAndSet(
+	ctx context.Context, state KeyState, value []byte, also ...Record,
+) (Committed, error) {
+	return p.appendIfUnchanged(ctx, state, append([]Record{rowRecord(state.Key, value)}, also...))
+}
+
+// CompareAndDelete is like [Producer.CompareAndSet], with a tombstone for the key.
+func (p *Producer) CompareAndDelete(
+	ctx context.Context, state KeyState, also ...Record,
+) (Committed, error) {
+	return p.appendIfUnchanged(ctx, state, append([]Record{{Key: []byte(state.Key)}}, also...))
+}
+
+func (p *Producer) appendIfUnchanged(
+	ctx context.Context, state KeyState, records []Record,
+) (Committed, error) {
+	if failure := p.checkUpdate(state, records); failure != nil {
+		return Committed{}, failure.with(ErrRefused).during("compare-and-set in " + p.topic)
+	}
+	w := p.Partition(state.Partition)
+	return w.finish(ctx, w.enqueue(ctx, &Pending{expected: &state.Next.Offset, sameKeys: true,
+		leaderEpoch: unlessZero(state.Next.LastEpoch), apart: true}, records))
+}
+
+func (p *Producer) checkUpdate(state KeyState, records []Record) *Error {
+	switch {
+	case state.Topic != p.topic:
+		return invalid(fmt.Sprintf("the state is of the topic %q", state.Topic))
+	case cmp.Or(state.Next.TopicID, p.topicID) != p.topicID:
+		return &Error{Code: codes.FailedPrecondition, Reason: "TOPIC_REPLACED", Message: fmt.Sprintf(
+			"the state has the topic id %d, and the producer %d", state.Next.TopicID, p.topicID)}
+	case slices.ContainsFunc(records, func(r Record) bool { return r.Key == nil }):
+		return invalid("each record needs a key")
+	}
+	return checkPosition("KeyState.Next", state.Next)
+}
