@@ -13,6 +13,7 @@
 from . import aio
 from ._credentials import Pem
 from ._errors import (
+    ConflictError,
     FencedError,
     MemberReplacedError,
     QuorumError,
@@ -21,12 +22,14 @@ from ._errors import (
     UnknownOutcomeError,
 )
 from ._partitioner import partition_of_key
-from ._plain import Client, Producer, Table, Tail, TailMany, connect
+from ._plain import Client, Table, Tail, TailMany, connect
 from ._plain_lead import Shard
+from ._plain_producer import Producer
 from ._rows import TableView
 from ._values import (
     Committed,
     Event,
+    KeyState,
     NewRecord,
     Owner,
     Owners,
@@ -43,8 +46,10 @@ from ._version import __version__
 __all__ = [
     "Client",
     "Committed",
+    "ConflictError",
     "Event",
     "FencedError",
+    "KeyState",
     "MemberReplacedError",
     "NewRecord",
     "Owner",

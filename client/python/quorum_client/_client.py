@@ -9,6 +9,7 @@ from ._attempts import Attempts, Kind
 from ._credentials import Credentials
 from ._cursor import Cursor
 from ._errors import QuorumError, RefusedError, UnknownOutcomeError, closed
+from ._keys import get
 from ._link import ALTER_TOPIC, CREATE_TOPIC, DELETE_TOPIC, DESCRIBE_TOPIC, LIST_TOPICS
 from ._links import parse_bootstrap
 from ._member import LeadOptions, Member, Work
@@ -21,6 +22,8 @@ from ._table import TableCore
 from ._tail_many import ManyCore, Starts
 from ._v1 import admin_pb2
 from ._values import (
+    Data,
+    KeyState,
     OnChange,
     Owners,
     Position,
@@ -200,6 +203,9 @@ class ClientCore:
         )
         attempts = Attempts(Kind.CHANGE, self.timeout)
         await self._nodes.call(DELETE_TOPIC, request, attempts, lambda answer: None)
+
+    async def get(self, topic: str, key: Data, partition: int | None, stale_ok: bool) -> KeyState:
+        return await get(self._nodes, topic, key, partition, stale_ok, self.timeout)
 
     def producer(
         self,

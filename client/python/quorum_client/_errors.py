@@ -50,6 +50,10 @@ class UnknownOutcomeError(QuorumError):
         return f"the outcome is unknown, after {super().__str__()}"
 
 
+class ConflictError(RefusedError):
+    """The condition of `compare_and_set` has refused the update. Get the key, and decide again."""
+
+
 class FencedError(RefusedError):
     """A newer producer has taken the name, so this one can never append to the partition again."""
 

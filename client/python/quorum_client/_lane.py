@@ -24,12 +24,12 @@ from typing import Any
 import grpc
 
 from ._attempts import Attempts, Kind, is_retryable, send_seconds_min
-from ._errors import Failure, QuorumError, RefusedError, refused, unknown
+from ._errors import ConflictError, Failure, QuorumError, RefusedError, refused, unknown
 from ._gatherer import Batch, Commit, Gatherer
 from ._link import INIT_PRODUCER
 from ._nodes import Nodes
 from ._v1 import log_pb2, record_pb2
-from ._values import Committed
+from ._values import Committed, Position
 
 _EPOCH_MAX = 2**31 - 1
 # The pause before the lane asks for an id again, or sends records under another one.
@@ -50,6 +50,8 @@ class Append:
     future: asyncio.Future[Any] | concurrent.futures.Future[Any]
     # True if the caller waits for the outcome, so that `flush` need not report it.
     awaited: bool
+    # For a compare-and-set: the position of its read. The condition then covers only the keys.
+    read_at: Position | None = None
     claimed: bool = False
 
     def claim(self) -> bool:
@@ -100,14 +102,20 @@ class Shared:
     granted: Granted | None
 
 
-def correct_outcome(error: QuorumError, sequence: int, expected_offset: int | None) -> QuorumError:
+def correct_outcome(
+    error: QuorumError, sequence: int, expected_offset: int | None, same_keys: bool = False
+) -> QuorumError:
     """Corrects the outcome of a batch, if the last answer also tells about earlier attempts."""
     if error.metadata.get("outcome") != "refused":
         return error
     if error.reason == "OUT_OF_ORDER_SEQUENCE" and _number(error, "expected_sequence") > sequence:
         # The log holds records with these numbers, in a batch that it no longer remembers.
         return unknown(error)
-    if error.reason == "OFFSET_MISMATCH" and expected_offset is not None:
+    if same_keys and error.reason in ("OFFSET_MISMATCH", "FENCED_LEADER_EPOCH"):
+        # Such a refusal may be spurious, so it proves nothing about an attempt in doubt.
+        if isinstance(error, RefusedError):
+            return ConflictError(error.message, error.code, error.reason, error.metadata)
+    elif error.reason == "OFFSET_MISMATCH" and expected_offset is not None:
         # A committed record refuses every attempt that may still arrive. It is not of this batch,
         # because the log looks for duplicates first. A log that is too short proves nothing.
         if _number(error, "log_end") > expected_offset:
@@ -252,11 +260,23 @@ class Lane:
             producer=stamp,
         )
         shared = self._shared
+        topic_id = shared.topic_ids.get(self._topic)
+        if (read_at := appends[0].read_at) is not None:
+            entry.same_keys = True
+            if read_at.last_epoch:
+                entry.leader_epoch = read_at.last_epoch
+            if topic_id is None:
+                topic_id = read_at.topic_id
+            elif read_at.topic_id not in (None, topic_id):
+                text = f"the state has the topic id {read_at.topic_id}, and the producer {topic_id}"
+                code = grpc.StatusCode.FAILED_PRECONDITION
+                self._fail(appends, RefusedError(text, code, "TOPIC_REPLACED"))
+                return
         # A member outlasts an unknown signing key, so the appends of its shards do too.
         worked = shared.granted is not None
         attempts = Attempts(Kind.IDEMPOTENT, shared.timeout, appends[0].deadline, worked=worked)
         size = sum(append.size for append in appends)
-        batch = Batch(self._topic, shared.topic_ids.get(self._topic), entry, size, attempts)
+        batch = Batch(self._topic, topic_id, entry, size, attempts)
 
         def attempt() -> Awaitable[Commit]:
             return shared.gatherer.send(batch, alone=attempts.failures > 0 or not self._commits)
@@ -266,7 +286,9 @@ class Lane:
             commit = await shared.nodes.repeat(attempts, attempt)
         except QuorumError as error:
             self._in_flight, self._commits = None, False
-            outcome = correct_outcome(error, stamp.base_sequence, appends[0].expected_offset)
+            outcome = correct_outcome(
+                error, stamp.base_sequence, appends[0].expected_offset, entry.same_keys
+            )
             await self._on_failed(appends, stamp, outcome)
         else:
             self._in_flight, self._commits = None, True

@@ -7,16 +7,15 @@ import threading
 import time
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from concurrent.futures import Future
 from types import TracebackType
-from typing import Any, Self
+from typing import Self
 
 from ._client import ClientCore, is_interrupt
 from ._credentials import Credentials, Path, Tls, Token
-from ._lane import Append
 from ._member import LeadOptions
 from ._plain_lead import Shard, lead
-from ._producer import BATCH_BYTES, BUFFER_BYTES, ProducerCore
+from ._plain_producer import Producer
+from ._producer import BATCH_BYTES, BUFFER_BYTES
 from ._reader import Reader, TailBase
 from ._rows import TABLE_BYTES, TableView
 from ._table import TableCore
@@ -26,8 +25,7 @@ from ._values import (
     Committed,
     Data,
     Event,
-    Headers,
-    NewRecord,
+    KeyState,
     OnChange,
     OnError,
     Owners,
@@ -131,6 +129,20 @@ class Client:
         """Deletes a topic with all its records. With `topic_id`, only a topic of that id."""
         self._thread.run(self._core.delete_topic(name, topic_id))
 
+    def get(
+        self, topic: str, key: Data, *, partition: int | None = None, stale_ok: bool = False
+    ) -> KeyState:
+        """Reads one key of a topic with cleanup.policy=compact.
+
+        The result covers every append that was acknowledged before the call. A node scans the
+        partition for it, so keep a `table` if you read often.
+
+        Args:
+            partition: None: where a new producer would put the key, which takes one more call.
+            stale_ok: A replica may answer without asking the leader.
+        """
+        return self._thread.run(self._core.get(topic, key, partition, stale_ok))
+
     def producer(
         self,
         name: str | None = None,
@@ -139,7 +151,7 @@ class Client:
         buffer_bytes_max: int = BUFFER_BYTES,
         batch_bytes_max: int = BATCH_BYTES,
         topic_ids: Mapping[str, int] | None = None,
-    ) -> "Producer":
+    ) -> Producer:
         """Makes a producer for any topics. This sends nothing.
 
         Args:
@@ -290,131 +302,6 @@ class Client:
         """A program that forgets to close its client must not lose its last appends."""
         if os.getpid() == self._thread.pid:
             self.__exit__(getattr(sys, "last_type", None), None, None)
-
-
-class Producer:
-    """Appends each record once, through failovers. Any thread may use it.
-
-    The appends to a partition get into the log in the order of their calls. A failed append does
-    not stop those behind it. Only a producer with a name ends on a partition, when it is fenced or
-    when an outcome is unknown. No producer appends to a topic that was replaced under it.
-    """
-
-    def __init__(self, client: ClientCore, core: ProducerCore, thread: LoopThread) -> None:
-        self._client = client
-        self._core = core
-        self._thread = thread
-
-    def send(
-        self,
-        topic: str,
-        value: Data | None,
-        *,
-        key: Data | None = None,
-        partition: int | None = None,
-        headers: Headers = (),
-        timestamp_ms: int | None = None,
-        expected_offset: int | None = None,
-    ) -> Future[Committed]:
-        """Begins an append, and returns the future of its outcome. Waits while the buffer is full.
-
-        The future can be cancelled until the record is sent. Its callbacks run in the client's
-        thread, and must not block.
-
-        Args:
-            value: None is a tombstone, which deletes the key.
-            partition: None: that of the key. Records without a key go to the partitions in turn.
-            expected_offset: Append only if the log reaches this offset, and has no record at or
-                above it. Otherwise the reason is OFFSET_MISMATCH.
-
-        Raises:
-            RefusedError: The producer has not taken the append, for example for lack of room.
-        """
-        future: Future[Committed] = Future()
-        records = [NewRecord(value, key, headers, timestamp_ms)]
-        self._admit(self._core.prepare(topic, partition, records, expected_offset, future, False))
-        return future
-
-    def append(
-        self,
-        topic: str,
-        value: Data | None,
-        *,
-        key: Data | None = None,
-        partition: int | None = None,
-        headers: Headers = (),
-        timestamp_ms: int | None = None,
-        expected_offset: int | None = None,
-    ) -> Committed:
-        """Like `send`, but waits for the outcome. After Ctrl-C, that outcome is unknown.
-
-        Raises:
-            RefusedError: The record is not in the log, and never will be.
-            UnknownOutcomeError: The record may be in the log, now or later.
-        """
-        records = [NewRecord(value, key, headers, timestamp_ms)]
-        committed: Committed = self._wait(topic, partition, records, expected_offset)
-        return committed
-
-    def append_all(
-        self,
-        topic: str,
-        records: Iterable[NewRecord],
-        *,
-        partition: int,
-        expected_offset: int | None = None,
-    ) -> Committed:
-        """Like `append`, for several records. The log gets all of them in a row, or none."""
-        committed: Committed = self._wait(topic, partition, list(records), expected_offset)
-        return committed
-
-    def init(self, topic: str, partition: int) -> None:
-        """Fences the earlier producers of the name now. Their appends that are not in the log yet
-        never get there, so read the log after this call."""
-        self._wait(topic, partition, None, None)
-
-    def flush(self, *, check: bool = True) -> None:
-        """Waits for the outcomes of all earlier appends.
-
-        If a `send` has failed since the last flush, this raises its error, so that no record is
-        lost silently. Pass `check=False` if you look at each future yourself.
-        """
-        self._thread.run(self._core.flush(check))
-
-    def close(self, *, check: bool = True) -> None:
-        """Flushes, and ends the producer. So does a `with` block, except after Ctrl-C."""
-        self._thread.run(self._client.close_producer(self._core, check))
-
-    def abort(self) -> None:
-        """Ends the producer at once. Appends on their way are unknown, and the others refused."""
-        self._thread.run(self._client.abort_producer(self._core))
-
-    def __enter__(self) -> Self:
-        return self
-
-    def __exit__(
-        self, kind: type[BaseException] | None, error: object, traceback: TracebackType | None
-    ) -> None:
-        if is_interrupt(kind):
-            self.abort()
-        else:
-            self.close(check=kind in (None, SystemExit))
-
-    def _admit(self, append: Append) -> None:
-        self._thread.check_process()
-        if not self._core.offer(append):
-            self._thread.run(self._core.admit(append))
-
-    def _wait(
-        self, topic: str, partition: int | None, records: list[NewRecord] | None, offset: int | None
-    ) -> Any:
-        self._thread.check_may_wait()
-        future: Future[Any] = Future()
-        try:
-            self._admit(self._core.prepare(topic, partition, records, offset, future, True))
-            return future.result()
-        finally:
-            future.cancel()
 
 
 def _poll(

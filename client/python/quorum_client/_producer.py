@@ -20,10 +20,13 @@ from ._nodes import Nodes
 from ._partitioner import partition_of_key
 from ._v1 import admin_pb2, record_pb2
 from ._values import (
+    Data,
+    KeyState,
     NewRecord,
     check_int,
     check_offset,
     check_partition,
+    check_position,
     check_text,
     check_timeout,
     check_type,
@@ -85,7 +88,7 @@ class _Partitions:
 
 
 class ProducerCore:
-    """Any thread may call `prepare` and `offer`. All else runs in the event loop."""
+    """Any thread may call `prepare`, `prepare_update` and `offer`. All else runs in the loop."""
 
     def __init__(
         self,
@@ -163,6 +166,23 @@ class ProducerCore:
             )
         deadline = time.monotonic() + self._shared.timeout
         return Append(topic, partition, encoded, size, expected_offset, deadline, future, awaited)
+
+    def prepare_update(
+        self,
+        state: KeyState,
+        value: Data | None,
+        also: Iterable[NewRecord],
+        future: asyncio.Future[Any] | concurrent.futures.Future[Any],
+    ) -> Append:
+        """Like `prepare`, for a compare-and-set."""
+        check_type("state", state, KeyState)
+        read_at = check_position("the position of state", state.position)
+        records = [NewRecord(value, state.key), *also]
+        append = self.prepare(state.topic, state.partition, records, read_at.offset, future, True)
+        if not all(record.HasField("key") for record in append.records):
+            raise ValueError("each record of also needs a key")
+        append.read_at = read_at
+        return append
 
     def offer(self, append: Append, in_turn: bool = False) -> bool:
         """Takes the append if that needs no wait. Otherwise call `admit`."""

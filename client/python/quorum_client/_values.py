@@ -73,6 +73,18 @@ class Position:
 
 
 @dataclass(frozen=True, slots=True)
+class KeyState:
+    """The result of `get`, and the condition of `compare_and_set`. The value is the result of all
+    records below `position`. It is None if the key is absent or deleted."""
+
+    topic: str
+    partition: int
+    key: bytes
+    value: bytes | None
+    position: Position
+
+
+@dataclass(frozen=True, slots=True)
 class Reset:
     """The log no longer has the reader's position, and continues at `offset`.
 

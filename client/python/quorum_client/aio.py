@@ -40,6 +40,7 @@ from ._values import (
     Data,
     Event,
     Headers,
+    KeyState,
     NewRecord,
     OnChange,
     OnError,
@@ -134,6 +135,12 @@ class Client(_Opens):
     async def delete_topic(self, name: str, *, topic_id: int | None = None) -> None:
         """Deletes a topic with all its records."""
         await self._core.delete_topic(name, topic_id)
+
+    async def get(
+        self, topic: str, key: Data, *, partition: int | None = None, stale_ok: bool = False
+    ) -> KeyState:
+        """Reads one key of a compacted topic, linearizably unless `stale_ok` is set."""
+        return await self._core.get(topic, key, partition, stale_ok)
 
     def producer(
         self,
@@ -300,6 +307,16 @@ class Producer:
     ) -> Committed:
         """Like `append`, for several records. The log gets all of them in a row, or none."""
         return await (await self._admit(topic, partition, list(records), expected_offset))
+
+    async def compare_and_set(
+        self, state: KeyState, value: Data | None, *, also: Iterable[NewRecord] = ()
+    ) -> Committed:
+        """Sets the key of a state, or raises ConflictError if it may have changed since `get`."""
+        future: asyncio.Future[Committed] = asyncio.get_running_loop().create_future()
+        append = self._core.prepare_update(state, value, also, future)
+        if not self._core.offer(append):
+            await self._core.admit(append)
+        return await future
 
     async def init(self, topic: str, partition: int) -> None:
         """Fences the earlier producers of the name now."""

@@ -94,7 +94,7 @@ def _talks(talks: queue.Queue[Talk], request: Any, answer: Any) -> Any:
 class ScriptedNode:
     """Each request of an append runs the next step of `appends`, and commits if that returns. Each
     Tail takes the next list of `tails`, with messages and steps, and then stays silent. So does
-    each WatchOwners with `watches`. DescribeCluster and ListOffsets run steps as appends do."""
+    each WatchOwners with `watches`. DescribeCluster, ListOffsets and Get run steps too."""
 
     def __init__(self, port: int = 0, **cluster: Any) -> None:
         # The fields of the answer to DescribeCluster.
@@ -107,6 +107,12 @@ class ScriptedNode:
         self.watches: collections.deque[list[Any]] = collections.deque()
         self.appends: collections.deque[Step] = collections.deque()
         self.tails: collections.deque[list[Any]] = collections.deque()
+        self.gets: collections.deque[Step] = collections.deque()
+        self.get_requests: list[log_pb2.GetRequest] = []
+        # The fields of the record that Get returns for a key.
+        self.rows: dict[bytes, dict[str, Any]] = {}
+        # The topic id of each request in `requests`.
+        self.topic_ids: list[int] = []
         self.leads: queue.Queue[Talk] = queue.Queue()
         self.manys: queue.Queue[Talk] = queue.Queue()
         self.has_stream = True
@@ -126,6 +132,7 @@ class ScriptedNode:
             grpc.method_handlers_generic_handler("quorum.v1.LogService", {
                 "InitProducer": unary(self._init),
                 "ListOffsets": unary(self._list_offsets),
+                "Get": unary(self._get),
                 "AppendBatch": unary(self._append),
                 "AppendStream": grpc.stream_stream_rpc_method_handler(self._stream),
                 "Tail": grpc.unary_stream_rpc_method_handler(self._tail),
@@ -162,6 +169,15 @@ class ScriptedNode:
         topic = {"topic_id": 7, "partitions": [{"leader_id": self.leader_id}]}
         return log_pb2.ListOffsetsResponse(topics=[topic]).SerializeToString()
 
+    def _get(self, data: bytes, context: Any) -> bytes:
+        self.get_requests.append(request := log_pb2.GetRequest.FromString(data))
+        if self.gets:
+            self.gets.popleft()(context)
+        answer = log_pb2.GetResponse(
+            record=self.rows.get(request.binary_key), next_offset=5, leader_epoch=3, topic_id=7
+        )
+        return answer.SerializeToString()
+
     def _watch(self, data: bytes, context: Any) -> Iterator[bytes]:
         for step in [*(self.watches.popleft() if self.watches else []), Hold()]:
             if callable(step):
@@ -180,6 +196,7 @@ class ScriptedNode:
     def _append(self, data: bytes, context: Any, method: str = "AppendBatch") -> bytes:
         (topic,) = log_pb2.AppendBatchRequest.FromString(data).topics
         self.requests.append((method, list(topic.partitions)))
+        self.topic_ids.append(topic.topic_id)
         if self.appends:
             self.appends.popleft()(context)
         entries = [

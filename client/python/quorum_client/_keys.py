@@ -1,0 +1,51 @@
+"""Reads one key (docs/client-contract.md, "Get and compare-and-set")."""
+
+import time
+
+import grpc
+
+from ._attempts import Attempts, Kind
+from ._errors import RefusedError
+from ._link import DESCRIBE_TOPIC, GET
+from ._nodes import Nodes
+from ._partitioner import partition_of_key
+from ._v1 import admin_pb2, log_pb2
+from ._values import Data, KeyState, Position, check_flag, check_partition, check_text, to_bytes
+
+
+async def get(
+    nodes: Nodes, topic: str, key: Data, partition: int | None, stale_ok: bool, timeout: float
+) -> KeyState:
+    request = log_pb2.GetRequest(
+        topic=check_text("topic", topic),
+        binary_key=to_bytes("key", key),
+        stale_ok=check_flag("stale_ok", stale_ok),
+    )
+    deadline = time.monotonic() + timeout
+    if partition is None:
+        described = await nodes.call(
+            DESCRIBE_TOPIC,
+            admin_pb2.DescribeTopicRequest(name=topic),
+            Attempts(Kind.READ, timeout, deadline),
+            lambda answer: answer.topic,
+        )
+        partition = partition_of_key(request.binary_key, described.partition_count)
+        # The number of partitions is valid only for this id.
+        request.topic_id = described.topic_id
+    request.partition = check_partition(partition)
+    try:
+        attempts = Attempts(Kind.READ, timeout, deadline)
+        return await nodes.call(GET, request, attempts, lambda answer: _state_of(request, answer))
+    except RefusedError as error:
+        if error.code is not grpc.StatusCode.UNIMPLEMENTED:
+            raise
+        text = "get needs nodes of 0.4.0 or later; upgrade them, or use a table"
+        raise RefusedError(text, error.code) from None
+
+
+def _state_of(request: log_pb2.GetRequest, answer: log_pb2.GetResponse) -> KeyState:
+    value = None
+    if answer.HasField("record"):
+        value = answer.record.binary_value or answer.record.value.encode()
+    position = Position(answer.next_offset, answer.leader_epoch or None, answer.topic_id or None)
+    return KeyState(request.topic, request.partition, request.binary_key, value, position)

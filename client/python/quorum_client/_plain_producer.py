@@ -1,0 +1,156 @@
+"""The producer of the plain interface."""
+
+from collections.abc import Iterable
+from concurrent.futures import Future
+from types import TracebackType
+from typing import Any, Self
+
+from ._client import ClientCore, is_interrupt
+from ._lane import Append
+from ._producer import ProducerCore
+from ._thread import LoopThread
+from ._values import Committed, Data, Headers, KeyState, NewRecord
+
+
+class Producer:
+    """Appends each record once, through failovers. Any thread may use it.
+
+    The appends to a partition get into the log in the order of their calls. A failed append does
+    not stop those behind it. Only a producer with a name ends on a partition, when it is fenced or
+    when an outcome is unknown. No producer appends to a topic that was replaced under it.
+    """
+
+    def __init__(self, client: ClientCore, core: ProducerCore, thread: LoopThread) -> None:
+        self._client = client
+        self._core = core
+        self._thread = thread
+
+    def send(
+        self,
+        topic: str,
+        value: Data | None,
+        *,
+        key: Data | None = None,
+        partition: int | None = None,
+        headers: Headers = (),
+        timestamp_ms: int | None = None,
+        expected_offset: int | None = None,
+    ) -> Future[Committed]:
+        """Begins an append, and returns the future of its outcome. Waits while the buffer is full.
+
+        The future can be cancelled until the record is sent. Its callbacks run in the client's
+        thread, and must not block.
+
+        Args:
+            value: None is a tombstone, which deletes the key.
+            partition: None: that of the key. Records without a key go to the partitions in turn.
+            expected_offset: Append only if the log reaches this offset, and has no record at or
+                above it. Otherwise the reason is OFFSET_MISMATCH.
+
+        Raises:
+            RefusedError: The producer has not taken the append, for example for lack of room.
+        """
+        future: Future[Committed] = Future()
+        records = [NewRecord(value, key, headers, timestamp_ms)]
+        self._admit(self._core.prepare(topic, partition, records, expected_offset, future, False))
+        return future
+
+    def append(
+        self,
+        topic: str,
+        value: Data | None,
+        *,
+        key: Data | None = None,
+        partition: int | None = None,
+        headers: Headers = (),
+        timestamp_ms: int | None = None,
+        expected_offset: int | None = None,
+    ) -> Committed:
+        """Like `send`, but waits for the outcome. After Ctrl-C, that outcome is unknown.
+
+        Raises:
+            RefusedError: The record is not in the log, and never will be.
+            UnknownOutcomeError: The record may be in the log, now or later.
+        """
+        records = [NewRecord(value, key, headers, timestamp_ms)]
+        committed: Committed = self._wait(topic, partition, records, expected_offset)
+        return committed
+
+    def append_all(
+        self,
+        topic: str,
+        records: Iterable[NewRecord],
+        *,
+        partition: int,
+        expected_offset: int | None = None,
+    ) -> Committed:
+        """Like `append`, for several records. The log gets all of them in a row, or none."""
+        committed: Committed = self._wait(topic, partition, list(records), expected_offset)
+        return committed
+
+    def compare_and_set(
+        self, state: KeyState, value: Data | None, *, also: Iterable[NewRecord] = ()
+    ) -> Committed:
+        """Sets the key of a state, unless the key was written after the state was read.
+
+        Args:
+            value: None deletes the key.
+            also: Further records for the same batch in the state's partition. Their keys must be
+                unchanged since that read too.
+
+        Raises:
+            ConflictError: Nothing was written. Get the key, and decide again.
+            UnknownOutcomeError: The update may still commit. Deciding again could apply it twice.
+        """
+        committed: Committed = self._await(self._core.prepare_update(state, value, also, Future()))
+        return committed
+
+    def init(self, topic: str, partition: int) -> None:
+        """Fences the earlier producers of the name now. Their appends that are not in the log yet
+        never get there, so read the log after this call."""
+        self._wait(topic, partition, None, None)
+
+    def flush(self, *, check: bool = True) -> None:
+        """Waits for the outcomes of all earlier appends.
+
+        If a `send` has failed since the last flush, this raises its error, so that no record is
+        lost silently. Pass `check=False` if you look at each future yourself.
+        """
+        self._thread.run(self._core.flush(check))
+
+    def close(self, *, check: bool = True) -> None:
+        """Flushes, and ends the producer. So does a `with` block, except after Ctrl-C."""
+        self._thread.run(self._client.close_producer(self._core, check))
+
+    def abort(self) -> None:
+        """Ends the producer at once. Appends on their way are unknown, and the others refused."""
+        self._thread.run(self._client.abort_producer(self._core))
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: object, traceback: TracebackType | None
+    ) -> None:
+        if is_interrupt(kind):
+            self.abort()
+        else:
+            self.close(check=kind in (None, SystemExit))
+
+    def _admit(self, append: Append) -> None:
+        self._thread.check_process()
+        if not self._core.offer(append):
+            self._thread.run(self._core.admit(append))
+
+    def _wait(
+        self, topic: str, partition: int | None, records: list[NewRecord] | None, offset: int | None
+    ) -> Any:
+        return self._await(self._core.prepare(topic, partition, records, offset, Future(), True))
+
+    def _await(self, append: Append) -> Any:
+        self._thread.check_may_wait()
+        try:
+            self._admit(append)
+            return append.future.result()
+        finally:
+            append.future.cancel()

@@ -1,0 +1,88 @@
+"""Tests get and compare-and-set with a node whose answers follow a script."""
+
+import asyncio
+import dataclasses
+
+import case_report
+import quorum_client as quorum
+from quorum_client import ConflictError, KeyState, NewRecord, Position, RefusedError, aio
+from scripted_node import fail, refuse
+from scripted_test import Scripted
+from support import WAIT
+
+STATE = KeyState("t", 1, b"k", None, Position(5, 3, 7))
+MISMATCH = refuse("OFFSET_MISMATCH", "ABORTED", log_end="9")
+NEW_EPOCH = refuse("FENCED_LEADER_EPOCH")
+
+
+class GetTest(Scripted):
+    def test_it_asks_the_partition_of_the_key_and_returns_its_state(self) -> None:
+        self.node.rows = {b"a": {"value": "ä"}, b"": {"value": ""},
+                          b"\xff": {"binary_value": b"\xfe"}}
+        client, partition = self.connect(), quorum.partition_of_key("a", 3)
+        wanted = KeyState("t", partition, b"a", "ä".encode(), STATE.position)
+        self.assertEqual(client.get("t", "a"), wanted)
+        for key, value in ((b"", b""), (b"\xff", b"\xfe"), (b"absent", None)):
+            self.assertEqual(client.get("t", key, partition=9, stale_ok=True).value, value)
+        asked = [(one.partition, one.topic_id, one.stale_ok) for one in self.node.get_requests]
+        self.assertEqual(asked, [(partition, 7, False)] + [(9, 0, True)] * 3)
+
+    def test_it_stops_at_an_error_that_lasts(self) -> None:
+        client = self.connect()
+        self.node.gets += [fail("UNAVAILABLE"), fail("FAILED_PRECONDITION", "SCAN_LIMIT_EXCEEDED"),
+                           fail("UNIMPLEMENTED")]
+        self.assertRaisesRegex(RefusedError, "SCAN_LIMIT_EXCEEDED", client.get, "t", "k")
+        self.assertRaisesRegex(RefusedError, "needs nodes of 0.4.0", client.get, "t", "k")
+        self.assertEqual(len(self.node.get_requests), 3)
+
+
+class CompareAndSetTest(Scripted):
+    def test_only_a_refusal_of_all_attempts_is_a_conflict(self) -> None:
+        producer = self.connect().producer()
+        for steps, wanted in (
+            ([MISMATCH], ConflictError),
+            ([refuse("NOT_LEADER", "UNAVAILABLE"), NEW_EPOCH], ConflictError),
+            ([refuse("RESTORING")], RefusedError),
+            ([fail("UNAVAILABLE"), MISMATCH], quorum.UnknownOutcomeError),
+            ([fail("UNAVAILABLE", "COMMIT_UNKNOWN"), NEW_EPOCH], quorum.UnknownOutcomeError),
+        ):
+            self.node.appends += steps
+            with self.assertRaises(quorum.QuorumError) as raised:
+                producer.compare_and_set(STATE, "v")
+            self.assertIs(type(raised.exception), wanted)
+        self.node.appends.append(fail("UNAVAILABLE"))
+        producer.compare_and_set(STATE, "v")
+        stamps = [batch[:3] for batch in self.node.batches()]
+        self.assertEqual(stamps, [(1, 0, 0)] * 6 + [(1, 1, 0)] * 2 + [(1, 2, 0)] * 2)
+        self.assertEqual(set(self.node.topic_ids), {7})
+
+    def test_it_has_its_condition_and_a_batch_of_its_own(self) -> None:
+        async def run() -> None:
+            async with aio.connect(self.node.address, timeout=WAIT) as client:
+                producer, state = client.producer(), await client.get("t", "k", partition=1)
+                await asyncio.gather(
+                    producer.append("t", "1", key="x", partition=1),
+                    producer.compare_and_set(state, None, also=[NewRecord("2", "j")]),
+                    producer.append("t", "3", key="y", partition=1),
+                )
+
+        asyncio.run(run())
+        sent = [(one.same_keys, one.expected_offset, one.leader_epoch,
+                 [(record.key, record.HasField("value")) for record in one.records])
+                for _, entries in self.node.requests for one in entries]
+        self.assertEqual(sent, [(False, 0, 0, [(b"x", True)]),
+                                (True, 5, 3, [(b"k", False), (b"j", True)]),
+                                (False, 0, 0, [(b"y", True)])])
+
+    def test_bad_input_is_refused_unsent(self) -> None:
+        update = self.connect().producer(topic_ids={"t": 7}).compare_and_set
+        restored = dataclasses.replace(STATE, position=Position(5, 3, 8))
+        self.assertRaisesRegex(RefusedError, "TOPIC_REPLACED", update, restored, "v")
+        self.assertRaisesRegex(ValueError, "needs a key", update, STATE, "v", also=[NewRecord("")])
+        self.assertRaisesRegex(TypeError, "state", update, "k", "v")
+        self.assertEqual(self.node.requests, [])
+        update(STATE, "v")
+
+
+if __name__ == "__main__":
+    case_report.main()
