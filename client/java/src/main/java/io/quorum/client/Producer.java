@@ -50,6 +50,26 @@ public interface Producer extends AutoCloseable {
   }
 
   /**
+   * Sets the key of a state, unless the key was written after the state was read. A null value
+   * throws, and never deletes.
+   *
+   * @param also further records for the same batch in the state's partition; their keys must be
+   *     unchanged since that read too
+   * @throws ConflictException if nothing was written; get the key, and decide again
+   * @throws UnknownOutcomeException if the update may still commit; deciding again could apply it
+   *     twice
+   */
+  Committed compareAndSet(KeyState state, ByteString value, NewRecord... also);
+
+  /** Sets the key of a state to a value in UTF-8. */
+  default Committed compareAndSet(KeyState state, String value, NewRecord... also) {
+    return compareAndSet(state, Checks.utf8("value", value), also);
+  }
+
+  /** Acts like {@link #compareAndSet}, with a tombstone for the key. */
+  Committed compareAndDelete(KeyState state, NewRecord... also);
+
+  /**
    * Waits for the outcomes of all earlier appends.
    *
    * @throws QuorumException if a {@link Writer#send} has failed since the last flush; an unknown

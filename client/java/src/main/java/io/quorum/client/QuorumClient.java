@@ -62,6 +62,18 @@ public interface QuorumClient extends AutoCloseable {
    */
   void createTopic(String name, int partitions, Map<String, String> config);
 
+  /**
+   * Reads one key of a topic with {@code cleanup.policy=compact}. The result covers every append
+   * that was acknowledged before the call, unless it may be stale. A node scans the partition for
+   * each call, so keep a {@link #table} if you read often.
+   */
+  KeyState get(String topic, ByteString key, GetOptions options);
+
+  /** Reads a key in UTF-8, with the default options. */
+  default KeyState get(String topic, String key) {
+    return get(topic, Checks.utf8("key", key), GetOptions.builder().build());
+  }
+
   /** Opens an idempotent producer for a topic that exists. */
   Producer producer(String topic);
 

@@ -1,26 +1,34 @@
 package io.quorum.client;
 
 import static java.util.Objects.requireNonNull;
+import static java.util.concurrent.CompletableFuture.supplyAsync;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import com.google.protobuf.ByteString;
+import io.grpc.Status;
+import io.grpc.protobuf.StatusProto;
+import io.quorum.v1.GetRequest;
+import io.quorum.v1.GetResponse;
+import io.quorum.v1.TextRecord;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** The stamps and outcomes of appends, after answers that a real node gives only by chance. */
+/** The stamps and outcomes of calls, after answers that a real node gives only by chance. */
 @Timeout(120)
 class OutcomesTest {
   private ScriptedNode node;
@@ -159,6 +167,105 @@ class OutcomesTest {
     thread.get().interrupt();
     var failed = assertThrows(ShardFailedException.class, member::await);
     assertEquals("checked", requireNonNull(failed.getCause()).getMessage());
+  }
+
+  @Test
+  void getReturnsStateOfKey() throws Exception {
+    var plain = supplyAsync(() -> client.get("t", "k"));
+    GetRequest asked = answerGet(TextRecord.newBuilder().setValue("").build());
+    assertTrue(asked.hasPartition() && asked.getTopicId() == 7 && !asked.getStaleOk());
+    assertEquals(Optional.of(ByteString.EMPTY), plain.get().value());
+    assertEquals(new Position(5, 3, 7), plain.get().position());
+
+    var bytes = ByteString.fromHex("ff");
+    var options = GetOptions.builder().partition(2).staleOk(true).build();
+    var placed = supplyAsync(() -> client.get("t", bytes, options));
+    asked = answerGet(TextRecord.newBuilder().setBinaryValue(bytes).build());
+    assertTrue(asked.getPartition() == 2 && !asked.hasTopicId() && asked.getStaleOk());
+    assertEquals(Optional.of(bytes), placed.get().value());
+    assertEquals(Optional.empty(), absentKey().value());
+  }
+
+  @Test
+  void getStopsAtLastingError() throws Exception {
+    var large = supplyAsync(() -> client.get("t", "k"));
+    node.gets.take().answers().onError(Status.UNAVAILABLE.asException());
+    var limit = StatusProto.toStatusException(ScriptedNode.status("SCAN_LIMIT_EXCEEDED"));
+    node.gets.take().answers().onError(limit);
+    assertEquals("SCAN_LIMIT_EXCEEDED", failure(RefusedException.class, large).reason());
+    var old = supplyAsync(() -> client.get("t", "k"));
+    node.gets.take().answers().onError(Status.UNIMPLEMENTED.asException());
+    assertTrue(failure(RefusedException.class, old).toString().contains("needs nodes of 0.4.0"));
+  }
+
+  @Test
+  void onlyRefusalOfAllAttemptsIsConflict() throws Exception {
+    Producer producer = client.producer("t");
+    KeyState state = absentKey();
+    int epoch = 0;
+    for (String reason : List.of("OFFSET_MISMATCH", "FENCED_LEADER_EPOCH")) {
+      String batch = "1/" + epoch++ + "/0 [k]";
+      var refused = supplyAsync(() -> producer.compareAndSet(state, "v"));
+      node.expect(batch).refuse("NOT_LEADER");
+      node.expect(batch).refuse(reason);
+      failure(ConflictException.class, refused);
+      var inDoubt = supplyAsync(() -> producer.compareAndSet(state, "v"));
+      node.expect(batch).lose();
+      node.expect(batch).refuse(reason);
+      failure(UnknownOutcomeException.class, inDoubt);
+    }
+    var wholePartition = supplyAsync(() -> writer.appendIf(5, List.of(NewRecord.of("k", "v"))));
+    node.next().lose();
+    node.next().refuse("OFFSET_MISMATCH");
+    assertEquals(
+        RefusedException.class, failure(RefusedException.class, wholePartition).getClass());
+  }
+
+  @Test
+  void compareAndSetHasItsConditionAndBatchOfItsOwn() throws Exception {
+    Producer producer = client.producer("t");
+    KeyState state = absentKey();
+    var update = supplyAsync(() -> producer.compareAndDelete(state, NewRecord.of("j", "")));
+    var first = node.expect("1/0/0 [k, j]");
+    var later = send(producer.partition(0), "later");
+    // The refused batch goes back into the queue, where the later append waits.
+    first.refuse("NOT_LEADER");
+    var second = node.expect("1/0/0 [k, j]");
+    var sent = second.sent();
+    assertTrue(sent.getSameKeys() && !sent.getRecords(0).hasValue());
+    assertEquals(List.of(5L, 3L), List.of(sent.getExpectedOffset(), sent.getLeaderEpoch()));
+    second.commit(9);
+    node.expect("1/0/2 [later]").commit(11);
+    assertEquals(List.of(9L, 11L), List.of(update.get().offset(), later.get().offset()));
+  }
+
+  @Test
+  void stateOfAnotherTopicIsRefusedUnsent() throws Exception {
+    Producer producer = client.producer("t");
+    var restored = supplyAsync(() -> client.get("t", "k"));
+    ScriptedNode.reply(node.gets.take().answers(), GetResponse.newBuilder().setTopicId(8).build());
+    var refused =
+        assertThrows(RefusedException.class, () -> producer.compareAndDelete(restored.get()));
+    assertEquals("TOPIC_REPLACED", refused.reason());
+    var foreign = supplyAsync(() -> client.get("other", "k"));
+    answerGet(null);
+    assertThrows(IllegalArgumentException.class, () -> producer.compareAndDelete(foreign.get()));
+    KeyState state = absentKey();
+    var keyless = NewRecord.ofValue(ByteString.EMPTY);
+    assertThrows(IllegalArgumentException.class, () -> producer.compareAndDelete(state, keyless));
+  }
+
+  private KeyState absentKey() throws Exception {
+    var state = supplyAsync(() -> client.get("t", "k"));
+    answerGet(null);
+    return state.get();
+  }
+
+  private GetRequest answerGet(@Nullable TextRecord record) throws InterruptedException {
+    var answer = GetResponse.newBuilder().setNextOffset(5).setLeaderEpoch(3).setTopicId(7);
+    var get = node.gets.take();
+    ScriptedNode.reply(get.answers(), (record == null ? answer : answer.setRecord(record)).build());
+    return get.request();
   }
 
   private static CompletableFuture<Committed> send(Writer to, String key) {

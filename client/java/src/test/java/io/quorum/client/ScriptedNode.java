@@ -18,6 +18,8 @@ import io.quorum.v1.DescribeClusterRequest;
 import io.quorum.v1.DescribeClusterResponse;
 import io.quorum.v1.DescribeTopicRequest;
 import io.quorum.v1.DescribeTopicResponse;
+import io.quorum.v1.GetRequest;
+import io.quorum.v1.GetResponse;
 import io.quorum.v1.InitProducerRequest;
 import io.quorum.v1.InitProducerResponse;
 import io.quorum.v1.LeadRequest;
@@ -34,7 +36,7 @@ import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 
-/** A node on loopback whose appends and Lead streams the test answers by hand. */
+/** A node on loopback whose appends, gets and Lead streams the test answers by hand. */
 final class ScriptedNode implements AutoCloseable {
   /** One request, with the means to answer it. */
   record Exchange<Q, R>(Q request, StreamObserver<R> answers, boolean unary) {}
@@ -64,9 +66,7 @@ final class ScriptedNode implements AutoCloseable {
     }
 
     void refuse(String reason) {
-      var info = ErrorInfo.newBuilder().setDomain("quorum.v1").setReason(reason).build();
-      var status = com.google.rpc.Status.newBuilder().setCode(9).addDetails(Any.pack(info));
-      answer(AppendBatchResponse.Partition.newBuilder().setRefused(status));
+      answer(AppendBatchResponse.Partition.newBuilder().setRefused(status(reason)));
     }
 
     /** Fails as a proxy does. */
@@ -87,6 +87,7 @@ final class ScriptedNode implements AutoCloseable {
   }
 
   final AtomicInteger connections = new AtomicInteger();
+  final BlockingQueue<Exchange<GetRequest, GetResponse>> gets = new LinkedBlockingQueue<>();
   private final AtomicInteger producers = new AtomicInteger();
   private final BlockingQueue<Batch> batches = new LinkedBlockingQueue<>();
   private final Server server;
@@ -136,7 +137,14 @@ final class ScriptedNode implements AutoCloseable {
     server.shutdownNow();
   }
 
-  private static <R> void reply(StreamObserver<R> answers, R answer) {
+  /** Returns an error of a node whose log ends at offset 9. */
+  static com.google.rpc.Status status(String reason) {
+    var info =
+        ErrorInfo.newBuilder().setDomain("quorum.v1").setReason(reason).putMetadata("log_end", "9");
+    return com.google.rpc.Status.newBuilder().setCode(9).addDetails(Any.pack(info.build())).build();
+  }
+
+  static <R> void reply(StreamObserver<R> answers, R answer) {
     answers.onNext(answer);
     answers.onCompleted();
   }
@@ -178,6 +186,11 @@ final class ScriptedNode implements AutoCloseable {
       reply(
           answers,
           InitProducerResponse.newBuilder().setProducerId(producers.incrementAndGet()).build());
+    }
+
+    @Override
+    public void get(GetRequest request, StreamObserver<GetResponse> answers) {
+      gets.add(new Exchange<>(request, answers, true));
     }
 
     @Override

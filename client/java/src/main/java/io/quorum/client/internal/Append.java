@@ -9,11 +9,9 @@ import org.jspecify.annotations.Nullable;
 
 /** One call of a {@link Writer}. A user's thread makes it, and hands it to the loop. */
 final class Append {
-  static final long UNCONDITIONAL = -1;
-
   final List<Record> records;
   final int bytes;
-  final long expectedOffset;
+  final @Nullable Condition condition;
   final long deadline;
 
   /** No attempt starts after this, because a late answer would turn a refusal into a doubt. */
@@ -31,12 +29,12 @@ final class Append {
       EventLoop loop,
       List<Record> records,
       int bytes,
-      long expectedOffset,
+      @Nullable Condition condition,
       long timeoutMs,
       Consumer<Append> onDecided) {
     this.records = records;
     this.bytes = bytes;
-    this.expectedOffset = expectedOffset;
+    this.condition = condition;
     this.onDecided = onDecided;
     deadline = Time.now() + timeoutMs;
     lastSendAt = deadline - Math.min(200, timeoutMs / 2);

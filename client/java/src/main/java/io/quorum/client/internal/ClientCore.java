@@ -3,8 +3,11 @@ package io.quorum.client.internal;
 import static java.util.Objects.requireNonNull;
 import static java.util.concurrent.TimeUnit.MILLISECONDS;
 
+import com.google.protobuf.ByteString;
 import io.grpc.Channel;
 import io.grpc.Status;
+import io.quorum.client.GetOptions;
+import io.quorum.client.KeyState;
 import io.quorum.client.LeadOptions;
 import io.quorum.client.Member;
 import io.quorum.client.Owners;
@@ -108,6 +111,16 @@ public final class ClientCore implements QuorumClient {
         LockSupport.parkNanos(MILLISECONDS.toNanos(TOPIC_POLL_MS));
       }
     }
+  }
+
+  @Override
+  public KeyState get(String topic, ByteString key, GetOptions options) {
+    return Keys.get(
+        cluster,
+        Checks.name("topic", topic),
+        requireNonNull(key, "key"),
+        requireNonNull(options, "options"),
+        timeoutMs);
   }
 
   @Override

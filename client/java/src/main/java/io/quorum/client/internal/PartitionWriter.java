@@ -15,6 +15,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 
 /** Hands the appends of users' threads to a {@link Sequencer}. Any thread may call this class. */
 final class PartitionWriter implements Writer {
@@ -37,22 +38,20 @@ final class PartitionWriter implements Writer {
 
   @Override
   public Committed append(List<NewRecord> records) {
-    return appendAndWait(Append.UNCONDITIONAL, records);
+    return appendAndWait(null, records);
   }
 
   @Override
   public Committed appendIf(long expectedOffset, List<NewRecord> records) {
-    return appendAndWait(Checks.atLeast("expectedOffset", expectedOffset, 0), records);
+    Checks.atLeast("expectedOffset", expectedOffset, 0);
+    return appendAndWait(new Condition(expectedOffset, false, 0), records);
   }
 
   @Override
   public CompletableFuture<Committed> send(List<NewRecord> records) {
     var future = new CompletableFuture<Committed>();
     try {
-      submit(
-          records,
-          Append.UNCONDITIONAL,
-          append -> loop.callbacks().execute(() -> deliver(append, future)));
+      submit(records, null, append -> loop.callbacks().execute(() -> deliver(append, future)));
     } catch (RefusedException e) {
       buffer.report(e);
       future.completeExceptionally(e);
@@ -65,11 +64,11 @@ final class PartitionWriter implements Writer {
     return new PartitionWriter(loop, sequencer, buffer, Checks.positiveMillis("timeout", timeout));
   }
 
-  private Committed appendAndWait(long expectedOffset, List<NewRecord> records) {
+  Committed appendAndWait(@Nullable Condition condition, List<NewRecord> records) {
     if (Thread.currentThread().isInterrupted()) {
       throw Failure.interrupted().toRefusal();
     }
-    Append append = submit(records, expectedOffset, buffer::release);
+    Append append = submit(records, condition, buffer::release);
     return append.outcome.await(
         () -> loop.execute(() -> sequencer.abandon(append, Failure.interrupted())));
   }
@@ -86,7 +85,8 @@ final class PartitionWriter implements Writer {
     }
   }
 
-  private Append submit(List<NewRecord> records, long expectedOffset, Consumer<Append> onDecided) {
+  private Append submit(
+      List<NewRecord> records, @Nullable Condition condition, Consumer<Append> onDecided) {
     if (requireNonNull(records, "records").isEmpty()) {
       throw new IllegalArgumentException("records is empty; an append needs at least one");
     }
@@ -101,7 +101,7 @@ final class PartitionWriter implements Writer {
       String text = "the append has " + bytes + " bytes, above the limit of " + APPEND_BYTES_MAX;
       throw Failure.local(Status.Code.INVALID_ARGUMENT, "RECORD_TOO_LARGE", text).toRefusal();
     }
-    var append = new Append(loop, encoded, (int) bytes, expectedOffset, timeoutMs, onDecided);
+    var append = new Append(loop, encoded, (int) bytes, condition, timeoutMs, onDecided);
     // A callback would wait for room that only its own thread can make.
     buffer.admit(append, !loop.inCallback());
     loop.execute(() -> sequencer.add(append));

@@ -8,6 +8,8 @@ import io.quorum.v1.DescribeOwnersRequest;
 import io.quorum.v1.DescribeOwnersResponse;
 import io.quorum.v1.DescribeTopicRequest;
 import io.quorum.v1.DescribeTopicResponse;
+import io.quorum.v1.GetRequest;
+import io.quorum.v1.GetResponse;
 import io.quorum.v1.InitProducerRequest;
 import io.quorum.v1.InitProducerResponse;
 import io.quorum.v1.LeadServiceGrpc;
@@ -55,6 +57,15 @@ final class Requests {
             .setClusterId(clusterId)
             .setTimeout(timeout)
             .build();
+      }
+    };
+  }
+
+  static UnaryCall<?, GetResponse> get(Cluster cluster, GetRequest key) {
+    return new UnaryCall<>(cluster, LogServiceGrpc.getGetMethod()) {
+      @Override
+      GetRequest request(String clusterId, com.google.protobuf.Duration timeout) {
+        return key.toBuilder().setClusterId(clusterId).setTimeout(timeout).build();
       }
     };
   }

@@ -180,8 +180,9 @@ final class Sequencer {
         deadline = Math.min(deadline, append.deadline);
       }
     }
-    if (batch.get(0).expectedOffset != Append.UNCONDITIONAL) {
-      entry.setExpectedOffset(batch.get(0).expectedOffset);
+    Condition condition = batch.get(0).condition;
+    if (condition != null) {
+      condition.addTo(entry);
     }
     attempt =
         new AppendPipeline.Attempt(
@@ -199,7 +200,7 @@ final class Sequencer {
     long bytes = 0;
     while (!queue.isEmpty() && taken.size() < appendsMax) {
       Append next = queue.element();
-      boolean alone = next.expectedOffset != Append.UNCONDITIONAL;
+      boolean alone = next.condition != null;
       if (now > next.lastSendAt) {
         queue.remove().fail(retry.timeout().with(Failure.Effect.REFUSED));
         continue;
@@ -291,12 +292,8 @@ final class Sequencer {
       // The log holds records with these numbers, in a batch that it no longer remembers.
       return true;
     }
-    // A committed record behind the condition refuses every attempt that may still arrive. It is
-    // not of this batch, because the log looks for duplicates first.
-    if (failure.is("OFFSET_MISMATCH") && failure.number("log_end") > batch.get(0).expectedOffset) {
-      return false;
-    }
-    return inDoubt;
+    Condition condition = batch.get(0).condition;
+    return inDoubt && !(condition != null && condition.isBrokenForGood(failure));
   }
 
   /** Returns null if the producer needs a new id. */

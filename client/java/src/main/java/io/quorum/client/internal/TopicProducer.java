@@ -1,8 +1,20 @@
 package io.quorum.client.internal;
 
+import static java.util.Objects.requireNonNull;
+
+import com.google.protobuf.ByteString;
+import io.grpc.Status;
+import io.quorum.client.Committed;
+import io.quorum.client.ConflictException;
+import io.quorum.client.KeyState;
+import io.quorum.client.NewRecord;
+import io.quorum.client.Position;
 import io.quorum.client.Producer;
+import io.quorum.client.RefusedException;
 import io.quorum.client.Writer;
 import io.quorum.v1.TopicDescription;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 
@@ -32,8 +44,17 @@ final class TopicProducer implements Producer, Resource {
           "partition must be 0 to %d in %s, but is %d"
               .formatted(partitions() - 1, topic.getName(), index));
     }
-    Sequencer sequencer = sequencers.computeIfAbsent(index, this::newSequencer);
-    return new PartitionWriter(client.loop, sequencer, buffer, client.timeoutMs);
+    return writer(index);
+  }
+
+  @Override
+  public Committed compareAndSet(KeyState state, ByteString value, NewRecord... also) {
+    return update(state, NewRecord.of(requireNonNull(state, "state").key(), value), also);
+  }
+
+  @Override
+  public Committed compareAndDelete(KeyState state, NewRecord... also) {
+    return update(state, NewRecord.tombstone(requireNonNull(state, "state").key()), also);
   }
 
   @Override
@@ -59,6 +80,40 @@ final class TopicProducer implements Producer, Resource {
     buffer.close(cause);
     sequencers.values().forEach(sequencer -> sequencer.close(cause));
     client.forget(this);
+  }
+
+  private Committed update(KeyState state, NewRecord first, NewRecord[] also) {
+    var records = new ArrayList<>(List.of(first));
+    for (NewRecord record : requireNonNull(also, "also")) {
+      if (requireNonNull(record, "a record of also").key() == null) {
+        throw new IllegalArgumentException("each record of also needs a key");
+      }
+      records.add(record);
+    }
+    if (!state.topic().equals(topic.getName())) {
+      throw new IllegalArgumentException(
+          "state is of %s, and the producer of %s".formatted(state.topic(), topic.getName()));
+    }
+    Position read = state.position();
+    if (read.topicId() != 0 && read.topicId() != topic.getTopicId()) {
+      String text = "the topic was replaced between opening the producer and getting the state";
+      throw Failure.local(Status.Code.FAILED_PRECONDITION, "TOPIC_REPLACED", text).toRefusal();
+    }
+    try {
+      // The topic may have grown since this producer was opened.
+      return writer(state.partition())
+          .appendAndWait(new Condition(read.offset(), true, read.lastEpoch()), records);
+    } catch (RefusedException e) {
+      boolean unmet =
+          e.reason().equals("OFFSET_MISMATCH") || e.reason().equals("FENCED_LEADER_EPOCH");
+      String message = requireNonNull(e.getMessage());
+      throw unmet ? new ConflictException(message, e.code(), e.reason(), e.metadata()) : e;
+    }
+  }
+
+  private PartitionWriter writer(int index) {
+    Sequencer sequencer = sequencers.computeIfAbsent(index, this::newSequencer);
+    return new PartitionWriter(client.loop, sequencer, buffer, client.timeoutMs);
   }
 
   private Sequencer newSequencer(int index) {

@@ -3,6 +3,7 @@ package io.quorum.client.internal;
 import com.google.protobuf.ByteString;
 import io.quorum.client.Committed;
 import io.quorum.client.Header;
+import io.quorum.client.KeyState;
 import io.quorum.client.Owners;
 import io.quorum.client.Position;
 import io.quorum.client.Start;
@@ -11,6 +12,7 @@ import io.quorum.client.Token;
 import java.time.Instant;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /** The records behind the API's value interfaces. A public record could never gain a component. */
@@ -27,6 +29,10 @@ public final class Values {
   public record AtTime(long epochMillis) implements Start {}
 
   record Commit(String topic, int partition, long offset, Position end) implements Committed {}
+
+  record Key(
+      String topic, int partition, ByteString key, Optional<ByteString> value, Position position)
+      implements KeyState {}
 
   record Entry(
       String topic,

@@ -1,0 +1,52 @@
+package io.quorum.client.internal;
+
+import com.google.protobuf.ByteString;
+import io.grpc.Status;
+import io.quorum.client.GetOptions;
+import io.quorum.client.KeyState;
+import io.quorum.client.Position;
+import io.quorum.client.RefusedException;
+import io.quorum.v1.GetRequest;
+import io.quorum.v1.GetResponse;
+import io.quorum.v1.TextRecord;
+import io.quorum.v1.TopicDescription;
+import java.util.Optional;
+
+/** Reads one key, from a user's thread; see docs/client-contract.md, "Get and compare-and-set". */
+final class Keys {
+  private Keys() {}
+
+  static KeyState get(
+      Cluster cluster, String topic, ByteString key, GetOptions options, long timeoutMs) {
+    long deadline = Time.now() + timeoutMs;
+    var request =
+        GetRequest.newBuilder().setTopic(topic).setBinaryKey(key).setStaleOk(options.staleOk());
+    if (options.partition().isPresent()) {
+      request.setPartition(options.partition().getAsInt());
+    } else {
+      TopicDescription described =
+          Requests.describeTopic(cluster, topic).await(timeoutMs).getTopic();
+      request.setPartition(Partitioner.partitionOf(key, described.getPartitionCount()));
+      // The number of partitions is valid only for this id.
+      request.setTopicId(described.getTopicId());
+    }
+    GetResponse answer;
+    try {
+      answer = Requests.get(cluster, request.build()).await(Math.max(1, deadline - Time.now()));
+    } catch (RefusedException e) {
+      String text = "get needs nodes of 0.4.0 or later; upgrade them, or use a table";
+      throw e.code() == Status.Code.UNIMPLEMENTED
+          ? Failure.local(e.code(), "", text).toRefusal()
+          : e;
+    }
+    var position =
+        new Position(answer.getNextOffset(), answer.getLeaderEpoch(), answer.getTopicId());
+    Optional<ByteString> value =
+        answer.hasRecord() ? Optional.of(valueOf(answer.getRecord())) : Optional.empty();
+    return new Values.Key(topic, request.getPartition(), key, value, position);
+  }
+
+  private static ByteString valueOf(TextRecord record) {
+    return record.hasBinaryValue() ? record.getBinaryValue() : record.getValueBytes();
+  }
+}
