@@ -110,8 +110,9 @@ class ControllerScenario:
         second.process.kill()
         # The first controller wakes up in the middle of a decision, which must be refused.
         first.process.send_signal(signal.SIGCONT)
-        case.assertNotEqual(first.end(), 0)
-        case.assertIn("the producer has a newer epoch", first.output())
+        code = first.end()
+        case.assertNotEqual(code, 0, first.output())
+        case.assertIn("the producer has a newer epoch", first.output(), f"exit code {code}")
 
         third = self._start()
         case.assertGreaterEqual(third.known(), SHARDS * 8 // 10 - 2)
