@@ -53,7 +53,9 @@ class Cluster:
     """Runs inside a `with` statement. Its end kills all processes and deletes all data."""
 
     # The port of node N is the base port plus N plus one of these.
-    client_ports, page_ports = 0, 10
+    client_ports, page_ports, peer_ports = 0, 10, 20
+    # The nodes reach each other at their peer ports plus this, where a proxy may listen.
+    link_shift = 0
     # The HTTP page that says whether a node is ready. If empty, an open port says so.
     ready_page = ""
     # No step of a run is silent for more seconds.
@@ -103,6 +105,9 @@ class Cluster:
 
     def addresses(self, first: int, nodes: Sequence[int] = NODES) -> str:
         return ",".join(self.address(first + node) for node in nodes)
+
+    def link(self, node: int) -> str:
+        return self.address(self.peer_ports + self.link_shift + node)
 
     def _is_ready(self, node: int) -> bool:
         offset = self.page_ports if self.ready_page else self.client_ports
@@ -202,8 +207,7 @@ class Quorum(Cluster):
         """Formats a new node first. Nodes after the third join the cluster."""
         quorumd = self.programs.quorumd
         ids = {one: f"00000000-0000-4000-8000-{one:012d}" for one in NODES}
-        voters = ",".join(f"{one}@{self.address(self.peer_ports + one)}:{ids[one]}"
-                          for one in NODES)
+        voters = ",".join(f"{one}@{self.link(one)}:{ids[one]}" for one in NODES)
         role, bootstrap = ["--join"], [f"--bootstrap={self.address(1)}"]
         if node in NODES:
             role, bootstrap = [f"--directory-id={ids[node]}", f"--initial-voters={voters}"], []
@@ -258,9 +262,6 @@ class Echo(Cluster):
 class Peer(Cluster):
     """Another system. `tools` is the folder that tools/install/peer.sh has made."""
 
-    # The nodes talk to each other at these ports.
-    peer_ports = 20
-
     def __init__(self, name: str, tools: Path, place: Place) -> None:
         super().__init__(name, place)
         self.tools = tools
@@ -290,14 +291,14 @@ class Etcd(Peer):
     timeout_ms = 1000
 
     def command(self, node: int) -> Sequence[object]:
-        members = ",".join(f"etcd{n}=http://{self.address(self.peer_ports + n)}" for n in NODES)
+        members = ",".join(f"etcd{n}=http://{self.link(n)}" for n in NODES)
         client, page, peer = (f"http://{self.address(first + node)}"
                               for first in (self.client_ports, self.page_ports, self.peer_ports))
         # With a port of their own for HTTP, the calls of gRPC take etcd's fastest way.
         return [self.tools / "server", f"--name=etcd{node}", f"--data-dir={self.folder}/{node}",
                 "--quota-backend-bytes=8589934592", f"--initial-cluster={members}",
                 f"--listen-client-urls={client}", f"--advertise-client-urls={client}",
-                f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls={peer}",
+                f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls=http://{self.link(node)}",
                 f"--listen-client-http-urls={page}", "--log-level=error",
                 f"--election-timeout={self.timeout_ms}",
                 f"--heartbeat-interval={self.timeout_ms // 10}"]
@@ -307,7 +308,7 @@ class Nats(Peer):
     ready_page = "/healthz"
 
     def command(self, node: int) -> Sequence[object]:
-        routes = ", ".join(f'"nats://{self.address(self.peer_ports + n)}"' for n in NODES)
+        routes = ", ".join(f'"nats://{self.link(n)}"' for n in NODES)
         config = self.folder / f"{node}.conf"
         config.write_text(f"""
             server_name: nats{node}
@@ -316,6 +317,7 @@ class Nats(Peer):
             jetstream {{ store_dir: "{self.folder}/{node}", sync_interval: always }}
             cluster {{
               name: bench, listen: "{self.address(self.peer_ports + node)}", routes: [{routes}]
+              advertise: "{self.link(node)}"
             }}
         """)
         return [self.tools / "server", "--config", config]

@@ -13,11 +13,14 @@ from pathlib import Path
 
 import chart
 import clients
+import far
+import far_chart
 import instructions
 import java
 import lead
 import options as flags
 import report
+import report_far
 import results
 import runs
 import scenarios
@@ -29,7 +32,7 @@ from processes import Failure, Run
 from session import Session
 
 PAGE = Path("docs/benchmarks.md")
-CHART = Path("docs/throughput.svg")
+CHARTS = {"throughput.svg": chart.draw, report_far.CHART: far_chart.draw}
 GENERATOR = "tests/bench/quorum_bench"
 RUNS = {
     "writers": writers.writers,
@@ -41,11 +44,11 @@ RUNS = {
     "catalog": scenarios.catalog, "voters": scenarios.voters, "secure": secure.secure,
     "relayed": scenarios.relayed, "lead": lead.lead, "clients": clients.clients,
     "tables": lead.idle_tables, "overload": runs.overload, "stubs": stubs.stubs,
-    "java": java.java,
+    "java": java.java, "far": far.far,
 }
 # The runs that measure peers, with these peers.
 PEERS_OF = {"load": PEERS, "open": PEERS, "syncs": PEERS, "kills": ("etcd",), "lead": ("etcd",),
-            "clients": ("etcd", "nats"), "writers": PEERS}
+            "clients": ("etcd", "nats"), "writers": PEERS, "far": ("etcd", "nats")}
 
 
 def _output(*command: object) -> str:
@@ -77,7 +80,7 @@ def _sides(options: argparse.Namespace) -> list[Programs]:
                                       _program(GENERATOR, options.bin, Path("bazel-bin")))
     quorumd = _program("service/server/quorumd", options.bin)
     _output("tools/release/flavour.py", str(quorumd))
-    if {"secure", "clients", "stubs", "java"} & set(options.runs):
+    if {"secure", "clients", "stubs", "java", "far"} & set(options.runs):
         options.quorumctl = _program("client/quorumctl/quorumctl", options.bin)
     sides = [Programs("quorum", quorumd, generator.resolve(), options.quorumd)]
     if options.against:
@@ -168,8 +171,9 @@ def main() -> int:
         if options.save:
             own = [run for run in measured if run["system"] != "against"]
             PAGE.write_text(report.save(PAGE.read_text("utf-8"), report.sections(own)), "utf-8")
-            if picture := chart.draw(own):
-                CHART.write_text(picture, "utf-8")
+            for name, draw in CHARTS.items():
+                if picture := draw(own):
+                    PAGE.with_name(name).write_text(picture, "utf-8")
             print(f"dev: saved in {PAGE}", file=sys.stderr)
         if failures:
             failures.append(f"measure the missing rows with --results={options.results}")

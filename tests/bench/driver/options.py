@@ -8,13 +8,14 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from clusters import OPEN_CALLS_MAX, Load
+from far_cases import FAR_CASES
 from processes import Run
 
 SYSTEMS = ("quorum", "etcd", "nats", "kafka", "floors")
 DEFAULT_RUNS = ("writers", "kills", "many", "relayed", "tables", "overload")
 OTHER_RUNS = ("load", "open", "spread", "tails", "catchup", "syncs", "secure", "instructions",
               "idle", "busy", "compact", "space", "install", "catalog", "voters", "lead", "clients",
-              "stubs", "java")
+              "stubs", "java", "far")
 CLIENTS = ("append", "producer", "batch", "idempotent")
 # The value of each flag without and with --quick.
 DEFAULTS = {"seconds": (10, 1), "kafka_warmup": (60, 5), "kills": (0, 2),
@@ -24,6 +25,8 @@ EXAMPLES = """\
   ./dev bench --quick                     short runs, whose figures are only rough
   ./dev bench --bin=NEW --against=OLD --load=client=producer,outstanding=16
                                           one load for two folders of programs, in turns
+  ./dev bench --runs=far --rounds=3 --seconds=2
+                                          with 2 and 60 ms between the nodes
   ./dev bench --results=FILE --runs=writers --systems=etcd
                                           measures some rows of FILE again
   ./dev bench --results=FILE --report     the report of FILE, without measuring
@@ -70,6 +73,11 @@ def _rates(text: str) -> list[int]:
     return [_whole(1, 1_000_000)(rate) for rate in text.split(",")]
 
 
+def _round_trips(text: str) -> list[int]:
+    # The timeouts of the systems and of their clients leave no room for more.
+    return list(dict.fromkeys(_whole(1, 200)(ms) for ms in text.split(",")))
+
+
 def _load(text: str) -> Load:
     load = Load()
     for name, _, value in (setting.partition("=") for setting in text.split(",")):
@@ -106,6 +114,12 @@ def _add_runs(add: Callable[..., object]) -> None:
     add("--single", dest="shapes", action="store_const", const=[(1, 1)], help="--shapes=1x1")
     add("--rates", type=_rates, default="5000", metavar="LIST",
         help="calls a second of the run open (default %(default)s)")
+    add("--rtt-ms", type=_round_trips, default="2,60", metavar="LIST",
+        help="round-trip times between the nodes in far (default %(default)s)")
+    add("--fsync-ms", type=_whole(0, 100), default=2, metavar="N",
+        help="added to each fsync in far (default %(default)s)")
+    add("--cases", type=_names(FAR_CASES), default=FAR_CASES, metavar="LIST",
+        help=f"rows of far (default {','.join(FAR_CASES)})")
     add("--partitions", type=_whole(1, 9999), default=1000, metavar="N",
         help="partitions of spread, idle and install (default 1000)")
     add("--tails", type=_whole(1, 10_000), default=1000, metavar="N",
@@ -138,7 +152,7 @@ def parse(arguments: Sequence[str]) -> argparse.Namespace:
         help="quorum_bench (default: that of --bin, or else of bazel-bin)")
     add("--against", metavar="COMMIT|DIR",
         help="another quorumd for writers, kills, many, overload, spread, tails, catchup, "
-        "instructions and --load")
+        "instructions, far and --load")
     add("--against-generator", type=Path, metavar="FILE",
         help="another quorum_bench for that side, to compare two clients")
     add("--quorumd", type=str.split, default=[], metavar="FLAGS",
@@ -151,14 +165,12 @@ def parse(arguments: Sequence[str]) -> argparse.Namespace:
         help="each result is appended here (default: a new file in --dir)")
     add("--report", action="store_true", help="only makes the report of --results")
     add("--save", action="store_true",
-        help="also writes the measured sections of docs/benchmarks.md, and the chart")
+        help="also writes the measured sections of docs/benchmarks.md, and their charts")
     options = parser.parse_args(arguments)
     if options.report and not options.results:
         parser.error("--report needs --results=FILE")
     if options.load and (options.runs or options.save):
         parser.error("--load does not go with --runs or --save")
-    if options.save and options.runs and not options.results:
-        parser.error("--save rewrites all figures, so --runs needs the --results of a full run")
     options.runs = ["pair"] if options.load else options.runs or DEFAULT_RUNS
     if "clients" in options.runs:
         options.runs += ["stubs", "java"]

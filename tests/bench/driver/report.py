@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
 import report_clients
+import report_far
 import report_java
 import report_lead
 import report_page
@@ -45,6 +46,7 @@ Figures = Sequence[tuple[str, str, int]]
 @dataclass(frozen=True)
 class Section:
     name: str
+    # Without a title, only a page shows the section.
     title: str
     text: str
 
@@ -138,6 +140,7 @@ SECTIONS: list[tuple[str, str, str, Callable[[Sequence[Run]], Iterable[str]]]] =
     ("tails", "Many readers", "tails", lambda runs: _load_table(runs, FIGURES[:2] + BEHIND)),
     ("catchup", "Catch-up", "catchup", _catchup),
     ("kills", "Failover", "kills", report_page.kills),
+    ("far", "Zones and regions", "far", report_far.lines),
     ("costs", "Idle cost and overload", "many tables relayed overload", report_page.costs),
     ("lead", "Lead", "lead", report_lead.lines),
     ("clients", "The Go and Python libraries", "clients", report_clients.lines),
@@ -178,25 +181,31 @@ def _origin(runs: Sequence[Run]) -> Iterator[str]:
                f"{failed[0]['system']}: {failed[0]['first_error']}")
 
 
+def _paragraph(sentences: Iterable[str]) -> str:
+    return textwrap.fill(" ".join(sentences), 140, break_on_hyphens=False)
+
+
 def sections(runs: Sequence[Run]) -> list[Section]:
     found = []
     for name, title, rows, make_lines in SECTIONS:
         own = [run for run in runs if run["row"].split()[0] in rows.split()]
         if own and (lines := list(make_lines(own))):
             found.append(Section(name, title, "\n".join(lines).strip()))
+            found.append(Section(f"{name}_origin", "", _paragraph(_origin(own))))
     if runs:
-        origin = textwrap.fill(" ".join(_origin(runs)), 140, break_on_hyphens=False)
-        found.append(Section("origin", "Command and hardware", origin))
+        found.append(Section("origin", "Command and hardware", _paragraph(_origin(runs))))
     return found
 
 
 def render(measured: Sequence[Section]) -> str:
-    return "".join(f"\n## {section.title}\n\n{section.text}\n" for section in measured)
+    return "".join(f"\n## {one.title}\n\n{one.text}\n" for one in measured if one.title)
 
 
 def save(page: str, measured: Sequence[Section]) -> str:
-    """Replaces all measured sections, so that no figure of an earlier run stays."""
+    """Replaces the sections that were measured. The others stay, so a page shows the command and
+    the hardware of each section, as NAME_origin."""
     texts = {section.name: section.text for section in measured}
     # A section whose end marker is lost must not take the next section with it.
     return re.sub(rf"(?s)(<!-- measured: (\w+) -->)(?:(?!<!-- measured: ).)*?{END}",
-                  lambda old: f"{old[1]}\n\n{texts.get(old[2], 'Not measured.')}\n\n{END}", page)
+                  lambda old: f"{old[1]}\n\n{texts[old[2]]}\n\n{END}" if old[2] in texts
+                  else old[0], page)

@@ -138,8 +138,16 @@ class SaveTest(unittest.TestCase):
                                  for name, text in zip("ab", texts, strict=True))
 
         new = [report.Section("a", "", "new \\1"), report.Section("c", "", "not on the page")]
-        self.assertEqual(report.save(page("old", "old"), new), page("new \\1", "Not measured."))
+        self.assertEqual(report.save(page("old", "old"), new), page("new \\1", "old"))
         self.assertIn("Prose.", report.save(page("old", "old").replace(report.END, "", 1), new))
+
+    def test_a_saved_section_names_only_its_own_origin(self):
+        runs = complete([load("quorum", 1, "writers"),
+                         load("quorum", 1, "open", facts=FACTS | {"machine": "another one"})])
+        page = report.save(f"<!-- measured: writers_origin -->{report.END}",
+                           report.sections(runs))
+        self.assertIn("a machine", page)
+        self.assertNotIn("another one", page)
 
 
 class ScenariosTest(unittest.TestCase):

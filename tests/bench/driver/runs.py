@@ -15,6 +15,10 @@ from session import Session
 SYNC_DELAY_MS = 100
 # The default of quorumd.
 FETCH_TIMEOUT_MS = 2000
+# The timeouts that docs/operations/sizing.md advises for zones.
+ZONES_TIMEOUT_MS = 600
+ZONES_FLAGS = (f"--fetch-timeout-ms={ZONES_TIMEOUT_MS}", f"--request-timeout-ms={ZONES_TIMEOUT_MS}",
+               "--election-timeout-ms=300", "--fetch-max-wait-ms=150")
 MEMORY_MAX_MIB = 96
 
 
@@ -131,8 +135,17 @@ def kill_leader(session: Session, cluster: Cluster, row: str, timeout_ms: int = 
     time.sleep(0.5)
 
 
+def _freeze_with_short_timeouts(session: Session) -> None:
+    side = replace(session.sides[0], flags=[*ZONES_FLAGS, *session.sides[0].flags])
+    with session.attempt("kills with short timeouts"), Quorum(side, session.place) as cluster:
+        for _ in session.turns([cluster], session.options.kills or 5):
+            kill_leader(session, cluster, "kills", ZONES_TIMEOUT_MS, True, topic="killed")
+
+
 def kills(session: Session) -> None:
     """A frozen process closes no connection, like a machine that has lost its power."""
+    if "quorum" in session.options.systems:
+        _freeze_with_short_timeouts(session)
     # Some failovers after a kill need a second pre-vote, so a median of five would be erratic.
     count = session.options.kills or 15
     faults = [False] * count + [True] * (session.options.kills or 5)

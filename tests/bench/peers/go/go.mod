@@ -5,6 +5,7 @@ go 1.26.0
 require (
 	github.com/nats-io/nats.go v1.56.0
 	go.etcd.io/etcd/client/v3 v3.7.4
+	quorum/bench/loop v0.0.0
 )
 
 require (
@@ -81,3 +82,5 @@ tool (
 	github.com/nats-io/nats-server/v2
 	go.etcd.io/etcd/server/v3
 )
+
+replace quorum/bench/loop => ./loop

@@ -1,5 +1,6 @@
 // Command client puts load on etcd or on NATS JetStream, through their own libraries:
 //
+//	client far (etcd | nats) HOST:PORT,... VALUE_BYTES
 //	client etcd-election HOST:PORT,... TOPIC SHARDS TTL_SECONDS NAME
 //	client (etcd | nats) HOST:PORT,...
 //
@@ -35,6 +36,10 @@ var (
 func main() {
 	if words := os.Args[1:]; len(words) == 6 && words[0] == "etcd-election" {
 		campaign(strings.Split(words[1], ","), words[2], words[5], words[3], words[4])
+	}
+	if words := os.Args[1:]; len(words) == 4 && words[0] == "far" {
+		serveFar(words[1], strings.Split(words[2], ","), words[3])
+		return
 	}
 	if len(os.Args) != 3 || os.Args[1] != "etcd" && os.Args[1] != "nats" {
 		log.Fatal("usage: client (etcd | nats) HOST:PORT,...")

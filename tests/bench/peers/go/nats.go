@@ -26,8 +26,8 @@ func dialNats(address string) (_ *nats.Conn, err error) {
 	return natsConnections[address], err
 }
 
-// connectStreams divides the open calls evenly among the streams.
-func connectStreams(addresses []string, streams, outstanding int) writer {
+// streamWriters returns a writer for each of so many streams, whose names begin with the prefix.
+func streamWriters(addresses []string, prefix string, streams int) []writer {
 	writers := make([]writer, streams)
 	// Each new stream waits for its election, so several are created at a time.
 	var creating sync.WaitGroup
@@ -36,12 +36,18 @@ func connectStreams(addresses []string, streams, outstanding int) writer {
 		slots <- struct{}{}
 		creating.Go(func() {
 			writers[i] = connect(func(addresses []string) (writer, error) {
-				return connectNats(addresses, fmt.Sprint("bench", i))
+				return connectNats(addresses, fmt.Sprint(prefix, i))
 			}, addresses)
 			<-slots
 		})
 	}
 	creating.Wait()
+	return writers
+}
+
+// connectStreams divides the open calls evenly among the streams.
+func connectStreams(addresses []string, streams, outstanding int) writer {
+	writers := streamWriters(addresses, "bench", streams)
 	if streams == 1 {
 		return writers[0]
 	}

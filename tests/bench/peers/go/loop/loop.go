@@ -23,6 +23,8 @@ type Load struct {
 	// The calls a second of an open loop, or 0 for a closed loop.
 	Rate           int
 	Warmup, Length time.Duration
+	// In a closed loop, each caller waits so long between two calls.
+	Pause time.Duration
 }
 
 // Result has the fields that quorum_bench prints for a load.
@@ -32,6 +34,7 @@ type Result struct {
 	Records    int     `json:"records"`
 	Errors     int     `json:"errors"`
 	FirstError string  `json:"first_error"`
+	Min        float64 `json:"min_ms"`
 	P50        float64 `json:"p50_ms"`
 	P99        float64 `json:"p99_ms"`
 	Max        float64 `json:"max_ms"`
@@ -82,6 +85,7 @@ func Run(clock Clock, load Load, call func() error, announce func(string)) Resul
 	r.result.Calls = len(r.latencies)
 	r.result.Records = r.result.Calls * load.Records
 	r.result.P50, r.result.P99, r.result.Max = r.percentile(0.5), r.percentile(0.99), r.percentile(1)
+	r.result.Min = r.percentile(0)
 	return r.result
 }
 
@@ -93,6 +97,9 @@ func (r *run) closedLoop() time.Duration {
 				began := r.clock.Now()
 				err := r.call()
 				r.note(began, measured.Load(), err)
+				if r.Pause > 0 {
+					r.clock.Sleep(r.Pause)
+				}
 			}
 		})
 	}
@@ -170,6 +177,6 @@ func (r *run) percentile(share float64) float64 {
 	if len(r.latencies) == 0 {
 		return 0
 	}
-	rank := int(math.Ceil(share * float64(len(r.latencies))))
+	rank := max(1, int(math.Ceil(share*float64(len(r.latencies)))))
 	return float64(r.latencies[rank-1]) / float64(time.Millisecond)
 }

@@ -1,0 +1,3 @@
+module quorum/bench/loop
+
+go 1.26.0

@@ -1,0 +1,63 @@
+package loop
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"time"
+)
+
+// A Target names the first partitions of a topic, and the client that writes to them.
+type Target struct {
+	Client, Topic string
+	Partitions    int
+}
+
+// A Write writes one record to one partition, and waits for the acknowledgement.
+type Write func() error
+
+// Serve measures the loads of the run `far`, which it reads as JSON. It answers each with "begin",
+// "end" and a line of JSON. It opens each target once, because that takes many round trips.
+func Serve(input io.Reader, output io.Writer, open func(Target) []Write) error {
+	opened := map[Target][]Write{}
+	for orders := json.NewDecoder(input); orders.More(); {
+		var order struct {
+			Target
+			Outstanding, Rate int
+			// In seconds.
+			Warmup, Length, Pause float64
+		}
+		if err := orders.Decode(&order); err != nil {
+			return err
+		}
+		if opened[order.Target] == nil {
+			opened[order.Target] = open(order.Target)
+		}
+		load := Load{order.Outstanding, 1, order.Rate, time.Duration(order.Warmup * 1e9),
+			time.Duration(order.Length * 1e9), time.Duration(order.Pause * 1e9)}
+		result := Run(SystemClock{}, load, spread(opened[order.Target], load),
+			func(event string) { fmt.Fprintln(output, event) })
+		if err := json.NewEncoder(output).Encode(result); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// spread divides the callers of a closed loop evenly among the partitions. An open loop picks them
+// at random, because a fixed order would give each partition the longest possible rest.
+func spread(writes []Write, load Load) Write {
+	if load.Rate > 0 {
+		return func() error { return writes[rand.IntN(len(writes))]() }
+	}
+	idle := make(chan Write, load.Outstanding)
+	for i := range load.Outstanding {
+		idle <- writes[i%len(writes)]
+	}
+	return func() error {
+		write := <-idle
+		defer func() { idle <- write }()
+		return write()
+	}
+}
