@@ -6,6 +6,14 @@ replicas: 3
 # small: pods may share a machine, with 0.1 cores and 512 MiB each.
 profile: production
 
+# The settings for the network between the nodes. extraFlags override them.
+# default: a fetch timeout of 2 s, for any network.
+# zones: 600 ms, for the zones of one region. Failover is faster, but a stall of that length causes
+#   elections.
+# halved: 1 s. A running cluster goes to and from zones through this, one upgrade each.
+# regions: the default timeouts, faster commits over long round trips, and one rack per region.
+tuning: default
+
 # auto: pod 1 bootstraps a new cluster only if its volume is empty, no peer has ever joined one,
 #   and the ConfigMap NAME-founded is absent.
 # never: empty volumes only join. Set this after the first start, because it is the only guard that
@@ -140,7 +148,7 @@ podLabels: {}
 podAnnotations: {}
 # Default: set by the profile.
 affinity: {}
-# Default: best-effort spread over zones.
+# Default: best-effort spread over zones, or over regions with that tuning.
 topologySpreadConstraints: []
 
 # For all pods. The image is for x86-64. Your selectors are added to this one; null removes it.

@@ -1,9 +1,11 @@
 """Tests the chart, and the walk's judge and skip, without a cluster. Needs helm in PATH."""
 
+import http.server
 import json
 import subprocess
 import tarfile
 import tempfile
+import threading
 import unittest
 from pathlib import Path
 from typing import Any
@@ -28,6 +30,7 @@ WRONG = [
     ("replicas", {"replicas": None}),
     ("replicaCount", {"replicaCount": 3}),
     ("profile", {"profile": "tiny"}),
+    ("tuning", {"tuning": "zone"}),
     ("founding", {"founding": False}),
     ("recovery", {"recovery": "yes"}),
     ("mark/apiServer", {"mark": {"apiServer": "http://10.0.0.1"}}),
@@ -127,6 +130,34 @@ def node_pod(values: object) -> Any:
 
 def jobs(values: object) -> set[str]:
     return {name for kind, name in render(values, "--no-hooks") if kind == "Job"}
+
+
+def upgrade(old: object, new: object) -> "subprocess.CompletedProcess[str]":
+    """Renders `new` against a mock apiserver, which has the StatefulSet of the values `old`."""
+    version = {"groupVersion": "apps/v1", "version": "v1"}
+    resource = {"name": "statefulsets", "kind": "StatefulSet", "namespaced": True}
+    pages = {
+        "/version": {"major": "1", "minor": "34", "gitVersion": "v1.34.0"},
+        "/apis": {"groups": [{"name": "apps", "versions": [version]}]},
+        "/apis/apps/v1": {"groupVersion": "apps/v1", "resources": [resource]},
+        "/apis/apps/v1/namespaces/default/statefulsets/quorum":
+            render(old)["StatefulSet", "quorum"],
+    }
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            page = pages.get(self.path.partition("?")[0])
+            self.send_response_only(200 if page else 404)
+            self.send_header("Content-Type", "application/json")
+            self.end_headers()
+            self.wfile.write(json.dumps(page or {}).encode())
+
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        done = helm("template", "--dry-run=server", "--kubeconfig=/dev/null", "--namespace=default",
+                    f"--kube-apiserver=http://127.0.0.1:{server.server_port}", "quorum", values=new)
+        server.shutdown()
+    return done
 
 
 class ChartTest(unittest.TestCase):
@@ -256,6 +287,56 @@ class ChartTest(unittest.TestCase):
         (rule,) = policy["NetworkPolicy", "quorum"]["spec"]["ingress"]
         self.assertEqual([peer["podSelector"]["matchLabels"] for peer in rule["from"]],
                          [{"app.kubernetes.io/name": name} for name in ("quorum", "quorum-tools")])
+
+
+class TuningTest(unittest.TestCase):
+    def flags(self, values: object) -> list[str]:
+        """The flags that a node has beyond those of the default values."""
+        default, args = (node_pod(given)["spec"]["containers"][0]["args"] for given in ({}, values))
+        self.assertEqual(args[:len(default)], default)
+        return list(args[len(default):])
+
+    def test_the_flags_are_those_of_sizing(self) -> None:
+        page = (manual.ROOT / "docs/operations/sizing.md").read_text()
+        rows = [line.split("|")[1:] for line in page.splitlines() if line.startswith("| `--")]
+        for column, tuning in enumerate(("zones", "halved"), 1):
+            advised = [f"{flag.strip(' `')}={row[column].strip()}"
+                       for row in rows for flag in row[0].split(",")]
+            self.assertEqual(self.flags({"tuning": tuning}), advised)
+        (flag,) = self.flags({"tuning": "regions"})
+        self.assertIn(f"`{flag}`", page)
+
+    def test_extra_flags_come_last(self) -> None:
+        flag = "--watermark-delay-ms=100"
+        self.assertEqual(self.flags({"tuning": "regions", "extraFlags": [flag]})[1:], [flag])
+
+    def test_the_values_of_an_older_chart_mean_the_default(self) -> None:
+        self.assertEqual(render({"tuning": None}), render({}))
+
+    def test_pods_and_replicas_spread_over_the_same_label(self) -> None:
+        for tuning in ("zones", "regions"):
+            label = "topology.kubernetes.io/" + tuning.removesuffix("s")
+            spec = node_pod({"tuning": tuning})["spec"]
+            self.assertEqual(spec["topologySpreadConstraints"][0]["topologyKey"], label)
+            rack = {"fieldRef": {"fieldPath": f"metadata.labels['{label}']"}}
+            self.assertIn({"name": "RACK", "valueFrom": rack}, spec["containers"][0]["env"])
+
+    def test_a_running_cluster_cannot_skip_a_step(self) -> None:
+        zones, by_hand = {"tuning": "zones"}, {"extraFlags": ["--fetch_timeout_ms=1000"]}
+        # Helm gets this far only if the chart has rendered. The mock cannot validate objects.
+        accepted = "unable to build kubernetes objects from release manifest"
+        for old, new, error in (
+            ({}, zones, "2000 to 600 ms"),
+            (zones, {"tuning": "regions"}, "600 to 2000 ms"),
+            ({}, {"tls": SECRET}, "from none to all"),
+            ({}, {"tuning": "halved"}, accepted),
+            ({"tuning": "halved"}, zones, accepted),
+            (zones, zones, accepted),
+            (by_hand, zones, accepted),
+            (zones, by_hand, accepted),
+            ({"replicas": 1}, zones | {"replicas": 1}, accepted),
+        ):
+            self.assertIn(error, upgrade(old, new).stderr, (old, new))
 
 
 class TlsTest(unittest.TestCase):

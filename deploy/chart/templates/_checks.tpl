@@ -26,6 +26,7 @@
 {{- include "quorum.checkTopics" . -}}
 {{- include "quorum.checkOwnFields" . -}}
 {{- include "quorum.checkTls" . -}}
+{{- include "quorum.checkTuningStep" . -}}
 {{- end }}
 
 {{- define "quorum.checkTopics" -}}

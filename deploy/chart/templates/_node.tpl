@@ -66,6 +66,9 @@ all pods at each scaling.
     {{- if eq .Values.profile "small" }}
     - --shards=1
     {{- end }}
+    {{- with include "quorum.tuningFlags" . }}
+    {{- . | nindent 4 }}
+    {{- end }}
     {{- range .Values.extraFlags }}
     - {{ quote . }}
     {{- end }}
@@ -76,7 +79,7 @@ all pods at each scaling.
       valueFrom: {fieldRef: {fieldPath: status.podIP}}
     # Empty unless Kubernetes copies this label from the machine to the pod.
     - name: RACK
-      valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+      valueFrom: {fieldRef: {fieldPath: "metadata.labels['{{ include "quorum.rackLabel" . }}']"}}
     {{- if include "quorum.dialsTls" . }}
     # For the preStop hook, and for `kubectl exec`.
     - {name: QUORUM_BOOTSTRAP, value: "127.0.0.1:7301"}
@@ -174,7 +177,7 @@ topologySpreadConstraints:
   {{- toYaml .Values.topologySpreadConstraints | nindent 2 }}
 {{- else }}
   - maxSkew: 1
-    topologyKey: topology.kubernetes.io/zone
+    topologyKey: {{ include "quorum.rackLabel" . }}
     whenUnsatisfiable: ScheduleAnyway
     labelSelector: {matchLabels: { {{- include "quorum.selector" . }}}}
 {{- end }}
