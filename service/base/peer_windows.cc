@@ -7,7 +7,7 @@
 namespace quorum {
 namespace {
 
-constexpr Duration kLineKept = std::chrono::minutes(5);
+constexpr Duration kLinkKept = std::chrono::minutes(5);
 // Enough for 64 Gbit/s with the default fetch timeout.
 constexpr double kWindowMax = 4e9;
 
@@ -17,14 +17,14 @@ PeerWindows::Link& PeerWindows::LinkTo(const Rules& rules, const ReplicaKey& pee
   const auto found = links_.find(peer);
   if (found != links_.end()) return found->second;
   for (auto link = links_.begin(); link != links_.end();) {
-    link = now - link->second.asked_at > kLineKept ? links_.erase(link) : std::next(link);
+    link = now - link->second.asked_at > kLinkKept ? links_.erase(link) : std::next(link);
   }
   return links_.emplace(peer, Link{rules.limits.window_first, 0, now, Duration::max(), {}})
       .first->second;
 }
 
 PeerWindows::Budget PeerWindows::Ask(const Rules& rules, const ReplicaKey& peer, const Flow& flow,
-                                     size_t bytes_max, MonoTime now) {
+                                     size_t bytes_max, MonoTime now, size_t lanes) {
   MutexLock lock(&mutex_);
   Link& link = LinkTo(rules, peer, now);
   link.asked_at = now;
@@ -32,43 +32,49 @@ PeerWindows::Budget PeerWindows::Ask(const Rules& rules, const ReplicaKey& peer,
   for (auto old = demands.begin(); old != demands.end();) {
     old = now - old->second.at > rules.fetch_timeout ? demands.erase(old) : std::next(old);
   }
-  size_t bytes = link.window / std::max<size_t>(rules.lane_count, demands.size());
   const auto own = demands.find(flow);
-  const bool backlogged = own != demands.end() && own->second.bytes > 0;
+  const bool known = own != demands.end();
+  const bool backlogged = known && own->second.bytes > 0;
+  size_t share = link.window;
+  if (!backlogged || !own->second.of_catalog) share /= demands.size() + (known ? 0 : 1);
+  // A session has two requests in flight, and a small append waits for both responses.
+  if (std::holds_alternative<Lane>(flow)) share /= 2;
+  size_t bytes = std::min(share, link.window / rules.lane_count * lanes);
   if (backlogged) {
-    const size_t share = link.window / (own->second.of_catalog ? 1 : demands.size());
-    // The other flows may become hungry in a moment, so a flow reaches its share step by step.
+    // The other flows may get a backlog in a moment, so a flow reaches its share step by step.
     bytes = std::max(bytes, std::min(share, 2 * own->second.bytes));
-  } else if (own != demands.end()) {
-    // A dead peer and a line that has become slow look the same. The smallest answer tells.
+  } else if (known) {
+    // A dead peer and a link that has become slow look the same. The smallest response tells.
     bytes = 0;
   }
   bytes = std::min(std::max(bytes, rules.limits.grant_min), bytes_max);
   return Budget{peer, flow, bytes, backlogged, now, link.arrived, link.window};
 }
 
-void PeerWindows::End(const Rules& rules, const Budget& grant,
+void PeerWindows::End(const Rules& rules, const Budget& budget,
                       const std::optional<Arrival>& arrival, MonoTime now) {
-  const Duration took = std::max(now - grant.at, Duration(1));
+  const Duration took = std::max(now - budget.at, Duration(1));
   const bool late = took > rules.fetch_timeout / 2;
   MutexLock lock(&mutex_);
-  Link& link = LinkTo(rules, grant.peer, now);
+  Link& link = LinkTo(rules, budget.peer, now);
   if (arrival.has_value()) {
     link.arrived += arrival->bytes;
     link.fastest = std::min(link.fastest, took);
-    if (arrival->bytes == 0 || 2 * arrival->bytes < grant.bytes) {
-      const auto own = link.demands.find(grant.flow);
+    if (arrival->bytes > 0 && 2 * arrival->bytes >= budget.bytes) {
+      link.demands[budget.flow] = Demand{arrival->bytes, arrival->of_catalog, now};
+    } else {
+      const auto own = link.demands.find(budget.flow);
       if (own != link.demands.end() && own->second.bytes == 0) link.demands.erase(own);
-      return;
+      // The last chunk of a batch is short, but shows that the window was too small for the batch.
+      if (!arrival->has_chunk || late) return;
     }
-    link.demands[grant.flow] = Demand{arrival->bytes, arrival->of_catalog, now};
     if (arrival->may_have_waited) return;
   } else {
     if (!late) return;
-    link.demands[grant.flow] = Demand{0, false, now};
-    if (!grant.backlogged) return;
+    link.demands[budget.flow] = Demand{0, false, now};
+    if (!budget.backlogged) return;
   }
-  const uint64_t arrived = link.arrived - std::min(link.arrived, grant.arrived_before);
+  const uint64_t arrived = link.arrived - std::min(link.arrived, budget.arrived_before);
   const Duration horizon = rules.fetch_timeout / 4;
   const auto carried_in = [&](Duration time) {
     const double share = static_cast<double>(horizon.count()) / static_cast<double>(time.count());
@@ -77,10 +83,16 @@ void PeerWindows::End(const Rules& rules, const Budget& grant,
   if (late) {
     link.window = std::min(link.window, std::max(carried_in(took), rules.limits.window_first / 4));
   } else if (took < horizon) {
-    // A shaped line lets its first bytes pass at full speed, so one round trip at most doubles it.
+    // A shaped link lets its first bytes pass at full speed, so one round trip at most doubles it.
     const size_t carried = carried_in(std::max(took - link.fastest, Duration(1)));
-    link.window = std::max(link.window, std::min(carried, 2 * grant.window));
+    link.window = std::max(link.window, std::min(carried, 2 * budget.window));
   }
+}
+
+Duration PeerWindows::RoundTrip(const ReplicaKey& peer) {
+  MutexLock lock(&mutex_);
+  const auto found = links_.find(peer);
+  return found == links_.end() ? Duration::max() : found->second.fastest;
 }
 
 }  // namespace quorum

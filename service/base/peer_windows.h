@@ -1,14 +1,15 @@
-// PeerWindows: how many bytes this process may ask a peer for, so that the answer arrives in time.
+// PeerWindows: flow control of the pull protocol. It says how many bytes this process may request
+// from a peer, so that the response arrives in time.
 //
-// The problem: a request has a fixed deadline. An answer that misses it is thrown away although the
-// line has carried it, and the next answer waits behind it. Sixteen lanes and the downloads share
-// one line, so each answer may be small and all of them together still come too late.
+// The problem: a request has a fixed deadline. A response that misses it is discarded although the
+// link has carried it, and the next response waits behind it. Sixteen lanes and the snapshot
+// downloads share one link, so each response may be small and all together still come too late.
 //
-// The idea: all requests to a peer share one *window*, the bytes that the line carries in a quarter
-// of the fetch timeout. A *flow* is the series of requests of one lane, or of one download. A flow
-// is *hungry* if an answer has lately used half of what it could. Hungry flows divide the window
-// among them. Any other flow gets the share of one lane, because all lanes may get records at once.
-// The window begins small, and follows the bytes that arrive while a request waits.
+// The idea: all requests to a peer share one *window*, the bytes that the link carries in a quarter
+// of the fetch timeout. A *flow* is the requests of one fetch session, or of one download. A flow
+// is *backlogged* if a response has lately used half of its budget. Backlogged flows divide the
+// window among them. Any other flow gets the share of its lanes, because all lanes may get records
+// at once. The window begins small, and follows the bytes that arrive while a request waits.
 //
 // Thread: any. Each call takes a short lock.
 
@@ -31,13 +32,13 @@ namespace quorum {
 struct WindowLimits {
   // The window of a peer that has sent nothing yet. At 1 Mbit/s it takes a quarter of a second.
   size_t window_first = 32 << 10;
-  // No request asks for less, because the headers of an answer have a few hundred bytes.
+  // No request asks for less, because the headers of a response have a few hundred bytes.
   size_t grant_min = 1 << 10;
 };
 
 class PeerWindows {
  public:
-  // The Fetches of a lane, or the download of a partition.
+  // A fetch session by its first lane, or the download of a partition.
   using Flow = std::variant<Lane, PartitionId>;
 
   // The same for all requests of a process.
@@ -47,7 +48,7 @@ class PeerWindows {
     Duration fetch_timeout;
   };
 
-  // The right of one request.
+  // The bytes that one request may ask for.
   struct Budget {
     ReplicaKey peer;
     Flow flow;
@@ -62,23 +63,27 @@ class PeerWindows {
 
   struct Arrival {
     size_t bytes = 0;
-    // The answer has bytes of the catalog, which a node needs before all others.
+    // The response has bytes of the metadata log, which a node needs before all others.
     bool of_catalog = false;
-    // The peer may have held the request for long, so its time says nothing about the line.
+    // The peer may have held the request for long, so its time says nothing about the link.
     bool may_have_waited = false;
+    // The response has a chunk of a batch that exceeded an earlier budget.
+    bool has_chunk = false;
   };
 
-  // The grant has at most `bytes_max`.
+  // The budget has at most `bytes_max`. A fetch session carries so many `lanes`.
   Budget Ask(const Rules& rules, const ReplicaKey& peer, const Flow& flow, size_t bytes_max,
-             MonoTime now);
-  // Call this once for each grant. `arrival` is absent if the request has failed.
-  void End(const Rules& rules, const Budget& grant, const std::optional<Arrival>& arrival,
+             MonoTime now, size_t lanes = 1);
+  // Call this once for each budget. `arrival` is absent if the request has failed.
+  void End(const Rules& rules, const Budget& budget, const std::optional<Arrival>& arrival,
            MonoTime now);
+  // The shortest time that a request to the peer has taken; Duration::max() before the first.
+  Duration RoundTrip(const ReplicaKey& peer);
 
  private:
-  // The last answer of a flow that was full, or its last request that timed out.
+  // The last response of a flow that was full, or its last request that timed out.
   struct Demand {
-    // Zero after a time-out.
+    // Zero after a timeout.
     size_t bytes = 0;
     bool of_catalog = false;
     MonoTime at;
@@ -87,7 +92,7 @@ class PeerWindows {
     size_t window = 0;
     uint64_t arrived = 0;
     MonoTime asked_at;
-    // The shortest time of any answer, which stands for the round trip.
+    // The shortest time of any response, which stands for the round trip.
     Duration fastest = Duration::max();
     // An entry goes after one fetch timeout.
     std::map<Flow, Demand> demands;
@@ -97,7 +102,7 @@ class PeerWindows {
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   Mutex mutex_;
-  // A new line drops those that nobody has used for minutes.
+  // A new link drops those that nobody has used for minutes.
   std::map<ReplicaKey, Link> links_ ABSL_GUARDED_BY(mutex_);
 };
 

@@ -21,8 +21,10 @@ size_t CarriedBytes(const LaneResponse& response, std::optional<PartitionId> onl
 std::optional<PeerWindows::Arrival> ArrivalOf(const std::optional<LaneResponse>& response,
                                               bool may_have_waited) {
   if (!response.has_value()) return std::nullopt;
+  const auto* fetched = std::get_if<FetchAnswer>(&response->body);
   return PeerWindows::Arrival{CarriedBytes(*response),
-                              CarriedBytes(*response, kMetadataPartition) > 0, may_have_waited};
+                              CarriedBytes(*response, kMetadataPartition) > 0, may_have_waited,
+                              fetched != nullptr && fetched->piece.has_value()};
 }
 
 }  // namespace quorum::shard

@@ -28,8 +28,12 @@ FetchAnswerEntry ErrorEntry(PartitionId partition, raft::RaftError error) {
   return entry;
 }
 
-LeaderSession::LeaderSession(PeerIdentity follower, uint64_t session_id, std::set<Lane> lanes)
-    : follower_(follower), session_id_(session_id), lanes_(std::move(lanes)) {}
+LeaderSession::LeaderSession(PeerIdentity follower, uint64_t session_id, std::set<Lane> lanes,
+                             size_t read_bytes_max)
+    : follower_(follower),
+      session_id_(session_id),
+      lanes_(std::move(lanes)),
+      read_bytes_max_(read_bytes_max) {}
 
 LeaderSession::Admission LeaderSession::Admit(const SessionRequestPlace& place) const {
   // Nobody can have received an answer that was not sent.
@@ -109,6 +113,10 @@ void LeaderSession::Answer(PartitionId partition, raft::Token token, Ready ready
   entry.waiting = false;
   // An error ends the claim. The follower names the partition again when it retries.
   if (ready.entry.header.error != raft::RaftError::kNone) entry.withdrawn = true;
+  if (const auto read = from_disk_.find(partition); read != from_disk_.end()) {
+    read->second = 0;
+    for (const RecordBatch& batch : ready.entry.batches) read->second += batch.size();
+  }
   ready_.insert_or_assign(partition, std::move(ready));
 }
 
@@ -246,7 +254,7 @@ bool LeaderSession::Gather(PartitionId partition, Ready* ready, const ReadCache&
   if (in_pieces && !GatherPiece(partition, ready, gathering)) return false;
   size_t bytes = 0;
   for (size_t count = 0; count < batches.size(); ++count) {
-    // Records from the disk were read for an earlier request, which the line may have allowed more.
+    // Records from the disk were read for an earlier request, which the link may have allowed more.
     if (count > 0 && cut_bytes > 0 && bytes + batches[count].size() > cut_bytes) {
       batches.erase(batches.begin() + static_cast<ptrdiff_t>(count), batches.end());
       break;
@@ -293,14 +301,31 @@ bool LeaderSession::GatherPiece(PartitionId partition, Ready* ready, Gathering* 
 
 bool LeaderSession::ReadLater(PartitionId partition, const Ready& ready) {
   if (from_disk_.size() >= kDiskReadsMax) return false;
-  from_disk_.insert(partition);
+  // The metadata log never waits for the records of other partitions to leave.
+  const bool has_budget = UnusedReadBytes() >= read_bytes_max_ / kDiskReadsMax;
+  if (!has_budget && partition != kMetadataPartition) return false;
+  from_disk_.emplace(partition, 0);
   Entry& entry = entries_.at(partition);
   entry.waiting = true;
   uncached_.push_back(Uncached{partition, entry.token, ready, parked_->max_bytes});
   return true;
 }
 
+size_t LeaderSession::UnusedReadBytes() const {
+  size_t unused = read_bytes_max_;
+  for (const auto& [partition, bytes] : from_disk_) unused -= std::min(unused, bytes);
+  return unused;
+}
+
+// A follower gets one read of each partition per round trip, so a lone read takes the whole budget.
 std::vector<LeaderSession::Uncached> LeaderSession::TakeUncached() {
+  if (uncached_.empty()) return {};
+  const size_t share = UnusedReadBytes() / uncached_.size();
+  for (Uncached& uncached : uncached_) {
+    uncached.max_bytes = std::min(uncached.max_bytes, share);
+    const auto read = from_disk_.find(uncached.partition);
+    if (read != from_disk_.end()) read->second = uncached.max_bytes;
+  }
   return std::exchange(uncached_, {});
 }
 

@@ -95,7 +95,9 @@ class LeaderSession {
   using ReadCache = std::function<std::optional<std::vector<RecordBatch>>(
       PartitionId, const raft::ServeRecords&, size_t max_bytes)>;
 
-  LeaderSession(PeerIdentity follower, uint64_t session_id, std::set<Lane> lanes = {Lane(0)});
+  // All reads from the disk together take `read_bytes_max`, until their records are sent.
+  LeaderSession(PeerIdentity follower, uint64_t session_id, std::set<Lane> lanes = {Lane(0)},
+                size_t read_bytes_max = size_t{8} << 20);
 
   const PeerIdentity& follower() const { return follower_; }
   uint64_t session_id() const { return session_id_; }
@@ -183,7 +185,7 @@ class LeaderSession {
     PartitionId partition;
     raft::Token token = 0;
     Ready ready;
-    // The follower asks for so many bytes. With more, its answer would be too large.
+    // The share of this read in the session's budget, and at most what the follower asks for.
     size_t max_bytes = 0;
   };
   std::vector<Uncached> TakeUncached();
@@ -240,11 +242,13 @@ class LeaderSession {
   bool GatherPiece(PartitionId partition, Ready* ready, Gathering* gathering) const;
   // Has the records of a ready answer read from the disk. Returns false if too many reads are open.
   bool ReadLater(PartitionId partition, const Ready& ready);
+  size_t UnusedReadBytes() const;
   Released AnswerParked(Gathering gathered);
 
   const PeerIdentity follower_;
   const uint64_t session_id_;
   const std::set<Lane> lanes_;
+  const size_t read_bytes_max_;
   uint64_t executed_request_ = 0;
   uint64_t last_answer_ = 0;
   // The newest answer that an executed request has named.
@@ -259,8 +263,8 @@ class LeaderSession {
   std::map<PartitionId, Entry> entries_;
   std::map<PartitionId, Ready> ready_;
   std::vector<Uncached> uncached_;
-  // The partitions that kDiskReadsMax counts.
-  std::set<PartitionId> from_disk_;
+  // The partitions that kDiskReadsMax counts, and the bytes that each has read or may read.
+  std::map<PartitionId, size_t> from_disk_;
   // See NoteUnsynced.
   std::set<PartitionId> unsynced_;
   // The partition with which the next answer begins. It is the first one that had no room in the

@@ -1,6 +1,7 @@
 #include "service/shard/peers/peer_links.h"
 
 #include <algorithm>
+#include <chrono>
 #include <iterator>
 #include <numeric>
 #include <utility>
@@ -15,6 +16,8 @@
 
 namespace quorum::shard {
 namespace {
+
+constexpr Duration kFarRoundTrip = std::chrono::milliseconds(5);
 
 // Whether the leader of this replica says that a majority holds another log below a point.
 bool IsOutvoted(const HostedReplica& hosted, const FollowerSession::Delivery& delivery) {
@@ -172,8 +175,11 @@ size_t PeerLinks::RoomForFetched() const {
 void PeerLinks::SendFetch(const LinkKey& link, FollowerSession& session, FetchBatch batch,
                           DiskRoom disk_room) {
   const raft::Config& config = context_.config.raft;
-  const PeerWindows::Budget grant = context_.seams.windows.Ask(
-      context_.config.WindowRules(), link.peer, link.lane, kPiecedBatchBytesMax, context_.now);
+  const uint32_t stride = sessions_.StrideOf(link.peer);
+  const uint32_t lanes = stride == 0 ? 1 : context_.config.lane_count / stride;
+  const PeerWindows::Budget grant =
+      context_.seams.windows.Ask(context_.config.WindowRules(), link.peer, link.lane,
+                                 kPiecedBatchBytesMax, context_.now, lanes);
   // The answer to a request that names partitions proves for the first time that they are followed,
   // so it must not wait for long.
   const bool idle = batch.entries.empty() && !grant.backlogged;
@@ -183,7 +189,7 @@ void PeerLinks::SendFetch(const LinkKey& link, FollowerSession& session, FetchBa
   const Duration timeout = batch.max_wait + config.request_timeout;
   batch.max_bytes = std::min({grant.bytes, context_.config.fetch_bytes_max, RoomForFetched()});
   batch.session->piece_bytes = grant.bytes;
-  batch.session->lane_stride = sessions_.StrideOf(link.peer);
+  batch.session->lane_stride = stride;
   batch.session->disk_room = disk_room;
   batch.session->wall_time_ms = context_.seams.clock.WallTimeMs();
   const SentFetch sent{link, *batch.session, grant, idle};
@@ -224,7 +230,7 @@ PeerResult PeerLinks::Judge(const ReplicaKey& asked, PeerResult result) const {
 }
 
 void PeerLinks::OnFetchResult(const SentFetch& sent, const PeerResult& result, Steps& steps) {
-  // The result tells how much the line carries, even if its session has ended.
+  // The result tells how much the link carries, even if its session has ended.
   context_.seams.windows.End(context_.config.WindowRules(), sent.grant,
                              ArrivalOf(result.response, sent.idle), context_.now);
   FollowerSession* session = sessions_.Find(sent.link);
@@ -245,6 +251,10 @@ void PeerLinks::OnFetchResult(const SentFetch& sent, const PeerResult& result, S
              steps);
   const ReplicaKey& peer = sent.link.peer;
   if (!stride.has_value() || *stride == sessions_.StrideOf(peer)) return;
+  // After each response, all partitions of a session wait one round trip for its next request. So
+  // on a far link each lane keeps its own session.
+  if (*stride != 0 && context_.seams.windows.RoundTrip(peer) >= kFarRoundTrip) *stride = 0;
+  if (*stride == sessions_.StrideOf(peer)) return;
   // Pending Fetches move instead of failing, because their backoff would delay a failover.
   for (const PartitionId& moved : sessions_.Regroup(peer, *stride)) timers_.Wake(moved, heard);
 }

@@ -297,9 +297,7 @@ void Fetches::FlushSessions() {
         session.Flush(context_.now, CacheReader(session));
     for (LeaderSession::Uncached& uncached : session.TakeUncached()) {
       const Waiting waiting{uncached.partition, InSession{key, session.session_id()}};
-      const size_t share = context_.config.fetch_bytes_max / LeaderSession::kDiskReadsMax;
-      ReadFromDisk(waiting, uncached.token, std::move(uncached.ready),
-                   std::min(share, uncached.max_bytes));
+      ReadFromDisk(waiting, uncached.token, std::move(uncached.ready), uncached.max_bytes);
     }
     if (!released.has_value()) continue;
     BeginTiming(key, released->answer);

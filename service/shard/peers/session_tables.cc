@@ -29,7 +29,9 @@ const LeaderSession* LeaderSessions::FindFollower(const ReplicaKey& follower, La
 LeaderSession& LeaderSessions::Open(const PeerIdentity& follower, const std::set<Lane>& lanes,
                                     uint64_t session_id) {
   const SessionKey key{follower.key, *lanes.begin()};
-  return sessions_.emplace(key, LeaderSession(follower, session_id, lanes)).first->second;
+  return sessions_
+      .emplace(key, LeaderSession(follower, session_id, lanes, context_.config.fetch_bytes_max))
+      .first->second;
 }
 
 void LeaderSessions::Withdraw(const HostedReplica& hosted) {

@@ -13,8 +13,6 @@
 namespace quorum::shard {
 namespace {
 
-constexpr Duration kLatency = Ms(1);
-
 ShardConfig WithLanes(uint32_t lanes) {
   ShardConfig config;
   config.lane_count = lanes;
@@ -187,7 +185,7 @@ void ShardCluster::Send(int32_t from, LaneRequest request, Duration timeout, Pee
   const uint64_t call = ++last_call_;
   calls_.emplace(call, Call{from, request.envelope.to.key.id.value(), std::move(done)});
   net_.emplace(clock_.Now() + timeout, [this, call] { End(call, raft::PeerFailure::kUnknown); });
-  net_.emplace(clock_.Now() + kLatency, [this, call, request = std::move(request)]() mutable {
+  net_.emplace(clock_.Now() + latency_, [this, call, request = std::move(request)]() mutable {
     Arrive(call, std::move(request));
   });
 }
@@ -200,7 +198,7 @@ void ShardCluster::DialBack(int32_t from, int32_t voter, Duration timeout,
   const uint64_t call = ++last_call_;
   calls_.emplace(
       call, Call{from, 0, [reached, done = std::move(done)](const PeerResult&) { done(reached); }});
-  net_.emplace(clock_.Now() + (reached ? 4 * kLatency : timeout),
+  net_.emplace(clock_.Now() + (reached ? 4 * latency_ : timeout),
                [this, call] { End(call, raft::PeerFailure::kUnknown); });
 }
 
@@ -218,7 +216,7 @@ void ShardCluster::Arrive(uint64_t call, LaneRequest request) {
 }
 
 void ShardCluster::EndSoon(uint64_t call, PeerResult result, Duration wait) {
-  net_.emplace(clock_.Now() + wait + kLatency,
+  net_.emplace(clock_.Now() + wait + latency_,
                [this, call, result = std::move(result)] { End(call, result); });
 }
 

@@ -113,6 +113,8 @@ class ShardCluster {
   // From now on all answers to the node share a line of this rate. It also carries the answers
   // whose callers have given up. Each answer has 300 bytes of headers.
   void LimitLine(int32_t node, uint64_t bytes_per_second);
+  // From now on each message takes this long. Whole milliseconds.
+  void SetLatency(Duration one_way) { latency_ = one_way; }
   // The bytes that were put on the limited line.
   uint64_t Carried(int32_t node) const;
 
@@ -156,6 +158,7 @@ class ShardCluster {
   ManualClock clock_;
   std::vector<std::unique_ptr<Node>> nodes_;
   Tap tap_;
+  Duration latency_ = Ms(1);
   std::multimap<MonoTime, std::function<void()>> net_;
   std::map<uint64_t, Call> calls_;
   uint64_t last_call_ = 0;

@@ -1,0 +1,129 @@
+// Commits and catch-up over links with a long round trip or a low rate, in simulated time.
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "service/base/check.h"
+#include "service/base/log/record_codec.h"
+#include "tests/service/shard/shard_cluster.h"
+#include "tests/service/shard/shard_fixtures.h"
+
+namespace quorum::shard {
+namespace {
+
+// Node 1 leads all partitions. Each node has one shard, so its 16 lanes may share a session.
+class FarLinkTest : public testing::Test {
+ protected:
+  void Start(Duration round_trip, uint32_t partitions, size_t cache_bytes = 64 << 20) {
+    ShardConfig config;
+    config.shard_count = 1;
+    config.cache_bytes_max = cache_bytes;
+    cluster_.emplace(ShardCluster::kNodes, config);
+    cluster_->SetLatency(round_trip / 2);
+    for (uint32_t index = 0; index < partitions; ++index) cluster_->Birth(Part(index), 0);
+    cluster_->Advance(Ms(5'000));
+  }
+
+  static PartitionId Part(uint32_t index) { return {TopicId(10), index}; }
+
+  // The result gets the time until the commit.
+  std::shared_ptr<std::optional<Duration>> Send(uint32_t index, size_t bytes) {
+    RecordFields record;
+    record.value = std::string(bytes, 'v');
+    RecordsBuilder builder;
+    builder.Add(record);
+    auto took = std::make_shared<std::optional<Duration>>();
+    AppendCall call;
+    call.partition = Part(index);
+    call.draft = builder.Finish(0);
+    call.done = [this, took, sent = cluster_->now()](const AppendResult& result) {
+      if (result.outcome == AppendResult::Outcome::kCommitted) *took = cluster_->now() - sent;
+    };
+    CHECK(cluster_->shard(1).Post(std::move(call)));
+    return took;
+  }
+
+  int64_t CommitMs(uint32_t index, size_t bytes) {
+    const auto took = Send(index, bytes);
+    for (int ms = 0; ms < 30'000 && !took->has_value(); ++ms) cluster_->Advance(Ms(1));
+    return took->value() / Ms(1);
+  }
+
+  bool HasCaughtUp(uint32_t index) const {
+    return cluster_->Replica(3, Part(index)).log().end() ==
+           cluster_->Replica(1, Part(index)).log().end();
+  }
+
+  std::optional<ShardCluster> cluster_;
+};
+
+TEST_F(FarLinkTest, ACommitDoesNotWaitForTheFetchOfAnotherLane) {
+  Start(Ms(60), 16);
+  uint32_t other = 1;
+  while (LaneOf(Part(other), 16) == LaneOf(Part(0), 16)) ++other;
+  (void)Send(0, 100);
+  cluster_->Advance(Ms(10));
+  EXPECT_LE(CommitMs(other, 100), 66);
+}
+
+TEST_F(FarLinkTest, NearNodesShareOneSession) {
+  Start(Ms(2), 64);
+  (void)cluster_->TakeTraffic();
+  for (uint32_t index = 0; index < 64; ++index) (void)Send(index, 100);
+  cluster_->Advance(Ms(100));
+  EXPECT_LT(cluster_->TakeTraffic().fetches, 16u);
+}
+
+TEST_F(FarLinkTest, ALargeAppendAfterAPauseSoonTakesOneRoundTrip) {
+  Start(Ms(60), 1);
+  for (int i = 0; i < 8; ++i) {
+    (void)CommitMs(0, 256 << 10);
+    cluster_->Advance(Ms(3'000));
+  }
+  EXPECT_LE(CommitMs(0, 256 << 10), 66);
+}
+
+TEST_F(FarLinkTest, ASharedSessionGetsTheBudgetOfAllItsLanes) {
+  Start(Ms(4), 1);
+  EXPECT_LE(CommitMs(0, 12 << 10), 6);
+}
+
+TEST_F(FarLinkTest, OnePartitionCatchesUpFromTheDiskWithTheWholeBudget) {
+  Start(Ms(60), 1, /*cache_bytes=*/0);
+  cluster_->Kill(3);
+  for (int i = 0; i < 240; ++i) (void)CommitMs(0, 250'000);
+  cluster_->Restart(3);
+  int round_trips = 0;
+  for (; !HasCaughtUp(0) && round_trips < 100; ++round_trips) cluster_->Advance(Ms(60));
+  // With 1 MiB in each it would be 60, after those in which the window grows.
+  EXPECT_LE(round_trips, 35);
+}
+
+TEST_F(FarLinkTest, ASmallAppendWaitsForLittleMoreThanOneWindowOfOtherPartitions) {
+  Start(Ms(2), 33);
+  cluster_->Kill(3);
+  for (int i = 0; i < 32 * 16; ++i) (void)CommitMs(1 + i % 32, 50'000);
+  cluster_->LimitLine(3, 1'500'000);
+  cluster_->Restart(3);
+  cluster_->Advance(Ms(3'000));
+  cluster_->Kill(2);
+  int64_t longest = 0;
+  for (int i = 0; i < 8; ++i) {
+    longest = std::max(longest, CommitMs(0, 1));
+    cluster_->Advance(Ms(70 * i));
+  }
+  ASSERT_FALSE(HasCaughtUp(32));
+  // A window takes 500 ms. The two responses in flight fill one, and the append's own is a third.
+  EXPECT_LE(longest, 900);
+}
+
+}  // namespace
+}  // namespace quorum::shard
