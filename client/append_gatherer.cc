@@ -37,6 +37,7 @@ void FillEntry(v1::AppendRequest* from, v1::AppendBatchRequest::Partition* entry
   entry->set_partition(from->partition());
   if (from->has_leader_epoch()) entry->set_leader_epoch(from->leader_epoch());
   if (from->has_expected_offset()) entry->set_expected_offset(from->expected_offset());
+  entry->set_same_keys(from->same_keys());
   *entry->mutable_producer() = from->producer();
   entry->mutable_records()->Swap(from->mutable_records());
 }

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <utility>
@@ -34,6 +35,11 @@ struct AppendSpec {
   std::optional<Epoch> leader_epoch = {};
   // The time from Append until the outcome; empty: ProducerOptions::timeout. Positive.
   std::optional<Duration> timeout = {};
+  // True: `expected_offset` is a condition on the keys of `records`. Records of other keys need not
+  // break it. CompareAndSet (get.h) fills this and the conditions.
+  bool same_keys = false;
+  // The id that the topic must have; empty: the one that the producer is bound to.
+  std::optional<uint64_t> topic_id = {};
 };
 
 // A record with a value, and with or without a key.

@@ -141,7 +141,8 @@ void Producer::Append(AppendSpec spec, Done done) {
   append->bytes = wire_bytes;
   append->record_count = spec.records.size();
   // A request has one condition and one epoch for all its records.
-  append->alone = spec.expected_offset.has_value() || spec.leader_epoch.has_value();
+  append->alone = spec.expected_offset.has_value() || spec.leader_epoch.has_value() ||
+                  spec.same_keys || spec.topic_id.has_value();
   const size_t memory = MemoryOf(spec, wire_bytes);
   const bool taken =
       core_->budget->Take(memory, client.loop.OnLoopThread() ? Duration(0) : timeout, client.clock);

@@ -43,6 +43,8 @@ ProducerBatchPointer TakeBatch(size_t bytes_max, std::deque<PendingAppendPointer
         if (spec.expected_offset.has_value()) {
           batch->request.set_expected_offset(spec.expected_offset->value());
         }
+        batch->request.set_same_keys(spec.same_keys);
+        if (spec.topic_id.has_value()) batch->request.set_topic_id(*spec.topic_id);
         if (spec.leader_epoch.has_value()) {
           batch->request.set_leader_epoch(spec.leader_epoch->value());
         }

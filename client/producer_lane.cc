@@ -49,6 +49,18 @@ bool CameTooEarly(const Error& error) {
                                   error.reason == v1::ERROR_REASON_UNKNOWN_PRODUCER);
 }
 
+Error OtherTopicError(const std::string& topic) {
+  Error error =
+      ClientError(google::rpc::FAILED_PRECONDITION,
+                  "the topic " + topic +
+                      " was restored or recreated between a read and this producer's appends");
+  error.origin = Error::Origin::kServer;
+  error.reason = v1::ERROR_REASON_TOPIC_REPLACED;
+  error.reason_name = "TOPIC_REPLACED";
+  error.metadata["outcome"] = "refused";
+  return error;
+}
+
 }  // namespace
 
 ProducerLane::ProducerLane(ClientCore& core, PartitionName partition,
@@ -65,6 +77,11 @@ ProducerLane::ProducerLane(ClientCore& core, PartitionName partition,
 
 void ProducerLane::Add(PendingAppendPointer append) {
   if (phase_ == Phase::kEnded) return Decide(append, Refused{*error_});
+  const std::optional<uint64_t>& topic_id = append->spec.topic_id;
+  if (topic_id.has_value() && identity_.topic_id.value_or(*topic_id) != *topic_id) {
+    NoteFailure(append->ticket);
+    return Decide(append, Refused{OtherTopicError(partition_.topic)});
+  }
   WatchDeadline(append->deadline);
   queue_.push_back(std::move(append));
   SchedulePump();
@@ -220,7 +237,9 @@ void ProducerLane::OnInit(const Result<v1::InitProducerResponse>& result) {
 void ProducerLane::StartCall(const ProducerBatchPointer& batch) {
   batch->state = State::kCalling;
   batch->began_first = batch == outstanding_.front();
-  if (identity_.topic_id.has_value()) batch->request.set_topic_id(*identity_.topic_id);
+  if (identity_.topic_id.has_value() && !batch->request.has_topic_id()) {
+    batch->request.set_topic_id(*identity_.topic_id);
+  }
   CallSettings settings{CallKind::kIdempotent, partition_, CallOptions()};
   settings.options.timeout = batch->deadline - core_.loop.Now();
   settings.options.on_retry = options_.on_retry;
@@ -284,7 +303,8 @@ void ProducerLane::OnFailed(const ProducerBatchPointer& batch, Error error) {
 void ProducerLane::Conclude(const ProducerBatchPointer& batch) {
   const Error error = batch->error;
   FailedBatch failed{named(), batch->appends.size(), batch->base_sequence()};
-  if (batch->request.has_expected_offset()) {
+  // A condition on keys may be refused spuriously, and then hold for an earlier attempt.
+  if (batch->request.has_expected_offset() && !batch->request.same_keys()) {
     failed.expected_offset = Offset(batch->request.expected_offset());
   }
   const ProducerVerdict verdict = JudgeFailure(error, failed);

@@ -178,6 +178,12 @@ enum class Plant {
   kAddedPartitionsStayForgotten,
   // A topic that predates a recovery of the catalog may grow.
   kTopicGrowsAfterRecovery,
+  // A leader judges a condition on keys by the writes that it remembers from an earlier epoch.
+  kKeyWindowOutlivesEpoch,
+  // A leader forgets the write of a key, and still accepts conditions from before it.
+  kEvictionKeepsKeyFloor,
+  // A leader remembers only the keys of appends that have a condition on keys.
+  kPlainAppendSkipsKeyWindow,
 };
 
 #ifdef QUORUM_PLANTS

@@ -215,7 +215,8 @@ class AppendCall final : public Exchange {
 
 LogService::LogService(ClientParts& parts, size_t shards)
     : ClientService("quorum.v1.LogService", parts),
-      read_parts_(std::make_shared<ReadParts>(parts, shards * kTailMessagesPerShard)) {
+      read_parts_(std::make_shared<ReadParts>(parts, shards * kTailMessagesPerShard)),
+      scans_(std::make_shared<ScanQueue>(*read_parts_)) {
   using Single = AppendCall<v1::AppendRequest, v1::AppendResponse, ServeAppend>;
   using Batch = AppendCall<BatchRequest, BatchResponse, ServeAppendBatch>;
   AddExchanges("Append", *v1::AppendRequest::descriptor(), Single::Method(parts, /*kept=*/false));
@@ -230,6 +231,8 @@ LogService::LogService(ClientParts& parts, size_t shards)
                                         });
   AddCall<v1::ReadRequest, v1::ReadResponse>(
       "Read", [this](const auto& call) { ServeRead(*read_parts_, call); });
+  AddCall<v1::GetRequest, v1::GetResponse>(
+      "Get", [this](const auto& call) { ServeGet(*read_parts_, *scans_, call); });
   Add("ListOffsets", ServeListOffsets);
   Add("InitProducer", ServeInitProducer);
   AddRequestStream<v1::UploadSnapshotRequest>(

@@ -18,6 +18,7 @@
 namespace quorum::transport {
 
 struct ReadParts;
+class ScanQueue;
 
 class LogService : public ClientService {
  public:
@@ -27,6 +28,7 @@ class LogService : public ClientService {
  private:
   RestoreChecks restore_checks_{parts_.limits.memory_max / 8};
   const std::shared_ptr<ReadParts> read_parts_;
+  const std::shared_ptr<ScanQueue> scans_;
 };
 
 }  // namespace quorum::transport

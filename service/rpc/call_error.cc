@@ -36,6 +36,7 @@ grpc::StatusCode CodeOf(v1::ErrorReason reason) {
     case v1::ERROR_REASON_NODE_IN_USE:
     case v1::ERROR_REASON_QUOTA_EXCEEDED:
     case v1::ERROR_REASON_GROUP_LIMIT_REACHED:
+    case v1::ERROR_REASON_SCAN_LIMIT_EXCEEDED:
       return grpc::StatusCode::FAILED_PRECONDITION;
     case v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION:
     case v1::ERROR_REASON_VOTER_NOT_FOUND:

@@ -143,6 +143,7 @@ void Router::CarryOut(HostedReplica& hosted, const raft::Effect& effect, StepWan
           },
           [&](const raft::AppendClientBatch& e) {
             CHECK(wanted != nullptr);
+            appends_.NoteAppended(hosted.id, {e.base_offset, e.epoch}, wanted->draft);
             log_.Append(hosted, e, time_ms(false), &wanted->draft);
           },
           [&](const raft::AppendControlBatch& e) {

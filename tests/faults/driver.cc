@@ -18,11 +18,14 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "client/admin.h"
 #include "client/bootstrap.h"
 #include "client/consumer.h"
+#include "client/get.h"
 #include "client/keyed_table.h"
 #include "client/lead.h"
 #include "client/owners_watch.h"
+#include "client/partitioner.h"
 #include "client/producer.h"
 #include "client/quorum_client.h"
 #include "service/base/mutex.h"
@@ -253,6 +256,41 @@ std::optional<Error> PlayOwners(const Run& run) {
   }
 }
 
+std::string KeyOutcome(const AppendOutcome& outcome) {
+  if (IsConflict(outcome)) return "conflict";
+  const Error* error = ErrorOf(outcome);
+  if (error == nullptr) return "ok";
+  return (std::holds_alternative<Refused>(outcome) ? "refused " : "unknown ") + error->ToString();
+}
+
+std::optional<Error> PlayKeys(const Run& run) {
+  const Result<Topic> topic = Admin(run.client).DescribeTopic(run.topic);
+  if (!topic.ok()) return topic.error();
+  ProducerOptions options;
+  options.on_retry = LogRetry;
+  Producer producer(run.client, options);
+  KeyState kept;
+  for (std::string line; std::getline(std::cin, line);) {
+    const std::vector<std::string> words = absl::StrSplit(line, ' ');
+    const auto value = words.back() == "-" ? std::nullopt : std::optional(words.back());
+    if (words[0] == "cas") {
+      Print(stdout, "done ", KeyOutcome(producer.AppendAndWait(CompareAndSet(kept, value))));
+    } else if (words[0] == "put") {
+      const uint32_t partition = PartitionOfKey(words.at(1), topic.value().partition_count());
+      AppendSpec spec{{run.topic, partition}, {RecordOf(words[1], value.value_or(""))}};
+      if (!value.has_value()) spec.records[0].clear_value();
+      Print(stdout, "done ", KeyOutcome(producer.AppendAndWait(spec)));
+    } else {
+      const Result<KeyState> state =
+          GetKey(run.client, {run.topic, words.at(1), {}, words[0] == "stale"});
+      if (state.ok()) kept = state.value();
+      Print(stdout, "done ",
+            state.ok() ? "ok " + kept.value.value_or("-") : "refused " + state.error().ToString());
+    }
+  }
+  return std::nullopt;
+}
+
 std::optional<Error> Play(const std::vector<std::string>& words, Commands& commands) {
   std::map<std::string, int> options;
   for (size_t i = 5; i < words.size(); ++i) {
@@ -269,13 +307,15 @@ std::optional<Error> Play(const std::vector<std::string>& words, Commands& comma
   if (role == "produce") return PlayProducer(run);
   if (role == "tail" || role == "tail-many") return PlayTails(run, role == "tail-many");
   if (role == "table") return PlayTable(run);
+  if (role == "keys") return PlayKeys(run);
   if (role == "owners") return PlayOwners(run);
   return ClientError(google::rpc::INVALID_ARGUMENT, "there is no role " + role);
 }
 
 [[noreturn]] void Drive(const std::vector<std::string>& words) {
   Commands commands;
-  std::thread([&commands] { commands.ReadAll(); }).detach();
+  // The role `keys` reads its commands in order.
+  if (words.at(1) != "keys") std::thread([&commands] { commands.ReadAll(); }).detach();
   const std::optional<Error> error = Play(words, commands);
   if (!error.has_value()) {
     Print(stdout, "exit ok");

@@ -92,6 +92,9 @@ constexpr NamedPlant kPlants[] = {
     {"GrowthReplacesCoordinator", Plant::kGrowthReplacesCoordinator},
     {"AddedPartitionsStayForgotten", Plant::kAddedPartitionsStayForgotten},
     {"TopicGrowsAfterRecovery", Plant::kTopicGrowsAfterRecovery},
+    {"KeyWindowOutlivesEpoch", Plant::kKeyWindowOutlivesEpoch},
+    {"EvictionKeepsKeyFloor", Plant::kEvictionKeepsKeyFloor},
+    {"PlainAppendSkipsKeyWindow", Plant::kPlainAppendSkipsKeyWindow},
 };
 
 }  // namespace

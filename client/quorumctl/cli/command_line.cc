@@ -32,10 +32,9 @@ Examples:
   quorumctl status --watch)";
 
 const VerbGroup kProgram("", kProgramHelp,
-                         "topic append tail read table offsets lead owners snapshot backup verify "
-                         "restore rewrite recover quorum node cluster replica elect doctor console "
-                         "bench certs access token quota context "
-                         "status completion");
+                         "topic append tail read get table offsets lead owners snapshot backup "
+                         "verify restore rewrite recover quorum node cluster replica elect doctor "
+                         "console bench certs access token quota context status completion");
 
 constexpr char kExitCodesHelp[] =
     R"(Data goes to standard output, everything else to standard error.

@@ -37,6 +37,7 @@ Examples:
   quorumctl append orders:0 --key=k1 --value-file=order.pdf
   seq 1000 | quorumctl append orders:0 --batch=100
   quorumctl append orders:0 --expected-offset=17 v1
+  quorumctl append orders:0 --key=k1 --expected-offset=17 --same-keys v1
   quorumctl append orders:0 --producer=controller v1
   quorumctl append orders:0 --header=source=import v1
   echo k1:v1 | quorumctl append orders --key-separator=:
@@ -77,6 +78,9 @@ struct AppendCommand : Command, Append {
   bool tombstone = false;
   std::string producer;
   std::optional<Offset> expected_offset;
+  bool same_keys = false;
+  std::optional<Epoch> leader_epoch;
+  std::optional<uint64_t> topic_id;
   std::string input_format;
   bool empty_as_tombstone = false;
   bool create = false;
@@ -124,6 +128,19 @@ void AppendCommand::Declare(Options& options) {
       .Utf8();
   options.Number("--expected-offset", &expected_offset, 0, kOffsetMax + 1,
                  "Append only if no record is at or above this offset; not with standard input");
+  options
+      .Flag("--same-keys", &same_keys,
+            "Only a record with the same key must break --expected-offset")
+      .Needs("--expected-offset")
+      .Needs("--key");
+  options
+      .Number("--leader-epoch", &leader_epoch, 1, kOffsetMax,
+              "The epoch that came with --expected-offset; refuse in any other")
+      .Needs("--expected-offset");
+  options
+      .TopicId("--topic-id", &topic_id,
+               "The topic id that came with --expected-offset; refuse with any other")
+      .Needs("--expected-offset");
   options
       .Choice("--input", &input_format, {"lines", "json"},
               "Each line of standard input is a value, or a record as tail -o json prints it")
@@ -201,7 +218,9 @@ ExitCode FailValueFile(const AppendCommand& command, Session& session, const abs
 }
 
 void AppendWords(const AppendCommand& command, Producer& producer, AppendReport& report) {
-  AppendSpec spec{command.partition, {}, command.expected_offset};
+  AppendSpec spec{command.partition, {}, command.expected_offset, command.leader_epoch};
+  spec.same_keys = command.same_keys;
+  spec.topic_id = command.topic_id;
   for (const std::string& value : command.values) {
     spec.records.push_back(RecordFor(command));
     spec.records.back().set_value(value);

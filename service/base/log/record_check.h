@@ -12,6 +12,7 @@
 
 #include "absl/strings/string_view.h"
 #include "service/base/log/record_batch.h"
+#include "service/base/wire.h"
 
 namespace quorum {
 
@@ -35,5 +36,21 @@ bool IsRecord(absl::string_view bytes, uint64_t offset_delta);
 // batches count as readable, because their readers check the control records. The check takes about
 // 30 ns for each record.
 bool IsReadable(const RecordBatch& batch);
+
+// Calls `visit(key, record)` for each record that has a key. `batch` is a serialized batch, or the
+// records of a draft. Both arguments point into it.
+template <typename Visit>
+void ForEachKey(absl::string_view batch, Visit visit) {
+  wire::Reader records(batch);
+  for (wire::Field record; records.Next(&record);) {
+    if (record.number != kRecordsField) continue;
+    wire::Reader fields(record.content);
+    for (wire::Field field; fields.Next(&field);) {
+      if (field.number != record_fields::kKey) continue;
+      visit(field.content, record.content);
+      break;
+    }
+  }
+}
 
 }  // namespace quorum

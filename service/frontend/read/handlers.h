@@ -1,4 +1,4 @@
-// The handlers of Read, Tail and TailMany. The source of each explains it.
+// The handlers of Get, Read, Tail and TailMany. The source of each explains it.
 //
 // Thread: a poller.
 
@@ -6,6 +6,7 @@
 
 #include "quorum/v1/log.pb.h"
 #include "service/frontend/read/partition_tail.h"
+#include "service/frontend/read/scan_queue.h"
 #include "service/frontend/routing/call_options.h"
 #include "service/frontend/routing/client_service.h"
 #include "service/rpc/entrance/request_reader.h"
@@ -13,6 +14,9 @@
 
 namespace quorum::transport {
 
+// get.cc
+void ServeGet(ReadParts& shared, ScanQueue& scans,
+              const ClientCall<v1::GetRequest, v1::GetResponse>& call);
 // range_read.cc
 void ServeRead(ReadParts& shared, const ClientCall<v1::ReadRequest, v1::ReadResponse>& served);
 // tail_stream.cc

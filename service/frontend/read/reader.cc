@@ -136,7 +136,7 @@ Action Reader::Reset(const shard::PartitionDescription& replica) {
 }
 
 Action Reader::On(Sent) {
-  if (is_page() && has_sent_records_) return EndPage();
+  if (is_one_message() && has_sent_records_) return EndPage();
   if (plan_.phase() == Phase::kNew || plan_.phase() == Phase::kResetDue) return {Action::kDescribe};
   if (plan_.ended()) return {Action::kEnd};
   if (plan_.phase() == Phase::kImage) return ReadImage();
@@ -150,7 +150,7 @@ Action Reader::EndPage() {
 
 Action Reader::ReadImage() {
   if (!plan_.cursor().done()) return {Action::kReadImage};
-  if (is_page()) return EndPage();
+  if (is_one_message()) return EndPage();
   plan_.LeaveImage();
   v1::TailResponse message;
   message.mutable_snapshot_end()->set_next_offset(plan_.next().value());

@@ -155,6 +155,7 @@ class Reader {
 
   const TailStart& start() const { return plan_.start(); }
   bool is_page() const { return start().page.has_value(); }
+  bool is_one_message() const { return is_page() && !start().page->whole_log; }
 
   TailPlan plan_;
   MemoryBudget& memory_;

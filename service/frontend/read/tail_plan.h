@@ -36,6 +36,8 @@ struct PageLimits {
   // For the wait for `min_offset`.
   MonoTime deadline = kNever;
   bool may_forward = false;
+  // The page goes on to the end of the committed log, in as many messages as that takes.
+  bool whole_log = false;
 };
 
 // The beginning and end of a Tail, from a request that CheckTail has accepted.

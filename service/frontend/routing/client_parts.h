@@ -34,6 +34,8 @@ struct ClientLimits {
   Duration wait_max = std::chrono::seconds(30);
   // The records in one message of a Tail, in bytes. A message with a single batch may be larger.
   size_t tail_bytes_max = size_t{1} << 20;
+  // The bytes that one scan for a Get may read.
+  size_t scan_bytes_max = size_t{256} << 20;
   // The memory that all calls use together, in bytes.
   size_t memory_max = size_t{1} << 30;
 };

@@ -48,6 +48,7 @@ class AppendFlow : public RoutedCall {
     call.draft = std::get<BatchDraft>(std::move(encoded));
     if (entry_.leader_epoch.has_value()) call.leader_epoch = Epoch(*entry_.leader_epoch);
     if (entry_.expected_offset.has_value()) call.expected_offset = Offset(*entry_.expected_offset);
+    call.same_keys = entry_.same_keys;
     call.deadline = options().deadline;
     call.done = Then(&AppendFlow::OnAppended);
     PostOrRefuse(std::move(call));

@@ -46,6 +46,7 @@ void AddTo(const AppendEntry& entry, v1::AppendBatchRequest::Topic* topic) {
   partition.set_partition(*entry.partition);
   if (entry.leader_epoch.has_value()) partition.set_leader_epoch(*entry.leader_epoch);
   if (entry.expected_offset.has_value()) partition.set_expected_offset(*entry.expected_offset);
+  partition.set_same_keys(entry.same_keys);
   if (entry.producer != nullptr) *partition.mutable_producer() = *entry.producer;
   // protobuf sends an unknown field as it is, so the records need not be parsed. The receiver sees
   // an element of `partitions`.
@@ -70,6 +71,9 @@ std::optional<CallError> CheckEntry(const AppendEntry& entry) {
       (*entry.expected_offset < 0 || Offset(*entry.expected_offset) > kOffsetLimit)) {
     return InvalidField("expected_offset", "must be in [0, 2^62]");
   }
+  if (entry.same_keys && !entry.expected_offset.has_value()) {
+    return InvalidField("same_keys", "needs expected_offset, such as the next_offset of a Get");
+  }
   if (entry.producer != nullptr) return CheckProducer(*entry.producer, entry.records.size());
   return std::nullopt;
 }
@@ -84,6 +88,9 @@ std::variant<BatchDraft, CallError> EncodeRecords(const AppendEntry& entry, bool
     if (compacted && !record.key.has_value()) {
       return InvalidField("records.key", absl::StrCat("is required, because the topic ",
                                                       entry.topic, " has cleanup.policy=compact"));
+    }
+    if (entry.same_keys && !record.key.has_value()) {
+      return InvalidField("records.key", "is required with same_keys");
     }
     const size_t before = builder.size_bytes();
     builder.Add(record);

@@ -30,6 +30,7 @@ struct AppendEntry {
   // Null if the client sent none. Then the log cannot recognize a batch that is sent twice.
   const v1::ProducerStamp* producer = nullptr;
   std::optional<TopicId> topic_id = std::nullopt;
+  bool same_keys = false;
 };
 
 // Takes a topic of an AppendBatchRequest and one of its partitions, or an AppendRequest as both.
@@ -41,6 +42,7 @@ AppendEntry EntryOf(const Topic& topic, const Partition& partition, const WireRe
   if (partition.has_expected_offset()) entry.expected_offset = partition.expected_offset();
   if (partition.has_producer()) entry.producer = &partition.producer();
   entry.topic_id = TopicIdIn(topic);
+  entry.same_keys = partition.same_keys();
   return entry;
 }
 
@@ -52,7 +54,7 @@ std::optional<CallError> CheckEntry(const AppendEntry& entry);
 
 // Encodes the records as one batch with the producer's stamp. The shard gives it its time. Returns
 // an error if a record is malformed, if a record or the batch is too large, or if a record of a
-// `compacted` topic has no key.
+// `compacted` topic, or one with `same_keys`, has no key.
 std::variant<BatchDraft, CallError> EncodeRecords(const AppendEntry& entry, bool compacted,
                                                   const ClientLimits& limits);
 

@@ -9,6 +9,7 @@
 #include <google/protobuf/message.h>
 
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <string>
 
@@ -33,6 +34,8 @@ class Caller {
   // For a method with Rights::Naming::kParts: returns the denial if the caller lacks the method's
   // right on this topic now.
   virtual std::optional<CallError> JudgeTopic(const std::string& topic) = 0;
+  // Counts bytes that the call has read, but not sent, against the read quota.
+  virtual void NoteScanned(uint64_t bytes) = 0;
   // Fills the fields that a node without TLS has no value for.
   virtual void Describe(v1::DescribeCallerResponse* response) const = 0;
 

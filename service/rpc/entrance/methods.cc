@@ -96,6 +96,8 @@ constexpr Method kMethods[] = {
     {"/quorum.v1.LogService/Tail", kReading, kPlain, Repeat::kAlways},
     {"/quorum.v1.LogService/TailMany", kTailMany, kLists, Repeat::kNever},
     {"/quorum.v1.LogService/Read", kReading, kPlain, Repeat::kAlways},
+    {"/quorum.v1.LogService/Get", Needs(Right::kRead).On("topic").Exempting("topic_id"), kPlain,
+     Repeat::kAlways},
     {"/quorum.v1.LogService/ListOffsets", kDescribing.Exempting("topics.topic_id"), kLists,
      Repeat::kAlways},
     {"/quorum.v1.LogService/InitProducer", kInitProducer, kPlain, Repeat::kNever},

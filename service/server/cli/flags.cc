@@ -261,6 +261,9 @@ std::vector<Flag> SizeFlags(Flags* flags) {
           "fetch_bytes_max", &serve.shard.fetch_bytes_max, 64 * kKiB, 23 * kMiB,
           "[advanced] Largest size of the records in one Fetch between nodes. 8 MiB fit into "
           "the largest message with room to spare."),
+      NumberFlag("scan_bytes_max", &serve.limits.scan_bytes_max, kKiB, kTiB,
+                 "[advanced] Most bytes of a partition that a Get scans before it fails. 256 MiB "
+                 "take about a second. A larger partition needs a table."),
       NumberFlag("record_bytes_max", &serve.limits.record_bytes_max, kKiB, 8 * kMiB,
                  "[stable] Largest size of one record. 1 MiB as in Kafka. It must not exceed "
                  "--batch-bytes-max. A record of about 4 MiB or more needs readers that raise the "

@@ -111,6 +111,8 @@ struct AppendCall {
   // If present, the batch is appended only if the log reaches this offset and no record of a client
   // lies at or above it.
   std::optional<Offset> expected_offset;
+  // Records whose keys are not in the draft need not break `expected_offset` (key_windows.h).
+  bool same_keys = false;
 };
 
 // --- InitProducer

@@ -141,6 +141,9 @@ struct ShardConfig {
   // The limits of the producer states. All nodes and all versions must use the same values, so
   // there is no flag for them. Only tests change them.
   ProducerLimits producers;
+  // How many of their last records the leaders of this shard remember for conditions on keys. Each
+  // takes at most 100 bytes.
+  size_t key_writes_max = 65'536;
   // How many reads of one partition may wait for records. Further ones are refused.
   size_t parked_reads_max = 10'000;
   // A partition is quarantined after this many failed reads in a row, even if the disk has not

@@ -161,6 +161,12 @@ void Appends::Settle(const HostedReplica& hosted, raft::Token token, AppendResul
                      [this, token, result = std::move(result)] { Answer(token, result); });
 }
 
+void Appends::NoteAppended(PartitionId partition, const OffsetAndEpoch& base,
+                           const BatchDraft& draft) {
+  if (Planted(Plant::kPlainAppendSkipsKeyWindow) && !judged_same_keys_) return;
+  key_windows_.NoteAppend(partition, base, draft, context_.now);
+}
+
 void Appends::Answer(raft::Token token, AppendResult result) {
   auto taken = waiting_.extract(token);
   if (taken.empty()) return;
@@ -189,8 +195,8 @@ void Appends::Measure(const Waiting& waiting, const AppendResult& result) const 
 
 // Why the batch is not appended. Absent if the core decides: it judges leadership and the epoch
 // that the call asks for, so a replica that does not lead judges nothing here.
-std::optional<Appends::Judged> Appends::Judge(const HostedReplica& hosted,
-                                              const AppendCall& call) const {
+std::optional<Appends::Judged> Appends::Judge(const HostedReplica& hosted, const AppendCall& call) {
+  judged_same_keys_ = call.same_keys;
   if (!Leads(hosted.replica) || call.draft.record_count == 0) return std::nullopt;
   const ProducerStates& producers = hosted.log.derived.producers();
   std::optional<ProducerVerdict> verdict;
@@ -210,6 +216,10 @@ std::optional<Appends::Judged> Appends::Judge(const HostedReplica& hosted,
     return RefusedBy(hosted, *verdict);
   }
   if (!call.expected_offset.has_value()) return std::nullopt;
+  if (call.same_keys && key_windows_.Holds(hosted.id, {hosted.replica.log().end(), epoch},
+                                           call.draft, *call.expected_offset, context_.now)) {
+    return std::nullopt;
+  }
   const std::optional<Offset> rests_on = WhyNotExpected(producers, *call.expected_offset);
   if (!rests_on.has_value()) return std::nullopt;
   // A mismatch also tells the producer that the batch itself is not in the log.
@@ -353,6 +363,7 @@ bool Appends::AskVotersOf(const HostedReplica& hosted) {
 }
 
 void Appends::Forget(PartitionId partition) {
+  key_windows_.Forget(partition);
   judged_.erase(partition);
   open_rounds_.erase(partition);
 }

@@ -28,6 +28,7 @@
 #include "service/base/time.h"
 #include "service/raft/event.h"
 #include "service/shard/api/client_calls.h"
+#include "service/shard/calls/key_windows.h"
 #include "service/shard/peers/disk_rooms.h"
 #include "service/shard/peers/read_rounds.h"
 #include "service/shard/peers/session_tables.h"
@@ -47,7 +48,8 @@ class Appends {
         replicas_(replicas),
         rooms_(rooms),
         sessions_(*sessions),
-        writer_(*writer) {}
+        writer_(*writer),
+        key_windows_(context.config.key_writes_max) {}
 
   // `posted_at` is the time at which the call was handed to the shard.
   void OnCall(AppendCall call, MonoTime posted_at, Steps& steps);
@@ -59,6 +61,8 @@ class Appends {
   // the replica is synced, even if the replica has changed its role by then, because the outcome is
   // a fact.
   void Settle(const HostedReplica& hosted, raft::Token token, AppendResult result);
+  // Call this when the replica appends the draft of a call.
+  void NoteAppended(PartitionId partition, const OffsetAndEpoch& base, const BatchDraft& draft);
   // Call this after each step of the replica. It tells the callers the judgements that have become
   // certain.
   void Conclude(const HostedReplica& hosted);
@@ -117,7 +121,7 @@ class Appends {
   void Answer(raft::Token token, AppendResult result);
   void Measure(const Waiting& waiting, const AppendResult& result) const;
 
-  std::optional<Judged> Judge(const HostedReplica& hosted, const AppendCall& call) const;
+  std::optional<Judged> Judge(const HostedReplica& hosted, const AppendCall& call);
   ProducerVerdict JudgeProducer(const HostedReplica& hosted, const BatchDraft& draft) const;
   static Judged JudgedAt(const HostedReplica& hosted, Offset rests_on, AppendRefusal refusal);
   static Judged Duplicate(const HostedReplica& hosted, const ProducerVerdict& verdict);
@@ -142,6 +146,9 @@ class Appends {
   LeaderSessions& sessions_;
   RoundWriter& writer_;
 
+  KeyWindows key_windows_;
+  // Whether the last call that was judged had a condition on keys. Only a planted bug reads it.
+  bool judged_same_keys_ = false;
   std::map<raft::Token, Waiting> waiting_;
   DeadlineSet<raft::Token> deadlines_;
   // Those of all `waiting_`.

@@ -400,6 +400,11 @@ void CallAuthorizer::Charge(uint64_t bytes) {
   if (rate_.has_value()) gate_.quotas.Charge(principal_, meter(), bytes, *rate_, gate_.clock.Now());
 }
 
+void CallAuthorizer::NoteScanned(uint64_t bytes) {
+  MutexLock lock(&mutex_);
+  Charge(bytes);
+}
+
 void CallAuthorizer::NoteResponse(size_t bytes) {
   MutexLock lock(&mutex_);
   // The first response shows that a stream was accepted. Its end may be days away.

@@ -62,6 +62,7 @@ class CallAuthorizer final : public Caller {
   bool Sees(absl::string_view topic) const override;
   std::optional<CallError> JudgeTopic(const std::string& topic) override;
   void Describe(v1::DescribeCallerResponse* response) const override;
+  void NoteScanned(uint64_t bytes) override;
   void NoteRequest(size_t bytes) override;
   std::optional<CallError> Judge(google::protobuf::Message* request) override;
   void AddDenials(google::protobuf::Message* response) const override;

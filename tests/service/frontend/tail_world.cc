@@ -54,6 +54,7 @@ class NamedCaller final : public Caller {
     return CallError(v1::ERROR_REASON_ACCESS_DENIED, "the test says so");
   }
   void Describe(v1::DescribeCallerResponse* /*response*/) const override {}
+  void NoteScanned(uint64_t /*bytes*/) override {}
   void NoteRequest(size_t /*bytes*/) override {}
   std::optional<CallError> Judge(google::protobuf::Message* /*request*/) override {
     return std::nullopt;

@@ -62,9 +62,10 @@ void AppendClient::Fill(const Append& append, Entry* entry) {
     if (fields.key.has_value()) record->set_key(*fields.key);
     if (fields.value.has_value()) record->set_value(*fields.value);
   }
-  const auto& [expected_offset, leader_epoch] = append.conditions;
+  const auto& [expected_offset, leader_epoch, same_keys] = append.conditions;
   if (expected_offset.has_value()) entry->set_expected_offset(expected_offset->value());
   if (leader_epoch.has_value()) entry->set_leader_epoch(leader_epoch->value());
+  entry->set_same_keys(same_keys);
   if (!prng_.Chance(kStampedPpm)) return;
   entry->mutable_producer()->set_producer_id(kOneShotIds + append.client);
   entry->mutable_producer()->set_producer_epoch(++last_epoch_);

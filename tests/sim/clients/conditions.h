@@ -22,6 +22,8 @@ struct AppendConditions {
   std::optional<Offset> expected_offset;
   // The leader that appends leads this epoch.
   std::optional<Epoch> leader_epoch;
+  // Only records with a key of the append must break `expected_offset`.
+  bool same_keys = false;
 
   bool any() const { return expected_offset.has_value() || leader_epoch.has_value(); }
 };

@@ -187,6 +187,14 @@ AppendConditions Workload::DrawConditions(PartitionId partition) {
   if (prng_.Chance(world_.options.workload.fenced_ppm)) {
     conditions.leader_epoch = known.leader_epoch;
   }
+  const uint64_t same_keys_ppm = world_.options.workload.same_keys_ppm;
+  if (same_keys_ppm > 0 && prng_.Chance(same_keys_ppm)) {
+    // The client has read its keys a while ago, perhaps under an earlier leader.
+    const auto end = static_cast<uint64_t>(known.expected_offset.value_or(Offset(0)).value());
+    const uint64_t age = std::min(end, prng_.Below(1 + prng_.Below(100)));
+    conditions.expected_offset = Offset(static_cast<int64_t>(end - age));
+    conditions.same_keys = true;
+  }
   return conditions;
 }
 
@@ -212,6 +220,7 @@ void Workload::SendAppend(int client, PartitionId partition, SimNode& node) {
   if (client != kProbe) conditions = DrawConditions(partition);
   call.expected_offset = conditions.expected_offset;
   call.leader_epoch = conditions.leader_epoch;
+  call.same_keys = conditions.same_keys;
   call.done = [this, attempt](const shard::AppendResult& result) { OnAppendDone(attempt, result); };
   world_.clients.OnAppendSent(attempt, partition, records, conditions);
   appends_.emplace(attempt, Append{client, node.id(), partition, records});

@@ -337,6 +337,7 @@ void SimCluster::CheckLiveness() {
   workload_->Stop();
   producers_->Stop();
   tables_->Stop();
+  getters_->Stop();
   RunFor(options_.raft.election_timeout);
   NoteTargets();
   RunUntil(limit + UpkeepTime() + TransferTime() + options_.workload.deadline_max +

@@ -28,6 +28,11 @@ class Table {
   bool ApplyImage(const std::string& bytes, Offset end);
   // A record image with the rows, after the bytes of an `application` if there are any.
   std::string ToImage(const std::string& application) const;
+  // Null if the key has no value.
+  const DecodedRecord* Find(const std::string& key) const {
+    const auto found = rows_.find(key);
+    return found == rows_.end() ? nullptr : &found->second;
+  }
   // Empty if both tables are equal.
   std::string Difference(const Table& expected) const;
 

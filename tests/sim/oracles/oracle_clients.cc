@@ -163,6 +163,10 @@ void ClientOracle::CheckAcknowledged(uint64_t id, const Attempt& attempt) {
 
 void ClientOracle::CheckConditions(uint64_t id, const Attempt& attempt) {
   if (attempt.conditions.expected_offset.has_value()) statistics_.Add(Counter::kConditionsMet);
+  const auto& [expected, epoch, same_keys] = attempt.conditions;
+  if (same_keys && oracle_.Committed(attempt.partition).HasData(*expected, attempt.base_offset)) {
+    statistics_.Add(Counter::kConditionsMetBesideOtherKeys);
+  }
   const std::string why = WhyNotThere(attempt.conditions, oracle_.Committed(attempt.partition),
                                       attempt.base_offset, attempt.epoch);
   if (why.empty()) return;

@@ -36,6 +36,7 @@ SimCluster::SimCluster(const SimOptions& options, Statistics* statistics, std::o
   faults_ = std::make_unique<Faults>(&world_, &nodes_, workload_.get(), topics_.get(),
                                      producers_.get(), prng_.Fork("faults"));
   tables_ = std::make_unique<Tables>(&world_, &nodes_, prng_.Fork("tables"));
+  getters_ = std::make_unique<Getters>(&world_, nodes_.size(), Prng(options.seed).Fork("getters"));
   movers_ = std::make_unique<StartMovers>(&world_, &nodes_, prng_.Fork("movers"));
   operator_ = std::make_unique<VoterMovers>(&world_, &nodes_, faults_.get(),
                                             Prng(options.seed).Fork("operator"));
@@ -133,6 +134,7 @@ void SimCluster::OnRecovered(const RecoveryPlan& plan) {
     if (partition == kMetadataPartition) catalog_lost_from = from;
   }
   if (tailers_ != nullptr) tailers_->OnRecovered();
+  getters_->OnRecovered();
   for (const auto& node : nodes_) oracle_.OnStopped(node->key(), node->disk().image());
   if (!catalog_lost_from.has_value()) return;
   catalog_.OnRecovered(*catalog_lost_from);
@@ -161,7 +163,7 @@ void SimCluster::CheckEverythingSometimes() {
                                   ? 0
                                   : node->Partitions().size() * options_.raft.appends_in_flight_max;
       node->CheckAll(2 * (workload_->calls_max() + producers_->calls_max() + fetches) + given_up +
-                     tables_->pending() + movers_->pending() +
+                     tables_->pending() + getters_->pending() + movers_->pending() +
                      (growers_ == nullptr ? 0 : growers_->pending()) +
                      (lead_workload_ == nullptr ? 0 : lead_workload_->pending()));
     }
@@ -186,6 +188,7 @@ void SimCluster::Run() {
   workload_->Start();
   producers_->Start();
   tables_->Start();
+  if (options_.workload.gets) getters_->Start();
   movers_->Start();
   operator_->Start();
   applicants_->Start();

@@ -22,6 +22,7 @@
 
 #include "service/base/prng.h"
 #include "tests/sim/clients/applicants.h"
+#include "tests/sim/clients/getters.h"
 #include "tests/sim/clients/growers.h"
 #include "tests/sim/clients/lead_workload.h"
 #include "tests/sim/clients/producers.h"
@@ -157,6 +158,7 @@ class SimCluster {
   std::unique_ptr<Growers> growers_;
   // Null in a seed without tails.
   std::unique_ptr<Tailers> tailers_;
+  std::unique_ptr<Getters> getters_;
   // Null in a seed without members.
   std::unique_ptr<LeadWorkload> lead_workload_;
   // The offset that each partition must commit up to. It is one above the end of the longest log

@@ -61,6 +61,7 @@ shard::ShardConfig SimNode::MakeConfig(const storage::RecoveredStore& store) {
   config.fetch_bytes_max = world_.options.fetch_bytes_max;
   config.windows = world_.options.windows;
   config.fetch_entries_max = world_.options.fetch_entries_max;
+  config.key_writes_max = world_.options.key_writes_max;
   config.unsynced_bytes_max = world_.options.unsynced_bytes_max;
   config.gated_max = kGatedMax;
   config.fetched_unsynced_bytes_max = world_.options.unsynced_bytes_max;

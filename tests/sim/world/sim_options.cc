@@ -411,6 +411,15 @@ void DrawTails(Prng prng, SimOptions* options) {
       !options->Has(FaultKind::kForgottenLife) && !options->Has(FaultKind::kDiskSetBack);
 }
 
+// As with tails, a reader cannot tell which directory has served a Get.
+void DrawKeys(Prng prng, SimOptions* options) {
+  if (!prng.Chance(250'000) || options->seed >= kFirstMemberSeed) return;
+  options->workload.same_keys_ppm = 50'000 + prng.Below(600'000);
+  if (prng.Chance(500'000)) options->key_writes_max = 1 + prng.Below(40);
+  options->workload.gets = !options->beyond_tolerance && !options->Has(FaultKind::kForgottenLife) &&
+                           !options->Has(FaultKind::kDiskSetBack);
+}
+
 void DrawGeneratedIds(Prng prng, SimOptions* options) {
   if (!prng.Chance(150'000) || options->beyond_tolerance) return;
   options->generated_ids = true;
@@ -498,6 +507,7 @@ SimOptions DrawOptions(uint64_t seed) {
   DrawGeneratedIds(Prng(seed).Fork("generated ids 57948"), &options);
   DrawDiskFaults(Prng(seed).Fork("disk faults"), &options);
   DrawLines(Prng(seed).Fork("thin lines"), &options);
+  DrawKeys(Prng(seed).Fork("keys"), &options);
   DrawTails(Prng(seed).Fork("tails 5643571"), &options);
   if (seed >= kFirstMemberSeed) DrawMembers(Prng(seed).Fork("members"), &options);
   return options;
@@ -540,13 +550,14 @@ std::string Describe(const SimOptions& options) {
       " disturb_ppm=", snapshots.disturb_ppm,
       snapshots.begins_old ? absl::StrCat(" begins at level ", snapshots.old_level) : "");
   const VoterOptions& voters = options.voters;
-  absl::StrAppend(&text, " commands=", ms(voters.command_every), " replicas>=", voters.replicas_min,
-                  " metadata_voters=", voters.metadata_voters, " racks=", voters.racks,
-                  " replace=", ms(voters.replace_after), " move=", ms(voters.move_after),
-                  " balance=", ms(voters.balance_after), " return=", ms(voters.leader_return_after),
-                  " moves<=", voters.moves_max, " aimed_ppm=", voters.disturb_ppm,
-                  options.generated_ids ? " generated-ids" : "",
-                  options.workload.tails ? " tails" : "", options.grows() ? " growth" : "");
+  absl::StrAppend(
+      &text, " commands=", ms(voters.command_every), " replicas>=", voters.replicas_min,
+      " metadata_voters=", voters.metadata_voters, " racks=", voters.racks,
+      " replace=", ms(voters.replace_after), " move=", ms(voters.move_after),
+      " balance=", ms(voters.balance_after), " return=", ms(voters.leader_return_after),
+      " moves<=", voters.moves_max, " aimed_ppm=", voters.disturb_ppm,
+      options.generated_ids ? " generated-ids" : "", options.workload.tails ? " tails" : "",
+      options.workload.same_keys_ppm > 0 ? " keys" : "", options.grows() ? " growth" : "");
   if (const LeadOptions& lead = options.lead; lead.members > 0) {
     absl::StrAppend(
         &text, " members=", lead.members, " groups=", lead.groups,

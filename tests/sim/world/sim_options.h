@@ -132,6 +132,10 @@ struct WorkloadOptions {
   bool routed = false;
   // Whether clients follow partitions through Tail and TailMany (tailers.h).
   bool tails = false;
+  // Clients read single keys through the real handlers.
+  bool gets = false;
+  // How often an append has a condition on its keys.
+  uint64_t same_keys_ppm = 0;
 };
 
 struct TopicOptions {
@@ -271,6 +275,7 @@ struct SimOptions {
   size_t fetch_bytes_max = 1 << 20;
   WindowLimits windows;
   size_t fetch_entries_max = 1000;
+  size_t key_writes_max = 65'536;
   size_t mailbox_max = 100'000;
   size_t unsynced_bytes_max = 1 << 20;
 

@@ -99,6 +99,8 @@ constexpr CounterName kNames[] = {
     {"fenced appends"},
     {"producers forgotten"},
     {"conditional appends"},
+    {"conditional appends beside other keys"},
+    {"gets checked"},
     {"conditional appends refused"},
     {"conditional batches of producers"},
     {"conditional batches refused"},

@@ -72,6 +72,8 @@ enum class Counter : size_t {
   kProducersFenced,
   kProducersForgotten,
   kConditionsMet,
+  kConditionsMetBesideOtherKeys,
+  kGetsChecked,
   kConditionsMissed,
   kConditionalBatches,
   kConditionalBatchesRefused,

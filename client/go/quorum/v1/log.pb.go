@@ -2071,7 +2071,9 @@ type GetResponse struct {
 	// and restores reuse offsets, so a condition needs this epoch too. Absent if the log is empty.
 	LeaderEpoch *int64 `protobuf:"varint,4,opt,name=leader_epoch,json=leaderEpoch,proto3,oneof" json:"leader_epoch,omitempty"`
 	// The id of the topic. Offsets and producers are valid only together with it.
-	TopicId       *uint64 `protobuf:"varint,5,opt,name=topic_id,json=topicId,proto3,oneof" json:"topic_id,omitempty"`
+	TopicId *uint64 `protobuf:"varint,5,opt,name=topic_id,json=topicId,proto3,oneof" json:"topic_id,omitempty"`
+	// The bytes that were scanned for this result. They count against the caller's read quota.
+	ScannedBytes  uint64 `protobuf:"varint,6,opt,name=scanned_bytes,json=scannedBytes,proto3" json:"scanned_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2137,6 +2139,13 @@ func (x *GetResponse) GetLeaderEpoch() int64 {
 func (x *GetResponse) GetTopicId() uint64 {
 	if x != nil && x.TopicId != nil {
 		return *x.TopicId
+	}
+	return 0
+}
+
+func (x *GetResponse) GetScannedBytes() uint64 {
+	if x != nil {
+		return x.ScannedBytes
 	}
 	return 0
 }
@@ -4477,14 +4486,15 @@ const file_quorum_v1_log_proto_rawDesc = "" +
 	"\x05placeB\v\n" +
 	"\t_topic_idB\r\n" +
 	"\v_min_offsetB\x0f\n" +
-	"\r_forwarded_by\"\x89\x02\n" +
+	"\r_forwarded_by\"\xae\x02\n" +
 	"\vGetResponse\x12-\n" +
 	"\x06record\x18\x01 \x01(\v2\x15.quorum.v1.TextRecordR\x06record\x12!\n" +
 	"\tpartition\x18\x02 \x01(\rH\x00R\tpartition\x88\x01\x01\x12$\n" +
 	"\vnext_offset\x18\x03 \x01(\x03H\x01R\n" +
 	"nextOffset\x88\x01\x01\x12&\n" +
 	"\fleader_epoch\x18\x04 \x01(\x03H\x02R\vleaderEpoch\x88\x01\x01\x12\x1e\n" +
-	"\btopic_id\x18\x05 \x01(\x04H\x03R\atopicId\x88\x01\x01B\f\n" +
+	"\btopic_id\x18\x05 \x01(\x04H\x03R\atopicId\x88\x01\x01\x12#\n" +
+	"\rscanned_bytes\x18\x06 \x01(\x04R\fscannedBytesB\f\n" +
 	"\n" +
 	"_partitionB\x0e\n" +
 	"\f_next_offsetB\x0f\n" +

@@ -1,0 +1,69 @@
+// GetKey reads one key of a compacted topic. CompareAndSet changes it unless somebody else has.
+//
+//   for (;;) {
+//     const Result<KeyState> state = GetKey(client, {"settings", "color"});
+//     if (!state.ok()) return state.error();
+//     AppendOutcome outcome = producer.AppendAndWait(CompareAndSet(state.value(), "red"));
+//     if (!IsConflict(outcome)) return outcome;
+//   }
+//
+// A node scans the partition for each GetKey. To read many keys, or one often, keep a KeyedTable.
+//
+// Thread: any, but GetKey not in a callback of the client. The client must live until it returns.
+
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "client/append_outcome.h"
+#include "client/append_spec.h"
+#include "client/client_options.h"
+#include "client/error.h"
+#include "client/partition_name.h"
+#include "service/base/ids.h"
+
+namespace quorum::client {
+
+class QuorumClient;
+
+struct GetSpec {
+  std::string topic;
+  std::string key;
+  // Empty: the one that PartitionOfKey gives, which costs a call for the number of partitions. Name
+  // it if writers place keys themselves, or if the key was written before the topic grew.
+  std::optional<uint32_t> partition = {};
+  // True: a replica answers from what it has. Otherwise the read is linearizable.
+  bool stale_ok = false;
+};
+
+struct KeyState {
+  PartitionName partition;
+  std::string key;
+  // Empty if the key has no value.
+  std::optional<std::string> value;
+  // The offset of the record that has the value.
+  std::optional<Offset> offset;
+  // The state is that after all records below this offset.
+  Offset next_offset;
+  // The epoch of the record before `next_offset`; empty if there is none.
+  std::optional<Epoch> last_epoch;
+  uint64_t topic_id = 0;
+};
+
+// Errors: those of ReadLog, WRONG_CLEANUP_POLICY, SCAN_LIMIT_EXCEEDED, and the code UNIMPLEMENTED
+// from a node before 0.4.0.
+Result<KeyState> GetKey(const QuorumClient& client, const GetSpec& spec,
+                        const CallOptions& options = {});
+
+// The append that sets the key to `value`, or deletes it if that is empty, unless the key was
+// written after `state`. Further records may be added. Their keys must be unchanged too.
+AppendSpec CompareAndSet(const KeyState& state, std::optional<std::string> value);
+
+// True if such an append was refused by its condition: get the key, and decide again. A conflict
+// may be spurious, as after a leader election. Never decide again after Unknown, because that
+// append may still commit.
+bool IsConflict(const AppendOutcome& outcome);
+
+}  // namespace quorum::client

@@ -1,0 +1,81 @@
+#include <optional>
+#include <ostream>
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "client/get.h"
+#include "client/quorumctl/cli/json.h"
+#include "client/quorumctl/cli/verb.h"
+#include "service/base/text/shown.h"
+
+namespace quorum::client::quorumctl {
+namespace {
+
+Json JsonOfKey(const KeyState& state, JsonBytes form) {
+  Json json;
+  json["partition"] = state.partition.index;
+  AddBytes("key", state.key, form, &json);
+  if (state.value.has_value()) AddBytes("value", *state.value, form, &json);
+  if (state.offset.has_value()) json["offset"] = absl::StrCat(state.offset->value());
+  json["nextOffset"] = absl::StrCat(state.next_offset.value());
+  if (state.last_epoch.has_value()) json["leaderEpoch"] = absl::StrCat(state.last_epoch->value());
+  json["topicId"] = absl::StrCat(state.topic_id);
+  return json;
+}
+
+struct GetCommand : Command {
+  Target target;
+  std::string key;
+  bool stale_ok = false;
+
+  void Declare(Options& options) override {
+    options.TopicOrPartition(&target, "A partition, or a topic whose partition the key picks")
+        .Required();
+    options.Text("KEY,--key", &key, "The key").Required();
+    options.Flag("--stale-ok", &stale_ok, "Accept a replica that may lack new changes");
+  }
+  bool HasRawOutput() const override { return true; }
+  Need Needs() const override { return {v1::ACCESS_ROLE_READ, target.topic}; }
+
+  ExitCode Run(Session& session) override {
+    const std::string what = absl::StrCat("get from ", target.ToString());
+    const Result<KeyState> result =
+        GetKey(session.client, {target.topic, key, target.partition, stale_ok}, session.Call());
+    if (!result.ok()) {
+      return session.Fail(CallKind::kRead, what, result.error(),
+                          "quorumctl quorum describe " + target.ToString());
+    }
+    session.ClearProgress();
+    const KeyState& state = result.value();
+    std::ostream& out = session.streams.out;
+    if (session.json) {
+      out << Line(JsonOfKey(state, session.json_bytes));
+    } else if (state.value.has_value()) {
+      out << (session.raw ? *state.value : text::Escaped(*state.value)) << "\n";
+    }
+    if (state.value.has_value()) return ExitCode::kDone;
+    session.Explain(absl::StrCat(what, ": not found"),
+                    absl::StrCat("the key ", text::Escaped(key), " has no value in ",
+                                 state.partition.ToString()),
+                    absl::StrCat("see all keys: quorumctl table ", target.topic));
+    return ExitCode::kNotFound;
+  }
+};
+
+const Verb<GetCommand> kGet("get", R"(Show the latest value of one key of a compacted topic.
+
+Examples:
+  quorumctl get settings color
+  quorumctl get settings:2 color -o raw
+  quorumctl get settings color -o json-text
+
+The value includes every append that was acknowledged before the command. A node scans the partition
+for it. Given a topic, the key picks the partition as in append. So name the partition if the
+producer chose it, or if partitions were added. A key with no value exits with code 3.
+
+With -o json the output has nextOffset, leaderEpoch and topicId, also for a key with no value. To
+change the key only if nobody else has, give them to append --same-keys as --expected-offset,
+--leader-epoch and --topic-id.)");
+
+}  // namespace
+}  // namespace quorum::client::quorumctl

@@ -1,0 +1,41 @@
+// The hash of a record's key, as in the default partitioner of Kafka's Java client. Nodes and the
+// client library must agree on it.
+//
+// Thread: pure functions.
+
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+#include "absl/strings/string_view.h"
+
+namespace quorum {
+
+// MurmurHash2 of 32 bits with Kafka's seed.
+inline uint32_t KeyHash(absl::string_view key) {
+  constexpr uint32_t kSeed = 0x9747B28C;
+  constexpr uint32_t kFactor = 0x5BD1E995;
+  const auto little_endian = [](absl::string_view bytes) {
+    uint32_t word = 0;
+    for (size_t i = 0; i < bytes.size(); ++i) {
+      word |= uint32_t{static_cast<unsigned char>(bytes[i])} << (8 * i);
+    }
+    return word;
+  };
+  uint32_t hash = kSeed ^ static_cast<uint32_t>(key.size());
+  for (; key.size() >= 4; key.remove_prefix(4)) {
+    const uint32_t word = little_endian(key.substr(0, 4)) * kFactor;
+    hash = (hash * kFactor) ^ ((word ^ (word >> 24)) * kFactor);
+  }
+  if (!key.empty()) hash = (hash ^ little_endian(key)) * kFactor;
+  hash = (hash ^ (hash >> 13)) * kFactor;
+  return hash ^ (hash >> 15);
+}
+
+// Kafka drops the sign bit. The absolute value would give other partitions.
+inline uint32_t PartitionOfHash(uint32_t hash, uint32_t partition_count) {
+  return (hash & 0x7FFFFFFF) % partition_count;
+}
+
+}  // namespace quorum
