@@ -34,6 +34,7 @@ void CallFlow::Start() {
     const Error error = NotSentError("the client is closing");
     return Conclude(&error);
   }
+  if (core_.bad_option.has_value()) return Conclude(&*core_.bad_option);
   BeginRound();
 }
 

@@ -5,6 +5,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -14,6 +15,7 @@
 #include "client/client_options.h"
 #include "client/event_loop.h"
 #include "client/metadata_cache.h"
+#include "client/option_checks.h"
 #include "service/base/prng.h"
 #include "service/base/system_clock.h"
 
@@ -44,6 +46,8 @@ struct ClientCore {
   void LeaveSilent(const std::string& address);
 
   const ClientOptions options;
+  // If present, each call fails with this error.
+  const std::optional<Error> bad_option = CheckOptions(options);
   const SystemClock clock;
   Prng prng;
   MetadataCache cache;

@@ -2,6 +2,7 @@
 
 #include "client/calls.h"
 #include "client/consumer_queue.h"
+#include "client/option_checks.h"
 #include "client/quorum_client.h"
 #include "client/tail_flow.h"
 #include "client/tail_mux.h"
@@ -95,12 +96,18 @@ void Consumer::Add(const TailSpec& spec) {
   } else {
     reading->tail = std::make_shared<MuxedTail>(spec, DeliverTo(queue_, reading->lane));
   }
-  const bool posted = core_->loop.Post([&core = *core_, mux = mux_, begun = *reading,
-                                        ask = std::move(ask), tell = spec.tell_replayed] {
-    mux == nullptr ? begun.flow->Start() : mux->Add(begun.tail);
-    if (!tell) return;
-    mux == nullptr ? AskReplayEnd(core, ask, begun.flow) : AskReplayEnd(core, ask, begun.tail);
-  });
+  const bool posted = core_->loop.Post(
+      [&core = *core_, mux = mux_, begun = *reading, ask = std::move(ask),
+       tell = spec.tell_replayed, queue = queue_,
+       bad = core_->bad_option.has_value() ? core_->bad_option : CheckOptions(options_)] {
+        if (bad.has_value()) {
+          (void)DeliverTo(queue, begun.lane)(TailFailure{*bad, std::nullopt}, 0, [] {});
+          return;
+        }
+        mux == nullptr ? begun.flow->Start() : mux->Add(begun.tail);
+        if (!tell) return;
+        mux == nullptr ? AskReplayEnd(core, ask, begun.flow) : AskReplayEnd(core, ask, begun.tail);
+      });
   CHECK(posted) << "a consumer of a client that was destroyed";
   MutexLock lock(&mutex_);
   std::unique_ptr<Reading>& here = readings_[spec.partition];

@@ -11,6 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/deadline.h"
+#include "client/option_checks.h"
 #include "service/base/check.h"
 #include "service/base/text/shown.h"
 
@@ -70,6 +71,8 @@ MemberCore::MemberCore(ClientCore& client, Producer& producer, std::string topic
       id_(options_.member.empty() ? MadeMemberId(instance_) : options_.member) {}
 
 void MemberCore::Start() {
+  if (core_.bad_option.has_value()) return Stop(*core_.bad_option);
+  if (const std::optional<Error> error = CheckOptions(options_)) return Stop(*error);
   for (const std::string& words : {topic_, options_.name, id_, options_.address}) {
     if (text::IsUtf8(words)) continue;
     return Stop(NotSentError(google::rpc::INVALID_ARGUMENT,

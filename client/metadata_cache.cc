@@ -3,14 +3,11 @@
 #include <utility>
 
 #include "absl/algorithm/container.h"
-#include "service/base/check.h"
 
 namespace quorum::client {
 
 MetadataCache::MetadataCache(std::vector<std::string> bootstrap, bool direct)
-    : bootstrap_(std::move(bootstrap)), direct_(direct) {
-  CHECK(!bootstrap_.empty()) << "a client needs at least one bootstrap address";
-}
+    : bootstrap_(std::move(bootstrap)), direct_(direct) {}
 
 void MetadataCache::NoteLeader(const PartitionName& partition, NodeId node,
                                std::optional<Epoch> epoch, const std::string& address) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "client/deadline.h"
+#include "client/option_checks.h"
 #include "client/producer_batch.h"
 #include "client/producer_budget.h"
 #include "client/producer_lane.h"
@@ -16,7 +17,6 @@ namespace {
 
 // The memory that an append takes in addition to its records.
 constexpr size_t kAppendBytes = 512;
-constexpr size_t kNameBytesMax = 255;
 
 // Message::SpaceUsedLong would take as long as the rest of an append.
 size_t MemoryOf(const AppendSpec& spec, size_t wire_bytes) {
@@ -62,6 +62,9 @@ class ProducerCore : public Closable {
 
   const std::shared_ptr<ClientCore> client;
   const ProducerOptions options;
+  // Of the client or of the producer.
+  const std::optional<Error> bad_option =
+      client->bad_option.has_value() ? client->bad_option : CheckOptions(options);
   const std::shared_ptr<ProducerBudget> budget;
 
  private:
@@ -72,9 +75,6 @@ class ProducerCore : public Closable {
 
 Producer::Producer(const QuorumClient& client, ProducerOptions options)
     : core_(std::make_shared<ProducerCore>(client.core(), std::move(options))) {
-  CHECK_LE(core_->options.name.size(), kNameBytesMax) << "a producer's name is too long";
-  CHECK_GE(core_->options.outstanding_max, 1);
-  CHECK_LE(core_->options.outstanding_max, 5);
   const bool posted =
       core_->client->loop.Post([core = core_] { core->client->closables.insert(core); });
   CHECK(posted) << "a producer of a client that was destroyed";
@@ -95,6 +95,7 @@ Producer::~Producer() {
 
 Result<ProducerIdentity> Producer::Init(const PartitionName& partition) {
   CHECK(!core_->client->loop.OnLoopThread()) << "a callback may not block";
+  if (core_->bad_option.has_value()) return *core_->bad_option;
   Waiter<Result<ProducerIdentity>> waiter;
   const bool posted = core_->client->loop.Post([&waiter, core = core_, partition] {
     core->LaneOf(partition).Init(
@@ -115,6 +116,7 @@ void Producer::Drop(const PartitionName& partition) {
 }
 
 void Producer::Append(AppendSpec spec, Done done) {
+  if (core_->bad_option.has_value()) return done(Refused{*core_->bad_option});
   ClientCore& client = *core_->client;
   const auto refuse = [&](google::rpc::Code code, const char* why) {
     if (core_->options.stop_at_failure) {

@@ -117,7 +117,7 @@ class Producer {
  public:
   using Done = std::function<void(AppendOutcome)>;
 
-  // Sends nothing to the cluster. CHECKs the ranges of `options`.
+  // Sends nothing to the cluster. With a bad option, each call fails with an error that names it.
   explicit Producer(const QuorumClient& client, ProducerOptions options = {});
   ~Producer();
   Producer(const Producer&) = delete;

@@ -11,8 +11,8 @@
 #include "client/call_flow.h"
 #include "client/calls.h"
 #include "client/client_core.h"
+#include "client/deadline.h"
 #include "client/waiter.h"
-#include "service/base/check.h"
 
 namespace quorum::client {
 namespace {
@@ -44,10 +44,15 @@ uint64_t SeedOf(const ClientOptions& options, const Clock& clock) {
 }
 
 std::shared_ptr<ClientCore> MakeCore(ClientOptions options) {
-  CHECK(!options.bootstrap.empty()) << "a client needs at least one bootstrap address";
+  // These are added to the clock, or doubled, so "unlimited" must not overflow.
+  for (Duration* time :
+       {&options.connect_timeout, &options.attempt_timeout, &options.avoid_time,
+        &options.retry.backoff_first, &options.retry.backoff_max, &options.retry.write_time_min}) {
+    *time = std::clamp(*time, Duration(0), kTimeMax);
+  }
   const uint64_t seed = SeedOf(options, SystemClock());
   std::vector<std::string> bootstrap = options.bootstrap;
-  if (options.spread) {
+  if (options.spread && !bootstrap.empty()) {
     const auto first = static_cast<int64_t>(Prng(seed).Below(bootstrap.size()));
     std::rotate(bootstrap.begin(), bootstrap.begin() + first, bootstrap.end());
   }

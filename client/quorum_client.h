@@ -36,7 +36,7 @@ struct ClientCore;
 
 class QuorumClient {
  public:
-  // Connects on first use. `options.bootstrap` must not be empty.
+  // Connects on first use. With a bad option, each call fails with an error that names it.
   explicit QuorumClient(ClientOptions options);
   ~QuorumClient();
   QuorumClient(const QuorumClient&) = delete;

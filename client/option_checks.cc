@@ -1,0 +1,77 @@
+#include "client/option_checks.h"
+
+#include <cstddef>
+#include <initializer_list>
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "client/client_options.h"
+#include "client/consumer.h"
+#include "client/lead.h"
+#include "client/producer.h"
+#include "service/base/text/shown.h"
+
+namespace quorum::client {
+namespace {
+
+constexpr size_t kNameOptionBytesMax = 255;
+constexpr size_t kAddressOptionBytesMax = 1 << 10;
+
+struct OptionRule {
+  bool holds;
+  const char* text;
+};
+
+std::optional<Error> FirstBroken(const char* type, std::initializer_list<OptionRule> rules) {
+  for (const OptionRule& rule : rules) {
+    if (rule.holds) continue;
+    return NotSentError(google::rpc::INVALID_ARGUMENT, absl::StrCat(type, "::", rule.text));
+  }
+  return std::nullopt;
+}
+
+bool IsPositive(std::optional<Duration> time) { return !time.has_value() || *time > Duration(0); }
+
+}  // namespace
+
+std::optional<Error> CheckOptions(const ClientOptions& options) {
+  return FirstBroken(
+      "ClientOptions",
+      {
+          {!options.bootstrap.empty(), "bootstrap needs at least one address"},
+          {IsPositive(options.connect_timeout), "connect_timeout must be positive"},
+          {IsPositive(options.contact_time_max), "contact_time_max must be positive"},
+          {IsPositive(options.attempt_timeout), "attempt_timeout must be positive"},
+      });
+}
+
+std::optional<Error> CheckOptions(const ConsumerOptions& options) {
+  return FirstBroken("ConsumerOptions",
+                     {{IsPositive(options.timeout), "timeout must be positive"}});
+}
+
+std::optional<Error> CheckOptions(const LeadOptions& options) {
+  return FirstBroken(
+      "LeadOptions",
+      {
+          {options.name.size() <= kNameOptionBytesMax, "name has more than 255 bytes"},
+          {options.address.size() <= kAddressOptionBytesMax, "address has more than 1 KiB"},
+          {IsPositive(options.timeout), "timeout must be positive"},
+          {IsPositive(options.append_timeout), "append_timeout must be positive"},
+          {options.tables || !options.follow, "follow needs tables"},
+      });
+}
+
+std::optional<Error> CheckOptions(const ProducerOptions& options) {
+  return FirstBroken(
+      "ProducerOptions",
+      {
+          {options.name.size() <= kNameOptionBytesMax, "name has more than 255 bytes"},
+          {text::IsUtf8(options.name), "name is not UTF-8"},
+          {options.outstanding_max >= 1 && options.outstanding_max <= 5,
+           "outstanding_max must be in [1, 5]"},
+          {IsPositive(options.timeout), "timeout must be positive"},
+      });
+}
+
+}  // namespace quorum::client

@@ -1,0 +1,26 @@
+// Finds the options with which no call can work. They often come from a configuration file, so they
+// must not end the process. An object that has such an option fails each call with this error, and
+// sends nothing.
+//
+// Thread: pure functions.
+
+#pragma once
+
+#include <optional>
+
+#include "client/error.h"
+
+namespace quorum::client {
+
+struct ClientOptions;
+struct ConsumerOptions;
+struct LeadOptions;
+struct ProducerOptions;
+
+// Each returns INVALID_ARGUMENT with the name of the first bad option; empty if there is none.
+std::optional<Error> CheckOptions(const ClientOptions& options);
+std::optional<Error> CheckOptions(const ConsumerOptions& options);
+std::optional<Error> CheckOptions(const LeadOptions& options);
+std::optional<Error> CheckOptions(const ProducerOptions& options);
+
+}  // namespace quorum::client
