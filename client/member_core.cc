@@ -71,7 +71,7 @@ MemberCore::MemberCore(ClientCore& client, Producer& producer, std::string topic
       id_(options_.member.empty() ? MadeMemberId(instance_) : options_.member) {}
 
 void MemberCore::Start() {
-  if (core_.bad_option.has_value()) return Stop(*core_.bad_option);
+  if (client_.bad_option.has_value()) return Stop(*client_.bad_option);
   if (const std::optional<Error> error = CheckOptions(options_)) return Stop(*error);
   for (const std::string& words : {topic_, options_.name, id_, options_.address}) {
     if (text::IsUtf8(words)) continue;

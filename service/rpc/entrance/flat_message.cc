@@ -12,21 +12,20 @@
 #include "service/base/check.h"
 #include "service/rpc/entrance/request_parser.h"
 #include "service/rpc/messages.h"
-#include "service/rpc/wire_limits.h"
 
 namespace quorum::transport {
 namespace {
 
 // Takes both formats of gRPC, gzip and deflate.
-std::optional<CallError> Decompress(absl::string_view compressed, std::string* plain) {
-  constexpr auto kPlainBytesMax = static_cast<size_t>(kClientMessageBytesMax);
+std::optional<CallError> Decompress(absl::string_view compressed, size_t plain_bytes_max,
+                                    std::string* plain) {
   constexpr int kEitherFormat = MAX_WBITS + 32;
   z_stream stream{};
   CHECK_EQ(inflateInit2(&stream, kEitherFormat), Z_OK);
   stream.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(compressed.data()));
   stream.avail_in = static_cast<uInt>(compressed.size());
   int result = Z_OK;
-  while (result == Z_OK && plain->size() <= kPlainBytesMax) {
+  while (result == Z_OK && plain->size() <= plain_bytes_max) {
     char piece[16 << 10];
     stream.next_out = reinterpret_cast<Bytef*>(piece);
     stream.avail_out = sizeof(piece);
@@ -35,10 +34,10 @@ std::optional<CallError> Decompress(absl::string_view compressed, std::string* p
   }
   const bool whole = result == Z_STREAM_END && stream.avail_in == 0;
   inflateEnd(&stream);
-  if (plain->size() > kPlainBytesMax) {
+  if (plain->size() > plain_bytes_max) {
     // gRPC gives this code to a long message that is not compressed.
     return CallError(v1::ERROR_REASON_INVALID_REQUEST,
-                     absl::StrCat("the decompressed message has more than ", kPlainBytesMax,
+                     absl::StrCat("the decompressed message has more than ", plain_bytes_max,
                                   " bytes: send less in one call"))
         .WithCode(grpc::StatusCode::RESOURCE_EXHAUSTED)
         .Refused();
@@ -49,7 +48,7 @@ std::optional<CallError> Decompress(absl::string_view compressed, std::string* p
 
 }  // namespace
 
-std::optional<CallError> FlatMessage::Take(grpc::ByteBuffer* message) {
+std::optional<CallError> FlatMessage::Take(grpc::ByteBuffer* message, size_t plain_bytes_max) {
   if (!message->Valid()) return Unparsable();
   const bool compressed = CoreOf(*message)->data.raw.compression != GRPC_COMPRESS_NONE;
   const bool taken =
@@ -58,7 +57,7 @@ std::optional<CallError> FlatMessage::Take(grpc::ByteBuffer* message) {
   if (!taken) return Unparsable();
   if (!compressed) return std::nullopt;
   std::string plain;
-  if (auto error = Decompress(bytes(), &plain)) return error;
+  if (auto error = Decompress(bytes(), plain_bytes_max, &plain)) return error;
   slice_ = grpc::Slice(plain);
   return std::nullopt;
 }

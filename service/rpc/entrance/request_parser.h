@@ -17,6 +17,7 @@
 #include "service/rpc/call_error.h"
 #include "service/rpc/entrance/methods.h"
 #include "service/rpc/entrance/parsed_size.h"
+#include "service/rpc/wire_limits.h"
 
 namespace quorum::transport {
 
@@ -28,8 +29,10 @@ inline constexpr size_t kRequestCopies = 3;
 class FlatMessage {
  public:
   // Takes the bytes out of `message`, and decompresses them. Returns an error if the caller has
-  // sent no message, or one that is damaged or too long.
-  std::optional<CallError> Take(grpc::ByteBuffer* message);
+  // sent no message, or one that is damaged or expands to more than `plain_bytes_max`.
+  std::optional<CallError> Take(
+      grpc::ByteBuffer* message,
+      size_t plain_bytes_max = static_cast<size_t>(kClientMessageBytesMax));
   // Valid while this object lives and is not moved.
   absl::string_view bytes() const {
     return absl::string_view(reinterpret_cast<const char*>(slice_.begin()), slice_.size());
