@@ -5,6 +5,7 @@ of the voters, so the ports are fixed, and a program that uses this module needs
 own: operations_document.enter_namespaces(), or enter_own_loopback(), which needs no privileges.
 """
 
+import contextlib
 import dataclasses
 import http.client
 import json
@@ -17,7 +18,7 @@ import shutil
 import signal
 import subprocess
 import sys
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 from local_cluster import QUICK, WAIT_SECONDS, wait_until
@@ -45,6 +46,11 @@ def peer_address(node: int) -> str:
 
 def directory_id(node: int) -> str:
     return f"3f2a41bd-9b0e-4c55-a6f5-1d1c8e0f9a0{node}"
+
+
+def _behind_link(public: str) -> str:
+    host, port = public.split(":")
+    return f"{host}:{int(port) + 10}"
 
 
 BOOTSTRAP = ",".join(address(node) for node in NODES)
@@ -155,6 +161,7 @@ class MixedCluster:
         self._folder = folder
         self._environment = {**os.environ, **(environment or {})}
         self._processes: dict[int, subprocess.Popen[bytes]] = {}
+        self._delayed = False
 
     def __enter__(self) -> "MixedCluster":
         return self
@@ -169,6 +176,30 @@ class MixedCluster:
     @staticmethod
     def identity(node: int) -> str:
         return f"--data-dir=node{node} --cluster-id={CLUSTER_ID} --node-id={node}"
+
+    @contextlib.contextmanager
+    def delayed_links(self, round_trip_ms: int) -> Iterator[None]:
+        """Nodes that start from now on are this far from each other and from clients. Needs Go."""
+        source = pathlib.Path(__file__).resolve().parents[1] / "integration/harness/slow_link.go"
+        program = self._folder / "slow_link"
+        subprocess.run(["go", "build", "-o", program, source], check=True)
+        routes = [f"{public}={_behind_link(public)}"
+                  for node in NODES for public in (address(node), peer_address(node))]
+        words = [str(program), str(round_trip_ms), *routes]
+        with subprocess.Popen(words, stdout=subprocess.PIPE) as links:
+            try:
+                if links.stdout is None or links.stdout.readline() != b"ready\n":
+                    raise AssertionError("slow_link has not started")
+                self._delayed = True
+                yield
+            finally:
+                links.kill()
+
+    def address_flags(self, prefix: str, public: str) -> list[str]:
+        if not self._delayed:
+            return [f"--{prefix}listen-address={public}"]
+        return [f"--{prefix}listen-address={_behind_link(public)}",
+                f"--{prefix}advertised-address={public}"]
 
     def format_flags(self) -> str:
         return _initial_voters(address)
@@ -188,7 +219,7 @@ class MixedCluster:
 
     def serve_words(self, node: int) -> list[str]:
         return ["serve", *self.identity(node).split(), *QUICK, f"--bootstrap={BOOTSTRAP}",
-                f"--listen-address={address(node)}", f"--http-address=127.0.0.1:720{node}"]
+                *self.address_flags("", address(node)), f"--http-address=127.0.0.1:720{node}"]
 
     def spawn(self, programs: Programs, node: int) -> None:
         words = self.serve_words(node)
@@ -251,5 +282,5 @@ class SecuredCluster(MixedCluster):
 
     def serve_words(self, node: int) -> list[str]:
         return [*super().serve_words(node), f"--tls-dir=pki/node-{node}",
-                f"--peer-listen-address={peer_address(node)}",
+                *self.address_flags("peer-", peer_address(node)),
                 "--bootstrap=" + ",".join(map(peer_address, NODES))]

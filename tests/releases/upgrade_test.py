@@ -1,7 +1,7 @@
 """Upgrades a loaded cluster from older programs to today's, and checks every acknowledged record.
 `./dev upgrade-test COMMIT` runs it.
 
-usage: upgrade_test.py OLD_QUORUMD OLD_QUORUMCTL QUORUMD QUORUMCTL
+usage: upgrade_test.py OLD_QUORUMD OLD_QUORUMCTL QUORUMD QUORUMCTL [ROUND_TRIP_MS]
 
 The cluster rolls forward, back, forward again, and through `cluster upgrade`. Programs without
 format levels cannot run together with today's, so all their nodes stop at once, and never return.
@@ -25,6 +25,7 @@ from mixed_cluster import BOOTSTRAP, NODES, MixedCluster, Programs, SecuredClust
 from stamped import PASSING, Stamp, connect, disconnect, reason_of
 
 PATHS = [pathlib.Path(path).resolve() for path in sys.argv[1:5]]
+ROUND_TRIP_MS = int(sys.argv[5]) if sys.argv[5:] else 0
 PARTITIONS = 3
 TABLE_KEYS = 20
 
@@ -199,6 +200,8 @@ class UpgradeTest(unittest.TestCase):
             self.assertEqual(sorted(set(values) & set(last)), last)
 
     def test_no_acknowledged_record_is_lost(self):
+        if ROUND_TRIP_MS:
+            self.enterContext(self.cluster.delayed_links(ROUND_TRIP_MS))
         with self.cluster:
             self.cluster.found(self.old)
             self.start_load()

@@ -9,7 +9,7 @@ source "${QUORUM_ROOT}/tools/dev/release.bash"
 
 usage() {
   cat <<'TEXT'
-usage: ./dev upgrade-test (COMMIT | --old=DIR) [--new=DIR] [--secure]
+usage: ./dev upgrade-test (COMMIT | --old=DIR) [--new=DIR] [--rtt-ms=MS | --secure]
 
 Rolls a loaded cluster from the programs of COMMIT to those of this tree, back, forward again, and
 through quorumctl cluster upgrade. Then checks every acknowledged record on every node. From
@@ -18,9 +18,10 @@ format level 0 the upgrade stops all nodes, and there is no rollback.
 COMMIT is built once, into ~/.cache/quorum-programs, with its own ./dev release if it has one. Up to
 0.2.0 that needs root and Debian.
 
-  --old=DIR   take quorumd and quorumctl from DIR instead of building COMMIT
-  --new=DIR   take them from DIR instead of building this tree
-  --secure    move the cluster to mTLS and ACLs instead: three steps, back, and all four
+  --old=DIR    take quorumd and quorumctl from DIR instead of building COMMIT
+  --new=DIR    take them from DIR instead of building this tree
+  --rtt-ms=MS  put this round-trip time between the nodes, and between clients and nodes: 1 to 199
+  --secure     move the cluster to mTLS and ACLs instead: three steps, back, and all four
 TEXT
 }
 
@@ -29,11 +30,12 @@ refuse() {
   exit 2
 }
 
-commit="" old="" new="" script=upgrade_test.py
+commit="" old="" new="" round_trip=() script=upgrade_test.py
 for argument in "$@"; do
   case "${argument}" in
     --old=?*) old="$(cd "${started_in}" && realpath -m -- "${argument#*=}")" ;;
     --new=?*) new="$(cd "${started_in}" && realpath -m -- "${argument#*=}")" ;;
+    --rtt-ms=[1-9] | --rtt-ms=[1-9][0-9] | --rtt-ms=1[0-9][0-9]) round_trip=("${argument#*=}") ;;
     --secure) script=securing_test.py ;;
     -h | --help)
       usage
@@ -47,8 +49,10 @@ for argument in "$@"; do
   esac
 done
 [[ -n "${commit}${old}" ]] || refuse
+[[ ${#round_trip[@]} -eq 0 || "${script}" == upgrade_test.py ]] || refuse
 
 use python
+((${#round_trip[@]} == 0)) || use go
 if [[ -z "${old}" ]]; then
   commit="$(find_commit "${commit}")"
   build_commit "${commit}"
@@ -64,4 +68,5 @@ else
     die "the build failed (above)"
   programs=(bazel-bin/service/server/quorumd bazel-bin/client/quorumctl/quorumctl)
 fi
-exec tests/releases/run.sh "${script}" "${old}/quorumd" "${old}/quorumctl" "${programs[@]}"
+exec tests/releases/run.sh "${script}" "${old}/quorumd" "${old}/quorumctl" "${programs[@]}" \
+  "${round_trip[@]}"
