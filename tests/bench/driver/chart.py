@@ -54,6 +54,7 @@ def draw(runs: Sequence[Run]) -> str:
     for index, (name, rates) in enumerate(panels.items()):
         row, column = divmod(index, COLUMNS)
         body += _panel(4 + column * PANEL_WIDTH, 70 + row * panel_height, name, rates)
-    return frame(width, height, "Records a second, each synced on a majority before its answer",
+    return frame(width, height,
+                 "Records a second, fsynced on a majority unless the label says otherwise",
                  "Three nodes and the client on one machine, values of 256 bytes. Each panel has "
                  "its own scale.", body)

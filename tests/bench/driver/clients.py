@@ -138,7 +138,7 @@ class Bench:
 
 def clients(session: Session) -> None:
     bench = Bench(session)
-    players = [name for name in ("etcd", "nats") if name in session.peers]
+    players: list[str] = [name for name in ("etcd", "nats") if name in session.peers]
     if own := "quorum" in session.options.systems:
         bench.build()
         players[1:1] = ["go-producer", "go-shard", "python-producer"]

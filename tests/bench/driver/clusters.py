@@ -327,9 +327,22 @@ class Nats(Peer):
         return str(load.partitions)
 
 
+@dataclass(frozen=True)
+class KafkaTuning:
+    """The settings whose best values depend on the load and on the machine."""
+
+    fetchers: int = 1
+    # A broker fsyncs the partitions of one request in turn, so more connections may be faster.
+    producers: int = 1
+    linger_ms: int = 0
+
+
 class Kafka(Peer):
     # Kafka runs beside the other systems, so its ports are not theirs.
     client_ports, peer_ports = 40, 50
+    # The client of the loads that leave the fsyncs to the kernel, which is Kafka's default.
+    NO_FSYNC = "kafka-no-fsync"
+    tuning = KafkaTuning()
 
     def _java(self) -> list[object]:
         # The collector's settings and the heap are those of Kafka's own start script.
@@ -366,7 +379,13 @@ class Kafka(Peer):
     def settings(self, load: Load) -> str:
         # A broker works on one request of a connection at a time. More requests on their way would
         # only make the batches smaller, and each of them costs a sync.
-        return "acks=all linger.ms=0 batch.size=524288 max.in.flight.requests.per.connection=1"
+        producer = "acks=all max.in.flight.requests.per.connection=1"
+        # Each open batch takes its full size from the producer's 32 MiB.
+        batch_bytes = 524288 if load.partitions == 1 else 16384
+        flush_messages = 2**63 - 1 if load.client == self.NO_FSYNC else 1
+        return (f"{load.partitions} {flush_messages} {self.tuning.fetchers} "
+                f"{self.tuning.producers} {producer} batch.size={batch_bytes} "
+                f"linger.ms={self.tuning.linger_ms}")
 
 
 PEERS: dict[str, Callable[[str, Path, Place], Peer]] = {"etcd": Etcd, "nats": Nats, "kafka": Kafka}

@@ -10,7 +10,8 @@ from pathlib import Path
 
 import options
 import results
-from clusters import Cluster, Load, Place
+import writers
+from clusters import Cluster, Kafka, KafkaTuning, Load, Place
 from processes import Failure, cpu_seconds
 from session import Session
 
@@ -33,9 +34,16 @@ class OptionsTest(FolderTest):
         parsed = options.parse(["--kills=4", "--quick"])
         self.assertEqual((parsed.kills, parsed.seconds), (4, 1))
 
+    def test_save_takes_three_rounds_and_no_fewer(self):
+        self.assertEqual((options.parse([]).rounds, options.parse(["--save"]).rounds), (1, 3))
+        for flag in ("--rounds=2", "--kills=2", "--quick"):
+            with self.subTest(flag), self.assertRaises(SystemExit):
+                options.parse(["--save", flag])
+
     def test_bad_values_are_refused_with_the_name_of_their_flag(self):
         for flag in ("--rounds=0", "--seconds=nan", "--runs=load,", "--shapes=1x129", "--report",
-                     "--load=client=kafka", "--load=outstanding=0", "--rates=-1", "--systems="):
+                     "--load=client=kafka", "--load=outstanding=0", "--rates=-1", "--systems=",
+                     "--writers-on=2"):
             with self.subTest(flag), self.assertRaises(SystemExit):
                 options.parse([flag])
             self.assertIn(flag.split("=")[0], self.errors.getvalue().splitlines()[-1])
@@ -56,6 +64,19 @@ class ResultsTest(FolderTest):
             (self.folder / "other").write_text(text)
             with self.assertRaisesRegex(Failure, "other:1 is not a result"):
                 results.read(self.folder / "other")
+
+
+class TuningTest(FolderTest):
+    def test_kafka_keeps_only_the_changes_that_raise_its_rate(self):
+        class Model(Kafka):
+            def load(self, load, warmup, seconds):
+                tuning = self.tuning
+                records = 100 - abs(tuning.fetchers - 4) - tuning.producers + tuning.linger_ms
+                return {"records_per_second": records}
+
+        session = Session(options.parse([]), Place(self.folder, 0), [], {})
+        self.assertEqual(writers.tune(session, Model("kafka", Path(), session.place), Load()),
+                         KafkaTuning(fetchers=4, producers=1, linger_ms=2))
 
 
 class Sleepers(Cluster):

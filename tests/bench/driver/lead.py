@@ -223,7 +223,7 @@ def idle_tables(session: Session) -> None:
     bench.build()
     with Quorum(session.sides[0], session.place) as cluster:
         bench.create(cluster, "idle", session.options.many)
-        for tables in (False, True):
+        for tables in session.turns([False, True]):
             with session.attempt("tables"):
                 bench.idle(cluster, tables)
 

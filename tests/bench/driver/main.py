@@ -32,6 +32,7 @@ from processes import Failure, Run
 from session import Session
 
 PAGE = Path("docs/benchmarks.md")
+README = Path("README.md")
 CHARTS = {"throughput.svg": chart.draw, report_far.CHART: far_chart.draw}
 GENERATOR = "tests/bench/quorum_bench"
 RUNS = {
@@ -159,6 +160,19 @@ def _measure(options: argparse.Namespace) -> list[str]:
     return session.failures
 
 
+def _save(measured: list[Run]) -> None:
+    texts = {page: page.read_text("utf-8") for page in (PAGE, README)}
+    if few := report.too_few_rounds("".join(texts.values()), measured, flags.SAVED_ROUNDS_MIN):
+        raise Failure(f"nothing is saved, because these rows have fewer than "
+                      f"{flags.SAVED_ROUNDS_MIN} rounds: {'; '.join(few)}")
+    for page, text in texts.items():
+        page.write_text(report.save(text, report.sections(measured)), "utf-8")
+        print(f"dev: saved in {page}", file=sys.stderr)
+    for name, draw in CHARTS.items():
+        if picture := draw(measured):
+            PAGE.with_name(name).write_text(picture, "utf-8")
+
+
 def main() -> int:
     options = flags.parse(sys.argv[1:])
     for number in (signal.SIGHUP, signal.SIGINT, signal.SIGTERM):
@@ -169,12 +183,7 @@ def main() -> int:
         measured = results.read(options.results)
         print(report.render(report.sections(measured)), end="")
         if options.save:
-            own = [run for run in measured if run["system"] != "against"]
-            PAGE.write_text(report.save(PAGE.read_text("utf-8"), report.sections(own)), "utf-8")
-            for name, draw in CHARTS.items():
-                if picture := draw(own):
-                    PAGE.with_name(name).write_text(picture, "utf-8")
-            print(f"dev: saved in {PAGE}", file=sys.stderr)
+            _save([run for run in measured if run["system"] != "against"])
         if failures:
             failures.append(f"measure the missing rows with --results={options.results}")
     except (Failure, OSError) as failure:

@@ -17,6 +17,8 @@ OTHER_RUNS = ("load", "open", "spread", "tails", "catchup", "syncs", "secure", "
               "idle", "busy", "compact", "space", "install", "catalog", "voters", "lead", "clients",
               "stubs", "java", "far")
 CLIENTS = ("append", "producer", "batch", "idempotent")
+# Each saved figure is the median of at least so many rounds.
+SAVED_ROUNDS_MIN = 3
 # The value of each flag without and with --quick.
 DEFAULTS = {"seconds": (10, 1), "kafka_warmup": (60, 5), "kills": (0, 2),
             "lag": (500_000, 100_000), "many": (10_000, 1000), "starts": (20, 2), "settle": (10, 2)}
@@ -78,6 +80,10 @@ def _round_trips(text: str) -> list[int]:
     return list(dict.fromkeys(_whole(1, 200)(ms) for ms in text.split(",")))
 
 
+def _partition_counts(text: str) -> list[int]:
+    return sorted(set(map(int, _names(("1", "16", "100", "1000"))(text))))
+
+
 def _load(text: str) -> Load:
     load = Load()
     for name, _, value in (setting.partition("=") for setting in text.split(",")):
@@ -104,11 +110,14 @@ def _add_runs(add: Callable[..., object]) -> None:
         f"({', '.join(CLIENTS)}), outstanding, records, partitions, tails, and rate for an open "
         "loop")
     add("--quick", action="store_true", help="short and small runs")
-    add("--rounds", type=_whole(1, 99), default=1, metavar="N", help="default 1")
+    add("--rounds", type=_whole(1, 99), metavar="N",
+        help=f"default 1, or {SAVED_ROUNDS_MIN} with --save")
     add("--seconds", type=_seconds, metavar="S", help="measured time of each load (default 10)")
     add("--warmup", type=_seconds, default=0.3, metavar="S", help="time before it (default 0.3)")
     add("--kafka-warmup", type=_seconds, metavar="S",
         help="load on Kafka before the first round (default 60)")
+    add("--writers-on", type=_partition_counts, default="1,16,100,1000", metavar="LIST",
+        help="the loads of writers, by their partitions (default %(default)s)")
     add("--shapes", type=_shapes, default="1,16,100,1000,1x100,16x100", metavar="LIST",
         help="OUTSTANDINGxRECORDS of the run load (default %(default)s)")
     add("--single", dest="shapes", action="store_const", const=[(1, 1)], help="--shapes=1x1")
@@ -127,8 +136,8 @@ def _add_runs(add: Callable[..., object]) -> None:
     add("--lag", type=_whole(100, 10**9), metavar="N",
         help="records that a node lacks in catchup (default 500000)")
     add("--kills", type=_whole(1, 999), metavar="N",
-        help="kills and freezes of a leader (default 15 and 5; 8 in idle, 100 in busy), "
-             "or kills of a member (default 5)")
+        help="kills and freezes of a leader (default 5, and three times as many kills of Quorum's; "
+             "8 in idle, 100 in busy), or kills of a member (default 5)")
     add("--many", type=_whole(1, 10_000), metavar="N",
         help="partitions of many, idle shards of tables, and topics of catalog; relayed has four "
         "fifths as many tails (default 10000)")
@@ -165,12 +174,17 @@ def parse(arguments: Sequence[str]) -> argparse.Namespace:
         help="each result is appended here (default: a new file in --dir)")
     add("--report", action="store_true", help="only makes the report of --results")
     add("--save", action="store_true",
-        help="also writes the measured sections of docs/benchmarks.md, and their charts")
+        help="also writes the measured parts of docs/benchmarks.md and README.md, and the charts")
     options = parser.parse_args(arguments)
     if options.report and not options.results:
         parser.error("--report needs --results=FILE")
     if options.load and (options.runs or options.save):
         parser.error("--load does not go with --runs or --save")
+    options.rounds = options.rounds or (SAVED_ROUNDS_MIN if options.save else 1)
+    fewest = min(options.rounds, options.kills or options.rounds)
+    if options.save and (options.quick or fewest < SAVED_ROUNDS_MIN):
+        parser.error(f"--save needs --rounds and --kills of at least {SAVED_ROUNDS_MIN}, and does "
+                     "not go with --quick")
     options.runs = ["pair"] if options.load else options.runs or DEFAULT_RUNS
     if "clients" in options.runs:
         options.runs += ["stubs", "java"]

@@ -15,6 +15,7 @@ import report_lead
 import report_page
 import report_scenarios
 import report_stubs
+import report_summary
 from processes import Run
 from tables import (
     CLIENTS,
@@ -133,6 +134,7 @@ def _syncs(runs: Sequence[Run]) -> list[str]:
 SECTIONS: list[tuple[str, str, str, Callable[[Sequence[Run]], Iterable[str]]]] = [
     ("pair", "The load", "pair", _pair),
     ("writers", "Writers", "writers", report_page.writers),
+    ("method", "Method of the writers", "writers", report_page.method),
     ("ratios", "Ratios", "writers", report_page.ratios),
     ("load", "Throughput and latency", "load", _throughput),
     ("open", "Latency at a fixed rate", "open", lambda runs: _load_table(runs, FIGURES[:3])),
@@ -142,6 +144,7 @@ SECTIONS: list[tuple[str, str, str, Callable[[Sequence[Run]], Iterable[str]]]] =
     ("kills", "Failover", "kills", report_page.kills),
     ("far", "Zones and regions", "far", report_far.lines),
     ("costs", "Idle cost and overload", "many tables relayed overload", report_page.costs),
+    ("summary", "Summary", "writers kills", report_summary.lines),
     ("lead", "Lead", "lead", report_lead.lines),
     ("clients", "The Go and Python libraries", "clients", report_clients.lines),
     ("java", "The Java library", "java", report_java.lines),
@@ -155,15 +158,21 @@ SECTIONS: list[tuple[str, str, str, Callable[[Sequence[Run]], Iterable[str]]]] =
 
 def _origin(runs: Sequence[Run]) -> Iterator[str]:
     """Says how the runs were made, and names everything that speaks against their figures."""
-    starts = list({id(run["facts"]): run["facts"] for run in runs}.values())
+    # The commands of the starts that share their date, their programs and their machine.
+    commands: dict[tuple[str, str, str], list[Run]] = {}
+    for facts in {id(run["facts"]): run["facts"] for run in runs}.values():
+        key = facts["date"], facts["versions"].get("quorum", ""), facts["machine"]
+        commands.setdefault(key, []).append(facts)
     systems = {run["system"] for run in runs}
-    for facts in starts:
-        versions = ", ".join(f"{name} {facts['versions'][system]}" for system, name in NAMES.items()
-                             if system in systems and system in facts["versions"])
-        yield f"`{facts['command']}` on {facts['date']}: {versions}; {facts['machine']}."
-        if facts["missing"]:
-            missing = ", ".join(NAMES[system] for system in facts["missing"])
-            yield f"Not installed, and left out: {missing}."
+    for (date, _, machine), starts in commands.items():
+        known = {system: text for facts in starts for system, text in facts["versions"].items()}
+        versions = ", ".join(f"{name} {known[system]}" for system, name in NAMES.items()
+                             if system in systems and system in known)
+        words = ", ".join(f"`{facts['command']}`" for facts in starts)
+        yield f"{words} on {date}: {versions}; {machine}."
+        if missing := {system for facts in starts for system in facts["missing"]}:
+            names = ", ".join(NAMES[system] for system in sorted(missing))
+            yield f"Not installed, and left out: {names}."
     loads = [run for run in runs if "load" in run]
     if noisy := [run for run in loads if run["foreign_cpu_share"] > FOREIGN_CPU_MAX]:
         yield (f"In {len(noisy)} of {len(loads)} loads, other processes used more than "
@@ -173,9 +182,10 @@ def _origin(runs: Sequence[Run]) -> Iterator[str]:
     if stolen and (share := median(stolen, "stolen_cpu_share")) > STOLEN_CPU_MAX:
         yield (f"The host of this virtual machine withheld {share:.0%} of a core, in "
                "the median.")
-    if kafka := [run for run in loads if run["system"] == "kafka"]:
+    if kafka := [run for run in loads if run["system"].startswith("kafka")]:
         yield (f"The compilers of Kafka's JVMs still used "
-               f"{median(kafka, 'compiler_cpu_share'):.0%} of a core.")
+               f"{median(kafka, 'compiler_cpu_share'):.0%} of a core in the median, and at most "
+               f"{max(run['compiler_cpu_share'] for run in kafka):.0%}.")
     if failed := [run for run in loads if run["errors"]]:
         yield (f"{sum(run['errors'] for run in failed)} calls failed, for example at "
                f"{failed[0]['system']}: {failed[0]['first_error']}")
@@ -199,6 +209,20 @@ def sections(runs: Sequence[Run]) -> list[Section]:
 
 def render(measured: Sequence[Section]) -> str:
     return "".join(f"\n## {one.title}\n\n{one.text}\n" for one in measured if one.title)
+
+
+def too_few_rounds(page: str, runs: Sequence[Run], rounds_min: int) -> list[str]:
+    """Returns the rows of the page that have a figure from fewer rounds."""
+    shown = {word for name, _, rows, _ in SECTIONS if f"<!-- measured: {name} -->" in page
+             for word in rows.split()}
+    rounds: dict[tuple[str, str], set[int]] = {}
+    for run in runs:
+        if run["row"].split()[0] in shown:
+            # These fields tell apart the figures that share a row.
+            case = [run.get(name) for name in ("run", "system", "load", "frozen", "timeout_ms",
+                                               "tables")]
+            rounds.setdefault((run["row"], str(case)), set()).add(run["round"])
+    return sorted({row for (row, _), seen in rounds.items() if len(seen) < rounds_min})
 
 
 def save(page: str, measured: Sequence[Section]) -> str:

@@ -1,8 +1,10 @@
 """The sections of the report for the default runs, most of which docs/benchmarks.md shows."""
 
 import statistics
-from collections.abc import Iterator, Sequence
+import textwrap
+from collections.abc import Iterable, Iterator, Sequence
 
+from clusters import PEERS
 from processes import Run
 from tables import best, by_load, by_player, cell, median, number, of_kind, spread, table
 
@@ -14,10 +16,10 @@ SIDES = ("quorum", "against")
 
 
 def writers(runs: Sequence[Run]) -> list[str]:
-    """A figure of Quorum is bold if a peer has a better one."""
+    """A figure of Quorum is bold if a peer that also fsyncs has a better one."""
     rows = []
     for label, loads in by_load(runs).items():
-        peers = [run for run in loads if run["system"] not in SIDES]
+        peers = [run for run in loads if run["system"] in PEERS]
         for who, group in by_player(loads).items():
             cells = []
             for name, _, digits in FIGURES:
@@ -30,6 +32,26 @@ def writers(runs: Sequence[Run]) -> list[str]:
             rows.append([label, who, *cells])
             label = ""
     return table(["load", "system", *(header for _, header, _ in FIGURES)], rows)
+
+
+def _range(values: Iterable[float]) -> str:
+    low, *others = sorted({f"{value:g}" for value in values}, key=float)
+    return f"{low} to {others[-1]}" if others else low
+
+
+def method(runs: Sequence[Run]) -> list[str]:
+    """What the flags and Kafka's trials have decided."""
+    rounds = [len(group) for loads in by_load(runs).values() for group in by_player(loads).values()]
+    text = (f"Each figure of the writers is the median of {_range(rounds)} rounds, each measured "
+            f"for {_range(round(run['seconds']) for run in runs)} s.")
+    if kafka := [run for run in runs if "tuning" in run]:
+        text += f" Kafka has warmed up for {_range(run['warmup_seconds'] for run in kafka)} s."
+    rows = [[label, who, *(str(run["tuning"][name])
+                           for name in ("fetchers", "producers", "linger_ms"))]
+            for label, loads in by_load(kafka).items() if loads[0]["load"]["partitions"] > 1
+            for who, (run, *_) in by_player(loads).items()]
+    return [textwrap.fill(text, 140), "",
+            *table(["load", "system", "`num.replica.fetchers`", "producers", "`linger.ms`"], rows)]
 
 
 def ratios(runs: Sequence[Run]) -> list[str]:
@@ -61,29 +83,36 @@ def kills(runs: Sequence[Run]) -> list[str]:
     return table(["system", "timeout ms", "killed process, ms", "silent machine, ms"], rows)
 
 
+def _replica_kib(run: Run) -> float:
+    sizes = zip(run["rss_mib_by_node"], run["rss_mib_by_node_empty"], strict=True)
+    return 1024 * statistics.fmean(full - empty for full, empty in sizes) / int(run["partitions"])
+
+
 def _costs(runs: Sequence[Run]) -> Iterator[tuple[str, str]]:
-    for run in of_kind(runs, "many"):
-        sizes = zip(run["rss_mib_by_node"], run["rss_mib_by_node_empty"], strict=True)
-        kib = 1024 * statistics.fmean(full - empty for full, empty in sizes) / run["partitions"]
-        case = f"{run['partitions']:,} idle partitions"
-        yield case, (f"{statistics.fmean(run['cpu_share_by_node']):.2%} of a core per node, "
-                     f"{kib:.1f} KiB per replica")
-        yield "creating them", f"{run['created_and_led_ms'] / 1000:.1f} s"
+    if many := of_kind(runs, "many"):
+        share = statistics.median(statistics.fmean(run["cpu_share_by_node"]) for run in many)
+        kib = statistics.median(map(_replica_kib, many))
+        yield (f"{many[0]['partitions']:,} idle partitions",
+               f"{share:.2%} of a core per node, {kib:.1f} KiB per replica")
+        yield "creating them", f"{median(many, 'created_and_led_ms') / 1000:.1f} s"
     if ready := of_kind(runs, "ready"):
         yield "restarting one of their nodes", f"{spread(ready, 'seconds', 1)} s"
-    for run in of_kind(runs, "tables"):
-        yield (f"{run['shards']:,} idle Lead shards, {'with' if run['tables'] else 'no'} tables",
-               f"{run['cpu_share']:.2%} of a core on the busiest node")
+    for has_tables in (False, True):
+        if idle := of_kind(runs, "tables", tables=has_tables):
+            word = "with" if has_tables else "no"
+            yield (f"{idle[0]['shards']:,} idle Lead shards, {word} tables",
+                   f"{median(idle, 'cpu_share'):.2%} of a core on the busiest node")
     if relayed := of_kind(runs, "relayed"):
         alone, beside = (cell([run[phase] for run in relayed], "p99_ms", 1)
                          for phase in ("without", "with"))
         yield (f"{relayed[0]['tails']:,} idle relayed tails",
                f"{sum(run['ended'] for run in relayed)} ended; another topic's p99 is {beside} ms, "
                f"and {alone} ms without them")
-    for run in of_kind(runs, "overload"):
-        yield (f"{run['outstanding']:,} concurrent 1 MB appends, `--memory-max` of "
-               f"{run['limit_mib']} MiB",
-               f"peak RSS {run['peak_mib']:.0f} MiB, {run['calls'] / run['seconds']:.0f} commits/s")
+    if overload := of_kind(runs, "overload"):
+        rate = statistics.median(run["calls"] / run["seconds"] for run in overload)
+        yield (f"{overload[0]['outstanding']:,} concurrent 1 MB appends, `--memory-max` of "
+               f"{overload[0]['limit_mib']} MiB",
+               f"peak RSS {median(overload, 'peak_mib'):.0f} MiB, {rate:.0f} commits/s")
 
 
 def costs(runs: Sequence[Run]) -> list[str]:

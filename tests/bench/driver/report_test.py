@@ -68,6 +68,40 @@ class PageTest(unittest.TestCase):
                "cpu_share_by_node": [0.01], "rss_mib_by_node": [29], "rss_mib_by_node_empty": [20]}
         self.assertIn("1.00% of a core per node, 9.0 KiB per replica", text_of([run]))
 
+    def test_each_cost_is_the_median_of_its_rounds(self):
+        runs = [run for n in (1, 2, 9) for run in (
+            {"run": "many", "partitions": 1024, "created_and_led_ms": 1000 * n,
+             "cpu_share_by_node": [n / 100], "rss_mib_by_node": [n], "rss_mib_by_node_empty": [0]},
+            {"run": "tables", "shards": 5, "tables": True, "cpu_share": n / 100},
+            {"run": "overload", "outstanding": 4, "limit_mib": 9, "peak_mib": n, "calls": n,
+             "seconds": 1})]
+        self.assertEqual([row[1] for row in rows_of(runs, "costs")], [
+            "2.00% of a core per node, 2.0 KiB per replica", "2.0 s",
+            "2.00% of a core on the busiest node", "peak RSS 2 MiB, 2 commits/s"])
+
+    def test_kafka_without_fsync_has_its_own_row_and_is_no_rival(self):
+        runs = [load("quorum", 2000, "writers"), load("kafka", 1000, "writers"),
+                load("kafka-no-fsync", 9000, "writers")]
+        self.assertEqual([row[1:3] for row in rows_of(runs, "writers")], [
+            ["Quorum, Append", "2,000"], ["Kafka", "1,000"], ["Kafka, no fsync", "9,000"]])
+
+    def test_the_method_is_that_of_the_runs(self):
+        tuning = {"fetchers": 4, "producers": 1, "linger_ms": 2}
+        runs = [load("kafka", 1, "writers", {"partitions": 16}, tuning=tuning, warmup_seconds=45.0)
+                ] * 3 + [load("etcd", 1, "writers", seconds=5.01)] * 4
+        for words in ("median of 3 to 4 rounds", "for 2 to 5 s", "warmed up for 45 s"):
+            self.assertIn(words, text_of(runs))
+        self.assertEqual([row[1:] for row in rows_of(runs, "method")], [["Kafka", "4", "1", "2"]])
+
+    def test_the_summary_has_a_column_for_each_system_and_etcd_at_its_default(self):
+        runs = [load("quorum", 1000, "writers", {"client": "go-producer"}),
+                load("quorum", 5000, "writers"), load("kafka", 2000, "writers"),
+                load("kafka-no-fsync", 3000, "writers")]
+        runs += [{"run": "gap", "system": "etcd", "timeout_ms": timeout, "frozen": True,
+                  "next_commit_ms": timeout + 100} for timeout in (1000, 2000)]
+        self.assertEqual([row[1:] for row in rows_of(runs, "summary")], [
+            ["1,000 (Go)", "-", "-", "2,000", "3,000"], ["-", "1,100", "-", "-", "-"]])
+
 
 class ClientsTest(unittest.TestCase):
     def test_each_frozen_role_has_a_row(self):
@@ -132,6 +166,14 @@ class LoadsTest(unittest.TestCase):
 
 
 class SaveTest(unittest.TestCase):
+    def test_each_figure_of_the_page_needs_its_rounds(self):
+        runs = complete([{"run": "gap", "frozen": frozen, "round": n}
+                         for frozen in (False, True) for n in (1, 2, 3)]
+                        + [{"run": "catchup", "round": 1}])
+        page = "<!-- measured: kills -->"
+        self.assertEqual(report.too_few_rounds(page, runs, 3), [])
+        self.assertEqual(report.too_few_rounds(page, runs[1:], 3), ["kills"])
+
     def test_only_the_measured_sections_change(self):
         def page(*texts):
             return "Prose.".join(f"<!-- measured: {name} -->\n\n{text}\n\n{report.END}"

@@ -8,7 +8,7 @@ import time
 from collections.abc import Iterator
 from dataclasses import replace
 
-from clusters import NODES, OPEN_CALLS_MAX, Cluster, Echo, Etcd, Load, Quorum
+from clusters import NODES, OPEN_CALLS_MAX, Cluster, Echo, Etcd, Kafka, Load, Quorum
 from processes import Failure
 from session import Session
 
@@ -45,9 +45,12 @@ def _floor(session: Session) -> None:
 
 
 def warm_kafka(session: Session, kafka: Cluster) -> None:
-    """Kafka's code is slow until the JVM has compiled it, which takes many requests."""
+    """Kafka's code is slow until the JVM has compiled it, which takes many requests. It serves
+    most of them in a given time without fsyncs."""
     session.tell("Kafka warms up")
-    for share, load in ((0.1, Load("", 16, 100)), (0.45, Load("", 16)), (0.45, Load("", 1))):
+    for share, load in ((0.3, Load(Kafka.NO_FSYNC, 16, partitions=16)),
+                        (0.15, Load("", 16, partitions=16)), (0.3, Load(Kafka.NO_FSYNC)),
+                        (0.1, Load("", 16, 100)), (0.15, Load("", 16))):
         kafka.load(load, 0, max(2, share * session.options.kafka_warmup))
 
 
@@ -146,25 +149,31 @@ def kills(session: Session) -> None:
     """A frozen process closes no connection, like a machine that has lost its power."""
     if "quorum" in session.options.systems:
         _freeze_with_short_timeouts(session)
-    # Some failovers after a kill need a second pre-vote, so a median of five would be erratic.
-    count = session.options.kills or 15
-    faults = [False] * count + [True] * (session.options.kills or 5)
+    count = session.options.kills or 5
+
+    def fail(cluster: Cluster, row: str, times: int, frozen: bool,
+             timeout_ms: int = FETCH_TIMEOUT_MS, **flags: object) -> None:
+        for _ in session.turns([cluster], times):
+            kill_leader(session, cluster, row, timeout_ms, frozen, **flags)
+
     for cluster in _sides(session, 1) if "quorum" in session.options.systems else ():
         with session.attempt("kills"), cluster:
-            for frozen in faults if cluster.name == "quorum" else faults[:count]:
-                kill_leader(session, cluster, "kills", frozen=frozen, topic="killed")
+            # Some failovers after a kill need a second pre-vote, so a median of few is erratic.
+            fail(cluster, "kills", 3 * count, False, topic="killed")
+            if cluster.name == "quorum":
+                fail(cluster, "kills", count, True, topic="killed")
     for timeout_ms in (Etcd.timeout_ms, FETCH_TIMEOUT_MS) if "etcd" in session.peers else ():
         etcd = Etcd("etcd", session.peers["etcd"], session.place)
         etcd.timeout_ms = timeout_ms
         with session.attempt("kills of etcd"), etcd:
-            for frozen in faults:
-                kill_leader(session, etcd, "kills of etcd", timeout_ms, frozen, system="etcd")
+            for frozen in (False, True):
+                fail(etcd, "kills of etcd", count, frozen, timeout_ms, system="etcd")
 
 
 def overload(session: Session) -> None:
     """The open appends hold more bytes than a node may use. Refused ones are repeated at once."""
     facts = {"run": "overload", "outstanding": 400, "limit_mib": MEMORY_MAX_MIB}
-    for side in session.sides:
+    for side in session.turns(session.sides):
         limited = replace(side, flags=[*side.flags, f"--memory-max={MEMORY_MAX_MIB << 20}"])
         with session.attempt("overload"), Quorum(limited, session.place) as cluster:
             run = cluster.run("load", outstanding=facts["outstanding"], value_bytes=10**6,
@@ -175,21 +184,20 @@ def overload(session: Session) -> None:
 def many(session: Session) -> None:
     """Measures many idle partitions, and then the start of a node after kill -9."""
     options = session.options
-    for cluster in _sides(session, 1):
+    for cluster in _sides(session):
         with session.attempt("many"), cluster:
             run = cluster.run("idle", topic="many", partitions=options.many,
                               settle_seconds=0.4 * options.settle, seconds=0.8 * options.settle,
                               sync_counters="quorum_fsyncs_total")
             session.note("many", cluster.name, run | {"run": "many"})
-            for node in NODES[:(options.rounds + 1) // 2]:
-                cluster.nodes[node].kill()
-                began = time.monotonic()
-                cluster.start(node)
-                cluster.await_ready(node)
-                seconds = time.monotonic() - began
-                run = {"run": "ready", "partitions": options.many, "seconds": seconds}
-                session.note("many", cluster.name, run, f": ready after {seconds:.1f} s")
-                time.sleep(1)
+            node = NODES[session.round % len(NODES)]
+            cluster.nodes[node].kill()
+            began = time.monotonic()
+            cluster.start(node)
+            cluster.await_ready(node)
+            seconds = time.monotonic() - began
+            run = {"run": "ready", "partitions": options.many, "seconds": seconds}
+            session.note("many", cluster.name, run, f": ready after {seconds:.1f} s")
 
 
 @contextlib.contextmanager

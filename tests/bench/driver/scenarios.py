@@ -32,13 +32,14 @@ def idle(session: Session) -> None:
 
 
 def relayed(session: Session) -> None:
-    """The appends go to three partitions, so that each node leads one."""
+    """The appends go to three partitions, so that each node leads one. Four seconds have the 1,000
+    calls that a p99 needs."""
     options = session.options
     for _ in session.turns(["quorum"]):
         with _quorum(session) as cluster:
             session.note("relayed", "quorum", cluster.run(
                 "relayed", tails=options.many * 4 // 5, partitions=3, outstanding=OPEN_CALLS_MAX,
-                rate=100, seconds=options.settle))
+                rate=300, seconds=min(4, options.settle)))
 
 
 def busy(session: Session) -> None:

@@ -1,12 +1,13 @@
 """The run `writers`: Quorum's clients beside the peers, on one partition and on many."""
 
+import os
 from dataclasses import asdict, replace
 
 import clients
 import runs
-from clusters import Cluster, Load, Quorum
+from clusters import Cluster, Kafka, KafkaTuning, Load, Quorum
 from session import Session
-from tables import load_name
+from tables import figure, load_name
 
 ONE = Load()
 CROWD = Load(outstanding=1000)
@@ -26,6 +27,8 @@ AGAINST = (BATCHES, SPREAD[1000])
 WARMUP_SECONDS = 0.7
 # A cell whose client is silent for so much longer than its load has failed.
 GRACE_SECONDS = 60
+# Kafka tries these changes one after the other, and keeps each that raises its rate.
+KAFKA_TRIALS = ({"fetchers": 4}, {"fetchers": 8}, {"producers": 4}, {"linger_ms": 2})
 
 
 def _clusters(session: Session, load: Load) -> list[Cluster]:
@@ -37,17 +40,52 @@ def _clusters(session: Session, load: Load) -> list[Cluster]:
     return [Quorum(side, session.place) for side in session.sides[:2 if both else 1]]
 
 
-def _measure(session: Session, cluster: Cluster, load: Load) -> None:
-    cluster.silence_max = session.options.seconds + GRACE_SECONDS
+def _measure(session: Session, cluster: Cluster, load: Load, **method: object) -> None:
+    cluster.silence_max = session.options.seconds + GRACE_SECONDS + load.partitions / 10
     if load.client.startswith("go-"):
         run = clients.Bench(session).load(cluster, load)
     else:
         # A Producer first looks up the leader of each partition.
         warmup = WARMUP_SECONDS + load.partitions / 500
         run = cluster.load(load, warmup, session.options.seconds)
-    session.note(f"writers {load_name(asdict(load))}, {load.client}", cluster.name,
-                 run | {"run": "writers", "load": asdict(load)},
+    session.note(f"writers {load_name(asdict(load))}, {load.client}",
+                 load.client if load.client == Kafka.NO_FSYNC else cluster.name,
+                 run | {"run": "writers", "load": asdict(load)} | method,
                  f": {run['records'] / run['seconds']:,.0f} records/s")
+
+
+def tune(session: Session, kafka: Kafka, load: Load) -> KafkaTuning:
+    """Returns the settings with which Kafka has its highest rate under this load."""
+    def rate(tuning: KafkaTuning) -> float:
+        kafka.tuning = tuning
+        run = kafka.load(load, session.options.warmup, max(1, session.options.seconds / 2))
+        found = figure(run, "records_per_second")
+        session.tell(f"{load.client} on {load.partitions}, {tuning}: {found:,.0f} records/s")
+        return found
+
+    best = rate(KafkaTuning()), KafkaTuning()
+    for change in KAFKA_TRIALS:
+        tuning = replace(best[1], **change)
+        best = max(best, (rate(tuning), tuning), key=lambda trial: trial[0])
+    return best[1]
+
+
+def _kafka(session: Session, kafka: Kafka) -> None:
+    """One cluster serves all loads, because a new one would have to warm up again."""
+    runs.warm_kafka(session, kafka)
+    tunings = {}
+    for count in session.options.writers_on:
+        for client in ("kafka", Kafka.NO_FSYNC):
+            # Loads without fsync leave their writes to the next one.
+            os.sync()
+            # On 1,000 partitions, too few calls of a writer would end within a trial.
+            trial = replace(SPREAD.get(min(count, 100), ONE), client=client)
+            if trial not in tunings:
+                tunings[trial] = tune(session, kafka, trial) if count > 1 else KafkaTuning()
+            kafka.tuning = tunings[trial]
+            for load in session.turns([load for load in PLAYERS if load.partitions == count]):
+                _measure(session, kafka, replace(load, client=client), tuning=asdict(kafka.tuning),
+                         warmup_seconds=session.options.kafka_warmup)
 
 
 def writers(session: Session) -> None:
@@ -55,11 +93,11 @@ def writers(session: Session) -> None:
         with session.attempt("the Go programs"):
             clients.Bench(session).build_go()
     if "kafka" in session.peers:
-        with session.attempt("writers, kafka"), session.peer("kafka") as kafka:
-            runs.warm_kafka(session, kafka)
-            for load in session.turns([ONE, CROWD, BATCHES]):
-                _measure(session, kafka, replace(load, client="kafka"))
-    cells = [replace(load, client=name) for load, names in PLAYERS.items() for name in names]
+        kafka = Kafka("kafka", session.peers["kafka"], session.place)
+        with session.attempt("writers, kafka"), kafka:
+            _kafka(session, kafka)
+    cells = [replace(load, client=name) for load, names in PLAYERS.items() for name in names
+             if load.partitions in session.options.writers_on]
     for load in session.turns(cells):
         for cluster in _clusters(session, load):
             what = f"writers, {load_name(asdict(load))}, {cluster.name} {load.client}"

@@ -1,78 +1,165 @@
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Queue;
 import java.util.Random;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
+import java.util.function.IntFunction;
 import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.admin.AlterConfigOp;
+import org.apache.kafka.clients.admin.ConfigEntry;
 import org.apache.kafka.clients.admin.NewTopic;
 import org.apache.kafka.clients.producer.Callback;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.clients.producer.RecordMetadata;
+import org.apache.kafka.common.config.ConfigResource;
+import org.apache.kafka.common.errors.RetriableException;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
 /**
  * Puts load on Kafka through its own producer: Client HOST:PORT,...
  *
- * <p>Each line of the input is one load: "OUTSTANDING RECORDS RATE WARMUP_SECONDS SECONDS", and
- * then settings of the producer as NAME=VALUE. It answers with "begin", "end" and a line of JSON,
- * as quorum_bench does. One process serves all loads, so that its code stays compiled.
+ * <p>Each line of the input is one load: "OUTSTANDING RECORDS RATE WARMUP_SECONDS SECONDS
+ * PARTITIONS FLUSH_MESSAGES REPLICA_FETCHERS PRODUCERS", and then settings of the producers as
+ * NAME=VALUE. It answers with "begin", "end" and a line of JSON, as quorum_bench does. One process
+ * serves all loads, so that its code stays compiled.
  */
 final class Client {
-  private static final String TOPIC = "bench";
   // The keys and the size of the value are those of tests/bench/workload.h.
   private static final byte[][] KEYS = new byte[10_000][];
   private static final byte[] VALUE = new byte[256];
   private static final AtomicInteger NUMBER = new AtomicInteger();
+  private static final String FETCHERS = "num.replica.fetchers";
+
+  private final Map<String, Object> cluster;
+  private final Admin admin;
+  private String topic = "";
+  private int topics;
+  private int partitions;
+  private int fetchers = 1;
+
+  private Client(String nodes) {
+    cluster = Map.of("bootstrap.servers", nodes);
+    admin = Admin.create(cluster);
+  }
 
   public static void main(String[] arguments) throws Exception {
     for (int i = 0; i < KEYS.length; i++) {
       KEYS[i] = String.format("k%07d", i).getBytes(StandardCharsets.US_ASCII);
     }
     new Random(1).nextBytes(VALUE);
-    Map<String, Object> cluster = Map.of("bootstrap.servers", arguments[0]);
-    createTopic(cluster);
+    Client client = new Client(arguments[0]);
+    for (int i = 0; i < 600 && client.admin.describeCluster().nodes().get().size() < 3; i++) {
+      Thread.sleep(100);
+    }
     var input = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.US_ASCII));
     for (String line; (line = input.readLine()) != null; ) {
-      System.out.println(measure(cluster, line.split(" ")));
+      System.out.println(client.measure(line.split(" ")));
     }
   }
 
-  private static void createTopic(Map<String, Object> cluster) throws Exception {
-    try (Admin admin = Admin.create(cluster)) {
-      for (int i = 0; i < 600 && admin.describeCluster().nodes().get().size() < 3; i++) {
+  /** Only one topic exists at a time, because idle partitions slow down each fetch of a replica. */
+  private void prepareTopic(int count, String flushMessages) throws Exception {
+    if (count != partitions) {
+      if (partitions > 0) {
+        admin.deleteTopics(List.of(topic)).all().get();
+      }
+      topic = "bench" + ++topics;
+      partitions = count;
+      admin.createTopics(List.of(new NewTopic(topic, count, (short) 3))).all().get();
+    }
+    set(new ConfigResource(ConfigResource.Type.TOPIC, topic), "flush.messages", flushMessages);
+  }
+
+  /** A broker refuses to more than double or halve its threads, so each step waits for all. */
+  private void setFetchers(int count) throws Exception {
+    while (fetchers != count) {
+      fetchers = Math.max((fetchers + 1) / 2, Math.min(count, 2 * fetchers));
+      String value = Integer.toString(fetchers);
+      set(new ConfigResource(ConfigResource.Type.BROKER, ""), FETCHERS, value);
+      for (String id : List.of("1", "2", "3")) {
+        var broker = new ConfigResource(ConfigResource.Type.BROKER, id);
+        while (!admin.describeConfigs(List.of(broker)).all().get().get(broker).get(FETCHERS).value()
+            .equals(value)) {
+          Thread.sleep(20);
+        }
+      }
+    }
+  }
+
+  private void set(ConfigResource resource, String name, String value) throws Exception {
+    var change = new AlterConfigOp(new ConfigEntry(name, value), AlterConfigOp.OpType.SET);
+    for (int attempt = 1; ; attempt++) {
+      try {
+        admin.incrementalAlterConfigs(Map.of(resource, List.of(change))).all().get();
+        return;
+      } catch (ExecutionException error) {
+        // A broker may not know the new topic yet.
+        if (!(error.getCause() instanceof RetriableException) || attempt == 600) {
+          throw error;
+        }
         Thread.sleep(100);
       }
-      admin.createTopics(List.of(new NewTopic(TOPIC, 1, (short) 3))).all().get();
     }
   }
 
-  private static String measure(Map<String, Object> cluster, String[] words) throws Exception {
+  private String measure(String[] words) throws Exception {
     Loop.Load load = new Loop.Load(
         Integer.parseInt(words[0]), Integer.parseInt(words[1]), Integer.parseInt(words[2]),
         (long) (Double.parseDouble(words[3]) * 1e9), (long) (Double.parseDouble(words[4]) * 1e9));
+    prepareTopic(Integer.parseInt(words[5]), words[6]);
+    setFetchers(Integer.parseInt(words[7]));
     Map<String, Object> settings = new HashMap<>(cluster);
-    for (int i = 5; i < words.length; i++) {
+    for (int i = 9; i < words.length; i++) {
       String[] setting = words[i].split("=", 2);
       settings.put(setting[0], setting[1]);
     }
     var bytes = new ByteArraySerializer();
-    try (var producer = new KafkaProducer<>(settings, bytes, bytes)) {
-      // The first record waits for the metadata and the id of the producer.
-      producer.send(new ProducerRecord<>(TOPIC, 0, KEYS[0], VALUE)).get();
-      Loop.Call call = done -> send(producer, load.records(), done);
-      return new Loop(System::nanoTime, LockSupport::parkNanos, load, call)
-          .run(System.out::println);
+    List<KafkaProducer<byte[], byte[]>> producers = new ArrayList<>();
+    for (int i = Integer.parseInt(words[8]); i > 0; i--) {
+      producers.add(new KafkaProducer<>(settings, bytes, bytes));
     }
+    IntFunction<KafkaProducer<byte[], byte[]>> producerOf =
+        partition -> producers.get(partition % producers.size());
+    // The first record of a partition waits for its replicas, and for the id of the producer.
+    List<Future<RecordMetadata>> first = new ArrayList<>();
+    for (int i = 0; i < partitions; i++) {
+      first.add(producerOf.apply(i).send(new ProducerRecord<>(topic, i, KEYS[0], VALUE)));
+    }
+    for (Future<RecordMetadata> sent : first) {
+      sent.get();
+    }
+    // The partition of each writer that has no open call.
+    Queue<Integer> idle = new ConcurrentLinkedQueue<>();
+    for (int i = 0; i < load.outstanding(); i++) {
+      idle.add(i % partitions);
+    }
+    Loop.Call call = done -> {
+      int partition = idle.remove();
+      send(producerOf.apply(partition), partition, load.records(), error -> {
+        idle.add(partition);
+        done.accept(error);
+      });
+    };
+    String result =
+        new Loop(System::nanoTime, LockSupport::parkNanos, load, call).run(System.out::println);
+    producers.forEach(KafkaProducer::close);
+    return result;
   }
 
-  private static void send(
-      KafkaProducer<byte[], byte[]> producer, int records, Consumer<Exception> done) {
+  private void send(
+      KafkaProducer<byte[], byte[]> producer, int partition, int records,
+      Consumer<Exception> done) {
     Callback callback = new Callback() {
       private final AtomicInteger left = new AtomicInteger(records);
       private volatile Exception failure;
@@ -89,7 +176,7 @@ final class Client {
     };
     for (int i = 0; i < records; i++) {
       byte[] key = KEYS[Math.floorMod(NUMBER.getAndIncrement(), KEYS.length)];
-      producer.send(new ProducerRecord<>(TOPIC, 0, key, VALUE), callback);
+      producer.send(new ProducerRecord<>(topic, partition, key, VALUE), callback);
     }
   }
 }
