@@ -30,10 +30,11 @@ from quorum.v1 import admin_pb2, admin_pb2_grpc, lead_pb2, lead_pb2_grpc, log_pb
 from quorum.v1 import observer_pb2, observer_pb2_grpc, record_pb2
 
 TOPIC = "orders"
+COMPACTED = "settings"
 ATTEMPTS = 5
 READS = {"Tail", "ListOffsets", "ListTopics", "DescribeTopic", "DescribeQuorum", "DescribeCluster"}
 READS |= {"Metadata", "Read", "DescribeAccess", "DescribeCaller", "DescribeNode"}
-READS |= {"DescribeOwners", "WatchOwners"}
+READS |= {"DescribeOwners", "WatchOwners", "Get"}
 
 
 def channel_to(target):
@@ -64,6 +65,7 @@ def read_calls(channel):
     return {
         "Tail": lambda: list(log.Tail(tail)),
         "Read": lambda: log.Read(log_pb2.ReadRequest(topic=TOPIC, partition=0, earliest=True)),
+        "Get": lambda: log.Get(log_pb2.GetRequest(topic=COMPACTED, partition=0, key="k")),
         "ListOffsets": lambda: log.ListOffsets(offsets),
         "DescribeOwners": lambda: lead.DescribeOwners(lead_pb2.DescribeOwnersRequest(topic=TOPIC)),
         "WatchOwners": lambda: next(lead.WatchOwners(lead_pb2.WatchOwnersRequest(topic=TOPIC))),
@@ -198,6 +200,7 @@ class ClusterTest(unittest.TestCase):
 
     def test_reads_find_the_leader_of_the_moment(self):
         self.log.Append(append_request(b"first"))
+        self.cluster.create_topic(COMPACTED, config={"cleanup.policy": "compact"})
         for _ in range(2):
             leader, epoch = self.cluster.leader(TOPIC, 0)
             self.cluster.kill(leader)

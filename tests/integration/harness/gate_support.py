@@ -70,6 +70,7 @@ class Outcome:
         self.code, self.reason, self.message = "OK", "OK", ""
         self.metadata: dict[str, str] = {}
         self.retry_seconds = 0.0
+        self.bad_fields: list[str] = []
         if isinstance(status, grpc.RpcError):
             trailers = dict(status.trailing_metadata() or ())
             self.code = self.reason = status.code().name
@@ -83,6 +84,8 @@ class Outcome:
                 self.reason, self.metadata = info.reason, dict(info.metadata)
             elif detail.Unpack(retry):
                 self.retry_seconds = retry.retry_delay.ToNanoseconds() / 1e9
+            elif detail.Unpack(bad := error_details_pb2.BadRequest()):
+                self.bad_fields = [violation.field for violation in bad.field_violations]
 
     def __repr__(self) -> str:
         return f"{self.reason}: {self.message} {self.metadata}"

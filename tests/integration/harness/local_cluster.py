@@ -188,11 +188,11 @@ class LocalCluster:
         options = [("grpc.use_local_subchannel_pool", 1)]
         return grpc.insecure_channel(self.addresses[node], options)
 
-    def create_topic(self, name, partitions=1, replicas=3):
+    def create_topic(self, name, partitions=1, replicas=3, config=None):
         from quorum.v1 import admin_pb2, admin_pb2_grpc
 
         request = admin_pb2.CreateTopicRequest(
-            name=name, partitions=partitions, replicas=replicas
+            name=name, partitions=partitions, replicas=replicas, config=config
         )
         with self.channel(next(iter(self.processes))) as channel:
             admin_pb2_grpc.AdminServiceStub(channel).CreateTopic(request, timeout=self.wait_seconds)

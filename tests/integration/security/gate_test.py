@@ -113,6 +113,23 @@ class EnforcingTest(ClusterTest):
         self.assertEqual(offsets, [first, first + 1])
         stream.cancel()
 
+    def test_a_get_is_charged_for_the_bytes_that_it_scans(self) -> None:
+        """The response is tiny, so only the scan can exhaust the quota."""
+        self.cluster.create_topic("keyed", replicas=1, config={"cleanup.policy": "compact"})
+        place = {"topic": "keyed", "partition": 0}
+        must(self.channel("app-filler"), "Append", **place,
+             records=[{"key": b"large", "value": bytes(900 * KIB)}, {"key": b"k", "value": b"v"}])
+        # One of the two nodes has no replica.
+        for node in (1, 2):
+            alter_access(self.cluster, put_quotas=[
+                {"principal": f"jwt:app-get{node}", "read_bytes_per_second": 8 * KIB}])
+            channel = self.channel(f"app-get{node}", node)
+            self.assertEqual(must(channel, "Get", **place, key="k").record.value, "v")
+            outcome = call(channel, "Get", **place, key="k")
+            self.assertEqual(outcome.reason, "THROTTLED", node)
+            self.assertGreater(outcome.retry_seconds, 1)
+            must(self.channel("app-filler", node), "Get", **place, key="k")
+
     def test_a_slowed_tail_ends_with_its_grant(self) -> None:
         """Cases 13 and 17."""
         grants = [grant("jwt:slow", "read", "orders")]

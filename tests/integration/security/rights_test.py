@@ -67,6 +67,9 @@ CALLS: list[tuple[str, dict[str, Any], set[str]]] = [
     ("Tail", {**PLACE, "earliest": True}, {"read", *MANAGERS}),
     ("TailMany", {"add": [{"tail": {**PLACE, "offset": 0, "end_offset": 0}}]}, {"read", *MANAGERS}),
     ("Read", {**PLACE, "earliest": True, "linearizable": True}, {"read", *MANAGERS}),
+    ("Get", {**PLACE, "key": "k"}, {"read", *MANAGERS}),
+    ("Get", {"topic": "orders", "partition_count": 1, "key": "k"}, {"read", *MANAGERS}),
+    ("Get", {"topic": "__metadata", "partition": 0, "key": "k"}, {"admin"}),
     ("Tail", {"topic": "__metadata", "partition": 0, "earliest": True}, {"admin"}),
     ("Read", {"topic": "__metadata", "partition": 0, "earliest": True}, {"admin"}),
     ("Append", record("orders"), WRITERS),
@@ -358,6 +361,7 @@ class RightsTest(unittest.TestCase):
                     *((name, {**place, "resume_token": read.resume_token})
                       for name in ("Read", "Tail")),
                     ("Read", {**place, **by_id, "earliest": True}),
+                    ("Get", {**place, **by_id, "key": "k"}),
                     ("Append", record(topic, **by_id)),
                     ("AppendBatch", {"topics": [{**batch(topic)["topics"][0], **by_id}]}),
                     ("ListOffsets", {"topics": [{"topic": topic, **by_id}]}),
