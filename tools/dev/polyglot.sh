@@ -36,7 +36,8 @@ fi
 
 # Users build their programs with the compilers and libraries of their distribution, so these come
 # from Debian. The build of the server does not see them.
-install_packages cmake g++ git pkg-config protobuf-compiler-grpc-java-plugin "${CLIENT_PACKAGES[@]}"
+install_packages cmake g++ git jq pkg-config protobuf-compiler-grpc-java-plugin \
+  "${CLIENT_PACKAGES[@]}"
 use_java
 tools="$(tools/install/npm_tools.sh)"
 grpcurl="$(toolchain grpcurl)/bin/grpcurl"
@@ -60,5 +61,6 @@ count() {
 count clients/java_client_test.py "${bin}/service/server/quorumd"
 count clients/polyglot_test.py "${bin}/service/server/quorumd" "${grpcurl}" \
   "${tools}/node_modules/.bin/buf" "${bin}/client/quorumctl/quorumctl"
+count manual/counter_test.py "${bin}/service/server/quorumd" "${grpcurl}"
 echo "${passed} passed, ${failed} failed"
 ((failed == 0))
