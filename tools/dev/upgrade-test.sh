@@ -9,7 +9,7 @@ source "${QUORUM_ROOT}/tools/dev/release.bash"
 
 usage() {
   cat <<'TEXT'
-usage: ./dev upgrade-test (COMMIT | --old=DIR) [--new=DIR] [--rtt-ms=MS | --secure]
+usage: ./dev upgrade-test (COMMIT | --old=DIR) [--new=DIR] [--rtt-ms=MS | --secure | --keys]
 
 Rolls a loaded cluster from the programs of COMMIT to those of this tree, back, forward again, and
 through quorumctl cluster upgrade. Then checks every acknowledged record on every node. From
@@ -22,6 +22,7 @@ COMMIT is built once, into ~/.cache/quorum-programs, with its own ./dev release 
   --new=DIR    take them from DIR instead of building this tree
   --rtt-ms=MS  put this round-trip time between the nodes, and between clients and nodes: 1 to 199
   --secure     move the cluster to mTLS and ACLs instead: three steps, back, and all four
+  --keys       check conditions on keys in a cluster of both versions instead
 TEXT
 }
 
@@ -37,6 +38,7 @@ for argument in "$@"; do
     --new=?*) new="$(cd "${started_in}" && realpath -m -- "${argument#*=}")" ;;
     --rtt-ms=[1-9] | --rtt-ms=[1-9][0-9] | --rtt-ms=1[0-9][0-9]) round_trip=("${argument#*=}") ;;
     --secure) script=securing_test.py ;;
+    --keys) script=mixed_keys_test.py ;;
     -h | --help)
       usage
       exit 0
