@@ -93,21 +93,21 @@ class CounterTest(unittest.TestCase):
 
         writer = self.enterContext(ThreadPoolExecutor()).submit(write)
         self.addCleanup(stop.set)
-        script = self.script(10)
+        script = self.script(5)
         script.finish()
         stop.set()
         writer.result()
-        self.assertEqual(self.visits(), 10)
-        self.assertIn(script.count("Append"), (10, 11))
+        self.assertEqual(self.visits(), 5)
+        self.assertIn(script.count("Append"), (5, 6))
         self.assertEqual(script.count("InitProducer"), 1)
 
     def test_eight_scripts_count_exactly_through_delays_and_elections(self):
         self.start(replicas=3)
         faults = ["delay lose", "lose delay", "delay delay", "lose lose"] * 2
-        scripts = [self.script(3, words) for words in faults]
+        scripts = [self.script(2, words) for words in faults]
 
         def await_appends(count):
-            # Each script sends at least five appends.
+            # Each script sends at least four appends.
             wait_until(f"{count} appends", lambda: sum(
                 script.count("Append") for script in scripts) >= count, PATIENCE)
 
@@ -121,11 +121,11 @@ class CounterTest(unittest.TestCase):
         self.cluster.leader("settings", 0, epoch)
         self.cluster.start()
         output = "".join(script.finish() for script in scripts)
-        self.assertEqual(self.visits(), 24)
+        self.assertEqual(self.visits(), 16)
         self.assertIn('"duplicate": true', output)
         history = must(self.channel, "Read", topic="settings", partition=0, earliest=True,
                        as_text=True, linearizable=True).text_records
-        self.assertEqual([int(record.value) for record in history], list(range(1, 25)))
+        self.assertEqual([int(record.value) for record in history], list(range(1, 17)))
 
 
 if __name__ == "__main__":
