@@ -54,6 +54,10 @@ class FakeNode::Log : public v1::LogService::Service {
     if (!reader->Read(&request)) return grpc::Status::CANCELLED;
     return node_.upload.Run(context, request, response);
   }
+  grpc::Status Get(grpc::ServerContext* context, const v1::GetRequest* request,
+                   v1::GetResponse* response) override {
+    return node_.get.Run(context, *request, response);
+  }
   grpc::Status ListOffsets(grpc::ServerContext* context, const v1::ListOffsetsRequest* request,
                            v1::ListOffsetsResponse* response) override {
     return node_.list_offsets.Run(context, *request, response);

@@ -114,6 +114,7 @@ class FakeNode {
   Script<v1::ReadRequest, v1::ReadResponse*> read;
   // Gets the first message of each upload.
   Script<v1::UploadSnapshotRequest, v1::UploadSnapshotResponse*> upload;
+  Script<v1::GetRequest, v1::GetResponse*> get;
   Script<v1::ListOffsetsRequest, v1::ListOffsetsResponse*> list_offsets;
   Script<v1::CreateTopicRequest, v1::CreateTopicResponse*> create_topic;
   Script<v1::DeleteTopicRequest, v1::DeleteTopicResponse*> delete_topic;

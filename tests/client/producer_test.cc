@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "client/get.h"
 #include "client/quorum_client.h"
 #include "service/base/mutex.h"
 #include "tests/client/fake_log.h"
@@ -238,6 +239,30 @@ TEST_F(ProducerTest, ExpectedOffsetBeyondTheEnd_ProvesNothingOfALostAttempt) {
   log_.AppendElsewhere("a");
   log_.LetAllArrive();
   EXPECT_THAT(log_.values(), ElementsAre("a", "b"));
+}
+
+TEST_F(ProducerTest, CompareAndSet_IsAConflictOnlyWithoutAnAttemptInDoubt) {
+  Producer producer(*client_);
+  log_.AppendElsewhere("x");
+  AppendSpec spec = CompareAndSet({kOrders, "k", {}, {}, Offset(0), {}, 17}, "v");
+  spec.topic_id.reset();
+  EXPECT_TRUE(IsConflict(producer.AppendAndWait(spec)));
+  // The refusal may be spurious, so the lost attempt may still commit.
+  log_.FailNext(Fault::kLoseRequest);
+  const AppendOutcome outcome = producer.AppendAndWait(spec);
+  EXPECT_EQ(LetterOf(outcome), 'U');
+  EXPECT_FALSE(IsConflict(outcome));
+}
+
+TEST_F(ProducerTest, CompareAndSet_OfAnotherTopicIdIsRefusedUnsent) {
+  ProducerOptions options;
+  options.topic_ids[kOrders.topic] = 18;
+  Producer producer(*client_, options);
+  const AppendOutcome outcome =
+      producer.AppendAndWait(CompareAndSet({kOrders, "k", {}, {}, Offset(0), {}, 17}, "v"));
+  ASSERT_EQ(LetterOf(outcome), 'R');
+  EXPECT_EQ(ErrorOf(outcome).reason, v1::ERROR_REASON_TOPIC_REPLACED);
+  EXPECT_TRUE(log_.values().empty());
 }
 
 TEST_F(ProducerTest, InitWithoutAnAnswer_IsRepeated) {

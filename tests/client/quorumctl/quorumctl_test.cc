@@ -229,6 +229,31 @@ TEST_F(QuorumctlTest, Offsets) {
               HasSubstr("{\"topic\":\"orders\",\"partitions\":[{\"partition\":0,"));
 }
 
+TEST_F(QuorumctlTest, Get_ShowsTheValueOrOnlyTheCondition) {
+  v1::GetResponse answer;
+  answer.set_next_offset(950);
+  answer.set_leader_epoch(3);
+  answer.set_topic_id(17);
+  SetAnswer(node_.get, answer);
+  const Output absent = Run({"get", "orders:1", "k", "-o", "json-text"});
+  EXPECT_EQ(absent.code, ExitCode::kNotFound);
+  EXPECT_EQ(absent.out,
+            R"({"partition":1,"keyText":"k","nextOffset":"950","leaderEpoch":"3","topicId":"17"})"
+            "\n");
+  answer.mutable_record()->set_binary_value("\xff\n");
+  SetAnswer(node_.get, answer);
+  EXPECT_EQ(Run({"get", "orders:1", "k", "-o", "raw"}).out, "\xff\n\n");
+  EXPECT_EQ(Run({"get", "orders:1", "k", "--stale-ok"}).out, "\\xff\\n\n");
+  EXPECT_TRUE(node_.get.requests().back().stale_ok());
+}
+
+TEST_F(QuorumctlTest, Get_NamesTheReleaseThatAnOldNodeLacks) {
+  node_.get.Always([](auto...) { return grpc::Status(grpc::StatusCode::UNIMPLEMENTED, ""); });
+  const Output output = Run({"get", "orders:1", "k"});
+  EXPECT_EQ(output.code, ExitCode::kFailed);
+  EXPECT_THAT(output.err, HasSubstr("0.4.0"));
+}
+
 TEST_F(QuorumctlTest, Offsets_UnknownTopicAndEmptyAnswer) {
   v1::ListOffsetsResponse answer;
   auto* topic = answer.add_topics();

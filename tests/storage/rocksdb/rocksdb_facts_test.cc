@@ -148,6 +148,30 @@ TEST(RocksFacts, DefaultsThatAreWrongForAVoter) {
   EXPECT_FALSE(ours.reuse_manifest_on_open);
 }
 
+TEST(RocksFacts, AFullMemtableFlushesAllColumnFamiliesWithOurOptions) {
+  for (const bool ours : {false, true}) {
+    rocksdb::DBOptions options = MakeDatabaseOptions(RocksTuning(), DieOf);
+    options.create_if_missing = options.create_missing_column_families = true;
+    if (!ours) options.atomic_flush = rocksdb::DBOptions().atomic_flush;
+    rocksdb::ColumnFamilyOptions small;
+    small.write_buffer_size = 64 << 10;
+    std::vector<rocksdb::ColumnFamilyHandle*> families;
+    std::unique_ptr<rocksdb::DB> db;
+    ASSERT_TRUE(rocksdb::DB::Open(options, FreshPath(ours ? "atomic" : "apart"),
+                                  {{"default", small}, {"quiet", small}}, &families, &db)
+                    .ok());
+    EXPECT_TRUE(db->Put({}, families[1], "k", "v").ok());
+    for (const char* key : {"a", "b"})
+      EXPECT_TRUE(db->Put({}, families[0], key, std::string(100 << 10, 'v')).ok());
+    EXPECT_TRUE(db->WaitForCompact({}).ok());
+    std::string tables;
+    EXPECT_TRUE(db->GetProperty(families[1], "rocksdb.num-files-at-level0", &tables));
+    EXPECT_EQ(tables, ours ? "1" : "0");
+    for (rocksdb::ColumnFamilyHandle* family : families)
+      EXPECT_TRUE(db->DestroyColumnFamilyHandle(family).ok());
+  }
+}
+
 // A rollback to 0.2.0 opens our tables with RocksDB 9.10, which refuses each of these features.
 TEST(RocksFacts, TablesUseNoFeatureThatTheLastReleaseLacks) {
   for (const rocksdb::ColumnFamilyDescriptor& family : MakeColumnFamilies(RocksTuning())) {
