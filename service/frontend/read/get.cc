@@ -188,9 +188,7 @@ class RoutedGet : public RoutedCall {
     const MonoTime deadline = std::min(options().deadline, parts_.clock.Now() + attempt_time_);
     ForwardCall<v1::GetResponse>(
         parts_, options().caller.get(), *channel, std::move(request), deadline,
-        [this, self = shared_from_this(), deadline](const grpc::Status& status,
-                                                    v1::GetResponse response) {
-          if (parts_.clock.Now() >= deadline) attempt_time_ *= 2;
+        [this, self = shared_from_this()](const grpc::Status& status, v1::GetResponse response) {
           if (!status.ok()) {
             const int64_t scanned =
                 MetadataNumber(RpcStatusOf(status), kScannedBytesKey).value_or(0);
@@ -219,6 +217,12 @@ class RoutedGet : public RoutedCall {
     // That node has no replica, which says less than the error of another node.
     if (HasReason(error, v1::ERROR_REASON_NOT_LEADER)) return Ended(AttemptResult::kElsewhere);
     status_ = status;
+    if (status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED) attempt_time_ *= 2;
+    // The attempt has had less time than the client allows.
+    if (HasReason(error, v1::ERROR_REASON_REQUEST_TIMED_OUT) &&
+        parts_.clock.Now() < options().deadline) {
+      return Ended(AttemptResult::kUnknown);
+    }
     Ended(status.ok() ? AttemptResult::kDone : ResultOfRepeatable(error));
   }
 

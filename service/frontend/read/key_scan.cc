@@ -72,7 +72,7 @@ std::optional<CallError> KeyScan::TakeRecords(absl::string_view records) {
   for (wire::Field batch; reader.Next(&batch);) {
     if (batch.number != v1::TailResponse::Records::kBatchesFieldNumber) continue;
     ForEachKey(batch.content, [&](absl::string_view key, absl::string_view record) {
-      if (matches_.contains(key)) last[key] = Place{batch.content, record};
+      if (matches_.count(key) > 0) last[key] = Place{batch.content, record};
     });
   }
   for (const auto& [key, place] : last) {

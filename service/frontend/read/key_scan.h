@@ -5,11 +5,12 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
 
-#include "absl/container/flat_hash_map.h"
 #include "absl/strings/string_view.h"
 #include "quorum/v1/log.pb.h"
 #include "service/rpc/call_error.h"
@@ -42,7 +43,7 @@ class KeyScan {
   MemoryBudget& memory_;
   const uint64_t bytes_max_;
   uint64_t scanned_bytes_ = 0;
-  absl::flat_hash_map<std::string, Match> matches_;
+  std::map<std::string, Match, std::less<>> matches_;
 };
 
 }  // namespace quorum::transport

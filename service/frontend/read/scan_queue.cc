@@ -72,31 +72,33 @@ class ScanQueue::Scan final : public TailSink {
 
   void Send(std::shared_ptr<const TailMessage> message) override {
     if (const auto error = keys_.Take(FlatBytes(message->bytes))) return End(error->ToGrpc());
+    queue_.DropAbandoned();
     Gets abandoned;
     MoveAbandoned(parts_.clock.Now(), &gets_, &abandoned);
+    if (gets_.empty()) End(grpc::Status::CANCELLED);
     EndAbandoned(abandoned, keys_.scanned_bytes());
-    queue_.DropAbandoned();
-    if (gets_.empty()) return End(grpc::Status::CANCELLED);
-    tail_.lock()->OnSent();
+    if (!ended_) tail_.lock()->OnSent();
   }
 
   void End(const grpc::Status& status) override {
     if (ended_.exchange(true)) return;
     const std::shared_ptr<PartitionTail> tail = tail_.lock();
     tail->Close();
+    // The Gets end last, because a node that stops waits only for them.
+    queue_.OnScanEnded(partition_);
     const TailPlan& plan = tail->reader().plan();
     for (const Get& get : std::exchange(gets_, {})) {
       get.done(
           {status, keys_.scanned_bytes(), keys_.Find(get.key), {plan.next(), plan.last_epoch()}});
     }
-    queue_.OnScanEnded(partition_);
   }
 
   // A replica whose reads fail is asked again and again, without a message in between.
   bool HasEnded() override {
     if (!ended_ && parts_.clock.Now() >= deadline_) {
-      EndAbandoned(std::exchange(gets_, {}), keys_.scanned_bytes());
+      const Gets abandoned = std::exchange(gets_, {});
       End(grpc::Status::CANCELLED);
+      EndAbandoned(abandoned, keys_.scanned_bytes());
     }
     return ended_;
   }
@@ -148,7 +150,7 @@ void ScanQueue::OnScanEnded(PartitionId partition) {
     if (turns_.empty()) return;
   }
   // A scan may end inside of Start, so a direct call could recurse once for each partition.
-  shared_.parts.workers.Post([this] { StartScans(); });
+  shared_.parts.workers.Post([self = shared_from_this()] { self->StartScans(); });
 }
 
 void ScanQueue::DropAbandoned() {

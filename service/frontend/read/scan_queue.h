@@ -4,7 +4,7 @@
 // All Gets that wait for a partition share its next scan. None joins a running scan, which may have
 // passed its key. So each result is at least as new as the replica was when its Get arrived.
 //
-// Lifecycle: `shared` must outlive it. Thread: any.
+// Lifecycle: owned by shared_ptr. `shared` must live while a Get waits. Thread: any.
 
 #pragma once
 
@@ -14,6 +14,7 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <memory>
 #include <set>
 #include <string>
 #include <vector>
@@ -27,7 +28,7 @@
 
 namespace quorum::transport {
 
-class ScanQueue {
+class ScanQueue : public std::enable_shared_from_this<ScanQueue> {
  public:
   struct Result {
     grpc::Status status;

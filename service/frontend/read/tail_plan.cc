@@ -135,6 +135,8 @@ bool TailPlan::Begin(const shard::ReplicaStatus& replica) {
   }
   has_offset_ = phase_ == Phase::kLog;
   end_ = start_.until_high_watermark ? committed : start_.end;
+  // Otherwise the page would chase the writers.
+  if (start_.page.has_value() && start_.page->whole_log) end_ = replica.exposed;
   return true;
 }
 

@@ -36,7 +36,7 @@ struct PageLimits {
   // For the wait for `min_offset`.
   MonoTime deadline = kNever;
   bool may_forward = false;
-  // The page goes on to the end of the committed log, in as many messages as that takes.
+  // The page has all that is exposed at its beginning, in as many messages as that takes.
   bool whole_log = false;
 };
 

@@ -188,7 +188,8 @@ LeaderSession::Gathering LeaderSession::GatherReady(const ReadCache& read_cache)
     if (partition == kMetadataPartition) continue;
     if (Gather(partition, &ready_.at(partition), read_cache, &gathering)) {
       ready_.erase(partition);
-    } else if (!std::exchange(crowded_, true)) {
+    } else if (!std::exchange(gathering.lacks_read_budget, false) &&
+               !std::exchange(crowded_, true)) {
       gather_from_ = partition;
     }
   }
@@ -243,7 +244,7 @@ bool LeaderSession::Gather(PartitionId partition, Ready* ready, const ReadCache&
     if (disk_full && partition != kMetadataPartition) return false;
     if (gathering->has_records && gathering->bytes_left == 0) return false;
     auto cached = read_cache(partition, *ready->range, gathering->bytes_left);
-    if (!cached.has_value()) return ReadLater(partition, *ready);
+    if (!cached.has_value()) return ReadLater(partition, *ready, gathering);
     if (cached->empty()) return false;
     batches = *std::move(cached);
   }
@@ -299,11 +300,13 @@ bool LeaderSession::GatherPiece(PartitionId partition, Ready* ready, Gathering* 
   return true;
 }
 
-bool LeaderSession::ReadLater(PartitionId partition, const Ready& ready) {
+bool LeaderSession::ReadLater(PartitionId partition, const Ready& ready, Gathering* gathering) {
   if (from_disk_.size() >= kDiskReadsMax) return false;
   // The metadata log never waits for the records of other partitions to leave.
-  const bool has_budget = UnusedReadBytes() >= read_bytes_max_ / kDiskReadsMax;
-  if (!has_budget && partition != kMetadataPartition) return false;
+  if (partition != kMetadataPartition && UnusedReadBytes() < read_bytes_max_ / kDiskReadsMax) {
+    gathering->lacks_read_budget = true;
+    return false;
+  }
   from_disk_.emplace(partition, 0);
   Entry& entry = entries_.at(partition);
   entry.waiting = true;
@@ -322,7 +325,9 @@ std::vector<LeaderSession::Uncached> LeaderSession::TakeUncached() {
   if (uncached_.empty()) return {};
   const size_t share = UnusedReadBytes() / uncached_.size();
   for (Uncached& uncached : uncached_) {
-    uncached.max_bytes = std::min(uncached.max_bytes, share);
+    const size_t least =
+        uncached.partition == kMetadataPartition ? read_bytes_max_ / kDiskReadsMax : 0;
+    uncached.max_bytes = std::min(uncached.max_bytes, std::max(share, least));
     const auto read = from_disk_.find(uncached.partition);
     if (read != from_disk_.end()) read->second = uncached.max_bytes;
   }

@@ -225,6 +225,9 @@ class LeaderSession {
     // Records from the disk are cut to this size; 0 if they are not.
     size_t cut_bytes = 0;
     bool has_records = false;
+    // The last partition waits until the records of other reads have left. It must not take the
+    // next turn from them.
+    bool lacks_read_budget = false;
     std::vector<FetchAnswerEntry> entries;
     std::optional<BatchPiece> piece;
   };
@@ -241,7 +244,7 @@ class LeaderSession {
   // Adds the next piece of the first batch of `ready`. True if it was the last one.
   bool GatherPiece(PartitionId partition, Ready* ready, Gathering* gathering) const;
   // Has the records of a ready answer read from the disk. Returns false if too many reads are open.
-  bool ReadLater(PartitionId partition, const Ready& ready);
+  bool ReadLater(PartitionId partition, const Ready& ready, Gathering* gathering);
   size_t UnusedReadBytes() const;
   Released AnswerParked(Gathering gathered);
 

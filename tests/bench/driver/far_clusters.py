@@ -16,7 +16,7 @@ from processes import Failure, Process, Usage
 from session import Session
 
 # What docs/operations/sizing.md advises for regions.
-REGIONS_FLAGS = ("--watermark-delay-ms=250", "--grow-windows")
+REGIONS_FLAGS = ("--watermark-delay-ms=250",)
 # The ports of one cluster. All systems run side by side.
 PORTS_EACH = 15
 PARTITIONS = {"small": 100, "shards": 16, "bulk": 1}

@@ -110,7 +110,7 @@ TEST_F(FarLinkTest, OnePartitionCatchesUpFromTheDiskWithTheWholeBudget) {
 TEST_F(FarLinkTest, ASmallAppendWaitsForLittleMoreThanOneWindowOfOtherPartitions) {
   Start(Ms(2), 33);
   cluster_->Kill(3);
-  for (int i = 0; i < 32 * 16; ++i) (void)CommitMs(1 + i % 32, 50'000);
+  for (uint32_t i = 0; i < 32 * 16; ++i) (void)CommitMs(1 + i % 32, 50'000);
   cluster_->LimitLine(3, 1'500'000);
   cluster_->Restart(3);
   cluster_->Advance(Ms(3'000));

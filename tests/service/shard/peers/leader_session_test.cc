@@ -148,6 +148,27 @@ TEST_F(LeaderSessionTest, SteadySmallRangesLeaveHalfOfAnAnswerToRecordsFromTheDi
   EXPECT_THAT(Says(*Flush()), ElementsAre("10+1", "11+1", "3+2"));
 }
 
+TEST_F(LeaderSessionTest, AReadThatWaitsForTheBudgetDoesNotKeepItsHolderFromBeingSent) {
+  constexpr size_t kBudget = 8 << 20;
+  cached_[kA] = cached_[kC] = false;
+  (void)Execute(1, At(0), kBudget);
+  Serve(kC, 1, Records(kC, 0, 1'000'000));
+  ASSERT_EQ(Flush(), std::nullopt);
+  ASSERT_EQ(session_.TakeUncached().at(0).max_bytes, kBudget);
+  LeaderSession::Ready read = Nothing(kC);
+  read.entry.batches.assign(kBudget / kBatchSize, BatchAt(kC, 0));
+  session_.Answer(kC, 1, std::move(read));
+  Serve(kA, 2, Records(kA));
+  // A backlog in the cache lies between the two, and leaves no room for the records that were read.
+  Serve(kB, 3, Records(kB, 0, 1'000'000));
+  ASSERT_EQ(Flush()->entries.at(0).partition, kB);
+  EXPECT_THAT(session_.TakeUncached(), IsEmpty());
+  Serve(kB, 4, Records(kB, 0, 1'000'000));
+  (void)Execute(2, At(0), kBudget);
+  EXPECT_EQ(Flush()->entries.at(0).partition, kC);
+  EXPECT_THAT(session_.TakeUncached(), SizeIs(1));
+}
+
 TEST_F(LeaderSessionTest, AnEarlyRequestIsHeldUntilItIsTheNext) {
   session_.Hold(
       RequestNo(2), [](LaneResponse) {}, At(500));
