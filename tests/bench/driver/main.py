@@ -17,6 +17,7 @@ import far
 import far_chart
 import instructions
 import java
+import keys
 import lead
 import options as flags
 import report
@@ -45,11 +46,12 @@ RUNS = {
     "catalog": scenarios.catalog, "voters": scenarios.voters, "secure": secure.secure,
     "relayed": scenarios.relayed, "lead": lead.lead, "clients": clients.clients,
     "tables": lead.idle_tables, "overload": runs.overload, "stubs": stubs.stubs,
-    "java": java.java, "far": far.far,
+    "java": java.java, "far": far.far, "keys": keys.keys,
 }
 # The runs that measure peers, with these peers.
 PEERS_OF = {"load": PEERS, "open": PEERS, "syncs": PEERS, "kills": ("etcd",), "lead": ("etcd",),
-            "clients": ("etcd", "nats"), "writers": PEERS, "far": ("etcd", "nats")}
+            "clients": ("etcd", "nats"), "writers": PEERS, "far": ("etcd", "nats"),
+            "keys": ("etcd",)}
 
 
 def _output(*command: object) -> str:
@@ -76,7 +78,7 @@ def _sides(options: argparse.Namespace) -> list[Programs]:
                 "//service/server:quorumd", "//tests/integration/harness:libstuck_sync.so",
                 "//client/quorumctl")
     # These runs have clients of their own.
-    unused = set(options.runs) <= {"lead", "clients", "tables", "stubs", "java"}
+    unused = set(options.runs) <= {"lead", "clients", "tables", "stubs", "java", "keys"}
     generator = options.generator or (Path(GENERATOR) if unused else
                                       _program(GENERATOR, options.bin, Path("bazel-bin")))
     quorumd = _program("service/server/quorumd", options.bin)

@@ -12,7 +12,7 @@ from far_cases import FAR_CASES
 from processes import Run
 
 SYSTEMS = ("quorum", "etcd", "nats", "kafka", "floors")
-DEFAULT_RUNS = ("writers", "kills", "many", "relayed", "tables", "overload")
+DEFAULT_RUNS = ("writers", "kills", "many", "relayed", "tables", "overload", "keys")
 OTHER_RUNS = ("load", "open", "spread", "tails", "catchup", "syncs", "secure", "instructions",
               "idle", "busy", "compact", "space", "install", "catalog", "voters", "lead", "clients",
               "stubs", "java", "far")

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 import report_clients
 import report_far
 import report_java
+import report_keys
 import report_lead
 import report_page
 import report_scenarios
@@ -144,6 +145,7 @@ SECTIONS: list[tuple[str, str, str, Callable[[Sequence[Run]], Iterable[str]]]] =
     ("kills", "Failover", "kills", report_page.kills),
     ("far", "Zones and regions", "far", report_far.lines),
     ("costs", "Idle cost and overload", "many tables relayed overload", report_page.costs),
+    ("keys", "Get and conditions on keys", "keys", report_keys.lines),
     ("summary", "Summary", "writers kills", report_summary.lines),
     ("lead", "Lead", "lead", report_lead.lines),
     ("clients", "The Go and Python libraries", "clients", report_clients.lines),

@@ -102,6 +102,19 @@ class PageTest(unittest.TestCase):
         self.assertEqual([row[1:] for row in rows_of(runs, "summary")], [
             ["1,000 (Go)", "-", "-", "2,000", "3,000"], ["-", "1,100", "-", "-", "-"]])
 
+    def test_keys_show_reads_beside_etcd_and_the_ratios_of_quorum(self):
+        def phase(ms):
+            return {"calls": 1000, "p50_ms": ms, "p99_ms": 2 * ms}
+
+        runs = [{"run": "keys", "system": "etcd", "get_few": phase(0.5), "get_many": phase(0.6)},
+                {"run": "keys", "get_few": phase(3), "get_many": phase(40), "append": phase(2),
+                 "updates": {"attempts": 200, "won": 199}, "without_gets": phase(1),
+                 "with_gets": phase(4)}]
+        rows = [row[1:] for row in rows_of(runs, "keys")]
+        self.assertEqual(rows[:2], [["3.00", "0.50"], ["40.00", "0.60"]])
+        self.assertEqual(rows[4:], [["99.5 % of 200"], ["3.00 / 2.00 ms = 1.5"],
+                                    ["8.00 / 2.00 ms = 4.0"]])
+
 
 class ClientsTest(unittest.TestCase):
     def test_each_frozen_role_has_a_row(self):

@@ -151,7 +151,7 @@ class Cases(unittest.TestCase):
         run(f"{sys.executable} -B tests/integration/manual/tutorial_test.py {programs}", ROOT)
 
     def test_programs_of_the_benchmark_compile(self) -> None:
-        for name in ("lead_member", "client_load"):
+        for name in ("lead_member", "client_load", "keys_load"):
             run(f"go vet ../../tests/bench/{name}.go", SOURCE)
 
     def test_each_record_arrives_once_while_leaders_are_killed(self) -> None:

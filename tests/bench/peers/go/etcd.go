@@ -13,6 +13,14 @@ import (
 var etcdClients = map[string]*clientv3.Client{}
 
 func connectEtcd(addresses []string) (writer, error) {
+	client, err := etcdLeader(addresses)
+	if err != nil {
+		return nil, err
+	}
+	return etcdWriter(client), nil
+}
+
+func etcdLeader(addresses []string) (*clientv3.Client, error) {
 	for _, address := range addresses {
 		if etcdClients[address] == nil {
 			client, err := clientv3.New(clientv3.Config{Endpoints: []string{address}})
@@ -25,7 +33,7 @@ func connectEtcd(addresses []string) (writer, error) {
 		status, err := etcdClients[address].Status(ctx, address)
 		cancel()
 		if err == nil && status.Leader == status.Header.MemberId {
-			return etcdWriter(etcdClients[address]), nil
+			return etcdClients[address], nil
 		}
 	}
 	return nil, errors.New("no member of etcd says that it leads")

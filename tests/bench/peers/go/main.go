@@ -2,9 +2,10 @@
 //
 //	client far (etcd | nats) HOST:PORT,... VALUE_BYTES
 //	client etcd-election HOST:PORT,... TOPIC SHARDS TTL_SECONDS NAME
+//	client etcd-get HOST:PORT,... KEYS SECONDS
 //	client (etcd | nats) HOST:PORT,...
 //
-// In the second form, each line of its input is one load:
+// In the last form, each line of its input is one load:
 // "OUTSTANDING RECORDS RATE WARMUP_SECONDS SECONDS [STREAMS]". It answers with "begin", "end" and a
 // line of JSON, as quorum_bench does. Only NATS has streams.
 package main
@@ -34,6 +35,11 @@ var (
 )
 
 func main() {
+	rand.Read(value)
+	if words := os.Args[1:]; len(words) == 4 && words[0] == "etcd-get" {
+		measureGets(strings.Split(words[1], ","), words[2], words[3])
+		return
+	}
 	if words := os.Args[1:]; len(words) == 6 && words[0] == "etcd-election" {
 		campaign(strings.Split(words[1], ","), words[2], words[5], words[3], words[4])
 	}
@@ -47,7 +53,6 @@ func main() {
 	for i := range keys {
 		keys[i] = fmt.Sprintf("k%07d", i)
 	}
-	rand.Read(value)
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		var load loop.Load
 		var warmup, seconds float64
@@ -74,11 +79,11 @@ func main() {
 }
 
 // connect tries for a minute, because a new cluster has no leader yet.
-func connect(try func([]string) (writer, error), addresses []string) writer {
+func connect[T any](try func([]string) (T, error), addresses []string) T {
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
-		write, err := try(addresses)
+		connected, err := try(addresses)
 		if err == nil {
-			return write
+			return connected
 		}
 		if time.Now().After(deadline) {
 			log.Fatalf("no leader within a minute: %v", err)
