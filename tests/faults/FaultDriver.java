@@ -3,6 +3,9 @@ import static java.util.concurrent.TimeUnit.MILLISECONDS;
 
 import com.google.protobuf.ByteString;
 import io.quorum.client.Committed;
+import io.quorum.client.ConflictException;
+import io.quorum.client.GetOptions;
+import io.quorum.client.KeyState;
 import io.quorum.client.LeadOptions;
 import io.quorum.client.Member;
 import io.quorum.client.MemberReplacedException;
@@ -27,8 +30,10 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.Semaphore;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -43,6 +48,7 @@ final class FaultDriver {
   private final CountDownLatch counting = new CountDownLatch(1);
   private final CountDownLatch returning = new CountDownLatch(1);
   private final Semaphore syncs = new Semaphore(0);
+  private final BlockingQueue<String> calls = new LinkedBlockingQueue<>();
   private final CompletableFuture<Boolean> inputEnded = new CompletableFuture<>();
 
   private FaultDriver(List<String> words) {
@@ -92,6 +98,7 @@ final class FaultDriver {
       case "tail-many" -> tailMany(client);
       case "table" -> table(client);
       case "owners" -> owners(client);
+      case "keys" -> keys(client);
       default -> throw new IllegalArgumentException("unknown role " + role);
     }
   }
@@ -99,11 +106,12 @@ final class FaultDriver {
   private void obey() {
     for (var lines = new BufferedReader(new InputStreamReader(System.in, UTF_8)).lines().iterator();
         lines.hasNext(); ) {
-      switch (lines.next()) {
+      String line = lines.next();
+      switch (line) {
         case "count" -> counting.countDown();
         case "return" -> returning.countDown();
         case "sync" -> syncs.release();
-        default -> {}
+        default -> calls.add(line);
       }
     }
     inputEnded.complete(true);
@@ -273,6 +281,42 @@ final class FaultDriver {
         .map(key -> rows.get(ByteString.copyFromUtf8(key)))
         .map(value -> value == null ? "-" : value.toStringUtf8())
         .collect(Collectors.joining(" "));
+  }
+
+  private void keys(QuorumClient client) throws InterruptedException {
+    Producer producer = client.producer(topic);
+    KeyState state = null;
+    while (!inputEnded.isDone()) {
+      String line = calls.poll(POLL.toMillis(), MILLISECONDS);
+      if (line == null) {
+        continue;
+      }
+      String[] words = line.split(" ", -1);
+      try {
+        if (words[0].equals("get") || words[0].equals("stale")) {
+          var get = GetOptions.builder().staleOk(words[0].equals("stale")).build();
+          state = client.get(topic, ByteString.copyFromUtf8(words[1]), get);
+          say("done ok", state.value().map(ByteString::toStringUtf8).orElse("-"));
+        } else {
+          write(producer, state, words);
+          say("done ok");
+        }
+      } catch (ConflictException e) {
+        say("done conflict");
+      } catch (QuorumException e) {
+        say("done", e instanceof RefusedException ? "refused" : "unknown", e.getMessage());
+      }
+    }
+  }
+
+  private static Committed write(Producer producer, KeyState state, String[] words) {
+    String value = words[words.length - 1];
+    if (words[0].equals("put")) {
+      return value.equals("-") ? producer.delete(words[1]) : producer.put(words[1], value);
+    }
+    return value.equals("-")
+        ? producer.compareAndDelete(state)
+        : producer.compareAndSet(state, value);
   }
 
   private void owners(QuorumClient client) throws InterruptedException {

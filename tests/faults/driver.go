@@ -32,6 +32,8 @@ var (
 	counting, returning = make(chan struct{}), make(chan struct{})
 	// These get a value for each command.
 	syncs, bursts = make(chan struct{}, 1000), make(chan struct{}, 1000)
+	// The words of each command that has arguments. It is closed at the end of the input.
+	calls = make(chan []string, 1000)
 )
 
 func has(option string) bool { return options[option] != 0 }
@@ -237,6 +239,49 @@ func owners(ctx context.Context, client *quorum.Client) error {
 	return nil
 }
 
+func keys(ctx context.Context, client *quorum.Client) error {
+	producer, err := client.Producer(ctx, topic, nil)
+	if err != nil {
+		return err
+	}
+	var state quorum.KeyState
+	for words := range calls {
+		verb, value := words[0], words[len(words)-1]
+		switch {
+		case verb == "get" || verb == "stale":
+			got, err := client.Get(ctx, topic, words[1], &quorum.GetOptions{StaleOK: verb == "stale"})
+			if err != nil {
+				say("done refused", err)
+			} else {
+				state = got
+				say("done ok", cmp.Or(string(state.Value), "-"))
+			}
+		case verb == "put" && value == "-":
+			sayOutcome(producer.Delete(ctx, words[1]))
+		case verb == "put":
+			sayOutcome(producer.Put(ctx, words[1], []byte(value)))
+		case value == "-":
+			sayOutcome(producer.CompareAndDelete(ctx, state))
+		default:
+			sayOutcome(producer.CompareAndSet(ctx, state, []byte(value)))
+		}
+	}
+	return nil
+}
+
+func sayOutcome(_ quorum.Committed, err error) {
+	switch {
+	case err == nil:
+		say("done ok")
+	case errors.Is(err, quorum.ErrConflict):
+		say("done conflict")
+	case errors.Is(err, quorum.ErrRefused):
+		say("done refused", err)
+	default:
+		say("done unknown", err)
+	}
+}
+
 // history is a state that depends on each command, its place in the order and its time.
 type history struct {
 	Count int
@@ -330,6 +375,7 @@ func machine(ctx context.Context, client *quorum.Client) error {
 
 func obey(stop context.CancelFunc) {
 	defer stop()
+	defer close(calls)
 	events := map[string]chan struct{}{"count": counting, "return": returning}
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		if event := events[lines.Text()]; event != nil && !happened(event) {
@@ -338,13 +384,15 @@ func obey(stop context.CancelFunc) {
 			syncs <- struct{}{}
 		} else if lines.Text() == "burst" {
 			bursts <- struct{}{}
+		} else if words := strings.Fields(lines.Text()); len(words) > 1 {
+			calls <- words
 		}
 	}
 }
 
 func run(ctx context.Context) error {
 	roles := map[string]func(context.Context, *quorum.Client) error{"member": member,
-		"machine": machine,
+		"machine": machine, "keys": keys,
 		"produce": produce, "tail": tail, "tail-many": tailMany, "table": table, "owners": owners}
 	dial := []grpc.DialOption{grpc.WithChainUnaryInterceptor(holdUpload)}
 	if has("direct") {

@@ -10,13 +10,15 @@ import itertools
 import logging
 import sys
 
-from quorum_client import MemberReplacedError, QuorumError, RefusedError, aio
+from quorum_client import ConflictError, MemberReplacedError, QuorumError, RefusedError, aio
 
 ROLE, NODES, TOPIC, NAME = sys.argv[1:5]
 OPTIONS = {word: int(number or 1) for word, _, number in (o.partition("=") for o in sys.argv[5:])}
 PARTITIONS = OPTIONS.get("partitions", 1)
 # Each event is set by the command of its name.
 COMMANDS: dict[str, asyncio.Event] = collections.defaultdict(asyncio.Event)
+# The words of each command that has arguments.
+CALLS: asyncio.Queue[list[str]] = asyncio.Queue()
 
 
 def say(*words: object) -> None:
@@ -134,9 +136,30 @@ async def owners(client: aio.Client) -> None:
         say("owners", len(answer.members), len(answer.unowned))
 
 
+async def keys(client: aio.Client) -> None:
+    async with client.producer() as producer:
+        while True:
+            verb, *words = await CALLS.get()
+            value = None if words[-1] == "-" else words[-1]
+            try:
+                if verb == "put":
+                    await producer.append(TOPIC, value, key=words[0])
+                elif verb in ("get", "stale"):
+                    state = await client.get(TOPIC, words[0], stale_ok=verb == "stale")
+                    say("done ok", "-" if state.value is None else state.value.decode())
+                    continue
+                else:
+                    await producer.compare_and_set(state, value)
+                say("done ok")
+            except ConflictError:
+                say("done conflict")
+            except QuorumError as error:
+                say("done", "refused" if isinstance(error, RefusedError) else "unknown", error)
+
+
 async def play() -> None:
     roles = {"member": member, "produce": produce, "tail": tail, "tail-many": tail_many,
-             "table": table, "owners": owners}
+             "table": table, "owners": owners, "keys": keys}
     async with aio.connect(NODES, direct="direct" in OPTIONS) as client:
         await roles[ROLE](client)
 
@@ -147,7 +170,10 @@ async def obey(playing: asyncio.Task[None]) -> None:
         lambda: asyncio.StreamReaderProtocol(lines), sys.stdin
     )
     async for line in lines:
-        COMMANDS[line.decode().strip()].set()
+        if len(words := line.decode().split()) > 1:
+            CALLS.put_nowait(words)
+        else:
+            COMMANDS[line.decode().strip()].set()
     playing.cancel()
 
 

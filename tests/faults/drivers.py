@@ -1,6 +1,7 @@
 """A running driver, and the lines that it has printed. README.md describes the protocol."""
 
 import contextlib
+import queue
 import signal
 import subprocess
 import tempfile
@@ -29,6 +30,7 @@ class Driver:
             words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self._errors, text=True
         )
         self.lines: list[str] = []
+        self._answers: queue.SimpleQueue[str] = queue.SimpleQueue()
         # False once the case expects the driver to end.
         self.must_run = True
         self._reader = threading.Thread(target=self._read, daemon=True)
@@ -40,6 +42,9 @@ class Driver:
                 # A kill can cut the last line short.
                 if line.endswith("\n"):
                     self.lines.append(line.strip())
+                    if line.startswith("done "):
+                        self._answers.put(line)
+        self._answers.put("")
 
     def said(self, kind: str) -> list[list[str]]:
         """The words after `kind`, of each line that begins with it."""
@@ -69,6 +74,13 @@ class Driver:
 
     def tell(self, command: str) -> None:
         print(command, file=self.process.stdin, flush=True)
+
+    def ask(self, command: str) -> str:
+        """Returns the line `done ...` that answers the command."""
+        self.tell(command)
+        answer = self._answers.get(timeout=SECONDS)
+        assert answer, f"{self.title} has ended"
+        return answer
 
     def freeze(self) -> None:
         self.process.send_signal(signal.SIGSTOP)

@@ -16,6 +16,7 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "integration/h
 
 import builds  # noqa: E402
 import generated_stubs  # noqa: E402
+import key_cases  # noqa: E402, F401
 import machine_cases  # noqa: E402, F401
 import member_cases  # noqa: E402, F401
 import node_cases  # noqa: E402, F401
