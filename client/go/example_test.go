@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"strconv"
 
 	quorum "github.com/quorum-log/quorum/client/go"
 )
@@ -49,6 +50,26 @@ func ExampleConnect_secured() {
 		log.Fatal(err)
 	}
 	defer client.Close()
+}
+
+func ExampleProducer_CompareAndSet() {
+	ctx := context.Background()
+	client := must(quorum.Connect(ctx, nodes()))
+	defer client.Close()
+	compact := map[string]string{"cleanup.policy": "compact"}
+	check(client.CreateTopic(ctx, "settings", &quorum.TopicOptions{Config: compact}))
+	producer := must(client.Producer(ctx, "settings", nil))
+	for {
+		state := must(client.Get(ctx, "settings", "visits", nil))
+		visits, _ := strconv.Atoi(string(state.Value))
+		_, err := producer.CompareAndSet(ctx, state, fmt.Append(nil, visits+1))
+		if !errors.Is(err, quorum.ErrConflict) {
+			check(err) // after ErrUnknown, another round could count twice
+			break
+		}
+	}
+	fmt.Printf("%s\n", must(client.Get(ctx, "settings", "visits", nil)).Value)
+	// Output: 1
 }
 
 // Send does not wait, so records share batches.

@@ -102,7 +102,7 @@ class PageTest(Case):
         cluster.start()
         self.project = self.folder / "project"
         (self.project / "src/main/java").mkdir(parents=True)
-        for name in ("Controller", "Orders"):
+        for name in ("Controller", "Orders", "Visits"):
             source = block("java", f"class {name}").replace("127.0.0.1:7101", cluster.addresses[1])
             (self.project / f"src/main/java/{name}.java").write_text(source)
         local = self.local_repository_without_quorum()
@@ -126,6 +126,8 @@ class PageTest(Case):
         java = command("java -cp").replace("java", f"exec java {' '.join(JVM_FLAGS)}", 1)
         self.assertEqual(run(java.replace("Controller", "Orders"), self.project),
                          "tail: paid\ntable: paid\n")
+        self.assertEqual(run(java.replace("Controller", "Visits"), self.project),
+                         f"visit {owner}\n")
         controller = self.start("env", f"--chdir={self.project}", "bash", "-c", java)
         self.wait(controller, "it owns both partitions", lambda: len(controller.lines) > 1)
         controller.process.terminate()
