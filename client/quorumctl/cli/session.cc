@@ -65,8 +65,6 @@ std::string Advice(const Error& error, ExitCode code, const std::string& look) {
     case v1::ERROR_REASON_OFFSET_MISMATCH:
       return absl::StrCat("read the new records, then use the new end as --expected-offset: ",
                           look);
-    case v1::ERROR_REASON_FENCED_LEADER_EPOCH:
-      return "the leader has changed; read again, then use the new --leader-epoch";
     case v1::ERROR_REASON_SCAN_LIMIT_EXCEEDED:
       return "read the key with quorumctl table TOPIC --key=KEY";
     case v1::ERROR_REASON_PRODUCER_FENCED:

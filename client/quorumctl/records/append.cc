@@ -78,7 +78,6 @@ struct AppendCommand : Command, Append {
   bool tombstone = false;
   std::string producer;
   std::optional<Offset> expected_offset;
-  bool same_keys = false;
   std::optional<Epoch> leader_epoch;
   std::optional<uint64_t> topic_id;
   std::string input_format;

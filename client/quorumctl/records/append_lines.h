@@ -50,6 +50,8 @@ struct Append {
   LineFormat lines;
   // The largest number of input lines in one batch.
   uint32_t batch = 1;
+  // The condition is about `key` alone.
+  bool same_keys = false;
 };
 
 // A record with the key and the headers that the command line gives to all its records.

@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
+#include "client/get.h"
 #include "service/base/overloaded.h"
 
 namespace quorum::client::quorumctl {
@@ -211,6 +212,12 @@ void AppendReport::Explain(const Failure& failure) {
   const std::string look = read_back ? absl::StrCat("quorumctl tail ", partition, " --until-end")
                                      : absl::StrCat("quorumctl quorum describe ", partition);
   const std::string what = absl::StrCat("append to ", partition);
+  if (code == ExitCode::kRefused && command_.same_keys && IsConflict(Refused{error})) {
+    session_.Explain(
+        what + ": refused, nothing was changed", WhyLine(error),
+        absl::StrCat("read the key, and decide again: quorumctl get ", partition, " KEY -o json"));
+    return;
+  }
   if (facts.first_line == 0) {
     session_.Report(what, error, code, look);
     return;
