@@ -110,7 +110,7 @@ TEST_F(FarLinkTest, OnePartitionCatchesUpFromTheDiskWithTheWholeBudget) {
 TEST_F(FarLinkTest, ASmallAppendWaitsForLittleMoreThanOneWindowOfOtherPartitions) {
   Start(Ms(2), 33);
   cluster_->Kill(3);
-  for (uint32_t i = 0; i < 32 * 16; ++i) (void)CommitMs(1 + i % 32, 50'000);
+  for (uint32_t i = 0; i < 32 * 32; ++i) (void)CommitMs(1 + i % 32, 50'000);
   cluster_->LimitLine(3, 1'500'000);
   cluster_->Restart(3);
   cluster_->Advance(Ms(3'000));
@@ -120,7 +120,7 @@ TEST_F(FarLinkTest, ASmallAppendWaitsForLittleMoreThanOneWindowOfOtherPartitions
     longest = std::max(longest, CommitMs(0, 1));
     cluster_->Advance(Ms(70 * i));
   }
-  ASSERT_FALSE(HasCaughtUp(32));
+  ASSERT_LT(cluster_->Carried(3), 32u * 32 * 50'000) << "the backlog is gone";
   // A window takes 500 ms. The two responses in flight fill one, and the append's own is a third.
   EXPECT_LE(longest, 900);
 }

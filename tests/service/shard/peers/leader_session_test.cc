@@ -150,22 +150,25 @@ TEST_F(LeaderSessionTest, SteadySmallRangesLeaveHalfOfAnAnswerToRecordsFromTheDi
 
 TEST_F(LeaderSessionTest, AReadThatWaitsForTheBudgetDoesNotKeepItsHolderFromBeingSent) {
   constexpr size_t kBudget = 8 << 20;
-  cached_[kA] = cached_[kC] = false;
+  const PartitionId waiter = Id(10);
+  const PartitionId busy = Id(11);
+  const PartitionId holder = Id(12);
+  cached_[busy] = true;
   (void)Execute(1, At(0), kBudget);
-  Serve(kC, 1, Records(kC, 0, 1'000'000));
+  Serve(holder, 1, Records(holder, 0, 1'000'000));
   ASSERT_EQ(Flush(), std::nullopt);
   ASSERT_EQ(session_.TakeUncached().at(0).max_bytes, kBudget);
-  LeaderSession::Ready read = Nothing(kC);
-  read.entry.batches.assign(kBudget / kBatchSize, BatchAt(kC, 0));
-  session_.Answer(kC, 1, std::move(read));
-  Serve(kA, 2, Records(kA));
+  LeaderSession::Ready read = Nothing(holder);
+  read.entry.batches.assign(kBudget / kBatchSize, BatchAt(holder, 0));
+  session_.Answer(holder, 1, std::move(read));
+  Serve(waiter, 2, Records(waiter));
   // A backlog in the cache lies between the two, and leaves no room for the records that were read.
-  Serve(kB, 3, Records(kB, 0, 1'000'000));
-  ASSERT_EQ(Flush()->entries.at(0).partition, kB);
+  Serve(busy, 3, Records(busy, 0, 1'000'000));
+  ASSERT_EQ(Flush()->entries.at(0).partition, busy);
   EXPECT_THAT(session_.TakeUncached(), IsEmpty());
-  Serve(kB, 4, Records(kB, 0, 1'000'000));
+  Serve(busy, 4, Records(busy, 0, 1'000'000));
   (void)Execute(2, At(0), kBudget);
-  EXPECT_EQ(Flush()->entries.at(0).partition, kC);
+  EXPECT_EQ(Flush()->entries.at(0).partition, holder);
   EXPECT_THAT(session_.TakeUncached(), SizeIs(1));
 }
 
