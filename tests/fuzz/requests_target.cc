@@ -13,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/log/globals.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/string_view.h"
@@ -267,6 +268,8 @@ void LinkSchemas() {
 
 std::vector<Parser> Parsers() {
   LinkSchemas();
+  // Protobuf logs each string that is not UTF-8.
+  absl::SetMinLogLevel(absl::LogSeverityAtLeast::kFatal);
   // An empty gzip member with a file name, which no checksum covers.
   const std::string gzip =
       absl::StrCat(std::string("\x1f\x8b\x08\x08\0\0\0\0\0\x03", 10), "request-123456.bin",

@@ -50,7 +50,7 @@ class WireReader {
     if (next_ == end_ || malformed_) return false;
     const char* const begin = next_;
     malformed_ = !ReadField(field) || field->type == WireType::kGroupEnd ||
-                 (field->type == WireType::kGroup && !SkipGroup());
+                 (field->type == WireType::kGroup && !SkipGroup(field->number, 1));
     field->bytes = absl::string_view(begin, static_cast<size_t>(next_ - begin));
     return !malformed_;
   }
@@ -58,9 +58,15 @@ class WireReader {
   bool malformed() const { return malformed_; }
 
  private:
-  bool ReadVarint(uint64_t* value) {
+  // Protobuf takes at most five bytes for a tag or a length, and drops the bits that overflow a
+  // tag.
+  static constexpr int kShortBits = 35;
+  // Below protobuf's limit of 100, which also counts the messages around a group.
+  static constexpr int kGroupDepthMax = 64;
+
+  bool ReadVarint(uint64_t* value, int bits_max = 64) {
     *value = 0;
-    for (int shift = 0; shift < 64 && next_ != end_; shift += 7) {
+    for (int shift = 0; shift < bits_max && next_ != end_; shift += 7) {
       const uint64_t byte = static_cast<unsigned char>(*next_++);
       *value |= (byte & 0x7f) << shift;
       if (byte < 0x80) return true;
@@ -77,7 +83,9 @@ class WireReader {
 
   bool ReadField(WireField* field) {
     uint64_t tag = 0;
-    if (!ReadVarint(&tag) || tag < 8 || tag > UINT32_MAX) return false;
+    if (!ReadVarint(&tag, kShortBits)) return false;
+    tag &= UINT32_MAX;
+    if (tag < 8) return false;
     field->number = static_cast<int>(tag >> 3);
     field->type = static_cast<WireType>(tag & 7);
     switch (field->type) {
@@ -88,7 +96,7 @@ class WireReader {
       case WireType::kFixed32:
         return ReadContent(4, field);
       case WireType::kDelimited:
-        return ReadVarint(&field->varint) && ReadContent(field->varint, field);
+        return ReadVarint(&field->varint, kShortBits) && ReadContent(field->varint, field);
       case WireType::kGroup:
       case WireType::kGroupEnd:
         return true;
@@ -96,14 +104,12 @@ class WireReader {
     return false;
   }
 
-  bool SkipGroup() {
-    WireField inner;
-    for (size_t depth = 1; depth > 0;) {
-      if (!ReadField(&inner)) return false;
-      if (inner.type == WireType::kGroup) ++depth;
-      if (inner.type == WireType::kGroupEnd) --depth;
+  bool SkipGroup(int number, int depth) {
+    for (WireField inner; depth <= kGroupDepthMax && ReadField(&inner);) {
+      if (inner.type == WireType::kGroupEnd) return inner.number == number;
+      if (inner.type == WireType::kGroup && !SkipGroup(inner.number, depth + 1)) return false;
     }
-    return true;
+    return false;
   }
 
   const char* next_;

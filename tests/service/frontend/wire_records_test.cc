@@ -41,6 +41,23 @@ class WireRecordsTest : public testing::Test {
   std::vector<RecordFields> decoded_;
 };
 
+TEST_F(WireRecordsTest, OddTagsLengthsAndGroupsAreJudgedAsByProtobuf) {
+  using std::string_literals::operator""s;
+  for (const std::string& bytes : {
+           "\xf8\xff\xff\xff\x7f\x01"s,      // A tag that overflows.
+           "\xf8\x80\x80\x80\x80\x00\x01"s,  // A tag of six bytes.
+           "\x0a\x80\x80\x80\x80\x80\x00"s,  // A length of six bytes.
+           "\x7b\x74"s,                      // A group that ends with another number.
+           "\x7b\x73\x74\x7c"s,
+       }) {
+    const std::string topic = "\x12"s + static_cast<char>(bytes.size() + 2) + "\x12" +
+                              static_cast<char>(bytes.size()) + bytes;
+    const std::string wire = "\x0a"s + static_cast<char>(topic.size()) + topic;
+    EXPECT_EQ(!Parse(wire).has_value() && !Decode(0).has_value(), request_.ParseFromString(wire))
+        << testing::PrintToString(bytes);
+  }
+}
+
 TEST_F(WireRecordsTest, EachBatchGetsItsOwnRecordsOfEitherKind) {
   v1::AppendBatchRequest::Partition* plain = request_.add_topics()->add_partitions();
   plain->set_expected_offset(7);
