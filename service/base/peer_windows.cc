@@ -37,7 +37,7 @@ PeerWindows::Budget PeerWindows::Ask(const Rules& rules, const ReplicaKey& peer,
   const bool backlogged = known && own->second.bytes > 0;
   size_t share = link.window;
   if (!backlogged || !own->second.of_catalog) share /= demands.size() + (known ? 0 : 1);
-  // A session has two requests in flight, and a small append waits for both responses.
+  // A session has two requests in flight, and a small append queues behind both responses.
   if (std::holds_alternative<Lane>(flow)) share /= 2;
   size_t bytes = std::min(share, link.window / rules.lane_count * lanes);
   if (backlogged) {
@@ -54,6 +54,7 @@ PeerWindows::Budget PeerWindows::Ask(const Rules& rules, const ReplicaKey& peer,
 void PeerWindows::End(const Rules& rules, const Budget& budget,
                       const std::optional<Arrival>& arrival, MonoTime now) {
   const Duration took = std::max(now - budget.at, Duration(1));
+  const Duration horizon = rules.fetch_timeout / 4;
   const bool late = took > rules.fetch_timeout / 2;
   MutexLock lock(&mutex_);
   Link& link = LinkTo(rules, budget.peer, now);
@@ -66,7 +67,7 @@ void PeerWindows::End(const Rules& rules, const Budget& budget,
       const auto own = link.demands.find(budget.flow);
       if (own != link.demands.end() && own->second.bytes == 0) link.demands.erase(own);
       // The last chunk of a batch is short, but shows that the window was too small for the batch.
-      if (!arrival->has_chunk || late) return;
+      if (!arrival->has_chunk || took >= horizon) return;
     }
     if (arrival->may_have_waited) return;
   } else {
@@ -75,17 +76,20 @@ void PeerWindows::End(const Rules& rules, const Budget& budget,
     if (!budget.backlogged) return;
   }
   const uint64_t arrived = link.arrived - std::min(link.arrived, budget.arrived_before);
-  const Duration horizon = rules.fetch_timeout / 4;
   const auto carried_in = [&](Duration time) {
     const double share = static_cast<double>(horizon.count()) / static_cast<double>(time.count());
     return static_cast<size_t>(std::min(static_cast<double>(arrived) * share, kWindowMax));
   };
+  const size_t least = rules.limits.window_first / 4;
+  const size_t carried = carried_in(std::max(took - link.fastest, Duration(1)));
   if (late) {
-    link.window = std::min(link.window, std::max(carried_in(took), rules.limits.window_first / 4));
+    link.window = std::min(link.window, std::max(carried_in(took), least));
   } else if (took < horizon) {
     // A shaped link lets its first bytes pass at full speed, so one round trip at most doubles it.
-    const size_t carried = carried_in(std::max(took - link.fastest, Duration(1)));
     link.window = std::max(link.window, std::min(carried, 2 * budget.window));
+  } else {
+    // The peer may have been slow instead of the link, so one round trip at most halves it.
+    link.window = std::min(link.window, std::max({carried, budget.window / 2, least}));
   }
 }
 

@@ -107,7 +107,7 @@ TEST_F(FarLinkTest, OnePartitionCatchesUpFromTheDiskWithTheWholeBudget) {
   EXPECT_LE(round_trips, 35);
 }
 
-TEST_F(FarLinkTest, ASmallAppendWaitsForLittleMoreThanOneWindowOfOtherPartitions) {
+TEST_F(FarLinkTest, ASmallAppendWaitsForFiveShortResponsesAtMost) {
   Start(Ms(2), 33);
   cluster_->Kill(3);
   for (uint32_t i = 0; i < 32 * 32; ++i) (void)CommitMs(1 + i % 32, 50'000);
@@ -121,8 +121,9 @@ TEST_F(FarLinkTest, ASmallAppendWaitsForLittleMoreThanOneWindowOfOtherPartitions
     cluster_->Advance(Ms(70 * i));
   }
   ASSERT_LT(cluster_->Carried(3), 32u * 32 * 50'000) << "the backlog is gone";
-  // A window takes 500 ms. The two responses in flight fill one, and the append's own is a third.
-  EXPECT_LE(longest, 900);
+  // A window takes about 500 ms, and a response is half of one. The append waits for a request, for
+  // the two responses in flight, and its acknowledgement for a free request.
+  EXPECT_LE(longest, 1'800);
 }
 
 }  // namespace
