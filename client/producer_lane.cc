@@ -307,6 +307,7 @@ void ProducerLane::Conclude(const ProducerBatchPointer& batch) {
   if (batch->request.has_expected_offset() && !batch->request.same_keys()) {
     failed.expected_offset = Offset(batch->request.expected_offset());
   }
+  failed.has_producers_topic_id = identity_.topic_id.has_value() || !batch->request.has_topic_id();
   const ProducerVerdict verdict = JudgeFailure(error, failed);
   if (verdict.resync == Resync::kEnd && phase_ != Phase::kEnded) {
     const bool judged = error.origin == Error::Origin::kServer && ProvesRefusal(error);

@@ -33,7 +33,7 @@ bool ProvesRefused(const Error& error, const FailedBatch& batch) {
 }  // namespace
 
 ProducerVerdict JudgeFailure(const Error& error, const FailedBatch& batch) {
-  if (error.reason == v1::ERROR_REASON_TOPIC_REPLACED) {
+  if (error.reason == v1::ERROR_REASON_TOPIC_REPLACED && batch.has_producers_topic_id) {
     return {ProvesRefused(error, batch) ? BatchFate::kRefused : BatchFate::kUnknown, Resync::kEnd};
   }
   const bool fenced = error.reason == v1::ERROR_REASON_PRODUCER_FENCED ||

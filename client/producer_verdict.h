@@ -57,6 +57,8 @@ struct FailedBatch {
   size_t appends = 1;
   int64_t base_sequence = 0;
   std::optional<Offset> expected_offset = {};
+  // False if the producer is bound to no topic id, so that the batch has named only its own.
+  bool has_producers_topic_id = true;
 };
 
 // The verdict over a batch that will not be sent again as it is.

@@ -254,6 +254,16 @@ TEST_F(ProducerTest, CompareAndSet_IsAConflictOnlyWithoutAnAttemptInDoubt) {
   EXPECT_FALSE(IsConflict(outcome));
 }
 
+TEST_F(ProducerTest, CompareAndSet_OfAReplacedTopicDoesNotEndANewProducer) {
+  Producer producer(*client_);
+  node_.append.Then(
+      FailWith({google::rpc::FAILED_PRECONDITION, "TOPIC_REPLACED", "", {{"outcome", "refused"}}}));
+  EXPECT_EQ(LetterOf(producer.AppendAndWait(
+                CompareAndSet({kOrders, "k", {}, {}, Offset(0), {}, 17}, "v"))),
+            'R');
+  EXPECT_EQ(LetterOf(producer.AppendAndWait(SpecOf("a"))), 'C');
+}
+
 TEST_F(ProducerTest, CompareAndSet_OfAnotherTopicIdIsRefusedUnsent) {
   ProducerOptions options;
   options.topic_ids[kOrders.topic] = 18;

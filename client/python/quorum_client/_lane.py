@@ -325,7 +325,9 @@ class Lane:
             self._queue.extendleft(reversed(appends))
             await asyncio.sleep(_PAUSE_SECONDS)
             return
-        if error.reason == "TOPIC_REPLACED" or (named and error.reason in _STALE_ID):
+        # A producer without a topic id has sent that of a state, which says nothing about its own.
+        replaced = error.reason == "TOPIC_REPLACED" and self._topic in self._shared.topic_ids
+        if replaced or (named and error.reason in _STALE_ID):
             self._end = refused(error)
         elif named and not absent:
             self._end = RefusedError(

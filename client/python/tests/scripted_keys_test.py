@@ -74,6 +74,12 @@ class CompareAndSetTest(Scripted):
                                 (True, 5, 3, [(b"k", False), (b"j", True)]),
                                 (False, 0, 0, [(b"y", True)])])
 
+    def test_a_state_of_a_replaced_topic_does_not_end_a_new_producer(self) -> None:
+        update = self.connect().producer().compare_and_set
+        self.node.appends.append(refuse("TOPIC_REPLACED"))
+        self.assertRaisesRegex(RefusedError, "TOPIC_REPLACED", update, STATE, "v")
+        update(STATE, "v")
+
     def test_bad_input_is_refused_unsent(self) -> None:
         update = self.connect().producer(topic_ids={"t": 7}).compare_and_set
         restored = dataclasses.replace(STATE, position=Position(5, 3, 8))
