@@ -36,6 +36,9 @@ class VerdictTest(unittest.TestCase):
             with self.subTest(name):
                 self.assertEqual(verdicts(DISK, shape), [])
 
+    def test_a_leak_on_top_of_a_high_level_fails(self):
+        self.assertTrue(self.fails(RSS, lambda time: 250 + 150 * time / HOUR))
+
     def test_steady_growth_fails_in_each_series(self):
         for series in JUDGED:
             with self.subTest(series.name):

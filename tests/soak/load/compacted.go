@@ -34,6 +34,9 @@ type compactedTopic struct {
 	// By partition: the numbers that were acknowledged, and the highest one that was sent.
 	acked []map[int]bool
 	sent  []int
+	// When each partition has last acknowledged a write, and when the members have stopped.
+	ackedAt []time.Time
+	stopped time.Time
 }
 
 func newCompactedTopic(
@@ -46,7 +49,8 @@ func newCompactedTopic(
 	create(client, name, partitions, config)
 	t := &compactedTopic{
 		name: name, valueSize: valueSize, sent: make([]int, partitions),
-		period: time.Second * time.Duration(partitions) / time.Duration(writesPerSecond),
+		ackedAt: make([]time.Time, partitions),
+		period:  time.Second * time.Duration(partitions) / time.Duration(writesPerSecond),
 	}
 	for range partitions {
 		t.acked = append(t.acked, map[int]bool{})
@@ -79,6 +83,7 @@ func (t *compactedTopic) run(ctx context.Context) {
 		})
 	}
 	group.Wait()
+	t.stopped = time.Now()
 }
 
 func (t *compactedTopic) lead(ctx context.Context, life time.Duration) {
@@ -126,6 +131,7 @@ func (t *compactedTopic) noteAcked(partition uint32, number int) {
 		log.Fatalf("%s:%d has acknowledged write %d twice, so one is lost", t.name, partition, number)
 	}
 	t.acked[partition][number] = true
+	t.ackedAt[partition] = time.Now()
 }
 
 func highest(rows map[string][]byte) (number int) {
@@ -165,6 +171,9 @@ func (t *compactedTopic) check(client *quorum.Client) {
 		if len(numbers) == 0 || last > t.sent[partition] {
 			log.Fatalf("%s:%d ends with write %d, but %d were sent and %d acknowledged",
 				t.name, partition, last, t.sent[partition], len(numbers))
+		}
+		if silent := t.stopped.Sub(t.ackedAt[partition]); silent > 2*t.period+5*time.Minute {
+			log.Fatalf("%s:%d has acknowledged no write in the last %v", t.name, partition, silent)
 		}
 		for number := range numbers {
 			if number > last {
