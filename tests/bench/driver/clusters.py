@@ -335,6 +335,8 @@ class KafkaTuning:
     # A broker fsyncs the partitions of one request in turn, so more connections may be faster.
     producers: int = 1
     linger_ms: int = 0
+    # A broker works on one request of a connection at a time, and more make smaller batches.
+    in_flight: int = 1
 
 
 class Kafka(Peer):
@@ -377,9 +379,7 @@ class Kafka(Peer):
         return [*self._java(), "Client"]
 
     def settings(self, load: Load) -> str:
-        # A broker works on one request of a connection at a time. More requests on their way would
-        # only make the batches smaller, and each of them costs a sync.
-        producer = "acks=all max.in.flight.requests.per.connection=1"
+        producer = f"acks=all max.in.flight.requests.per.connection={self.tuning.in_flight}"
         # Each open batch takes its full size from the producer's 32 MiB.
         batch_bytes = 524288 if load.partitions == 1 else 16384
         flush_messages = 2**63 - 1 if load.client == self.NO_FSYNC else 1

@@ -172,8 +172,11 @@ def _catch_up_seconds(cluster: Far) -> float:
         time.sleep(0.02)
     cluster.start(away)
     began = asked = time.monotonic()
+    copying = False
     while (position := cluster.position(away)) < before + LAG_RECORDS:
-        if position <= before:
+        # A failed status request gives 0, also in the middle of the copy.
+        copying = copying or position > before
+        if not copying:
             began = asked
         if asked > deadline:
             raise cluster.nodes[away].failure("has not caught up")

@@ -47,11 +47,12 @@ def method(runs: Sequence[Run]) -> list[str]:
     if kafka := [run for run in runs if "tuning" in run]:
         text += f" Kafka has warmed up for {_range(run['warmup_seconds'] for run in kafka)} s."
     rows = [[label, who, *(str(run["tuning"][name])
-                           for name in ("fetchers", "producers", "linger_ms"))]
+                           for name in ("fetchers", "producers", "linger_ms", "in_flight"))]
             for label, loads in by_load(kafka).items() if loads[0]["load"]["partitions"] > 1
             for who, (run, *_) in by_player(loads).items()]
     return [textwrap.fill(text, 140), "",
-            *table(["load", "system", "`num.replica.fetchers`", "producers", "`linger.ms`"], rows)]
+            *table(["load", "system", "`num.replica.fetchers`", "producers", "`linger.ms`",
+                    "requests in flight"], rows)]
 
 
 def ratios(runs: Sequence[Run]) -> list[str]:

@@ -86,12 +86,13 @@ class PageTest(unittest.TestCase):
             ["Quorum, Append", "2,000"], ["Kafka", "1,000"], ["Kafka, no fsync", "9,000"]])
 
     def test_the_method_is_that_of_the_runs(self):
-        tuning = {"fetchers": 4, "producers": 1, "linger_ms": 2}
+        tuning = {"fetchers": 4, "producers": 1, "linger_ms": 2, "in_flight": 5}
         runs = [load("kafka", 1, "writers", {"partitions": 16}, tuning=tuning, warmup_seconds=45.0)
                 ] * 3 + [load("etcd", 1, "writers", seconds=5.01)] * 4
         for words in ("median of 3 to 4 rounds", "for 2 to 5 s", "warmed up for 45 s"):
             self.assertIn(words, text_of(runs))
-        self.assertEqual([row[1:] for row in rows_of(runs, "method")], [["Kafka", "4", "1", "2"]])
+        self.assertEqual([row[1:] for row in rows_of(runs, "method")],
+                         [["Kafka", "4", "1", "2", "5"]])
 
     def test_the_summary_has_a_column_for_each_system_and_etcd_at_its_default(self):
         runs = [load("quorum", 1000, "writers", {"client": "go-producer"}),

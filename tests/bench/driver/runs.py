@@ -18,7 +18,8 @@ FETCH_TIMEOUT_MS = 2000
 # The timeouts that docs/operations/sizing.md advises for zones.
 ZONES_TIMEOUT_MS = 600
 ZONES_FLAGS = (f"--fetch-timeout-ms={ZONES_TIMEOUT_MS}", f"--request-timeout-ms={ZONES_TIMEOUT_MS}",
-               "--election-timeout-ms=300", "--fetch-max-wait-ms=150")
+               "--election-timeout-ms=300", "--election-backoff-max-ms=300",
+               "--fetch-max-wait-ms=150")
 MEMORY_MAX_MIB = 96
 
 

@@ -28,7 +28,8 @@ WARMUP_SECONDS = 0.7
 # A cell whose client is silent for so much longer than its load has failed.
 GRACE_SECONDS = 60
 # Kafka tries these changes one after the other, and keeps each that raises its rate.
-KAFKA_TRIALS = ({"fetchers": 4}, {"fetchers": 8}, {"producers": 4}, {"linger_ms": 2})
+KAFKA_TRIALS = ({"fetchers": 4}, {"fetchers": 8}, {"producers": 4}, {"linger_ms": 2},
+                {"in_flight": 5})
 
 
 def _clusters(session: Session, load: Load) -> list[Cluster]:
@@ -64,7 +65,8 @@ def tune(session: Session, kafka: Kafka, load: Load) -> KafkaTuning:
         return found
 
     best = rate(KafkaTuning()), KafkaTuning()
-    for change in KAFKA_TRIALS:
+    # One partition has one fetcher.
+    for change in KAFKA_TRIALS[2 if load.partitions == 1 else 0:]:
         tuning = replace(best[1], **change)
         best = max(best, (rate(tuning), tuning), key=lambda trial: trial[0])
     return best[1]
@@ -78,12 +80,15 @@ def _kafka(session: Session, kafka: Kafka) -> None:
         for client in ("kafka", Kafka.NO_FSYNC):
             # Loads without fsync leave their writes to the next one.
             os.sync()
-            # On 1,000 partitions, too few calls of a writer would end within a trial.
-            trial = replace(SPREAD.get(min(count, 100), ONE), client=client)
-            if trial not in tunings:
-                tunings[trial] = tune(session, kafka, trial) if count > 1 else KafkaTuning()
-            kafka.tuning = tunings[trial]
-            for load in session.turns([load for load in PLAYERS if load.partitions == count]):
+            loads = {}
+            for load in (load for load in PLAYERS if load.partitions == count):
+                # On 1,000 partitions, too few calls of a writer would end within a trial.
+                trial = replace(SPREAD.get(min(count, 100), load), client=client)
+                if trial not in tunings:
+                    tunings[trial] = KafkaTuning() if load == ONE else tune(session, kafka, trial)
+                loads[load] = tunings[trial]
+            for load in session.turns(list(loads)):
+                kafka.tuning = loads[load]
                 _measure(session, kafka, replace(load, client=client), tuning=asdict(kafka.tuning),
                          warmup_seconds=session.options.kafka_warmup)
 
