@@ -11,6 +11,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <type_traits>
 #include <vector>
 
 #include "absl/log/globals.h"
@@ -151,6 +152,7 @@ std::optional<CallError> ReadBatch(const Topic& topic, const Entry& entry,
   AddTo(transport::EntryOf(topic, entry, wire), &sent);
   v1::AppendBatchRequest::Topic received;
   CHECK(received.ParseFromString(sent.SerializeAsString())) << "a forwarded append is malformed";
+  CHECK(transport::TopicIdIn(received) == transport::TopicIdIn(topic));
   CHECK_EQ(ConditionsOf(received.partitions().at(0)), batch.conditions);
   CHECK(RecordsByProtobuf(received.partitions(0)) == records)
       << "a forwarded append has other records";
@@ -196,6 +198,12 @@ Rewritten CheckAppend(const transport::RequestParser& parser, const pb::Message&
         << "the records differ";
   });
   CHECK_EQ(index, wire.size());
+  ForEachBatch(*theirs, [](const auto& /*topic*/, const auto& entry) {
+    auto& owned = const_cast<std::decay_t<decltype(entry)>&>(entry);
+    owned.clear_records();
+    owned.clear_text_records();
+  });
+  CHECK(ours->SerializeAsString() == theirs->SerializeAsString()) << "the other fields differ";
   return std::string(input);
 }
 
