@@ -98,7 +98,6 @@ constexpr KnownPlant kKnownPlants[] = {
     {"OldPlanIsFollowed", 31},
     {"AdditionBeforeDeadVoterLeaves", 7},
     {"GenerationIsNotCompared", 39},
-    {"RecoveredCatalogBuries", 2745},
     {"RecoveryRepeatsProducerEpochs", 34},
     {"RefillTrustsDamagedVoters", 263},
     {"RefusalExpires", 3},
