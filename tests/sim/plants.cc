@@ -98,6 +98,7 @@ constexpr KnownPlant kKnownPlants[] = {
     {"OldPlanIsFollowed", 31},
     {"AdditionBeforeDeadVoterLeaves", 7},
     {"GenerationIsNotCompared", 39},
+    {"RecoveredCatalogBuries", 5035},
     {"RecoveryRepeatsProducerEpochs", 34},
     {"RefillTrustsDamagedVoters", 263},
     {"RefusalExpires", 3},
