@@ -75,7 +75,9 @@ class TuningTest(FolderTest):
                 return {"records_per_second": records}
 
         session = Session(options.parse([]), Place(self.folder, 0), [], {})
-        self.assertEqual(writers.tune(session, Model("kafka", Path(), session.place), Load()),
+        kafka = Model("kafka", Path(), session.place)
+        self.assertEqual(writers.tune(session, kafka, Load()), KafkaTuning(linger_ms=2))
+        self.assertEqual(writers.tune(session, kafka, Load(partitions=16)),
                          KafkaTuning(fetchers=4, producers=1, linger_ms=2))
 
 
