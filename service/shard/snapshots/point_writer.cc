@@ -46,7 +46,8 @@ bool PointWriter::AdoptOwnStart(const HostedReplica& hosted, Steps& steps) const
   const Adoption& logged = hosted.points().Newest()->adopted;
   const Adoption adopt{std::max(logged.start, own.point().offset),
                        Replaces(own.image, logged.image) ? own.image : logged.image};
-  if (adopt == logged) return false;
+  // A log can end below its image only after most disks have lost committed records.
+  if (adopt == logged || adopt.image.end > hosted.replica.log().end()) return false;
   Append(hosted, steps, std::nullopt, adopt);
   return true;
 }
