@@ -64,7 +64,7 @@ func create(nodes, name string, config map[string]string) topic {
 		if err == nil || errors.Is(err, quorum.ErrTopicExists) {
 			break
 		}
-		if ctx.Err() != nil {
+		if ctx.Err() != nil || quorum.Reason(err) == "INVALID_REQUEST" {
 			log.Fatal(err)
 		}
 		time.Sleep(100 * time.Millisecond)
@@ -182,7 +182,7 @@ func main() {
 	nodes, length := os.Args[1], must(time.ParseDuration(os.Args[2]+"s"))
 	rand.Read(value)
 	few := create(nodes, "few",
-		map[string]string{"cleanup.policy": "compact", "segment.bytes": "1MiB"})
+		map[string]string{"cleanup.policy": "compact", "segment.bytes": "1048576"})
 	many := create(nodes, "many", map[string]string{"cleanup.policy": "compact"})
 	other := create(nodes, "other", nil)
 	result := map[string]figures{}
