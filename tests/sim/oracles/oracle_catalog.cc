@@ -346,6 +346,12 @@ void CatalogOracle::CheckBirth(const ProcessId& process, const storage::BirthRep
   }
 }
 
+void CatalogOracle::BeforeRecovery(PartitionId partition) {
+  const std::vector<LoggedVoters>& sets = oracle_.Committed(partition).voter_sets();
+  std::vector<LoggedVoters>& kept = sets_before_recoveries_[partition];
+  kept.insert(kept.end(), sets.begin(), sets.end());
+}
+
 void CatalogOracle::CheckBurial(const ProcessId& process, const storage::BuryReplica& burial) {
   statistics_.Add(Counter::kBurials);
   if (forgotten_.count(burial.partition) > 0) {
@@ -367,9 +373,12 @@ void CatalogOracle::CheckBurial(const ProcessId& process, const storage::BuryRep
   const auto releases = [&](const LoggedVoters& set) {
     return set.voters.plan_version() >= without->first && !set.voters.Contains(process.key);
   };
-  if (burial.partition != kMetadataPartition && without != plans.end() &&
-      std::any_of(sets.begin(), sets.end(), releases)) {
-    return;
+  if (burial.partition != kMetadataPartition && without != plans.end()) {
+    if (std::any_of(sets.begin(), sets.end(), releases)) return;
+    // The record that removed it was committed, and a recovery has given it up.
+    const std::vector<LoggedVoters>& lost = sets_before_recoveries_[burial.partition];
+    const bool votes = !sets.empty() && sets.back().voters.Contains(process.key);
+    if (!votes && std::any_of(lost.begin(), lost.end(), releases)) return;
   }
   failure_.Report("I23", ToText(burial.partition), " ", ToText(process.key),
                   " is buried, and no committed record has deleted or removed it");

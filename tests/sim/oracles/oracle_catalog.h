@@ -41,6 +41,7 @@
 #include "storage/api/write_set.h"
 #include "tests/sim/disk/memory_image.h"
 #include "tests/sim/oracles/oracle.h"
+#include "tests/sim/oracles/replica_log.h"
 #include "tests/sim/world/failure.h"
 #include "tests/sim/world/statistics.h"
 
@@ -116,6 +117,9 @@ class CatalogOracle {
   bool WasDeleted(TopicId topic) const { return ever_deleted_.count(topic) > 0; }
   // Whether a record, which may be lost by now, has given this node id to this directory.
   bool HasNamed(const ReplicaKey& key) const { return named_.count(key) > 0; }
+  // Call this before a recovery cuts the committed log of the partition.
+  void BeforeRecovery(PartitionId partition);
+
   // The highest format level that a node may store. A recovery raises it before the catalog does.
   uint32_t AllowedLevel() const;
   const std::map<TopicId, TopicFact>& topics() const { return topics_; }
@@ -159,6 +163,7 @@ class CatalogOracle {
   std::map<PartitionId, PartitionFact> forgotten_;
   // The assignments before the recoveries of the catalog. Some of them are lost.
   std::map<PartitionId, std::map<Offset, std::vector<ReplicaKey>>> earlier_plans_;
+  std::map<PartitionId, std::vector<LoggedVoters>> sets_before_recoveries_;
   std::map<TopicId, TopicFact> topics_;
   std::set<std::pair<PartitionId, ReplicaKey>> born_;
   std::set<ReplicaKey> retired_;

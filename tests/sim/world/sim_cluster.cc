@@ -123,6 +123,7 @@ void SimCluster::OnRecovered(const RecoveryPlan& plan) {
   std::optional<Offset> catalog_lost_from;
   for (const PlannedRecovery& planned : plan.partitions) {
     const PartitionId partition = planned.partition;
+    catalog_.BeforeRecovery(partition);
     const Offset from = oracle_.OnRecovered(planned, node(planned.base.id.value()).disk().image());
     clients_.OnRecovered(partition, from);
     producer_oracle_.OnRecovered(partition, from);
