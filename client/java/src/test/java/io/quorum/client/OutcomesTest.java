@@ -227,7 +227,7 @@ class OutcomesTest {
     KeyState state = absentKey();
     var update = supplyAsync(() -> producer.compareAndDelete(state, NewRecord.of("j", "")));
     var first = node.expect("1/0/0 [k, j]");
-    var later = send(producer.partition(0), "later");
+    var later = send(producer.partition(state.partition()), "later");
     // The refused batch goes back into the queue, where the later append waits.
     first.refuse("NOT_LEADER");
     var second = node.expect("1/0/0 [k, j]");
