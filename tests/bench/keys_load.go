@@ -70,7 +70,13 @@ func create(nodes, name string, config map[string]string) topic {
 		time.Sleep(100 * time.Millisecond)
 	}
 	anyNode := pb.NewLogServiceClient(client.Conn())
-	first := must(quorum.Retry(ctx, anyNode.Append, topic{name: name}.request(0, 1)))
+	first, err := quorum.Retry(ctx, anyNode.Append, topic{name: name}.request(0, 1))
+	// That node may not know the topic yet.
+	for quorum.Reason(err) == "UNKNOWN_TOPIC_OR_PARTITION" && ctx.Err() == nil {
+		time.Sleep(100 * time.Millisecond)
+		first, err = quorum.Retry(ctx, anyNode.Append, topic{name: name}.request(0, 1))
+	}
+	must(first, err)
 	leader := strings.Split(nodes, ",")[first.GetLeaderId()-1]
 	return topic{name, pb.NewLogServiceClient(must(quorum.Dial(leader, quorum.WithDirect())))}
 }
