@@ -56,9 +56,8 @@ class ChangingClusterTest(BackupCase):
         self.cluster.kill(3)
         self.ctl("offsets orders")
         for target in ("--to=saved", "--into=series --keep=1"):
-            # On a busy machine, the last attempt may end before the node has named the partition.
             self.assertRegex(self.ctl(f"backup --all {target} --timeout=4s", code=4),
-                             r"scratch is left out: (.*scratch:\d|DEADLINE_EXCEEDED)")
+                             r"scratch is left out: .*scratch:\d")
         self.assertIn("lacks topics", self.outputs("verify series")[1])
         self.assertIn("older backup", self.ctl("restore scratch --from=series", code=3))
         self.ctl("restore orders --from=saved --as=copy --replicas=1")
