@@ -44,7 +44,7 @@ LAYERS = {
     "service/rpc/": _RPC,
     "service/frontend/": _RPC + ["service/frontend/", "service/lead/"],
     "service/transport/runtime/": _RUNTIME,
-    "service/transport/gate/": _RUNTIME + ["service/transport/gate/"],
+    "service/transport/authorizer/": _RUNTIME + ["service/transport/authorizer/"],
     "service/transport/peers/": _RUNTIME + ["service/transport/peers/"],
     "service/transport/listener/": _RUNTIME + ["service/transport/listener/"],
     "service/server/": ["service/", "storage/", "quorum/"],
@@ -85,7 +85,7 @@ LIBRARIES = {
     re.compile(r"^rocksdb/"): ["storage/rocksdb/"],
     re.compile(r"^(prometheus/|microhttpd)"): ["service/server/"],
     re.compile(r"^(CLI/|nlohmann/)"): [
-        "service/base/json/", "service/access/", "service/transport/gate/", "service/server/",
+        "service/base/json/", "service/access/", "service/transport/authorizer/", "service/server/",
         "client/",
     ],
     re.compile(r"^gflags/"): ["service/server/", "client/"],

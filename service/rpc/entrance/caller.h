@@ -1,6 +1,6 @@
 // Caller is the principal of one call on a node with TLS, as the authorizer
-// (service/transport/gate) has authenticated it. A handler needs it only to filter a list, because
-// Service (service.h) does all other checks.
+// (service/transport/authorizer) has authenticated it. A handler needs it only to filter a list,
+// because Service (service.h) does all other checks.
 //
 // Lifecycle: `principal` and `is_node` are valid after the end of the call too. Thread: any.
 

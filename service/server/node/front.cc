@@ -53,30 +53,31 @@ std::vector<std::string> MethodPaths() {
 
 // Connects the authorizer to the node's metadata, keys, certificates and log. Returns null without
 // TLS. May block on the JWKS file.
-std::shared_ptr<transport::Gate> MakeGate(const Front::Parts& parts) {
+std::shared_ptr<transport::Authorizer> MakeAuthorizer(const Front::Parts& parts) {
   NodeSecurity* const security = parts.security;
   if (security == nullptr) return nullptr;
   const transport::SecurityConfig& config = security->config();
-  auto gate = std::make_shared<transport::Gate>(
-      transport::GateParts{config, parts.node.node, parts.catalog.Access(), parts.clock,
-                           [security] { return security->Validities(); }, LogAuditLine});
-  if (config.jwt_keys_file.empty()) return gate;
+  auto authorizer = std::make_shared<transport::Authorizer>(
+      transport::AuthorizerParts{config, parts.node.node, parts.catalog.Access(), parts.clock,
+                                 [security] { return security->Validities(); }, LogAuditLine});
+  if (config.jwt_keys_file.empty()) return authorizer;
   const access::JwtClaims claims{config.jwt_issuer, config.jwt_audience};
   // A node whose file is faulty from the start refuses each JWT for its key.
-  gate->state().SetJwts(std::make_shared<const access::JwtVerifier>(access::KeySet(), claims));
-  security->WatchJwtKeys([weak = std::weak_ptr(gate), claims](const std::string& text) {
+  authorizer->state().SetJwts(
+      std::make_shared<const access::JwtVerifier>(access::KeySet(), claims));
+  security->WatchJwtKeys([weak = std::weak_ptr(authorizer), claims](const std::string& text) {
     absl::StatusOr<access::KeySet> keys = access::KeySet::Parse(text);
     if (!keys.ok()) return keys.status();
-    if (const std::shared_ptr<transport::Gate> open = weak.lock()) {
+    if (const std::shared_ptr<transport::Authorizer> open = weak.lock()) {
       open->state().SetJwts(std::make_shared<const access::JwtVerifier>(*std::move(keys), claims));
     }
     return absl::OkStatus();
   });
-  return gate;
+  return authorizer;
 }
 
-void AddCounts(const transport::Gate& gate, CredentialStats* stats) {
-  const transport::GateState& state = gate.state();
+void AddCounts(const transport::Authorizer& authorizer, CredentialStats* stats) {
+  const transport::AuthorizerState& state = authorizer.state();
   for (size_t i = 0; i < state.decisions.size(); ++i) {
     stats->decisions[Name(static_cast<transport::Decision>(i))] = state.decisions.at(i).load();
   }
@@ -116,17 +117,17 @@ Front::Front(const ServeConfig& config, const Parts& parts)
       reflection_v1_(transport::ServiceNames()),
       reflection_v1alpha_(transport::ServiceNames()),
       security_(parts.security),
-      gate_(MakeGate(parts)) {
+      authorizer_(MakeAuthorizer(parts)) {
   admin_service_.AddDescribeNode([this, config, stats = parts.stats](bool with_details) {
     return Describe(config, AddStats(stats()), with_details);
   });
   admin_service_.AddSetStopNotice(
       [&notice = parts.stop_notice](auto stage) { notice.Set(StageOf(stage)); });
-  if (gate_ == nullptr) return;
+  if (authorizer_ == nullptr) return;
   if (config.kube_keys.has_value()) {
-    kube_keys_ = std::make_unique<KubeKeys>(*config.kube_keys, gate_->state());
+    kube_keys_ = std::make_unique<KubeKeys>(*config.kube_keys, authorizer_->state());
   }
-  for (transport::Service* service : Services()) gate_->Guard(*service);
+  for (transport::Service* service : Services()) authorizer_->Guard(*service);
 }
 
 std::vector<transport::Service*> Front::Services() {
@@ -153,9 +154,9 @@ NodeStats Front::AddStats(NodeStats stats) const {
     const auto use = static_cast<transport::MemoryUse>(i);
     stats.memory.push_back({transport::Name(use), memory.Held(use), memory.ShareOf(use)});
   }
-  if (gate_ == nullptr) return stats;
+  if (authorizer_ == nullptr) return stats;
   CredentialStats& credentials = stats.credentials.emplace(security_->Stats());
-  AddCounts(*gate_, &credentials);
+  AddCounts(*authorizer_, &credentials);
   std::string fault = kube_keys_ == nullptr ? "" : kube_keys_->fault();
   if (!fault.empty()) credentials.faults.push_back(std::move(fault));
   return stats;

@@ -29,7 +29,7 @@
 #include "service/server/node/node_security.h"
 #include "service/server/node/server_config.h"
 #include "service/shard/api/shard_api.h"
-#include "service/transport/gate/gate.h"
+#include "service/transport/authorizer/authorizer.h"
 #include "service/transport/listener/error_counts.h"
 #include "service/transport/listener/grpc_server.h"
 #include "service/transport/listener/health_service.h"
@@ -114,7 +114,7 @@ class Front {
   transport::ReflectionV1Alpha reflection_v1alpha_;
   // Both are null without TLS.
   const NodeSecurity* const security_;
-  const std::shared_ptr<transport::Gate> gate_;
+  const std::shared_ptr<transport::Authorizer> authorizer_;
   // Null without --jwt-kube-api.
   std::unique_ptr<KubeKeys> kube_keys_;
   std::unique_ptr<transport::GrpcServer> server_;

@@ -23,11 +23,13 @@ constexpr size_t kWantedKeysMax = 100;
 
 }  // namespace
 
-KubeKeys::KubeKeys(KubeKeysConfig config, transport::GateState& gate)
-    : config_(std::move(config)), gate_(gate), fetched_at_(gate.clock.Now() - kKeyFetchPeriod) {
-  gate_.SetJwts(std::make_shared<const access::JwtVerifier>(
+KubeKeys::KubeKeys(KubeKeysConfig config, transport::AuthorizerState& authorizer)
+    : config_(std::move(config)),
+      authorizer_(authorizer),
+      fetched_at_(authorizer.clock.Now() - kKeyFetchPeriod) {
+  authorizer_.SetJwts(std::make_shared<const access::JwtVerifier>(
       access::KeySet(), access::JwtClaims{config_.issuer, config_.audience}));
-  gate_.may_find_key = [this](const std::string& refusal) { return MayFind(refusal); };
+  authorizer_.may_find_key = [this](const std::string& refusal) { return MayFind(refusal); };
   thread_.Start("kube-keys");
 }
 
@@ -47,10 +49,10 @@ MonoTime KubeKeys::Round() {
   {
     MutexLock lock(&mutex_);
     const MonoTime due = fetched_at_ + (wanted_.empty() ? kKeyFetchPeriod : kKeyFetchPauseMin);
-    if (gate_.clock.Now() < due) return due;
+    if (authorizer_.clock.Now() < due) return due;
     wanted.swap(wanted_);
   }
-  fetched_at_ = gate_.clock.Now();
+  fetched_at_ = authorizer_.clock.Now();
   const absl::StatusOr<bool> changed = Fetch();
   const std::string fault = changed.ok()
                                 ? ""
@@ -80,7 +82,7 @@ absl::StatusOr<bool> KubeKeys::Fetch() {
     return absl::UnavailableError(absl::StrCat("the answer ", keys.status().message()));
   }
   LOG(INFO) << "this node uses a new key set of the apiserver for JWTs: keys=" << keys->size();
-  gate_.SetJwts(std::make_shared<const access::JwtVerifier>(
+  authorizer_.SetJwts(std::make_shared<const access::JwtVerifier>(
       *std::move(keys), access::JwtClaims{config_.issuer, config_.audience}));
   in_use_ = reply->body;
   return true;

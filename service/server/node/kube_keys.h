@@ -1,5 +1,5 @@
-// KubeKeys gives the authorizer (Gate) the keys with which Kubernetes signs the tokens of service
-// accounts.
+// KubeKeys gives the authorizer (Authorizer) the keys with which Kubernetes signs the tokens of
+// service accounts.
 //
 // It fetches them regularly, so that a retired key stops working. But a token of a new key can
 // arrive before the next fetch, and most calls do not survive UNAUTHENTICATED. So such a token
@@ -22,27 +22,27 @@
 #include "service/base/time.h"
 #include "service/server/node/server_config.h"
 #include "service/server/process/loop_thread.h"
-#include "service/transport/gate/gate_state.h"
+#include "service/transport/authorizer/authorizer_state.h"
 
 namespace quorum::server {
 
 class KubeKeys {
  public:
-  // `gate` must have no call yet, must outlive the object, and gets no call after its end.
-  KubeKeys(KubeKeysConfig config, transport::GateState& gate);
+  // `authorizer` must have no call yet, must outlive the object, and gets no call after its end.
+  KubeKeys(KubeKeysConfig config, transport::AuthorizerState& authorizer);
 
   // Why the last fetch has failed, for people. Empty if it has worked.
   std::string fault() const;
 
  private:
-  // See GateState::may_find_key.
+  // See AuthorizerState::may_find_key.
   bool MayFind(const std::string& refusal);
   MonoTime Round();
   // Returns whether the keys have changed.
   absl::StatusOr<bool> Fetch();
 
   const KubeKeysConfig config_;
-  transport::GateState& gate_;
+  transport::AuthorizerState& authorizer_;
   // Only for the thread: the start of the last fetch, and the key set in use.
   MonoTime fetched_at_;
   std::string in_use_;
@@ -54,7 +54,7 @@ class KubeKeys {
   std::set<std::string> absent_ ABSL_GUARDED_BY(mutex_);
   std::string fault_ ABSL_GUARDED_BY(mutex_);
 
-  LoopThread thread_{&gate_.clock, [this] { return Round(); }};
+  LoopThread thread_{&authorizer_.clock, [this] { return Round(); }};
 };
 
 }  // namespace quorum::server

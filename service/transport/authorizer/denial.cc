@@ -1,4 +1,4 @@
-#include "service/transport/gate/denial.h"
+#include "service/transport/authorizer/denial.h"
 
 #include <optional>
 

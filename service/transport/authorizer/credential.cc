@@ -1,4 +1,4 @@
-#include "service/transport/gate/credential.h"
+#include "service/transport/authorizer/credential.h"
 
 #include <optional>
 

@@ -1,4 +1,4 @@
-#include "service/transport/gate/guarded_call.h"
+#include "service/transport/authorizer/guarded_call.h"
 
 namespace quorum::transport {
 

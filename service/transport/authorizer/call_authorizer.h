@@ -30,15 +30,15 @@
 #include "service/rpc/call_error.h"
 #include "service/rpc/entrance/caller.h"
 #include "service/rpc/server_call.h"
-#include "service/transport/gate/credential.h"
-#include "service/transport/gate/gate_state.h"
-#include "service/transport/gate/method_rules.h"
+#include "service/transport/authorizer/authorizer_state.h"
+#include "service/transport/authorizer/credential.h"
+#include "service/transport/authorizer/method_rules.h"
 
 namespace quorum::transport {
 
 class CallAuthorizer final : public Caller {
  public:
-  CallAuthorizer(GateState& gate, const MethodRules& rules, const ServerCall& call);
+  CallAuthorizer(AuthorizerState& authorizer, const MethodRules& rules, const ServerCall& call);
 
   // The first check. If it returns an error, no other function may be called.
   std::optional<CallError> Admit();
@@ -110,7 +110,7 @@ class CallAuthorizer final : public Caller {
   AuditEntry EntryOf(Decision decision, std::string outcome) const;
   void WriteLine(std::string outcome) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
-  GateState& gate_;
+  AuthorizerState& authorizer_;
   const MethodRules& rules_;
   const ServerCall& call_;
   const Credential credential_;

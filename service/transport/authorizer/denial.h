@@ -8,7 +8,7 @@
 
 #include "service/access/table.h"
 #include "service/rpc/call_error.h"
-#include "service/transport/gate/method_rules.h"
+#include "service/transport/authorizer/method_rules.h"
 
 namespace quorum::transport {
 

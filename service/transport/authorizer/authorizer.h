@@ -1,7 +1,7 @@
-// Gate is the authorizer, which stands before every handler of a node with TLS. It authenticates
+// Authorizer stands before every handler of a node with TLS. It authenticates
 // the caller, checks the rights of the table in entrance/methods.cc, enforces the quotas of
 // principals, and writes the audit lines (docs/adr/0034-one-gate-for-rights.md). A node without TLS
-// has no gate.
+// has no authorizer.
 //
 // Lifecycle: it must outlive the gRPC servers. Thread: Guard before they start; the rest from any.
 
@@ -15,32 +15,32 @@
 #include "service/access/jwt.h"
 #include "service/rpc/entrance/service.h"
 #include "service/rpc/server_call.h"
-#include "service/transport/gate/gate_state.h"
-#include "service/transport/gate/guarded_call.h"
-#include "service/transport/gate/method_rules.h"
+#include "service/transport/authorizer/authorizer_state.h"
+#include "service/transport/authorizer/guarded_call.h"
+#include "service/transport/authorizer/method_rules.h"
 #include "service/transport/runtime/poller.h"
 
 namespace quorum::transport {
 
-class Gate {
+class Authorizer {
  public:
-  explicit Gate(GateParts parts);
-  ~Gate();
-  Gate(const Gate&) = delete;
-  Gate& operator=(const Gate&) = delete;
+  explicit Authorizer(AuthorizerParts parts);
+  ~Authorizer();
+  Authorizer(const Authorizer&) = delete;
+  Authorizer& operator=(const Authorizer&) = delete;
 
-  // Puts the gate before all handlers of the service.
+  // Puts the authorizer before all handlers of the service.
   void Guard(Service& service);
 
-  GateState& state() { return state_; }
-  const GateState& state() const { return state_; }
+  AuthorizerState& state() { return state_; }
+  const AuthorizerState& state() const { return state_; }
 
  private:
   class AuditTimer;
 
   void Enter(const MethodRules& rules, const Service::Handler& handler, ServerCall& call);
 
-  GateState state_;
+  AuthorizerState state_;
   std::list<MethodRules> rules_;
   std::map<const Poller*, std::shared_ptr<StreamRound>> rounds_;
   const std::shared_ptr<AuditTimer> audit_timer_;

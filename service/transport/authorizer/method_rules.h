@@ -1,6 +1,7 @@
 // MethodRules is one row of the table of methods, with its paths resolved against the schema. It
-// finds in a parsed request what the row speaks of, through protobuf's reflection. So the gate
-// judges the very object that the handler executes, and needs no code for any single method.
+// finds in a parsed request what the row speaks of, through protobuf's reflection. So the
+// authorizer judges the very object that the handler executes, and needs no code for any single
+// method.
 //
 // Thread: any; an object is constant after its construction.
 

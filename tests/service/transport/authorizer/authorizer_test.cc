@@ -1,5 +1,5 @@
-// The parts of the gate that depend on time, with a clock that the test moves.
-// tests/integration/security/rights_test.py and gate_test.py try the whole on real nodes.
+// The parts of the authorizer that depend on time, with a clock that the test moves.
+// tests/integration/security/rights_test.py and authorizer_test.py try the whole on real nodes.
 
 #include <gmock/gmock.h>
 #include <google/protobuf/text_format.h>
@@ -24,10 +24,10 @@
 #include "service/base/digest.h"
 #include "service/rpc/entrance/service.h"
 #include "service/rpc/messages.h"
-#include "service/transport/gate/audit_log.h"
-#include "service/transport/gate/call_authorizer.h"
-#include "service/transport/gate/guarded_call.h"
-#include "service/transport/gate/quota_ledger.h"
+#include "service/transport/authorizer/audit_log.h"
+#include "service/transport/authorizer/call_authorizer.h"
+#include "service/transport/authorizer/guarded_call.h"
+#include "service/transport/authorizer/quota_ledger.h"
 #include "tests/service/access/signer.h"
 
 namespace quorum::transport {
@@ -86,9 +86,9 @@ Message MessageOfText(const std::string& text) {
   return message;
 }
 
-class GateTest : public testing::Test {
+class AuthorizerTest : public testing::Test {
  protected:
-  GateTest() {
+  AuthorizerTest() {
     entries_.tokens["a"] = {"a", DigestOf(token_), clock_.WallTimeMs() + 60'000};
     entries_.grants = {{"token:a", access::Role::kManage, "orders"},
                        {"token:a", access::Role::kManage, "other"}};
@@ -98,7 +98,7 @@ class GateTest : public testing::Test {
   void Publish() { tables_.Set(std::make_shared<const access::Table>(entries_)); }
 
   std::unique_ptr<CallAuthorizer> OpenTail() {
-    auto tail = std::make_unique<CallAuthorizer>(gate_, tail_, call_);
+    auto tail = std::make_unique<CallAuthorizer>(authorizer_, tail_, call_);
     v1::TailRequest request;
     request.set_topic("orders");
     EXPECT_FALSE(tail->Admit().has_value());
@@ -117,7 +117,7 @@ class GateTest : public testing::Test {
     for (uint64_t offered = 0; offered < 100 * rate; offered += cost) {
       clock_.passed +=
           Duration(seconds(1)) * static_cast<int64_t>(cost) / static_cast<int64_t>(10 * rate);
-      CallAuthorizer caller(gate_, rules, call_);
+      CallAuthorizer caller(authorizer_, rules, call_);
       if (ReasonOf(caller.Admit()) == v1::ERROR_REASON_THROTTLED) continue;
       caller.NoteRequest(request);
       caller.NoteResponse(response);
@@ -154,11 +154,11 @@ class GateTest : public testing::Test {
   access::CurrentTable tables_;
   ArrivedCall call_{token_};
   std::vector<nlohmann::json> lines_;
-  GateState gate_{{config_, NodeId(1), tables_, clock_, nullptr,
-                   [this](const std::string& line) { TakeLine(line); }}};
+  AuthorizerState authorizer_{{config_, NodeId(1), tables_, clock_, nullptr,
+                               [this](const std::string& line) { TakeLine(line); }}};
 };
 
-TEST_F(GateTest, AServiceWithoutTheGateServesNoCallOverTls) {
+TEST_F(AuthorizerTest, AServiceWithoutTheAuthorizerServesNoCallOverTls) {
   struct Unguarded : Service {
     Unguarded() : Service("quorum.v1.LogService") {
       AddResponseStream<v1::TailRequest>("Tail", [](ServerCall&, const auto&) {});
@@ -168,7 +168,7 @@ TEST_F(GateTest, AServiceWithoutTheGateServesNoCallOverTls) {
   EXPECT_EQ(call_.code, grpc::StatusCode::INTERNAL);
 }
 
-TEST_F(GateTest, AStreamEndsInTheFirstRoundAfterARevocation) {
+TEST_F(AuthorizerTest, AStreamEndsInTheFirstRoundAfterARevocation) {
   EXPECT_LE(kStreamRoundPause, milliseconds(500));
   const auto tail = OpenTail();
   Publish();
@@ -178,7 +178,7 @@ TEST_F(GateTest, AStreamEndsInTheFirstRoundAfterARevocation) {
   EXPECT_EQ(ReasonOf(tail->RecheckStream()), v1::ERROR_REASON_ACCESS_DENIED);
 }
 
-TEST_F(GateTest, AStreamOutlivesTheLoadingOfTheCatalogButNotItsToken) {
+TEST_F(AuthorizerTest, AStreamOutlivesTheLoadingOfTheCatalogButNotItsToken) {
   const auto tail = OpenTail();
   tables_.Set(nullptr);
   clock_.passed += milliseconds(59'999);
@@ -187,10 +187,10 @@ TEST_F(GateTest, AStreamOutlivesTheLoadingOfTheCatalogButNotItsToken) {
   EXPECT_EQ(ReasonOf(tail->RecheckStream()), v1::ERROR_REASON_CREDENTIAL_EXPIRED);
 }
 
-TEST_F(GateTest, AStreamEndsWithTheKeyOfItsJwtWhileTheCatalogLoads) {
+TEST_F(AuthorizerTest, AStreamEndsWithTheKeyOfItsJwtWhileTheCatalogLoads) {
   const access::Signer signer;
   const auto trust = [this](const std::string& keys) {
-    gate_.SetJwts(std::make_shared<const access::JwtVerifier>(
+    authorizer_.SetJwts(std::make_shared<const access::JwtVerifier>(
         access::KeySet::Parse(absl::StrCat(R"({"keys":[)", keys, "]}")).value(),
         access::JwtClaims{"I", "A"}));
   };
@@ -199,7 +199,7 @@ TEST_F(GateTest, AStreamEndsWithTheKeyOfItsJwtWhileTheCatalogLoads) {
   Publish();
   const ArrivedCall call(
       signer.Jwt(R"({"alg":"ES256","kid":"k"})", R"({"iss":"I","aud":"A","sub":"a","exp":2000})"));
-  CallAuthorizer tail(gate_, tail_, call);
+  CallAuthorizer tail(authorizer_, tail_, call);
   ASSERT_FALSE(tail.Admit().has_value());
   tables_.Set(nullptr);
   EXPECT_FALSE(tail.RecheckStream().has_value());
@@ -207,7 +207,7 @@ TEST_F(GateTest, AStreamEndsWithTheKeyOfItsJwtWhileTheCatalogLoads) {
   EXPECT_EQ(ReasonOf(tail.RecheckStream()), v1::ERROR_REASON_UNAUTHENTICATED);
 }
 
-TEST_F(GateTest, APrincipalAtTenTimesItsQuotaGetsItsQuota) {
+TEST_F(AuthorizerTest, APrincipalAtTenTimesItsQuotaGetsItsQuota) {
   constexpr uint64_t kRate = 100'000;
   entries_.quotas["anyone"] = {"anyone", kRate, kRate};
   Publish();
@@ -219,7 +219,7 @@ TEST_F(GateTest, APrincipalAtTenTimesItsQuotaGetsItsQuota) {
   }
 }
 
-TEST_F(GateTest, TheLedgerForgetsOnlyIdlePrincipals) {
+TEST_F(AuthorizerTest, TheLedgerForgetsOnlyIdlePrincipals) {
   QuotaLedger ledger;
   ASSERT_TRUE(ledger.Open("busy", 1, clock_.Now()));
   ledger.Charge("indebted", Meter::kWrites, 100, 1, clock_.Now());
@@ -243,42 +243,42 @@ TEST(RecentRefusalsTest, KeepsTheLatestFewForTenMinutes) {
   EXPECT_EQ(refusals.Reasons(now + std::chrono::seconds(599)), std::vector<std::string>{"f"});
 }
 
-TEST_F(GateTest, EqualRefusalsMakeOneLineInTenSeconds) {
+TEST_F(AuthorizerTest, EqualRefusalsMakeOneLineInTenSeconds) {
   for (int i = 0; i < 35; ++i) {
-    if (i < 15) gate_.audit.NoteRefusal(Refusal("two\nlines", /*port=*/i));
+    if (i < 15) authorizer_.audit.NoteRefusal(Refusal("two\nlines", /*port=*/i));
     clock_.passed += seconds(1);
-    gate_.audit.Flush();
+    authorizer_.audit.Flush();
   }
   std::vector<int> counts;
   for (const nlohmann::json& line : lines_) counts.push_back(line["count"]);
   EXPECT_EQ(counts, (std::vector<int>{1, 9, 5}));
 }
 
-TEST_F(GateTest, AFloodOfRefusalsStaysWithinTheLimitOfLines) {
+TEST_F(AuthorizerTest, AFloodOfRefusalsStaysWithinTheLimitOfLines) {
   for (int i = 0; i < 100'000; ++i) {
-    gate_.audit.NoteRefusal(Refusal(absl::StrCat(i)));
+    authorizer_.audit.NoteRefusal(Refusal(absl::StrCat(i)));
     clock_.passed += std::chrono::microseconds(50);
   }
   EXPECT_LE(lines_.size(), 5U * 100);
-  gate_.audit.NoteRefusal(Refusal("last"));
+  authorizer_.audit.NoteRefusal(Refusal("last"));
   EXPECT_EQ(SumOf("count") + SumOf("dropped"), 100'001U);
 }
 
-TEST_F(GateTest, ALongChangeLosesNoEntryAndShowsNoToken) {
+TEST_F(AuthorizerTest, ALongChangeLosesNoEntryAndShowsNoToken) {
   v1::AlterAccessRequest request;
   for (int i = 0; i < 999; ++i) request.add_delete_tokens(std::string(400, '\1'));
   request.add_delete_quotas("token:" + token_);
   AuditEntry entry = Refusal("");
   entry.topics.assign(kAuditTopicsMax, std::string(400, '\1'));
   entry.lists["changes"] = DescribeMessage(request);
-  gate_.audit.Write(entry);
+  authorizer_.audit.Write(entry);
   size_t changes = 0;
   for (const nlohmann::json& line : lines_) changes += line["changes"].size();
   EXPECT_EQ(changes, 1'000U);
   EXPECT_EQ(lines_.back()["changes"].back(), "delete_quota token:...");
 }
 
-TEST_F(GateTest, TheChangesOfTheAccessKeepTheirTexts) {
+TEST_F(AuthorizerTest, TheChangesOfTheAccessKeepTheirTexts) {
   const auto request = MessageOfText<v1::AlterAccessRequest>(R"(
       put_grants { principal: "cn:a" role: ACCESS_ROLE_READ topic: "t*" }
       delete_grants { principal: "cn:a" role: ACCESS_ROLE_ADMIN }
@@ -295,7 +295,7 @@ TEST_F(GateTest, TheChangesOfTheAccessKeepTheirTexts) {
                                    "put_topic_quota t* partitions_max=3", "delete_topic_quota u*"));
 }
 
-TEST_F(GateTest, ARequestShowsNoBytesAndCountsTheEntriesAboveTheLimit) {
+TEST_F(AuthorizerTest, ARequestShowsNoBytesAndCountsTheEntriesAboveTheLimit) {
   const auto upload = MessageOfText<v1::UploadSnapshotRequest>(
       R"(header { topic: "t" partition: 0 sha256: "hash" restore: true } data: "state")");
   EXPECT_THAT(DescribeMessage(upload), testing::ElementsAre("header t 0 restore=true"));
@@ -304,9 +304,9 @@ TEST_F(GateTest, ARequestShowsNoBytesAndCountsTheEntriesAboveTheLimit) {
   EXPECT_EQ(DescribeMessage(change).back(), "and 2 more");
 }
 
-TEST_F(GateTest, ABatchHasTheOutcomeOfItsFirstFailedEntry) {
+TEST_F(AuthorizerTest, ABatchHasTheOutcomeOfItsFirstFailedEntry) {
   const MethodRules rules(MethodAt("/quorum.v1.AdminService/TrimTopic"));
-  CallAuthorizer trim(gate_, rules, call_);
+  CallAuthorizer trim(authorizer_, rules, call_);
   auto request = MessageOfText<v1::TrimTopicRequest>(R"(topics { topic: "orders"
       partitions { partition: 0 before_offset: 1 }
       partitions { partition: 1 before_offset: 9 } })");

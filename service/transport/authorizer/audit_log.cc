@@ -1,4 +1,4 @@
-#include "service/transport/gate/audit_log.h"
+#include "service/transport/authorizer/audit_log.h"
 
 #include <algorithm>
 #include <initializer_list>

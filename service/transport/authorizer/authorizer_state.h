@@ -1,4 +1,4 @@
-// GateState: what all calls of a node share in the authorizer (gate.h).
+// AuthorizerState: what all calls of a node share in the authorizer (authorizer.h).
 //
 // Thread: any.
 
@@ -21,14 +21,14 @@
 #include "service/base/time.h"
 #include "service/base/tls/certificate.h"
 #include "service/rpc/security_config.h"
-#include "service/transport/gate/audit_log.h"
-#include "service/transport/gate/quota_ledger.h"
-#include "service/transport/gate/recent_refusals.h"
+#include "service/transport/authorizer/audit_log.h"
+#include "service/transport/authorizer/quota_ledger.h"
+#include "service/transport/authorizer/recent_refusals.h"
 
 namespace quorum::transport {
 
-// The references must outlive the gate.
-struct GateParts {
+// The references must outlive the authorizer.
+struct AuthorizerParts {
   const SecurityConfig& config;
   NodeId node;
   const access::CurrentTable& tables;
@@ -38,10 +38,10 @@ struct GateParts {
   std::function<void(const std::string&)> write_audit_line;
 };
 
-class GateState : public GateParts {
+class AuthorizerState : public AuthorizerParts {
  public:
-  explicit GateState(GateParts parts)
-      : GateParts(std::move(parts)), audit(node, clock, write_audit_line) {}
+  explicit AuthorizerState(AuthorizerParts parts)
+      : AuthorizerParts(std::move(parts)), audit(node, clock, write_audit_line) {}
 
   // Null on a node that takes no JWTs.
   std::shared_ptr<const access::JwtVerifier> Jwts() const {

@@ -31,7 +31,7 @@
 #include "service/base/time.h"
 #include "service/rpc/call_error.h"
 #include "service/rpc/server_call.h"
-#include "service/transport/gate/call_authorizer.h"
+#include "service/transport/authorizer/call_authorizer.h"
 #include "service/transport/runtime/poller.h"
 
 namespace quorum::transport {

@@ -1,4 +1,4 @@
-#include "service/transport/gate/call_authorizer.h"
+#include "service/transport/authorizer/call_authorizer.h"
 
 #include <algorithm>
 #include <chrono>
@@ -9,7 +9,7 @@
 #include "quorum/v1/admin.pb.h"
 #include "service/access/bucket.h"
 #include "service/access/entries.h"
-#include "service/transport/gate/denial.h"
+#include "service/transport/authorizer/denial.h"
 
 namespace quorum::transport {
 namespace {
@@ -30,14 +30,15 @@ google::protobuf::Timestamp TimestampAt(int64_t ms) {
 
 }  // namespace
 
-CallAuthorizer::CallAuthorizer(GateState& gate, const MethodRules& rules, const ServerCall& call)
-    : gate_(gate),
+CallAuthorizer::CallAuthorizer(AuthorizerState& authorizer, const MethodRules& rules,
+                               const ServerCall& call)
+    : authorizer_(authorizer),
       rules_(rules),
       call_(call),
-      credential_(Credential::Of(call, gate.config, rules.rights().right)) {}
+      credential_(Credential::Of(call, authorizer.config, rules.rights().right)) {}
 
 bool CallAuthorizer::MayWaive() const {
-  return gate_.config.access == AccessMode::kAudit && rules_.rights().right != Right::kNode &&
+  return authorizer_.config.access == AccessMode::kAudit && rules_.rights().right != Right::kNode &&
          !rules_.rights().changes_access && credential_.kind != Credential::Kind::kNotANode;
 }
 
@@ -52,7 +53,7 @@ void CallAuthorizer::CountPlaintext() const {
   if (call_.origin().tls) return;
   const bool of_node = is_node() || call_.origin().port == Port::kPeer ||
                        credential_.kind == Credential::Kind::kWrongPort;
-  ++(of_node ? gate_.plaintext_of_nodes : gate_.plaintext_of_clients);
+  ++(of_node ? authorizer_.plaintext_of_nodes : authorizer_.plaintext_of_clients);
 }
 
 CallError CallAuthorizer::Unauthenticated(absl::string_view why) const {
@@ -112,23 +113,23 @@ std::optional<CallError> CallAuthorizer::RecheckRequest() {
 std::optional<CallError> CallAuthorizer::RecheckStream() {
   MutexLock lock(&mutex_);
   if (!rules_.rights().checked_again || !IsOutdated()) return std::nullopt;
-  if (gate_.tables.Get() != nullptr) return Check();
+  if (authorizer_.tables.Get() != nullptr) return Check();
   // The grants are not known now, but a token can expire or lose its key.
-  if (credential_.kind == Credential::Kind::kBearer) jwts_ = gate_.Jwts();
+  if (credential_.kind == Credential::Kind::kBearer) jwts_ = authorizer_.Jwts();
   return CheckIdentity();
 }
 
 bool CallAuthorizer::IsOutdated() const {
   if (is_node()) return false;
-  return table_ != gate_.tables.Get() ||
-         (credential_.kind == Credential::Kind::kBearer && jwts_ != gate_.Jwts()) ||
-         (expires_ms_.has_value() && gate_.clock.WallTimeMs() >= *expires_ms_);
+  return table_ != authorizer_.tables.Get() ||
+         (credential_.kind == Credential::Kind::kBearer && jwts_ != authorizer_.Jwts()) ||
+         (expires_ms_.has_value() && authorizer_.clock.WallTimeMs() >= *expires_ms_);
 }
 
 std::optional<CallError> CallAuthorizer::Check() {
   if (is_node()) return std::nullopt;
-  table_ = gate_.tables.Get();
-  if (credential_.kind == Credential::Kind::kBearer) jwts_ = gate_.Jwts();
+  table_ = authorizer_.tables.Get();
+  if (credential_.kind == Credential::Kind::kBearer) jwts_ = authorizer_.Jwts();
   rate_.reset();
   if (auto error = CheckIdentity()) return error;
   const bool metered = table_ != nullptr && comes_in_here() && rules_.rights().metered;
@@ -147,7 +148,7 @@ std::optional<CallError> CallAuthorizer::Check() {
 }
 
 std::optional<CallError> CallAuthorizer::CheckIdentity() {
-  const int64_t now_ms = gate_.clock.WallTimeMs();
+  const int64_t now_ms = authorizer_.clock.WallTimeMs();
   const Need need{rules_.rights().right};
   absl::StatusOr<access::Identity> identity =
       credential_.Identify(table_.get(), jwts_.get(), now_ms);
@@ -165,7 +166,7 @@ std::optional<CallError> CallAuthorizer::CheckIdentity() {
   }
   unnamed_ = unnamed_ || !admitted_;
   if (credential_.kind == Credential::Kind::kFaulty) {
-    gate_.refused_credentials.Note(credential_.text, gate_.clock.Now());
+    authorizer_.refused_credentials.Note(credential_.text, authorizer_.clock.Now());
   }
   if (absl::IsUnavailable(identity.status())) return Postpone();
   if (identity.ok() && unnamed_) {
@@ -178,10 +179,10 @@ std::optional<CallError> CallAuthorizer::CheckIdentity() {
   if (access::IsUnknownKey(identity.status())) {
     error.With("cause", "unknown_signing_key");
     // Every client retries this error, so none fails in the moment before the node has a new key.
-    if (gate_.may_find_key != nullptr && gate_.may_find_key(why)) {
+    if (authorizer_.may_find_key != nullptr && authorizer_.may_find_key(why)) {
       error = AskAgain(why + ", and is asking the apiserver for new keys");
-    } else if (jwts_ == gate_.Jwts()) {
-      gate_.refused_credentials.Note(why, gate_.clock.Now());
+    } else if (jwts_ == authorizer_.Jwts()) {
+      authorizer_.refused_credentials.Note(why, authorizer_.clock.Now());
     }
   }
   return Deny(error, need, MayWaive(), why);
@@ -214,7 +215,7 @@ std::optional<CallError> CallAuthorizer::Deny(const CallError& error, const Need
   // The node that has forwarded the call has logged it.
   if (may_waive && !comes_in_here()) return std::nullopt;
   const Decision decision = may_waive ? Decision::kWouldDeny : Decision::kDeny;
-  gate_.Count(decision);
+  authorizer_.Count(decision);
   counted_ = true;
   if (may_waive) {
     waived_role_ = RoleFor(need);
@@ -226,7 +227,7 @@ std::optional<CallError> CallAuthorizer::Deny(const CallError& error, const Need
   if (need.topic.has_value()) entry.topics = {need.topic->substr(0, kKeptNameBytesMax)};
   entry.role = RoleFor(need);
   entry.reason = reason;
-  gate_.audit.NoteRefusal(entry);
+  authorizer_.audit.NoteRefusal(entry);
   if (may_waive) return std::nullopt;
   line_.reset();
   return error;
@@ -253,7 +254,7 @@ std::optional<CallError> CallAuthorizer::Judge(google::protobuf::Message* reques
     if (auto error = JudgeWhole(*request)) return error;
   }
   const bool is_piece = requests_ > 1 && !rules_.streams_responses();
-  if (!counted_ && !is_piece && comes_in_here()) gate_.Count(Decision::kAllow);
+  if (!counted_ && !is_piece && comes_in_here()) authorizer_.Count(Decision::kAllow);
   NoteRequestInLine(*request);
   return std::nullopt;
 }
@@ -325,13 +326,13 @@ bool CallAuthorizer::Sees(absl::string_view topic) const {
 
 void CallAuthorizer::Describe(v1::DescribeCallerResponse* response) const {
   response->set_principal(principal_);
-  response->set_tls_mode(Name(gate_.config.tls_mode));
-  response->set_access_mode(Name(gate_.config.access));
+  response->set_tls_mode(Name(authorizer_.config.tls_mode));
+  response->set_access_mode(Name(authorizer_.config.access));
   std::optional<tls::Validity> first;
   int64_t due_ms = INT64_MAX;
-  for (const auto& [path, validity] : gate_.validities()) {
+  for (const auto& [path, validity] : authorizer_.validities()) {
     if (!first.has_value() || validity.end_ms < first->end_ms) first = validity;
-    if (validity.IsDue(gate_.clock.WallTimeMs())) due_ms = std::min(due_ms, validity.end_ms);
+    if (validity.IsDue(authorizer_.clock.WallTimeMs())) due_ms = std::min(due_ms, validity.end_ms);
   }
   if (first.has_value()) {
     *response->mutable_certificate_start_time() = TimestampAt(first->start_ms);
@@ -340,7 +341,7 @@ void CallAuthorizer::Describe(v1::DescribeCallerResponse* response) const {
   if (due_ms != INT64_MAX) *response->mutable_due_certificate_expire_time() = TimestampAt(due_ms);
   MutexLock lock(&mutex_);
   if (expires_ms_.has_value()) *response->mutable_token_expire_time() = TimestampAt(*expires_ms_);
-  const std::shared_ptr<const access::Table> table = gate_.tables.Get();
+  const std::shared_ptr<const access::Table> table = authorizer_.tables.Get();
   if (table == nullptr || is_node()) return;
   for (const access::AclEntry& grant : table->GrantsOf(principal_)) {
     v1::AccessGrant* message = response->add_grants();
@@ -361,7 +362,7 @@ void CallAuthorizer::Describe(v1::DescribeCallerResponse* response) const {
 std::optional<CallError> CallAuthorizer::OpenQuota() {
   if (is_node() || !comes_in_here() || !rules_.rights().metered) return std::nullopt;
   if (auto error = CheckDebt()) return error;
-  is_open_in_ledger_ = gate_.quotas.Open(principal_, calls_max_, gate_.clock.Now());
+  is_open_in_ledger_ = authorizer_.quotas.Open(principal_, calls_max_, authorizer_.clock.Now());
   if (is_open_in_ledger_) return std::nullopt;
   return Throttled(absl::StrCat(principal_, " has ", calls_max_.value_or(0),
                                 " open calls on this node, which is the calls_max of its quota: "
@@ -388,7 +389,7 @@ std::optional<CallError> CallAuthorizer::CheckDebt() const {
 
 Duration CallAuthorizer::Debt() const {
   if (!rate_.has_value()) return Duration::zero();
-  return gate_.quotas.Wait(principal_, meter(), *rate_, gate_.clock.Now());
+  return authorizer_.quotas.Wait(principal_, meter(), *rate_, authorizer_.clock.Now());
 }
 
 Duration CallAuthorizer::QuotaWait() const {
@@ -397,7 +398,8 @@ Duration CallAuthorizer::QuotaWait() const {
 }
 
 void CallAuthorizer::Charge(uint64_t bytes) {
-  if (rate_.has_value()) gate_.quotas.Charge(principal_, meter(), bytes, *rate_, gate_.clock.Now());
+  if (rate_.has_value())
+    authorizer_.quotas.Charge(principal_, meter(), bytes, *rate_, authorizer_.clock.Now());
 }
 
 void CallAuthorizer::NoteScanned(uint64_t bytes) {
@@ -439,14 +441,14 @@ void CallAuthorizer::WriteLine(std::string outcome) {
     line_->role = waived_role_;
     line_->reason = waived_reason_;
   }
-  gate_.audit.Write(*line_);
+  authorizer_.audit.Write(*line_);
   line_.reset();
   has_written_ = true;
 }
 
 void CallAuthorizer::End(const grpc::Status& status, const grpc::ByteBuffer* response) {
   MutexLock lock(&mutex_);
-  if (std::exchange(is_open_in_ledger_, false)) gate_.quotas.Close(principal_);
+  if (std::exchange(is_open_in_ledger_, false)) authorizer_.quotas.Close(principal_);
   if (!line_.has_value()) return;
   std::string outcome = OutcomeOf(RpcStatusOf(status));
   // The status of a batch is OK even if all its entries have failed.

@@ -1,4 +1,4 @@
-#include "service/transport/gate/method_rules.h"
+#include "service/transport/authorizer/method_rules.h"
 
 #include <cstddef>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "service/transport/gate/gate.h"
+#include "service/transport/authorizer/authorizer.h"
 
 #include <chrono>
 #include <optional>
@@ -7,7 +7,7 @@
 #include "absl/strings/string_view.h"
 #include "service/base/mutex.h"
 #include "service/rpc/call_error.h"
-#include "service/transport/gate/call_authorizer.h"
+#include "service/transport/authorizer/call_authorizer.h"
 #include "service/transport/runtime/poller_scheduler.h"
 
 namespace quorum::transport {
@@ -15,7 +15,7 @@ namespace {
 
 // A gRPC client whose health check fails sends no call at all, so it would never learn why. After
 // UNIMPLEMENTED it goes on without health checks.
-grpc::Status RefusalAtTheGate(const MethodRules& rules, CallError error) {
+grpc::Status RefusalAtTheAuthorizer(const MethodRules& rules, CallError error) {
   const bool denied = error.reason() == v1::ERROR_REASON_UNAUTHENTICATED ||
                       error.reason() == v1::ERROR_REASON_ACCESS_DENIED;
   if (denied && absl::string_view(rules.name()) == "grpc.health.v1.Health/Watch") {
@@ -27,8 +27,8 @@ grpc::Status RefusalAtTheGate(const MethodRules& rules, CallError error) {
 
 }  // namespace
 
-// Flushes the audit log each second. A timer cannot be cancelled, so it may outlive the gate.
-class Gate::AuditTimer : public std::enable_shared_from_this<AuditTimer> {
+// Flushes the audit log each second. A timer cannot be cancelled, so it may outlive the authorizer.
+class Authorizer::AuditTimer : public std::enable_shared_from_this<AuditTimer> {
  public:
   explicit AuditTimer(AuditLog* log) : log_(log) {}
 
@@ -50,25 +50,26 @@ class Gate::AuditTimer : public std::enable_shared_from_this<AuditTimer> {
   AuditLog* log_ ABSL_GUARDED_BY(mutex_);
 };
 
-Gate::Gate(GateParts parts)
+Authorizer::Authorizer(AuthorizerParts parts)
     : state_(std::move(parts)), audit_timer_(std::make_shared<AuditTimer>(&state_.audit)) {
   for (const Poller* poller : Poller::All()) rounds_[poller] = std::make_shared<StreamRound>();
   audit_timer_->Run();
 }
 
-Gate::~Gate() { audit_timer_->Stop(); }
+Authorizer::~Authorizer() { audit_timer_->Stop(); }
 
-void Gate::Guard(Service& service) {
+void Authorizer::Guard(Service& service) {
   service.WrapHandlers([this](const Method& method, Service::Handler handler) {
     return [this, &rules = rules_.emplace_back(method),
             serve = std::move(handler)](ServerCall& call) { Enter(rules, serve, call); };
   });
 }
 
-void Gate::Enter(const MethodRules& rules, const Service::Handler& handler, ServerCall& call) {
+void Authorizer::Enter(const MethodRules& rules, const Service::Handler& handler,
+                       ServerCall& call) {
   const auto caller = std::make_shared<CallAuthorizer>(state_, rules, call);
   if (std::optional<CallError> error = caller->Admit()) {
-    return call.Finish(RefusalAtTheGate(rules, *std::move(error)));
+    return call.Finish(RefusalAtTheAuthorizer(rules, *std::move(error)));
   }
   if (caller->is_between_nodes()) {
     call.set_caller(caller);

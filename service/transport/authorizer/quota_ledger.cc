@@ -1,4 +1,4 @@
-#include "service/transport/gate/quota_ledger.h"
+#include "service/transport/authorizer/quota_ledger.h"
 
 #include <algorithm>
 #include <iterator>
