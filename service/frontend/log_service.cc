@@ -23,7 +23,7 @@
 #include "service/frontend/write/unencoded_text.h"
 #include "service/frontend/write/upload_stream.h"
 #include "service/frontend/write/wire_records.h"
-#include "service/rpc/entrance/exchange.h"
+#include "service/rpc/dispatch/exchange.h"
 #include "service/rpc/entry_countdown.h"
 #include "service/rpc/messages.h"
 
@@ -91,7 +91,7 @@ void AddWarning(const WireRecords& records, Reply* reply) {
 }
 
 void ServeAppend(ClientParts& parts, const WithRecords<v1::AppendRequest>& request,
-                 const CallOptions& options, v1::AppendResponse* response, UnaryAnswer* answer) {
+                 const CallOptions& options, v1::AppendResponse* response, UnaryResponder* answer) {
   if (WantsWarnings(*options.context)) AddWarning(request.records[0], response);
   auto done = [answer, response](const AppendOutcome& outcome) {
     if (outcome.has_refused()) return answer->Finish(StatusOf(outcome.refused()));
@@ -104,7 +104,7 @@ void ServeAppend(ClientParts& parts, const WithRecords<v1::AppendRequest>& reque
 }
 
 void AppendEntries(ClientParts& parts, const WithRecords<BatchRequest>& request,
-                   const CallOptions& options, BatchResponse* response, UnaryAnswer* answer) {
+                   const CallOptions& options, BatchResponse* response, UnaryResponder* answer) {
   const std::vector<BatchEntry> entries = MirrorEntries(request, response);
   const auto named = CountNames(request.message);
   const bool warns = WantsWarnings(*options.context);
@@ -132,7 +132,7 @@ void AppendEntries(ClientParts& parts, const WithRecords<BatchRequest>& request,
 }
 
 void ServeAppendBatch(ClientParts& parts, const WithRecords<BatchRequest>& request,
-                      const CallOptions& options, BatchResponse* response, UnaryAnswer* answer) {
+                      const CallOptions& options, BatchResponse* response, UnaryResponder* answer) {
   std::optional<CallError> error = CheckTopics(parts, request.message);
   if (error.has_value()) return answer->Finish(error->Refused().ToGrpc());
   ResolveTopics(parts, options, request.message,
@@ -153,7 +153,7 @@ void ServeListOffsets(const ClientCall<v1::ListOffsetsRequest, v1::ListOffsetsRe
   if (error.has_value()) return call.Fail(error->Refused());
   const auto read = [call](const CallOptions& /*confirmed*/) {
     ReadPartitions<ListOffsetsTraits>(call.parts, call.request, call.options, call.response,
-                                      call.Filled());
+                                      call.FinishOkCallback());
   };
   const bool whole_topic =
       std::any_of(request.topics().begin(), request.topics().end(),
@@ -174,17 +174,17 @@ constexpr size_t kTailMessagesPerShard = 2'500;
 
 template <typename Request, typename Response,
           void (*kServe)(ClientParts&, const WithRecords<Request>&, const CallOptions&, Response*,
-                         UnaryAnswer*)>
+                         UnaryResponder*)>
 class AppendCall final : public Exchange {
  public:
   explicit AppendCall(ClientParts& parts) : parts_(parts) {}
 
-  static ExchangeMethod Method(ClientParts& parts, bool kept) {
+  static ExchangeMethod Method(ClientParts& parts, bool streaming) {
     // An AppendBatch may be larger, but most are smaller, above all single appends that another
     // node has forwarded. If each one held room for the largest, a small node would take one at a
     // time.
     const size_t usual_max = parts.limits.batch_bytes_max + kRequestBesideRecords;
-    return {[&parts] { return std::make_unique<AppendCall>(parts); }, kept,
+    return {[&parts] { return std::make_unique<AppendCall>(parts); }, streaming,
             ExchangeBudget{parts.memory, parts.clock, parts.scheduler, parts.workers, usual_max}};
   }
 
@@ -193,7 +193,7 @@ class AppendCall final : public Exchange {
     return ParseAppend(reader, wire, &request_.message, &request_.records, parsed_bytes);
   }
 
-  void Serve(ServerCall& call, size_t /*parsed_bytes*/, UnaryAnswer* answer) override {
+  void Serve(ServerCall& call, size_t /*parsed_bytes*/, UnaryResponder* answer) override {
     CallOptions options;
     std::optional<CallError> error = ReadOptions(parts_, call, request_.message, &options);
     if (error.has_value()) return answer->Finish(error->Refused().ToGrpc());
@@ -219,9 +219,12 @@ LogService::LogService(ClientParts& parts, size_t shards)
       scans_(std::make_shared<ScanQueue>(*read_parts_)) {
   using Single = AppendCall<v1::AppendRequest, v1::AppendResponse, ServeAppend>;
   using Batch = AppendCall<BatchRequest, BatchResponse, ServeAppendBatch>;
-  AddExchanges("Append", *v1::AppendRequest::descriptor(), Single::Method(parts, /*kept=*/false));
-  AddExchanges("AppendBatch", *BatchRequest::descriptor(), Batch::Method(parts, /*kept=*/false));
-  AddExchanges("AppendStream", *BatchRequest::descriptor(), Batch::Method(parts, /*kept=*/true));
+  AddExchanges("Append", *v1::AppendRequest::descriptor(),
+               Single::Method(parts, /*streaming=*/false));
+  AddExchanges("AppendBatch", *BatchRequest::descriptor(),
+               Batch::Method(parts, /*streaming=*/false));
+  AddExchanges("AppendStream", *BatchRequest::descriptor(),
+               Batch::Method(parts, /*streaming=*/true));
   AddStream<v1::TailRequest>("Tail", [this](const auto& request, const CallOptions& options) {
     ServeTail(*read_parts_, request, options);
   });

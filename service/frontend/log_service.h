@@ -2,7 +2,7 @@
 // up in this node's catalog, and it is executed here or forwarded to another node.
 //
 // The requests of Append and AppendBatch are large, so they are read only when there is memory for
-// them (entrance/exchange.h).
+// them (dispatch/exchange.h).
 //
 // Thread: gRPC's; answers are sent from the shard threads, the workers' and gRPC's.
 

@@ -31,8 +31,8 @@
 #include "service/base/wire.h"
 #include "service/frontend/write/append_request.h"
 #include "service/frontend/write/wire_records.h"
-#include "service/rpc/entrance/methods.h"
-#include "service/rpc/entrance/request_reader.h"
+#include "service/rpc/dispatch/methods.h"
+#include "service/rpc/dispatch/request_reader.h"
 #include "service/rpc/messages.h"
 #include "tests/fuzz/parser.h"
 

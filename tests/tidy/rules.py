@@ -53,7 +53,7 @@ LAYERS = {
 
 # Inside a layer, a folder may use only the folders before it. The layer's own folder comes last.
 FOLDERS = {
-    "service/rpc/": ["", "entrance"],
+    "service/rpc/": ["", "dispatch"],
     "service/shard/": ["api", "state", "peers", "calls", "snapshots", ""],
     "service/controller/": ["api", "catalog", "follower", "local", "leader", ""],
     "service/frontend/": ["routing", "write", "read", "lead", "admin", ""],

@@ -265,9 +265,9 @@ AdminService::AdminService(ClientParts& parts) : ClientService("quorum.v1.AdminS
   Add("AlterAccess", ServeAlterAccess);
   Add("DescribeAccess", ServeDescribeAccess);
   Add("AllocateProducerIds", ServeAllocateProducerIds);
-  AddUnread<v1::DescribeCallerRequest>("DescribeCaller", [&parts](const ServerCall& call) {
-    return DescribeCaller(parts, call.caller().get());
-  });
+  AddUnaryIgnoringRequest<v1::DescribeCallerRequest>(
+      "DescribeCaller",
+      [&parts](const ServerCall& call) { return DescribeCaller(parts, call.caller().get()); });
 }
 
 // Not a ClientCall, because a node that stops or is a stray refuses those, and must still say why.

@@ -16,7 +16,7 @@
 #include "service/base/format_level.h"
 #include "service/frontend/admin/handlers.h"
 #include "service/frontend/routing/catalog_change.h"
-#include "service/rpc/entrance/caller.h"
+#include "service/rpc/dispatch/caller.h"
 
 namespace quorum::transport {
 namespace {
@@ -60,7 +60,7 @@ access::Quota DecodeQuota(const v1::PrincipalQuota& message) {
   return quota;
 }
 
-// The request's budget (entrance/methods.cc) bounds what is copied here.
+// The request's budget (dispatch/methods.cc) bounds what is copied here.
 std::optional<CallError> DecodeChange(const v1::AlterAccessRequest& request,
                                       access::Change* change) {
   for (const auto& grant : request.put_grants()) change->put_grants.push_back(DecodeGrant(grant));

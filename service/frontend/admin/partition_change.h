@@ -55,7 +55,7 @@ class PartitionChange : public RoutedCall {
   static void StartAll(const ClientCall<Request, Response>& call, const CallOptions& options) {
     const auto forwarder = std::make_shared<Forwarder>(call.parts, options);
     const auto countdown = std::make_shared<EntryCountdown>(
-        [&parts = call.parts, filled = call.Filled()] { parts.workers.Post(filled); });
+        [&parts = call.parts, filled = call.FinishOkCallback()] { parts.workers.Post(filled); });
     // All entries are added to the response before the first one can be filled. Other threads fill
     // them, and a message must not grow meanwhile.
     std::vector<std::shared_ptr<Change>> changes;

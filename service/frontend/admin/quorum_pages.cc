@@ -132,7 +132,7 @@ void ServeDescribeQuorum(
       return call.Fail(InvalidField("page_size", "is required with a page_token"));
     }
     return ReadPartitions<DescribeQuorumTraits>(call.parts, request, call.options, call.response,
-                                                call.Filled());
+                                                call.FinishOkCallback());
   }
   const std::optional<PagePlace> first = PlaceOfToken(request);
   if (!first.has_value()) {

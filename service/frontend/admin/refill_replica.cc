@@ -122,7 +122,7 @@ class Refill : public RoutedCall {
   }
 
   const v1::RefillReplicaRequest& request_;
-  UnaryAnswer& answer_;
+  UnaryResponder& answer_;
 };
 
 }  // namespace

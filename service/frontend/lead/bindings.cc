@@ -258,7 +258,7 @@ void ServeExchangeBindings(
   options.forwarded = true;
   // The last entry may end on the thread of a shard, which must not encode the response.
   const auto countdown = std::make_shared<EntryCountdown>(
-      [&parts = call.parts, filled = call.Filled()] { parts.workers.Post(filled); });
+      [&parts = call.parts, filled = call.FinishOkCallback()] { parts.workers.Post(filled); });
   for (const auto& topic : request.topics()) {
     const auto target = std::make_shared<const BindingTarget>(
         BindingTarget{topic.topic(), TopicId(topic.topic_id()), request.name(), nullptr});

@@ -25,7 +25,7 @@
 #include "service/frontend/lead/lead_thread.h"
 #include "service/lead/events.h"
 #include "service/rpc/call_error.h"
-#include "service/rpc/entrance/request_reader.h"
+#include "service/rpc/dispatch/request_reader.h"
 #include "service/rpc/server_call.h"
 
 namespace quorum::transport {

@@ -9,7 +9,7 @@
 #include "service/frontend/read/scan_queue.h"
 #include "service/frontend/routing/call_options.h"
 #include "service/frontend/routing/client_service.h"
-#include "service/rpc/entrance/request_reader.h"
+#include "service/rpc/dispatch/request_reader.h"
 #include "service/rpc/server_call.h"
 
 namespace quorum::transport {

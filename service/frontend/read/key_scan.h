@@ -14,7 +14,7 @@
 #include "absl/strings/string_view.h"
 #include "quorum/v1/log.pb.h"
 #include "service/rpc/call_error.h"
-#include "service/rpc/entrance/memory_budget.h"
+#include "service/rpc/dispatch/memory_budget.h"
 
 namespace quorum::transport {
 

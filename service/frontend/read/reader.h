@@ -27,7 +27,7 @@
 #include "service/base/time.h"
 #include "service/frontend/read/tail_plan.h"
 #include "service/frontend/read/tail_sink.h"
-#include "service/rpc/entrance/memory_budget.h"
+#include "service/rpc/dispatch/memory_budget.h"
 #include "service/shard/api/client_calls.h"
 
 namespace quorum::transport {

@@ -11,7 +11,7 @@
 #include <functional>
 #include <memory>
 
-#include "service/rpc/entrance/memory_budget.h"
+#include "service/rpc/dispatch/memory_budget.h"
 
 namespace quorum::transport {
 

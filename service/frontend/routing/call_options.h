@@ -19,7 +19,7 @@
 #include "service/frontend/routing/partition_lookup.h"
 #include "service/rpc/call_deadline.h"
 #include "service/rpc/call_error.h"
-#include "service/rpc/entrance/caller.h"
+#include "service/rpc/dispatch/caller.h"
 #include "service/rpc/founding.h"
 #include "service/rpc/server_call.h"
 

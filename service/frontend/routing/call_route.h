@@ -20,7 +20,7 @@
 //   // Do what `next` says. After an attempt:
 //   next = route.After(AttemptResult::kElsewhere, leader, now);
 //
-// The table of methods (entrance/methods.cc) says which calls are sent again after an unknown
+// The table of methods (dispatch/methods.cc) says which calls are sent again after an unknown
 // outcome. The kinds of calls differ only in two more points:
 //
 //   call                          executed by                    if it may not be forwarded

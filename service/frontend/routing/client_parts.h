@@ -14,7 +14,7 @@
 #include "service/controller/api/catalog_api.h"
 #include "service/frontend/routing/producer_ids.h"
 #include "service/rpc/address_book.h"
-#include "service/rpc/entrance/memory_budget.h"
+#include "service/rpc/dispatch/memory_budget.h"
 #include "service/rpc/leader_hints.h"
 #include "service/rpc/peer_calls.h"
 #include "service/rpc/receiver.h"

@@ -21,7 +21,7 @@
 #include "service/frontend/routing/call_options.h"
 #include "service/frontend/routing/client_parts.h"
 #include "service/rpc/call_error.h"
-#include "service/rpc/entrance/service.h"
+#include "service/rpc/dispatch/service.h"
 #include "service/rpc/server_call.h"
 
 namespace quorum::transport {
@@ -67,12 +67,12 @@ class ClientService : public Service {
   template <typename Request, typename Serve>
   void AddStream(const char* name, Serve serve) {
     AddResponseStream<Request>(
-        name, [this, serve](ServerCall& context, const Arrival<Request>& arrival) {
+        name, [this, serve](ServerCall& context, const ParsedRequest<Request>& parsed) {
           CallOptions options;
           const std::optional<CallError> error =
-              this->Enter(context, arrival.request, arrival.parsed_bytes, &options);
+              this->Enter(context, parsed.request, parsed.parsed_bytes, &options);
           if (error.has_value()) return context.Finish(error->ToGrpc());
-          serve(arrival.request, options);
+          serve(parsed.request, options);
         });
   }
 

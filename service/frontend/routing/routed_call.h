@@ -37,7 +37,7 @@
 #include "service/frontend/routing/client_parts.h"
 #include "service/frontend/routing/partition_lookup.h"
 #include "service/rpc/call_error.h"
-#include "service/rpc/entrance/methods.h"
+#include "service/rpc/dispatch/methods.h"
 #include "service/rpc/peer_calls.h"
 #include "service/shard/api/client_calls.h"
 

@@ -107,7 +107,7 @@ class NamedInit : public RoutedCall {
 
   const v1::InitProducerRequest& request_;
   v1::InitProducerResponse& response_;
-  UnaryAnswer& answer_;
+  UnaryResponder& answer_;
 };
 
 void Allocate(ClientParts& parts, const v1::AllocateProducerIdsRequest& request,

@@ -16,7 +16,7 @@
 #include "quorum/v1/log.pb.h"
 #include "service/frontend/routing/client_parts.h"
 #include "service/frontend/write/restore_checks.h"
-#include "service/rpc/entrance/request_reader.h"
+#include "service/rpc/dispatch/request_reader.h"
 #include "service/rpc/server_call.h"
 
 namespace quorum::transport {

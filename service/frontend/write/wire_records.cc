@@ -5,7 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "service/base/text/shown.h"
 #include "service/base/wire.h"
-#include "service/rpc/entrance/wire_reader.h"
+#include "service/rpc/dispatch/wire_reader.h"
 
 namespace quorum::transport {
 namespace {

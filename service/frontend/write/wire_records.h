@@ -22,7 +22,7 @@
 #include "service/base/log/record_codec.h"
 #include "service/frontend/routing/client_parts.h"
 #include "service/rpc/call_error.h"
-#include "service/rpc/entrance/request_reader.h"
+#include "service/rpc/dispatch/request_reader.h"
 
 namespace quorum::transport {
 

@@ -12,7 +12,7 @@
 #include "absl/status/statusor.h"
 #include "service/access/jwt.h"
 #include "service/access/key_set.h"
-#include "service/rpc/entrance/methods.h"
+#include "service/rpc/dispatch/methods.h"
 #include "service/rpc/receiver.h"
 #include "service/server/health/metrics.h"
 #include "service/server/health/node_health.h"

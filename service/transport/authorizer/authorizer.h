@@ -1,5 +1,5 @@
 // Authorizer stands before every handler of a node with TLS. It authenticates
-// the caller, checks the rights of the table in entrance/methods.cc, enforces the quotas of
+// the caller, checks the rights of the table in dispatch/methods.cc, enforces the quotas of
 // principals, and writes the audit lines (docs/adr/0034-one-gate-for-rights.md). A node without TLS
 // has no authorizer.
 //
@@ -13,7 +13,7 @@
 #include <memory>
 
 #include "service/access/jwt.h"
-#include "service/rpc/entrance/service.h"
+#include "service/rpc/dispatch/service.h"
 #include "service/rpc/server_call.h"
 #include "service/transport/authorizer/authorizer_state.h"
 #include "service/transport/authorizer/guarded_call.h"

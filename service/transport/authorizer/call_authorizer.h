@@ -28,7 +28,7 @@
 #include "service/base/mutex.h"
 #include "service/base/time.h"
 #include "service/rpc/call_error.h"
-#include "service/rpc/entrance/caller.h"
+#include "service/rpc/dispatch/caller.h"
 #include "service/rpc/server_call.h"
 #include "service/transport/authorizer/authorizer_state.h"
 #include "service/transport/authorizer/credential.h"

@@ -12,7 +12,7 @@
 #include "service/access/jwt.h"
 #include "service/access/principal.h"
 #include "service/access/table.h"
-#include "service/rpc/entrance/rights.h"
+#include "service/rpc/dispatch/rights.h"
 #include "service/rpc/security_config.h"
 #include "service/rpc/server_call.h"
 

@@ -19,7 +19,7 @@
 #include <vector>
 
 #include "service/rpc/call_error.h"
-#include "service/rpc/entrance/methods.h"
+#include "service/rpc/dispatch/methods.h"
 
 namespace quorum::transport {
 

@@ -15,7 +15,7 @@
 #include "service/base/grpc_version/socket_intake.h"
 #include "service/base/time.h"
 #include "service/rpc/connection_ages.h"
-#include "service/rpc/entrance/service.h"
+#include "service/rpc/dispatch/service.h"
 #include "service/rpc/security_config.h"
 #include "service/transport/listener/error_counts.h"
 #include "service/transport/listener/port_certificates.h"

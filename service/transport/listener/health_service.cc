@@ -69,8 +69,8 @@ HealthService::HealthService(const std::vector<std::string>& names)
   for (const std::string& name : names) statuses_[name] = HealthCheckResponse::NOT_SERVING;
   AddUnary("Check", this, &HealthService::Check);
   AddResponseStream<HealthCheckRequest>(
-      "Watch", [this](ServerCall& call, const Arrival<HealthCheckRequest>& arrival) {
-        Watch(call, arrival.request);
+      "Watch", [this](ServerCall& call, const ParsedRequest<HealthCheckRequest>& parsed) {
+        Watch(call, parsed.request);
       });
 }
 HealthService::~HealthService() = default;

@@ -16,7 +16,7 @@
 #include "absl/base/thread_annotations.h"
 #include "grpc/health/v1/health.pb.h"
 #include "service/base/mutex.h"
-#include "service/rpc/entrance/service.h"
+#include "service/rpc/dispatch/service.h"
 
 namespace quorum::transport {
 

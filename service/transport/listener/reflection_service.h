@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "service/rpc/entrance/service.h"
+#include "service/rpc/dispatch/service.h"
 
 namespace quorum::transport {
 

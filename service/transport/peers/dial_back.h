@@ -25,7 +25,7 @@
 #include "service/base/mutex.h"
 #include "service/base/time.h"
 #include "service/rpc/address_book.h"
-#include "service/rpc/entrance/service.h"
+#include "service/rpc/dispatch/service.h"
 #include "service/shard/api/peer_messages.h"
 #include "service/transport/runtime/outstanding_calls.h"
 #include "service/transport/runtime/peer_channels.h"

@@ -94,7 +94,7 @@ void ExchangeAddresses(const v1::DiscoverBrokersRequest& request, const shard::P
 
 void FindLeaders(const ServedCall<v1::DiscoverBrokersRequest, v1::DiscoverBrokersResponse>& call,
                  shard::ShardDirectory& shards) {
-  const auto search = std::make_shared<EntryCountdown>(call.Filled());
+  const auto search = std::make_shared<EntryCountdown>(call.FinishOkCallback());
   for (const v1::DiscoverBrokersRequest::Topic& topic : call.request.topics()) {
     v1::DiscoverBrokersResponse::Topic* answer = call.response->add_topics();
     answer->set_topic_id(topic.topic_id());
@@ -111,7 +111,7 @@ void FindLeaders(const ServedCall<v1::DiscoverBrokersRequest, v1::DiscoverBroker
 void AnswerUpdates(const ServedCall<v1::UpdateVoterRequest, v1::UpdateVoterResponse>& call,
                    const ReplicaKey& voter, bool meant_for_this_node,
                    shard::ShardDirectory& shards) {
-  const auto search = std::make_shared<EntryCountdown>(call.Filled());
+  const auto search = std::make_shared<EntryCountdown>(call.FinishOkCallback());
   for (const v1::UpdateVoterRequest::Topic& topic : call.request.topics()) {
     v1::UpdateVoterResponse::Topic* answer = call.response->add_topics();
     answer->set_topic_id(topic.topic_id());

@@ -17,7 +17,7 @@
 #include "service/base/cluster/known_address.h"
 #include "service/base/cluster/voter_set.h"
 #include "service/rpc/address_book.h"
-#include "service/rpc/entrance/service.h"
+#include "service/rpc/dispatch/service.h"
 #include "service/shard/api/peer_messages.h"
 #include "service/shard/api/shard_api.h"
 

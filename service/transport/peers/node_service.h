@@ -11,7 +11,7 @@
 #include "quorum/v1/node.pb.h"
 #include "service/base/ids.h"
 #include "service/controller/api/catalog_api.h"
-#include "service/rpc/entrance/service.h"
+#include "service/rpc/dispatch/service.h"
 #include "service/transport/peers/margin_report.h"
 
 namespace quorum::transport {

@@ -15,7 +15,7 @@
 #include "service/base/time.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/rpc/address_book.h"
-#include "service/rpc/entrance/service.h"
+#include "service/rpc/dispatch/service.h"
 #include "service/rpc/leader_hints.h"
 #include "service/shard/api/shard_api.h"
 #include "service/transport/peers/dial_back.h"

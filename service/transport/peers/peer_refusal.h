@@ -11,7 +11,7 @@
 
 #include "absl/status/status.h"
 #include "service/rpc/call_error.h"
-#include "service/rpc/entrance/exchange.h"
+#include "service/rpc/dispatch/exchange.h"
 #include "service/rpc/receiver.h"
 #include "service/rpc/scheduler.h"
 #include "service/shard/api/peer_messages.h"
@@ -31,7 +31,7 @@ grpc::Status RefusalOf(shard::EnvelopeError error, const Receiver& receiver);
 // `done` gets the answer, on the shard's thread, and must finish the call.
 template <typename Done>
 void PostToLane(shard::ShardDirectory& shards, shard::LaneRequest request, const Receiver& receiver,
-                UnaryAnswer* call, Done done) {
+                UnaryResponder* call, Done done) {
   shard::ShardApi& owner = shards.ForLane(request.envelope.lane);
   const bool taken =
       owner.Post(std::move(request), [&receiver, call, done](shard::LaneResponse answer) {

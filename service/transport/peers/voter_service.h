@@ -11,7 +11,7 @@
 
 #include "quorum/v1/voter.pb.h"
 #include "service/rpc/address_book.h"
-#include "service/rpc/entrance/service.h"
+#include "service/rpc/dispatch/service.h"
 #include "service/shard/api/shard_api.h"
 #include "service/transport/peers/envelope_codec.h"
 #include "service/transport/runtime/poller_scheduler.h"

@@ -14,7 +14,7 @@
 #include "quorum/v1/log.grpc.pb.h"
 #include "service/base/mutex.h"
 #include "service/rpc/call_error.h"
-#include "service/rpc/entrance/memory_budget.h"
+#include "service/rpc/dispatch/memory_budget.h"
 #include "tests/service/frontend/client_node.h"
 
 namespace quorum::transport {

@@ -11,7 +11,7 @@
 #include "service/base/check.h"
 #include "service/frontend/log_service.h"
 #include "service/rpc/call_error.h"
-#include "service/rpc/entrance/caller.h"
+#include "service/rpc/dispatch/caller.h"
 #include "service/rpc/messages.h"
 #include "service/rpc/server_call.h"
 #include "tests/service/frontend/client_node.h"

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "quorum/v1/log.pb.h"
-#include "service/rpc/entrance/methods.h"
+#include "service/rpc/dispatch/methods.h"
 
 namespace quorum::transport {
 namespace {

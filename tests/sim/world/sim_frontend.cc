@@ -9,7 +9,7 @@
 #include "service/frontend/lead/lead_service.h"
 #include "service/frontend/log_service.h"
 #include "service/frontend/routing/client_parts.h"
-#include "service/rpc/entrance/service.h"
+#include "service/rpc/dispatch/service.h"
 #include "service/shard/api/shard_api.h"
 
 namespace quorum::sim {

@@ -22,7 +22,7 @@
 #include "service/access/static_token.h"
 #include "service/access/table.h"
 #include "service/base/digest.h"
-#include "service/rpc/entrance/service.h"
+#include "service/rpc/dispatch/service.h"
 #include "service/rpc/messages.h"
 #include "service/transport/authorizer/audit_log.h"
 #include "service/transport/authorizer/call_authorizer.h"

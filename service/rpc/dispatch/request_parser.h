@@ -15,8 +15,8 @@
 
 #include "absl/strings/string_view.h"
 #include "service/rpc/call_error.h"
-#include "service/rpc/entrance/methods.h"
-#include "service/rpc/entrance/parsed_size.h"
+#include "service/rpc/dispatch/methods.h"
+#include "service/rpc/dispatch/parsed_size.h"
 #include "service/rpc/wire_limits.h"
 
 namespace quorum::transport {

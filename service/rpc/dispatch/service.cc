@@ -1,4 +1,4 @@
-#include "service/rpc/entrance/service.h"
+#include "service/rpc/dispatch/service.h"
 
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
@@ -15,7 +15,7 @@ const RequestParser& Service::ParserFor(const char* name,
   return parsers_.emplace_back(method, request, memory_max_);
 }
 
-const RequestParser& Service::ReadsAtOnce(const RequestParser& parser) {
+const RequestParser& Service::CheckNoMemoryBudget(const RequestParser& parser) {
   CHECK(!parser.method().budget.awaits_memory)
       << "The requests of " << parser.method().path << " must wait for memory.";
   return parser;
@@ -24,7 +24,7 @@ const RequestParser& Service::ReadsAtOnce(const RequestParser& parser) {
 void Service::AddExchanges(const char* name, const google::protobuf::Descriptor& request,
                            ExchangeMethod method) {
   const RequestParser& parser = ParserFor(name, request);
-  if (!method.budget.has_value()) ReadsAtOnce(parser);
+  if (!method.budget.has_value()) CheckNoMemoryBudget(parser);
   Register(parser, [&parser, &added = methods_.emplace_back(std::move(method))](ServerCall& call) {
     ServeExchanges(call, RequestReader(parser, call.caller().get()), added);
   });

@@ -14,8 +14,8 @@
 
 #include "absl/strings/string_view.h"
 #include "service/rpc/call_error.h"
-#include "service/rpc/entrance/caller.h"
-#include "service/rpc/entrance/request_parser.h"
+#include "service/rpc/dispatch/caller.h"
+#include "service/rpc/dispatch/request_parser.h"
 
 namespace quorum::transport {
 

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "absl/strings/string_view.h"
-#include "service/rpc/entrance/rights.h"
+#include "service/rpc/dispatch/rights.h"
 
 namespace quorum::transport {
 

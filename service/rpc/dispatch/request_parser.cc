@@ -1,4 +1,4 @@
-#include "service/rpc/entrance/request_parser.h"
+#include "service/rpc/dispatch/request_parser.h"
 
 #include <algorithm>
 #include <cstdint>

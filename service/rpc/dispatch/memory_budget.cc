@@ -1,4 +1,4 @@
-#include "service/rpc/entrance/memory_budget.h"
+#include "service/rpc/dispatch/memory_budget.h"
 
 #include <algorithm>
 #include <chrono>

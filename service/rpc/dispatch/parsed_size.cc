@@ -1,9 +1,9 @@
-#include "service/rpc/entrance/parsed_size.h"
+#include "service/rpc/dispatch/parsed_size.h"
 
 #include <algorithm>
 #include <string>
 
-#include "service/rpc/entrance/wire_reader.h"
+#include "service/rpc/dispatch/wire_reader.h"
 
 namespace quorum::transport {
 namespace {

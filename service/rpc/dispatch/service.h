@@ -16,7 +16,8 @@
 //   3. On the two ports of a node with TLS, no handler gets a call that the authorizer has not
 //   admitted.
 //
-// Thread: methods are added before the server starts. Handlers run on a poller.
+// Thread: methods are added before the server starts. Handlers run on a poller, which is
+// the thread of a completion queue.
 
 #pragma once
 
@@ -34,10 +35,10 @@
 #include <utility>
 
 #include "service/rpc/call_error.h"
-#include "service/rpc/entrance/exchange.h"
-#include "service/rpc/entrance/methods.h"
-#include "service/rpc/entrance/request_parser.h"
-#include "service/rpc/entrance/request_reader.h"
+#include "service/rpc/dispatch/exchange.h"
+#include "service/rpc/dispatch/methods.h"
+#include "service/rpc/dispatch/request_parser.h"
+#include "service/rpc/dispatch/request_reader.h"
 #include "service/rpc/messages.h"
 #include "service/rpc/server_call.h"
 
@@ -48,7 +49,7 @@ inline constexpr size_t kMemoryMaxDefault = size_t{1} << 30;
 
 // A parsed request. It lives until it is answered.
 template <typename Request>
-struct Arrival {
+struct ParsedRequest {
   Request request;
   // The memory that `request` takes.
   size_t parsed_bytes = 0;
@@ -63,14 +64,14 @@ struct ServedCall {
   void Fail(const CallError& error) const { answer->Finish(error.ToGrpc()); }
 
   // Returns a completion that finishes the call, after `response` has been filled.
-  std::function<void()> Filled() const {
+  std::function<void()> FinishOkCallback() const {
     return [to = answer] { to->Finish(grpc::Status::OK); };
   }
 
   ServerCall& context;
   const Request& request;
   Response* response;
-  UnaryAnswer* answer;
+  UnaryResponder* answer;
 };
 
 class Service {
@@ -112,7 +113,7 @@ class Service {
   void AddRequestResponseStream(const char* name, Self* self,
                                 void (Self::*serve)(const ServedCall<Request, Response>&)) {
     AddExchanges(name, *Request::descriptor(),
-                 {Exchanges<Request, Response>(Bound(self, serve)), /*kept=*/true});
+                 {Exchanges<Request, Response>(Bound(self, serve)), /*streaming=*/true});
   }
 
   // Both of the above, for a handler that parses its requests itself.
@@ -120,17 +121,17 @@ class Service {
                     ExchangeMethod method);
 
   // A method with one request and a stream of responses. `serve` is called as
-  // `serve(ServerCall&, const Arrival<Request>&)`, and makes a reactor or ends the call.
+  // `serve(ServerCall&, const ParsedRequest<Request>&)`, and makes a reactor or ends the call.
   template <typename Request, typename Serve>
   void AddResponseStream(const char* name, Serve serve) {
-    const RequestParser& parser = ReadsAtOnce(ParserFor(name, *Request::descriptor()));
+    const RequestParser& parser = CheckNoMemoryBudget(ParserFor(name, *Request::descriptor()));
     Register(parser, [&parser, serve](ServerCall& call) {
       ReadRequest(call, [&parser, &call, serve](grpc::ByteBuffer* wire) {
-        const auto arrival = std::make_shared<Arrival<Request>>();
-        call.Keep(arrival);
+        const auto parsed = std::make_shared<ParsedRequest<Request>>();
+        call.Keep(parsed);
         const RequestReader reader(parser, call.caller().get());
-        const auto error = reader.Parse(wire, &arrival->request, &arrival->parsed_bytes);
-        error.has_value() ? call.Finish(error->ToGrpc()) : serve(call, *arrival);
+        const auto error = reader.Parse(wire, &parsed->request, &parsed->parsed_bytes);
+        error.has_value() ? call.Finish(error->ToGrpc()) : serve(call, *parsed);
       });
     });
   }
@@ -148,7 +149,7 @@ class Service {
   // A method that is answered without its request. `serve` is called as `serve(ServerCall&)`, and
   // returns the response.
   template <typename Request, typename Serve>
-  void AddUnread(const char* name, Serve serve) {
+  void AddUnaryIgnoringRequest(const char* name, Serve serve) {
     Register(ParserFor(name, *Request::descriptor()), [serve](ServerCall& call) {
       grpc::ByteBuffer response = Serialized(serve(call));
       call.Close(&response, grpc::Status::OK);
@@ -166,7 +167,7 @@ class Service {
       return reader.Parse(wire, &request_, parsed_bytes);
     }
 
-    void Serve(ServerCall& call, size_t parsed_bytes, UnaryAnswer* answer) override {
+    void Serve(ServerCall& call, size_t parsed_bytes, UnaryResponder* answer) override {
       serve_(ServedCall<Request, Response>{call, request_, &response_, answer}, parsed_bytes);
     }
 
@@ -199,7 +200,7 @@ class Service {
 
   const RequestParser& ParserFor(const char* name, const google::protobuf::Descriptor& request);
   // Checks that the requests of the method may be read without a wait for memory.
-  static const RequestParser& ReadsAtOnce(const RequestParser& parser);
+  static const RequestParser& CheckNoMemoryBudget(const RequestParser& parser);
   void Register(const RequestParser& parser, Handler handler);
 
   const std::string name_;

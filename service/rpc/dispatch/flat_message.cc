@@ -10,7 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
-#include "service/rpc/entrance/request_parser.h"
+#include "service/rpc/dispatch/request_parser.h"
 #include "service/rpc/messages.h"
 
 namespace quorum::transport {

@@ -26,9 +26,9 @@
 #include "quorum/v1/node.pb.h"
 #include "quorum/v1/observer.pb.h"
 #include "quorum/v1/voter.pb.h"
-#include "service/rpc/entrance/methods.h"
-#include "service/rpc/entrance/parsed_size.h"
-#include "service/rpc/entrance/request_parser.h"
+#include "service/rpc/dispatch/methods.h"
+#include "service/rpc/dispatch/parsed_size.h"
+#include "service/rpc/dispatch/request_parser.h"
 #include "service/shard/api/shard_config.h"
 
 namespace quorum::transport {

@@ -1,4 +1,4 @@
-#include "service/rpc/entrance/methods.h"
+#include "service/rpc/dispatch/methods.h"
 
 #include <algorithm>
 #include <iterator>

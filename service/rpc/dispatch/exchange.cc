@@ -1,4 +1,4 @@
-#include "service/rpc/entrance/exchange.h"
+#include "service/rpc/dispatch/exchange.h"
 
 #include <chrono>
 #include <cstdint>
@@ -52,7 +52,7 @@ class FirstRead final : public Reactor {
 // A timer or the budget may hold the object for longer than the call and the budget live. So they
 // touch nothing else unless they are that thread.
 class ExchangeLoop final : public Reactor,
-                           public UnaryAnswer,
+                           public UnaryResponder,
                            public std::enable_shared_from_this<ExchangeLoop> {
  public:
   ExchangeLoop(ServerCall& call, const RequestReader& reader, const ExchangeMethod& method)
@@ -66,7 +66,7 @@ class ExchangeLoop final : public Reactor,
     if (budget_ == nullptr) return ReadFirst({});
     unread_ = budget_->memory.Take(MemoryUse::kUnread, kUnreadCallBytes);
     if (!unread_) return Fail(NoMemory());
-    if (method_.kept) Watch(kFirstRequestGrace);
+    if (method_.streaming) Watch(kFirstRequestGrace);
     const uint64_t waiting = budget_->memory.Await(
         MemoryUse::kRequests, kRequestCopies * budget_->usual_max,
         [self = self_](MemoryBudget::Charge charge) { self->ReadFirst(std::move(charge)); });
@@ -83,9 +83,9 @@ class ExchangeLoop final : public Reactor,
 
   void OnReadDone(bool ok) override {
     if (!EndReading()) return;
-    if (!ok && method_.kept) return Close(nullptr, grpc::Status::OK);
+    if (!ok && method_.streaming) return Close(nullptr, grpc::Status::OK);
     if (!ok && budget_ != nullptr) return End(ClientGone());
-    if (budget_ == nullptr && !method_.kept && server_call().IsCancelled()) {
+    if (budget_ == nullptr && !method_.streaming && server_call().IsCancelled()) {
       return Close(nullptr, grpc::Status::CANCELLED);
     }
     if (const auto unread = reader_.Take(&wire_, &flat_)) return Fail(*unread);
@@ -98,7 +98,7 @@ class ExchangeLoop final : public Reactor,
   }
 
   void OnStop() override {
-    if (method_.kept && EndReading()) Close(nullptr, Stopped());
+    if (method_.streaming && EndReading()) Close(nullptr, Stopped());
   }
 
   void OnDone() override {
@@ -196,7 +196,7 @@ class ExchangeLoop final : public Reactor,
   void Finish(const grpc::Status& status) override {
     if (!status.ok()) return End(status);
     grpc::ByteBuffer response = exchange_->TakeResponse(reader_);
-    if (!method_.kept) return Close(&response, status);
+    if (!method_.streaming) return Close(&response, status);
     exchange_.reset();
     flat_ = FlatMessage();
     ++answered_;
@@ -271,7 +271,7 @@ class ExchangeLoop final : public Reactor,
   }
 
   grpc::Status Refusal(CallError error) const {
-    if (method_.kept && budget_ != nullptr) error.With("answered", answered_);
+    if (method_.streaming && budget_ != nullptr) error.With("answered", answered_);
     return error.Refused().ToGrpc();
   }
 

@@ -15,7 +15,7 @@
 // request stream ends when the node stops. That status is a refusal too: a request that crosses it
 // is never executed.
 //
-// Thread: the functions run on a poller; UnaryAnswer::Finish on any thread.
+// Thread: the functions run on a poller; UnaryResponder::Finish on any thread.
 
 #pragma once
 
@@ -30,16 +30,16 @@
 #include "absl/strings/string_view.h"
 #include "service/base/time.h"
 #include "service/rpc/call_error.h"
-#include "service/rpc/entrance/memory_budget.h"
-#include "service/rpc/entrance/request_reader.h"
+#include "service/rpc/dispatch/memory_budget.h"
+#include "service/rpc/dispatch/request_reader.h"
 #include "service/rpc/scheduler.h"
 #include "service/rpc/server_call.h"
 
 namespace quorum::transport {
 
-class UnaryAnswer {
+class UnaryResponder {
  public:
-  virtual ~UnaryAnswer() = default;
+  virtual ~UnaryResponder() = default;
   // Sends the response if the status is OK, and ends the call with the status otherwise. Must be
   // called once. The request, the response and this object may be gone when it returns.
   virtual void Finish(const grpc::Status& status) = 0;
@@ -51,7 +51,7 @@ class Exchange {
   // As RequestReader::Parse. If the method has a budget, the object may refer to `wire`.
   virtual std::optional<CallError> Parse(const RequestReader& reader, absl::string_view wire,
                                          size_t* parsed_bytes) = 0;
-  virtual void Serve(ServerCall& call, size_t parsed_bytes, UnaryAnswer* answer) = 0;
+  virtual void Serve(ServerCall& call, size_t parsed_bytes, UnaryResponder* answer) = 0;
   virtual grpc::ByteBuffer TakeResponse(const RequestReader& reader) = 0;
 };
 
@@ -68,7 +68,7 @@ struct ExchangeBudget {
 struct ExchangeMethod {
   std::function<std::unique_ptr<Exchange>()> make;
   // The call is a stream of requests. It ends when one fails, or when the caller closes it.
-  bool kept = false;
+  bool streaming = false;
   std::optional<ExchangeBudget> budget = std::nullopt;
 };
 
