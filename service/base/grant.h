@@ -1,7 +1,8 @@
 // Ownership grants. A binding is a log record that gives a producer name to a new producer, and
-// fences the previous one. A grant is the binding by which Lead gives a partition to one member of
-// a group. Unlike a binding of InitProducer, a grant names the producer that it replaces, and the
-// partition remembers its place in the log and its member.
+// fences the previous one. A grant is the binding by which LeadService gives a partition to one
+// member of a group of writers, which resembles a consumer group. Unlike a binding of InitProducer,
+// a grant names the producer that it replaces, and the partition remembers its place in the log and
+// its member.
 //
 // Thread: plain values.
 
@@ -24,7 +25,7 @@ struct OwnershipGrant {
   Offset token;
   // The leader epoch of the binding. Offsets can repeat after a recovery, but this pair cannot.
   Epoch leader_epoch;
-  // The member that the grant is for.
+  // The random id of the member's process.
   uint64_t instance = 0;
 
   friend bool operator==(const OwnershipGrant& a, const OwnershipGrant& b) {
@@ -47,8 +48,8 @@ struct BoundProducer {
 // The producer that may write to a partition under a name.
 struct NameHolder {
   BoundProducer producer;
-  // Absent if no claim holds: InitProducer has bound the name, or the grant is older than a
-  // recovery from a lost majority.
+  // Absent if no member can reclaim the partition when it rejoins: InitProducer has bound the name,
+  // or the grant is older than a recovery from a lost majority.
   std::optional<OwnershipGrant> grant;
 
   friend bool operator==(const NameHolder& a, const NameHolder& b) {

@@ -15,10 +15,10 @@ namespace quorum::lead {
 
 class ReadIndexRounds {
  public:
-  // Both return the number of a round that has not begun yet. `Soon` lets it wait until `pace` has
-  // passed since the last one began, so that many heartbeats share it.
+  // Both return the number of a round that has not begun yet. `Soon` lets it wait until `interval`
+  // has passed since the last one began, so that many heartbeats share it.
   uint64_t Now(MonoTime now) { return By(now); }
-  uint64_t Soon(Duration pace) { return By(began_at_ + pace); }
+  uint64_t Soon(Duration interval) { return By(began_at_ + interval); }
 
   // True if this round or a later one has confirmed the leadership.
   bool Covers(uint64_t round) const { return round <= proved_; }

@@ -1,4 +1,5 @@
-// LeadStats: the figures of LeadService on one node, for /metrics.
+// LeadStats: the metrics of LeadService on one node. That service assigns partitions to writers,
+// as a consumer group of Kafka does to readers.
 //
 // Thread: a plain value.
 

@@ -16,12 +16,12 @@
 #include "client/consumer.h"
 #include "client/quorumctl/cli/entries.h"
 #include "client/quorumctl/cli/messages.h"
+#include "client/quorumctl/records/catch_up_limiter.h"
 #include "client/quorumctl/records/growth_watch.h"
 #include "client/quorumctl/records/log_printer.h"
 #include "client/quorumctl/records/reading.h"
 #include "client/quorumctl/records/stall_notices.h"
 #include "client/quorumctl/records/tail_cut.h"
-#include "client/quorumctl/records/tail_turns.h"
 #include "service/base/system_clock.h"
 
 namespace quorum::client::quorumctl {
@@ -231,7 +231,7 @@ class TailRun {
     const MonoTime began = clock_.Now();
     if (began >= silence_end_) return EndOfSilence();
     std::optional<ConsumerEvent> next = consumer_.Next(WaitMax(began));
-    turns_.NoteWait(clock_.Now() - began);
+    catch_ups_.NoteWait(clock_.Now() - began);
     stalls_.Tell(session_);
     // Comes before the event is printed, because its records may lie after the end.
     if (IsEndDue()) {
@@ -242,14 +242,14 @@ class TailRun {
     const auto found = parts_.find(index);
     if (found == parts_.end()) return std::nullopt;
     Part& part = found->second;
-    turns_.NoteEvent(index);
+    catch_ups_.NoteEvent(index);
     if (const auto* failure = std::get_if<TailFailure>(&next->event)) {
       return Fail(next->partition.ToString(), failure->error);
     }
     std::visit([this, &part](auto& event) { Take(event, part); }, next->event);
     // The output fails if the program that read the pipe has ended.
     if (!session_.streams.out || records_left_ == 0) return ExitCode::kDone;
-    if (part.old_end.has_value() && part.cut.Reached(*part.old_end)) turns_.End(index);
+    if (part.old_end.has_value() && part.cut.Reached(*part.old_end)) catch_ups_.End(index);
     if (part.cut.ended() || std::holds_alternative<TailEnd>(next->event)) Close(index);
     return std::nullopt;
   }
@@ -264,7 +264,7 @@ class TailRun {
 
   std::optional<ExitCode> OpenMore() {
     auto next = last_opened_.has_value() ? parts_.upper_bound(*last_opened_) : parts_.begin();
-    for (; next != parts_.end() && turns_.HasRoom(); ++next) {
+    for (; next != parts_.end() && catch_ups_.HasRoom(); ++next) {
       Part& part = next->second;
       TailSpec spec = SpecOf(part);
       if (command_.last.has_value() && !part.added) {
@@ -280,7 +280,7 @@ class TailRun {
       }
       consumer_.Add(spec);
       // These streams have no old records, and must all begin now.
-      if (!std::holds_alternative<TailFromLatest>(command_.from)) turns_.Begin(next->first);
+      if (!std::holds_alternative<TailFromLatest>(command_.from)) catch_ups_.Begin(next->first);
       last_opened_ = next->first;
       RestartSilence();
     }
@@ -309,7 +309,7 @@ class TailRun {
 
   void Close(uint32_t index) {
     consumer_.Remove({command_.target.topic, index});
-    turns_.End(index);
+    catch_ups_.End(index);
     parts_.erase(index);
   }
 
@@ -329,7 +329,7 @@ class TailRun {
       part.old_end = event.high_watermark;
       NoteBeyondEnd(part);
     }
-    if (!event.stalled.empty()) turns_.End(part.printer.partition().index);
+    if (!event.stalled.empty()) catch_ups_.End(part.printer.partition().index);
     NoteStall(event, part);
     ShowPosition(event);
   }
@@ -409,7 +409,7 @@ class TailRun {
   std::optional<GrowthWatch> growth_;
   // The partitions above this index have no stream yet.
   std::optional<uint32_t> last_opened_;
-  TailTurns turns_;
+  CatchUpLimiter catch_ups_;
   // The time at which the silence is too long.
   MonoTime silence_end_ = kNever;
   // Declared before the consumer, whose callback uses it.

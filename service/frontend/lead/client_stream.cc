@@ -32,18 +32,18 @@ ClientStream::ClientStream(ServerCall& call, std::shared_ptr<LeadThread> thread,
       thread_(std::move(thread)),
       clock_(clock),
       end_(end),
-      alarm_(thread_, clock, [this] { KeepTimes(); }) {}
+      alarm_(thread_, clock, [this] { ProcessTimers(); }) {}
 
 void ClientStream::StartMember(const RequestReader& reader, OnJoin on_join) {
   reader_.emplace(reader);
   on_join_ = std::move(on_join);
   join_due_ = clock_.Now() + kJoinWaitMax;
   server_call().Read(&wire_);
-  Post([this] { KeepTimes(); });
+  Post([this] { ProcessTimers(); });
 }
 
 void ClientStream::StartWatcher() {
-  Post([this] { KeepTimes(); });
+  Post([this] { ProcessTimers(); });
 }
 
 void ClientStream::Post(std::function<void()> work) {
@@ -164,7 +164,7 @@ void ClientStream::End(const grpc::Status& status) {
   upstream_.reset();
   last_ = status;
   WriteNext();
-  KeepTimes();
+  ProcessTimers();
 }
 
 void ClientStream::Abort(const grpc::Status& status, Upstream::Cause cause) {
@@ -181,7 +181,7 @@ void ClientStream::Finish(const grpc::Status& status) {
   server_call().Finish(status);
 }
 
-void ClientStream::KeepTimes() {
+void ClientStream::ProcessTimers() {
   if (finished_) return;
   const MonoTime now = clock_.Now();
   const bool is_pressed = writing_since_.has_value() && (is_member() || over_);

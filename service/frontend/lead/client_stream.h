@@ -92,7 +92,7 @@ class ClientStream final : public Reactor, public std::enable_shared_from_this<C
   void Abort(const grpc::Status& status, Upstream::Cause cause);
   void Finish(const grpc::Status& status);
   // Ends the stream if one of its times is over, and sets the alarm otherwise.
-  void KeepTimes();
+  void ProcessTimers();
 
   const std::shared_ptr<LeadThread> thread_;
   const Clock& clock_;

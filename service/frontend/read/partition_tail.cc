@@ -32,7 +32,7 @@ PartitionTail::PartitionTail(ReadParts& shared, v1::TailRequest request, CallOpt
                              std::shared_ptr<TailSink> outlet)
     : shared_(shared),
       parts_(shared.parts),
-      watch_(std::make_shared<AnswerWatch>(parts_.clock, parts_.scheduler)),
+      watch_(std::make_shared<ResponseTimer>(parts_.clock, parts_.scheduler)),
       outlet_(std::move(outlet)),
       options_(std::move(options)),
       request_(std::move(request)) {
@@ -84,15 +84,15 @@ void PartitionTail::Do(const Reader::Action& action) {
       return Search();
     case Action::kReadLog:
       if (reader_->plan().next() < reader_->replica().exposed) {
-        return outlet_->AwaitTurn([self] { self->ReadLog(); });
+        return outlet_->AwaitReservation([self] { self->ReadLog(); });
       }
-      outlet_->GiveUpTurn();
+      outlet_->GiveUpReservation();
       return ReadLog();
     case Action::kWait:
-      outlet_->GiveUpTurn();
+      outlet_->GiveUpReservation();
       return Wait();
     case Action::kReadImage:
-      return outlet_->AwaitTurn([self] { self->ReadImage(); });
+      return outlet_->AwaitReservation([self] { self->ReadImage(); });
     case Action::kSend:
       if (Hold(0)) outlet_->Send(action.message);
       return;

@@ -20,9 +20,9 @@
 #include "absl/base/thread_annotations.h"
 #include "quorum/v1/log.pb.h"
 #include "service/base/mutex.h"
-#include "service/frontend/read/answer_watch.h"
 #include "service/frontend/read/reader.h"
 #include "service/frontend/read/relay_links.h"
+#include "service/frontend/read/response_timer.h"
 #include "service/frontend/read/tail_feeds.h"
 #include "service/frontend/read/tail_relay.h"
 #include "service/frontend/read/tail_sink.h"
@@ -86,7 +86,7 @@ class PartitionTail : public std::enable_shared_from_this<PartitionTail> {
 
   ReadParts& shared_;
   ClientParts& parts_;
-  const std::shared_ptr<AnswerWatch> watch_;
+  const std::shared_ptr<ResponseTimer> watch_;
   const std::shared_ptr<TailSink> outlet_;
   // The options of the call, without the parts that refer to gRPC's context.
   CallOptions options_;

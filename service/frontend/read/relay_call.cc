@@ -47,7 +47,7 @@ RelayCall::RelayCall(ClientParts& parts, std::shared_ptr<const Caller> caller,
           {/*may_wait=*/true, /*may_repeat=*/true, /*any_replica=*/true, ChannelUse::kTails}),
       request_(std::move(request)),
       hooks_(std::move(hooks)),
-      watch_(std::make_shared<AnswerWatch>(parts.clock, parts.scheduler)),
+      watch_(std::make_shared<ResponseTimer>(parts.clock, parts.scheduler)),
       had_others_(resumes),
       search_until_(parts.clock.Now() + kSearchUnanswered),
       first_wait_(kRelayFirstWait) {

@@ -3,7 +3,7 @@
 // It tries the replicas one after the other until one of them sends a message, and stays with that
 // one. The search is short if no node answers or if a replica is stalled, because the client may
 // know a node that is better off. The other node may be cut off or hang, so the call asks it for a
-// heartbeat each second, and ends if that stays away.
+// heartbeat each second, and ends if that times out.
 //
 // Lifecycle: Start, then Next after each message, until on_end has run. Thread: any, one call at a
 // time; Cancel at any time. Only Start may run a hook before it returns.
@@ -19,7 +19,7 @@
 #include "absl/base/thread_annotations.h"
 #include "quorum/v1/log.pb.h"
 #include "service/base/mutex.h"
-#include "service/frontend/read/answer_watch.h"
+#include "service/frontend/read/response_timer.h"
 #include "service/frontend/routing/client_parts.h"
 #include "service/frontend/routing/routed_call.h"
 #include "service/rpc/peer_calls.h"
@@ -65,7 +65,7 @@ class RelayCall : public RoutedCall {
 
   v1::TailRequest request_;
   const Hooks hooks_;
-  const std::shared_ptr<AnswerWatch> watch_;
+  const std::shared_ptr<ResponseTimer> watch_;
   // Whether the cluster metadata has named a replica on another node since the start.
   mutable bool had_others_;
   // The error of the first stalled replica; OK if there was none.

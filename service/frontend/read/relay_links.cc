@@ -20,7 +20,7 @@ std::shared_ptr<void> RelayLinks::Add(NodeId node, PeerChannel& channel,
   if (links_.count(key) == 0) {
     const LinkPtr link =
         Share(Link{key, channel.NewStream(PathOf<v1::TailManyRequest>(), principal),
-                   std::make_shared<AnswerWatch>(parts_.clock, parts_.scheduler)});
+                   std::make_shared<ResponseTimer>(parts_.clock, parts_.scheduler)});
     if (!link->stream->Start({[this, link](grpc::ByteBuffer message) { OnMessage(link, message); },
                               [this, link](const grpc::Status& status) { End(link, status); }})) {
       return nullptr;

@@ -2,7 +2,7 @@
 // principal. So idle tails cost neither node a stream, a timer or a heartbeat.
 //
 // A link is read without a pause, because one slow client must not hold up the others. A tail that
-// cannot keep up must leave it (tail_relay.h). If the heartbeat of a link stays away, all its tails
+// cannot keep up must leave it (tail_relay.h). If the heartbeat of a link times out, all its tails
 // end.
 //
 // Thread: any. Hooks run on a poller without a lock, and one may still run after its tail has left.
@@ -23,7 +23,7 @@
 #include "absl/strings/string_view.h"
 #include "quorum/v1/log.pb.h"
 #include "service/base/mutex.h"
-#include "service/frontend/read/answer_watch.h"
+#include "service/frontend/read/response_timer.h"
 #include "service/frontend/routing/client_parts.h"
 #include "service/rpc/peer_calls.h"
 
@@ -48,7 +48,7 @@ class RelayLinks {
   struct Link {
     Key key;
     std::shared_ptr<PeerStream> stream;
-    std::shared_ptr<AnswerWatch> watch;
+    std::shared_ptr<ResponseTimer> watch;
     // By id. Bounded by the tails that are open.
     std::map<uint64_t, std::shared_ptr<const Hooks>> tails = {};
     bool closed = false;

@@ -1,10 +1,11 @@
 // ServeTailMany serves the gRPC call of a TailMany. Each of its tails is a PartitionTail, as the
 // one of a Tail is. The call opens and closes them, checks the right on their topics, lets them
-// take turns (tail_turns.h), and writes their messages in the order in which they came.
+// reserve memory before they read (tail_window.h), and writes their messages in the order in which
+// they came.
 //
 // Tails send and end on any thread, also in the middle of one of their steps. So these calls only
-// change the queue and the turns, under the lock. The stream calls a tail only without the lock:
-// the workers run the turns, and the poller of the call does everything else.
+// change the queue and the reservations, under the lock. The stream calls a tail only without the
+// lock: the workers run the reads, and the poller of the call does everything else.
 
 #include <atomic>
 #include <chrono>
@@ -28,7 +29,7 @@
 #include "service/frontend/read/reading.h"
 #include "service/frontend/read/tail_codec.h"
 #include "service/frontend/read/tail_sink.h"
-#include "service/frontend/read/tail_turns.h"
+#include "service/frontend/read/tail_window.h"
 #include "service/frontend/routing/call_options.h"
 #include "service/rpc/call_deadline.h"
 #include "service/rpc/call_error.h"
@@ -37,12 +38,14 @@
 namespace quorum::transport {
 namespace {
 
-// How often the stream looks at its rights, its turns and its heartbeat. No heartbeat is shorter.
+// How often the stream looks at its rights, its reservations and its heartbeat. No heartbeat is
+// shorter.
 constexpr Duration kManyTick = std::chrono::milliseconds(100);
 // The memory of an open tail without its messages.
 constexpr size_t kOpenTailBytes = 4 << 10;
-// Tails begin in turns too, so that thousands of them do not fill the mailbox of a shard.
-constexpr size_t kOpeningBytes = TailTurns::kWindowBytes / 256;
+// Tails need a reservation to begin too, so that thousands of them do not fill the mailbox of a
+// shard.
+constexpr size_t kOpeningBytes = TailWindow::kWindowBytes / 256;
 // An entry without its message and its error.
 constexpr size_t kEntryHeadBytes = 300;
 // The same in memory, where the entry may keep the slot of a closed tail.
@@ -53,7 +56,7 @@ constexpr size_t kEchoedTopicBytesMax = 255;
 constexpr size_t kManyMessageBytesMax = size_t{1} << 20;
 // A relay does not drop the records of a stream of its own, so its tail ends if so much waits for
 // the client.
-constexpr size_t kQueuedBytesMax = 4 * TailTurns::kWindowBytes;
+constexpr size_t kQueuedBytesMax = 4 * TailWindow::kWindowBytes;
 
 class ManyTails final : public Reactor, public std::enable_shared_from_this<ManyTails> {
  public:
@@ -94,7 +97,7 @@ class ManyTails final : public Reactor, public std::enable_shared_from_this<Many
   void Queue(Entry entry) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void QueueEnd(const SlotPtr& slot, const grpc::Status& status)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  void GiveTurns() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void GiveReservations() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void WriteEntries() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void WriteProgress() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Write(grpc::ByteBuffer message) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -109,16 +112,16 @@ class ManyTails final : public Reactor, public std::enable_shared_from_this<Many
   bool reading_ = false;
   bool has_last_request_ = false;
   Duration progress_interval_ = TailStart().progress_interval;
-  TailTurns::Tail last_number_ = 0;
+  TailWindow::Tail last_number_ = 0;
   // The tails that are not closed, by topic and number. Those whose end waits are among them.
-  std::map<std::string, std::map<TailTurns::Tail, SlotPtr>> by_topic_;
+  std::map<std::string, std::map<TailWindow::Tail, SlotPtr>> by_topic_;
 
   // Held while an operation of the call begins, so that none begins after its end.
   Mutex mutex_;
   bool finished_ ABSL_GUARDED_BY(mutex_) = false;
   // The tails that have not ended, by id. Bounded by ClientLimits::entries_max.
   std::map<uint64_t, SlotPtr> open_ ABSL_GUARDED_BY(mutex_);
-  TailTurns turns_ ABSL_GUARDED_BY(mutex_);
+  TailWindow window_ ABSL_GUARDED_BY(mutex_);
   // No request is read while these take kQueuedBytesMax, so that ends cannot pile up either.
   std::deque<Entry> queue_ ABSL_GUARDED_BY(mutex_);
   std::vector<Entry> written_ ABSL_GUARDED_BY(mutex_);
@@ -129,15 +132,15 @@ class ManyTails final : public Reactor, public std::enable_shared_from_this<Many
 // The place of one tail in the stream. The slot and the tail own each other until Close.
 class ManyTails::Slot final : public TailSink, public std::enable_shared_from_this<Slot> {
  public:
-  Slot(std::shared_ptr<ManyTails> stream, TailTurns::Tail its_number)
+  Slot(std::shared_ptr<ManyTails> stream, TailWindow::Tail its_number)
       : number(its_number), stream_(std::move(stream)) {}
 
   void Send(std::shared_ptr<const TailMessage> message) override {
     MutexLock lock(&stream_->mutex_);
     if (HasEnded()) return;
     const size_t bytes = message->bytes.Length();
-    if (bytes > kOpenTailBytes && stream_->turns_.queued() >= kQueuedBytesMax &&
-        !stream_->turns_.HasTurn(number)) {
+    if (bytes > kOpenTailBytes && stream_->window_.queued() >= kQueuedBytesMax &&
+        !stream_->window_.HasReservation(number)) {
       return stream_->QueueEnd(shared_from_this(),
                                Throttled("the reader is too slow for the partitions that this node "
                                          "relays: add the tail again at its last position")
@@ -150,27 +153,29 @@ class ManyTails::Slot final : public TailSink, public std::enable_shared_from_th
     if (!HasEnded()) stream_->QueueEnd(shared_from_this(), status);
   }
   bool HasEnded() override { return ended.load(); }
-  void AwaitTurn(const std::function<void()>& read) override { Ask(kManyMessageBytesMax, read); }
+  void AwaitReservation(const std::function<void()>& read) override {
+    Ask(kManyMessageBytesMax, read);
+  }
   void Ask(size_t bytes, const std::function<void()>& work) {
     MutexLock lock(&stream_->mutex_);
     if (HasEnded()) return;
-    stream_->turns_.Ask(number, bytes, [self = shared_from_this(), work] {
+    stream_->window_.Ask(number, bytes, [self = shared_from_this(), work] {
       if (!self->HasEnded()) work();
     });
-    stream_->GiveTurns();
+    stream_->GiveReservations();
   }
-  void GiveUpTurn() override {
+  void GiveUpReservation() override {
     MutexLock lock(&stream_->mutex_);
     if (HasEnded()) return;
-    stream_->turns_.GiveUp(number);
-    stream_->GiveTurns();
+    stream_->window_.GiveUp(number);
+    stream_->GiveReservations();
   }
   bool TakesRecords() override {
     MutexLock lock(&stream_->mutex_);
-    return stream_->turns_.TakesRecordsOf(number);
+    return stream_->window_.TakesRecordsOf(number);
   }
 
-  const TailTurns::Tail number;
+  const TailWindow::Tail number;
   // The fields that each entry of the tail has. Constant once the tail is open.
   v1::TailManyResponse::Entry head;
   // Set under the stream's lock.
@@ -287,8 +292,8 @@ void ManyTails::Remove(uint64_t id) {
     if (found.empty()) return;
     slot = found.mapped();
     slot->ended = true;
-    turns_.GiveUp(slot->number);
-    GiveTurns();
+    window_.GiveUp(slot->number);
+    GiveReservations();
   }
   Close(*slot);
 }
@@ -308,8 +313,8 @@ void ManyTails::Tick() {
     MutexLock lock(&mutex_);
     if (finished_) return;
     const MonoTime now = parts_.clock.Now();
-    turns_.ExpireTurns(now);
-    GiveTurns();
+    window_.ExpireReservations(now);
+    GiveReservations();
     // Half a tick early, because the next tick would be later than that.
     if (!writing_ && now - last_write_ + kManyTick / 2 >= progress_interval_) WriteProgress();
   }
@@ -341,9 +346,9 @@ void ManyTails::OnWriteDone(bool ok) {
     writing_ = false;
     taken.swap(written_);
     if (finished_) return;
-    for (const Entry& entry : taken) turns_.Dequeue(entry.bytes);
+    for (const Entry& entry : taken) window_.Dequeue(entry.bytes);
     if (ok) WriteEntries();
-    GiveTurns();
+    GiveReservations();
   }
   if (!ok) return OnCancel();
   for (Entry& entry : taken) {
@@ -360,7 +365,7 @@ void ManyTails::GoOn() {
   {
     MutexLock lock(&mutex_);
     if (finished_) return;
-    if (!has_last_request_ && !reading_ && turns_.queued() < kQueuedBytesMax) {
+    if (!has_last_request_ && !reading_ && window_.queued() < kQueuedBytesMax) {
       reading_ = true;
       server_call().Read(&wire_);
     }
@@ -377,7 +382,7 @@ void ManyTails::Finish(const grpc::Status& status) {
     for (const auto& [id, slot] : open_) slot->ended = true;
     open_.clear();
     queue_.clear();
-    turns_ = TailTurns();
+    window_ = TailWindow();
   }
   while (!by_topic_.empty()) {
     const SlotPtr slot = by_topic_.begin()->second.begin()->second;
@@ -395,16 +400,16 @@ void ManyTails::QueueEnd(const SlotPtr& slot, const grpc::Status& status) {
 }
 
 void ManyTails::Queue(Entry entry) {
-  turns_.GiveUp(entry.slot->number);
-  turns_.Queue(entry.bytes);
+  window_.GiveUp(entry.slot->number);
+  window_.Queue(entry.bytes);
   entry.charge = parts_.memory.Hold(MemoryUse::kRecords, kEntryMemory + entry.end.ByteSizeLong());
   queue_.push_back(std::move(entry));
   WriteEntries();
-  GiveTurns();
+  GiveReservations();
 }
 
-void ManyTails::GiveTurns() {
-  for (TailTurns::Work& work : turns_.Give(parts_.clock.Now()))
+void ManyTails::GiveReservations() {
+  for (TailWindow::Work& work : window_.Give(parts_.clock.Now()))
     parts_.workers.Post(std::move(work));
 }
 

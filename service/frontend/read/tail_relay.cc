@@ -69,12 +69,12 @@ void TailRelay::OnSent() {
     }
     self->GoOn();
   };
-  bool needs_turn = false;
+  bool needs_reservation = false;
   {
     MutexLock lock(&mutex_);
-    needs_turn = is_behind_ && link_ == nullptr;
+    needs_reservation = is_behind_ && link_ == nullptr;
   }
-  needs_turn ? outlet_->AwaitTurn(go_on) : go_on();
+  needs_reservation ? outlet_->AwaitReservation(go_on) : go_on();
 }
 
 void TailRelay::GoOn(shard::Stall stall) {

@@ -35,15 +35,16 @@ class TailSink {
   virtual void End(const grpc::Status& status) = 0;
   virtual bool HasEnded() = 0;
 
-  // The tails of one call share its memory, so they take turns (tail_turns.h). A tail that has a
-  // call to itself always has the turn.
+  // The tails of one call share its memory, so they reserve it (tail_window.h). A tail that has a
+  // call to itself needs no reservation.
 
-  // Runs `read`, which fetches records that exist already, at once or when the tail has its turn.
-  // The turn lasts until the next call of a function that is not HasEnded or TakesRecords.
-  virtual void AwaitTurn(const std::function<void()>& read) { read(); }
+  // Runs `read`, which fetches records that exist already, at once or when the tail has its
+  // reservation. The reservation lasts until the next call of a function that is not HasEnded or
+  // TakesRecords.
+  virtual void AwaitReservation(const std::function<void()>& read) { read(); }
   // The tail waits for records that do not exist yet.
-  virtual void GiveUpTurn() {}
-  // If false, the tail must drop the records that it has read, and await its turn.
+  virtual void GiveUpReservation() {}
+  // If false, the tail must drop the records that it has read, and await its reservation.
   virtual bool TakesRecords() { return true; }
 };
 

@@ -82,7 +82,7 @@ void Acceptor::Run() {
   pthread_setname_np(pthread_self(), "acceptor");
   std::array<epoll_event, 64> ready{};
   for (;;) {
-    const MonoTime next = KeepTimes();
+    const MonoTime next = ProcessTimers();
     int wait_ms = -1;
     if (next != kNever) {
       const Duration wait = std::max(next - clock_.Now(), Duration::zero());
@@ -110,7 +110,7 @@ void Acceptor::AcceptFrom(int listener) {
     if (errno != EINTR) poll(nullptr, 0, kPauseWithoutResourcesMs);
     return;
   }
-  if (options_.pace.has_value() && DropIfOverClientShare(socket)) return;
+  if (options_.handshake_limiter.has_value() && DropIfOverClientShare(socket)) return;
   TuneSocket(socket);
   waiting_[next_number_] = {listener, socket, clock_.Now() + kWaitMax};
   Watch(EPOLL_CTL_ADD, socket, EPOLLIN, next_number_++);
@@ -123,7 +123,7 @@ void Acceptor::Peek(AllWaiting::iterator connection) {
   if (size < 0 && (errno == EAGAIN || errno == EINTR)) return;
   if (size <= 0) return Release(connection, nullptr);
   if (first == kTlsHandshakeByte) {
-    if (!options_.pace.has_value()) return Release(connection, options_.take_tls);
+    if (!options_.handshake_limiter.has_value()) return Release(connection, options_.take_tls);
     // A client that leaves while it waits must not cost a turn.
     Watch(EPOLL_CTL_MOD, socket, EPOLLRDHUP, connection->first);
     handshakes_.insert(connection->first);
@@ -147,16 +147,16 @@ void Acceptor::Release(AllWaiting::iterator connection, const Take& take) {
   close(released.socket);
 }
 
-MonoTime Acceptor::KeepTimes() {
+MonoTime Acceptor::ProcessTimers() {
   const MonoTime now = clock_.Now();
   MonoTime next = kNever;
   while (!handshakes_.empty()) {
     const Duration cost = options_.handshake_cost();
-    if (options_.pace->NextAt(cost) > now) {
-      next = options_.pace->NextAt(cost);
+    if (options_.handshake_limiter->NextAt(cost) > now) {
+      next = options_.handshake_limiter->NextAt(cost);
       break;
     }
-    options_.pace->Begin(now, cost);
+    options_.handshake_limiter->Begin(now, cost);
     Release(waiting_.find(*handshakes_.begin()), options_.take_tls);
   }
   while (!waiting_.empty() && waiting_.begin()->second.deadline <= now) {

@@ -3,7 +3,7 @@
 //
 // The first byte tells TLS from plaintext, so one port can serve both while a cluster moves to TLS.
 // A connection is closed if it is silent for kWaitMax, if its kind is forbidden, or if its
-// handshake has not had its turn by then.
+// handshake is still rate-limited by then.
 //
 // Thread: the owner's. It has one thread of its own, on which the functions of the options run.
 
@@ -40,8 +40,8 @@ class Acceptor {
     // Gets HOST:PORT of the other end of each connection, before it is taken. May be empty.
     std::function<void(const std::string&)> on_taken;
     // Present for the client port, which also leaves file descriptors to the peers.
-    std::optional<HandshakeLimiter> pace;
-    // Needed with `pace`.
+    std::optional<HandshakeLimiter> handshake_limiter;
+    // Needed with `handshake_limiter`.
     std::function<Duration()> handshake_cost;
   };
 
@@ -68,7 +68,7 @@ class Acceptor {
   // Closes the socket if `take` is empty.
   void Release(AllWaiting::iterator connection, const Take& take);
   // Returns the time at which it has work again.
-  MonoTime KeepTimes();
+  MonoTime ProcessTimers();
 
   const SystemClock clock_{};
   const std::unique_ptr<ListeningSockets> listeners_;

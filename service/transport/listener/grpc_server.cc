@@ -121,7 +121,7 @@ bool GrpcServer::ServeSecured(const SecuredPort& secured, ConnectionAges* ages,
   }
   if (ages != nullptr) accepting.on_taken = [ages](const std::string& from) { ages->Note(from); };
   if (for_clients) {
-    accepting.pace.emplace(config.handshakes_per_second);
+    accepting.handshake_limiter.emplace(config.handshakes_per_second);
     accepting.handshake_cost = [&certificates] { return certificates.handshake_cost(); };
   }
   served.port = secured.port;

@@ -116,7 +116,7 @@ PeerChannels::Slot PeerChannels::SlotOf(const Key& key, const std::string& addre
 }
 
 PeerChannels::Slot PeerChannels::NewSlot(NodeId node, const std::string& address) const {
-  const uint64_t version = PeerFilesVersion();
+  const uint64_t version = PeerTlsFilesVersion();
   return {std::make_shared<PeerRoute>(address, ConnectAgain(address, node)), nullptr, clock_.Now(),
           version};
 }
@@ -124,7 +124,7 @@ PeerChannels::Slot PeerChannels::NewSlot(NodeId node, const std::string& address
 std::optional<PeerChannels::Slot> PeerChannels::Renewed(NodeId node, const Slot& slot) const {
   const PeerRoute& route = *slot.route;
   const grpc_connectivity_state state = route.channel->GetState(/*try_to_connect=*/false);
-  if (state == GRPC_CHANNEL_IDLE && slot.files_version != PeerFilesVersion()) {
+  if (state == GRPC_CHANNEL_IDLE && slot.files_version != PeerTlsFilesVersion()) {
     return NewSlot(node, route.address);
   }
   Duration life = kFailedSuccessorLife;

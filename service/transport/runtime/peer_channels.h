@@ -91,7 +91,7 @@ class PeerChannels {
     std::shared_ptr<grpc::Channel> successor;
     // When the newer of the two channels was made.
     MonoTime made_at;
-    // The route has these certificates or newer ones (PeerFilesVersion).
+    // The route has these certificates or newer ones (PeerTlsFilesVersion).
     uint64_t files_version = 0;
   };
   // By address. There may be several, because AddressBook tries the addresses of a node in turn.

@@ -45,7 +45,7 @@ void DialPeersWithTls(tls::TlsFiles files, tls::PeerNames names) {
 
 bool DialsPeersWithTls() { return g_peer_files_version > 0; }
 
-uint64_t PeerFilesVersion() { return g_peer_files_version; }
+uint64_t PeerTlsFilesVersion() { return g_peer_files_version; }
 
 std::shared_ptr<grpc::ChannelCredentials> PeerCredentials(NodeId callee) {
   const std::shared_ptr<const PeerTls> own = std::atomic_load(CurrentPeerTls());

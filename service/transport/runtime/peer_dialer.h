@@ -23,7 +23,7 @@ void DialPeersWithTls(tls::TlsFiles files, tls::PeerNames names);
 bool DialsPeersWithTls();
 
 // Counts the calls of DialPeersWithTls.
-uint64_t PeerFilesVersion();
+uint64_t PeerTlsFilesVersion();
 
 // With TLS, the server must have a name that fits `callee`, in place of the host name. Node 0
 // stands for any node.

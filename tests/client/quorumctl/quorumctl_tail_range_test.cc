@@ -12,8 +12,8 @@
 #include "absl/strings/str_split.h"
 #include "absl/time/time.h"
 #include "client/quorumctl/cli/json.h"
+#include "client/quorumctl/records/catch_up_limiter.h"
 #include "client/quorumctl/records/tail_cut.h"
-#include "client/quorumctl/records/tail_turns.h"
 #include "service/base/system_clock.h"
 #include "tests/client/fake_node.h"
 #include "tests/client/quorumctl/fake_topic.h"
@@ -196,7 +196,7 @@ TEST_F(TailRangeTest, Topic_NamesThePartitionInLinesAndNotes) {
 }
 
 TEST_F(TailRangeTest, Topic_FollowsMorePartitionsThanHaveATurn) {
-  constexpr size_t kCount = 3 * TailTurns::kTurnsMax;
+  constexpr size_t kCount = 3 * CatchUpLimiter::kConcurrentMax;
   for (size_t index = 0; index < kCount; ++index) AddLog({1}, 2);
   EXPECT_EQ(TopicValues({absl::StrCat("--max=", kCount)}).size(), kCount);
 }
@@ -207,7 +207,7 @@ TEST_F(TailRangeTest, Topic_OpensFewStreamsWhileTheyHaveOldRecords) {
     writer->Write(RecordsMessage(0, 0, 1'000'000));
     return HangUntilCancelled(context);
   });
-  Values({"orders", absl::StrCat("--max=", TailTurns::kTurnsMax)});
+  Values({"orders", absl::StrCat("--max=", CatchUpLimiter::kConcurrentMax)});
   EXPECT_LT(node_.tail.requests().size(), 100u);
 }
 
@@ -308,13 +308,13 @@ TEST(TailCutTest, ShowsALaterSnapshotWhole) {
   EXPECT_EQ(second.records.size(), 2u);
 }
 
-TEST(TailTurnsTest, OnlyASilentPartitionLosesItsTurn) {
-  TailTurns turns;
-  for (uint32_t index = 0; index < TailTurns::kTurnsMax; ++index) turns.Begin(index);
-  turns.NoteWait(TailTurns::kSilenceMax / 2);
+TEST(CatchUpLimiterTest, OnlyASilentPartitionLosesItsTurn) {
+  CatchUpLimiter turns;
+  for (uint32_t index = 0; index < CatchUpLimiter::kConcurrentMax; ++index) turns.Begin(index);
+  turns.NoteWait(CatchUpLimiter::kIdleTimeout / 2);
   EXPECT_FALSE(turns.HasRoom());
-  for (uint32_t index = 1; index < TailTurns::kTurnsMax; ++index) turns.NoteEvent(index);
-  turns.NoteWait(TailTurns::kSilenceMax / 2);
+  for (uint32_t index = 1; index < CatchUpLimiter::kConcurrentMax; ++index) turns.NoteEvent(index);
+  turns.NoteWait(CatchUpLimiter::kIdleTimeout / 2);
   EXPECT_TRUE(turns.HasRoom());
   turns.Begin(99);
   EXPECT_FALSE(turns.HasRoom());

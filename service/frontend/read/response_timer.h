@@ -1,11 +1,11 @@
-// AnswerWatch decides the race between an answer and its timeout. Either the answer or the watch
+// ResponseTimer decides the race between an answer and its timeout. Either the answer or the timer
 // goes on with the work, never both.
 //
-//   const uint64_t ticket = watch->Expect(due, [] { TryElsewhere(); });
-//   Ask([watch, ticket](Answer answer) { if (watch->Claim(ticket)) Use(answer); });
+//   const uint64_t ticket = timer->Expect(due, [] { TryElsewhere(); });
+//   Ask([timer, ticket](Answer answer) { if (timer->Claim(ticket)) Use(answer); });
 //
-// A busy stream expects thousands of answers a second, so an expectation has no timer of its own.
-// A timer that fires too early is set again.
+// A busy stream expects thousands of answers a second, so an expectation schedules nothing itself.
+// A wake-up that comes too early is set again.
 //
 // Lifecycle: owned by shared_ptr. The clock must live until Stop. Thread: any.
 
@@ -22,14 +22,14 @@
 
 namespace quorum::transport {
 
-class AnswerWatch : public std::enable_shared_from_this<AnswerWatch> {
+class ResponseTimer : public std::enable_shared_from_this<ResponseTimer> {
  public:
-  AnswerWatch(const Clock& clock, Scheduler& scheduler) : clock_(clock), scheduler_(scheduler) {}
+  ResponseTimer(const Clock& clock, Scheduler& scheduler) : clock_(clock), scheduler_(scheduler) {}
 
-  // Runs `on_silence` at `due`, unless the returned ticket is claimed before. One answer at a time
+  // Runs `on_timeout` at `due`, unless the returned ticket is claimed before. One answer at a time
   // can be expected. kNever costs no timer.
-  uint64_t Expect(MonoTime due, std::function<void()> on_silence);
-  // Returns false if the answer is too late, or if the watch was stopped.
+  uint64_t Expect(MonoTime due, std::function<void()> on_timeout);
+  // Returns false if the answer is too late, or if the timer was stopped.
   bool Claim(uint64_t ticket);
   void Stop();
 
@@ -43,7 +43,7 @@ class AnswerWatch : public std::enable_shared_from_this<AnswerWatch> {
   uint64_t ticket_ ABSL_GUARDED_BY(mutex_) = 0;
   MonoTime due_ ABSL_GUARDED_BY(mutex_) = kNever;
   // Empty while no answer is expected.
-  std::function<void()> on_silence_ ABSL_GUARDED_BY(mutex_);
+  std::function<void()> on_timeout_ ABSL_GUARDED_BY(mutex_);
   // The time of the timer that counts. A later one may be left over, and does nothing.
   MonoTime timer_at_ ABSL_GUARDED_BY(mutex_) = kNever;
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false;

@@ -1,7 +1,7 @@
-// The function `on_silence` may hold the last reference to the owner of the watch. So it is always
+// The function `on_timeout` may hold the last reference to the owner of the watch. So it is always
 // destroyed after the lock is released.
 
-#include "service/frontend/read/answer_watch.h"
+#include "service/frontend/read/response_timer.h"
 
 #include <algorithm>
 #include <chrono>
@@ -14,49 +14,49 @@ constexpr Duration kWatchTimerMax = std::chrono::minutes(1);
 
 }  // namespace
 
-uint64_t AnswerWatch::Expect(MonoTime due, std::function<void()> on_silence) {
+uint64_t ResponseTimer::Expect(MonoTime due, std::function<void()> on_timeout) {
   MutexLock lock(&mutex_);
   if (!stopped_) {
-    on_silence_.swap(on_silence);
+    on_timeout_.swap(on_timeout);
     due_ = due;
     if (due < timer_at_) SetTimer();
   }
   return ++ticket_;
 }
 
-bool AnswerWatch::Claim(uint64_t ticket) {
+bool ResponseTimer::Claim(uint64_t ticket) {
   std::function<void()> unused;
   MutexLock lock(&mutex_);
-  if (ticket == ticket_) unused.swap(on_silence_);
+  if (ticket == ticket_) unused.swap(on_timeout_);
   return unused != nullptr;
 }
 
-void AnswerWatch::Stop() {
+void ResponseTimer::Stop() {
   std::function<void()> unused;
   MutexLock lock(&mutex_);
   stopped_ = true;
-  unused.swap(on_silence_);
+  unused.swap(on_timeout_);
 }
 
-void AnswerWatch::SetTimer() {
+void ResponseTimer::SetTimer() {
   const MonoTime now = clock_.Now();
   timer_at_ = std::clamp(due_, now, now + kWatchTimerMax);
   scheduler_.RunAfter(timer_at_ - now, [weak = weak_from_this(), at = timer_at_] {
-    if (const std::shared_ptr<AnswerWatch> self = weak.lock()) self->OnTimer(at);
+    if (const std::shared_ptr<ResponseTimer> self = weak.lock()) self->OnTimer(at);
   });
 }
 
-void AnswerWatch::OnTimer(MonoTime at) {
-  std::function<void()> on_silence;
+void ResponseTimer::OnTimer(MonoTime at) {
+  std::function<void()> on_timeout;
   {
     MutexLock lock(&mutex_);
     if (at != timer_at_) return;
     timer_at_ = kNever;
-    if (on_silence_ == nullptr || due_ == kNever) return;
+    if (on_timeout_ == nullptr || due_ == kNever) return;
     if (clock_.Now() < due_) return SetTimer();
-    on_silence.swap(on_silence_);
+    on_timeout.swap(on_timeout_);
   }
-  on_silence();
+  on_timeout();
 }
 
 }  // namespace quorum::transport
