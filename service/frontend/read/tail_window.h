@@ -9,9 +9,9 @@
 // Guarantees:
 //   1. Reservations are given in the order of the requests, and only while the window is not full.
 //   2. Tails without a reservation fill only half of the window, so they cannot keep others from
-//   theirs.
+//      theirs.
 //   3. A reservation expires after kReservationMax, so a partition that does not answer delays no
-//   other for long.
+//      other for long.
 //
 // Thread: a plain value.
 

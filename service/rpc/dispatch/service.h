@@ -14,7 +14,7 @@
 //   2. No handler gets a request that RequestReader has refused. A handler of a stream of requests
 //      gets bytes, and the reader for them.
 //   3. On the two ports of a node with TLS, no handler gets a call that the authorizer has not
-//   admitted.
+//      admitted.
 //
 // Thread: methods are added before the server starts. Handlers run on a poller, which is
 // the thread of a completion queue.

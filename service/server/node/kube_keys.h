@@ -1,4 +1,4 @@
-// KubeKeys gives the authorizer (Authorizer) the keys with which Kubernetes signs the tokens of
+// KubeKeys gives the authorizer the keys with which Kubernetes signs the tokens of
 // service accounts.
 //
 // It fetches them regularly, so that a retired key stops working. But a token of a new key can

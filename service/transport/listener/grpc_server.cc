@@ -25,7 +25,7 @@ void Bound(const GrpcServerOptions& options, grpc::ChannelArguments* arguments) 
   // This bounds a token. Between two different limits, gRPC would refuse calls at random.
   arguments->SetInt(GRPC_ARG_MAX_METADATA_SIZE, 16 << 10);
   arguments->SetInt(GRPC_ARG_ABSOLUTE_MAX_METADATA_SIZE, 16 << 10);
-  // The entrance decompresses requests, with a limit (entrance/flat_message.cc).
+  // Our own code decompresses requests, with a limit (dispatch/flat_message.cc).
   arguments->SetInt(GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0);
   // With this probe, gRPC lets the window of each stream grow to megabytes. Clients would fill it
   // with messages that the server has not asked for yet (exchange.h). A message that the

@@ -1,5 +1,5 @@
 // HealthService implements grpc.health.v1.Health, because gRPC's own implementation needs
-// a server of the C++ API, and would bypass the entrance. It holds one status for each name. The
+// a server of the C++ API, and would bypass our dispatch. It holds one status for each name. The
 // names are "" for the process, "liveness", "startup", "readiness", and the full name of each
 // service.
 //

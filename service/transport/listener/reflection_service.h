@@ -1,6 +1,6 @@
 // Server reflection, with which tools such as grpcurl ask a server for its services and messages.
 // It serves the versions v1 and v1alpha from the same code. gRPC's own service needs a server of
-// the C++ API, and would bypass the entrance.
+// the C++ API, and would bypass our dispatch.
 //
 // Thread: any; a descriptor pool is safe to read.
 

@@ -1,4 +1,4 @@
-"""Calls any method by its name, and reads errors and audit lines, for the tests of the gate.
+"""Calls any method by its name, and reads errors and audit lines, for the tests of ACLs.
 
 Importing this module generates the stubs.
 """
