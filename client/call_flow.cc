@@ -162,6 +162,11 @@ void CallFlow::AttemptFailed(Error error) {
   if (cancelled_ || !may_repeat) return Conclude(&error);
   if (error.origin == Error::Origin::kServer) judged_ = error;
   if (!delay.has_value()) {
+    // The last attempt gets only the rest of the call's time, so its timeout may say little.
+    if (error.origin == Error::Origin::kTransport && error.code == google::rpc::DEADLINE_EXCEEDED &&
+        judged_.has_value()) {
+      absl::StrAppend(&error.message, "; an earlier attempt failed: ", judged_->message);
+    }
     // "No node could be reached" hides the reason if a server has given one before.
     if (error.origin != Error::Origin::kNotSent || !judged_.has_value()) return Conclude(&error);
     judged_->earlier_unproven = unproven_;
