@@ -37,7 +37,7 @@ PeerWindows::Budget PeerWindows::Ask(const Rules& rules, const ReplicaKey& peer,
   const bool backlogged = known && own->second.bytes > 0;
   size_t share = link.window;
   if (!backlogged || !own->second.of_catalog) share /= demands.size() + (known ? 0 : 1);
-  // A session has two requests in flight, and a small append queues behind both responses.
+  // A session has up to two budgets in flight, and a small append queues behind both.
   if (std::holds_alternative<Lane>(flow)) share /= 2;
   size_t bytes = std::min(share, link.window / rules.lane_count * lanes);
   if (backlogged) {

@@ -184,6 +184,14 @@ enum class Plant {
   kEvictionKeepsKeyFloor,
   // A leader remembers only the keys of appends that have a condition on keys.
   kPlainAppendSkipsKeyWindow,
+  // A spare poll that waits at the leader counts as proof for a later read.
+  kParkedPollProvesARead,
+  // An early request proves a read while the request before it, with a withdrawal, is missing.
+  kPollOvertakesWithdrawal,
+  // A follower takes a response for that of its newest request, whichever the leader had executed.
+  kOldResponseServesNewFetch,
+  // Each spare poll gets the whole byte budget of its session.
+  kSparePollIgnoresBudget,
 };
 
 #ifdef QUORUM_PLANTS

@@ -95,6 +95,10 @@ constexpr NamedPlant kPlants[] = {
     {"KeyWindowOutlivesEpoch", Plant::kKeyWindowOutlivesEpoch},
     {"EvictionKeepsKeyFloor", Plant::kEvictionKeepsKeyFloor},
     {"PlainAppendSkipsKeyWindow", Plant::kPlainAppendSkipsKeyWindow},
+    {"ParkedPollProvesARead", Plant::kParkedPollProvesARead},
+    {"PollOvertakesWithdrawal", Plant::kPollOvertakesWithdrawal},
+    {"OldResponseServesNewFetch", Plant::kOldResponseServesNewFetch},
+    {"SparePollIgnoresBudget", Plant::kSparePollIgnoresBudget},
 };
 
 }  // namespace

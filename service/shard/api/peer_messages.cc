@@ -2,18 +2,27 @@
 
 namespace quorum::shard {
 
-size_t CarriedBytes(const LaneResponse& response, std::optional<PartitionId> only) {
+size_t CarriedBytes(const FetchAnswer& answer, std::optional<PartitionId> only) {
   size_t carried = 0;
   const auto add = [&](PartitionId partition, size_t bytes) {
     if (only.value_or(partition) == partition) carried += bytes;
   };
+  for (const FetchAnswerEntry& entry : answer.entries) {
+    for (const RecordBatch& batch : entry.batches) add(entry.partition, batch.size());
+  }
+  if (answer.piece.has_value()) add(answer.piece->partition, answer.piece->bytes.size());
+  return carried;
+}
+
+size_t CarriedBytes(const LaneResponse& response, std::optional<PartitionId> only) {
   if (const auto* fetched = std::get_if<FetchAnswer>(&response.body)) {
-    for (const FetchAnswerEntry& entry : fetched->entries) {
-      for (const RecordBatch& batch : entry.batches) add(entry.partition, batch.size());
+    return CarriedBytes(*fetched, only);
+  }
+  size_t carried = 0;
+  if (const auto* loaded = std::get_if<SnapshotAnswer>(&response.body)) {
+    for (const SnapshotPiece& piece : loaded->entries) {
+      if (only.value_or(piece.partition) == piece.partition) carried += piece.bytes.size();
     }
-    if (fetched->piece.has_value()) add(fetched->piece->partition, fetched->piece->bytes.size());
-  } else if (const auto* loaded = std::get_if<SnapshotAnswer>(&response.body)) {
-    for (const SnapshotPiece& piece : loaded->entries) add(piece.partition, piece.bytes.size());
   }
   return carried;
 }
@@ -22,6 +31,10 @@ std::optional<PeerWindows::Arrival> ArrivalOf(const std::optional<LaneResponse>&
                                               bool may_have_waited) {
   if (!response.has_value()) return std::nullopt;
   const auto* fetched = std::get_if<FetchAnswer>(&response->body);
+  // A spare poll has waited while newer requests came and went.
+  if (fetched != nullptr && fetched->session.has_value()) {
+    may_have_waited |= fetched->session->executed() != fetched->session->request_number;
+  }
   return PeerWindows::Arrival{CarriedBytes(*response),
                               CarriedBytes(*response, kMetadataPartition) > 0, may_have_waited,
                               fetched != nullptr && fetched->piece.has_value()};

@@ -101,6 +101,13 @@ struct FetchEntry {
   raft::ReplicaReport report = {};
 };
 
+// The most requests of one fetch session that wait at the leader.
+inline constexpr uint32_t kParkedPollsMax = 8;
+// The most that are in flight, before and after the session has had a spare poll.
+constexpr uint32_t RequestsOutMax(bool spare_polls) {
+  return spare_polls ? 2 * kParkedPollsMax : 2;
+}
+
 // The place of a request in its fetch session (follower_session.h).
 struct SessionRequestPlace {
   // Chosen by the follower. It is higher than the ids of all earlier sessions that the same start
@@ -123,6 +130,8 @@ struct SessionRequestPlace {
   size_t piece_bytes = 0;
   // The session also carries every lane_stride-th lane above that of the envelope. 0: no others.
   uint32_t lane_stride = 0;
+  // How many requests may wait at the leader. 0 until the session has its first spare poll.
+  uint32_t parked_max = 0;
 };
 
 // The replica that the envelope names. Its Fetch acknowledges records.
@@ -230,6 +239,10 @@ struct SessionAnswerPlace {
   bool incomplete = false;
   // The leader's ShardConfig::shard_count.
   uint32_t shard_count = 0;
+  // The newest request that the leader had executed; 0 from a leader that parks only one.
+  uint64_t executed_request = 0;
+
+  uint64_t executed() const { return executed_request == 0 ? request_number : executed_request; }
 };
 
 // No node accepts a batch of this size, so no piece may announce one.
@@ -307,6 +320,7 @@ struct LaneResponse {
 };
 
 // The bytes of records and snapshots in an answer; with `only`, those of that partition.
+size_t CarriedBytes(const FetchAnswer& answer, std::optional<PartitionId> only = std::nullopt);
 size_t CarriedBytes(const LaneResponse& response, std::optional<PartitionId> only = std::nullopt);
 // The outcome of a request, for PeerWindows::End.
 std::optional<PeerWindows::Arrival> ArrivalOf(const std::optional<LaneResponse>& response,

@@ -107,15 +107,21 @@ struct ShardConfig {
   size_t unsynced_bytes_max = 64 << 20;
   // Bytes that the followers of this shard have fetched and that are not synced yet. Above this
   // limit, each further Fetch asks for a single batch. The answers to earlier Fetches may still
-  // exceed the limit: at most two per session, each of fetch_bytes_max. Appends have a limit of
+  // exceed the limit: about twice fetch_bytes_max per session. Appends have a limit of
   // their own, so that a follower that catches up does not slow down the clients of the partitions
   // that are led here.
   size_t fetched_unsynced_bytes_max = 64 << 20;
   // The most bytes of records that one Fetch asks for or brings.
   size_t fetch_bytes_max = 8 << 20;
   // After a session has received records, its next Fetch waits this long for their fsync, so that
-  // one request both acknowledges and polls. The limit bounds the delay of other partitions.
+  // one request both acknowledges and polls. The limit bounds the delay of other partitions, so it
+  // counts once for each poll that is still parked.
   Duration fetch_linger = std::chrono::milliseconds(3);
+  // A busy session keeps one poll at the leader for each `poll_spacing` of the round trip, and at
+  // most `polls_max`. With 1, this node also offers its followers no spare polls, like an older
+  // one.
+  uint32_t polls_max = 8;
+  Duration poll_spacing = std::chrono::milliseconds(5);
   // The most partitions that one Fetch names.
   size_t fetch_entries_max = 20'000;
   // How many followers of one lane may have a fetch session. A follower counts until it has been

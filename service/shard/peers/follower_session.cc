@@ -8,11 +8,10 @@
 
 #include "service/base/check.h"
 #include "service/base/log/record_check.h"
+#include "service/base/plant.h"
 
 namespace quorum::shard {
 namespace {
-
-constexpr size_t kRequestsOutMax = 2;
 
 bool IsWithdrawal(const FetchAnswerEntry& answered) {
   return !answered.has_epoch && answered.header.error == raft::RaftError::kNotLeaderOrFollower;
@@ -86,9 +85,9 @@ std::vector<std::pair<FetchEntry, raft::Correlation>> FollowerSession::Pending()
 }
 
 bool FollowerSession::HasWork(MonoTime now) const {
-  if (in_flight_ >= kRequestsOutMax) return false;
+  if (in_flight_ >= RequestsOutMax(spare_polls_)) return false;
   if (!to_name_.empty() || !to_withdraw_.empty() || asks_) return true;
-  if (in_flight_ > 0 || now < lingers_until_) return false;
+  if ((in_flight_ >= parked_max_ && !owes_echo_) || now < lingers_until_) return false;
   // The leader can answer only an open request. So one is sent while any Fetch still waits.
   return std::any_of(entries_.begin(), entries_.end(),
                      [](const auto& entry) { return entry.second.waiting; });
@@ -124,7 +123,13 @@ std::optional<FetchBatch> FollowerSession::NextRequest(MonoTime now) {
     batch.entries.push_back(withdrawal);
   }
   to_withdraw_.clear();
+  // A question needs an answer, which the leader gives at once only if it has no room for the poll.
+  if (asks_ || (busy_answers_ > 0 && now - records_at_ > quiet_)) busy_answers_ = 0;
+  parked_max_ = std::max<size_t>(1, std::min({1 + busy_answers_, entries_.size(), polls_max_}));
+  spare_polls_ = spare_polls_ || parked_max_ > 1;
+  if (spare_polls_) batch.session->parked_max = static_cast<uint32_t>(parked_max_);
   asks_ = false;
+  owes_echo_ = false;
   lingers_until_ = MonoTime::min();
   ++in_flight_;
   sent_at_[last_request_] = now;
@@ -140,6 +145,9 @@ bool FollowerSession::TakesAnswer(const SessionRequestPlace& place, const LaneRe
   // The request number decides which claims an answer confirms, so a wrong one must not be
   // believed.
   if (answered.request_number != place.request_number) return false;
+  if (answered.executed() < place.request_number || answered.executed() > last_request_) {
+    return false;
+  }
   if (answered.answer_number <= last_answer_ || early_answers_.count(answered.answer_number) > 0) {
     return false;
   }
@@ -179,18 +187,31 @@ std::vector<FollowerSession::Delivery> FollowerSession::OnAnswer(
 
 void FollowerSession::Deliver(const FetchAnswer& answer, MonoTime now,
                               std::vector<Delivery>* deliveries) {
-  const uint64_t request_number = answer.session->request_number;
+  const uint64_t request_number =
+      Planted(Plant::kOldResponseServesNewFetch) ? last_request_ : answer.session->executed();
   answered_request_ = std::max(answered_request_, request_number);
   answered_at_ = now;
   if (answer.piece.has_value()) AddPiece(*answer.piece, request_number);
+  // A read may wait for the echo of this answer.
+  lingers_until_ = std::min(lingers_until_, now + linger_);
   for (const FetchAnswerEntry& entry : answer.entries) {
     DeliverEntry(entry, request_number, deliveries);
-    if (!entry.batches.empty()) lingers_until_ = now + linger_;
+    // The more polls are left, the longer the next one can wait for the fsync.
+    if (!entry.batches.empty()) {
+      lingers_until_ =
+          now + linger_ * static_cast<int64_t>(std::clamp<size_t>(in_flight_, 1, parked_max_));
+    }
   }
-  const auto sent = sent_at_.extract(request_number);
-  if (sent.empty() || answer.session->incomplete || request_number < complete_request_) return;
+  if (answer.session->executed_request != 0 && CarriedBytes(answer) > 0) {
+    ++busy_answers_;
+    records_at_ = now;
+    owes_echo_ = spare_polls_;
+  }
+  sent_at_.erase(sent_at_.begin(), sent_at_.lower_bound(answered_request_));
+  const auto sent = sent_at_.find(request_number);
+  if (sent == sent_at_.end() || answer.session->incomplete) return;
   complete_request_ = request_number;
-  complete_at_ = sent.mapped();
+  complete_at_ = sent->second;
 }
 
 FollowerSession::Entry* FollowerSession::FindAwaited(PartitionId partition,
@@ -248,6 +269,10 @@ std::vector<FollowerSession::Delivery> FollowerSession::End() {
   answered_request_ = 0;
   in_flight_ = 0;
   asks_ = false;
+  parked_max_ = 1;
+  spare_polls_ = false;
+  busy_answers_ = 0;
+  owes_echo_ = false;
   leader_incarnation_.reset();
   return failures;
 }

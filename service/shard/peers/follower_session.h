@@ -8,21 +8,25 @@
 // claims true:
 //   1. when a replica changes its role or epoch, is quarantined or is removed, the very next
 //      request withdraws its partition or names it again, even if that request is full;
-//   2. an answer counts for a partition only if it answers the request that has named the
-//      partition, or a later one. Answers are taken in the order in which the leader has sent them;
+//   2. an answer counts for a partition only if the leader had executed the request that has
+//      named the partition. Answers are taken in the order in which the leader has sent them;
 //   3. an answer that leaves out a partition shows that its leader still leads it, but only if
 //      three things hold: the partition still waits for its answer, the leader has not withdrawn
-//      it, and the request that has named it was answered;
+//      it, and an answer has followed the request that has named it;
 //   4. any error, timeout or gap, and a restart of the leader, ends the session. All Fetches that
 //      wait fail, and the next request opens a new session, which knows no partitions yet.
 //
-// At most two requests are outstanding. When the second one arrives, the leader answers the first
-// one. So a follower with news never has to wait for the end of a long poll.
+// The session keeps `parked_max` requests at the leader. When one more arrives, the leader answers
+// an earlier one. So a follower with news never has to wait for the end of a long poll.
+// `parked_max` is 1 unless the link is far and the session is busy. There each answer would leave
+// the leader without a request for a round trip, so the session adds *spare polls*: one for each
+// answer with records, and no more than it has partitions.
 //
 // Thread: the shard thread of the lane.
 
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -72,9 +76,11 @@ class FollowerSession {
   void Report(PartitionId partition, const raft::ReplicaReport& report);
 
   // A leader without news may be silent for long. Ask makes the session send one more request, even
-  // if nothing has changed. The leader then answers the one that waits, which shows that it is
-  // alive.
-  bool CanAsk() const { return open() && in_flight_ == 1 && !entries_.empty(); }
+  // if nothing has changed. That ends the spare polls. The leader then answers those that
+  // wait, which shows that it is alive.
+  bool CanAsk() const {
+    return open() && in_flight_ > 0 && in_flight_ <= parked_max_ && !entries_.empty();
+  }
   void Ask() { asks_ = true; }
 
   // Ends the session as if a request had failed. Returns the Fetches that fail with it.
@@ -82,8 +88,14 @@ class FollowerSession {
   // The Fetches that have no answer yet.
   std::vector<std::pair<FetchEntry, raft::Correlation>> Pending() const;
 
-  // Returns the next request, if one is due and fewer than two are outstanding. The caller must
-  // send it, and must pass the result to OnAnswer with the request's place in the session.
+  // Lets the following requests keep up to `polls_max` at the leader. The spare ones end after
+  // `quiet` without records.
+  void AllowPolls(size_t polls_max, Duration quiet) {
+    polls_max_ = std::min<size_t>(polls_max, kParkedPollsMax);
+    quiet_ = quiet;
+  }
+  // Returns the next request, if one is due and not too many are outstanding. The caller must send
+  // it, and must pass the result to OnAnswer with the request's place in the session.
   std::optional<FetchBatch> NextRequest(MonoTime now = {});
   // No empty request is due before this time.
   MonoTime lingers_until() const { return lingers_until_; }
@@ -129,7 +141,8 @@ class FollowerSession {
   bool TakesAnswer(const SessionRequestPlace& place, const LaneResponse& response,
                    FetchAnswer* answer) const;
   void Deliver(const FetchAnswer& answer, MonoTime now, std::vector<Delivery>* deliveries);
-  // Null unless the answer to that request belongs to the present Fetch of the partition.
+  // Null unless an answer that was made after that request belongs to the present Fetch of the
+  // partition.
   Entry* FindAwaited(PartitionId partition, uint64_t request_number);
   void AddPiece(const BatchPiece& piece, uint64_t request_number);
   void DeliverEntry(const FetchAnswerEntry& answered, uint64_t request_number,
@@ -145,6 +158,18 @@ class FollowerSession {
   uint64_t last_request_ = 0;
   size_t in_flight_ = 0;
   bool asks_ = false;
+  size_t polls_max_ = 1;
+  Duration quiet_ = {};
+  // As in the newest request.
+  size_t parked_max_ = 1;
+  // Stays set when parked_max_ falls, or news would wait until the released polls have returned.
+  bool spare_polls_ = false;
+  // The answers with records since the session was last quiet, and the time of the newest. They do
+  // not count if the leader parks only one request.
+  size_t busy_answers_ = 0;
+  MonoTime records_at_;
+  // The leader may send no more records until a request names the newest answer.
+  bool owes_echo_ = false;
   MonoTime lingers_until_ = MonoTime::min();
   std::map<PartitionId, Entry> entries_;
   std::set<PartitionId> to_name_;
@@ -152,13 +177,12 @@ class FollowerSession {
 
   std::optional<Incarnation> leader_incarnation_;
   uint64_t last_answer_ = 0;
-  // Answers that have arrived before an earlier one. There is at most one, because at most two
-  // requests are outstanding.
+  // Answers that have arrived before an earlier one.
   std::map<uint64_t, FetchAnswer> early_answers_;
-  // The newest request that was answered.
+  // The newest request that the leader had executed before an answer.
   uint64_t answered_request_ = 0;
   MonoTime answered_at_;
-  // When the requests without an answer were sent, by number.
+  // When the requests from answered_request_ on were sent, by number.
   std::map<uint64_t, MonoTime> sent_at_;
   // The newest request whose answer carried all news of the leader, and when it was sent.
   uint64_t complete_request_ = 0;

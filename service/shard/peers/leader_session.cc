@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "service/base/check.h"
+#include "service/base/plant.h"
 
 namespace quorum::shard {
 namespace {
@@ -16,6 +17,10 @@ FetchAnswer EndingAnswer(uint64_t session_id, uint64_t request_number, SessionEr
   FetchAnswer answer;
   answer.session = SessionAnswerPlace{session_id, 0, request_number, error};
   return answer;
+}
+
+size_t ParkedMax(const SessionRequestPlace& place) {
+  return std::clamp<uint32_t>(place.parked_max, 1, kParkedPollsMax);
 }
 
 }  // namespace
@@ -39,25 +44,36 @@ LeaderSession::Admission LeaderSession::Admit(const SessionRequestPlace& place) 
   // Nobody can have received an answer that was not sent.
   if (place.newest_answer_seen > last_answer_) return Admission::kRefuse;
   if (place.request_number == executed_request_ + 1) return Admission::kExecute;
-  const bool early_by_one = place.request_number == executed_request_ + 2;
-  return early_by_one && !held_.has_value() ? Admission::kHold : Admission::kRefuse;
+  const uint64_t ahead_max = RequestsOutMax(place.parked_max > 0);
+  const bool early = place.request_number > executed_request_ &&
+                     place.request_number - executed_request_ <= ahead_max;
+  return early && held_.count(place.request_number) == 0 ? Admission::kHold : Admission::kRefuse;
 }
 
 void LeaderSession::Hold(FetchBatch batch, PeerReply reply, MonoTime deadline) {
-  CHECK(!held_.has_value());
-  held_ = Held{std::move(batch), std::move(reply), deadline};
+  const SessionRequestPlace place = *batch.session;
+  if (Planted(Plant::kPollOvertakesWithdrawal)) {
+    newest_answer_seen_ = std::max(newest_answer_seen_, place.newest_answer_seen);
+  }
+  CHECK_EQ(held_.count(place.request_number), 0u);
+  held_.emplace(place.request_number, Held{std::move(batch), std::move(reply), deadline});
+}
+
+bool LeaderSession::HasGap(MonoTime now) const {
+  return std::any_of(held_.begin(), held_.end(),
+                     [now](const auto& held) { return now >= held.second.deadline; });
 }
 
 MonoTime LeaderSession::deadline() const {
-  const MonoTime parked = parked_.has_value() ? parked_->deadline : kNever;
-  return held_.has_value() ? std::min(parked, held_->deadline) : parked;
+  MonoTime first = parked_.empty() ? kNever : parked_[FirstDue()].deadline;
+  for (const auto& [number, held] : held_) first = std::min(first, held.deadline);
+  return first;
 }
 
 std::optional<std::pair<FetchBatch, PeerReply>> LeaderSession::TakeHeld() {
-  if (!held_.has_value()) return std::nullopt;
-  if (held_->batch.session->request_number != executed_request_ + 1) return std::nullopt;
-  Held next = *std::exchange(held_, std::nullopt);
-  return std::make_pair(std::move(next.batch), std::move(next.reply));
+  auto next = held_.extract(executed_request_ + 1);
+  if (next.empty()) return std::nullopt;
+  return std::make_pair(std::move(next.mapped().batch), std::move(next.mapped().reply));
 }
 
 std::optional<LeaderSession::Released> LeaderSession::Execute(const FetchBatch& batch,
@@ -66,15 +82,21 @@ std::optional<LeaderSession::Released> LeaderSession::Execute(const FetchBatch& 
                                                               const ReadCache& read_cache) {
   CHECK_EQ(batch.session->request_number, executed_request_ + 1);
   std::optional<Released> released;
-  if (parked_.has_value()) released = AnswerParked(GatherReady(read_cache));
+  if (parked_.size() >= ParkedMax(*batch.session)) {
+    released = AnswerParked(FirstDue(), GatherReady(read_cache));
+  }
   executed_request_ = batch.session->request_number;
   executed_at_ = now;
   newest_answer_seen_ = std::max(newest_answer_seen_, batch.session->newest_answer_seen);
+  unechoed_.erase(unechoed_.begin(), unechoed_.upper_bound(newest_answer_seen_));
   disk_room_ = batch.session->disk_room;
   wall_time_ms_ = batch.session->wall_time_ms;
   if (disk_room_ != DiskRoom::kNone) bytes_without_room_ = 0;
-  parked_ = Parked{executed_request_, batch.max_bytes, batch.session->piece_bytes, deadline,
-                   std::move(reply)};
+  max_bytes_ = batch.max_bytes;
+  piece_bytes_ = batch.session->piece_bytes;
+  parked_max_ = ParkedMax(*batch.session);
+  spare_polls_ = batch.session->parked_max > 0;
+  parked_.push_back(Parked{executed_request_, deadline, std::move(reply)});
   return released;
 }
 
@@ -146,37 +168,78 @@ void LeaderSession::NoteTrim(PartitionId partition, Offset start) {
 
 std::optional<LeaderSession::Released> LeaderSession::Flush(MonoTime now,
                                                             const ReadCache& read_cache) {
-  if (!parked_.has_value()) return std::nullopt;
+  if (parked_.empty()) return std::nullopt;
+  const size_t first = FirstDue();
+  const bool due = hurried_ || now >= parked_[first].deadline || parked_.size() > parked_max_;
   Gathering gathered = GatherReady(read_cache);
-  const bool has_news = !gathered.entries.empty() || gathered.piece.has_value();
-  if (!has_news && now < parked_->deadline && !hurried_) return std::nullopt;
-  return AnswerParked(std::move(gathered));
+  if (due) return AnswerParked(first, std::move(gathered));
+  if (gathered.entries.empty() && !gathered.piece.has_value()) return std::nullopt;
+  // The newest has hardly waited, so the follower can judge the link by its time (peer_windows.h).
+  return AnswerParked(parked_.size() - 1, std::move(gathered));
 }
 
-LeaderSession::Released LeaderSession::AnswerParked(Gathering gathered) {
+void LeaderSession::Hurry() {
+  hurried_ = true;
+  for (Parked& parked : parked_) parked.deadline = MonoTime::min();
+}
+
+void LeaderSession::SolicitEcho(uint64_t answer) {
+  if (newest_answer_seen_ > answer) return;
+  // While spare polls are missing, the follower will send one, which may echo an answer on its way.
+  const bool echo_may_come = last_answer_ > answer && parked_.size() < parked_max_;
+  if (parked_max_ == 1 || !echo_may_come) hurried_ = true;
+}
+
+bool LeaderSession::MaySendRecords() const {
+  // Without spare polls, the two requests in flight are the bound.
+  if (!spare_polls_) return true;
+  size_t bytes = 0;
+  for (const auto& [answer, carried] : unechoed_) bytes += carried;
+  return bytes <= max_bytes_ / 2 || Planted(Plant::kSparePollIgnoresBudget);
+}
+
+size_t LeaderSession::FirstDue() const {
+  const auto earlier = [](const Parked& a, const Parked& b) { return a.deadline < b.deadline; };
+  return static_cast<size_t>(std::min_element(parked_.begin(), parked_.end(), earlier) -
+                             parked_.begin());
+}
+
+LeaderSession::Released LeaderSession::AnswerParked(size_t index, Gathering gathered) {
   Released released;
-  released.reply = std::move(parked_->reply);
+  released.reply = std::move(parked_[index].reply);
   released.answer.entries = std::move(gathered.entries);
   released.answer.piece = std::move(gathered.piece);
-  released.answer.session =
-      SessionAnswerPlace{session_id_, ++last_answer_, parked_->request_number, SessionError::kNone};
-  released.answer.session->incomplete =
-      !ready_.empty() || !from_disk_.empty() || !unsynced_.empty();
-  parked_.reset();
+  SessionAnswerPlace& place = released.answer.session.emplace(
+      SessionAnswerPlace{session_id_, ++last_answer_, parked_[index].request_number});
+  place.incomplete = !ready_.empty() || !from_disk_.empty() || !unsynced_.empty();
+  place.executed_request = executed_request_;
+  if (const size_t bytes = CarriedBytes(released.answer); bytes > 0) {
+    // Merged entries bound the map, even if the follower never echoes.
+    if (unechoed_.size() == RequestsOutMax(true)) {
+      const size_t oldest = unechoed_.extract(unechoed_.begin()).mapped();
+      unechoed_.begin()->second += oldest;
+    }
+    unechoed_.emplace(last_answer_, bytes);
+  }
+  parked_.erase(parked_.begin() + static_cast<ptrdiff_t>(index));
   hurried_ = false;
   return released;
 }
 
 LeaderSession::Gathering LeaderSession::GatherReady(const ReadCache& read_cache) {
   Gathering gathering;
-  gathering.bytes_left = parked_->max_bytes;
-  gathering.cut_bytes = gathering.piece_bytes = parked_->piece_bytes;
+  // Otherwise the answer counts as full from the start.
+  gathering.has_records = !MaySendRecords();
+  gathering.bytes_left = gathering.has_records ? 0 : max_bytes_;
+  gathering.cut_bytes = gathering.piece_bytes = piece_bytes_;
   // The catalog comes first, because a node needs it before all other partitions.
   const auto catalog = ready_.find(kMetadataPartition);
   if (catalog != ready_.end() && Gather(catalog->first, &catalog->second, read_cache, &gathering)) {
     ready_.erase(catalog);
   }
-  if (crowded_ || !from_disk_.empty()) GatherSmall(read_cache, &gathering);
+  if (gathering.bytes_left > 0 && (crowded_ || !from_disk_.empty())) {
+    GatherSmall(read_cache, &gathering);
+  }
   // All partitions once, beginning with the first one that had no room in the last answer.
   std::vector<PartitionId> order;
   order.reserve(ready_.size());
@@ -262,14 +325,14 @@ bool LeaderSession::Gather(PartitionId partition, Ready* ready, const ReadCache&
     }
     bytes += batches[count].size();
   }
-  if (disk_room_ == DiskRoom::kNone && partition != kMetadataPartition) {
-    bytes_without_room_ += in_pieces ? ready->sent : bytes;
-  }
   // The cache returns no more than fits, except for a first batch. Records from the disk were read
   // earlier and may be too large now. They wait for a later answer, unless this one has no records
   // yet.
   const bool fits = bytes <= gathering->bytes_left || ready->range.has_value();
   if (!fits && gathering->has_records) return false;
+  if (disk_room_ == DiskRoom::kNone && partition != kMetadataPartition) {
+    bytes_without_room_ += in_pieces ? ready->sent : bytes;
+  }
   gathering->bytes_left -= std::min(gathering->bytes_left, bytes);
   gathering->has_records = gathering->has_records || !batches.empty();
   gathering->entries.push_back(std::move(ready->entry));
@@ -310,7 +373,7 @@ bool LeaderSession::ReadLater(PartitionId partition, const Ready& ready, Gatheri
   from_disk_.emplace(partition, 0);
   Entry& entry = entries_.at(partition);
   entry.waiting = true;
-  uncached_.push_back(Uncached{partition, entry.token, ready, parked_->max_bytes});
+  uncached_.push_back(Uncached{partition, entry.token, ready, max_bytes_});
   return true;
 }
 
@@ -347,21 +410,20 @@ std::optional<MonoTime> LeaderSession::LastSeen(PartitionId partition, Epoch epo
 }
 
 bool LeaderSession::HasFollowedSince(PartitionId partition, Epoch epoch, uint64_t answer) const {
-  return FindClaim(partition, epoch) != nullptr && newest_answer_seen_ > answer;
+  if (FindClaim(partition, epoch) == nullptr) return false;
+  return newest_answer_seen_ > answer ||
+         (Planted(Plant::kParkedPollProvesARead) && parked_.size() > 1);
 }
 
 LeaderSession::Ending LeaderSession::End(SessionError error) {
   Ending ending;
-  if (parked_.has_value()) {
-    ending.answers.push_back(Released{std::move(parked_->reply),
-                                      EndingAnswer(session_id_, parked_->request_number, error)});
-    parked_.reset();
-  }
-  if (held_.has_value()) {
+  for (Parked& parked : std::exchange(parked_, {})) {
     ending.answers.push_back(
-        Released{std::move(held_->reply),
-                 EndingAnswer(session_id_, held_->batch.session->request_number, error)});
-    held_.reset();
+        Released{std::move(parked.reply), EndingAnswer(session_id_, parked.request_number, error)});
+  }
+  for (auto& [number, held] : std::exchange(held_, {})) {
+    ending.answers.push_back(
+        Released{std::move(held.reply), EndingAnswer(session_id_, number, error)});
   }
   for (const auto& [partition, entry] : entries_) {
     if (entry.waiting) ending.cancelled.emplace_back(partition, entry.token);

@@ -15,14 +15,14 @@
 // The danger: if a partition is left out by mistake, the claim is false. A follower could stay with
 // a leader that has been replaced, or a leader could count on a follower that has left it. These
 // rules prevent that:
-//   1. requests are executed in the order of their numbers. A request that comes one too early is
-//      held for a short time. Any other gap, or a repeated number, ends the session;
+//   1. requests are executed in the order of their numbers. A request that has overtaken others
+//      is held for a short time. A wider gap, or a repeated number, ends the session;
 //   2. an executed request shows that the follower is alive, for each partition that neither end
 //      has withdrawn. It acknowledges records only in the partitions that it names;
 //   3. when a replica stops leading, the next answer withdraws the partition by name, even if that
 //      answer is full. This answer leaves before anything that depends on the replica's new state;
 //   4. an answer carries as many bytes of records as its request asks for, and more only to
-//      complete a batch. If records are ready, it carries those of at least one partition;
+//      complete a batch. It carries the ready records of at least one partition, except by rule 8;
 //   5. a follower whose disk is full gets the records of the catalog, and at most
 //      kBytesWithoutRoomMax of others per lane. That covers the first records of a new epoch.
 //      The partitions stay in the session, so the follower still counts as alive;
@@ -30,7 +30,11 @@
 //      answer, and proves that the follower followed then (read_rounds.h). A request that names an
 //      answer which was never sent ends the session;
 //   7. while records wait for room, small ranges come first, and take up to half of an answer. So
-//      a commit does not wait for the backlogs of other partitions. One backlog gets the rest.
+//      a commit does not wait for the backlogs of other partitions. One backlog gets the rest;
+//   8. up to `parked_max` requests wait here. An answer speaks of all executed requests, whichever
+//      of them carries it. They share the byte budget of the newest: no records leave while those
+//      that the follower has not echoed exceed half of it. So spare polls carry small appends, and
+//      a backlog gets one answer per round trip.
 //
 // The session decides nothing about a partition. The shard steps the replicas and brings their
 // answers here.
@@ -72,7 +76,7 @@ class LeaderSession {
   // How the caller must treat a request.
   enum class Admission {
     kExecute,
-    // The request has come one too early. It must wait for the one before it.
+    // The request has come too early. It must wait for those before it.
     kHold,
     // The request is wrong and ends the session.
     kRefuse,
@@ -110,8 +114,8 @@ class LeaderSession {
   // Returns the held request when its turn has come.
   std::optional<std::pair<FetchBatch, PeerReply>> TakeHeld();
 
-  // Executes the next request: from now on it waits here and carries the next answer. The request
-  // that has waited before is answered, and the caller must send this answer. So a follower with
+  // Executes the next request: from now on it waits here and carries the next answer. If too many
+  // wait then, an earlier one is answered, and the caller must send this answer. So a follower with
   // news never has to wait for the end of a long poll.
   struct Released {
     PeerReply reply;
@@ -141,12 +145,12 @@ class LeaderSession {
   // room would otherwise wait for them, and never get the snapshot that frees its disk.
   void NoteTrim(PartitionId partition, Offset start);
 
-  // Answers the waiting request, if an answer of a replica is ready or if the request has waited
-  // long enough. Call TakeUncached afterwards.
+  // Answers a waiting request, if an answer of a replica is ready, if the request has waited long
+  // enough, or if too many wait. Repeat the call until it returns nothing, then call TakeUncached.
   std::optional<Released> Flush(MonoTime now, const ReadCache& read_cache);
-  // True if the request before the held one has not come in time. It is lost then, and the caller
+  // True if a request before a held one has not come in time. It is lost then, and the caller
   // must end the session.
-  bool HasGap(MonoTime now) const { return held_.has_value() && now >= held_->deadline; }
+  bool HasGap(MonoTime now) const;
   // When Flush and HasGap must be called at the latest; kNever if no request waits or is held.
   MonoTime deadline() const;
 
@@ -162,14 +166,15 @@ class LeaderSession {
 
   // The number of the newest answer that was sent; 0 if there is none.
   uint64_t last_answer() const { return last_answer_; }
-  // The newest answer that the follower had received when it sent its newest request.
-  uint64_t newest_answer_seen() const { return newest_answer_seen_; }
   // True if the follower still followed the partition in this epoch after it had received an answer
   // with a higher number than `answer`.
   bool HasFollowedSince(PartitionId partition, Epoch epoch, uint64_t answer) const;
-  // Makes the next Flush answer the waiting request, even without news. If none waits, the next
-  // request is answered in this way. A proof of leadership needs such an answer (read_rounds.h).
-  void Hurry() { hurried_ = true; }
+  // Makes Flush answer all waiting requests, even without news. If none waits, the next request is
+  // answered in this way.
+  void Hurry();
+  // Brings about a request that names a later answer than `answer`, with as few empty answers as
+  // possible. Call it again after each request. A proof of leadership needs it (read_rounds.h).
+  void SolicitEcho(uint64_t answer);
 
   // Ends the session and answers all its requests with `error`. The caller must cancel the returned
   // tokens.
@@ -201,16 +206,14 @@ class LeaderSession {
     // The session no longer vouches for the partition.
     bool withdrawn = false;
   };
-  // The request that waits here until it can carry an answer.
+  // A request that waits here until it can carry an answer.
   struct Parked {
     uint64_t request_number = 0;
-    size_t max_bytes = 0;
-    size_t piece_bytes = 0;
     MonoTime deadline;
     PeerReply reply;
   };
 
-  // A request that has come one too early.
+  // A request that has come too early.
   struct Held {
     FetchBatch batch;
     PeerReply reply;
@@ -246,7 +249,10 @@ class LeaderSession {
   // Has the records of a ready answer read from the disk. Returns false if too many reads are open.
   bool ReadLater(PartitionId partition, const Ready& ready, Gathering* gathering);
   size_t UnusedReadBytes() const;
-  Released AnswerParked(Gathering gathered);
+  bool MaySendRecords() const;
+  // The index of the parked request whose deadline comes first.
+  size_t FirstDue() const;
+  Released AnswerParked(size_t index, Gathering gathered);
 
   const PeerIdentity follower_;
   const uint64_t session_id_;
@@ -275,8 +281,17 @@ class LeaderSession {
   PartitionId gather_from_;
   // A partition had no room in the last answer.
   bool crowded_ = false;
-  std::optional<Parked> parked_;
-  std::optional<Held> held_;
+  // The limits of the newest executed request.
+  size_t max_bytes_ = 0;
+  size_t piece_bytes_ = 0;
+  size_t parked_max_ = 1;
+  bool spare_polls_ = false;
+  // The bytes of records in each answer above newest_answer_seen_ that had any.
+  std::map<uint64_t, size_t> unechoed_;
+  // The newest is last.
+  std::vector<Parked> parked_;
+  // By request number.
+  std::map<uint64_t, Held> held_;
 };
 
 }  // namespace quorum::shard

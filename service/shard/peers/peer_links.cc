@@ -236,6 +236,11 @@ void PeerLinks::OnFetchResult(const SentFetch& sent, const PeerResult& result, S
   FollowerSession* session = sessions_.Find(sent.link);
   if (session == nullptr) return;
   const MonoTime heard = HeardAt(context_, sent.link.peer, *session);
+  const ShardConfig& config = context_.config;
+  const Duration round_trip = context_.seams.windows.RoundTrip(sent.link.peer);
+  session->AllowPolls(
+      static_cast<size_t>(std::min<int64_t>(round_trip / config.poll_spacing, config.polls_max)),
+      config.raft.fetch_timeout);
   std::optional<uint32_t> stride;
   if (result.response.has_value()) {
     const PeerIdentity& responder = result.response->responder;
@@ -244,16 +249,16 @@ void PeerLinks::OnFetchResult(const SentFetch& sent, const PeerResult& result, S
     }
     if (const auto* answer = std::get_if<FetchAnswer>(&result.response->body)) {
       for (const FetchAnswerEntry& entry : answer->entries) timers_.Wake(entry.partition, heard);
-      stride = SharedStride(context_.config, *answer);
+      stride = SharedStride(config, *answer);
     }
   }
   DeliverAll(session->OnAnswer(sent.place, result.response, context_.now), heard, result.failure,
              steps);
   const ReplicaKey& peer = sent.link.peer;
   if (!stride.has_value() || *stride == sessions_.StrideOf(peer)) return;
-  // After each response, all partitions of a session wait one round trip for its next request. So
-  // on a far link each lane keeps its own session.
-  if (*stride != 0 && context_.seams.windows.RoundTrip(peer) >= kFarRoundTrip) *stride = 0;
+  // After a large response, all partitions of a session wait one round trip for its echo. So on a
+  // far link each lane keeps its own session.
+  if (round_trip >= kFarRoundTrip) *stride = 0;
   if (*stride == sessions_.StrideOf(peer)) return;
   // Pending Fetches move instead of failing, because their backoff would delay a failover.
   for (const PartitionId& moved : sessions_.Regroup(peer, *stride)) timers_.Wake(moved, heard);

@@ -65,8 +65,7 @@ bool IsProven(const LeaderSessions& sessions, const ReplicaKey& self, const Host
 void AskVoters(LeaderSessions* sessions, const HostedReplica& hosted, const ReadRound& round) {
   for (const Voter& voter : hosted.replica.voters().Latest()) {
     LeaderSession* session = sessions->FindFollower(voter.key, hosted.lane);
-    if (session == nullptr) continue;
-    if (session->newest_answer_seen() <= LastBefore(round, *session)) session->Hurry();
+    if (session != nullptr) session->SolicitEcho(LastBefore(round, *session));
   }
 }
 

@@ -269,6 +269,7 @@ LeaderSession::ReadCache Fetches::CacheReader(const LeaderSession& session) cons
 void Fetches::Send(LeaderSession::Released released) const {
   SessionAnswerPlace& place = *released.answer.session;
   if (place.error == SessionError::kNone) place.shard_count = context_.config.shard_count;
+  if (context_.config.polls_max == 1) place.executed_request = 0;
   released.reply(Respond(context_, std::move(released.answer)));
 }
 
@@ -293,15 +294,15 @@ void Fetches::EndBrokenSessions(Steps& steps) {
 
 void Fetches::FlushSessions() {
   for (auto& [key, session] : sessions_.all()) {
-    std::optional<LeaderSession::Released> released =
-        session.Flush(context_.now, CacheReader(session));
+    while (std::optional<LeaderSession::Released> released =
+               session.Flush(context_.now, CacheReader(session))) {
+      BeginTiming(key, released->answer);
+      Send(*std::move(released));
+    }
     for (LeaderSession::Uncached& uncached : session.TakeUncached()) {
       const Waiting waiting{uncached.partition, InSession{key, session.session_id()}};
       ReadFromDisk(waiting, uncached.token, std::move(uncached.ready), uncached.max_bytes);
     }
-    if (!released.has_value()) continue;
-    BeginTiming(key, released->answer);
-    Send(*std::move(released));
   }
 }
 

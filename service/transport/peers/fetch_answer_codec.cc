@@ -205,6 +205,7 @@ grpc::ByteBuffer EncodeFetchAnswer(const shard::PeerIdentity& responder, const F
     session->set_request_number(answer.session->request_number);
     session->set_error(ToErrorCode(answer.session->error));
     session->set_shard_count(answer.session->shard_count);
+    session->set_executed_request(answer.session->executed_request);
     // The wire says "complete", because the answer of an older leader must not confirm anything.
     session->set_complete(!answer.session->incomplete);
   }
@@ -245,6 +246,7 @@ absl::StatusOr<LaneResponse> DecodeFetchAnswer(absl::string_view bytes) {
         shard::SessionAnswerPlace{session.session_id(),     session.answer_number(),
                                   session.request_number(), ToSessionError(session.error()),
                                   !session.complete(),      session.shard_count()};
+    answer.session->executed_request = session.executed_request();
   }
   if (head.has_piece()) {
     v1::FetchResponse::BatchPiece& piece = *head.mutable_piece();

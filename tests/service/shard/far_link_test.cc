@@ -24,6 +24,8 @@ class FarLinkTest : public testing::Test {
  protected:
   void Start(Duration round_trip, uint32_t partitions, size_t cache_bytes = 64 << 20) {
     ShardConfig config;
+    config.polls_max = polls_max_;
+    config.raft.watermark_delay = watermark_delay_;
     config.shard_count = 1;
     config.cache_bytes_max = cache_bytes;
     cluster_.emplace(ShardCluster::kNodes, config);
@@ -62,6 +64,22 @@ class FarLinkTest : public testing::Test {
            cluster_->Replica(1, Part(index)).log().end();
   }
 
+  // Writes to each partition once in 100 ms, at evenly spread times. Judges the last turn.
+  int64_t P90CommitMs(uint32_t partitions) {
+    std::vector<std::shared_ptr<std::optional<Duration>>> commits(partitions);
+    for (uint32_t i = 0; i < 20 * partitions; ++i) {
+      commits[i % partitions] = Send(i % partitions, 100);
+      cluster_->Advance(Ms(100) / partitions);
+    }
+    cluster_->Advance(Ms(300));
+    std::vector<int64_t> times;
+    for (const auto& took : commits) times.push_back(took->value() / Ms(1));
+    std::sort(times.begin(), times.end());
+    return times[times.size() * 9 / 10];
+  }
+
+  Duration watermark_delay_ = raft::Config().watermark_delay;
+  uint32_t polls_max_ = ShardConfig().polls_max;
   std::optional<ShardCluster> cluster_;
 };
 
@@ -72,6 +90,32 @@ TEST_F(FarLinkTest, ACommitDoesNotWaitForTheFetchOfAnotherLane) {
   (void)Send(0, 100);
   cluster_->Advance(Ms(10));
   EXPECT_LE(CommitMs(other, 100), 66);
+}
+
+TEST_F(FarLinkTest, ACommitDoesNotWaitForTheFetchOfAnotherPartitionOfItsLane) {
+  watermark_delay_ = Ms(250);
+  Start(Ms(60), 100);
+  EXPECT_LE(P90CommitMs(100), 66);
+}
+
+TEST_F(FarLinkTest, ALeaderWithoutSparePollsStillServesItsFollowers) {
+  watermark_delay_ = Ms(250);
+  polls_max_ = 1;
+  Start(Ms(60), 100);
+  EXPECT_GT(P90CommitMs(100), 90);
+}
+
+TEST_F(FarLinkTest, SparePollsEndAfterTheLoad) {
+  Start(Ms(60), 100);
+  const auto idle_fetches = [this] {
+    cluster_->Advance(Ms(10'000));
+    (void)cluster_->TakeTraffic();
+    cluster_->Advance(Ms(20'000));
+    return cluster_->TakeTraffic().fetches;
+  };
+  const uint64_t before = idle_fetches();
+  (void)P90CommitMs(100);
+  EXPECT_LE(idle_fetches(), before + before / 4);
 }
 
 TEST_F(FarLinkTest, NearNodesShareOneSession) {

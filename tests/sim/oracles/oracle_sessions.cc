@@ -11,6 +11,11 @@ SessionOracle::Link SessionOracle::LinkOf(const shard::LaneRequest& request) {
 
 void SessionOracle::Name(const Link& link, Session& session, const shard::FetchEntry& entry,
                          uint64_t request_number) {
+  if (entry.withdraw) {
+    withdrawals_[{session.follower, session.leader, entry.partition}] = requests_;
+  } else {
+    withdrawals_.erase({session.follower, session.leader, entry.partition});
+  }
   // A replica that asks for a refill claims nothing, and always gets an error as its answer.
   if (entry.withdraw || entry.refill == raft::Refill::kAsking ||
       entry.refill == raft::Refill::kDemanding) {
@@ -58,8 +63,7 @@ void SessionOracle::OnRequestLeaves(const shard::LaneRequest& request) {
   const shard::PeerIdentity& follower = envelope.from;
   if (session.id != fetch->session->session_id || session.follower != follower.key ||
       session.nonce != follower.nonce) {
-    session =
-        Session{fetch->session->session_id, follower.key, follower.nonce, envelope.to.key, {}};
+    session = Session{fetch->session->session_id, follower.key, follower.nonce, envelope.to.key};
   }
   std::set<PartitionId> named;
   for (const shard::FetchEntry& entry : fetch->entries) {
@@ -67,6 +71,10 @@ void SessionOracle::OnRequestLeaves(const shard::LaneRequest& request) {
       failure_.Report("session", ToText(entry.partition), " is named twice in one request");
     }
     Name(link, session, entry, fetch->session->request_number);
+  }
+  if (fetch->session->parked_max > 0) {
+    session.budgets[fetch->session->request_number] = {fetch->session->newest_answer_seen,
+                                                       fetch->max_bytes};
   }
   CheckFollower(link, session, fetch->session->request_number);
   for (const shard::FetchEntry& entry : fetch->entries) {
@@ -94,13 +102,13 @@ void SessionOracle::CheckLeader(const Link& link, Session& session,
   for (const shard::FetchAnswerEntry& entry : answer.entries) {
     const auto found = session.claims.find(entry.partition);
     if (found == session.claims.end()) continue;
-    if (found->second.request_number <= answer.session->request_number) {
+    if (found->second.request_number <= answer.session->executed()) {
       found->second.settled = true;
     }
   }
   for (const auto& [partition, claim] : session.claims) {
     if (claim.settled || !claim.follows) continue;
-    if (claim.request_number > answer.session->request_number) continue;
+    if (claim.request_number > answer.session->executed()) continue;
     const raft::Replica* replica = find_replica_(link.leader, partition);
     const bool leads = replica != nullptr && !replica->quarantine().has_value() &&
                        replica->role() == raft::RoleKind::kLeader &&
@@ -110,6 +118,26 @@ void SessionOracle::CheckLeader(const Link& link, Session& session,
                     " leaves it out of an answer to node ", link.follower.value(),
                     " and so claims to lead epoch ", claim.epoch.value(), ", but no longer does");
   }
+}
+
+void SessionOracle::CheckBudget(const Link& link, Session& session,
+                                const shard::FetchAnswer& answer) {
+  const size_t bytes = shard::CarriedBytes(answer);
+  if (bytes == 0) return;
+  const shard::SessionAnswerPlace& place = *answer.session;
+  if (place.executed() != place.request_number) statistics_.Add(Counter::kSparePollsUsed);
+  session.carried[place.answer_number] = bytes;
+  const auto budget = session.budgets.find(place.executed());
+  if (budget == session.budgets.end()) return;
+  const auto [echoed, max_bytes] = budget->second;
+  size_t in_flight = 0;
+  for (auto it = session.carried.upper_bound(echoed); it->first < place.answer_number; ++it) {
+    in_flight += it->second;
+  }
+  if (in_flight <= max_bytes / 2) return;
+  failure_.Report("budget", "node ", link.leader.value(), " sends records to node ",
+                  link.follower.value(), " beside ", in_flight,
+                  " bytes in flight, with a budget of ", max_bytes);
 }
 
 void SessionOracle::OnAnswerLeaves(const shard::LaneRequest& request,
@@ -131,6 +159,7 @@ void SessionOracle::OnAnswerLeaves(const shard::LaneRequest& request,
   if (found->second.follower != follower.key || found->second.nonce != follower.nonce) return;
   if (found->second.leader != response.responder.key) return;
   CheckLeader(link, found->second, *answer);
+  CheckBudget(link, found->second, *answer);
 }
 
 // Without its own offer, the leader may have an older start and serve the replica from its log.
@@ -144,8 +173,16 @@ void SessionOracle::OnInstalled(NodeId node, PartitionId partition, Offset start
 void SessionOracle::OnProven(NodeId node, Lane lane, uint64_t asked_at,
                              const shard::PartitionDescription& description) {
   if (description.error != raft::RaftError::kNone) return;
+  const auto had_withdrawn = [&](const ReplicaKey& follower) {
+    for (const Voter& leader : description.voters) {
+      const auto left = withdrawals_.find({follower, leader.key, description.partition});
+      if (leader.key.id == node && left != withdrawals_.end()) return left->second <= asked_at;
+    }
+    return false;
+  };
   size_t heard = 0;
   for (const Voter& voter : description.voters) {
+    if (had_withdrawn(voter.key)) continue;
     const auto last = last_requests_.find(Link{voter.key.id, node, lane});
     if (voter.key.id == node || (last != last_requests_.end() && last->second > asked_at)) ++heard;
   }

@@ -17,6 +17,8 @@
 // (service/shard/peers/read_rounds.h). A wrong proof gives a stale answer only if the leader was
 // replaced at that moment, which is rare. So the oracle checks the proof itself.
 //
+// Spare polls must stay within the byte budget of their session.
+//
 // Thread: the simulator's only one.
 
 #pragma once
@@ -53,7 +55,7 @@ class SessionOracle : public NetworkObserver {
   // The number of session requests that have left so far. It marks the moment of a question.
   uint64_t requests() const { return requests_; }
   // The node answers a linearizable question, which was asked when requests() was `asked_at`. A
-  // majority of its voters, with itself, must have sent it a request since then.
+  // majority of its voters, with itself, must have followed it in a request since then.
   void OnProven(NodeId node, Lane lane, uint64_t asked_at,
                 const shard::PartitionDescription& description);
   // The process of the node has ended, and so have all its sessions.
@@ -86,7 +88,11 @@ class SessionOracle : public NetworkObserver {
     ReplicaKey follower;
     uint64_t nonce = 0;
     ReplicaKey leader;
-    std::map<PartitionId, Claim> claims;
+    std::map<PartitionId, Claim> claims = {};
+    // The requests that allow spare polls, by number: their echo and their budget.
+    std::map<uint64_t, std::pair<uint64_t, size_t>> budgets = {};
+    // The bytes of records in each answer, by number.
+    std::map<uint64_t, size_t> carried = {};
   };
 
   static Link LinkOf(const shard::LaneRequest& request);
@@ -96,6 +102,7 @@ class SessionOracle : public NetworkObserver {
   void CheckFollower(const Link& link, const Session& session, uint64_t request_number);
   void CheckLeader(const Link& link, Session& session, const shard::FetchAnswer& answer);
   void CheckOneSession(const Link& link, PartitionId partition);
+  void CheckBudget(const Link& link, Session& session, const shard::FetchAnswer& answer);
 
   Failure& failure_;
   Statistics& statistics_;
@@ -104,6 +111,8 @@ class SessionOracle : public NetworkObserver {
   uint64_t requests_ = 0;
   // The value of `requests_` after the newest request of each link.
   std::map<Link, uint64_t> last_requests_;
+  // Its value when a follower withdrew a partition from a leader, unless it has named it again.
+  std::map<std::tuple<ReplicaKey, ReplicaKey, PartitionId>, uint64_t> withdrawals_;
   // The starts that leaders have offered: to which node, and in which epoch.
   std::set<std::tuple<NodeId, PartitionId, Epoch, Offset>> offers_;
 };

@@ -54,6 +54,9 @@ shard::ShardConfig SimNode::MakeConfig(const storage::RecoveredStore& store) {
   config.lane_count = world_.options.lanes;
   // Some starts share no fetch sessions, like a node that was rolled back to an older release.
   if (config.incarnation.value() % 4 != 3) config.shard_count = static_cast<uint32_t>(shard_count_);
+  // They know no spare polls either.
+  config.polls_max = config.incarnation.value() % 4 == 3 ? 1 : world_.options.polls_max;
+  config.poll_spacing = Duration(1);
   config.seed = prng_.Next();
   config.mailbox_max = world_.options.mailbox_max;
   config.round_items_max = world_.options.round_items_max;

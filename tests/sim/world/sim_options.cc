@@ -112,6 +112,16 @@ NetworkOptions DrawNetwork(Prng& prng, Duration election) {
   return network;
 }
 
+void DrawSparePolls(Prng prng, SimOptions* options) {
+  if (!prng.Chance(400'000)) return;
+  options->polls_max = static_cast<uint32_t>(prng.Between(2, 8));
+  if (prng.Chance(300'000)) return;
+  // A spare poll is used only if the partitions of one session get records within a round trip.
+  options->lanes = 1;
+  Duration& delay_max = options->network.delay_max;
+  delay_max = std::max(delay_max, options->raft.election_timeout / 25);
+}
+
 DiskOptions DrawDisk(Prng& prng, Duration election) {
   constexpr int64_t kSyncParts[] = {1000, 200, 50, 10, 4};
   DiskOptions disk;
@@ -472,6 +482,7 @@ SimOptions DrawOptions(uint64_t seed) {
   options.round_cost = election / prng.Between(1000, 10'000);
   DrawBounds(prng, &options);
   options.network = DrawNetwork(prng, election);
+  DrawSparePolls(Prng(seed).Fork("spare polls"), &options);
   options.disk = DrawDisk(prng, election);
   DrawWornDisks(Prng(seed).Fork("worn disks"), options.raft, &options.disk);
   options.workload = DrawWorkload(prng, election);
@@ -537,12 +548,12 @@ std::string Describe(const SimOptions& options) {
       " worn_sync=", ms(options.disk.worn_extra), " items=", options.round_items_max,
       " cache=", options.cache_bytes_max, " fetch_bytes=", options.fetch_bytes_max,
       " mailbox=", options.mailbox_max, " parked_fetches=", options.raft.parked_fetches_max,
-      " clients=", options.workload.clients, "x", options.workload.pipeline,
-      options.workload.routed ? " routed" : "", " producers=", options.producers.idempotent, "+",
-      options.producers.named_pairs, "x", options.producers.window,
-      " conditional_ppm=", options.producers.conditional_ppm, "/", options.producers.fenced_ppm,
-      " deposed_ppm=", options.producers.deposed_ppm, " expiry=", ms(options.producers.expiry),
-      " safety=", ms(options.safety_length));
+      " polls<=", options.polls_max, " clients=", options.workload.clients, "x",
+      options.workload.pipeline, options.workload.routed ? " routed" : "",
+      " producers=", options.producers.idempotent, "+", options.producers.named_pairs, "x",
+      options.producers.window, " conditional_ppm=", options.producers.conditional_ppm, "/",
+      options.producers.fenced_ppm, " deposed_ppm=", options.producers.deposed_ppm,
+      " expiry=", ms(options.producers.expiry), " safety=", ms(options.safety_length));
   const SnapshotOptions& snapshots = options.snapshots;
   absl::StrAppend(
       &text, " segment=", snapshots.segment_bytes, " piece=", snapshots.config.piece_bytes_max,

@@ -276,6 +276,8 @@ struct SimOptions {
   WindowLimits windows;
   size_t fetch_entries_max = 1000;
   size_t key_writes_max = 65'536;
+  // Above 1, busy sessions keep spare polls, however short the round trip is.
+  uint32_t polls_max = 1;
   size_t mailbox_max = 100'000;
   size_t unsynced_bytes_max = 1 << 20;
 

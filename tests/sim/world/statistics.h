@@ -53,6 +53,7 @@ enum class Counter : size_t {
   kConnectionsRefused,
   kLeadersFoundGone,
   kSessionsEnded,
+  kSparePollsUsed,
   kStuckDisks,
   kSyncsInFlightMax,
   kQuarantines,

@@ -1294,8 +1294,8 @@ type FetchRequest_Session struct {
 	// late.
 	SessionId uint64 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
 	// 1 in the request that opens the session, then one more in each request. The leader executes
-	// requests in this order. If exactly one request is missing, it holds the next one until the
-	// missing one arrives. Any other gap or repeat fails with INVALID_FETCH_SESSION_EPOCH.
+	// requests in this order. It holds an early request until the missing ones arrive: one, or up to
+	// 15 if it has `parked_max`. Any other gap or repeat fails with INVALID_FETCH_SESSION_EPOCH.
 	RequestNumber uint64 `protobuf:"varint,2,opt,name=request_number,json=requestNumber,proto3" json:"request_number,omitempty"`
 	// The highest `answer_number` of this session that the sender has received; 0 for none. A
 	// request that names an answer was sent after that answer. So the leader knows that the sender
@@ -1318,7 +1318,13 @@ type FetchRequest_Session struct {
 	// Read in the request that opens the session. If this is a positive multiple of the receiver's
 	// `shard_count`, the session carries the lane of the envelope and every `lane_stride`-th lane
 	// above it, and ends the sender's earlier sessions on those lanes. Otherwise it has one lane.
-	LaneStride    uint32 `protobuf:"varint,8,opt,name=lane_stride,json=laneStride,proto3" json:"lane_stride,omitempty"`
+	LaneStride uint32 `protobuf:"varint,8,opt,name=lane_stride,json=laneStride,proto3" json:"lane_stride,omitempty"`
+	// How many requests of the session may wait at the leader, so that new records need not wait a
+	// round trip for the next one. Values above 8 count as 8. With 0, one waits and two may be in
+	// flight. Set it only after a response of this session had `executed_request`, and then in all
+	// later requests. The sender must keep this many requests in flight, may have 16, and must
+	// follow each response that has records with a request.
+	ParkedMax     uint32 `protobuf:"varint,9,opt,name=parked_max,json=parkedMax,proto3" json:"parked_max,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1405,6 +1411,13 @@ func (x *FetchRequest_Session) GetPieceBytes() uint64 {
 func (x *FetchRequest_Session) GetLaneStride() uint32 {
 	if x != nil {
 		return x.LaneStride
+	}
+	return 0
+}
+
+func (x *FetchRequest_Session) GetParkedMax() uint32 {
+	if x != nil {
+		return x.ParkedMax
 	}
 	return 0
 }
@@ -1782,9 +1795,13 @@ type FetchResponse_Session struct {
 	Complete bool `protobuf:"varint,5,opt,name=complete,proto3" json:"complete,omitempty"`
 	// Lanes that are equal modulo this number have the same thread at the responder, so they can
 	// share a session (`lane_stride`). 0 with an error, and from a node that cannot share sessions.
-	ShardCount    uint32 `protobuf:"varint,6,opt,name=shard_count,json=shardCount,proto3" json:"shard_count,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	ShardCount uint32 `protobuf:"varint,6,opt,name=shard_count,json=shardCount,proto3" json:"shard_count,omitempty"`
+	// The newest request that the leader had executed when it made this response. The response
+	// speaks of the positions up to that request, and keeps its byte limits. 0 with an error, and
+	// from a node that ignores `parked_max`; it then equals `request_number`.
+	ExecutedRequest uint64 `protobuf:"varint,7,opt,name=executed_request,json=executedRequest,proto3" json:"executed_request,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *FetchResponse_Session) Reset() {
@@ -1855,6 +1872,13 @@ func (x *FetchResponse_Session) GetComplete() bool {
 func (x *FetchResponse_Session) GetShardCount() uint32 {
 	if x != nil {
 		return x.ShardCount
+	}
+	return 0
+}
+
+func (x *FetchResponse_Session) GetExecutedRequest() uint64 {
+	if x != nil {
+		return x.ExecutedRequest
 	}
 	return 0
 }
@@ -3128,14 +3152,14 @@ const file_quorum_v1_observer_proto_rawDesc = "" +
 	"\x18quorum/v1/observer.proto\x12\tquorum.v1\x1a\x16quorum/v1/common.proto\x1a\x15quorum/v1/error.proto\x1a\x16quorum/v1/record.proto\"=\n" +
 	"\vPointDigest\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x03R\x06offset\x12\x16\n" +
-	"\x06digest\x18\x02 \x01(\x06R\x06digest\"\xaa\r\n" +
+	"\x06digest\x18\x02 \x01(\x06R\x06digest\"\xc9\r\n" +
 	"\fFetchRequest\x12/\n" +
 	"\benvelope\x18\x01 \x01(\v2\x13.quorum.v1.EnvelopeR\benvelope\x12\x1e\n" +
 	"\vmax_wait_ms\x18\x02 \x01(\x05R\tmaxWaitMs\x12\x1b\n" +
 	"\tmax_bytes\x18\x03 \x01(\x05R\bmaxBytes\x129\n" +
 	"\asession\x18\x04 \x01(\v2\x1f.quorum.v1.FetchRequest.SessionR\asession\x125\n" +
 	"\x06topics\x18\x05 \x03(\v2\x1d.quorum.v1.FetchRequest.TopicR\x06topics\x128\n" +
-	"\freading_node\x18\x06 \x01(\v2\x15.quorum.v1.ReplicaKeyR\vreadingNode\x1a\xab\x03\n" +
+	"\freading_node\x18\x06 \x01(\v2\x15.quorum.v1.ReplicaKeyR\vreadingNode\x1a\xca\x03\n" +
 	"\aSession\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12%\n" +
@@ -3149,7 +3173,9 @@ const file_quorum_v1_observer_proto_rawDesc = "" +
 	"\vpiece_bytes\x18\a \x01(\x04R\n" +
 	"pieceBytes\x12\x1f\n" +
 	"\vlane_stride\x18\b \x01(\rR\n" +
-	"laneStride\"L\n" +
+	"laneStride\x12\x1d\n" +
+	"\n" +
+	"parked_max\x18\t \x01(\rR\tparkedMax\"L\n" +
 	"\bDiskRoom\x12\x19\n" +
 	"\x15DISK_ROOM_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rDISK_ROOM_LOW\x10\x01\x12\x12\n" +
@@ -3188,7 +3214,7 @@ const file_quorum_v1_observer_proto_rawDesc = "" +
 	"\x14known_high_watermarkB\f\n" +
 	"\n" +
 	"_partitionB\x11\n" +
-	"\x0f_applied_offset\"\x9e\f\n" +
+	"\x0f_applied_offset\"\xc9\f\n" +
 	"\rFetchResponse\x125\n" +
 	"\tresponder\x18\x01 \x01(\v2\x17.quorum.v1.PeerIdentityR\tresponder\x12:\n" +
 	"\asession\x18\x02 \x01(\v2 .quorum.v1.FetchResponse.SessionR\asession\x126\n" +
@@ -3201,7 +3227,7 @@ const file_quorum_v1_observer_proto_rawDesc = "" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x1a\n" +
 	"\bposition\x18\x03 \x01(\x04R\bposition\x12\x12\n" +
 	"\x04size\x18\x04 \x01(\x04R\x04size\x12\x14\n" +
-	"\x05bytes\x18\x05 \x01(\fR\x05bytes\x1a\xdd\x01\n" +
+	"\x05bytes\x18\x05 \x01(\fR\x05bytes\x1a\x88\x02\n" +
 	"\aSession\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12#\n" +
@@ -3210,7 +3236,8 @@ const file_quorum_v1_observer_proto_rawDesc = "" +
 	"\x05error\x18\x04 \x01(\x0e2\x14.quorum.v1.ErrorCodeR\x05error\x12\x1a\n" +
 	"\bcomplete\x18\x05 \x01(\bR\bcomplete\x12\x1f\n" +
 	"\vshard_count\x18\x06 \x01(\rR\n" +
-	"shardCount\x1af\n" +
+	"shardCount\x12)\n" +
+	"\x10executed_request\x18\a \x01(\x04R\x0fexecutedRequest\x1af\n" +
 	"\x05Topic\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\x04R\atopicId\x12B\n" +
 	"\n" +

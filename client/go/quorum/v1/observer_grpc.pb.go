@@ -49,7 +49,7 @@ type ObserverServiceClient interface {
 	// changed. A partition that it leaves out has the same epoch and durable offset as before, and
 	// its replica still follows the leader. A partition that an answer leaves out still has the same
 	// leader in the same epoch, and nothing new. Two requests may be outstanding: the later one takes
-	// over the entries of the earlier one, which is then answered.
+	// over the entries of the earlier one, which is then answered. `Session.parked_max` allows more.
 	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
 	Fetch(ctx context.Context, in *FetchRequest, opts ...grpc.CallOption) (*FetchResponse, error)
 	// Carries one Fetch after the other, which costs less than a call for each. The node answers a
@@ -170,7 +170,7 @@ type ObserverServiceServer interface {
 	// changed. A partition that it leaves out has the same epoch and durable offset as before, and
 	// its replica still follows the leader. A partition that an answer leaves out still has the same
 	// leader in the same epoch, and nothing new. Two requests may be outstanding: the later one takes
-	// over the entries of the earlier one, which is then answered.
+	// over the entries of the earlier one, which is then answered. `Session.parked_max` allows more.
 	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
 	Fetch(context.Context, *FetchRequest) (*FetchResponse, error)
 	// Carries one Fetch after the other, which costs less than a call for each. The node answers a

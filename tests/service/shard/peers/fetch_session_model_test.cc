@@ -72,6 +72,7 @@ class Model {
   uint64_t vouched() const { return vouched_; }
   uint64_t renewed() const { return renewed_; }
   uint64_t proven() const { return proven_; }
+  uint64_t spares() const { return spares_; }
 
  private:
   struct Request {
@@ -123,7 +124,9 @@ class Model {
   }
 
   void SendRequests() {
-    while (auto batch = follower_.NextRequest()) {
+    if (prng_.Chance(20'000)) follower_.AllowPolls(prng_.Below(kParkedPollsMax) + 1, Ms(300));
+    if (prng_.Chance(5'000) && follower_.CanAsk()) follower_.Ask();
+    while (auto batch = follower_.NextRequest(now_)) {
       Request request{*std::move(batch), follower_.leader_incarnation(), {}, ++moment_};
       request.batch.max_bytes = 1;
       session_of_follower_ = request.batch.session->session_id;
@@ -202,6 +205,7 @@ class Model {
 
   void SendReleased(LeaderSession::Released released) {
     const auto& place = *released.answer.session;
+    if (place.executed() != place.request_number) ++spares_;
     ReplyTo(SessionRequestPlace{place.session_id, place.request_number, 0, 1},
             std::move(released.answer));
   }
@@ -238,8 +242,7 @@ class Model {
     }
     switch (session_->Admit(place)) {
       case LeaderSession::Admission::kHold:
-        held_truth_ = request.truth;
-        held_sent_at_ = request.sent_at;
+        held_[place.request_number] = {request.truth, request.sent_at};
         session_->Hold(
             std::move(request.batch), [](LaneResponse) {}, kNever);
         return;
@@ -250,7 +253,10 @@ class Model {
         break;
     }
     Execute(request.batch, request.truth, request.sent_at);
-    if (auto held = session_->TakeHeld()) Execute(held->first, held_truth_, held_sent_at_);
+    while (auto held = session_->TakeHeld()) {
+      const auto& [truth, sent_at] = held_.at(held->first.session->request_number);
+      Execute(held->first, truth, sent_at);
+    }
   }
 
   void Execute(const FetchBatch& batch, const Truth& truth, uint64_t sent_at) {
@@ -467,8 +473,8 @@ class Model {
   Incarnation leader_life_{1};
   uint64_t newest_session_ = 0;
   std::optional<LeaderSession> session_;
-  Truth held_truth_;
-  uint64_t held_sent_at_ = 0;
+  // The truth and the moment of each early request, by number.
+  std::map<uint64_t, std::pair<Truth, uint64_t>> held_;
   uint64_t moment_ = 0;
   raft::Token last_token_ = 0;
   std::map<raft::Token, Pending> pending_;
@@ -483,6 +489,7 @@ class Model {
   uint64_t vouched_ = 0;
   uint64_t renewed_ = 0;
   uint64_t proven_ = 0;
+  uint64_t spares_ = 0;
   std::map<PartitionId, int> answered_when_well_;
 };
 
@@ -491,6 +498,7 @@ TEST(FetchSessionModelTest, NeitherEndMakesAFalseClaim) {
   uint64_t vouched = 0;
   uint64_t renewed = 0;
   uint64_t proven = 0;
+  uint64_t spares = 0;
   for (uint64_t seed = 1; seed <= 400; ++seed) {
     SCOPED_TRACE(testing::Message() << "seed " << seed);
     Model model(seed);
@@ -500,12 +508,14 @@ TEST(FetchSessionModelTest, NeitherEndMakesAFalseClaim) {
     vouched += model.vouched();
     renewed += model.renewed();
     proven += model.proven();
+    spares += model.spares();
   }
   // Otherwise the checks above were hardly reached.
   EXPECT_GT(deliveries, 100'000u);
   EXPECT_GT(vouched, 100'000u);
   EXPECT_GT(renewed, 100'000u);
   EXPECT_GT(proven, 100'000u);
+  EXPECT_GT(spares, 10'000u);
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -450,6 +451,60 @@ TEST_F(FollowerSessionTest, SessionsOfOneShardNeverShareAnId) {
   (void)Answer(first, std::nullopt);
   Name(kA, 2);
   EXPECT_EQ(Next().session->session_id, 3u);
+}
+
+class SparePollsTest : public FollowerSessionTest {
+ protected:
+  // Opens a session of three partitions, whose first answer has records for kA.
+  void Open(uint64_t executed_request) {
+    session_.AllowPolls(8, Ms(2'000));
+    for (const PartitionId& partition : {kA, kB, kC}) Name(partition, 1);
+    const FetchBatch first = Next();
+    (void)Answer(first, Records(first, 1, kA, executed_request), MonoTime{});
+  }
+  static LaneResponse Records(const FetchBatch& request, uint64_t number, PartitionId partition,
+                              uint64_t executed_request) {
+    FetchAnswerEntry entry = Nothing(partition);
+    entry.batches = {BatchAt(partition, 0)};
+    LaneResponse response = AnswerTo(request, number, {entry});
+    std::get<FetchAnswer>(response.body).session->executed_request = executed_request;
+    return response;
+  }
+};
+
+TEST_F(SparePollsTest, AnOlderLeaderGetsNone) {
+  Open(/*executed_request=*/0);
+  EXPECT_EQ(Next().session->parked_max, 0u);
+  EXPECT_FALSE(session_.NextRequest().has_value());
+}
+
+TEST_F(SparePollsTest, AnAnswerCountsForTheFetchesThatTheLeaderHadExecuted) {
+  Open(1);
+  const FetchBatch spare = Next();
+  EXPECT_EQ(spare.session->parked_max, 2u);
+  Name(kA, 2);
+  const FetchBatch naming = Next();
+  Name(kB, 2);
+  (void)Next();
+  EXPECT_THAT(Answer(naming, Records(naming, 2, kB, 3)), IsEmpty()) << "kB's earlier Fetch";
+  EXPECT_THAT(Answer(spare, Records(spare, 3, kA, 3)), ElementsAre("1@2"));
+}
+
+TEST_F(SparePollsTest, AnAnswerThatNamesAnUnsentRequestEndsTheSession) {
+  Open(1);
+  const FetchBatch spare = Next();
+  EXPECT_THAT(Answer(spare, Records(spare, 2, kB, 3)), ElementsAre("2@1!", "3@1!"));
+}
+
+TEST_F(SparePollsTest, AQuestionGivesThemUp) {
+  Open(1);
+  (void)Next();
+  (void)Next();
+  ASSERT_TRUE(session_.CanAsk());
+  session_.Ask();
+  EXPECT_EQ(Next().session->parked_max, 1u);
+  session_.Withdraw(kB);
+  EXPECT_THAT(Says(Next()), ElementsAre("-2")) << "news does not wait for the released polls";
 }
 
 }  // namespace

@@ -99,6 +99,7 @@ shard::FetchBatch RandomFetch(Prng* prng) {
     if (prng->Chance(500'000)) batch.session->wall_time_ms = RandomPosition(prng);
     batch.session->piece_bytes = prng->Below(10'000'000);
     batch.session->lane_stride = static_cast<uint32_t>(prng->Next());
+    batch.session->parked_max = static_cast<uint32_t>(prng->Next());
   }
   batch.max_wait = std::chrono::milliseconds(prng->Below(10'000));
   batch.max_bytes = prng->Below(10'000'000);
@@ -165,7 +166,7 @@ void PrintFetch(const shard::FetchBatch& batch, std::ostream& out) {
         << batch.session->newest_answer_seen << " " << batch.session->lane_count << " "
         << static_cast<int>(batch.session->disk_room) << " "
         << batch.session->wall_time_ms.value_or(-1) << " " << batch.session->piece_bytes << " "
-        << batch.session->lane_stride;
+        << batch.session->lane_stride << " " << batch.session->parked_max;
   }
   for (const shard::FetchEntry& entry : batch.entries) {
     out << "\n"
@@ -185,7 +186,8 @@ void PrintFetchAnswer(const shard::FetchAnswer& answer, std::ostream& out) {
   if (answer.session.has_value()) {
     out << "session " << answer.session->session_id << " " << answer.session->answer_number << " "
         << answer.session->request_number << " " << static_cast<int>(answer.session->error) << " "
-        << answer.session->incomplete << " " << answer.session->shard_count;
+        << answer.session->incomplete << " " << answer.session->shard_count << " "
+        << answer.session->executed_request;
   }
   if (answer.piece.has_value()) {
     out << " piece " << answer.piece->partition << " " << answer.piece->position << " "
@@ -278,7 +280,8 @@ shard::FetchAnswer RandomFetchAnswer(Prng* prng) {
     answer.session = shard::SessionAnswerPlace{
         prng->Next(),          prng->Next(),
         prng->Next(),          static_cast<shard::SessionError>(prng->Below(5)),
-        prng->Chance(500'000), static_cast<uint32_t>(prng->Next())};
+        prng->Chance(500'000), static_cast<uint32_t>(prng->Next()),
+        prng->Next()};
   }
   if (prng->Chance(200'000)) {
     answer.piece = shard::BatchPiece{RandomPartition(prng), prng->Next(), prng->Next(),
