@@ -76,6 +76,8 @@ final class AppendPipeline {
   private final List<AppendStream> streams = new ArrayList<>();
   private final Set<AppendStream> counted = new HashSet<>();
   private boolean flushIsDue;
+  // The last request had several batches, or ran beside another. A lone writer need not wait.
+  private boolean concurrent;
   private boolean nodeHasStreams = true;
 
   AppendPipeline(Connection connection) {
@@ -111,7 +113,11 @@ final class AppendPipeline {
   private void flushSoon() {
     if (!flushIsDue && !queue.isEmpty()) {
       flushIsDue = true;
-      connection.cluster.loop.execute(this::flush);
+      if (concurrent) {
+        connection.cluster.loop.executeAfterBurst(this::flush);
+      } else {
+        connection.cluster.loop.execute(this::flush);
+      }
     }
   }
 
@@ -227,6 +233,7 @@ final class AppendPipeline {
       long limitMs = limitMs(attempts);
       AppendBatchRequest request = request(attempts, limitMs);
       counted.add(this);
+      concurrent = attempts.size() > 1 || counted.size() > 1;
       if (request.getSerializedSize() <= SMALL_REQUEST_BYTES_MAX) {
         timer.set(YOUNG_MS, this::uncount);
       }

@@ -9,6 +9,7 @@ import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.SynchronousQueue;
 import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -20,6 +21,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class EventLoop implements Executor {
   private static final long IDLE_SECONDS = 5;
+  private static final int YIELDS_MAX = 8;
 
   private final ScheduledThreadPoolExecutor loop =
       new ScheduledThreadPoolExecutor(1, task -> daemon("quorum-loop", task));
@@ -35,6 +37,7 @@ final class EventLoop implements Executor {
           new SynchronousQueue<>(),
           task -> daemon("quorum-worker", task));
   private final Consumer<Throwable> onCrash;
+  private final AtomicLong submitted = new AtomicLong();
   private volatile @Nullable Thread callbackThread;
 
   /** A task that throws leaves the state in doubt, so {@code onCrash} must fail the client. */
@@ -54,7 +57,32 @@ final class EventLoop implements Executor {
 
   @Override
   public void execute(Runnable task) {
+    submitted.incrementAndGet();
     loop.execute(() -> guard(task));
+  }
+
+  /**
+   * Yields for as long as new tasks come, and then runs this one. One response wakes many callers,
+   * and each appends again at once. Without this, the next request would leave before most of them.
+   */
+  void executeAfterBurst(Runnable task) {
+    yieldWhileBusy(task, YIELDS_MAX);
+  }
+
+  // Nothing but the size of the batches depends on the scheduler.
+  @SuppressWarnings("ThreadPriorityCheck")
+  private void yieldWhileBusy(Runnable task, int yieldsLeft) {
+    long before = submitted.get();
+    Runnable turn =
+        () -> {
+          if (yieldsLeft > 1 && submitted.get() != before) {
+            yieldWhileBusy(task, yieldsLeft - 1);
+          } else {
+            guard(task);
+          }
+        };
+    Thread.yield();
+    loop.execute(turn);
   }
 
   /** Runs a task in the calling thread, which must be the loop's. */

@@ -236,7 +236,11 @@ final class Sequencer {
     }
     long sequence = requireNonNull(stamp).getBaseSequence() + offset - commit.getBaseOffset();
     stamp = stamp.toBuilder().setBaseSequence(sequence).build();
-    resume();
+    if (appends.size() + queue.size() > 1) {
+      cluster.loop.executeAfterBurst(this::resume);
+    } else {
+      resume();
+    }
   }
 
   private void onFailure(Failure failure) {
