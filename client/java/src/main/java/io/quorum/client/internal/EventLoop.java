@@ -3,6 +3,8 @@ package io.quorum.client.internal;
 import static java.util.concurrent.TimeUnit.MILLISECONDS;
 import static java.util.concurrent.TimeUnit.SECONDS;
 
+import java.util.ArrayList;
+import java.util.List;
 import java.util.concurrent.Executor;
 import java.util.concurrent.Future;
 import java.util.concurrent.LinkedBlockingQueue;
@@ -38,6 +40,7 @@ final class EventLoop implements Executor {
           task -> daemon("quorum-worker", task));
   private final Consumer<Throwable> onCrash;
   private final AtomicLong submitted = new AtomicLong();
+  private final List<Runnable> afterBurst = new ArrayList<>();
   private volatile @Nullable Thread callbackThread;
 
   /** A task that throws leaves the state in doubt, so {@code onCrash} must fail the client. */
@@ -64,25 +67,28 @@ final class EventLoop implements Executor {
   /**
    * Yields for as long as new tasks come, and then runs this one. One response wakes many callers,
    * and each appends again at once. Without this, the next request would leave before most of them.
+   * All such tasks share one wait. Only the loop may call this.
    */
   void executeAfterBurst(Runnable task) {
-    yieldWhileBusy(task, YIELDS_MAX);
+    afterBurst.add(task);
+    if (afterBurst.size() == 1) {
+      loop.execute(() -> yieldWhileBusy(YIELDS_MAX));
+    }
   }
 
   // Nothing but the size of the batches depends on the scheduler.
   @SuppressWarnings("ThreadPriorityCheck")
-  private void yieldWhileBusy(Runnable task, int yieldsLeft) {
+  private void yieldWhileBusy(int yieldsLeft) {
     long before = submitted.get();
-    Runnable turn =
-        () -> {
-          if (yieldsLeft > 1 && submitted.get() != before) {
-            yieldWhileBusy(task, yieldsLeft - 1);
-          } else {
-            guard(task);
-          }
-        };
     Thread.yield();
-    loop.execute(turn);
+    if (yieldsLeft > 1 && submitted.get() != before) {
+      loop.execute(() -> yieldWhileBusy(yieldsLeft - 1));
+      return;
+    }
+    List<Runnable> due = List.copyOf(afterBurst);
+    afterBurst.clear();
+    // Behind the tasks that have come meanwhile.
+    due.forEach(this::execute);
   }
 
   /** Runs a task in the calling thread, which must be the loop's. */
