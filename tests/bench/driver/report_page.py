@@ -48,7 +48,8 @@ def method(runs: Sequence[Run]) -> list[str]:
         text += f" Kafka has warmed up for {_range(run['warmup_seconds'] for run in kafka)} s."
     rows = [[label, who, *(str(run["tuning"][name])
                            for name in ("fetchers", "producers", "linger_ms", "in_flight"))]
-            for label, loads in by_load(kafka).items() if loads[0]["load"]["partitions"] > 1
+            for label, loads in by_load(kafka).items()
+            if max(loads[0]["load"]["partitions"], loads[0]["load"]["outstanding"]) > 1
             for who, (run, *_) in by_player(loads).items()]
     return [textwrap.fill(text, 140), "",
             *table(["load", "system", "`num.replica.fetchers`", "producers", "`linger.ms`",

@@ -62,7 +62,7 @@ class EnforcingTest(ClusterTest):
         alter_access(cls.cluster, put_grants=[grant("jwt:app-*", "manage", "*")])
 
     def test_a_principal_is_held_to_its_rate_of_writes(self) -> None:
-        """Case 17. GateTest in C++ proves the lower bound with a clock of its own."""
+        """Case 17. AuthorizerTest in C++ proves the lower bound with a clock of its own."""
         rate = 100 * KIB
         alter_access(self.cluster,
                      put_quotas=[{"principal": "jwt:app-w*", "write_bytes_per_second": rate}])
@@ -244,7 +244,7 @@ class EnforcingTest(ClusterTest):
             self.assertFalse(secret in pages + logs + stored)
 
     def test_equal_refusals_share_a_line_and_all_are_counted(self) -> None:
-        """Case 20. GateTest in C++ has the 100,000 refusals."""
+        """Case 20. AuthorizerTest in C++ has the 100,000 refusals."""
         before, began = decisions(self.cluster, "deny"), time.monotonic()
         channel = self.channel("noisy")
         for _ in range(40):

@@ -1,5 +1,5 @@
 // The parts of the authorizer that depend on time, with a clock that the test moves.
-// tests/integration/security/rights_test.py and authorizer_test.py try the whole on real nodes.
+// tests/integration/security/rights_test.py and gate_test.py try the whole on real nodes.
 
 #include <gmock/gmock.h>
 #include <google/protobuf/text_format.h>
