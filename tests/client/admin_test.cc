@@ -55,6 +55,18 @@ TEST(AdminReadTest, LostConnection_IsRetriedAtAnotherNode) {
   EXPECT_EQ(result.value().partitions(0).latest_offset(), 8);
 }
 
+TEST(AdminReadTest, TimeoutAfterARefusal_KeepsItsCodeAndNamesTheRefusal) {
+  FakeNode node;
+  node.list_offsets.Then(FailWith({google::rpc::UNAVAILABLE, kNoLeader, "orders:0 elects"}));
+  node.list_offsets.Always(
+      [](grpc::ServerContext* context, auto...) { return HangUntilCancelled(context); });
+  const auto client = ClientOf({node.address()});
+  const auto result = Admin(*client).ListOffsets("orders", {0}, Within(milliseconds(2000)));
+  ASSERT_FALSE(result.ok());
+  EXPECT_EQ(result.error().code, google::rpc::DEADLINE_EXCEEDED);
+  EXPECT_NE(result.error().message.find("orders:0 elects"), std::string::npos);
+}
+
 TEST(AdminReadTest, EntryWithATransientError_IsRetried) {
   FakeNode node;
   node.list_offsets.Then(

@@ -339,16 +339,6 @@ TEST(AppendTest, NodeThatHangs_IsReplacedByAnother) {
   EXPECT_TRUE(std::holds_alternative<Committed>(Appender(options, {}).Append()));
 }
 
-TEST(AppendTest, TimeoutAfterARefusal_KeepsItsCodeAndNamesTheRefusal) {
-  FakeNode node;
-  node.append.Then(FailWith(AsRefused({google::rpc::UNAVAILABLE, kNoLeader, "orders:0 elects"})));
-  node.append.Always(
-      [](grpc::ServerContext* context, auto...) { return HangUntilCancelled(context); });
-  const AppendOutcome outcome = ClientOf({node.address()})->Append(seconds(2));
-  EXPECT_EQ(ErrorOf(outcome).code, google::rpc::DEADLINE_EXCEEDED);
-  EXPECT_THAT(ErrorOf(outcome).message, testing::HasSubstr("orders:0 elects"));
-}
-
 TEST(AppendTest, NoAnswerInTime_IsUnknown) {
   FakeNode node;
   node.append.Always(
