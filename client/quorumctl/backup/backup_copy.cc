@@ -65,7 +65,14 @@ Result<BackupTopic> PlanTopic(const std::string& name, const BackupManifest& man
   const Result<TopicOffsets> offsets = manifest.stale
                                            ? session.admin.ListStaleOffsets(name, session.Call())
                                            : session.admin.ListOffsets(name, {}, session.Call());
-  if (!offsets.ok()) return offsets.error();
+  if (!offsets.ok()) {
+    // The last attempt may be too short for the response that names the partition.
+    const Error& error = offsets.error();
+    const bool cut_short = error.code == google::rpc::DEADLINE_EXCEEDED && error.attempts > 1;
+    return cut_short && manifest.all && !manifest.stale
+               ? FindLeaderless(name, session).value_or(error)
+               : error;
+  }
   const Result<Topic> described = session.admin.DescribeTopic(name, session.Call());
   if (!described.ok()) return described.error();
   const Topic& topic = described.value();
