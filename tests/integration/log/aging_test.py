@@ -116,14 +116,16 @@ class AgingTest(NodeCase):
         def heap_after(turns, size):
             for stamp in itertools.islice(stamps, turns):
                 self.writer.append(request("events", partitions, size, **stamp))
+            # The first start replays the WAL, which leaves up to 45 MiB in the heap.
+            self.restart()
             self.restart()
             return self.cluster.memory(1, "RssAnon") // MIB
 
         young = heap_after(producers, 1)
         old = heap_after(40 * 4, 8200)
         print(f"heap: {young} MiB, and {old} MiB after 40 points")
-        # A copy of the producers for each point takes 120 MiB more. Without copies, it is 40.
-        self.assertLess(old - young, 70)
+        # A copy of the producers for each point takes 120 MiB more. Without copies, it is 30.
+        self.assertLess(old - young, 60)
 
     def test_a_start_reads_little_of_each_replica(self):
         partitions = 300
