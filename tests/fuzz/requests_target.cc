@@ -295,10 +295,12 @@ std::vector<Parser> Parsers() {
     const auto check = method.budget.awaits_memory ? CheckAppend : CheckRequest;
     // An unknown field gives the mutations of an empty request something to change.
     const std::string unknown = "\xf8\x7f\x01";
-    parsers.push_back(
-        {name,
-         [=](absl::string_view input) { return check(*parser, *prototype, input); },
-         {Filled(type, "records") + unknown, Filled(type, "text_records") + unknown}});
+    // Mutations hardly ever make a group, whose two tags must match.
+    const std::string group = "\xfb\x7f\x08\x01\x12\x01x\xfc\x7f";
+    parsers.push_back({name,
+                       [=](absl::string_view input) { return check(*parser, *prototype, input); },
+                       {Filled(type, "records") + unknown, Filled(type, "text_records") + unknown,
+                        unknown + group}});
   }
   return parsers;
 }
