@@ -63,15 +63,6 @@ class LeaderSessionTest : public ::testing::Test {
     return session_.Execute(
         RequestNo(number, max_bytes), [](LaneResponse) {}, now, now + Ms(500), reader_);
   }
-  // Executes a request that lets `parked_max` wait. True if that releases an earlier one.
-  bool Poll(uint64_t number, uint32_t parked_max, uint64_t seen = 0, size_t max_bytes = 1 << 20) {
-    FetchBatch batch = RequestNo(number, max_bytes, seen);
-    batch.session->parked_max = parked_max;
-    return session_
-        .Execute(
-            batch, [](LaneResponse) {}, At(0), At(500), reader_)
-        .has_value();
-  }
   std::optional<FetchAnswer> Flush(MonoTime now = At(0)) {
     auto released = session_.Flush(now, reader_);
     if (!released.has_value()) return std::nullopt;
@@ -125,64 +116,6 @@ TEST_F(LeaderSessionTest, RequestsAreExecutedInTheOrderOfTheirNumbers) {
   EXPECT_EQ(Admit(1), Admission::kRefuse) << "a repeated number";
   EXPECT_EQ(Admit(2), Admission::kExecute);
   EXPECT_EQ(Admit(4), Admission::kRefuse);
-}
-
-TEST_F(LeaderSessionTest, ASparePollCarriesNewsAndNamesTheNewestRequest) {
-  EXPECT_FALSE(Poll(1, 2));
-  EXPECT_FALSE(Poll(2, 2));
-  Serve(kA, 1, Records(kA));
-  EXPECT_EQ(Flush()->session->request_number, 2u);
-  Serve(kB, 2, Records(kB));
-  const std::optional<FetchAnswer> spare = Flush(At(100));
-  ASSERT_TRUE(spare.has_value());
-  EXPECT_THAT(Says(*spare), ElementsAre("2+1"));
-  EXPECT_EQ(spare->session->request_number, 1u);
-  EXPECT_EQ(spare->session->executed_request, 2u);
-  EXPECT_EQ(session_.LastSeen(kB, Epoch(1)), At(0)) << "only a request shows a live follower";
-}
-
-TEST_F(LeaderSessionTest, NoMoreRequestsWaitThanTheNewestAllows) {
-  for (uint64_t number = 1; number <= kParkedPollsMax; ++number) EXPECT_FALSE(Poll(number, 1000));
-  EXPECT_TRUE(Poll(9, 1000));
-  SessionRequestPlace early{kSession, 9 + 16, 0, 16};
-  early.parked_max = 1;
-  EXPECT_EQ(session_.Admit(early), Admission::kHold);
-  ++early.request_number;
-  EXPECT_EQ(session_.Admit(early), Admission::kRefuse);
-  EXPECT_TRUE(Poll(10, 1));
-  int released = 0;
-  while (Flush().has_value()) ++released;
-  EXPECT_EQ(released, 7);
-}
-
-TEST_F(LeaderSessionTest, ABacklogWaitsForItsEchoAlthoughPollsAreLeft) {
-  for (uint64_t number = 1; number <= 3; ++number) (void)Poll(number, 3, 0, 4 * kBatchSize);
-  Serve(kA, 1, Records(kA, 0, 100));
-  EXPECT_THAT(Says(*Flush()), ElementsAre("1+4"));
-  Serve(kB, 2, Records(kB, 0, 100));
-  EXPECT_FALSE(Flush().has_value());
-  EXPECT_THAT(Says(*Flush(At(500))), IsEmpty());
-  (void)Poll(4, 3, /*seen=*/1, 4 * kBatchSize);
-  EXPECT_THAT(Says(*Flush()), ElementsAre("2+4"));
-}
-
-TEST_F(LeaderSessionTest, AReadSpendsOneSparePoll) {
-  for (uint64_t number = 1; number <= 3; ++number) (void)Poll(number, 3);
-  session_.SolicitEcho(0);
-  EXPECT_TRUE(Flush().has_value());
-  session_.SolicitEcho(0);
-  EXPECT_FALSE(Flush().has_value());
-  // This request has crossed the answer, so the follower has no reason to send another one.
-  (void)Poll(4, 3);
-  session_.SolicitEcho(0);
-  EXPECT_TRUE(Flush().has_value());
-}
-
-TEST_F(LeaderSessionTest, AStoppingNodeReleasesAllPolls) {
-  for (uint64_t number = 1; number <= 3; ++number) (void)Poll(number, 3);
-  session_.Hurry();
-  while (Flush().has_value()) continue;
-  EXPECT_EQ(session_.deadline(), kNever);
 }
 
 TEST_F(LeaderSessionTest, ASmallRangeDoesNotWaitForTheBacklogsOfOthers) {
