@@ -145,9 +145,10 @@ bool MayHoldMore(const InspectedReplica& other, const InspectedReplica& base, Of
   // An image above its own log may stand for records that the base lacks. Readers would get them
   // from it, and other records at the same offsets from the base.
   if (other.image_end > std::max(committed, other.committed.offset)) return true;
+  const bool left_behind = IsLeftBehind(other, base) && other.end.offset > Offset(0);
   // A damaged log may be longer than it seems.
   return other.condition == Condition::kDamaged || other.condition == Condition::kSuperseded ||
-         IsLeftBehind(other, base) || base.end < other.end || !Holds(base, other.committed);
+         left_behind || base.end < other.end || !Holds(base, other.committed);
 }
 
 // The offset from which acknowledged records may be lost. The survivors know the log as committed

@@ -169,6 +169,15 @@ TEST(RecoveryPlan, C211_BaseLostAfterApply_AFollowerIsTheBaseOfTheNextGeneration
   EXPECT_EQ(GenerationOf(planned.epoch), 2);
 }
 
+TEST(RecoveryPlan, MissedAnEarlierRecovery_IsSupersededOnlyWithRecords) {
+  Inspection base = Node(1, End(kEpochsPerGeneration, 9), {1, 4, 5});
+  base.replicas.front().epoch = Epoch(kEpochsPerGeneration);
+  for (const int64_t end : {0, 3}) {
+    const Inspection behind = Node(2, End(end > 0 ? 1 : 0, end), {1, 2, 3});
+    EXPECT_EQ(Planned({base, behind}, {3, 4, 5}).others.at(0).superseded, end > 0);
+  }
+}
+
 // The first recovery has kept five records, and its base has acknowledged others above them.
 TEST(RecoveryPlan, C211_BaseLostAfterApply_TheLossBeginsBelowTheCommitsOfAnOverlookedReplica) {
   Inspection follower = Node(1, End(1, 5), {1, 2, 3});
