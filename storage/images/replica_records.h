@@ -1,5 +1,5 @@
-// Reads all records that the replica of a stopped node holds: those of its image, then those of its
-// log.
+// Reads all records that the replica of a stopped node holds: those of its snapshot (image), then
+// those of its log.
 //
 // Thread: blocking functions, while nothing else changes the database or the files.
 
@@ -17,18 +17,19 @@
 
 namespace quorum::storage {
 
-// An error of either function ends the reading.
+// An error from either callback aborts the scan.
 struct RecordVisitor {
   // Gets the next bytes of an application's snapshot.
   std::function<absl::Status(absl::string_view)> application;
   std::function<absl::Status(const RecordView&)> record;
 };
 
-// Visits the image of the replica's start. After an error, what was visited may be corrupt.
+// Visits the snapshot that the replica's log starts with. `database` is the key-value store. After
+// an error, what was visited may be corrupt.
 absl::Status VisitImage(const Image& database, const ImageFiles& files,
                         const RecoveredReplica& replica, const RecordVisitor& visitor);
 
-// Visits the records from the end of that image up to `end`. Sets `reached` to the offset below
+// Visits the records from the end of that snapshot up to `end`. Sets `reached` to the offset below
 // which all were visited, also after an error.
 absl::Status VisitLog(const Image& database, const RecoveredReplica& replica, Offset end,
                       const RecordVisitor& visitor, Offset* reached);

@@ -1,5 +1,5 @@
-// Reports each fsync of the database to the log writer's watchdog. One write takes several: at a
-// WAL switch, those of both WALs, of the folder and of the manifest.
+// Reports each fsync of the database to the log writer's watchdog. One write can take several: a
+// WAL switch fsyncs both WALs, the directory and the MANIFEST.
 //
 // Thread: any.
 
@@ -11,7 +11,7 @@
 
 namespace quorum::storage {
 
-// An Env that works as `env`, and calls LogWriterThread::NoteFsync. `env` outlives it.
+// An Env that wraps `env`, and calls LogWriterThread::NoteFsync. `env` outlives it.
 std::unique_ptr<rocksdb::Env> ReportFsyncs(rocksdb::Env* env);
 
 }  // namespace quorum::storage

@@ -1,10 +1,10 @@
-// Gives each WAL its size ahead of the writes. An fsync of a file that has grown must also write
-// the inode, which is a second write to the disk.
+// Extends each WAL file ahead of the writes. An fsync of a file that has grown must also write the
+// inode, which is a second write to the disk.
 //
-// RocksDB allocates the blocks of a WAL in advance anyway, but behind the end of the file. Here the
-// same call moves the end too, so zeros follow the last record (torn_tail.h). RocksDB cuts them off
-// when it closes the file. It ignores a failure of that call, so the file simply grows with each
-// write if the disk is nearly full or the file system has no fallocate.
+// RocksDB allocates the blocks of a WAL in advance anyway, but without changing the file size. Here
+// the same fallocate sets the size too, so zeros follow the last record (torn_tail.h). RocksDB
+// truncates them when it closes the file. It ignores a failure of that call, so the file simply
+// grows with each write if the disk is nearly full or the file system has no fallocate.
 //
 // Thread: any.
 
@@ -17,7 +17,7 @@
 
 namespace quorum::storage {
 
-// An Env that works as `env`, and whose WALs grow in steps of `step_bytes`. `env` outlives it.
+// An Env that wraps `env`, and whose WALs grow in steps of `step_bytes`. `env` outlives it.
 std::unique_ptr<rocksdb::Env> PrepareWals(rocksdb::Env* env, size_t step_bytes);
 
 }  // namespace quorum::storage

@@ -1,5 +1,5 @@
-// Finds damaged tables by reading each file alone. A scan of the database only fails at the damage.
-// This check tells which keys are affected, so that the replicas with other keys can start.
+// Finds corrupt SST files by reading each one separately. A scan of the database only fails at the
+// damage. This check tells which keys are affected, so that the replicas with other keys can start.
 //
 // Thread: any.
 
@@ -17,7 +17,7 @@
 namespace quorum::storage {
 
 // CORRUPT if a table that the manifest lists is missing or has another size. The manifest may then
-// have lost its end. RocksDB looks at only a few tables when it opens a database.
+// be truncated. RocksDB looks at only a few tables when it opens a database.
 std::optional<FatalError> FindLostTable(rocksdb::DB* db);
 
 // Checks each block of each table in the manifest. No compaction may run meanwhile.

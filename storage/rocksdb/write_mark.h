@@ -1,12 +1,12 @@
-// WriteMark: a trailer, the last bytes of each write in a WAL. With it, recovery judges a broken
-// write without trusting any byte that a client has chosen (torn_tail.cc).
+// WriteMark: a trailer, the last bytes of each write in a WAL. With it, recovery tells a torn write
+// from corruption without trusting any byte that a client has chosen (torn_tail.cc).
 //
 // RocksDB's framing is not enough for that. A value can hold a whole WAL, with valid headers and
 // checksums. And a CRC is linear, so a value can be built whose lost sector leaves the checksum
 // valid, or looks like one flipped bit.
 //
-// The mark is log data of the write batch. RocksDB copies it into the WAL and ignores it in a
-// replay, so earlier releases read such a WAL too.
+// The mark is a PutLogData blob of the write batch. RocksDB copies it into the WAL and ignores it
+// in a replay, so earlier releases read such a WAL too.
 //
 // Thread: pure functions.
 
@@ -20,12 +20,12 @@
 
 namespace quorum::storage {
 
-// The last byte of a mark, and of each write of 0.2.0. No flipped bit makes it zero, so a write
-// that breaks off just before its end does not look like a damaged one.
+// The last byte of a mark, and of each write of version 0.2.0. No flipped bit makes it zero, so a
+// write torn just before its end does not look like a corrupt one.
 inline constexpr char kLastByteOfWrite = '\xff';
 
 struct WriteMark {
-  // Drawn each time the database opens. It is stored only in the marks.
+  // A random value, chosen each time the database opens. It is stored only in the marks.
   uint64_t secret = 0;
   // Rises by one with each write under that secret.
   uint64_t number = 0;

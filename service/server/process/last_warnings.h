@@ -1,7 +1,7 @@
 // LastWarnings: the newest warnings and errors of the log, for bug reports.
 //
-// A caller with the role `observe` can read them. So audit lines are left out, which name other
-// callers, and so are the lines of gRPC and protobuf, which may quote a header or a message.
+// A caller with the role `observe` can read them. So it omits audit lines, which name other
+// callers, and the lines of gRPC and protobuf, which may quote a header or a message.
 //
 // Thread: any.
 
@@ -23,7 +23,7 @@ class LastWarnings {
   static constexpr size_t kLinesMax = 200;
   static constexpr size_t kLineBytesMax = 1000;
 
-  // The one that LogOutput feeds.
+  // The process-wide instance, which the log sink (LogOutput) feeds.
   static LastWarnings& OfProcess();
 
   // `line` is `message` as the log shows it.

@@ -13,12 +13,12 @@
 
 namespace quorum::server {
 
-// The cores of the affinity, or fewer if a control group has a quota. At least 1, because a quota
-// is rounded up.
+// The cores in the CPU affinity mask, or fewer if a cgroup has a CPU quota. At least 1, because a
+// quota is rounded up.
 size_t CpuLimit(const std::string& root = "");
 
-// The bytes of the machine, or the lowest limit of a control group. Above that limit, the kernel
-// kills the process without any message.
+// The machine's RAM in bytes, or the lowest cgroup limit. Above that limit, the kernel kills the
+// process without any message.
 size_t MemoryLimit(const std::string& root = "");
 
 // With a lower limit, reads of the store can fail and connections can be refused under load.

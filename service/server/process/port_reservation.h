@@ -1,6 +1,6 @@
 // PortReservation: a port that the kernel has chosen, and keeps for this process.
 //
-// A node must know its address before it listens. A port that was found and given back could go to
+// A node must know its address before it listens. A port that was bound and then closed could go to
 // another process in between. So the socket stays bound. It does not listen, and so does not hinder
 // a server that binds the port with SO_REUSEADDR.
 //

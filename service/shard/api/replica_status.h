@@ -22,15 +22,14 @@ struct LeaderHint {
   Epoch epoch;
 };
 
-// Why a replica may be stale: records may have been committed that its readers do not get
-// (stall_clock.h).
+// Why a replica may be stale, so that its readers miss committed records (stall_clock.h).
 enum class Stall {
   kNone,
-  // The replica has not heard a leader for longer than an election takes.
+  // The replica has not heard from a leader for longer than an election takes.
   kNoLeader,
   // The leader sends no records, because the disk has no space for them.
   kDiskFull,
-  // The disk does not fsync, or the shard does not answer.
+  // An fsync hangs, or the replica's shard (its event-loop thread) does not respond.
   kDiskStuck,
   // The replica has lacked committed records for seconds.
   kBehind,
@@ -38,7 +37,7 @@ enum class Stall {
 
 struct Freshness {
   Stall stall = Stall::kNone;
-  // When a stall begins unless the replica is stepped before.
+  // When the replica will count as stalled, unless it processes another Raft event first.
   MonoTime stalls_at = kNever;
 };
 
@@ -48,7 +47,7 @@ struct ReplicaStatus {
     return std::make_tuple(error, hint.leader, hint.epoch, role, ready_leader, hands_over,
                            freshness.stall);
   }
-  // The facts whose change answers a ReadCall with `seen`.
+  // A long-polling read (ReadCall::seen) returns when one of these changes.
   auto Version() const {
     return std::make_tuple(exposed, high_watermark.has_value(), hint.epoch, freshness.stall,
                            loading, image.end, image.kind);
@@ -65,15 +64,14 @@ struct ReplicaStatus {
   std::optional<Offset> high_watermark;
   Offset log_start;
   Offset log_end;
-  // The snapshot image that the log starts with. Its end is the earliest offset that clients are
-  // told.
+  // The snapshot that the log starts with. Clients get its end as the earliest offset.
   ImageId image = {};
-  // The replica loads a snapshot, is being rebuilt, or waits for restored records. So it is far
-  // behind. If it has no records for a read, the error is kBrokerNotAvailable.
+  // The replica loads a snapshot, is being rebuilt after data loss, or waits for restored records.
+  // So it is far behind. If it has no records for a read, the error is kBrokerNotAvailable.
   bool loading = false;
-  // How long ago the request was sent whose answer has last confirmed that `exposed` covers the
-  // leader's watermark. Zero on a leader that has committed in its epoch. Absent if nothing has
-  // confirmed it yet.
+  // Staleness bound: the age of the last request whose response confirmed that `exposed` had
+  // reached the leader's high watermark. Zero on a leader that has committed in its epoch. Absent
+  // if nothing has confirmed it yet.
   std::optional<Duration> as_of = std::nullopt;
   Freshness freshness = {};
 };

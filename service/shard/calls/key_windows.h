@@ -1,10 +1,11 @@
-// KeyWindows: the recent writes of a leader, by key. It decides whether a condition on keys
-// (AppendCall::same_keys) holds although records of other keys have followed its offset.
+// KeyWindows: the recent writes of a leader, by key. It checks a per-key compare-and-set
+// (AppendCall::same_keys): no key of the batch was written at or above the expected offset.
 //
-// The *window* of a partition has a floor, and the last offset of each key hash at or above it. It
-// begins with the first such condition of an epoch, so other partitions cost nothing. The windows
-// of a shard share one budget. Evicting the oldest write raises the floor of its window. A hash
-// collision or a raised floor only refuses a condition that holds.
+// The *window* of a partition maps each key hash to its last write, from a lowest offset (the
+// floor) on. It is created by the first such append of a leader epoch, so other partitions cost
+// nothing. The windows of a shard (one event-loop thread of the node) share one size limit.
+// Evicting the oldest write raises the floor of its window. A hash collision or a raised floor can
+// reject a valid append, but never accepts a conflicting one.
 //
 // Thread: the shard thread.
 
@@ -31,7 +32,7 @@ class KeyWindows {
   // is certain that no key of `draft` was written at or above `expected`.
   bool Holds(PartitionId partition, const OffsetAndEpoch& end, const BatchDraft& draft,
              Offset expected, MonoTime now);
-  // Call this for each batch that the leader appends, before the next condition is judged.
+  // Call this for each batch that the leader appends, before the next condition is checked.
   void NoteAppend(PartitionId partition, const OffsetAndEpoch& base, const BatchDraft& draft,
                   MonoTime now);
   void Forget(PartitionId partition) { windows_.erase(partition); }

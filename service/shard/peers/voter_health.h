@@ -1,13 +1,14 @@
 // VoterHealthChecker: the one definition of "the majority can rely on this voter now", for the
-// partitions that are led here. A replica is healthy if all of this holds:
+// partitions that this node leads. A replica is healthy if all of this holds:
 //
-//   1. the leader has heard it within the fetch timeout, and it neither loads nor is rebuilt;
-//   2. its disk has ample space, because a leader takes records only while a majority has;
-//   3. if it lacks records, however few, it has got some lately, and it has not lagged for long;
-//   4. each other voter that the leader hears can reach its node. A follower opens its connections
-//      itself, so it may fetch well although it would get no request for its vote.
+//   1. the leader has heard from it within the fetch timeout, and it is neither loading a snapshot
+//      nor being rebuilt after data loss;
+//   2. its disk has ample space, because a leader accepts appends only while a majority has space;
+//   3. if it lacks records, however few, it has made progress lately and has not lagged for long;
+//   4. each other voter that the leader hears from can reach its node. A follower opens its own
+//      connections, so it may fetch well although no Vote request could reach it.
 //
-// The metadata log takes records on a full disk too. Rule 2 holds for it all the same: every node
+// The metadata log takes records on a full disk too. Rule 2 still applies to it: every node
 // replicates that log, so the controller learns from this check which nodes can take new replicas.
 //
 // Thread: the shard thread.
@@ -29,8 +30,8 @@ namespace quorum::shard {
 
 class VoterHealthChecker {
  public:
-  // The limits of rule 3, in fetch timeouts. A leader notes only about every 1.5 timeouts that an
-  // idle follower has all records, so the first limit must be well above that.
+  // The limits of rule 3, in fetch timeouts. A leader records an idle follower as caught up only
+  // about every 1.5 timeouts, so the first limit must be well above that.
   static constexpr int kTimeoutsUntilStalled = 3;
   static constexpr int kTimeoutsUntilBehind = 15;
 
@@ -38,15 +39,16 @@ class VoterHealthChecker {
                      const DiskRooms& rooms)
       : context_(context), sessions_(sessions), rooms_(rooms) {}
 
+  // `cuts` are the pairs of nodes of which the first cannot connect to the second.
   void SetCuts(Cuts cuts) { cuts_ = std::move(cuts); }
 
-  // Judges a voter or an observer. `hosted` must lead.
+  // The health of a voter or an observer: kSound, or the fault. `hosted` must be the leader.
   raft::Soundness Judge(const HostedReplica& hosted, const ReplicaKey& key) const;
-  // Judges each voter. Empty if the partition is not led here.
+  // The health of each voter. Empty if this node does not lead the partition.
   std::vector<std::pair<NodeId, raft::Soundness>> JudgeVoters(const HostedReplica& hosted) const;
 
-  // True if a node is low on disk space or cannot be reached. Both begin and end without a step of
-  // a replica.
+  // True if a node is low on disk space or cannot be reached. Both can change without any Raft
+  // event.
   bool KnowsDegradedNode() const;
 
  private:

@@ -1,12 +1,13 @@
-// Decides whether a recovery from a lost majority has taken records that a reader has seen.
+// Decides whether a forced recovery from a lost majority (like Kafka's unclean leader election) has
+// truncated records that a reader has seen.
 //
-// The problem: a recovery gives up committed records, and other records get their offsets. A reader
-// that goes on at its offset would keep the lost ones, and miss the new ones.
+// The problem: a recovery discards committed records, and other records get their offsets. A reader
+// that resumes at its offset would keep the lost ones, and miss the new ones.
 //
 // The idea: a reader's *position* is its next offset with the epoch of the record before it. Two
 // logs that have a record of the same epoch at the same offset are equal up to there (KIP-320). So
-// the reader has lost nothing if its epoch still reaches its offset in this log. If the epoch of
-// that record is not known, the epoch of a later committed record stands in for it.
+// the reader has lost nothing if, in this log, its epoch ends at or after its offset. If the epoch
+// of that record is not known, the epoch of a later committed record stands in for it.
 //
 // Only a recovery loses committed records. So a position in the replica's own generation (the
 // history since the last recovery) is never refused, even if its epoch is that of an earlier
@@ -24,7 +25,7 @@
 
 namespace quorum::shard {
 
-// The part of a replica that positions depend on.
+// The log of a replica as its readers see it.
 struct ExposedLog {
   const raft::LogShape& log;
   // The records below this offset are committed.
@@ -40,6 +41,7 @@ inline ExposedLog ExposedLogOf(const raft::Replica& replica) {
                     replica.is_ready_leader()};
 }
 
+// Whether this log still has the records that a reader at `position` has seen.
 PositionFate FateOf(const ExposedLog& shown, const OffsetAndEpoch& position);
 
 // The epoch for a position at `offset`. 0 if no record lies before it, or if that one is not

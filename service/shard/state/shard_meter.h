@@ -1,7 +1,7 @@
-// ShardMeter: is told how long the work of a shard (one event loop of the node) takes, for
-// /metrics. A shard works the same with and without a meter. All times are those at which loop
-// iterations (rounds) began, so no duration includes the round that ends it. Each function must
-// return at once and must not call the shard.
+// ShardMeter: receives the latencies of a shard (one event loop of the node), for /metrics. A shard
+// works the same with and without a meter. All times are those at which loop iterations (rounds)
+// began, so no duration includes the round that ends it. Each function must return at once and must
+// not call the shard.
 //
 // Thread: the shard thread.
 
@@ -20,9 +20,9 @@ enum class AppendStage {
   kQueue,
   // From that round until the leader's own disk has fsynced the batch.
   kOwnSync,
-  // From that round until the batch is committed. It runs beside kOwnSync, and may end first.
+  // From that round until the batch is committed. It overlaps kOwnSync, and may end first.
   kMajority,
-  // From Shard::Post to the answer, unless that is a refusal.
+  // From Shard::Post to the response, unless the append is rejected.
   kWhole,
 };
 inline constexpr size_t kAppendStages = 4;
@@ -31,7 +31,7 @@ class ShardMeter {
  public:
   virtual ~ShardMeter() = default;
 
-  // So many appends have each spent `time` in the stage.
+  // `appends` appends have each spent `time` in the stage.
   virtual void OnStage(AppendStage stage, Duration time, uint64_t appends) = 0;
   // A leader has appended the batch of a client.
   virtual void OnAppended(TopicId topic, size_t records, size_t bytes, MonoTime now) = 0;

@@ -4,8 +4,8 @@
 //   1. A line is ASCII without a line break, and holds nothing that looks like a token.
 //   2. Each call of Write gives a line. Only lists above kAuditListBytesMax are spread over
 //      several, because collectors of logs cut long lines.
-//   3. Equal refusals give one line in kRefusalWindow, and all refusals together at most
-//      kRefusalLinesPerSecond. The counts of the lines, with `dropped`, add up to the refusals.
+//   3. Identical denials give one line per kRefusalWindow, and all denials together at most
+//      kRefusalLinesPerSecond. The counts of the lines, with `dropped`, add up to the denials.
 //
 // Thread: any.
 
@@ -54,12 +54,12 @@ struct AuditEntry {
   std::string role = {};
   // Why a credential was refused, for people.
   std::string reason = {};
-  // Lists of DescribeMessage, by the name of their member in the line.
+  // Results of DescribeMessage, by JSON field name.
   std::map<std::string, std::vector<std::string>> lists = {};
   bool validate_only = false;
 };
 
-// Returns a text for each innermost entry of a message, which begins with the fields around it:
+// Returns one string per leaf entry of a message, prefixed with the fields of its parents:
 //
 //   topic orders partition 0 before_offset=7
 //
@@ -78,7 +78,7 @@ class AuditLog {
       : node_(node), clock_(clock), write_line_(std::move(write_line)) {}
 
   void Write(const AuditEntry& entry) const;
-  // Writes the first of equal refusals at once, and counts the others for Flush.
+  // Logs the first of identical denials at once, and counts the others for Flush.
   void NoteRefusal(const AuditEntry& entry);
   // Writes the counts of the windows that have ended. Must be called about once a second.
   void Flush();
@@ -96,10 +96,10 @@ class AuditLog {
   const Clock& clock_;
   const std::function<void(const std::string&)> write_line_;
   Mutex mutex_;
-  // Each window has begun with a line, so the limit of lines bounds them.
+  // One per distinct denial. Each began with a logged line, so the rate limit bounds the map.
   std::map<std::string, Window> windows_ ABSL_GUARDED_BY(mutex_);
   LogLimit refusal_lines_{kRefusalLinesPerSecond};
-  // The refusals that were above the limit, since the last line.
+  // The denials that the rate limit has suppressed since the last line.
   uint64_t dropped_ ABSL_GUARDED_BY(mutex_) = 0;
 };
 

@@ -1,7 +1,7 @@
-// Authorizer stands before every handler of a node with TLS. It authenticates
-// the caller, checks the rights of the table in dispatch/methods.cc, enforces the quotas of
-// principals, and writes the audit lines (docs/adr/0034-one-gate-for-rights.md). A node without TLS
-// has no authorizer.
+// Authorizer intercepts every RPC of a node with TLS. It authenticates the caller, checks the
+// permissions that each method requires in dispatch/methods.cc, enforces the quotas of principals,
+// and writes the audit lines (docs/adr/0034-one-gate-for-rights.md). A node without TLS has no
+// authorizer.
 //
 // Lifecycle: it must outlive the gRPC servers. Thread: Guard before they start; the rest from any.
 
@@ -29,7 +29,7 @@ class Authorizer {
   Authorizer(const Authorizer&) = delete;
   Authorizer& operator=(const Authorizer&) = delete;
 
-  // Puts the authorizer before all handlers of the service.
+  // Wraps all handlers of the service.
   void Guard(Service& service);
 
   AuthorizerState& state() { return state_; }

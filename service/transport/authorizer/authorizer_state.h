@@ -33,7 +33,7 @@ struct AuthorizerParts {
   NodeId node;
   const access::CurrentTable& tables;
   const Clock& clock;
-  // Those of the node's own certificates.
+  // The validity periods of the node's own certificates.
   std::function<tls::Validities()> validities;
   std::function<void(const std::string&)> write_audit_line;
 };
@@ -43,7 +43,7 @@ class AuthorizerState : public AuthorizerParts {
   explicit AuthorizerState(AuthorizerParts parts)
       : AuthorizerParts(std::move(parts)), audit(node, clock, write_audit_line) {}
 
-  // Null on a node that takes no JWTs.
+  // Null on a node that accepts no JWTs.
   std::shared_ptr<const access::JwtVerifier> Jwts() const {
     MutexLock lock(&mutex_);
     return jwts_;
@@ -51,21 +51,22 @@ class AuthorizerState : public AuthorizerParts {
   void SetJwts(std::shared_ptr<const access::JwtVerifier> jwts) {
     MutexLock lock(&mutex_);
     jwts_.swap(jwts);
-    // A fault that the new keys have not fixed is noted again.
+    // A failure that the new keys have not fixed will be recorded again.
     refused_credentials.Clear();
   }
 
   void Count(Decision decision) { ++decisions.at(static_cast<size_t>(decision)); }
 
-  // Null unless the node fetches its keys; set before the first call. Gets the refusal of a JWT
-  // with an unknown key, and returns true if a fetch may still bring that key.
+  // Null unless the node fetches its JWT signing keys; set before the first call. Gets the error
+  // text for a JWT with an unknown key, and returns true if a fetch may still bring that key.
   std::function<bool(const std::string&)> may_find_key;
   AuditLog audit;
   QuotaLedger quotas;
   RecentRefusals refused_credentials;
   // By Decision.
   std::array<std::atomic<uint64_t>, 3> decisions{};
-  // Each request of a stream counts, because a node may keep one stream for hours.
+  // Requests received without TLS. Each request of a stream counts, because a node may keep one
+  // stream for hours.
   std::atomic<uint64_t> plaintext_of_nodes{0};
   std::atomic<uint64_t> plaintext_of_clients{0};
 

@@ -1,4 +1,5 @@
-// CallAuthorizer makes all decisions about one call, and counts and logs them.
+// CallAuthorizer makes all authentication, ACL and quota decisions about one RPC, and counts and
+// logs them.
 //
 //   Admit      the headers have come: who calls, and does the caller hold the right on any topic?
 //   Recheck    a request has come, or a stream is open: does all that still hold?
@@ -44,16 +45,16 @@ class CallAuthorizer final : public Caller {
   std::optional<CallError> Admit();
   // For a request that has arrived. Returns the error that a new call would get.
   std::optional<CallError> RecheckRequest();
-  // For an open stream. It goes on while the node loads the cluster metadata, as on a node that is
-  // cut off.
+  // For an open stream. While the node loads the cluster metadata, the ACLs are unknown, so only
+  // the credential is checked.
   std::optional<CallError> RecheckStream();
   // The time until the quota lets the next message pass.
   Duration QuotaWait() const;
   void NoteResponse(size_t bytes);
-  // Only the first call counts. `response` is the last message of the call, if it ends with one.
+  // Idempotent. `response` is the last message of the call, if it ends with one.
   void End(const grpc::Status& status, const grpc::ByteBuffer* response = nullptr);
 
-  // The call needs only Admit and Judge.
+  // A node's own RPC to another node. It needs only Admit and Judge.
   bool is_between_nodes() const { return is_node() && !uses_node_certificate(); }
   const MethodRules& rules() const { return rules_; }
 
@@ -71,7 +72,8 @@ class CallAuthorizer final : public Caller {
   bool uses_node_certificate() const {
     return credential_.kind == Credential::Kind::kNodeCertificate && rules_.is_for_clients();
   }
-  // The call has come in at this node, which therefore counts it, logs it and holds its quota.
+  // The client called this node directly, so this node counts and logs the call and enforces
+  // quotas.
   bool comes_in_here() const {
     return credential_.kind != Credential::Kind::kForwarded && !is_between_nodes();
   }
@@ -95,7 +97,7 @@ class CallAuthorizer final : public Caller {
   std::optional<CallError> Deny(const CallError& error, const Need& need, bool may_waive,
                                 const std::string& reason = "")
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  // The node has not read the cluster metadata yet.
+  // Returns a retriable error, unless waived: the node has not read the ACLs yet.
   std::optional<CallError> Postpone() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   std::optional<CallError> OpenQuota() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -103,7 +105,7 @@ class CallAuthorizer final : public Caller {
   Duration Debt() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Charge(uint64_t bytes) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
-  // Notes a need that the call goes on with, for its audit line.
+  // Adds a permission that passed its check to the audit line.
   void NoteNeed(const Need& need) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void NoteRequestInLine(const google::protobuf::Message& request)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -118,7 +120,7 @@ class CallAuthorizer final : public Caller {
   std::string principal_ = access::kAnonymous;
 
   mutable Mutex mutex_;
-  // The table and the keys of the last check. The table is null if there was none.
+  // The ACL table and the JWT keys of the last check. The table is null if there was none.
   std::shared_ptr<const access::Table> table_ ABSL_GUARDED_BY(mutex_);
   std::shared_ptr<const access::JwtVerifier> jwts_ ABSL_GUARDED_BY(mutex_);
   // The limits of the principal's quota that hold for this call.
@@ -126,7 +128,7 @@ class CallAuthorizer final : public Caller {
   std::optional<uint32_t> calls_max_ ABSL_GUARDED_BY(mutex_);
   std::optional<int64_t> expires_ms_ ABSL_GUARDED_BY(mutex_);
   bool admitted_ ABSL_GUARDED_BY(mutex_) = false;
-  // The credential could not be judged at the start, which only --access=audit lets pass.
+  // The caller could not be authenticated at the start, which only --access=audit lets pass.
   bool unnamed_ ABSL_GUARDED_BY(mutex_) = false;
   // No check applies to the present request any more.
   bool waived_ ABSL_GUARDED_BY(mutex_) = false;
@@ -134,9 +136,9 @@ class CallAuthorizer final : public Caller {
   bool counted_ ABSL_GUARDED_BY(mutex_) = false;
   bool is_open_in_ledger_ ABSL_GUARDED_BY(mutex_) = false;
   uint64_t requests_ ABSL_GUARDED_BY(mutex_) = 0;
-  // The bytes of responses that the least cost of the call has paid for.
+  // The response bytes that the minimum quota charge per request already covers.
   uint64_t prepaid_ ABSL_GUARDED_BY(mutex_) = 0;
-  // The needs on topics that an open stream must keep meeting.
+  // The topic permissions that are rechecked while the stream is open.
   std::vector<Need> kept_needs_ ABSL_GUARDED_BY(mutex_);
   std::vector<DeniedEntry> denied_ ABSL_GUARDED_BY(mutex_);
   // The audit line that is still to be written. Its decision, topics and lists grow.

@@ -1,5 +1,5 @@
-// Credential is what one call shows to say who its caller is: its port, its certificate and its
-// headers. A token is kept, because an open stream is judged again when the keys or tokens change.
+// Credential is what identifies the caller of one RPC: its port, its certificate and its headers. A
+// token is kept, because an open stream is authenticated again when the keys or tokens change.
 //
 // Thread: a plain value.
 
@@ -20,11 +20,11 @@ namespace quorum::transport {
 
 struct Credential {
   enum class Kind {
-    // A node that names itself in the header, or that uses plaintext.
+    // A node that names itself in the header `quorum-principal`, or that uses plaintext.
     kNode,
     // A holder of a node's key who has sent no header, such as `quorumctl --direct`.
     kNodeCertificate,
-    // `text` is the principal for whom a node calls.
+    // `text` is the principal on whose behalf a node forwards the call.
     kForwarded,
     // `text` is the header `authorization`.
     kBearer,

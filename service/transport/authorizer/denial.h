@@ -1,4 +1,5 @@
-// Whether the ACL entries give a caller the right that it needs, and the error if it does not.
+// Whether the ACL entries give a caller the permission that it needs (Need), and the error if it
+// does not.
 //
 // Thread: pure functions.
 
@@ -14,14 +15,14 @@ namespace quorum::transport {
 
 bool Meets(const access::Table& table, const std::string& principal, const Need& need);
 
-// The least role that meets the need, or "node".
+// The least privileged role that grants the permission, or "node".
 const char* RoleFor(const Need& need);
 
-// Whether the need belongs to the rows `fence`, `manage`, `operate` or `admin`.
+// Whether the permission requires the role `fence`, `manage`, `operate` or `admin`.
 bool IsWorthAnAuditLine(const Need& need);
 
-// ACCESS_DENIED, or UNAUTHENTICATED for `anonymous` without any grant. It depends only on
-// the arguments, so it cannot tell whether the topic exists.
+// ACCESS_DENIED, or UNAUTHENTICATED for `anonymous` without any grant. It depends only on the
+// arguments, so it does not reveal whether the topic exists.
 CallError DenialOf(const std::string& principal, bool has_a_grant, const Need& need);
 
 }  // namespace quorum::transport

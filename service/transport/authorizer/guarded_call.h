@@ -1,12 +1,13 @@
-// GuardedCall stands between a call and its handler, which takes it for the call itself. So it sees
-// each message and the end of every call, and no handler needs code for a right or a quota.
+// GuardedCall is a ServerCall decorator that the handler gets in place of the real call. So it sees
+// each message and the end of every call, and no handler needs code for ACLs or quotas.
 //
 // It can *interrupt* the call: the client gets the error at once, and the handler finds its call
 // cancelled. A stream of requests is interrupted only while it waits for a request. So the error
-// can promise "refused", and a request that has passed its checks gets its true outcome.
+// guarantees that the request was not executed, and a request that has passed its checks gets its
+// true outcome.
 //
-// It can *slow* a Tail or an upload that is above its quota: the handler learns of the end of its
-// read or write only when the debt is paid.
+// It can *slow* (throttle) a Tail (a streaming read) or an upload that exceeds its quota: the
+// completion of the handler's read or write is delayed until the token bucket is out of debt.
 //
 // Lifecycle: the call keeps it. Thread: as ServerCall.
 
@@ -36,12 +37,13 @@
 
 namespace quorum::transport {
 
-// How often open streams are looked at. A bucket holds a second, so a slowed stream loses nothing.
+// How often open streams are rechecked. A token bucket holds one second of quota, so this
+// granularity costs a throttled stream no throughput.
 inline constexpr Duration kStreamRoundPause = std::chrono::milliseconds(200);
 
 class GuardedCall;
 
-// The open streams of one poller. Thread: that poller.
+// Rechecks the open streams of one poller (gRPC completion-queue thread). Thread: that poller.
 class StreamRound : public std::enable_shared_from_this<StreamRound> {
  public:
   void Add(GuardedCall* stream);
@@ -56,11 +58,11 @@ class StreamRound : public std::enable_shared_from_this<StreamRound> {
 
 class GuardedCall final : public ServerCall, private Reactor {
  public:
-  // On the call's poller. `caller` is admitted. `round` is null for a unary call.
+  // On the call's poller. `caller` has passed Admit. `round` is null for a unary call.
   GuardedCall(ServerCall& call, const std::shared_ptr<CallAuthorizer>& caller, const Clock& clock,
               StreamRound* round);
 
-  // Interrupts the stream if it has lost its right, and lets it go on if its debt is paid.
+  // Interrupts the stream if it has lost its permission, and resumes it if its throttling is over.
   void Review();
 
   Duration remaining() const override { return call_.remaining(); }
@@ -87,7 +89,7 @@ class GuardedCall final : public ServerCall, private Reactor {
 
  private:
   enum class Operation { kRead, kWrite };
-  // An operation that has ended, and of which the handler does not know yet.
+  // A completed operation whose callback is delayed by throttling.
   struct Delay {
     Operation operation = Operation::kRead;
     MonoTime until;
@@ -99,14 +101,14 @@ class GuardedCall final : public ServerCall, private Reactor {
   void OnStop() override;
   void OnDone() override;
 
-  // Returns true if the handler must wait for the end of the operation.
+  // Returns true if the operation's callback is delayed by throttling.
   bool Slow(Operation operation);
   void EndDelay();
   void Deliver(Operation operation, bool ok);
   void Interrupt(CallError error);
   // Returns false if the handler must not end the call, because it has been interrupted.
   bool MarkEnded() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  // Runs on the poller, outside of any hook and before OnDone.
+  // Runs on the poller, outside of any Reactor callback and before OnDone.
   void Later(std::function<void()> run);
 
   ServerCall& call_;
@@ -124,7 +126,7 @@ class GuardedCall final : public ServerCall, private Reactor {
   bool interrupted_ ABSL_GUARDED_BY(mutex_) = false;
   // By the handler.
   bool ended_ ABSL_GUARDED_BY(mutex_) = false;
-  // At most a read and a write, the older one first. Each holds the call.
+  // At most a read and a write, the older one first. Each keeps the call alive (Hold).
   std::vector<Delay> delays_ ABSL_GUARDED_BY(mutex_);
 };
 

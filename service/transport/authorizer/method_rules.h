@@ -1,6 +1,6 @@
-// MethodRules is one row of the table of methods, with its paths resolved against the schema. It
-// finds in a parsed request what the row speaks of, through protobuf's reflection. So the
-// authorizer judges the very object that the handler executes, and needs no code for any single
+// MethodRules holds the access rules of one RPC method (its row in dispatch/methods.cc). It uses
+// protobuf reflection to find the topic and sender fields that the row names. So the authorizer
+// checks the same parsed request that the handler executes, and needs no code for any single
 // method.
 //
 // Thread: any; an object is constant after its construction.
@@ -23,7 +23,8 @@
 
 namespace quorum::transport {
 
-// A right on a topic. The topic is absent if the right on any topic is enough.
+// A permission that a request requires: a right on a topic. The topic is absent if the right on any
+// topic is enough.
 struct Need {
   Right right = Right::kNode;
   std::optional<std::string> topic = std::nullopt;
@@ -48,7 +49,7 @@ class MethodRules {
   const char* name() const { return method_.path + 1; }
   bool streams_requests() const { return declared_.client_streaming(); }
   bool streams_responses() const { return declared_.server_streaming(); }
-  // The method sends responses without being asked for each, as Tail does.
+  // The server pushes responses without a request for each, as the streaming read Tail does.
   bool is_tail() const {
     return streams_responses() &&
            (!streams_requests() || rights().naming == Rights::Naming::kParts);
@@ -58,13 +59,13 @@ class MethodRules {
 
   // Returns the nodes that the request names as its sender.
   std::vector<int32_t> SendersOf(const google::protobuf::Message& request) const;
-  // For a request that is no batch.
+  // For a request that is not a batch.
   std::vector<Need> NeedsOf(const google::protobuf::Message& request) const;
 
   // Clears the entries of a batch that `allows` refuses, as Caller::Judge says, and returns them.
   std::vector<DeniedEntry> ClearDenied(google::protobuf::Message* request,
                                        const std::function<bool(const Need&)>& allows) const;
-  // Writes `error` into the answer to the entry, and restores what was cleared.
+  // Writes `error` into the entry's response, and restores what was cleared.
   void WriteDenial(const DeniedEntry& denied, const CallError& error,
                    google::protobuf::Message* response) const;
   // Null unless the responses of the method have entries, in a list `topics`.
@@ -77,7 +78,7 @@ class MethodRules {
   const google::protobuf::MethodDescriptor& declared_;
   const bool is_for_clients_;
   std::vector<Path> topics_;
-  // Empty if the row has none.
+  // The field that, if set, requires a stronger right (Rights::raised_by). Empty if there is none.
   Path raised_by_;
   std::vector<Path> senders_;
 };

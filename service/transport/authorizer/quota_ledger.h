@@ -1,5 +1,6 @@
-// QuotaLedger holds what each principal uses of its quota on this node: its open calls, and its two
-// buckets. The limits are arguments, so that a changed quota holds at once.
+// QuotaLedger holds what each principal uses of its quota on this node: its open calls, and its
+// token buckets for written and read bytes. The limits are arguments, so that a changed quota
+// applies at once.
 //
 // Thread: any.
 

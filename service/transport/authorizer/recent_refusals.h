@@ -1,6 +1,6 @@
 // RecentRefusals keeps the reasons for which a node has refused credentials, so that `quorumctl
-// doctor` can name the certificate or key at fault. Callers choose the texts, so it keeps only a
-// few.
+// doctor` can name the certificate or key at fault. Remote callers control the texts, so it keeps
+// only a few.
 //
 // Thread: any.
 

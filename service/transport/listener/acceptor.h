@@ -1,8 +1,8 @@
-// Acceptor takes the connections of a port that has TLS, before gRPC sees them
+// Acceptor accepts the connections of a port that has TLS, before gRPC sees them
 // (docs/adr/0032-own-acceptors-in-front-of-grpc.md).
 //
 // The first byte tells TLS from plaintext, so one port can serve both while a cluster moves to TLS.
-// A connection is closed if it is silent for kWaitMax, if its kind is forbidden, or if its
+// A connection is closed if it is silent for kWaitMax, if it uses forbidden plaintext, or if its
 // handshake is still rate-limited by then.
 //
 // Thread: the owner's. It has one thread of its own, on which the functions of the options run.
@@ -37,9 +37,9 @@ class Acceptor {
     Take take_tls;
     // Empty if plaintext is forbidden.
     Take take_plaintext;
-    // Gets HOST:PORT of the other end of each connection, before it is taken. May be empty.
+    // Gets HOST:PORT of the remote end of each connection, before it is handed over. May be empty.
     std::function<void(const std::string&)> on_taken;
-    // Present for the client port, which also leaves file descriptors to the peers.
+    // Present for the client port, which also leaves file descriptors in reserve for peers.
     std::optional<HandshakeLimiter> handshake_limiter;
     // Needed with `handshake_limiter`.
     std::function<Duration()> handshake_cost;
@@ -58,7 +58,7 @@ class Acceptor {
     int socket = -1;
     MonoTime deadline;
   };
-  // By a number that rises with each connection, so the first one has the first deadline.
+  // Keyed by accept order, so the first entry has the earliest deadline.
   using AllWaiting = std::map<uint64_t, Waiting>;
 
   void Run();

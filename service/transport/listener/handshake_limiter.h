@@ -1,5 +1,5 @@
-// HandshakeLimiter says when the next TLS handshake may begin. A handshake runs on a poller, which
-// also replicates, and costs as much as dozens of calls.
+// HandshakeLimiter rate-limits TLS handshakes. A handshake runs on a poller (a gRPC
+// completion-queue thread), which also carries replication, and costs as much as dozens of calls.
 //
 // Thread: a plain value.
 
@@ -15,9 +15,9 @@ namespace quorum::transport {
 
 class HandshakeLimiter {
  public:
-  // So many handshakes may begin at once after a quiet time.
+  // The handshakes that may begin at once after an idle period.
   static constexpr int kBurst = 50;
-  // Handshakes get one part in so many of a poller's time.
+  // Handshakes get at most 1/kTimeParts of a poller's time.
   static constexpr int kTimeParts = 5;
 
   explicit HandshakeLimiter(uint32_t per_second)

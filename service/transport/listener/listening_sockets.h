@@ -20,7 +20,7 @@ class ListeningSockets {
   ListeningSockets(const ListeningSockets&) = delete;
   ListeningSockets& operator=(const ListeningSockets&) = delete;
 
-  // They do not block.
+  // Non-blocking.
   const std::vector<int>& sockets() const { return sockets_; }
   int port() const { return port_; }
 

@@ -1,4 +1,4 @@
-// PortCertificates holds the files with which a port answers new connections.
+// PortCertificates holds the certificate, key and CAs that a port uses for new TLS connections.
 //
 // Thread: any.
 
@@ -15,10 +15,10 @@ namespace quorum::transport {
 
 class PortCertificates {
  public:
-  // `files` must have passed their checks, and have authorities. Takes some milliseconds.
+  // `files` must be validated, and include CA certificates. Takes some milliseconds.
   void Set(tls::TlsFiles files);
-  // Keeps the files, but ends all sessions that clients could resume. A resumed session does not
-  // verify its certificate again.
+  // Keeps the files, but invalidates all TLS sessions that clients could resume. A resumed session
+  // does not verify its certificate again.
   void EndSessions();
 
   // Each Set and EndSessions changes the pointer.

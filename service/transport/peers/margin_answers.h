@@ -1,10 +1,10 @@
 // MarginAnswers: the newest report of each other node on how close its partitions are to losing
-// their majority (margin_report.h), and the choice of the nodes that are asked next.
+// their majority (margin_report.h), and the choice of the nodes to probe next.
 //
 // If every node asked all others each second, the calls of a cluster would grow with the square of
 // its size. But only the *partners* of a node, with which it shares a partition, decide whether it
 // may stop. The reports of the other nodes only add to the metrics of the whole cluster. So these
-// nodes take turns, as long as they answer and have nothing to report.
+// nodes are probed round-robin, as long as they respond and have nothing to report.
 //
 // Thread: a plain value.
 
@@ -37,20 +37,20 @@ class MarginAnswers {
  public:
   // An older answer does not count, because voters may have been lost since.
   static constexpr Duration kAnswerAgeMax = std::chrono::seconds(5);
-  // So many of the nodes that take turns are asked at a time.
+  // How many of the round-robin nodes are probed at a time.
   static constexpr size_t kTurns = 32;
-  // PeerReach covers so many answers. One is late if it took kLateBy longer than the fastest, which
-  // is the least time that TCP waits before it retransmits.
+  // How many responses PeerReach covers. One is late if it took kLateBy longer than the fastest,
+  // which is TCP's minimum retransmission timeout.
   static constexpr size_t kTimedAnswers = 20;
   static constexpr Duration kLateBy = std::chrono::milliseconds(200);
 
   struct Probe {
     NodeId node;
-    // The counts of the node are older than `wanted_as_of`.
+    // Asks the node to recompute its report, which is missing or older than `wanted_as_of`.
     bool count_again = false;
   };
-  // Chooses among `nodes`, and forgets all others. A node whose last probe is still open is not
-  // chosen. End must follow for each probe.
+  // Chooses among `nodes`, and forgets all others. A node whose last probe is still in flight is
+  // not chosen. End must follow for each probe.
   std::vector<Probe> Begin(const std::set<NodeId>& nodes, const std::set<NodeId>& partners,
                            std::optional<MonoTime> wanted_as_of, MonoTime now);
   // `response` is null if the probe has failed.
@@ -61,7 +61,7 @@ class MarginAnswers {
     std::map<NodeId, MarginReport> reports;
     // For the report of this node; see MarginReport.
     std::map<NodeId, std::optional<MonoTime>> reached;
-    // The same nodes, for people.
+    // The same nodes, for diagnostics.
     std::map<NodeId, PeerReach> peers;
     // True if a probe to each wanted node has ended, with an answer or with an error.
     bool complete = true;

@@ -1,9 +1,9 @@
 // MarginReport: what a node tells the others about once a second (proto/quorum/v1/node.proto). It
-// holds the *margin* of the partitions that the node leads, which counts those that are short of
-// voters or one failure away from losing their majority. It also says which nodes it can reach.
+// holds the *margin*: how many of the partitions that the node leads are short of voters, or one
+// failure away from losing their majority. It also says which nodes it can reach.
 //
-// The clocks of two nodes cannot be compared, so times travel as ages. The receiver counts them
-// back from the moment of its probe. A decoded time is therefore never too late.
+// The clocks of two nodes cannot be compared, so times are sent as ages. The receiver subtracts
+// them from the time at which it sent its probe. So a report never seems fresher than it is.
 //
 // Thread: plain values; the board from any.
 
@@ -25,7 +25,8 @@
 namespace quorum::transport {
 
 struct MarginReport {
-  // The assumed age of counts that name none. Nodes of earlier versions count about once a second.
+  // The assumed age of a report that states none. Earlier versions recompute it about once a
+  // second.
   static constexpr Duration kUnnamedAge = std::chrono::milliseconds(2500);
 
   VoterMargin margin;
@@ -37,7 +38,7 @@ struct MarginReport {
 };
 
 // `asker` gets only the rows of `reached` that it needs: its own, and the failures. All rows would
-// make the bytes of a cluster grow with the cube of its size. Node 0 gets all.
+// make the traffic of a cluster grow with the cube of its size. Node 0 gets all.
 void EncodeReport(const MarginReport& report, NodeId asker, MonoTime now,
                   v1::DescribeVoterMarginResponse* message);
 MarginReport DecodeReport(const v1::DescribeVoterMarginResponse& message, MonoTime asked_at);

@@ -1,4 +1,4 @@
-// CallMeter counts the open calls of each method, and the durations of ended calls by their code.
+// CallMeter counts the open calls of each method, and the durations of ended calls by status code.
 // A stream is one call, however many messages it carries.
 //
 // Thread: any. A Timer belongs to its call.

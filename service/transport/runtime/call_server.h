@@ -1,4 +1,5 @@
-// CallServer takes the calls of one port, and gives each to the handler of its method, on a poller.
+// CallServer is the gRPC server of one port. It dispatches each call to the handler of its method,
+// on a poller (a completion-queue thread, poller.h).
 //
 // Thread: Start and Shutdown from one thread that is no poller.
 
@@ -27,7 +28,7 @@
 
 namespace quorum::transport {
 
-// Must see to it that the call is ended. Nothing of the request has been read.
+// Must ensure that the call is finished. Nothing of the request has been read.
 using CallHandler = std::function<void(ServerCall&)>;
 
 class CallServer {
@@ -35,7 +36,8 @@ class CallServer {
   struct Options {
     // `host:port`. Not used if there are intakes.
     std::string address;
-    // The connections of a port with TLS come through these. They must outlive the server.
+    // On a port with TLS, these pass the sockets that Acceptor has accepted to gRPC. They must
+    // outlive the server.
     std::vector<grpc_version::SocketIntake*> intakes;
     Port port = Port::kShared;
     // Only for the peer port.
@@ -76,7 +78,7 @@ class CallServer {
   grpc_server* server_ = nullptr;
   int port_ = 0;
   std::vector<std::unique_ptr<PollerCalls>> poller_calls_;
-  // All that will still use this object on a poller. The end of the shutdown counts from the start.
+  // Reference count of the pollers' pending work. The initial 1 is for the shutdown's completion.
   std::atomic<size_t> open_{1};
   MemberEvent<CallServer, &CallServer::OnShutDown> shut_down_{this};
   Mutex mutex_;

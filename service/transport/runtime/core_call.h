@@ -1,7 +1,7 @@
-// CoreCall is a ServerCall on gRPC's C API. Unlike the C++ API, that one can write and read in one
-// operation, and leaves it to us when a request is read.
+// CoreCall is a ServerCall on gRPC's C API. Unlike the C++ API, it can write and read in one batch,
+// and lets us choose when to read a request.
 //
-// Lifecycle: it is made to wait for the next call of a server, and destroys itself.
+// Lifecycle: AwaitNext creates it to wait for the next call of a server, and it destroys itself.
 //
 // Thread: as ServerCall.
 
@@ -26,11 +26,12 @@ namespace quorum::transport {
 
 class CoreCall final : public ServerCall {
  public:
-  // The server's side. OnStatus runs on any thread, and the others on the call's poller.
+  // The server's side. OnStatus runs on any thread, and the others on the call's poller (its
+  // completion-queue thread).
   class Host {
    public:
     virtual ~Host() = default;
-    // Must see to it that the call is ended.
+    // Must ensure that the call is finished.
     virtual void OnArrived(CoreCall* call, absl::string_view path) = 0;
     virtual void OnStatus(const grpc::Status& status) = 0;
     // The call has been destroyed, or the server has shut down before one came.
@@ -39,11 +40,12 @@ class CoreCall final : public ServerCall {
 
   static void AwaitNext(grpc_server* server, Poller& poller, Host* host);
 
-  // Fills origin(), before the handler runs. A call of the shared port does not need it.
+  // Fills origin(), before the handler runs. Not needed on Port::kShared, the only port of a node
+  // without TLS.
   void ReadOrigin(Port port, const tls::PeerNames& peer_names);
   // Tells the call that its server shuts down. Only on the call's poller.
   void Stop();
-  // Close ends it.
+  // Close stops the timer.
   CallMeter::Timer& timer() { return timer_; }
 
   Duration remaining() const override;
@@ -87,7 +89,7 @@ class CoreCall final : public ServerCall {
   CallOrigin origin_;
   Reactor* reactor_ = nullptr;
   std::vector<std::shared_ptr<void>> kept_;
-  // The operations that have not ended. The status counts from the start.
+  // Reference count: the pending operations and Holds. Sending the status is counted in advance.
   std::atomic<int> open_{2};
   std::atomic<bool> cancelled_{false};
   std::atomic<bool> stopping_{false};

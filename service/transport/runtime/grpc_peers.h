@@ -1,4 +1,4 @@
-// GrpcPeers makes the handlers' calls to other nodes on this node's connections.
+// GrpcPeers implements Peers, through which RPC handlers call other nodes, on gRPC channels.
 //
 // Thread: any.
 
@@ -15,7 +15,8 @@ namespace quorum::transport {
 
 class GrpcPeers final : public Peers {
  public:
-  // Both must outlive this object. If `founding` is null, calls name no bootstrap voters.
+  // Both must outlive this object. `founding` is the cluster's bootstrap state. If it is null,
+  // calls carry no bootstrap voters.
   explicit GrpcPeers(PeerChannels& channels, const Founding* founding = nullptr)
       : channels_(channels), founding_(founding) {}
 

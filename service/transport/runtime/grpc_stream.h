@@ -37,7 +37,7 @@ class GrpcStream final : public PeerStream, public std::enable_shared_from_this<
   void Cancel() override;
 
   // Read, with a write in the same operation unless `message` is null. gRPC sends a packet for each
-  // read that begins by itself (grpc#34265). Returns false if the stream is ending.
+  // read that is started without a write (grpc#34265). Returns false if the stream is ending.
   bool WriteAndRead(const grpc::ByteBuffer* message);
   // Lets the stream end without a Read. Messages that have not been read by then may be lost.
   void WatchEnd();
@@ -55,7 +55,7 @@ class GrpcStream final : public PeerStream, public std::enable_shared_from_this<
   const std::shared_ptr<grpc::Channel> channel_;
   const std::string path_;
   grpc::ClientContext context_;
-  // Lies in memory that belongs to `context_`. Null before Start.
+  // Allocated in memory that `context_` owns. Null before Start.
   std::unique_ptr<grpc::GenericClientAsyncReaderWriter> stream_;
   Hooks hooks_;
   // Keeps this object alive, as an outstanding call.
@@ -66,7 +66,7 @@ class GrpcStream final : public PeerStream, public std::enable_shared_from_this<
   grpc::Status status_;
 
   Mutex mutex_;
-  // The operations that have not ended. Start, headers and status count from the beginning.
+  // The pending operations. Start, headers and status are counted in advance.
   int open_ ABSL_GUARDED_BY(mutex_) = 3;
   // No further read or write begins.
   bool ending_ ABSL_GUARDED_BY(mutex_) = false;

@@ -1,4 +1,4 @@
-// Every connection from this node to another one is made here, so that none can miss TLS.
+// Every connection from this node to another one is made here, so that none can bypass TLS.
 //
 // Thread: any.
 
@@ -15,7 +15,7 @@
 
 namespace quorum::transport {
 
-// From now on, new channels of this process use TLS with these checked files. Channels that exist
+// From now on, new channels of this process use TLS with these validated files. Channels that exist
 // keep their files.
 void DialPeersWithTls(tls::TlsFiles files, tls::PeerNames names);
 
@@ -25,7 +25,7 @@ bool DialsPeersWithTls();
 // Counts the calls of DialPeersWithTls.
 uint64_t PeerTlsFilesVersion();
 
-// With TLS, the server must have a name that fits `callee`, in place of the host name. Node 0
+// With TLS, the server's certificate is verified against `callee` instead of the host name. Node 0
 // stands for any node.
 std::shared_ptr<grpc::ChannelCredentials> PeerCredentials(NodeId callee);
 

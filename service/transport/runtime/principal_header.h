@@ -1,5 +1,5 @@
 // The header in which a node names the principal of a call to another node. Only the peer port
-// believes it. The client port refuses such a call with WRONG_PORT.
+// trusts it. The client port refuses such a call with WRONG_PORT.
 //
 // Thread: any.
 
@@ -18,7 +18,7 @@ namespace quorum::transport {
 inline constexpr char kPrincipalHeader[] = "quorum-principal";
 
 // `principal` is empty for the node's own call. Without TLS such a call gets no header, because a
-// node in the mode `accept` still calls the client ports of the others.
+// node in --tls-mode=accept still calls the client ports of the others.
 inline void NamePrincipal(absl::string_view principal, grpc::ClientContext* context) {
   if (!principal.empty()) return context->AddMetadata(kPrincipalHeader, std::string(principal));
   if (DialsPeersWithTls()) context->AddMetadata(kPrincipalHeader, access::kNode);

@@ -1,7 +1,6 @@
-// StreamPool makes the calls of one method to one node, on streams that stay open between calls.
-// It opens a further stream for each call that finds none idle. An older node answers
-// UNIMPLEMENTED, and then gets unary calls until one of them fails, as it does when the node
-// restarts.
+// StreamPool sends the unary calls of one method to one node over reusable gRPC streams. It opens a
+// further stream for each call that finds none idle. An older node answers UNIMPLEMENTED, and then
+// gets unary calls until one of them fails, as it does when the node restarts.
 //
 // Thread: any. Completions run as those of StartUnary.
 
@@ -26,7 +25,7 @@ class StreamPool {
   using Done = std::function<void(const grpc::Status& status, const grpc::ByteBuffer& answer,
                                   const std::string& peer)>;
 
-  // `path` is that of the unary method. The stream's method has "Stream" after it.
+  // `path` is that of the unary method. The streaming method has the suffix "Stream".
   StreamPool(std::shared_ptr<grpc::Channel> channel, std::string path);
   // Ends the idle streams. The others end after their call.
   ~StreamPool();
