@@ -1,15 +1,17 @@
-// PeerWindows: flow control of the pull protocol. It says how many bytes this process may request
-// from a peer, so that the response arrives in time.
+// PeerWindows: flow control for Fetch and FetchSnapshot. It says how many bytes this process may
+// request from a peer, so that the response arrives in time.
 //
 // The problem: a request has a fixed deadline. A response that misses it is discarded although the
-// link has carried it, and the next response waits behind it. Sixteen lanes and the snapshot
-// downloads share one link, so each response may be small and all together still come too late.
+// link has carried it, and the next response waits behind it. The fetch sessions of all lanes (hash
+// buckets of partitions) and the snapshot downloads share one network link, so each response may be
+// small and all together still come too late.
 //
 // The idea: all requests to a peer share one *window*, the bytes that the link carries in a quarter
 // of the fetch timeout. A *flow* is the requests of one fetch session, or of one download. A flow
-// is *backlogged* if a response has lately used half of its budget. Backlogged flows divide the
-// window among them. Any other flow gets the share of its lanes, because all lanes may get records
-// at once. The window begins small, and follows the bytes that arrive while a request waits.
+// is *backlogged* if a recent response has used at least half of its *budget*, the byte limit of
+// its request. Backlogged flows divide the window among them. Any other flow gets a share in
+// proportion to its lanes, because all lanes may get records at once. The window begins small, and
+// adapts to the throughput that is measured during each request.
 //
 // Thread: any. Each call takes a short lock.
 
@@ -38,7 +40,7 @@ struct WindowLimits {
 
 class PeerWindows {
  public:
-  // A fetch session by its first lane, or the download of a partition.
+  // A fetch session, identified by its first lane, or the snapshot download of a partition.
   using Flow = std::variant<Lane, PartitionId>;
 
   // The same for all requests of a process.
@@ -53,10 +55,10 @@ class PeerWindows {
     ReplicaKey peer;
     Flow flow;
     size_t bytes = 0;
-    // The flow expects bytes at once. Otherwise the peer may hold the request until it has some.
+    // The peer should have data ready. Otherwise the request may be a long poll.
     bool backlogged = false;
     MonoTime at;
-    // All bytes that had come from the peer by then.
+    // The total bytes received from the peer at the time `at`.
     uint64_t arrived_before = 0;
     size_t window = 0;
   };
@@ -65,13 +67,13 @@ class PeerWindows {
     size_t bytes = 0;
     // The response has bytes of the metadata log, which a node needs before all others.
     bool of_catalog = false;
-    // The peer may have held the request for long, so its time says nothing about the link.
+    // The request may have been a long poll, so its latency says nothing about the link.
     bool may_have_waited = false;
     // The response has a chunk of a batch that exceeded an earlier budget.
     bool has_chunk = false;
   };
 
-  // The budget has at most `bytes_max`. A fetch session carries so many `lanes`.
+  // The budget has at most `bytes_max`. `lanes` is the number of lanes in the fetch session.
   Budget Ask(const Rules& rules, const ReplicaKey& peer, const Flow& flow, size_t bytes_max,
              MonoTime now, size_t lanes = 1);
   // Call this once for each budget. `arrival` is absent if the request has failed.
@@ -81,7 +83,7 @@ class PeerWindows {
   Duration RoundTrip(const ReplicaKey& peer);
 
  private:
-  // The last response of a flow that was full, or its last request that timed out.
+  // A flow's last response that used half of its budget, or its last request that timed out.
   struct Demand {
     // Zero after a timeout.
     size_t bytes = 0;
@@ -92,9 +94,9 @@ class PeerWindows {
     size_t window = 0;
     uint64_t arrived = 0;
     MonoTime asked_at;
-    // The shortest time of any response, which stands for the round trip.
+    // The shortest time of any response, as an estimate of the round-trip time.
     Duration fastest = Duration::max();
-    // An entry goes after one fetch timeout.
+    // An entry expires after one fetch timeout.
     std::map<Flow, Demand> demands;
   };
 
@@ -102,7 +104,7 @@ class PeerWindows {
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   Mutex mutex_;
-  // A new link drops those that nobody has used for minutes.
+  // Adding a link evicts those that have been idle for minutes.
   std::map<ReplicaKey, Link> links_ ABSL_GUARDED_BY(mutex_);
 };
 

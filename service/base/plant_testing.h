@@ -1,4 +1,5 @@
-// Switches planted bugs on (plant.h). Only tests can depend on this header.
+// Enables planted bugs: deliberate bugs that the tests must detect (plant.h). Only tests can depend
+// on this header.
 //
 // Thread: before any other thread starts.
 

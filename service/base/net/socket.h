@@ -18,7 +18,7 @@
 
 namespace quorum {
 
-// The family and the port have the same place in all members.
+// The family and the port are at the same offset in all members.
 union SocketAddress {
   sockaddr_in6 six;
   sockaddr_in four;
@@ -38,10 +38,10 @@ Resolution ResolveHost(const std::string& host, const std::string& port = "0");
 std::optional<SocketAddress> ToSocketAddress(const Address& address);
 Address FromSocketAddress(const SocketAddress& address);
 
-// Returns a bound socket that does not block. [::] takes IPv4 too. Replaces port 0 with the port
-// that the kernel has chosen.
+// Returns a bound, non-blocking socket. [::] accepts IPv4 too. Replaces port 0 with the port that
+// the kernel has chosen.
 int BindSocket(SocketAddress* address);
-// The same for all addresses of the machine, also if it has no IPv6.
+// The same for the wildcard address, even if the machine has no IPv6.
 int BindAllAddresses(uint16_t* port);
 // Takes a result of the two functions above, and returns it as a listening socket.
 int StartListening(int bound);

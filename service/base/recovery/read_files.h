@@ -1,10 +1,11 @@
-// Reads inspections and plans (service/base/cluster/recovery_files.h) after they have passed
-// through terminals, editors and chats. Line ends, a byte order mark, blank lines and blanks at the
-// ends of a line do not count for the digest.
+// Parses the text files of an offline recovery from a lost majority: inspections, which list a
+// stopped node's replicas, and recovery plans (service/base/cluster/recovery_files.h). Operators
+// copy them through terminals, editors and chats. So the file's checksum ignores line endings, a
+// byte order mark, blank lines, and leading and trailing whitespace.
 //
-// Reading stops at the first line that has no place in the file, so a wrong file costs little.
-// UNAVAILABLE has the reason why the source cannot be read. Other errors say what is wrong with the
-// text. No error names the file.
+// Reading stops at the first unexpected line, so a wrong file costs little. UNAVAILABLE has the
+// reason why the source cannot be read. Other errors say what is wrong with the text. No error
+// names the file.
 //
 // Thread: any.
 
@@ -18,7 +19,7 @@
 
 namespace quorum {
 
-// The first line of a plan lists all partitions without a survivor.
+// The first line of a plan lists all partitions without a surviving replica.
 inline constexpr size_t kRecoveryLineBytesMax = size_t{8} << 20;
 // Enough for 300,000 replicas of one node.
 inline constexpr size_t kRecoveryFileBytesMax = size_t{128} << 20;

@@ -1,4 +1,5 @@
-// Recognises bytes that come from a word which a person has written in the place of base64.
+// Detects plain text that a user has put into a base64 field. A word such as "user" is valid
+// base64, so it silently decodes to garbage.
 //
 // Thread: pure functions.
 
@@ -13,7 +14,8 @@ namespace quorum::text {
 // People do not type longer words.
 inline constexpr size_t kNameBytesMax = 96;
 
-// Whether the base64 form of the bytes consists of names, such as "user", "orderCreated" or "a-17".
+// Whether the base64 form of the bytes consists of words or identifiers, such as "user",
+// "orderCreated" or "a-17".
 bool EncodeNames(absl::string_view bytes);
 
 }  // namespace quorum::text

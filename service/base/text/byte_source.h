@@ -1,4 +1,4 @@
-// ByteSource: the bytes of an input, in pieces. The input may be a file, a pipe, a terminal or a
+// ByteSource: the bytes of an input, in chunks. The input may be a file, a pipe, a terminal or a
 // stream.
 //
 // Thread: Read on one thread at a time. Wake on any thread, and in a signal handler.
@@ -19,7 +19,7 @@ class ByteSource {
  public:
   enum class Got {
     kBytes,
-    // The time has passed, or Wake was called. More bytes may come.
+    // The timeout has expired, or Wake was called. More bytes may come.
     kNothing,
     kEnd,
   };
@@ -32,11 +32,11 @@ class ByteSource {
   ByteSource& operator=(const ByteSource&) = delete;
   virtual ~ByteSource() = default;
 
-  // Adds the next piece to `bytes`, and waits for it at most for `wait_max`. A failed read is
+  // Appends the next chunk to `bytes`, and blocks for at most `wait_max`. A failed read is
   // UNAVAILABLE, and its message is the reason alone, such as "Is a directory".
   virtual absl::StatusOr<Got> Read(absl::Duration wait_max, std::string* bytes) = 0;
 
-  // Ends the wait of the running Read, or else that of the next one.
+  // Interrupts the wait of the running Read, or else that of the next one.
   virtual void Wake() {}
 };
 

@@ -25,8 +25,8 @@ class CheckedOutput : public std::streambuf {
   CheckedOutput& operator=(const CheckedOutput&) = delete;
   ~CheckedOutput() override;
 
-  // Writes the buffered bytes. Returns "cannot write the output: REASON" if any write has failed.
-  // A reader that has left, such as `head`, is no failure.
+  // Writes the buffered bytes. Returns "cannot write the output: REASON" if any write has failed. A
+  // closed pipe (EPIPE), as with `head`, is not a failure.
   absl::Status Finish();
 
   // The errno of the first failed write, or 0.

@@ -9,7 +9,7 @@
 //
 // Guarantees:
 //   1. A line ends with a line feed, or with the input. Any other byte may be in a line.
-//   2. The reader holds at most one line and one piece of the source. Its time is linear.
+//   2. The reader holds at most one line and one chunk of the source. Its time is linear.
 //   3. No part of a line is returned that a failure has cut short.
 //   4. An input in UTF-16 or UTF-32 is refused before its first line.
 //
@@ -77,7 +77,7 @@ class LineReader {
   ByteSource& source_;
   const Options options_;
   std::string buffer_;
-  // The place of the next line in the buffer. There is no line feed between it and `searched_`.
+  // The offset of the next line in the buffer. There is no line feed between it and `searched_`.
   size_t begin_ = 0;
   size_t searched_ = 0;
   int64_t lines_ = 0;

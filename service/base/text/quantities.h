@@ -1,8 +1,8 @@
 // Durations, sizes, times and lists as people type them.
 //
-// Blanks around a value and before a unit do not count, and neither does the case of a unit. Each
-// error is INVALID_ARGUMENT. Its message quotes the text safely and names the accepted forms, so
-// the caller adds only the name of the option. The caller also checks the range.
+// Whitespace around a value and before a unit is ignored, and so is the case of a unit. Each error
+// is INVALID_ARGUMENT. Its message quotes the text safely and names the accepted forms, so the
+// caller adds only the name of the option. The caller also checks the range.
 #pragma once
 
 #include <cstdint>
@@ -36,8 +36,8 @@ absl::StatusOr<int64_t> ParseSize(absl::string_view text);
 //   * an age above zero, such as "90m" or "2 days ago", or "now".
 absl::StatusOr<int64_t> ParseTime(absl::string_view text, absl::Time now);
 
-// Splits at commas, and drops blanks around the items and empty items, so the result may be empty.
-// A blank inside an item is refused as a missing comma.
+// Splits at commas, and trims the items and drops empty ones, so the result may be empty.
+// Whitespace inside an item is refused as a missing comma.
 absl::StatusOr<std::vector<std::string>> SplitList(absl::string_view text);
 
 }  // namespace quorum::text

@@ -1,4 +1,4 @@
-// Prints bytes that came from a user, so that they cannot control a terminal or break a line.
+// Escapes bytes that came from a user, so that they cannot control a terminal or break a line.
 #pragma once
 
 #include <cstddef>
@@ -25,7 +25,7 @@ bool IsUtf8(absl::string_view bytes);
 std::string AsUtf8(absl::string_view bytes);
 
 // Whether the bytes are UTF-8 without control characters and invisible characters, such as a byte
-// order mark or a no-break space. A plain blank is printable.
+// order mark or a no-break space. A plain space is printable.
 bool IsPrintableUtf8(absl::string_view bytes);
 
 }  // namespace quorum::text

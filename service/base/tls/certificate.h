@@ -1,4 +1,4 @@
-// The facts of an X.509 certificate, as plain values.
+// The parsed fields of an X.509 certificate, as plain values.
 //
 // Thread: any.
 
@@ -38,7 +38,7 @@ using Validities = std::map<std::string, Validity>;
 struct Certificate {
   Names names;
   Validity validity;
-  // The usages serverAuth and clientAuth. A certificate that names no usage has both.
+  // The extended key usages serverAuth and clientAuth. A certificate that lists none has both.
   bool for_servers = false;
   bool for_clients = false;
 };
@@ -50,7 +50,8 @@ absl::StatusOr<std::vector<Certificate>> ParseCertificates(absl::string_view pem
 // For a certificate from ReadX509s.
 Certificate FactsOf(x509_st* certificate);
 
-// True if a client that calls this host name or IP address takes the text's first certificate.
+// True if a client that calls this host name or IP address would find it in the first certificate
+// of `pem` (host name verification).
 bool NamesHost(absl::string_view pem, const std::string& host);
 
 // Such as 2031-05-04T12:00:00Z.

@@ -1,4 +1,5 @@
-// The names of a certificate, and the nodes for which they let it speak.
+// A certificate's common names and subject alternative names, and the node ids that they
+// authenticate.
 //
 // Thread: plain values.
 
@@ -22,6 +23,7 @@ struct Names {
   std::vector<std::string> ip_addresses;
 };
 
+// The node ids that the holder of a certificate may claim.
 struct NodeRight {
   bool Fits(NodeId node) const {
     return every_node || std::find(nodes.begin(), nodes.end(), node) != nodes.end();

@@ -1,4 +1,4 @@
-// Owners of OpenSSL's objects, and the readers of PEM text.
+// Smart pointers for OpenSSL's objects, and PEM parsers.
 //
 // Thread: any.
 

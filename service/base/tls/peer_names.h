@@ -1,8 +1,8 @@
-// PeerNames decides whether a certificate is that of a node (--peer-names).
+// PeerNames decides whether a certificate identifies a node of the cluster (--peer-names).
 //
 // An entry is a URI or a DNS name. With `{id}` it binds a certificate to one node id, in decimal
-// without leading zeros. Without `{id}` it fits every node. Names are compared as bytes. So `*` is
-// no wildcard, and the common name and DNS play no part.
+// without leading zeros. Without `{id}` it matches every node. Names are compared as bytes. So `*`
+// is no wildcard, and the common name is ignored, and no DNS lookup is made.
 //
 // Thread: plain values.
 
@@ -25,7 +25,7 @@ std::string SharedNodeUri(absl::string_view cluster_id);
 
 class PeerNames {
  public:
-  // Takes no certificate for a node's.
+  // Matches no certificate.
   PeerNames() = default;
   // The two kinds of URI above.
   static PeerNames DefaultOf(absl::string_view cluster_id);
@@ -35,7 +35,8 @@ class PeerNames {
   // Returns nothing if these are not the names of a node.
   std::optional<NodeRight> Match(const Names& names) const;
 
-  // Lists the names that fit a node, for a message. Node 0 has no id yet, so only shared ones fit.
+  // Lists the names that match a node, for an error message. 0 means a node without an id yet,
+  // which only entries without `{id}` match.
   std::string NamesOf(NodeId node) const;
 
  private:

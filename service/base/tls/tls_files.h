@@ -1,6 +1,6 @@
 // The files of a TLS directory, and their checks. The names are those of a cert-manager Secret.
 //
-// gRPC must get only files that have passed these checks: with an empty key it ends the process,
+// gRPC must get only files that have passed these checks: with an empty key it aborts the process,
 // and with other faults it fails every handshake without a reason.
 //
 // Each error names the file and the fault.
@@ -35,7 +35,7 @@ struct TlsFiles {
   }
 
   std::string directory;
-  // The own certificate first, then its intermediates.
+  // The leaf certificate first, then its intermediates.
   std::string certificate;
   std::string key;
   std::string authorities;
@@ -50,11 +50,11 @@ absl::StatusOr<TlsFiles> ReadTlsDirectory(const std::string& directory);
 // True if every user of the machine may read the key.
 bool IsKeyPublic(const TlsFiles& files);
 
-// The use of a folder.
+// How a TLS directory is used: as a TLS server, as a TLS client (`dials`), or both.
 struct Purpose {
   bool serves = false;
   bool dials = false;
-  // The other end has the same CAs, so ca.crt must vouch for tls.crt.
+  // The other end has the same CAs, so tls.crt must chain to ca.crt.
   bool shares_authorities = false;
 };
 
@@ -63,11 +63,11 @@ inline constexpr Purpose kForNode{true, true, true};
 inline constexpr Purpose kForClientPort{true, false, false};
 inline constexpr Purpose kForClient{false, true, false};
 
-// Judges a folder by the rules of a handshake at `now_ms`. The error is OUT_OF_RANGE if a
+// Validates a TLS directory as a handshake would at `now_ms`. The error is OUT_OF_RANGE if a
 // certificate has expired or is not valid yet, because time or a renewal fixes that.
 //
-// Returns for each file the time in which the folder can rely on it. A certificate outside the
-// verified chain does not count, such as a retired CA in a bundle.
+// Returns the validity period of each certificate file. A certificate outside the verified chain
+// does not count, such as a retired CA in a bundle.
 absl::StatusOr<Validities> CheckFolder(const TlsFiles& files, Purpose purpose, int64_t now_ms);
 
 }  // namespace quorum::tls

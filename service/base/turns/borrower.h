@@ -6,9 +6,9 @@
 //   ... completions, which post to loops ...
 //   if (nothing else waits) borrower.Run();
 //
-// While a Borrower lives, the first loop that its thread wakes stays asleep. Run then runs that
-// loop's round. Without Run, the destructor wakes the loop. So the thread must not wait for a loop,
-// or for a disk, while it has a Borrower.
+// While a Borrower lives, the wake-up of the first loop that its thread posts to is deferred. Run
+// then runs that loop's round. Without Run, the destructor wakes the loop. So the thread must not
+// wait for a loop, or for a disk, while it has a Borrower.
 //
 // Thread: the one that made it, which has at most one.
 
@@ -34,7 +34,8 @@ class Borrower {
   Borrower(const Borrower&) = delete;
   Borrower& operator=(const Borrower&) = delete;
 
-  // Called by a loop that has got work. Returns true if this thread will see to its round.
+  // Called by a loop that has got work. Returns true if this thread will run the round or wake the
+  // loop later.
   static bool Offer(const std::shared_ptr<Loop>& loop);
 
   bool has_round() const { return loop_ != nullptr; }

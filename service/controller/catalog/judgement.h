@@ -1,6 +1,8 @@
-// Decides whether a change of the catalog (the applied metadata log) is allowed, and which records
-// make it. The catalog must hold all earlier changes, and the list of live nodes must be fresh
-// (leader/leader.h).
+// Validates a change of the catalog (the applied metadata log), and produces its records. The
+// catalog must hold all earlier changes, and the list of live nodes must be fresh
+// (leader/leader.h). Below, a directory is a node's data directory, a plan is a partition's replica
+// assignment, and the format level is the cluster's version of the record formats, like Kafka's
+// metadata.version.
 //
 // Thread: pure functions.
 
@@ -32,7 +34,7 @@ struct DeletionSweep {};
 // (bootstrap.cc).
 struct ClusterBootstrap {};
 
-// The next step that a recovered catalog needs (recovery_changes.cc).
+// The next step that the catalog needs after a recovery from a lost majority (recovery_changes.cc).
 struct CatalogRepair {};
 
 // The controller's automatic changes: new assignments, and the end of reassignments that were
@@ -47,8 +49,9 @@ using ChangeRequest =
 
 // The liveness of the nodes, as the controller sees it.
 struct NodeLiveness {
-  // How long a registered directory had been silent when `live` was made. The silence counts from
-  // the start of this leadership at the earliest, because a new controller has heard nobody yet.
+  // How long a registered directory had not been heard from when `live` was computed. This counts
+  // from the start of this leadership at the earliest, because a new controller has heard nobody
+  // yet.
   Duration SilenceOf(const ReplicaKey& key) const {
     const auto heard = heard_at.find(key);
     return heard == heard_at.end() ? Duration::zero() : live_at - heard->second;
@@ -75,13 +78,13 @@ struct Facts {
   bool liveness_known = false;
   int64_t wall_time_ms = 0;
   Epoch lead_epoch;
-  // The level at which this node begins a new catalog, and the level of its directory.
+  // The format level with which this node bootstraps a new catalog, and that of its directory.
   uint32_t founding_level = 0;
   uint32_t stored_level = 0;
 };
 
-// The decision about a change: the records to write, or a refusal. The refusal of a start may have
-// a record too.
+// The decision about a change: the records to write, or a refusal. A refused node registration may
+// write a record too.
 struct Judgement {
   ControllerResult result;
   std::vector<RecordFields> records;
@@ -116,14 +119,15 @@ Judgement Judge(const Facts& facts, const DeletionSweep& sweep);
 
 // --- access_changes.cc ---
 Judgement Judge(const Facts& facts, const AccessAlteration& alteration);
-// True if this node has initial administrators that the catalog still takes, and their records.
+// True if this node has initial administrators that the catalog still accepts. The second function
+// encodes their records.
 bool NeedsInitialAdmins(const Facts& facts);
 std::vector<RecordFields> EncodeFirstAdmins(const Facts& facts);
-// The refusal of a topic that would pass a quota of partitions; absent for any other.
+// The refusal of a topic that would exceed a partition quota; absent for any other.
 std::optional<Judgement> RefuseAboveQuota(const Facts& facts, const TopicCreation& creation);
 
-// --- directories.cc ---
-// The refusal of a retired directory; absent for any other.
+// --- directories.cc --- The refusal of a retired (permanently fenced) directory; absent for any
+// other.
 std::optional<Judgement> RefuseRetired(const Facts& facts, const DirectoryId& id);
 // The refusal of a directory id that belongs to another node id; absent for any other.
 std::optional<Judgement> RefuseForeignDirectory(const Facts& facts, const ReplicaKey& key);
@@ -141,7 +145,8 @@ Judgement Judge(const Facts& facts, const DrainRequest& request);
 Judgement Judge(const Facts& facts, const RemovalRequest& request);
 
 // --- recovery_changes.cc ---
-// True while a recovered catalog must make no other change than a CatalogRepair.
+// True while a recovered catalog must make no other change than a CatalogRepair, which skips the
+// ids that lost records may have allocated.
 bool MustSkipIds(const Facts& facts);
 // True if a CatalogRepair would give plans a new version.
 bool HasOldPlans(const Catalog& catalog);
@@ -149,6 +154,8 @@ Judgement Judge(const Facts& facts, const CatalogRepair& repair);
 Judgement Judge(const Facts& facts, const RecoveryNotice& notice);
 
 // --- starts.cc ---
+// A start is one run of a process on a directory. Comparing it with the known starts detects a
+// directory that was copied or restored from a backup.
 enum class StartVerdict {
   kAccepted,
   // A later start of the same directory has registered.
@@ -174,7 +181,7 @@ Judgement Judge(const Facts& facts, const ClusterUpgrade& upgrade);
 Judgement Judge(const Facts& facts, const ProducerIdAllocation& allocation);
 // The records that give the cluster the format level `level`, and `next` as its next ids.
 Judgement RaiseLevel(const Facts& facts, uint32_t level, const NextIds& next);
-// Tells the operator of a node why it must end.
+// Tells the operator of a node why it must exit.
 std::string ExplainUnsupportedLevel(ClusterLevel cluster, uint32_t supported);
 
 }  // namespace quorum::controller

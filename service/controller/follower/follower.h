@@ -26,7 +26,7 @@
 namespace quorum::controller {
 
 // Counts the obsolete records of the log above the last loaded snapshot image: tombstones, and
-// records whose key has a newer one. A start of the process replays them for nothing.
+// records whose key has a newer one. A restart replays them needlessly.
 struct DeadRecords {
   uint64_t total = 0;
   // The values of `total` when the newest compaction was requested, and at the end of the current
@@ -45,11 +45,12 @@ class CatalogListener {
   virtual ~CatalogListener() = default;
   // A record of the log was applied.
   virtual void OnRecord(const CatalogRecord& record) = 0;
-  // Another catalog has taken the place of the old one. `topics` are those of both.
+  // The whole catalog was replaced, as by a snapshot load. `topics` are those of both.
   virtual void OnReplaced(const std::set<TopicId>& topics) = 0;
-  // Follows the records of a read, and each replacement.
+  // Called after the records of each read, and after each replacement.
   virtual void OnChanged() = 0;
-  // A recovery has given up records that were read, so the catalog is read again.
+  // A recovery from a lost majority may have discarded applied records, so the catalog is read
+  // again.
   virtual void OnRewound() = 0;
   virtual void OnLeadEnded() = 0;
 };
@@ -63,14 +64,14 @@ class CatalogFollower {
   void Follow();
   MonoTime NextRead() const { return reading_ || failed_ ? kNever : std::max(read_at_, loop_.now); }
   void ReadNow() { read_at_ = loop_.now; }
-  // Tells the controller that this node is alive, if that is due. Returns the time of the next
-  // report, or kNever.
+  // Sends a heartbeat to the active controller, if that is due. Returns the time of the next one,
+  // or kNever.
   MonoTime ReportAlive();
   // Sets CatalogView::CaughtUp. The ACL entries are published only while it is true.
   void ShowCaughtUp(bool caught_up);
-  // See NodeController::Introduce.
+  // Sets the nodes to ask for the metadata log while the local replica cannot be read.
   void Introduce(const std::vector<ReplicaKey>& nodes) { source_.set_introduced(nodes); }
-  // Only after a failure, when no read tells the leader any more.
+  // Updates the leader hint. Only needed after failed(), when no read updates it any more.
   void NoteHint(const shard::LeaderHint& hint) { hint_ = hint; }
 
   const Catalog& catalog() const { return catalog_; }
@@ -79,8 +80,8 @@ class CatalogFollower {
   const shard::LeaderHint& hint() const { return hint_; }
   // Whether the catalog, as far as it was read, contains exactly this process.
   bool IsRegistered() const;
-  // The catalog was read up to a high watermark that a leader has named since this process started.
-  // False again from the beginning of a load.
+  // The catalog was read up to a high watermark that a leader has reported since this process
+  // started. False again when a snapshot load begins.
   bool caught_up() const { return caught_up_; }
   // A record could not be decoded, so this node no longer acts on the catalog.
   bool failed() const { return failed_; }
@@ -119,15 +120,17 @@ class CatalogFollower {
   std::optional<CatalogLoad> load_;
   bool reading_ = false;
   MonoTime read_at_;
-  // An epoch of `__metadata` of the generation from which the catalog was read.
+  // An epoch of `__metadata` in the generation from which the catalog was read. Each recovery from
+  // a lost majority begins a new generation of epochs.
   Epoch read_in_;
   shard::LeaderHint hint_;
   std::optional<Offset> seen_high_watermark_;
   std::optional<Epoch> seen_epoch_;
   DeadRecords dead_;
-  // Directories whose records were read and not yet passed on to `seams.starts` and `seams.link`.
+  // Data directories whose records were read and not yet passed on to `seams.starts` and
+  // `seams.link`.
   std::set<DirectoryId> unlearned_;
-  // The time of the next report. Absent while the node reads its own replica.
+  // The time of the next heartbeat. Absent while the node reads its own replica.
   std::optional<MonoTime> report_at_;
   bool caught_up_ = false;
   // The published ACL table lacks an applied record.

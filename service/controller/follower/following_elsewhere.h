@@ -1,16 +1,17 @@
 // Reads the metadata log, from which the catalog is built, through another node, while this node's
-// own replica of `__metadata` cannot be read because it is quarantined or far behind, or its disk
-// fails. Otherwise this node would never learn that a partition was deleted. It would keep the
-// data, and campaign for partitions that no other node has.
+// own replica of `__metadata` cannot be read because it is quarantined (out of service after data
+// damage) or far behind, or its disk fails. Otherwise this node would never learn that a partition
+// was deleted. It would keep the data, and campaign for partitions that no other node has.
 //
-// This node sends a Fetch as a node (shard::AsNode) to the voters of `__metadata` and the other
-// known nodes in turn, until one of them names the leader. Such a Fetch acknowledges nothing, so
-// the quarantined replica does not count in the quorum. Only records below the high watermark of
-// the answer are applied. The leader does not track such a Fetch, so this node also reports that it
-// is alive. Otherwise the node would count as dead, and could be replaced.
+// This node sends a Fetch as a non-replica reader (shard::AsNode) to the voters of `__metadata` and
+// the other known nodes in turn, until one of them names the leader. Such a Fetch acknowledges
+// nothing, so the quarantined replica does not count in the quorum. Only records below the high
+// watermark of the answer are applied. The leader does not track such a Fetch, so this node also
+// sends heartbeats. Otherwise the node would count as dead, and could be replaced.
 //
-// If the leader's log begins too late, this node fetches the head of its snapshot. The head says
-// whether any record of the catalog was missed, and which image stands for it (loading.h).
+// If the fetch offset is below the leader's log start, this node fetches the head (header) of its
+// snapshot. The head says whether any catalog record was missed, and which snapshot image replaces
+// those records (loading.h).
 //
 // Thread: the controller's thread.
 
@@ -29,8 +30,8 @@ namespace quorum::controller {
 
 class CatalogSource {
  public:
-  // Each of these runs in a later round. A pointer is null if the answer is missing or malformed,
-  // and such a piece has the error kThrottled.
+  // Each of these runs in a later iteration of the event loop. If the response is missing or
+  // malformed, a pointer is null, and a SnapshotPiece (chunk) has the error kThrottled.
   using FetchDone = std::function<void(const ReplicaKey& asked, const shard::FetchAnswerEntry*)>;
   using PieceDone = std::function<void(const shard::SnapshotPiece&)>;
   using HeadDone = std::function<void(const LogStart*)>;
@@ -52,7 +53,7 @@ class CatalogSource {
   void set_cursor(OffsetAndEpoch cursor) { cursor_ = cursor; }
 
  private:
-  // Passes the result to `done` in a later round.
+  // Passes the result to `done` in a later iteration of the event loop.
   template <typename Batch>
   void Send(const ReplicaKey& to, Batch batch,
             const std::function<void(const shard::PeerResult&)>& done);
@@ -69,10 +70,11 @@ class CatalogSource {
   // The leader and the epoch in the newest answer.
   std::optional<ReplicaKey> leader_;
   Epoch epoch_;
-  // Counts the requests, so that the nodes are asked in turn.
+  // Counts the requests, so that the nodes are asked round-robin.
   size_t next_ = 0;
   // The end of the last batch that was read from any replica, or the start of another node's log.
-  // The next Fetch begins there. The catalog may be further, because an image names no epoch.
+  // The next Fetch begins there. The catalog may be ahead of it, because a snapshot image has no
+  // epoch.
   OffsetAndEpoch cursor_;
   // How many bytes the next request asks for. It adapts to the throughput of the link.
   size_t answer_bytes_ = 4 << 10;

@@ -24,8 +24,9 @@
 
 namespace quorum::controller {
 
-// Decodes a record of the log or of an image. FAILED_PRECONDITION: it raises the format level above
-// that of this node. Other errors: see DecodeCatalogRecord.
+// Decodes a record of the log or of an image. FAILED_PRECONDITION: it raises the format level (the
+// version of the record formats) above what this node supports. Other errors: see
+// DecodeCatalogRecord.
 absl::StatusOr<std::optional<CatalogRecord>> ReadRecord(const ControllerConfig& config,
                                                         const DecodedRecord& record);
 
@@ -36,18 +37,19 @@ class CatalogLoad {
 
   // Takes the bytes at position().
   void Take(const ControllerConfig& config, const std::string& bytes);
-  // A read has brought no bytes. Returns true if so many have in a row that the load is given up.
+  // Counts a failed read. Returns true after too many in a row; the load is then abandoned.
   bool NoteFailure();
-  // Each of these two once, after the last byte. The error is that of the first unusable record.
+  // Call each of these two once, after the last byte. The error is that of the first unusable
+  // record.
   bool MatchesDigest() { return hash_.Finish() == image.digest; }
   absl::StatusOr<Catalog> Finish();
 
   uint64_t position() const { return position_; }
-  // Only for a planted bug.
+  // Only for a deliberate bug that tests enable (plant.h).
   const Catalog& partial() const { return catalog_; }
 
   const ImageId image;
-  // Absent for this node's own replica.
+  // The node that serves the image. Absent for this node's own replica.
   const std::optional<ReplicaKey> from;
 
  private:

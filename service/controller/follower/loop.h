@@ -1,7 +1,7 @@
 // ControllerLoop: the settings, the interfaces to other layers (`seams`) and the time of the
-// present loop iteration (round), which all parts of a node's controller share. Answers come on
-// other threads. The loop carries each one into a later round, so no part needs a lock. Later and
-// the results of Here may be called from any thread.
+// present loop iteration (round), which all parts of a node's controller share. Responses arrive on
+// other threads. Each is posted to the mailbox and handled in a later round, so no part needs a
+// lock. Later and the callbacks from InNextRound may be called from any thread.
 //
 // Thread: the controller's thread.
 
@@ -30,7 +30,7 @@ struct ControllerLoop {
   // Runs `task` in the next round.
   void Later(Task task) { mailbox.PostOwn(std::move(task)); }
 
-  // Returns a completion that passes its arguments to `then` in the next round.
+  // Returns a callback that passes its arguments to `then` in the next round.
   template <typename Then>
   auto Here(Then then) {
     return [this, then](auto... answer) {
@@ -38,11 +38,12 @@ struct ControllerLoop {
     };
   }
 
-  // These four return false if the mailbox of the partition's shard is full.
+  // These four return false if the mailbox of the partition's shard (the event-loop thread that
+  // runs its replica) is full.
   bool Post(PartitionId partition, shard::ShardCall call) {
     return seams.shards.ForPartition(partition).Post(std::move(call));
   }
-  // Asks the shard, and continues here with `then`.
+  // Posts `call` to the shard, and runs `then` on this loop with the result.
   template <typename Call, typename Then>
   bool Ask(Call call, Then then) {
     const PartitionId partition = call.partition;
@@ -64,7 +65,8 @@ struct ControllerLoop {
     call.leader_epoch = epoch;
     return Ask(std::move(call), std::move(then));
   }
-  // Sends a Fetch or FetchSnapshot that acknowledges nothing, and continues here with `then`.
+  // Sends a Fetch or FetchSnapshot that acknowledges nothing, and runs `then` on this loop with the
+  // response.
   template <typename Batch, typename Then>
   void FetchAsNode(const ReplicaKey& from, Lane lane, Batch batch, Then then) {
     batch.fetcher = shard::AsNode{config.self};

@@ -2,10 +2,11 @@
 //
 // A partition is "creating" in the cluster metadata until its first voter set is committed in the
 // partition's own log. If this node has a replica of the partition, the controller asks that
-// replica. But the replica may be quarantined or cut off from its leader, so the controller asks
-// the other replicas too. They get a Fetch of this node (shard::AsNode). A leader that
-// answers with a high watermark above the beginning of the log has committed its first batch, and
-// that batch holds the voters. The same holds for a leader whose log begins later by now.
+// replica. But the replica may be quarantined (out of service after data damage) or cut off from
+// its leader, so the controller asks the other replicas too. They get a Fetch that acknowledges
+// nothing (shard::AsNode). A leader that answers with a high watermark above the beginning of the
+// log has committed its first batch, and that batch holds the voters. The same holds for a leader
+// whose log start has advanced since.
 //
 // Thread: the controller's thread.
 
@@ -23,11 +24,11 @@ namespace quorum::controller {
 
 // The state of a partition that is "creating".
 struct CreationWatch {
-  // Where the log began.
+  // The log start at the creation.
   OffsetAndEpoch origin;
   Epoch epoch;
   std::optional<ReplicaKey> leader;
-  // Counts the requests, so that the replicas are asked in turn.
+  // Counts the requests, so that the replicas are asked round-robin.
   size_t next = 0;
   // This node's own replica was asked last, so another one is asked next.
   bool asked_here = false;
@@ -40,7 +41,8 @@ class Creations : CatalogUser {
   Creations(const CatalogUser& user, const NodeReplicas& replicas)
       : CatalogUser(user), replicas_(replicas) {}
 
-  // Nothing is marked while another change of the catalog is under way, which `changing` says.
+  // Nothing is marked while another change of the catalog (the applied metadata log) is in flight,
+  // which `changing` says.
   void WatchCreations(bool changing);
   void OnLeadEnded();
   MonoTime next_check() const { return check_creations_at_; }

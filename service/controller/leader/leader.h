@@ -2,9 +2,10 @@
 //
 // Each change is checked against the catalog; a new topic needs a free name, for example. The check
 // is worthless if it misses an earlier change that is already committed. Two rules prevent that.
-// First, there is one change at a time: it is appended, committed and read back before the next one
-// is checked. Second, its records are appended under the epoch in which this node led when it
-// checked them. If another node has become the leader meanwhile, the append is refused.
+// First, there is one change at a time: it is appended, committed and read back (applied to the
+// catalog) before the next one is checked. Second, its records are appended under the epoch in
+// which this node led when it checked them. If another node has become the leader meanwhile, the
+// append is refused.
 //
 // The caller is answered after the change was read back. An answer without records has no commit
 // that confirms the leadership: a newer leader may have deleted the topic that "already exists".
@@ -60,7 +61,8 @@ class CatalogLeader : CatalogUser {
                   }),
         creations_(user, replicas) {}
 
-  // See LocalReplicas.
+  // The format levels (versions of the record formats) of the data directory, and for a new
+  // catalog.
   void Open(uint32_t stored_level, uint32_t founding_level) {
     stored_level_ = stored_level;
     founding_level_ = founding_level;
@@ -99,10 +101,10 @@ class CatalogLeader : CatalogUser {
   std::optional<ChangeUnderWay> under_way_;
   MonoTime sweep_at_;
   MonoTime bootstrap_at_;
-  // When to look for a CatalogRepair, and the catalog position that needs none.
+  // When to check whether a CatalogRepair is needed, and the catalog position that needs none.
   MonoTime repair_at_;
   std::optional<Offset> repaired_at_;
-  // The live nodes are being counted, or are counted next at that time.
+  // Whether a liveness check is in flight, and when the next one is due.
   bool looking_ = false;
   MonoTime look_at_;
 };

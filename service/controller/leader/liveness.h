@@ -1,7 +1,7 @@
 // Finds the nodes that are alive. Every node fetches `__metadata`, so its leader knows when each
-// node was heard of last. A node whose replica cannot fetch sends reports instead
-// (following_elsewhere.h). The list is made again for each change of the catalog, and at intervals
-// for the view.
+// node was heard of last. A node whose replica cannot fetch sends heartbeats instead
+// (following_elsewhere.h). The list is recomputed for each change of the catalog (the applied
+// metadata log), and periodically for the view that other threads read.
 //
 // Thread: the controller's thread.
 
@@ -21,7 +21,7 @@ class Liveness : CatalogUser {
   // Finds the live nodes in a description of `__metadata`. False if the description is not from the
   // current leadership of this node.
   bool CountLive(const shard::PartitionDescription& metadata);
-  // A report of `from` has arrived, so that node is alive.
+  // A heartbeat of `from` has arrived, so that node is alive.
   void NoteAlive(const ReplicaKey& from);
   void OnLeadEnded();
   const NodeLiveness& nodes() const { return nodes_; }
@@ -30,7 +30,7 @@ class Liveness : CatalogUser {
   bool IsOfThisLeadership(const shard::PartitionDescription& metadata) const;
 
   NodeLiveness nodes_;
-  // When the last NodeReport of each registered directory has arrived in this leadership.
+  // When the last NodeReport of each registered data directory has arrived in this leadership.
   std::map<ReplicaKey, MonoTime> reported_at_;
 };
 

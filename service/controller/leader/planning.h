@@ -1,12 +1,13 @@
-// Makes the controller's own changes of assignments, on the leader of `__metadata`.
+// Starts and completes the controller's automatic partition reassignments (moves), on the leader of
+// `__metadata`.
 //
 // arrangement.h decides what moves. That decision reads every partition, which an idle cluster must
 // not do. So this file keeps the few facts that the decision depends on besides the catalog (the
 // applied metadata log): which nodes are alive, since when, and how many reassignments are running.
 // It asks again only when the catalog or one of these facts has changed.
 //
-// All times begin with this leadership. A new controller therefore waits longer than it must, and
-// never too short.
+// All timers restart with each leadership. A new controller may therefore act late, but never
+// early.
 //
 // Thread: the controller's thread.
 
@@ -32,9 +33,10 @@ class Planning : CatalogUser {
   Planning(const CatalogUser& user, const NodeLiveness& nodes, AddChange add_change)
       : CatalogUser(user), nodes_(nodes), add_change_(std::move(add_change)) {}
 
-  // Notes since when each node is alive or silent. Call it after each change of the live nodes.
+  // Notes since when each node is alive or silent (not heard from). Call it after each change of
+  // the live nodes.
   void NotePresence();
-  // See Facts.
+  // False early in a leadership, while a live node may not have been heard from yet.
   bool IsLivenessKnown() const;
   void NoteFinished(const std::vector<FinishedPlan>& finished);
   void OnLeadEnded();
@@ -45,8 +47,8 @@ class Planning : CatalogUser {
  private:
   struct Presence {
     bool live = false;
-    // For a silent node, this is later by the time that it has shared with nodes that have
-    // returned.
+    // For a silent node, this is advanced by any outage that it shared with nodes that are back, so
+    // that the last node to return is not replaced at once.
     MonoTime since;
   };
   struct Move {
@@ -58,14 +60,14 @@ class Planning : CatalogUser {
     // When this leadership first looked for live nodes.
     std::optional<MonoTime> began;
     std::map<NodeId, Presence> nodes;
-    // See Arrangement::silent; from the last decision.
+    // The nodes that have replicas and are not alive, as of the last decision.
     std::set<NodeId> silent;
     std::map<PartitionId, Move> moves;
-    // The versions that leaders have reported as done.
+    // The assignment versions whose reassignment the partition leaders have reported as complete.
     std::map<PartitionId, Offset> finished;
-    // The catalog position and the survey for which nothing was to do.
+    // The catalog position and the other inputs (Survey) for which nothing had to move.
     std::optional<std::pair<Offset, Survey>> idle_at;
-    // Such a change is waiting or under way.
+    // A Rearrangement, or a ReassignmentCompletion, is queued or in flight.
     bool rearranging = false;
     bool settling = false;
     MonoTime look_at;

@@ -3,8 +3,8 @@
 //
 // The next leader may have failed too. For example, several nodes may run an old version that does
 // not know a new kind of record. So each transfer from this node goes to another voter, until one
-// of them can read the metadata log. If all have failed, they would elect without end. So the pause
-// after a transfer doubles each time.
+// of them can read the metadata log. If all have failed, they would elect without end. So the
+// backoff after a transfer doubles each time.
 //
 // Thread: the controller's thread.
 

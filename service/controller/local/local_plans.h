@@ -1,11 +1,11 @@
 // Connects the plans (partition assignments) in the cluster metadata with the replicas of this node
 // (docs/internals/voters.md).
 //
-// Each replica is told its plan, and the leader among them follows it without further help. Two
+// Each replica is told its plan, and the leader among them changes the voters to match it. Two
 // events end a reassignment, and this node looks for both. Its replica leads and has reached the
 // plan: the controller of the cluster must hear that. Or its replica has read its own committed
-// removal: the data can go. Only replicas of moving partitions and replicas that are no longer
-// assigned are asked, so an idle node asks none.
+// removal: the data can be deleted. Only replicas that are being reassigned or are no longer
+// assigned are polled, so an idle node polls none.
 //
 // Thread: the controller's thread.
 
@@ -33,10 +33,12 @@ class LocalPlans : CatalogUser {
   void NotePlans(const CatalogRecord& record);
   void OnReplaced() { all_untold_ = true; }
   // The replica of `from` is stranded: it was removed, and hears no leader. If this plan has
-  // removed it, the local replica listens to it again.
+  // removed it, the local replica accepts its requests again, so that it can fetch its own removal.
   void Readmit(const ReplicaKey& from, const FinishedPlan& finished);
   // The replica was created or deleted, so it knows no plan.
   void ResetPlan(PartitionId id);
+  // Does nothing until the shards (the event-loop threads that run the replicas) know the cluster's
+  // format level, the version of its record formats.
   void FollowPlans(bool shards_know_level);
 
  private:
@@ -44,6 +46,7 @@ class LocalPlans : CatalogUser {
   struct SentPlan {
     Offset version;
     bool moving = false;
+    // Replicas whose data directory is permanently lost.
     std::vector<ReplicaKey> unfit;
 
     friend bool operator==(const SentPlan& a, const SentPlan& b) {
@@ -68,7 +71,7 @@ class LocalPlans : CatalogUser {
   // Removed replicas that hear no leader: since when, or when they last contacted the other
   // replicas.
   std::map<PartitionId, MonoTime> stranded_since_;
-  // Replicas that move, or that are no longer assigned.
+  // Replicas that are being reassigned, or are no longer assigned.
   ReplicaPoll watched_;
   std::vector<FinishedPlan> finished_;
 };

@@ -27,14 +27,14 @@ class PreferredLeaderElection : CatalogUser {
                           const NodeReplicas& replicas)
       : CatalogUser(user), registration_(registration), replicas_(replicas) {}
 
-  // The replica was on the disk at the start.
+  // The replica was on disk when the process started.
   void NoteOpened(PartitionId id) { pending_[id] = ElectionRequest(); }
   // This node will ask for the leadership if it is the preferred leader of the partition.
   void RequestPreferredElection(PartitionId id);
-  // A reassignment has given this node a new replica. No leadership returns before that one has
-  // caught up.
+  // A reassignment has given this node a new replica. This node requests no leadership until that
+  // replica has caught up.
   void AwaitCopy(PartitionId id);
-  // Returns the time of the next request, or kNever.
+  // Sends the next transfer request if it is due. Returns the time of the next one, or kNever.
   MonoTime ReturnLeaders();
   // Transfers the leadership to `asker` if this node leads the partition and `asker` is its
   // preferred leader.
@@ -57,8 +57,8 @@ class PreferredLeaderElection : CatalogUser {
   // Partitions that this node may be the preferred leader of, and was not seen to lead.
   std::map<PartitionId, ElectionRequest> pending_;
   PartitionId cursor_;
-  // Since then this node checks whether its replicas have caught up. Each new replica sets it
-  // again. Absent without pending requests.
+  // When this node began to check whether its replicas have caught up. Each new replica resets it.
+  // Absent without pending requests.
   std::optional<MonoTime> began_;
   // The replicas that were not seen caught up yet.
   ReplicaPoll behind_;

@@ -1,10 +1,11 @@
 // A node's part in a recovery from a lost majority (docs/internals/voters.md).
 //
-// A recovery is applied to stopped nodes, so the catalog (the applied metadata log) knows nothing
-// of it. Each node therefore compares its directory with the catalog, and reports what the catalog
-// lacks: recovered partitions, lost directories, and the topics and reassignments that a recovered
-// catalog has forgotten. In the other direction it tells its replicas of the recoveries that the
-// catalog knows, because an old voter may never meet the new leader.
+// An operator applies a recovery offline, to stopped nodes, so the catalog (the applied metadata
+// log) knows nothing of it. Each node therefore compares its data directory with the catalog, and
+// reports what the catalog lacks: recovered partitions, lost directories, and the topics and
+// reassignments that were lost when `__metadata` itself was recovered from an older copy. In the
+// other direction it tells its replicas of the recoveries that the catalog knows, because an old
+// voter may never hear from the new leader.
 //
 // Thread: the controller's thread.
 
@@ -39,9 +40,9 @@ class RecoveryReports : CatalogUser {
   const NodeReplicas& replicas_;
   // The recoveries that were applied to this directory.
   RecoveryReport applied_;
-  // The voters of this node's replicas that the catalog has forgotten.
+  // The voters of each local replica whose partition or assignment the catalog has lost.
   std::map<PartitionId, std::vector<ReplicaKey>> voters_;
-  // The last RecoveryCall of each open replica.
+  // The recovery epoch that was last sent to each open replica (RecoveryCall).
   std::map<PartitionId, Epoch> told_;
   // The catalog position at which nothing was left to report or to tell.
   std::optional<Offset> settled_at_;

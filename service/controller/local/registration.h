@@ -14,7 +14,7 @@
 
 namespace quorum::controller {
 
-// Takes the messages for the controller of the cluster while that is this node.
+// Receives the requests for the active controller in-process, while this node is that controller.
 class OwnController {
  public:
   virtual ~OwnController() = default;
@@ -28,7 +28,8 @@ class SelfRegistration : CatalogUser {
       : CatalogUser(user), controller_(controller) {}
 
   void RegisterSelf();
-  // Sends it to the leader of the hint. `done` runs on any thread, without a result if none came.
+  // Sends the request to the last known leader of `__metadata`. `done` runs on any thread, without
+  // a result if none came.
   void AskController(NodeRequest request,
                      std::function<void(std::optional<ControllerResult>)> done);
   // The catalog has contained this process, so it holds everything from before this start.
@@ -47,7 +48,7 @@ class SelfRegistration : CatalogUser {
   // From this time on, the node registers even if it has not caught up with the catalog.
   std::optional<MonoTime> register_unread_at_;
   MonoTime register_at_;
-  // The last refusal that was reported.
+  // The last registration error that was reported.
   std::string registration_refusal_;
   bool was_registered_ = false;
   // The epoch of the controller that has accepted the registration last.

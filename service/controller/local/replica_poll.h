@@ -1,4 +1,5 @@
-// ReplicaPoll: a set of local replicas that are described in turn, a limited number at a time.
+// ReplicaPoll: polls the state of a set of local replicas (DescribeCall) round-robin, a limited
+// number at a time.
 //
 // Thread: the controller's thread.
 
@@ -14,7 +15,8 @@ namespace quorum::controller {
 
 class ReplicaPoll {
  public:
-  // Describes the next `count` replicas if that is due. `take` gets each answer in a later round.
+  // Describes the next `count` replicas if that is due. `take` gets each result in a later
+  // iteration of the event loop.
   template <typename Take>
   void Ask(ControllerLoop& loop, size_t count, const Take& take) {
     if (replicas.empty() || awaited_ > 0 || loop.now < ask_at_) return;

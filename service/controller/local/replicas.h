@@ -3,20 +3,20 @@
 // wrong voters could elect a leader without the committed records, and a replica that is deleted
 // too early loses data. So there are five rules:
 //
-//   1. Nothing is done before the catalog was read up to a high watermark that a leader has named
-//      since this start, or while a newer catalog is loaded.
+//   1. Nothing is done before the catalog was read up to a high watermark that a leader has
+//      reported since this process started, or while a snapshot of the catalog is being loaded.
 //   2. A replica starts with the partition's first voters only if the assignment names this node
 //      and directory, the directory never held the partition, no earlier process has acted on its
 //      creation, and the catalog still says "creating". Every other replica starts without voters.
 //   3. Data is deleted only after a committed record has deleted the partition, never because
 //      another node does not know the partition. Compaction removes that record. So a topic counts
-//      as deleted if a complete catalog lacks it and has given out its id. A replica of a living
+//      as deleted if a complete catalog lacks it and has allocated its id. A replica of a live
 //      topic is deleted only after it has read its own committed removal (local_plans.h).
 //   4. The votes of a deleted replica are kept in its tombstone, and a later replica of the
 //      partition starts with them.
-//   5. From format level 1 on, the tombstones of a deleted topic are dropped. No replica is created
-//      before the catalog contains this process, because an older catalog may still have that
-//      topic.
+//   5. From format level 1 on (the version of the cluster's record formats), the tombstones of a
+//      deleted topic are dropped. No replica is created before the catalog contains this process's
+//      registration, because an older catalog may still have that topic.
 //
 // Thread: the controller's thread.
 
@@ -45,18 +45,20 @@ class NodeReplicas : CatalogUser {
         registration_(registration),
         on_created_or_deleted_(std::move(on_created_or_deleted)) {}
 
-  // See LocalReplicas.
+  // Takes the state that was on disk when the process started (LocalReplicas).
   void Open(const std::vector<PartitionId>& open,
             const std::map<PartitionId, ElectionState>& tombstones, Offset position);
   // Creates this node's replica of `__metadata` if it is missing.
   void OpenMetadataReplica();
   void OnChanged() { act_again_ = true; }
+  // Does nothing until the shards (the event-loop threads of the replicas) know the format level.
   void ActOnCatalog(bool shards_know_level);
   // Deletes an open replica, and keeps its tombstone.
   void Bury(PartitionId id);
 
   const std::map<PartitionId, ReplicaLifecycle>& all() const { return local_; }
   bool IsOpen(PartitionId id) const;
+  // The creation of the replica is delayed, to limit the number of concurrent first elections.
   bool IsHeldBack(PartitionId id) const { return held_back_.count(id) > 0; }
   // A replica is being created or deleted.
   bool busy() const { return acts_in_flight_ > 0; }
@@ -88,8 +90,8 @@ class NodeReplicas : CatalogUser {
   Offset noted_position_;
   size_t acts_in_flight_ = 0;
   bool act_again_ = true;
-  // New replicas that still count as electing, each until its time, and the replicas that wait for
-  // them. The waiting ones are checked again at `release_at_`.
+  // New replicas in their first election, each with a timeout, and the replicas whose creation
+  // waits for them. The waiting ones are checked again at `release_at_`.
   std::map<PartitionId, MonoTime> electing_;
   std::set<PartitionId> held_back_;
   MonoTime release_at_;

@@ -1,12 +1,12 @@
-// Tells the shards of this node the format level, the settings of topics, and how long they may
-// rely on these settings.
+// Sends this node's shards (the event-loop threads that run the replicas) the cluster's format
+// level (the version of its record formats), the topic settings, and a lease on these settings.
 //
 // A user who has lengthened a retention expects that the records stay. But the leader of a
 // partition may be cut off from the metadata log, and still know the short retention. So each node
 // gets the high watermark of `__metadata` by a ReadIndex round, once in each renewal period. When
 // it has read that far and has told its replicas, retention may run until two periods after the
-// request. A change that the answer lacks was acknowledged after the request, so it is in force two
-// periods later.
+// request. A change above that high watermark was acknowledged after the request, so it is in force
+// two periods later.
 //
 // Thread: the controller's thread.
 
@@ -52,9 +52,11 @@ class ShardSettings : CatalogUser {
   const NodeReplicas& replicas_;
   // Replicas that do not know the present settings of their topic.
   std::set<PartitionId> untold_;
-  // The last PolicyCall::fold_below for `__metadata`; absent before its first PolicyCall.
+  // The offset below which `__metadata` was last asked to compact (PolicyCall::fold_below); absent
+  // before its first PolicyCall.
   std::optional<Offset> fold_below_;
-  // The view that every shard has got, and that of each. The map is never iterated.
+  // The format level and lease that all shards have received, and those of each shard. The map is
+  // never iterated.
   shard::CatalogViewCall told_;
   std::map<const shard::ShardApi*, shard::CatalogViewCall> told_by_shard_;
   Confirmation confirmed_;

@@ -1,4 +1,4 @@
-// PartitionChange is one entry of a call that has the leaders of partitions change something:
+// PartitionChange is one partition's entry in a request that the partition leaders execute:
 // TrimTopic or ElectLeader. Each entry is routed by itself, and has its own outcome in the
 // response.
 //
@@ -83,7 +83,8 @@ class PartitionChange : public RoutedCall {
     return LookUp(parts_, options(), entry_.topic, entry_.asked.partition());
   }
 
-  // Adds this node's own choices to an entry, so that another node makes the same change.
+  // Fills in the values that this node has chosen before the entry is forwarded, so that the other
+  // node makes the same change.
   virtual void Complete(Asked* forwarded) const = 0;
 
   void TryAt(NodeId target, const std::shared_ptr<PeerChannel>& channel) override {
@@ -95,7 +96,7 @@ class PartitionChange : public RoutedCall {
     entry_.forwarder->Add(target, channel, entry_.topic, add, Then(&PartitionChange::OnForwarded));
   }
 
-  // Ends an attempt with the answer of another node.
+  // Ends an attempt with the response of the node to which the entry was forwarded.
   virtual void OnForwarded(const google::rpc::Status& status, const Outcome& theirs) {
     Outcome& outcome = entry_.outcome;
     outcome = theirs;

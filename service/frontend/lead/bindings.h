@@ -1,6 +1,9 @@
 // ExchangeBindings writes ownership grants in many partitions of a topic, and looks up which
-// producer is bound there (service/base/grant.h). Each partition is routed to its leader. Those
-// with the same leader travel in one call, which this node makes with its own rights.
+// producer is bound there (service/base/grant.h). A binding is a log record that gives a producer
+// name to a new producer and fences the previous one. A grant is the binding by which LeadService
+// assigns a partition to one member of a group of writers. Each partition is routed to its leader.
+// Those with the same leader travel in one call, which this node makes with its own identity, not
+// the client's.
 //
 // Thread: any.
 
@@ -32,7 +35,7 @@ struct BindingsCall {
   std::string name;
   // No partition twice.
   std::vector<Entry> entries;
-  // A partition without a leader is tried until then. One whose leader has no majority delays the
+  // A partition without a leader is retried until then. One whose leader has no majority delays the
   // others of that leader until then, so a few seconds are best.
   MonoTime deadline;
 };
@@ -46,16 +49,16 @@ struct BindingAnswer {
 
 // Each entry gets exactly one answer. `take` runs once or several times, so that a partition
 // without a leader does not delay the others. It runs on any thread, perhaps before this returns,
-// and must return at once. A conditional bind of unknown outcome is not repeated.
+// and must not block. A conditional (compare-and-set) bind of unknown outcome is not retried.
 //
 // The node's shutdown waits for the last answer (Peers::Hold). After it, all entries are refused.
 void ExchangeBindings(ClientParts& parts, BindingsCall call,
                       std::function<void(std::vector<BindingAnswer>)> take);
 
-// FORMAT_LEVEL_TOO_LOW if the cluster may not write grants yet.
+// FORMAT_LEVEL_TOO_LOW if the cluster's version of the record formats does not allow grants yet.
 std::optional<CallError> RefuseGrants(const ClientParts& parts);
 
-// The other end: the method ExchangeBindings of NodeService.
+// The server side: the method ExchangeBindings of NodeService.
 class BindingService : public ClientService {
  public:
   explicit BindingService(ClientParts& parts);

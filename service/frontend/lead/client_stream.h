@@ -1,9 +1,11 @@
-// ClientStream is the stream of a member or a watcher, on the node that has taken it. Its other
-// side, the *upstream*, is a coordinator on this node (lead_driver.h) or a relay to another node
-// (lead_relay.h). A relayed stream is a ClientStream on both nodes.
+// ClientStream is one gRPC stream of LeadService, which assigns partitions to a group of writers as
+// a consumer group does to readers. The client is a member of the group, or a watcher that only
+// observes the owners. The stream's other side, the *upstream*, is the group's coordinator on this
+// node (lead_driver.h) or a relay to another node (lead_relay.h). A relayed stream is a
+// ClientStream on both nodes.
 //
-// The upstream never waits for a client. Messages queue here, and a member that does not take them
-// is dropped. A watcher only keeps the newest one.
+// The upstream never waits for a client. Messages queue here, and a member that does not read them
+// is disconnected. A watcher only keeps the newest one.
 //
 // Lifecycle: the call keeps it. Thread: the lead thread, unless a function says otherwise.
 
@@ -30,7 +32,7 @@
 
 namespace quorum::transport {
 
-// A member is dropped if its queue takes more memory, or if one message waits longer for it.
+// A member is disconnected if its send queue exceeds this size, or one write exceeds this timeout.
 inline constexpr size_t kLeadQueueBytesMax = size_t{4} << 20;
 inline constexpr Duration kLeadWriteWaitMax = std::chrono::seconds(10);
 inline constexpr Duration kJoinWaitMax = std::chrono::seconds(10);
@@ -49,12 +51,13 @@ class ClientStream final : public Reactor, public std::enable_shared_from_this<C
   using OnJoin =
       std::function<void(const std::shared_ptr<ClientStream>&, const v1::LeadRequest::Join&)>;
 
-  // On the call's poller. The node ends the stream at `end` (connection_ages.h).
+  // Runs on the call's poller (its gRPC completion-queue thread). The node ends the stream at
+  // `end`, before the maximum connection age (connection_ages.h).
   ClientStream(ServerCall& call, std::shared_ptr<LeadThread> thread, const Clock& clock,
                MonoTime end);
 
   // One of the two must be called at once, on the call's poller. `on_join` gets the first message,
-  // with its form checked. It runs on that poller, so it may use the call.
+  // after validation. It runs on that poller, so it may use the call.
   void StartMember(const RequestReader& reader, OnJoin on_join);
   void StartWatcher();
 
@@ -63,11 +66,11 @@ class ClientStream final : public Reactor, public std::enable_shared_from_this<C
   // Tells a relaying node that this node coordinates, before the first real message.
   void Acknowledge();
   void Send(grpc::ByteBuffer message);
-  // The upstream has room for the member's next message.
+  // Backpressure: the upstream is ready for the member's next message.
   void Resume();
   // Ends the stream after its queued messages. The upstream is not called again.
   void End(const grpc::Status& status);
-  // Ends the stream at once, and tells the upstream that this proves nothing about the member.
+  // Ends the stream at once, and tells the upstream that the member may still be alive.
   void Fail(const CallError& error) { Abort(error.ToGrpc(), Upstream::Cause::kInterrupted); }
 
   bool is_member() const { return reader_.has_value(); }
@@ -91,7 +94,7 @@ class ClientStream final : public Reactor, public std::enable_shared_from_this<C
   void WriteNext();
   void Abort(const grpc::Status& status, Upstream::Cause cause);
   void Finish(const grpc::Status& status);
-  // Ends the stream if one of its times is over, and sets the alarm otherwise.
+  // Ends the stream if one of its deadlines has passed, and sets the timer otherwise.
   void ProcessTimers();
 
   const std::shared_ptr<LeadThread> thread_;
@@ -116,7 +119,7 @@ class ClientStream final : public Reactor, public std::enable_shared_from_this<C
   std::deque<grpc::ByteBuffer> queue_;
   size_t queue_bytes_ = 0;
   std::optional<MonoTime> writing_since_;
-  // The status that follows the queue.
+  // The final status, which is sent after the queued messages.
   std::optional<grpc::Status> last_;
   std::atomic<bool> over_{false};
   bool finished_ = false;
