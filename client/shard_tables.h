@@ -1,6 +1,8 @@
-// ShardTables: builds the tables of the partitions that a member is to get, over one TailMany. A
-// table with records that a recovery has given up begins again. The same stream feeds the shards
-// whose tables follow the log.
+// ShardTables: preloads the state of the partitions that a member of a Lead group (lead.h:
+// exclusive writers that divide a topic's partitions) is about to own. A shard is an owned
+// partition, and its table is the last value of each key. A table is rebuilt if a recovery from a
+// lost majority has discarded records that it has read. All reads share one TailMany stream, which
+// also feeds the owned shards whose tables keep following the log.
 //
 // Thread: the event loop's.
 
@@ -24,8 +26,9 @@ namespace quorum::client {
 
 class ShardTables {
  public:
+  // Callbacks.
   struct Steps {
-    // The table of this partition has got further.
+    // The table of this partition has advanced.
     std::function<void(uint32_t partition)> on_progress;
     // No table can be built any more.
     std::function<void(const Error&)> on_failure;
@@ -36,22 +39,23 @@ class ShardTables {
   ShardTables(ClientCore& core, std::string topic, std::optional<uint64_t> topic_id,
               const LeadOptions& options, Steps steps);
 
-  // Begins the table, unless it exists. `on_progress` runs when it has reached `min_offset`.
+  // Starts loading the table, unless it exists. `on_progress` runs when it reaches `min_offset`.
   void Follow(uint32_t partition, Offset min_offset);
   // Does nothing if there is no such table.
   void Drop(uint32_t partition);
-  // Ends a table and returns it.
+  // Stops loading a table and returns it.
   TableState Take(uint32_t partition);
-  // Offers the events of `rest` to the shard, until EndFeed. A failure of the tail ends the shard.
+  // Tails the log as `rest` says and passes the events to the shard, until EndFeed. The feed pauses
+  // while the shard's queue is full. A failure of the tail ends the shard.
   void Feed(const std::shared_ptr<OwnedShard>& shard, const TailSpec& rest);
-  // The shard wants further events.
+  // The shard waits for more events: resumes a paused feed, or else probes the serving node.
   void NoteDemand(uint32_t partition);
   void EndFeed(uint32_t partition);
-  // Ends all tables. No step runs afterwards.
+  // Drops all tables and feeds. No callback runs afterwards.
   void Stop();
 
   bool HasCaughtUp(uint32_t partition) const;
-  // Whether there is a table with all records of the owners before this grant.
+  // Whether the table has all records that earlier owners wrote before this ownership grant.
   bool IsComplete(const Grant& grant) const;
 
  private:

@@ -1,5 +1,5 @@
-// TableFold: turns the events of a tail into the last value of each key. It gives the guarantees of
-// KeyedTable (keyed_table.h), and does not know where the events come from.
+// TableFold: materializes the events of a tail (a streaming read of a partition) into the last
+// value of each key. It gives the guarantees of KeyedTable (keyed_table.h), and does no I/O.
 //
 // Thread: a plain value.
 
@@ -30,15 +30,15 @@ struct TableRow {
 
 // All that a table needs to continue after a restart. Save the members together.
 struct TableState {
-  // Empty until a server has told it.
+  // Empty until a server has reported it.
   std::optional<uint64_t> topic_id = {};
   Offset next_offset = Offset(0);
   std::map<std::string, TableRow> rows = {};
-  // The epoch that belongs to `next_offset`. Empty until a server has told it.
+  // The leader epoch at `next_offset`, to detect divergence. Empty until a server has reported it.
   std::optional<Epoch> last_epoch = {};
 };
 
-// The tail that continues a table at this state.
+// The tail request that resumes a table from this state.
 TailSpec RestOf(const PartitionName& partition, const TableState& state);
 
 class TableFold {
@@ -52,15 +52,16 @@ class TableFold {
 
   TableFold(PartitionName partition, Options options, TableState saved);
 
-  // The tail that continues the table.
+  // The tail request that resumes the table.
   TailSpec Rest() const;
-  // Returns true if the event has brought the table or its snapshot further. After an error the
-  // state stays valid, and needs a new tail.
+  // Returns true if the event has advanced the table or the snapshot that it loads. After an error
+  // the state stays valid, and needs a new tail.
   Result<bool> Handle(TailEvent& next);
 
   const TableState& state() const { return shown_.state; }
   TableState TakeState() && { return std::move(shown_.state); }
   const TableRow* Find(const std::string& key) const;
+  // True while the rows are rebuilt after a TailReset. The old ones stay visible until then.
   bool loading() const { return aside_.has_value(); }
 
  private:
@@ -80,7 +81,7 @@ class TableFold {
   Result<bool> Take(const TailFailure& event) { return event.error; }
   Result<bool> Take(const TailReplayed&) { return false; }
   Result<bool> Take(const TailEnd&) { return false; }
-  // Applies `batch_`, and then tells its changes. Returns false, and changes no row, if the result
+  // Applies `batch_`, and then calls `on_change`. Returns false, and changes no row, if the result
   // does not fit into `bytes_max`.
   bool ApplyBatch();
   bool BatchFits(const Version& version) const;
@@ -88,9 +89,9 @@ class TableFold {
   static bool Apply(TailRecord* record, Version* version);
   Error FullError() const;
   void DropBatch();
-  // Notes that everything below `offset` is applied. Returns true if that is new.
+  // Records that everything below `offset` is applied. Returns true if the position has advanced.
   bool Reach(Offset offset, std::optional<Epoch> epoch);
-  // Replaces the rows with those that were loaded aside, and tells the differences.
+  // Replaces the visible rows with the rebuilt ones, and calls `on_change` for the differences.
   void Swap();
 
   const PartitionName partition_;
@@ -101,6 +102,7 @@ class TableFold {
   size_t batch_bytes_ = 0;
   // Set between the parts of a batch that exceeds one message: the end of the last part.
   std::optional<Offset> cut_at_;
+  // The rows that readers see, and those that are being rebuilt after a TailReset.
   Version shown_;
   std::optional<Version> aside_;
 };

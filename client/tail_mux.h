@@ -1,8 +1,9 @@
-// TailMux: serves many tails over one TailMany, each as a TailFlow would.
+// TailMux: multiplexes many tails (streaming reads of one partition each) over one TailMany gRPC
+// stream. Each behaves as with a stream of its own (TailFlow).
 //
-// A tail that ends with a transient error is added again after a back-off, at the position of its
-// TailCursor. So are all tails on a new stream. The stream opens with the first tail. It is not
-// read while the receiver of any tail is full.
+// A tail that fails with a transient error is retried after a backoff, from the position of its
+// TailCursor. After a reconnect all tails resume in that way. The stream opens with the first tail.
+// Backpressure: the stream is not read while the receiver of any tail is full.
 //
 // Lifecycle: Stop it before it is destroyed, unless the client has ended. Thread: the event loop's;
 // the constructors run on any.
@@ -32,8 +33,7 @@ class MuxedTail : public TailDelivery {
  public:
   using TailDelivery::TailDelivery;
 
-  // Only the TailMux uses these.
-  // On the current stream; 0 while it is not on it.
+  // Only the TailMux uses these members. The tail's id on the current stream; 0 if it is not on it.
   uint64_t id = 0;
   std::optional<Offset> min_offset;
   // Both are empty while a node serves it.
@@ -51,12 +51,12 @@ class TailMux : public std::enable_shared_from_this<TailMux> {
   void Add(const TailPointer& tail);
   // Does nothing if the tail is over.
   void Remove(const TailPointer& tail);
-  // Reads the tail no further, until Add continues it. Only for a tail that is being served.
+  // Pauses the tail until Add resumes it. Only for a tail that is being served.
   void Suspend(const TailPointer& tail);
-  // A caller waits for a tail; see CallFlow::ProbeNode.
+  // Checks that the serving node is alive, because a caller waits; see CallFlow::ProbeNode.
   void ProbeNode();
-  // Adds the tail, or opens it again at its position, with this TailSpec::min_offset. So it tells
-  // when it has passed that offset, even if only records of the system lie on the way.
+  // Adds the tail, or reopens it at its position, with this TailSpec::min_offset. It then reports
+  // progress once it has passed that offset, even if only control records lie on the way.
   void AwaitOffset(const TailPointer& tail, Offset min_offset);
   // Removes all tails, and closes the stream.
   void Stop();
@@ -71,10 +71,11 @@ class TailMux : public std::enable_shared_from_this<TailMux> {
   void OnTailEnd(const TailPointer& tail, const google::rpc::Status& status);
   // Delivers the last event. `error` is null if the cursor is done.
   void Conclude(const TailPointer& tail, const Error* error);
+  // The tail's receiver has room again. Resumes reading if no other one is full.
   void NoteRoom(const TailPointer& tail);
   void TakeOffStream(MuxedTail* tail);
   void FlushSoon();
-  // Sends the removals, and adds the tails of `due_`.
+  // Sends the pending removals, and adds the tails of `due_` to the stream.
   void Flush();
 
   ClientCore& core_;
@@ -83,7 +84,7 @@ class TailMux : public std::enable_shared_from_this<TailMux> {
   // Null before the first tail, and after a failure that has ended all tails.
   std::shared_ptr<Flow> flow_;
   MonoTime opened_;
-  // The tails that are not over. They bound the containers below.
+  // The tails that are neither over nor suspended. They bound the containers below.
   std::set<TailPointer> tails_;
   std::map<uint64_t, TailPointer> by_id_;
   std::set<TailPointer> due_;

@@ -1,4 +1,4 @@
-// TokenFile: the token in a file that somebody may replace at any time.
+// TokenFile: a bearer token that is read from a file, which may be rotated at any time.
 //
 // Thread: any.
 
@@ -23,10 +23,10 @@ class TokenFile {
 
   TokenFile(std::string path, std::string token, const Clock& clock);
 
-  // Reads the file again first if the last reading is a minute old.
+  // Reloads the file first if it was last read at least a minute ago.
   std::string Token();
 
-  // Reads the file again. If that fails, the token stays.
+  // Reloads the file. If that fails, the old token is kept.
   void Renew();
 
  private:

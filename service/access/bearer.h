@@ -1,4 +1,4 @@
-// Names the caller who has sent the header `authorization`.
+// Authenticates a caller by its `authorization` header.
 //
 // Thread: any.
 
@@ -14,11 +14,11 @@
 
 namespace quorum::access {
 
-// `header` is the whole value: `Bearer`, and a static token or a JWT. `table` is null while the
-// node has not read the cluster metadata, and `jwts` on a node without --jwt-issuer.
+// `header` is the whole value: `Bearer`, and a static token or a JWT. `table` (ACLs and tokens) is
+// null until the node has read the cluster metadata. `jwts` is null without --jwt-issuer.
 //
-// UNAVAILABLE for a static token without a table, because the node cannot judge it yet. Every other
-// error is UNAUTHENTICATED. No message holds a secret.
+// UNAVAILABLE for a static token without a table, because the node cannot verify it yet. Every
+// other error is UNAUTHENTICATED. No message contains a secret.
 absl::StatusOr<Identity> IdentifyBearer(absl::string_view header, const Table* table,
                                         const JwtVerifier* jwts, int64_t now_ms);
 

@@ -1,13 +1,13 @@
-// TokenBucket: one rate of one principal on one node. It holds the bytes of one second, and begins
-// full. A call is let in while the bucket is not in debt and is charged afterwards, so no call is
-// too large for a quota.
+// TokenBucket: enforces one byte-rate quota of one principal on one node. Its capacity is one
+// second's bytes, and it starts full. A call is admitted while the balance is not negative and is
+// charged afterwards, so no call is too large for a quota.
 //
 //   const Duration wait = bucket.Wait(rate, now);
 //   if (wait > Duration::zero()) return Throttled(wait);
 //   bucket.Charge(CostOfCall(size), rate, now);
 //
-// Each method takes the rate, in bytes per second and at least 1, so that a changed quota holds at
-// once.
+// Each method takes the rate, in bytes per second and at least 1, so that a changed quota applies
+// at once.
 //
 // Thread: a plain value.
 
@@ -25,7 +25,7 @@ inline constexpr uint64_t CostOfCall(uint64_t bytes) { return std::max<uint64_t>
 
 class TokenBucket {
  public:
-  // The time until the debt is paid, at most a day. Zero: the call may come in.
+  // The time until the balance is no longer negative, at most a day. Zero: the call is admitted.
   Duration Wait(uint64_t rate, MonoTime now) const;
   void Charge(uint64_t bytes, uint64_t rate, MonoTime now);
   // A full bucket equals a new one, so its owner may forget it.

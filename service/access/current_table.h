@@ -1,5 +1,6 @@
 // CurrentTable: publishes a node's newest ACL table. The reader of the metadata log sets it, and
-// the transport reads it (CatalogView::Access). Another pointer means another table.
+// the gRPC layer reads it (CatalogView::Access). Tables are immutable, so comparing the pointers
+// detects a change.
 //
 //   const std::shared_ptr<const Table> table = current.Get();
 //   if (table == nullptr) return LeaderNotAvailable();

@@ -1,6 +1,6 @@
-// The four kinds of entries about access in the cluster metadata, a change of them, and the checks
-// that need no knowledge of the cluster. Part of the target `rules`, so quorumctl can check its
-// input exactly as the controller does: it depends on //service/access:rules and calls FindFault.
+// The access control entries in the cluster metadata (ACL entries or "grants", static tokens, and
+// quotas of principals and of topics), a change of them, and their stateless validation. Part of
+// the Bazel target //service/access:rules, so quorumctl validates exactly as the controller does.
 //
 // Thread: plain values and pure functions.
 
@@ -29,7 +29,7 @@ struct AclEntry {
   // A pattern (principal.h).
   std::string principal;
   Role role = Role::kRead;
-  // A pattern; empty for a role of the cluster.
+  // A pattern; empty for a cluster-wide role.
   std::string topic = {};
 
   auto fields() const { return std::tie(principal, role, topic); }
@@ -49,7 +49,7 @@ struct Token {
   friend bool operator==(const Token& a, const Token& b) { return a.fields() == b.fields(); }
 };
 
-// The limits of each principal of a pattern, on each node. An absent limit is no limit.
+// The limits of each principal that matches the pattern, per node. An absent limit is no limit.
 struct Quota {
   std::string principal;
   std::optional<uint64_t> write_bytes_per_second = std::nullopt;
@@ -62,7 +62,7 @@ struct Quota {
   friend bool operator==(const Quota& a, const Quota& b) { return a.fields() == b.fields(); }
 };
 
-// The limit of all topics of a pattern together.
+// The limit on the total partitions of all topics that match the pattern.
 struct TopicQuota {
   std::string topic;
   uint32_t partitions_max = 0;
@@ -102,7 +102,7 @@ struct Change {
   }
 };
 
-// These explain for people what is wrong with an entry, and return an empty text if nothing is.
+// Validation: these return an error message for the user, or an empty string for a valid entry.
 std::string FindFault(const AclEntry& grant);
 std::string FindFault(const Token& token);
 std::string FindFault(const Quota& quota);

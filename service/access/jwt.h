@@ -1,5 +1,5 @@
-// JwtVerifier: decides whether a JWT (RFC 7519) is good, and names its principal. The keys of a
-// verifier never change. A changed JWKS file gets a new verifier, which also empties the cache:
+// JwtVerifier: validates a JWT (RFC 7519), and returns its principal. The keys of a verifier never
+// change. A changed JWKS file gets a new verifier, which also empties the cache:
 //
 //   absl::StatusOr<KeySet> keys = KeySet::Parse(text);
 //   if (keys.ok()) verifier = std::make_shared<const JwtVerifier>(*std::move(keys), claims);
@@ -45,8 +45,8 @@ class JwtVerifier {
   JwtVerifier(KeySet keys, JwtClaims wanted, size_t cached_max = kCachedJwtsMax)
       : keys_(std::move(keys)), wanted_(std::move(wanted)), cached_max_(cached_max) {}
 
-  // Returns `jwt:SUBJECT` with the expiry, or UNAUTHENTICATED. The message names the fault. Of the
-  // token it shows at most the `kid` and the expiry. `now_ms` counts from 1970 UTC.
+  // Returns `jwt:SUBJECT` with the expiry, or UNAUTHENTICATED with the reason. Of the token, the
+  // message shows at most the `kid` and the expiry. `now_ms` is Unix time.
   absl::StatusOr<Identity> Verify(absl::string_view token, int64_t now_ms) const;
 
   size_t CountCached() const;
@@ -59,7 +59,7 @@ class JwtVerifier {
   const JwtClaims wanted_;
   const size_t cached_max_;
   mutable Mutex mutex_;
-  // Good tokens by their SHA-256, and the same ones by their expiry. Bounded by cached_max_.
+  // Valid tokens by their SHA-256, and the same ones by their expiry. Bounded by cached_max_.
   mutable std::map<Digest, Identity> cached_ ABSL_GUARDED_BY(mutex_);
   mutable std::set<std::pair<int64_t, Digest>> by_expiry_ ABSL_GUARDED_BY(mutex_);
 };

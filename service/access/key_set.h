@@ -33,9 +33,9 @@ struct VerifyingKey {
 
 class KeySet {
  public:
-  // Takes RSA keys from 2,048 bits and P-256 keys, and skips all others. INVALID_ARGUMENT if the
-  // text is no key set, or has keys of which none is usable. `{"keys":[]}` is valid. The message of
-  // an error continues a sentence about the file: "is no JSON".
+  // Accepts RSA keys of at least 2,048 bits and P-256 keys, and skips all others. INVALID_ARGUMENT
+  // if the text is not a JWKS, or has keys of which none is usable. `{"keys":[]}` is valid. An
+  // error's message is meant to follow the file's name: "is no JSON".
   static absl::StatusOr<KeySet> Parse(absl::string_view text);
 
   // Keys may share a `kid` (RFC 7517, section 4.5). A key without a `kid` has the empty one.

@@ -1,6 +1,6 @@
-// PatternMap: values by pattern, found by the names that the patterns match. A lookup costs one
-// probe for the exact name and one for each *length* of a pattern with `*`, so it does not grow
-// with the number of patterns.
+// PatternMap: maps patterns (an exact name, or a prefix and `*`) to values, for lookup by name. A
+// lookup costs one hash probe for the exact name and one for each distinct prefix *length*, so it
+// does not grow with the number of patterns.
 //
 // The map keeps views of its patterns, so their texts must outlive it.
 //
@@ -29,8 +29,8 @@ class PatternMap {
     return by_beginning_[key];
   }
 
-  // Offers `test` the value of each pattern that matches, and returns the first that passes, or
-  // null. The exact name comes first, and then the patterns from the longest to the shortest.
+  // Returns the first value of a matching pattern for which `test` is true, or null. The exact name
+  // comes first, and then the prefixes from the longest to the shortest.
   template <typename Test>
   const Value* FindIf(absl::string_view name, Test test) const {
     const std::string_view key(name.data(), name.size());

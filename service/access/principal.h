@@ -1,9 +1,9 @@
 // Principals and patterns. A principal is the name of a caller: `uri:NAME`, `cn:NAME` or `dns:NAME`
 // from a certificate, `jwt:SUBJECT`, `token:NAME`, `anonymous`, or `node`. A pattern is a principal
-// or a topic, and may end in `*` for all names with that beginning. Part of the target `rules`,
+// or a topic, and may end in `*` for all names with that prefix. Part of the Bazel target `rules`,
 // which quorumctl may use too.
 //
-// Each Find...Fault explains for people what is wrong, and returns an empty text if nothing is.
+// Each Find...Fault returns an error message for the user, or an empty string for valid input.
 //
 // Thread: pure functions.
 
@@ -22,7 +22,7 @@ namespace quorum::access {
 
 // A caller without credentials.
 inline constexpr char kAnonymous[] = "anonymous";
-// A caller of the peer port. It may do everything, so no grant names it.
+// A caller on the port for other nodes. It may do everything, so no ACL entry names it.
 inline constexpr char kNode[] = "node";
 // The pattern for every caller, `anonymous` included.
 inline constexpr char kAnyone[] = "anyone";
@@ -30,10 +30,10 @@ inline constexpr char kAnyone[] = "anyone";
 inline constexpr char kJwtKind[] = "jwt:";
 inline constexpr char kTokenKind[] = "token:";
 
-// The longest name after the kind.
+// The longest name after the kind, which is a prefix such as `jwt:`.
 inline constexpr size_t kNameSizeMax = 255;
 
-// A caller who has shown a token.
+// A caller that has authenticated with a bearer token.
 struct Identity {
   std::string principal;
   // The token is refused from this time on, in milliseconds since 1970 UTC. Absent: never.
@@ -54,8 +54,8 @@ bool IsPrincipal(absl::string_view principal);
 std::optional<std::string> MakePrincipal(const char* kind, absl::string_view name);
 
 // The principal of a verified certificate: its URI, else its common name, else its first DNS name.
-// UNAUTHENTICATED if there is no name, if that name is not valid, or if the certificate has
-// several URIs or common names of the kind that decides.
+// UNAUTHENTICATED if there is no name, if that name is not valid, or if it is ambiguous: one of
+// several URIs, or of several common names.
 absl::StatusOr<std::string> PrincipalOfCertificate(absl::Span<const std::string> uris,
                                                    absl::Span<const std::string> common_names,
                                                    absl::Span<const std::string> dns_names);
@@ -64,7 +64,7 @@ std::string FindPrincipalPatternFault(absl::string_view pattern);
 std::string FindTopicPatternFault(absl::string_view pattern);
 
 bool MatchesPrincipal(absl::string_view pattern, absl::string_view principal);
-// No pattern matches a topic of the system, whose name begins with `__`.
+// No pattern matches an internal topic, whose name begins with `__`.
 bool MatchesTopic(absl::string_view pattern, absl::string_view topic);
 
 }  // namespace quorum::access

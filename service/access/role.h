@@ -1,5 +1,5 @@
-// The seven roles, and which of them include others. Part of the target `rules`, which quorumctl
-// may use too.
+// The seven ACL roles, and which of them include others. Part of the Bazel target `rules`, which
+// quorumctl may use too.
 //
 // Thread: pure functions.
 
@@ -13,7 +13,8 @@
 
 namespace quorum::access {
 
-// The numbers are those of quorum.v1.AccessRole.
+// The numbers are those of quorum.v1.AccessRole, which describes each role. kFence is kWrite plus
+// snapshot uploads and named producers, which fence their predecessors like a transactional.id.
 enum class Role : uint8_t { kRead = 1, kWrite, kFence, kManage, kObserve, kOperate, kAdmin };
 
 inline constexpr std::array<Role, 7> kRoles = {Role::kRead,   Role::kWrite,   Role::kFence,
@@ -24,7 +25,7 @@ inline constexpr std::array<Role, 7> kRoles = {Role::kRead,   Role::kWrite,   Ro
 const char* NameOf(Role role);
 std::optional<Role> RoleNamed(absl::string_view name);
 
-// True for a role that holds for topics, false for one that holds for the cluster.
+// True for a role that applies to topics, false for a cluster-wide one.
 constexpr bool IsTopicRole(Role role) { return role <= Role::kManage; }
 
 // Whether a grant of `held` allows the calls that need `needed`.

@@ -1,6 +1,6 @@
-// The text of a static token: `qrm_` and 32 random bytes in base64url. Only its holder has the
-// text. The cluster keeps DigestOf(text) (service/base/digest.h). Part of the target `rules`, which
-// quorumctl may use too.
+// A static token is an API key: `qrm_` and 32 random bytes in base64url. Only its holder has the
+// text. The cluster keeps the hash DigestOf(text) (service/base/digest.h). Part of the Bazel target
+// `rules`, which quorumctl may use too.
 //
 // Thread: pure functions.
 

@@ -1,4 +1,4 @@
-// Reads the JSON of tokens and key sets, which is untrusted input.
+// Parses the JSON of JWTs and JWKS files, which is untrusted input.
 //
 // Thread: pure functions.
 
@@ -12,10 +12,10 @@
 
 namespace quorum::access {
 
-// Parses one object. It refuses a member that stands twice, because the signer may have meant the
-// other one (RFC 7519, section 4). It refuses more than 32 levels, because the library copies and
-// compares by recursion. The message of an error continues a sentence about the text, and holds
-// nothing from it.
+// Parses one object. It rejects a duplicate member, because the signer may have meant the other one
+// (RFC 7519, section 4). It rejects more than 32 levels of nesting, because the library copies and
+// compares by recursion. An error's message is meant to follow the input's name, and quotes nothing
+// from the input.
 absl::StatusOr<nlohmann::json> ParseJsonObject(absl::string_view text);
 
 // The member of that name; null if `object` has none or is no object.

@@ -1,5 +1,5 @@
-// Table: the ACL entries (grants), static tokens and quotas of one moment, indexed for the checks
-// of calls.
+// Table: a snapshot of the ACL entries (grants), static tokens and quotas, indexed for authorizing
+// calls.
 //
 // Guarantees:
 //   1. a table never changes, so a check takes no lock;
@@ -32,9 +32,9 @@ class Table {
 
   // Whether some grant matches the principal.
   bool HasAnyGrant(absl::string_view principal) const;
-  // Whether the principal has a role of the cluster, or has a role of topics on at least one topic.
+  // Whether the principal has this cluster-wide role, or this topic role on at least one topic.
   bool HasAnywhere(absl::string_view principal, Role role) const;
-  // Whether the principal has the role on this topic. A role of the cluster ignores the topic. Only
+  // Whether the principal has the role on this topic. A cluster-wide role ignores the topic. Only
   // `admin` gives a role on a topic whose name begins with `__`.
   bool Allows(absl::string_view principal, Role role, absl::string_view topic) const;
   // Whether the principal may describe the topic: it has any role on it, or `observe`.
@@ -57,7 +57,7 @@ class Table {
  private:
   // One bit for each role. A grant sets the bits of all roles that its own includes.
   using Roles = uint8_t;
-  // The grants of one pattern of principals.
+  // The grants of one principal pattern.
   struct Holder {
     Roles cluster = 0;
     Roles anywhere = 0;

@@ -1,8 +1,8 @@
-// Ownership grants. A binding is a log record that gives a producer name to a new producer, and
-// fences the previous one. A grant is the binding by which LeadService gives a partition to one
-// member of a group of writers, which resembles a consumer group. Unlike a binding of InitProducer,
-// a grant names the producer that it replaces, and the partition remembers its place in the log and
-// its member.
+// Ownership grants. A binding is a log record that gives a producer name (like Kafka's
+// transactional.id) to a new producer, and fences the previous one. A grant is the binding by which
+// LeadService gives a partition to one member of a group of writers, which resembles a consumer
+// group. Unlike a binding by the InitProducer RPC, a grant is a compare-and-swap on the producer
+// that it replaces, and the partition remembers its offset and its member.
 //
 // Thread: plain values.
 
@@ -17,13 +17,14 @@
 
 namespace quorum {
 
-// A partition remembers the grants of so many names. The one with the lowest token goes first.
+// A partition keeps the grants of this many names, and evicts the one with the lowest token first.
 inline constexpr size_t kGrantsMax = 100;
 
 struct OwnershipGrant {
   // The fencing token: the offset of the binding. All records of earlier owners lie below it.
   Offset token;
-  // The leader epoch of the binding. Offsets can repeat after a recovery, but this pair cannot.
+  // The leader epoch of the binding. Offsets can repeat after a recovery from a lost majority, but
+  // this pair cannot.
   Epoch leader_epoch;
   // The random id of the member's process.
   uint64_t instance = 0;
@@ -34,7 +35,7 @@ struct OwnershipGrant {
   }
 };
 
-// The id and the epoch to which a name is bound.
+// The producer id and producer epoch to which a name is bound.
 struct BoundProducer {
   int64_t id = 0;
   int32_t epoch = 0;
@@ -80,7 +81,7 @@ struct BindingReport {
   Outcome outcome = Outcome::kRefused;
   // With kFound: absent if the name is not bound.
   std::optional<NameHolder> holder;
-  // With kBound: the offset after the last record of a client below the token.
+  // With kBound: the offset after the last data (not control) record below the fencing token.
   Offset data_end;
 };
 

@@ -1,4 +1,5 @@
-// LeadSettings: the settings of a topic for the groups that share its partitions by Lead.
+// LeadSettings: a topic's settings for Lead, the service that assigns each partition to one
+// exclusive writer among the members of a group, much like a consumer group.
 //
 // Thread: a plain value.
 
@@ -14,11 +15,11 @@ inline constexpr uint32_t kLeadTimeoutMsMax = 3'600'000;
 inline constexpr uint32_t kLeadStandbysMax = 1;
 
 struct LeadSettings {
-  // A member loses its partitions after this time without a heartbeat.
+  // The session timeout: a member loses its partitions after this time without a heartbeat.
   uint32_t timeout_ms = 10'000;
-  // A member whose connection has closed has this time to come back.
+  // A member whose connection has closed has this time to reconnect.
   uint32_t grace_ms = 300;
-  // The warm successors of each partition.
+  // The number of standbys per partition: members that preload its state, for a fast failover.
   uint32_t standbys = 0;
 
   bool IsLegal() const {

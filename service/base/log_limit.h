@@ -1,5 +1,5 @@
-// LogLimit bounds the lines of the log that unauthenticated callers can cause, such as failed
-// handshakes.
+// LogLimit rate-limits the diagnostic log lines that unauthenticated callers can cause, such as
+// those about failed handshakes.
 //
 // Thread: any.
 
@@ -22,7 +22,8 @@ class LogLimit {
 
   explicit LogLimit(int lines_per_second = kLinesPerSecond) : lines_per_second_(lines_per_second) {}
 
-  // Returns nothing if the line must be left out, and otherwise how many were left out before it.
+  // Returns nullopt if the line must be suppressed, and otherwise how many were suppressed before
+  // it.
   std::optional<uint64_t> Admit(MonoTime now) {
     MutexLock lock(&mutex_);
     if (now >= second_ends_at_) {

@@ -1,5 +1,5 @@
-// Latencies: counts durations for exact enough percentiles, in little memory. A duration is rounded
-// up to three digits of microseconds, so a percentile is at most 1 % too high.
+// Latencies: a compact histogram of durations, for percentiles. A duration is rounded up to three
+// significant digits of microseconds, so a percentile is at most 1 % too high.
 //
 // Thread: a plain value.
 
@@ -26,7 +26,7 @@ class Latencies {
 
   uint64_t count() const { return count_; }
 
-  // The milliseconds that this share of the durations does not exceed. 0 if there are none.
+  // The quantile `share` (0 to 1), in milliseconds. 0 if the histogram is empty.
   double Milliseconds(double share) const {
     auto rank = static_cast<uint64_t>(std::ceil(share * static_cast<double>(count_)));
     for (const auto& [micros, count] : counts_) {

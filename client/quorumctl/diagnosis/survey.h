@@ -1,6 +1,6 @@
-// Survey: the state of a cluster at one moment, as far as it can be learned. It holds the nodes,
-// the report of each about itself, and the quorums of all partitions. Each part may be missing,
-// because a survey is needed most when the cluster is in trouble. Diagnose (findings.h) judges it.
+// Survey: a best-effort snapshot of a cluster's state: its nodes, each node's DescribeNode
+// response, and the quorums of all partitions. Each part may be missing, because a survey is needed
+// most when the cluster is in trouble. Diagnose (findings.h) analyzes it.
 //
 //   Surveyor surveyor(options);
 //   for (const Finding& finding : Diagnose(surveyor.Take({}))) ...
@@ -31,17 +31,18 @@ struct SurveyedNode {
   bool IsOfEarlierRelease() const {
     return error.has_value() && error->code == google::rpc::UNIMPLEMENTED;
   }
-  // The entry is old if the metadata log has had no leader since the node's start.
+  // Prefers the node's own report: `entry` is stale if the metadata log has had no leader since the
+  // node's start.
   const std::string& version() const {
     return report.has_value() ? report->software_version() : entry.software_version();
   }
 
-  // Its entry in the cluster.
+  // Its registration in the cluster metadata.
   ClusterDescription::Node entry;
-  // The address that was asked. Empty if the node was not asked: ClientOptions::direct allows only
-  // the addresses of the bootstrap, and the node has not answered at any of them.
+  // The address that was queried. Empty if the node was not queried: ClientOptions::direct allows
+  // only the bootstrap addresses, and the node has not answered at any of them.
   std::string address;
-  // A node that was asked has one of these two.
+  // A node that was queried has one of these two.
   std::optional<v1::DescribeNodeResponse> report;
   std::optional<Error> error;
   // The clock of the node minus that of this process. It may be wrong by `clock_uncertainty` in
@@ -59,10 +60,10 @@ struct Survey {
   ClusterDescription cluster;
   // In the order of `cluster`.
   std::vector<SurveyedNode> nodes;
-  // `partitions` is empty with an error. Otherwise it is sorted by SortRows.
+  // `partitions` is empty if `partitions_error` is set. Otherwise it is sorted by SortRows.
   std::optional<Error> partitions_error;
   std::vector<StatusRow> partitions;
-  // Those of the caller's own TLS folder.
+  // The validity periods of the certificates in the caller's own TLS directory.
   tls::Validities own_certificates;
 };
 

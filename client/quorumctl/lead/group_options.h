@@ -1,4 +1,5 @@
-// The options that `lead` and `owners` share.
+// The options that `quorumctl lead` and `quorumctl owners` share. Both name a group: processes that
+// divide a topic's partitions among them as exclusive writers, like a consumer group.
 //
 // Thread: the main thread.
 
@@ -14,6 +15,7 @@
 
 namespace quorum::client::quorumctl {
 
+// Declares a string option whose value must be UTF-8 of at most `bytes_max` bytes.
 inline void ShortText(Options& options, const std::string& names, std::string* field,
                       size_t bytes_max, const std::string& help) {
   const auto fits = [bytes_max](const std::string& value) {

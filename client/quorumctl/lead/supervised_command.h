@@ -1,9 +1,10 @@
-// SupervisedCommand runs a command so that none of its processes outlives its right to run.
+// SupervisedCommand runs the child command of `quorumctl lead`, so that none of its processes
+// outlives the lease under which it runs.
 //
-// quorumctl may be killed or paused, and can then end nothing. So a small process, the *keeper*,
-// stands between the two. It kills the command when its socket to quorumctl closes, and at a
-// deadline that quorumctl keeps moving. Orphans of the command become children of the keeper, so it
-// also finds those that have left the command's process group.
+// quorumctl may be killed or paused, and can then kill nothing. So a small watchdog process, the
+// *keeper*, is the command's parent. It kills the command when its socket to quorumctl closes, and
+// at a deadline that quorumctl keeps extending. It is a subreaper (PR_SET_CHILD_SUBREAPER), so it
+// also finds orphans that have left the command's process group.
 //
 // Thread: one at a time.
 
@@ -22,8 +23,8 @@ namespace quorum::client::quorumctl {
 class SupervisedCommand {
  public:
   struct End {
-    // As a shell shows it: 128 plus the signal, 127 if there is no such program, 126 if it cannot
-    // run.
+    // The exit code, as in a shell: 128 plus the signal, 127 if there is no such program, 126 if it
+    // cannot run.
     int code = 0;
     // The keeper has ended the command, after Terminate or at a deadline.
     bool stopped = false;
@@ -31,7 +32,8 @@ class SupervisedCommand {
     int start_error = 0;
   };
 
-  // `variables` are NAME=VALUE, and are added to those of this process. The command has no input.
+  // `words` is the argv. `variables` are NAME=VALUE, and are added to the environment of this
+  // process. The command's stdin is /dev/null.
   SupervisedCommand(std::vector<std::string> words, std::vector<std::string> variables,
                     MonoTime kill_at);
   // Kills the command if it runs, and waits until all its processes are gone.
@@ -43,10 +45,11 @@ class SupervisedCommand {
   void Terminate();
   // Replaces the deadline, which is a time of SystemClock.
   void KillAt(MonoTime time);
-  // Returns the end if it comes within `time_max`. All processes of the command are gone by then.
+  // Waits up to `time_max` for the command to exit. With a result, all its processes are gone.
   std::optional<End> Await(Duration time_max);
 
  private:
+  // Sends `kill_at_` and `terminate_` to the keeper.
   void Order();
 
   // If there is no keeper, `start_error_` says why.

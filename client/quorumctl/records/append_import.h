@@ -1,9 +1,9 @@
-// Import: appends the lines of an input, until the first one that fails.
+// Import: appends the input lines of `quorumctl append` as records, until the first one fails.
 //
-// Many batches are in flight at a time. The producer keeps the later ones of a partition out of
-// the log if one fails (ProducerOptions::stop_at_failure). It cannot do so across partitions. So
-// the import finds wrong lines itself, and sends a record that is probably too large only while
-// nothing else is in flight. Then the failure of a partition is the only usual cause of a gap.
+// Many batches are in flight at a time. If one fails, the producer keeps the later ones of that
+// partition out of the log (ProducerOptions::stop_at_failure), but not those of other partitions.
+// So the import validates lines itself, and sends a record that is probably too large only while
+// nothing else is in flight. Then only a failing partition normally leaves a gap in the import.
 //
 // Thread: the verb's.
 
@@ -25,7 +25,7 @@
 
 namespace quorum::client::quorumctl {
 
-// How long a wait for outcomes may overlook a signal.
+// How often a wait for append results checks for a stop signal.
 inline constexpr Duration kSignalCheckPeriod = std::chrono::milliseconds(100);
 
 class Import {
@@ -35,9 +35,9 @@ class Import {
          const StopSignals& signals)
       : command_(command), producer_(producer), report_(report), signals_(signals) {}
 
-  // Gives the lines to the producer, until the input ends or fails, an append fails, or a signal
-  // comes. Does not wait for the last outcomes. Returns the failure of the input: UNAVAILABLE if it
-  // cannot be read, and another code if it is wrong.
+  // Passes the lines to the producer, until the input ends or fails, an append fails, or a signal
+  // arrives. Does not wait for the last results. Returns the input's error: UNAVAILABLE if it
+  // cannot be read, and another code if it is malformed.
   absl::Status Run(text::ByteSource& input);
 
   // The first line that was neither given to the producer nor skipped.
@@ -52,9 +52,9 @@ class Import {
   bool Stopped() const { return signals_.came() || report_.failed(); }
   // Returns false if the import has stopped, and has not taken the record.
   bool Add(v1::Record record, uint32_t partition, int64_t line);
-  // Sends the gathered records.
+  // Sends the buffered records.
   void Send();
-  // Sends them, and waits for all outcomes.
+  // Sends them, and waits for the results of all appends.
   void Settle();
 
   const Append& command_;
@@ -63,11 +63,11 @@ class Import {
   const StopSignals& signals_;
   const SystemClock clock_{};
 
-  // The records that are not sent, by partition, with their number and size.
+  // The buffered records by partition, and their total count and size.
   std::map<uint32_t, Batch> gathered_;
   size_t records_ = 0;
   size_t bytes_ = 0;
-  // When they must leave.
+  // The linger deadline, at which they are sent even if the batch is not full.
   MonoTime due_;
   int64_t next_line_ = 1;
 };

@@ -1,7 +1,7 @@
 // ParseJsonRecord: reads one line of `append --input=json`.
 //
-// The record is filled while the line is parsed, and the first fault ends the parse. So no tree is
-// built, and time and memory are linear in the length of the line.
+// The parser is streaming (SAX) and stops at the first error. It builds no tree, so time and memory
+// are linear in the length of the line.
 //
 // Thread: pure functions.
 
@@ -22,15 +22,16 @@ inline constexpr int kJsonHeadersMax = 1'000'000;
 
 struct JsonRecord {
   v1::Record record;
-  // True if the line is no record, but a reset that `tail` has printed.
+  // True if the line is not a record, but the notice with which `tail` reports that records were
+  // removed or replaced by a snapshot (TailReset).
   bool reset = false;
   // The partition that `tail` has read the line from.
   std::optional<uint64_t> partition;
-  // Why the line is probably a mistake, although it is valid; empty otherwise.
+  // A warning if the line is valid but probably a mistake; empty otherwise.
   std::string doubt;
 };
 
-// The message of an error is the fault of the line.
+// An error's message says what is wrong with the line.
 absl::StatusOr<JsonRecord> ParseJsonRecord(absl::string_view line);
 
 }  // namespace quorum::client::quorumctl

@@ -1,4 +1,4 @@
-// GrowthWatch: notices the partitions that are added to a topic while a verb follows it.
+// GrowthWatch: polls for partitions that are added to a topic while a subcommand tails it.
 //
 // Thread: the main thread.
 
@@ -21,8 +21,8 @@ class GrowthWatch {
   GrowthWatch(std::string topic, uint64_t topic_id, uint32_t partition_count)
       : topic_(std::move(topic)), topic_id_(topic_id), count_(partition_count) {}
 
-  // Returns the new partitions, and asks the cluster at most once a period. A failed lookup ends
-  // nothing, because the streams report their own failures.
+  // Returns the new partitions. Queries the cluster at most once per kPeriod. A failed lookup is
+  // ignored, because the streams report their own failures.
   std::vector<uint32_t> TakeAdded(const Session& session) {
     std::vector<uint32_t> added;
     if (clock_.Now() < look_at_) return added;

@@ -1,4 +1,5 @@
-// LogPrinter: prints the records, resets and snapshots of one partition, for `tail` and `read`.
+// LogPrinter: prints the records and snapshots of one partition, for `tail` and `read`, and its
+// resets: the notices that the records at the reader's position were removed.
 //
 // Thread: the main thread. Ownership: the command and the session must outlive the printer.
 
@@ -14,7 +15,7 @@
 
 namespace quorum::client::quorumctl {
 
-// Prints the titles of the columns, if a person reads them.
+// Prints the column headers to standard error, if that is a terminal and the output is text.
 void PrintTitle(const Reading& command, const Session& session);
 
 class LogPrinter {
@@ -25,7 +26,7 @@ class LogPrinter {
 
   void Print(const std::vector<TailRecord>& records);
   void Print(const TailReset& reset);
-  // Tells once for each snapshot that its uploaded bytes are not printed.
+  // Says once per snapshot that its bytes, which an application has uploaded, are not printed.
   void NotePiece();
   // Writes a line to standard error. The line names the partition if the command reads a topic.
   void Note(const std::string& text) const;
@@ -36,7 +37,7 @@ class LogPrinter {
   const Reading& command_;
   const PartitionName partition_;
   const Session& session_;
-  // True if the reader of the output may have a state that a reset makes invalid.
+  // True if the consumer of the output may hold state that a reset invalidates.
   bool has_position_;
   bool told_piece_ = false;
 };

@@ -1,4 +1,4 @@
-// The options that `tail` and `read` share, and the value parsers of the verbs for records.
+// The options that `tail` and `read` share, and option parsers for the subcommands on records.
 //
 // Thread: the main thread.
 

@@ -1,5 +1,5 @@
-// StallNotices tells the user that a node may be stale. Without that, the output
-// of a tail or a table would look like that of an idle log.
+// StallNotices warns the user of a stall: the node that serves a read may be stale, so the client
+// tries another. Otherwise the output of `tail` or `table` would look like that of an idle log.
 //
 // Thread: stalls arrive on the client's thread. Tell must run on the verb's thread, because a
 // write to standard error also flushes standard output.
@@ -19,12 +19,12 @@ namespace quorum::client::quorumctl {
 
 class StallNotices {
  public:
-  // A verb calls Tell at least this often.
+  // A subcommand calls Tell at least this often.
   static constexpr Duration kTellInterval = std::chrono::seconds(1);
 
   // Options for a consumer that reports its stalls here. This object must outlive it.
   ConsumerOptions OptionsFor(const Session& session);
-  // Writes a line about the newest stall, but at most one in 10 s.
+  // Prints a warning about the newest stall, at most once in 10 s.
   void Tell(const Session& session);
 
  private:

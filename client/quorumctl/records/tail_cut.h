@@ -1,7 +1,7 @@
 // The range of `tail --last` and `tail --until` in one partition. FindLast finds its start, and
-// TailCut removes the records outside of it from the events.
+// TailRangeFilter drops the records outside of it from the stream's events.
 //
-// A stream cannot make these cuts itself. It delivers a snapshot only whole, and the offset of a
+// The client must filter, because a stream delivers a snapshot only whole, and the offset of a
 // future time is not known when it opens.
 //
 // Thread: FindLast on the main thread; a TailCut on one at a time.
@@ -21,7 +21,7 @@ namespace quorum::client::quorumctl {
 
 class TailCut {
  public:
-  // `until_ms` is the time that the end stands for, if there is one.
+  // `until_ms` is the time of --until, if one was given.
   explicit TailCut(std::optional<int64_t> until_ms) : until_ms_(until_ms) {}
 
   // Leaves out the records below `first` of the snapshot that the stream begins with.
@@ -29,7 +29,8 @@ class TailCut {
   // Leaves out the records from `end` on. Of several ends, the lowest counts.
   void EndAt(Offset end);
 
-  // Returns false if the reset must not be shown, because only a part of its snapshot follows.
+  // Take tracks the stream's position, and drops records outside the range. Returns false if the
+  // reset must not be printed, because only a part of its snapshot follows.
   bool Take(const TailReset& reset);
   void Take(TailRecords* event);
   void Take(const TailProgress& event);

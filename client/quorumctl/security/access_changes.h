@@ -1,4 +1,4 @@
-// The shared parts of the verbs that change ACL entries, tokens and quotas.
+// The shared parts of the subcommands that change ACL entries, tokens and quotas.
 //
 // Thread: the main thread.
 
@@ -15,13 +15,15 @@ namespace quorum::client::quorumctl {
 
 using AccessChanges = std::vector<v1::AlterAccessRequest>;
 
+// The command that error messages suggest for checking the current state.
 inline constexpr char kLookAtAccess[] = "quorumctl access list";
 
-// Sends the changes in as few calls as possible, and waits until the nodes show them.
+// Sends the changes in as few requests as possible, and waits until the nodes have applied them.
+// `what` names the operation in error messages.
 ExitCode SendAccessChanges(const std::string& what, const AccessChanges& changes, bool dry_run,
                            const Session& session);
 
-// A verb that adds or deletes one entry.
+// A subcommand that adds or deletes one entry.
 struct AccessChange : Command {
   // Filled by Check.
   v1::AlterAccessRequest change;

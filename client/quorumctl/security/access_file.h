@@ -27,19 +27,20 @@ struct AccessFile {
   bool lists_tokens = false;
 };
 
-// Accepts any bytes. An error names the line or the entry, but not the file.
+// Safe on arbitrary input. An error names the line or the entry, but not the file.
 absl::StatusOr<AccessFile> ReadAccessFile(text::ByteSource& source);
 
 // Reads a size above 0, such as "10MiB".
 std::optional<uint64_t> ParseRate(const std::string& text);
 
-// The changes, of one entry each, that give `present` the grants and quotas of `wanted`. With
-// `prune` they delete all others. Tokens stay, because a list has no digests. Deletions come last,
-// and those of administrators at the very end, so that the caller keeps its right until then.
+// The changes, of one entry each, that give `present` the ACL entries and quotas of `wanted`. With
+// `prune` they delete all others. Tokens are untouched, because a listing lacks their hashes.
+// Deletions come last, those of administrators at the very end, so that the caller stays authorized
+// until then.
 std::vector<v1::AlterAccessRequest> PlanAccess(const AccessLists& wanted,
                                                const AccessLists& present, bool prune);
 
-// The words after "quorumctl" that make a change of one entry: "access grant cn:shop write orders".
+// The quorumctl arguments for a change of one entry: "access grant cn:shop write orders".
 std::string ChangeWords(const v1::AlterAccessRequest& change);
 
 }  // namespace quorum::client::quorumctl

@@ -13,37 +13,38 @@
 
 namespace quorum::client::quorumctl {
 
-// PEM text. The key is PKCS#8, which all five languages read.
+// PEM text. The key is PKCS#8, which the clients in all five languages can read.
 struct KeyPair {
   std::string certificate;
   std::string key;
 };
 
-// The owner of a certificate.
+// The subject of a certificate.
 struct Holder {
   // The name of a client. Empty: a node.
   std::string client = {};
-  // 0: all nodes.
+  // The node id; 0 for a certificate that all nodes share.
   int32_t node = 0;
   // The DNS names and IP addresses of a node. Empty: those of the certificate that is renewed.
   std::vector<std::string> hosts = {};
 };
 
-// The holder's folder and common name: "node-1", "nodes", or the name of the client.
+// The holder's directory and common name: "node-1", "nodes", or the name of the client.
 std::string HolderName(const Holder& holder);
 
 class Authority {
  public:
-  // Makes a CA for ten years. Its certificate remembers the cluster.
+  // Creates a CA that is valid for ten years. Its certificate has the cluster id in a URI SAN.
   static KeyPair Make(const std::string& cluster_id);
 
-  // The certificates may be several, as in the change of a CA. That of the key counts.
+  // Loads a CA. `pair.certificate` may be a bundle, as during a CA rotation; the certificate that
+  // matches the key is used.
   static absl::StatusOr<Authority> Of(const KeyPair& pair);
 
   // Empty for a CA that another program has made.
   const std::string& cluster_id() const { return cluster_id_; }
 
-  // The certificate ends after `days`, or with the CA. A node needs a cluster id.
+  // The certificate expires after `days`, at the latest with the CA. A node needs cluster_id().
   KeyPair Issue(const Holder& holder, int32_t days) const;
 
  private:

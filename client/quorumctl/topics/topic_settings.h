@@ -1,4 +1,4 @@
-// Topic settings: turns --config as people type it into the plain values that the API takes.
+// Topic settings: converts --config values with units, such as 7d, into the API's plain numbers.
 //
 // Thread: the main thread.
 
@@ -20,11 +20,11 @@ Option& DeclareSettings(Options& options, TopicConfig* settings);
 // be parsed stays as it is, and the controller refuses it.
 std::string SettingValue(const std::string& name, const std::string& value);
 
-// Advice about the first duration or size in `settings` that cannot be read; empty if there is
-// none. The refusal of the controller names no units, because the API has none.
+// A hint about the first duration or size in `settings` that cannot be parsed; empty if there is
+// none. The controller's error names no units, because the API has none.
 std::string UnitAdvice(const TopicConfig& settings);
 
-// Explains a failed change that has sent these settings, and returns its exit code. `action` is
+// Prints the error of a request with these settings, and returns the exit code. `action` is
 // "create" or "alter".
 ExitCode FailSettings(const std::string& action, const std::string& topic, const Error& error,
                       const TopicConfig& settings, const Session& session);

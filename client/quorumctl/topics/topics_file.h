@@ -1,4 +1,4 @@
-// The file of `quorumctl topic apply`, and what it asks of one topic:
+// The file of `quorumctl topic apply`, and the action that it requires for each topic:
 //
 //   {"topics": [{"name": "a", "partitions": 3, "replicas": 3, "config": {"retention.ms": "7d"}}]}
 //
@@ -21,13 +21,14 @@ namespace quorum::client::quorumctl {
 
 inline constexpr size_t kTopicsFileBytesMax = size_t{4} << 20;
 
-// Accepts any bytes. Settings have the plain values of the API in the result. The message of an
+// Safe on arbitrary input. In the result, settings are converted to the API's plain numbers. An
 // error names the line or the topic, but not the file.
 absl::StatusOr<std::vector<TopicSpec>> ReadTopicsFile(text::ByteSource& source);
 
 enum class TopicStep { kKeep, kCreate, kAlter };
 
-// `present` is the topic of that name. Fails if the cluster would refuse the step, or if the topic
+// `present` is the existing topic of that name. `format_level` is the cluster's feature version,
+// like Kafka's metadata.version. Fails if the cluster would reject the step, or if the topic
 // differs in something that cannot change.
 absl::StatusOr<TopicStep> PlanTopicStep(const TopicSpec& wanted,
                                         const std::optional<Topic>& present, uint32_t format_level);

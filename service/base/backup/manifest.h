@@ -8,9 +8,10 @@
 //   partition end=977 epoch=3 bytes=512 records=60 crc=17 next=62 last_epoch=3 token=HEX
 //   sha256=HEX
 //
-// The first partition has a part from an earlier backup. The second one is not complete yet. The
-// last line is the digest of all lines before it, each with a line feed as its end. A manifest
-// without a line `earlier` has version 1, so that older programs can restore it.
+// A partition's records are in one or more files, its parts. Here the first partition has a part
+// from an earlier backup. The second one is not complete yet. The last line is the digest of all
+// lines before it, each with a line feed as its end. A manifest without a line `earlier` has
+// version 1, so that older programs can restore it.
 //
 // Thread: plain values and pure functions.
 
@@ -32,7 +33,7 @@
 namespace quorum {
 
 inline constexpr char kManifestName[] = "manifest";
-// The next manifest, while ReplaceFile writes it.
+// The temporary file of the next manifest, which ReplaceFile writes and then renames.
 inline constexpr char kPartialManifestName[] = "manifest.partial";
 
 // True if a backup writes a file of this name.
@@ -51,21 +52,21 @@ struct BackupPart {
   Digest digest = {};
 };
 
-// How much of a partition its newest file holds.
+// The checkpoint of a partition's copy: how much its newest file holds.
 struct CopyState {
   uint64_t bytes = 0;
   uint64_t records = 0;
   // The CRC-32C of these bytes, so that a resumed backup does not build on damaged ones.
   uint32_t crc = 0;
-  // Where reading continues: at the token, or at the offset if that is empty.
+  // Where reading resumes: at the resume token of the Read RPC, or at the offset if that is empty.
   Offset next = {};
   std::string token = {};
-  // The epoch that belongs to that position; 0 if it is not known.
+  // The leader epoch at that position; 0 if it is not known.
   Epoch last_epoch = {};
 };
 
 struct BackupPartition {
-  // The files stand for the records below this offset. None of them has a higher epoch.
+  // The files cover the log below this offset. No record in them has a higher leader epoch.
   Offset end;
   Epoch epoch;
   CopyState copied = {};
@@ -92,7 +93,8 @@ struct BackupManifest {
   bool all = false;
   // With `all`: true if topics were left out because they could not be read.
   bool lacks_topics = false;
-  // True if the ends are those of any replica, so acknowledged records may be missing.
+  // True if the end offsets may come from a lagging replica, so acknowledged records may be
+  // missing.
   bool stale = false;
 
   bool complete() const;
@@ -101,9 +103,9 @@ struct BackupManifest {
 // The name of the newest file of a partition.
 std::string RecordsFileName(const BackupTopic& topic, size_t index);
 
-// Accepts any bytes, also with a byte order mark, CRLF, or blank space at the end. Time and memory
-// are linear in their number, and nothing nests. The message of an error continues a sentence that
-// begins with the name of the file.
+// Safe on arbitrary input: time and memory are linear in its size, without recursion. Tolerates a
+// byte order mark, CRLF and trailing whitespace. An error's message is meant to follow the name of
+// the file.
 absl::StatusOr<BackupManifest> ParseManifest(absl::string_view text);
 
 // Fails if no manifest begins with `text`, which must hold the first line or 64 bytes. So a caller

@@ -2,14 +2,14 @@
 // cluster id.
 //
 // A cluster id is only a name. If all disks are lost and the cluster is bootstrapped again, its
-// clients still hold offsets and producers of the old logs. So the first controller of a cluster
-// draws a number, and the ids of topics and of producers without a name count up from there. The
-// bootstrap id 481726395 gives its first topic the id 4817263950000002. A client that names its
-// topic id is therefore refused by every other bootstrap of the cluster, as by a topic that was
-// created again.
+// clients still hold offsets and producer ids of the old logs. So the first controller of a cluster
+// picks a random number, and the ids of topics and of unnamed producers count up from there. The
+// bootstrap id 481726395 gives its first topic the id 4817263950000002. A request with a topic id
+// is therefore rejected by every other bootstrap of the cluster, as if the topic had been deleted
+// and created again.
 //
-// A cluster that was bootstrapped below format level 2 has the number 0, so its first topic has the
-// id 2.
+// A cluster that was bootstrapped below format level 2 (the cluster's feature version, like Kafka's
+// metadata.version) has the number 0, so its first topic has the id 2.
 //
 // Thread: constants and pure functions.
 

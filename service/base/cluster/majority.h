@@ -1,5 +1,5 @@
-// How close a partition is to the loss of its majority. The page /stoppable, readiness, the
-// metrics, `quorumctl status` and `node prepare-stop` all use these rules, so they cannot disagree.
+// How close a partition is to the loss of its majority. The HTTP endpoint /stoppable, readiness,
+// the metrics, `quorumctl status` and `node prepare-stop` all use these rules, so they agree.
 //
 // Thread: a plain value.
 
@@ -12,11 +12,12 @@ namespace quorum {
 
 struct VoterCount {
   size_t majority() const { return voters / 2 + 1; }
-  // The voters alone do not tell: when a lost disk is replaced, its voter is removed first.
+  // The intended number of voters. `voters` may be lower: when a lost disk is replaced, its voter
+  // is removed first.
   size_t whole() const { return std::max(voters, assigned); }
 
   bool IsShortOfVoters() const { return sound < whole(); }
-  // Also true if the majority is lost already.
+  // Under-replicated, with no healthy voter to spare. Also true if the majority is lost already.
   bool IsAtLastMajority() const { return IsShortOfVoters() && NeedsVoter(/*is_weak=*/false); }
 
   // Whether no majority remains if one of the counted voters stops. A degraded voter still votes,
@@ -24,9 +25,10 @@ struct VoterCount {
   bool NeedsVoter(bool is_weak) const { return (is_weak ? sound + weak : sound) <= majority(); }
 
   size_t voters = 0;
-  // The size of the assignment; 0 if it is unknown.
+  // The number of replicas that the controller has assigned; 0 if it is unknown.
   size_t assigned = 0;
-  // The healthy and the degraded voters (service/raft/soundness.h). The others are missing.
+  // The healthy (`sound`) and the degraded (`weak`, such as lagging or short of disk space) voters;
+  // see service/raft/soundness.h. The others are unavailable.
   size_t sound = 0;
   size_t weak = 0;
 };

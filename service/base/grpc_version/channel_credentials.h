@@ -1,4 +1,4 @@
-// The credentials with which a channel dials TLS.
+// The TLS credentials of a gRPC client channel.
 //
 // Thread: any.
 
@@ -15,13 +15,14 @@
 
 namespace quorum::grpc_version {
 
-// Judges the names of a server whose chain is verified. An error's message becomes part of the
-// status of the calls. It runs on any thread, as long as a channel has the credentials.
+// Checks the names in a server's certificate, after its chain is verified. An error's message
+// becomes part of the status of the calls. It runs on any thread, as long as a channel has the
+// credentials.
 using ServerCheck = std::function<absl::Status(const tls::Names&)>;
 
-// `files` must have passed their checks. Without authorities the system's CAs count, and without a
-// certificate the client shows none. `check` replaces the check of the host name, unless it is
-// empty.
+// `files` must be validated. If they have no CA certificates, the system's trust store is used; if
+// they have no certificate, the client presents none. `check` replaces hostname verification,
+// unless it is empty.
 std::shared_ptr<grpc::ChannelCredentials> TlsChannelCredentials(const tls::TlsFiles& files,
                                                                 ServerCheck check);
 

@@ -1,4 +1,4 @@
-// Reads what TLS has proved about the caller of a server.
+// Reads whether a server call came over TLS, and the names in its verified client certificate.
 //
 // Thread: any, while the call lives.
 

@@ -1,4 +1,4 @@
-// Takes over the lines that gRPC and protobuf log through Abseil.
+// Redirects the lines that gRPC and protobuf log through Abseil.
 //
 // Thread: any. The receiver runs on the thread that logs.
 
@@ -9,7 +9,7 @@
 namespace quorum::grpc_version {
 
 struct GrpcLogLine {
-  // A constant.
+  // The source file, in static storage.
   const char* file;
   int line;
   bool is_error;
@@ -18,7 +18,7 @@ struct GrpcLogLine {
 
 using GrpcLogReceiver = void (*)(const GrpcLogLine&);
 
-// Null gives the lines back to standard error.
+// Null restores logging to standard error.
 void RouteGrpcLog(GrpcLogReceiver receiver);
 
 }  // namespace quorum::grpc_version

@@ -1,4 +1,4 @@
-// Settings of gRPC that have no public name.
+// Settings of gRPC for which its public headers have no constant.
 //
 // Thread: UseSystemResolver before any other thread starts.
 
@@ -16,8 +16,8 @@ inline constexpr char kPingTimeoutMsArgument[] = "grpc.http2.ping_timeout_ms";
 // The entry of the environment that UseSystemResolver has added; null if it has added none.
 inline const char* added_resolver_variable = nullptr;
 
-// Makes gRPC resolve names with getaddrinfo, unless the user has chosen a resolver. Its own,
-// c-ares, misreads a hosts file in which an address stands on two lines. Only a program may call
+// Makes gRPC resolve names with getaddrinfo, unless the user has chosen a resolver. Its default,
+// c-ares, misreads a hosts file in which an address appears on two lines. A library must not call
 // this, because it changes the whole process.
 inline void UseSystemResolver() {
   static char variable[] = "GRPC_DNS_RESOLVER=native";

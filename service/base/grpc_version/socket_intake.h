@@ -30,10 +30,10 @@ class TcpServerFdHandler;
 namespace quorum::grpc_version {
 
 struct ServerTls {
-  // Returns checked files, for each connection. Another pointer than before gives a new TLS
-  // context, which resumes no earlier session.
+  // Called for each connection; returns the validated certificate, key and CAs. A changed pointer
+  // creates a new TLS context, which resumes no earlier session.
   std::function<std::shared_ptr<const tls::TlsFiles>()> files;
-  // Otherwise a client may come without a certificate. A certificate is verified in any case.
+  // If false, a client certificate is optional. One that is presented is always verified.
   bool requires_certificate = false;
 };
 
@@ -46,10 +46,11 @@ class SocketIntake {
   SocketIntake(const SocketIntake&) = delete;
   SocketIntake& operator=(const SocketIntake&) = delete;
 
+  // Sets the channel argument through which gRPC stores the handler.
   void Announce(grpc::ChannelArguments* arguments);
-  // Returns false if gRPC refuses the files.
+  // Adds the port. Returns false if gRPC rejects the TLS files.
   bool AddTo(grpc_server* server);
-  // gRPC owns `socket` from now on. It must not block.
+  // gRPC takes ownership of `socket`, which must be non-blocking.
   void Take(int listener, int socket);
 
  private:
@@ -57,7 +58,7 @@ class SocketIntake {
   grpc_server_credentials* MakeCredentials();
 
   const ServerTls tls_{};
-  // The files that gRPC has.
+  // The TLS files that gRPC has loaded last.
   std::shared_ptr<const tls::TlsFiles> given_;
   // Owned by the server.
   grpc_core::TcpServerFdHandler* handler_ = nullptr;

@@ -1,4 +1,5 @@
-// Finds the faults of a JSON text that nlohmann::json::parse hides or does not limit.
+// Finds the errors in a JSON text that nlohmann::json::parse hides or does not limit: where the
+// syntax is wrong, duplicate members, too deep nesting, and too many values.
 //
 // Thread: a pure function.
 
@@ -17,7 +18,7 @@ struct JsonDefect {
   enum class Kind { kSyntax, kRepeatedMember, kTooDeep, kTooManyValues };
 
   Kind kind = Kind::kSyntax;
-  // For kSyntax. It counts from 1, and lies behind the text if that ends too early.
+  // For kSyntax: the byte position, from 1. It is past the end if the text is truncated.
   size_t position = 0;
   // The repeated member, or the top-level member in which the values exceed their limit.
   std::string member = {};
@@ -27,8 +28,9 @@ struct JsonDefect {
 std::optional<JsonDefect> CheckJson(absl::string_view text, size_t depth_max,
                                     size_t values_max = SIZE_MAX);
 
-// Replaces tabs and line breaks outside of strings by spaces. For a syntax error, the parser makes
-// several copies of all text after the last string, with eight bytes for each control character.
+// Replaces tabs and line breaks outside of strings by spaces. That bounds memory: for a syntax
+// error, the parser makes several copies of all text after the last string, with eight bytes for
+// each control character.
 std::string WithPlainBlanks(absl::string_view text);
 
 }  // namespace quorum

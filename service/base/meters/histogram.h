@@ -24,12 +24,12 @@ class Histogram {
   static constexpr size_t kBounds = 19;
   static constexpr Duration kFirstBound = std::chrono::microseconds(125);
 
-  // The longest duration that the bucket takes.
+  // The inclusive upper bound of the bucket.
   static constexpr Duration Bound(size_t bucket) { return kFirstBound * (int64_t{1} << bucket); }
 
   // The values of one or more histograms at one moment.
   struct Counts {
-    // Each value is in one bucket only.
+    // Not cumulative: each value is in one bucket only.
     std::array<uint64_t, kBounds + 1> buckets{};
     double seconds = 0;
 
