@@ -1,4 +1,5 @@
-// Balance: the arithmetic that spreads partitions over members (docs/internals/lead.md, "Balance").
+// The sticky assignor that spreads partitions over the members of a group (docs/internals/lead.md,
+// "Balance"). A standby is a member that reads a partition so that it can take over quickly.
 //
 // Thread: a pure function.
 
@@ -14,7 +15,7 @@ namespace quorum::lead {
 struct Assignment {
   std::optional<size_t> owner = std::nullopt;
   std::optional<size_t> standby = std::nullopt;
-  // The member to which an earlier plan is moving the partition. It has begun to read.
+  // The member to which an earlier rebalance is moving the partition. It is already catching up.
   std::optional<size_t> successor = std::nullopt;
   // The partition must stay with its owner.
   bool pinned = false;

@@ -1,11 +1,11 @@
 // Coordinator: decides which member of a group owns which partition of one topic.
 //
-// It only decides whose turn it is. Safety lies in the log of each partition, where a grant is a
-// record that binds a producer name to the new owner, and so fences the previous one. So the state
-// is in memory, and a new coordinator rebuilds it from the claims of the members.
+// Safety does not depend on it, but on the log of each partition, where a grant is a record that
+// binds a producer name to the new owner, and so fences the previous one. So the state is in
+// memory, and a new coordinator rebuilds it from the grants that rejoining members report (claims).
 //
 // A coordinator lives for one leadership of partition 0: one node, one epoch. It has no thread,
-// clock or socket. Step changes its state and lists effects, and the caller carries them out.
+// clock or socket. Step changes its state and returns the I/O to do (effects) to the caller.
 //
 // Thread: one at a time.
 
@@ -27,9 +27,9 @@ namespace quorum::lead {
 
 class Coordinator {
  public:
-  // This node has led partition 0 in the present epoch since `leads_since` or longer. A bound
-  // partition that nobody claims is free one timeout after that moment. So keep the coordinator for
-  // the whole epoch, also without members: it is small then, and wants no wake-up.
+  // This node has led partition 0 in the present epoch since `leads_since` or longer. A granted
+  // partition that nobody claims is free one session timeout after that moment. So keep the
+  // coordinator for the whole epoch, also without members: it is small then, and needs no timer.
   Coordinator(uint32_t partition_count, const Settings& settings, MonoTime leads_since);
 
   Coordinator(const Coordinator&) = delete;

@@ -1,6 +1,6 @@
-// Everything that a coordinator (coordinator.h) asks its caller to do. The messages of one stream
-// must reach the member in the order of their effects, and none may be left out while the stream
-// goes on.
+// The outputs (effects) of the group coordinator's state machine (coordinator.h), which its caller
+// executes. The messages of one stream must reach the member in the order of their effects, and
+// none may be left out while the stream goes on.
 //
 // Thread: plain values.
 
@@ -64,13 +64,13 @@ struct EndStream {
   enum class Reason {
     // After Leave: the member owns nothing any more.
     kLeft,
-    // Another instance has taken the member's id.
+    // Another process (instance) has taken the member's id.
     kReplaced,
     // The same instance has joined on another stream.
     kSuperseded,
-    // No heartbeat has come for the timeout.
+    // No heartbeat has come within the session timeout.
     kExpired,
-    // The timeout or the grace time has changed. The member learns them by joining again.
+    // The session timeout, grace period or partition count has changed. The member must rejoin.
     kSettingsChanged,
     // kMembersMax and kGroupsMax.
     kTooManyMembers,
@@ -83,13 +83,14 @@ struct EndStream {
 // --- To partitions. Each call must be answered, at the latest soon after its deadline.
 
 // Begins a ReadIndex round on partition 0. It confirms the leadership only if this node still leads
-// in the epoch for which the coordinator was made. At most one is out at a time.
+// in the epoch for which the coordinator was made. At most one is in flight.
 struct ConfirmLeadership {
   uint64_t round = 0;
   MonoTime deadline;
 };
 
-// Goes to the leader of each partition, and is about the producer name `group`.
+// Asks the leader of each partition to look up or replace the binding of the producer name `group`:
+// the log record that says which producer may write under that name, and fences earlier ones.
 struct BindingsCall {
   struct Entry {
     uint32_t partition = 0;

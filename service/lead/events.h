@@ -1,4 +1,6 @@
-// Everything that can happen to a coordinator (coordinator.h).
+// The inputs of the group coordinator's state machine (coordinator.h). A member's `instance` is the
+// random id of its process, and its `claims` are the partition grants that it held before it
+// joined.
 //
 // The caller has checked the messages of members: ids and names have allowed lengths, the instance
 // is not 0, each partition exists, no claim is named twice, and Join is the first message of its
@@ -52,10 +54,10 @@ struct Leave {
 struct StreamGone {
   enum class Cause {
     // The node that holds the member's own connection has seen the member close it. The member has
-    // the grace time to return.
+    // the grace period (Settings::grace) to reconnect.
     kClosedByMember,
-    // Anything else: a lost relay, a node that stops, a full queue, an expired token, a bad
-    // message. This proves nothing about the member, so it has the rest of its timeout.
+    // Anything else: a lost proxy node, a node that stops, a full queue, an expired token, a bad
+    // message. This proves nothing about the member, so it has the rest of its session timeout.
     kInterrupted,
   };
   StreamId stream = 0;
@@ -70,8 +72,9 @@ struct RoundEnded {
   bool proved = false;
 };
 
-// Answers BindingsCall. An answer may come in parts, such as one for each node, so that a slow node
-// delays only its own partitions. Each partition of the call must be in exactly one part.
+// Answers BindingsCall (which producer may write to each partition). An answer may come in parts,
+// such as one for each node, so that a slow node delays only its own partitions. Each partition of
+// the call must be in exactly one part.
 struct BindingsReported {
   struct Entry {
     uint32_t partition = 0;

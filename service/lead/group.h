@@ -1,11 +1,14 @@
-// Group: the members of one name and the partitions that they share (docs/internals/lead.md).
+// Group: the coordinator's state machine for one group of writers, whose members share a topic's
+// partitions as in a consumer group (docs/internals/lead.md). A member owns a partition through a
+// binding: a log record that fences the previous owner. Claims are the grants of ownership that a
+// member reports when it rejoins. A round is a ReadIndex round; the timeout is the session timeout.
 //
-// A handler only changes the state, and marks the partitions and members that it concerns. Finish
-// then computes a new assignment (plan) if that is due, advances the marked partitions, and lists
-// the effects. So a step costs what it changes. Only a plan and the check that comes once per
-// timeout walk all partitions.
+// A handler only changes the state, and marks the partitions and members that it concerns as dirty.
+// Finish then computes a new assignment (plan) if that is due, advances the marked partitions, and
+// lists the I/O to do (effects). So a step costs what it changes. Only a plan and the check that
+// comes once per timeout walk all partitions.
 //
-// group.cc has the course of a step, group_members.cc the lifecycle of a member,
+// group.cc has the sequence of a step, group_members.cc the lifecycle of a member,
 // group_partitions.cc that of a partition, and group_plan.cc who should own what.
 //
 // Thread: that of the coordinator.
@@ -43,7 +46,7 @@ class Group {
   void On(Member* member, const StreamGone& gone);
   void On(const BindingsReported& reported);
   void OnRoundProved();
-  // The members have been told `before`.
+  // `before` holds the settings that the members know.
   void OnSettingsChanged(const Settings& before);
   void Grow(uint32_t partition_count);
 
@@ -53,7 +56,7 @@ class Group {
 
   const std::string& name() const { return name_; }
   bool empty() const { return members_.empty(); }
-  // The group is empty, and no former member may still act.
+  // The group is empty, and the leases of all former members have expired.
   bool MayBeForgotten() const { return empty() && now() >= guarded_until_; }
 
   uint64_t version() const { return version_; }
@@ -72,7 +75,7 @@ class Group {
   // Marks the member, so that Finish sends what the caller adds.
   Outbox& OutboxOf(Member* member);
   void Flush(Member* member);
-  // Each `patience` failures of an entry double the time that the call may take.
+  // The call's timeout doubles with every `patience` failures of an entry.
   void FlushCall(BindingsCall* call, int patience);
 
   // group_members.cc
@@ -94,13 +97,13 @@ class Group {
   void AdvanceFree(uint32_t partition);
   void AdvanceOwned(uint32_t partition);
   void GrantOrFree(uint32_t partition);
-  // Both arrange for the next Advance if they return false.
+  // For `phase_deadline` and `waits_until`. Both schedule the next Advance if they return false.
   bool HasTurn(uint32_t partition);
   bool HasWaited(uint32_t partition);
   void Own(uint32_t partition, Member* member);
   // The owner has released the partition.
   void Free(uint32_t partition);
-  // The owner has not released it, and may still act.
+  // The owner has not released it, and its lease may still be valid.
   void Take(uint32_t partition);
   void SetReader(uint32_t partition, Member* reader);
   // Adds the partition to the call of the present step.
@@ -113,7 +116,7 @@ class Group {
 
   // group_plan.cc
   void PlanNow() { plan_at_ = now(); }
-  // Lets the changes of the next moments share the plan.
+  // Delays the plan briefly, so that several changes share one rebalance.
   void PlanSoon();
   void Plan();
   void Settle();
@@ -122,14 +125,14 @@ class Group {
   TopicState* const topic_;
   std::map<std::string, Member> members_;
   std::vector<PartitionState> slots_;
-  // The first timeout of this leadership has passed.
+  // The first timeout of this leadership, in which earlier owners may reclaim, has passed.
   bool settled_ = false;
   uint64_t version_ = 0;
 
   MonoTime plan_at_ = kNever;
   MonoTime review_at_ = kNever;
   MonoTime check_at_ = kNever;
-  // The latest `turn` of a partition that was taken.
+  // The latest `phase_deadline` that ForceRevoke has set. The group must be kept until then.
   MonoTime guarded_until_ = MonoTime::min();
   // Partitions to advance at a time, and after the next ReadIndex round. Entries may be out of
   // date.

@@ -1,5 +1,7 @@
 // The state of a group (group.h): its members, its partitions, and what it shares with the other
-// groups of its topic.
+// groups of its topic. A binding is the log record that makes a member a partition's writer and
+// fences the previous one. A claim is a grant of ownership that a member reports when it rejoins. A
+// plan is a rebalance. The timeout is the session timeout.
 //
 // Thread: plain values.
 
@@ -48,28 +50,28 @@ struct Member {
   std::string id;
   uint64_t instance = 0;
   std::string address;
-  // The latest instances that had this id before. They may wake up and try to return.
+  // The latest instances (processes) that had this id before. They may return as zombies.
   std::deque<uint64_t> replaced;
 
   std::optional<StreamId> stream;
   // The present stream has got Joined. No other message is sent before that.
   bool joined_sent = false;
   bool leaving = false;
-  // Joined waits for this ReadIndex round, and until `claims_until` for the leaders of `claims`.
+  // Joined waits for this ReadIndex round, and until `claims_until` for `claims` to be verified.
   uint64_t join_round = 0;
   std::map<uint32_t, Claim> claims;
   MonoTime claims_until = kNever;
 
   // The heartbeats that wait for their ReadIndex rounds.
   std::deque<PendingHeartbeat> pending_heartbeats;
-  // Then the member loses everything.
+  // When the session expires, and the member loses its partitions.
   ConfirmedDeadline expiry;
-  // No Joined or Alive that was sent so far lets the member act beyond this moment.
+  // The latest end of any lease that a Joined or Alive (heartbeat response) has given the member.
   MonoTime acts_until;
 
-  // The last plan has counted with the member as it is now.
+  // The last plan has included the member in its current state.
   bool planned = false;
-  // A free partition waits until the member has been sent Joined.
+  // A free partition is assigned to the member, and waits until it has been sent Joined.
   bool inherits = false;
 
   // The partitions whose `owner` or `reader` it is.
@@ -97,28 +99,28 @@ struct PartitionState {
   // The newest committed binding of the group's name. Absent if the name is not bound.
   std::optional<NameHolder> binding;
   Offset data_end;
-  // The call whose answer counts; 0 if there is none.
+  // The id of the BindingsCall in flight; 0 if there is none.
   uint64_t call = 0;
   // The calls that have failed since the partition last had an owner.
   int failures = 0;
 
   // Set in kOwned and kRevoked.
   Member* owner = nullptr;
-  // The plan: who should own the partition, and who should follow that member.
+  // The plan: who should own the partition, and who should be its hot standby.
   Member* target = nullptr;
   Member* standby = nullptr;
-  // The member that was told to read the partition, and whether it has answered.
+  // The member that was told to read the partition, and whether it has sent Ready.
   Member* reader = nullptr;
   bool ready = false;
 
-  // This coordinator has neither bound the partition nor seen an owner go.
+  // This coordinator has neither bound the partition nor seen an owner lose it.
   bool claimable = true;
   // An owner from before this leadership may still come with its claim.
   bool reserved = true;
 
-  // The end of the phase: in kFree the binding, in kBound the grant, in kRevoked the loss.
+  // When to bind (in kFree), to send the grant (in kBound), or to revoke by force (in kRevoked).
   ConfirmedDeadline turn;
-  // In kFree the end of the pause after a failed call, in kOwned that of the wait for Ready.
+  // In kFree the end of the backoff after a failed call, in kOwned that of the wait for Ready.
   MonoTime waits_until = MonoTime::min();
 
   // Whether the binding is a grant for this instance.
@@ -132,15 +134,16 @@ struct PartitionState {
 struct TopicState {
   Settings settings;
   MonoTime now;
-  // The end of the first timeout of this leadership.
+  // The end of the first timeout of this leadership. Until then earlier owners may reclaim.
   ConfirmedDeadline settling;
   ReadIndexRounds proofs;
   // Of the present step.
   Effects effects = {};
   std::map<StreamId, std::pair<Group*, Member*>> streams = {};
   uint64_t last_call = 0;
-  // Counts the changes of all descriptions. `names_version` is its value at the last change that
-  // all of them show: the topic grew, or a group got its first member or lost its last one.
+  // Counts the changes to the result of Describe, over all groups. `names_version` is its value at
+  // the last change that all of them show: the topic grew, or a group got its first member or lost
+  // its last one.
   uint64_t version = 0;
   uint64_t names_version = 0;
 };

@@ -1,4 +1,5 @@
-// The state of a group as its coordinator knows it, for DescribeOwners, WatchOwners and metrics.
+// The members of a group and their partitions, as the group coordinator knows them, for
+// DescribeOwners, WatchOwners and metrics.
 //
 // Thread: plain values.
 

@@ -1,5 +1,5 @@
-// ReadIndexRounds: the rounds by which a coordinator confirms that its node still leads partition 0
-// (docs/internals/lead.md, "ReadIndex"). All groups of a topic share them.
+// ReadIndexRounds: the rounds by which a group coordinator confirms that its node still leads
+// partition 0 (docs/internals/lead.md, "ReadIndex"). All groups of a topic share them.
 //
 // Thread: plain values.
 
@@ -23,9 +23,9 @@ class ReadIndexRounds {
   // True if this round or a later one has confirmed the leadership.
   bool Covers(uint64_t round) const { return round <= proved_; }
 
-  // Begins the next round, if one is due and none is out.
+  // Begins the next round, if one is due and none is in flight.
   std::optional<ConfirmLeadership> Begin(MonoTime now, Duration limit);
-  // Returns whether more rounds are covered now. A failed round is repeated after a pause.
+  // Returns whether more rounds are covered now. A failed round is repeated after a backoff.
   bool End(uint64_t round, bool proved, MonoTime now);
 
   // Nobody waits for a round any more.

@@ -1,4 +1,4 @@
-// The values that the events and the effects of the coordinator share.
+// Types shared by the inputs (events.h) and outputs (effects.h) of the group coordinator.
 //
 // Thread: plain values.
 
@@ -16,31 +16,32 @@ namespace quorum::lead {
 
 inline constexpr size_t kMembersMax = 1000;
 inline constexpr size_t kGroupsMax = 100;
-// A node does not take a close after a long silence for the member's own, so a live member must
-// never be silent for long.
+// A node treats a stream that closes after a long silence as a keepalive failure, not as closed by
+// the member. So heartbeats must be much more frequent than the keepalive timeout.
 inline constexpr Duration kHeartbeatIntervalMax = std::chrono::milliseconds(2500);
 
 // The caller numbers the streams of members, and uses no number twice.
 using StreamId = uint64_t;
 
-// The topic's `lead.timeout.ms`, `lead.grace.ms` and `lead.standbys`.
+// The topic's `lead.timeout.ms` (session timeout), `lead.grace.ms` (time to reconnect after a
+// member closes its stream) and `lead.standbys`.
 struct Settings {
   Duration timeout = std::chrono::seconds(10);
   Duration grace = std::chrono::milliseconds(300);
   bool standbys = false;
-  // The topic was restored. Its logs then lack the bindings of owners that may still act.
+  // The topic was restored. Its logs may then lack the grants of owners whose leases still run.
   bool restored = false;
 
   Duration heartbeat_interval() const { return std::min(timeout / 10, kHeartbeatIntervalMax); }
-  // True: a partition that was not released gets no owner while the last one may still act.
+  // True: a partition that was not released gets no owner until the last one's lease has expired.
   bool leases() const { return grace >= timeout; }
 };
 
-// One grant of one partition.
+// A member's ownership of one partition. `token` is the fencing token: the grant record's offset.
 struct Holding {
   uint32_t partition = 0;
   Offset token;
-  // Compared only in claims.
+  // The grant record's epoch. Compared only when a rejoining member reports what it owns.
   Epoch leader_epoch = {};
 
   friend bool operator==(const Holding& a, const Holding& b) {

@@ -1,7 +1,7 @@
 // Soundness is the health of a voter: whether the majority of its partition could rely on it now,
-// and if not, why. The leader's shard judges it (service/shard/peers/voter_health.h). `quorumctl
-// status`, the health
-// of a node and the placement of replicas all use that one judgement. No rule of the protocol does.
+// and if not, why. The leader computes it (service/shard/peers/voter_health.h). `quorumctl status`,
+// node health and the placement of replicas all use that one value. The Raft protocol itself does
+// not.
 //
 // Thread: plain values.
 
@@ -12,12 +12,13 @@ namespace quorum::raft {
 enum class Soundness {
   kSound,
 
-  // A replica in one of these states is *missing*: the partition has to do without it.
+  // A replica in one of these states is *missing*: it does not fetch, is being rebuilt after losing
+  // its data, or loads a snapshot. The partition has to do without it.
   kSilent,
   kRefilling,
   kLoading,
 
-  // A replica in one of these states is degraded (IsWeak). It still counts for the leader's
+  // A replica in one of these states is degraded (IsDegraded). It still counts for the leader's
   // CheckQuorum, but appends or the next election would wait for it if the majority needed it.
   kNoRoom,
   kRolledBack,
@@ -35,7 +36,7 @@ inline bool IsWeak(Soundness soundness) {
   return soundness != Soundness::kSound && !IsMissing(soundness);
 }
 
-// For people; completes "the replica".
+// Human-readable text, to follow the words "the replica".
 inline const char* Explain(Soundness soundness) {
   switch (soundness) {
     case Soundness::kSound:

@@ -1,10 +1,11 @@
-// ConnectionAges tells when a stream must end so that the age of its connection never ends it.
+// ConnectionAges computes a deadline for a stream, so that gRPC's maximum connection age never cuts
+// it off.
 //
-// On the client port of a node with TLS, gRPC asks a client for a new connection at
-// --connection-age-ms, give or take a tenth, and closes the old one kConnectionGrace later. A
-// handler cannot tell that close from one by the client, but a member of Lead loses its partitions
-// only by the second kind. So the node ends such a stream itself, in time. gRPC does not tell the
-// age of a connection, so the acceptor notes it here.
+// On the client port of a node with TLS, gRPC sends GOAWAY at --connection-age-ms (with 10%
+// jitter), and closes the connection kConnectionGrace later. A handler cannot tell that close from
+// one by the client, but only a close by the client may cost a group member (LeadService) its
+// partitions. So the node ends such a stream itself, in time. gRPC does not expose the age of a
+// connection, so the acceptor records it here.
 //
 // Thread: any.
 
@@ -32,7 +33,7 @@ class ConnectionAges {
 
   // A connection from this HOST:PORT begins.
   void Note(const std::string& address);
-  // Returns the end of a stream that begins now. An unknown connection counts as an old one.
+  // Returns the deadline of a stream that begins now. An unknown connection counts as an old one.
   MonoTime EndOfStream(const std::string& address) const;
 
  private:

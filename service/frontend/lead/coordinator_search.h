@@ -1,9 +1,9 @@
-// Finds the coordinator of a topic, which is the leader of its partition 0, and gives it a stream
-// or a DescribeOwners call: directly on this node, and through a relay or a forwarded call on
-// another.
+// Routing for Lead, the API that assigns a topic's partitions to the members of a group of writers.
+// Passes a stream or a DescribeOwners call to the topic's coordinator, which is the leader of its
+// partition 0: directly if that is this node, and otherwise by proxying it.
 //
-// A stream stays with the first coordinator that takes it. After that one's end the client must
-// call again, because only a member knows its claims.
+// A stream stays with the first coordinator that accepts it. On failover the client must reconnect,
+// because only the member knows which partitions it owns, and must report them again.
 //
 // Thread: any. The requests have passed the checks of lead_requests.h.
 

@@ -1,10 +1,11 @@
-// LeadDriver runs the coordinator of one topic (service/lead) for one leadership of its partition
-// 0. It feeds it with the messages of members and with the time, and carries out its effects. It
-// also serves the topic's watchers.
+// LeadDriver does the I/O for one topic's coordinator (service/lead), the state machine that
+// assigns partitions to the members of a group. It lives for one leader epoch of partition 0, feeds
+// in the members' messages and the time, and executes the outputs (effects). It also serves the
+// topic's WatchOwners streams (watchers).
 //
-// The shard reports the end of the leadership, and the driver then ends all streams. That report
-// only saves the members time. A stuck shard sends none, but it completes no ReadIndex round
-// either, so the coordinator extends no lease.
+// The shard (the event loop that runs the replica) reports the loss of leadership, and the driver
+// then ends all streams. That only speeds up failover. A stuck shard reports nothing, but it
+// completes no ReadIndex round either, so the coordinator extends no lease.
 //
 // Lifecycle: owned by LeadDrivers. Thread: the lead thread.
 
@@ -47,7 +48,7 @@ using LeadObserver = std::function<void(const LeadStep&)>;
 struct LeadParts {
   ClientParts& client;
   const std::shared_ptr<LeadThread> thread;
-  // For the oracles of the simulator. May be empty.
+  // For the simulator's invariant checks. May be empty.
   const LeadObserver observer;
   // As in LeadStats. Any thread may read them.
   std::atomic<uint64_t> groups{0}, members{0}, owned{0}, unowned{0}, grants{0};
@@ -58,7 +59,7 @@ class LeadDriver : public std::enable_shared_from_this<LeadDriver> {
   // `own` describes this node's replica of partition 0, which leads.
   LeadDriver(LeadParts& parts, const controller::TopicView& topic,
              const shard::PartitionDescription& own);
-  // Returns false if the shard has no room for the subscription. The driver must not be used then.
+  // Returns false if the shard's queue is full. The driver must not be used then.
   [[nodiscard]] bool Subscribe();
 
   // The driver must not have ended, and the stream must not be over. `request` is a `join`.
@@ -66,7 +67,7 @@ class LeadDriver : public std::enable_shared_from_this<LeadDriver> {
   void Watch(const std::string& group, const std::shared_ptr<ClientStream>& stream);
   v1::Owners Describe(const std::string& group) const;
 
-  // Applies the topic's settings, its partition count and its deletion.
+  // Applies the topic's settings, partition count and deletion from the cluster metadata (catalog).
   void FollowCatalog();
   // Ends all streams, because another node may coordinate now.
   void Resign();
@@ -82,7 +83,7 @@ class LeadDriver : public std::enable_shared_from_this<LeadDriver> {
   struct Watched {
     std::map<lead::StreamId, std::shared_ptr<ClientStream>> streams;
     uint64_t version = 0;
-    // The message that all streams have got.
+    // The serialized response that was last sent to all streams.
     std::string shown;
   };
 
@@ -130,7 +131,7 @@ class LeadDriver : public std::enable_shared_from_this<LeadDriver> {
   std::map<std::string, Watched> watched_;
   MonoTime publish_at_ = kNever;
   // An effect can cause an event, which must wait for the other effects of its step. The first
-  // event is the one in work.
+  // event is being processed.
   std::deque<lead::Event> events_;
   // This driver's share of the metrics.
   lead::Census counted_;

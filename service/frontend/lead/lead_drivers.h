@@ -1,5 +1,6 @@
-// LeadDrivers holds the drivers of the topics that this node coordinates. A driver begins with the
-// first call about its topic, and ends with the leadership of partition 0.
+// LeadDrivers holds a LeadDriver for each topic whose group coordinator runs on this node. A driver
+// is created by the first call about its topic, and ends when this node stops leading the topic's
+// partition 0.
 //
 // Thread: the lead thread, unless a function says otherwise.
 
@@ -22,8 +23,8 @@ class LeadDrivers : public std::enable_shared_from_this<LeadDrivers> {
   // `parts` must live until the thread is stopped.
   LeadDrivers(ClientParts& parts, LeadObserver observer);
 
-  // Returns the driver of a topic, whose partition 0 `own` describes. Returns null if this node
-  // cannot coordinate the topic now.
+  // Returns the driver of a topic. `own` describes the local replica of its partition 0. Returns
+  // null if this node cannot coordinate the topic now.
   std::shared_ptr<LeadDriver> For(const shard::PartitionDescription& own);
 
   // Thread: any.
@@ -31,7 +32,7 @@ class LeadDrivers : public std::enable_shared_from_this<LeadDrivers> {
   const std::shared_ptr<LeadThread>& thread() const { return parts_.thread; }
 
  private:
-  // Makes the next change of the cluster metadata call OnCatalogChanged.
+  // Makes the next change of the cluster metadata (catalog) call OnCatalogChanged.
   void WatchCatalog();
   void OnCatalogChanged();
 

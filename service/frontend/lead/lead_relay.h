@@ -1,8 +1,9 @@
-// RelayStream makes one attempt to relay the stream of a member or a watcher to the coordinator.
+// RelayStream makes one attempt to proxy a client's Lead or WatchOwners stream (LeadService) to the
+// node that runs the topic's group coordinator.
 //
-// The coordinator cannot tell from the end of this stream whether the member or this node has gone.
-// So the relay says `closed` if it has seen the member close its stream, and cancels its call in
-// every other case.
+// The coordinator cannot tell from the end of this stream whether the group member or this node has
+// failed. So the relay sends a `closed` message if it has seen the member close its stream, and
+// cancels its call in every other case.
 //
 // Thread: the lead thread.
 
@@ -20,7 +21,7 @@
 namespace quorum::transport {
 
 // Gets the status of the call, possibly after the end of the client's stream. If `taken` is false,
-// the other node has not acknowledged the stream, and the client has got nothing.
+// the other node has not acknowledged the stream, and nothing was sent to the client.
 using RelayEnded = std::function<void(const grpc::Status&, bool taken)>;
 
 // Starts `peer` with the message `first`. The client's stream must not be over.

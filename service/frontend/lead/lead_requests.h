@@ -1,4 +1,5 @@
-// Checks the requests of LeadService, and turns those of members into events of the coordinator.
+// Validates the requests of LeadService, which assigns partitions to the members of a group, and
+// decodes the members' messages into events for the group coordinator.
 //
 // Thread: any.
 
@@ -15,10 +16,10 @@
 
 namespace quorum::transport {
 
-// Returns the name of a group, which a request may leave empty.
+// Returns `name`, or the default group name if it is empty.
 std::string GroupNamed(const std::string& name);
 
-// These check all that needs no cluster metadata. `prefix` leads to the fields `topic` and `name`.
+// These do the checks that need no cluster metadata. `prefix` precedes the field names in errors.
 std::optional<CallError> CheckGroup(const std::string& prefix, const std::string& topic,
                                     const std::string& name);
 std::optional<CallError> CheckJoin(const v1::LeadRequest::Join& join);

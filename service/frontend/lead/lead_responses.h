@@ -1,4 +1,5 @@
-// Turns the effects and the views of a coordinator into the messages and errors of LeadService.
+// Encodes the outputs of a group coordinator (service/lead), and its current partition assignment,
+// as the responses and errors of LeadService.
 //
 // Thread: any.
 

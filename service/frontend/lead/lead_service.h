@@ -1,4 +1,5 @@
-// LeadService (proto/quorum/v1/lead.proto). The way of a member's stream:
+// LeadService (proto/quorum/v1/lead.proto) assigns each partition of a topic to one member of a
+// group of writers, much like a Kafka group coordinator. The path of a member's stream:
 //
 //   ClientStream --> LeadDriver --> lead::Coordinator      on the leader of partition 0
 //   ClientStream --> a relay    --> the stream above       on every other node

@@ -1,8 +1,8 @@
-// LeadThread is the one thread that owns the state of this folder: streams, relays and
-// coordinators. Pollers and shards only post to it, so that state needs no lock, and a long plan of
-// a coordinator delays no append.
+// LeadThread is the event loop that owns all state of LeadService (partition assignment): client
+// streams, proxied streams (relays) and group coordinators. gRPC threads and Raft event loops
+// (shards) only post to it, so that state needs no lock, and a slow rebalance delays no append.
 //
-// Thread: any, except for LeadAlarm.
+// Thread: any, except for LeadTimer.
 
 #pragma once
 
@@ -22,7 +22,7 @@ class LeadThread : public std::enable_shared_from_this<LeadThread> {
   explicit LeadThread(Scheduler& scheduler)
       : scheduler_(scheduler), thread_(scheduler.StartWorkers(1)) {}
 
-  // Work runs in the order of the calls. Each stream, relay and call has at most a few pieces
+  // Work runs in the order of the calls. Each stream, relay and call has at most a few tasks
   // queued.
   void Post(std::function<void()> work);
   void PostAfter(Duration wait, std::function<void()> work);
@@ -42,8 +42,8 @@ class LeadAlarm {
   LeadAlarm(std::shared_ptr<LeadThread> thread, const Clock& clock, std::function<void()> ring)
       : thread_(std::move(thread)), clock_(clock), ring_(std::move(ring)) {}
 
-  // The alarm rings once, by the earliest time that was set. It is a member of `owner`, and stays
-  // silent after the end of that.
+  // Fires once, no later than the earliest `due` that was set. The timer is a member of `owner`,
+  // and does not fire after that is destroyed.
   void SetBy(MonoTime due, std::weak_ptr<void> owner);
 
  private:

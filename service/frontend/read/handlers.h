@@ -1,4 +1,5 @@
-// The handlers of Get, Read, Tail and TailMany. The source of each explains it.
+// The handlers of the read RPCs: Get (a key's latest record), Read (one page of a partition), Tail
+// (a streaming read of a partition) and TailMany (many Tails multiplexed on one stream).
 //
 // Thread: a poller.
 

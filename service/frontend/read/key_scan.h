@@ -1,4 +1,5 @@
-// KeyScan finds the last record of some keys in the messages of one partition's tail.
+// KeyScan finds the last record of some keys in the responses of a streaming read (Tail) of one
+// partition.
 //
 // Thread: one at a time.
 

@@ -1,8 +1,8 @@
-// MessageBudget counts what still fits into one message of a Tail or a Read.
+// MessageBudget counts what still fits into one response of the Tail or Read RPC.
 //
 // A gRPC client with default settings takes messages of 4 MiB at most, and cannot read past a
-// larger one. A batch may be as large as that, and its records grow when they become text. So a
-// batch that does not fit into a message of its own is sent in parts.
+// larger one. A batch may be as large as that, and its records grow when they are converted to
+// v1::TextRecord. So a batch that does not fit into a message of its own is sent in parts.
 //
 // Thread: a plain value.
 
@@ -32,7 +32,7 @@ class MessageBudget {
   static constexpr size_t kTextGrowth = 36;
   // The tag and the length of a field.
   static constexpr size_t kFraming = 5;
-  // The rest is for positions, the token, the announcement of a snapshot, and a cut batch's header.
+  // 1 KiB is left for offsets, the resume token, snapshot metadata, and a split batch's header.
   static constexpr size_t kContentBytesMax = kAnswerBytesMax - 1024;
 
   const size_t record_growth_;

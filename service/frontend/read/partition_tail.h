@@ -1,14 +1,15 @@
-// PartitionTail runs one Reader: it carries out the reader's actions on this node's replica, even
-// if that replica does not lead. If the reader leaves the replica, the messages come from another
-// node (tail_relay.h). They go to a TailSink, so this class does not know the call that carries
-// them.
+// PartitionTail serves a streaming read (tail) of one partition. It executes the actions of the
+// Reader state machine on this node's replica, even if that is a follower. If the replica cannot
+// serve the read, the messages are proxied (relayed) from another node (tail_relay.h). They go to a
+// TailSink, so this class does not know the call that carries them.
 //
 // Back-pressure: the next message is read only after the client has taken the one before it, so one
 // message at a time is in memory.
 //
 // Lifecycle: owned by shared_ptr. Open or Begin, then OnSent after each message, and Close when the
-// sink has ended. Completions of the shard hold a reference: a late one finds that the stream has
-// ended, and does nothing. Thread: any, one step at a time; Close at any time.
+// sink has ended. Callbacks from the shard (the replica's event loop) hold a reference: a late one
+// finds that the stream has ended, and does nothing. Thread: any, one step at a time; Close at any
+// time.
 
 #pragma once
 
@@ -52,7 +53,7 @@ class PartitionTail : public std::enable_shared_from_this<PartitionTail> {
   void Begin(const TailStart& start);
   // The client has taken the last message.
   void OnSent();
-  // Gives back what the tail holds of the node.
+  // Releases the tail's memory, timer, pending wait and relay.
   void Close();
 
   // Valid after Begin.
@@ -61,7 +62,7 @@ class PartitionTail : public std::enable_shared_from_this<PartitionTail> {
  private:
   void Step(const Reader::Event& event) { Do(reader_->Step(event, parts_.clock.Now())); }
   void Do(const Reader::Action& action);
-  // Ends the stream if the shard does not take the call. `done` does not run if the answer is late.
+  // Ends the stream if the shard rejects the call. `done` does not run after a timeout.
   template <typename Call, typename Done>
   void Post(Call call, Done done);
   void Describe();
@@ -77,7 +78,7 @@ class PartitionTail : public std::enable_shared_from_this<PartitionTail> {
   // Continues with the replica of another node. If that is forbidden, ends with `status`.
   void RelayOr(const grpc::Status& status, shard::Stall stall);
   void RelayWithoutReplica();
-  // Ends the stream with the status of the relay, or goes on with the rest that the status names.
+  // Ends the stream with the status of the relay, or resumes with the request in that status.
   void OnRelayEnded(const grpc::Status& status);
 
   // Returns true if the stream has ended. Ends it first if the node no longer serves clients or,

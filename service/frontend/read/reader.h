@@ -1,5 +1,6 @@
-// Reader decides what one reader of a partition gets next from this node's replica. It stands
-// behind Tail, each tail of a TailMany, and Read, which is a stream that ends after one page.
+// Reader is the state machine that decides what a client reading a partition gets next from this
+// node's replica. It serves Tail (a streaming read), each partition of a TailMany, and Read, which
+// is a stream that ends after one page.
 //
 // Step takes the outcome of the last action, and returns the next one. PartitionTail carries them
 // out, beginning with kDescribe:
@@ -8,9 +9,11 @@
 //       ^                                                       |
 //       +------------- the replica lacks something -------------+
 //
-// The stream sends a progress message at its beginning, before the records of a new epoch, when it
-// has caught up, when a stall begins or ends, and after each interval without a message. A replica
-// that is stalled (shard::Stall) sends what it has, says so, and is left.
+// An image is a snapshot. A reset tells the client to start over, as records it needs are gone. The
+// stream sends a progress message (a heartbeat with the position) at its beginning, before the
+// records of a new epoch, when it has caught up, when a stall begins or ends, and after each
+// interval without a message. A stalled replica is one that may be stale (shard::Stall). It sends
+// what it has and reports the stall, and the stream fails over or ends.
 //
 // Thread: a plain value, without a clock or I/O.
 
@@ -32,7 +35,7 @@
 
 namespace quorum::transport {
 
-// One answer of a replica, for all readers that have asked the same. The first one that takes all
+// One read result, shared by all readers that made the same request. The first one that takes all
 // its records checks and encodes them, and the others send the same message.
 struct SharedRead {
   struct Taken {
@@ -51,7 +54,7 @@ class Reader {
  public:
   struct Described {
     const shard::PartitionDescription& replica;
-    // See IsOutsider.
+    // The replica is no voter, because a reassignment is adding or removing it.
     bool outsider;
   };
   struct Searched {
@@ -69,7 +72,7 @@ class Reader {
   struct Sent {};
   // A kWait has reached its deadline.
   struct WaitEnded {};
-  // The shard has not answered in time.
+  // The request to the shard (the replica's event loop) has timed out.
   struct Unanswered {};
   using Event = std::variant<Described, Searched, LogRead, ImageRead, Sent, WaitEnded, Unanswered>;
 
@@ -86,7 +89,7 @@ class Reader {
       kWait,
       kReadImage,
       kSend,
-      // Another replica must go on. If none may, the stream ends with `status`.
+      // Fail over to another replica. If that is not allowed, the stream ends with `status`.
       kLeave,
       // The same for a replica that does not exist, or no longer.
       kNoReplica,
@@ -126,7 +129,7 @@ class Reader {
   Action On(WaitEnded) const { return {awaits_replica_ ? Action::kDescribe : Action::kReadLog}; }
   Action On(Unanswered) const { return LeaveStalled(shard::Stall::kDiskStuck); }
 
-  // For a stream that cannot begin, because the replica lacks a watermark or `min_offset`.
+  // For a stream that cannot begin, because the replica lacks a high watermark or `min_offset`.
   Action AwaitStart();
   Action Reset(const shard::PartitionDescription& replica);
   Action ReadImage();
@@ -135,13 +138,14 @@ class Reader {
   SharedRead::Taken Take(SharedRead& read);
   Action EndPage();
 
-  // For a replica that cannot serve yet. If the stream must stay, it says why and does `then`.
+  // For a replica that cannot serve yet. Fails over if allowed. Otherwise the stream is on hold: it
+  // reports the reason in a progress message, and does `then`.
   Action LeaveOrHold(const CallError& error, Action::Kind then);
   Action Hold(v1::ErrorReason reason, Action::Kind then);
-  // For a stream that has nothing to send: reports a new stall, or leaves a stalled replica.
+  // For a stream that has nothing to send: reports a new stall, or fails over.
   std::optional<Action> HandleStall();
   Action LeaveStalled(shard::Stall stall) const;
-  // Whether another node relays this stream, and can still choose another replica.
+  // Whether another node proxies this stream, and can still choose another replica.
   bool MayRefuse() const { return start().forwarded && !has_sent_; }
 
   bool IsProgressDue() const { return now_ - last_message_ >= start().progress_interval; }

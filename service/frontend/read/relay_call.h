@@ -1,9 +1,10 @@
-// RelayCall is a Tail of its own from this node to a replica on another node.
+// RelayCall proxies one client's streaming read to a replica on another node, over a dedicated Tail
+// RPC.
 //
 // It tries the replicas one after the other until one of them sends a message, and stays with that
-// one. The search is short if no node answers or if a replica is stalled, because the client may
-// know a node that is better off. The other node may be cut off or hang, so the call asks it for a
-// heartbeat each second, and ends if that times out.
+// one. It gives up early if no node responds or if a replica is stalled (may be stale), because the
+// client may reach a healthier node. The other node may be partitioned away or hang, so the call
+// asks it for a heartbeat each second, and ends if that times out.
 //
 // Lifecycle: Start, then Next after each message, until on_end has run. Thread: any, one call at a
 // time; Cancel at any time. Only Start may run a hook before it returns.
@@ -26,18 +27,18 @@
 
 namespace quorum::transport {
 
-// Returns the error with the request for the rest of the stream as a detail.
+// Returns the error, with the request that resumes the stream as a status detail.
 grpc::Status WithRest(const CallError& error, const v1::TailRequest& rest);
-// Returns the request that WithRest has added, as a client would send it; nothing if there is none.
+// Returns the request that WithResumeRequest has added, if any, as a client would send it.
 std::optional<v1::TailRequest> RestIn(const grpc::Status& status);
 
 class RelayCall : public RoutedCall {
  public:
   struct Hooks {
-    // Gets the node that serves the call, and the way to it.
+    // Gets the node that serves the call, and the channel to it.
     std::function<void(const grpc::ByteBuffer&, NodeId, PeerChannel&)> on_message;
     // Gets the status for the client: that of the other node, or an error if no node could be
-    // asked. The status has a rest (RestIn) if the stream can go on.
+    // asked. The status has a request (ResumeRequestIn) if the stream can be resumed.
     std::function<void(const grpc::Status&)> on_end;
   };
 
@@ -72,16 +73,16 @@ class RelayCall : public RoutedCall {
   grpc::Status stalled_;
   // No further attempt begins after this time.
   MonoTime search_until_;
-  // How long the next attempt may take to bring its first message.
+  // The next attempt's timeout for its first message.
   Duration first_wait_;
   // Whether the present attempt has brought a message.
   bool begun_ = false;
 
   mutable Mutex mutex_;
   std::shared_ptr<PeerStream> stream_ ABSL_GUARDED_BY(mutex_);
-  // Of the pending read; 0 if there is none.
+  // The ResponseTimer ticket of the pending read; 0 if there is none.
   uint64_t ticket_ ABSL_GUARDED_BY(mutex_) = 0;
-  // The watch has cancelled the present attempt.
+  // The current attempt has timed out.
   bool silent_ ABSL_GUARDED_BY(mutex_) = false;
   bool cancelled_ ABSL_GUARDED_BY(mutex_) = false;
 };

@@ -1,9 +1,10 @@
-// RelayLinks carries the relayed tails that have caught up: one TailMany for each other node and
-// principal. So idle tails cost neither node a stream, a timer or a heartbeat.
+// RelayLinks multiplexes the streaming reads (tails) that this node proxies, once they have caught
+// up. A link is one TailMany stream, and there is one for each peer node and principal. So idle
+// tails cost neither node a stream, a timer or a heartbeat.
 //
-// A link is read without a pause, because one slow client must not hold up the others. A tail that
-// cannot keep up must leave it (tail_relay.h). If the heartbeat of a link times out, all its tails
-// end.
+// A link is read without backpressure, because one slow client must not hold up the others. A tail
+// that cannot keep up must leave it (tail_relay.h). If the heartbeat of a link times out, all its
+// tails end.
 //
 // Thread: any. Hooks run on a poller without a lock, and one may still run after its tail has left.
 

@@ -1,11 +1,11 @@
-// ResponseTimer decides the race between an answer and its timeout. Either the answer or the timer
-// goes on with the work, never both.
+// ResponseTimer decides the race between a response and its timeout. Either the response or the
+// timer continues the work, never both.
 //
 //   const uint64_t ticket = timer->Expect(due, [] { TryElsewhere(); });
 //   Ask([timer, ticket](Answer answer) { if (timer->Claim(ticket)) Use(answer); });
 //
-// A busy stream expects thousands of answers a second, so an expectation schedules nothing itself.
-// A wake-up that comes too early is set again.
+// A busy stream expects thousands of responses a second, so Expect reuses a pending timer that
+// fires no later than `due`. A timer that fires too early is rearmed.
 //
 // Lifecycle: owned by shared_ptr. The clock must live until Stop. Thread: any.
 
@@ -44,7 +44,7 @@ class ResponseTimer : public std::enable_shared_from_this<ResponseTimer> {
   MonoTime due_ ABSL_GUARDED_BY(mutex_) = kNever;
   // Empty while no answer is expected.
   std::function<void()> on_timeout_ ABSL_GUARDED_BY(mutex_);
-  // The time of the timer that counts. A later one may be left over, and does nothing.
+  // When the active timer fires. A superseded one may still be pending, and does nothing.
   MonoTime timer_at_ ABSL_GUARDED_BY(mutex_) = kNever;
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
 };

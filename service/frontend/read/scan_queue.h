@@ -1,5 +1,6 @@
-// ScanQueue runs the scans that Gets need on this node's replicas. A node runs two at a time, and
-// one for each partition, so that Gets on a large partition leave room for all other work.
+// ScanQueue schedules the log scans of Get, the RPC that finds a key's latest record, on this
+// node's replicas. A node runs at most two at a time, and at most one for each partition, so that
+// Gets on a large partition leave room for all other work.
 //
 // All Gets that wait for a partition share its next scan. None joins a running scan, which may have
 // passed its key. So each result is at least as new as the replica was when its Get arrived.
@@ -65,7 +66,7 @@ class ScanQueue : public std::enable_shared_from_this<ScanQueue> {
   ReadParts& shared_;
   Mutex mutex_;
   std::map<PartitionId, Waiting> waiting_ ABSL_GUARDED_BY(mutex_);
-  // The partitions of `waiting_` that have no running scan, in the order of their turns.
+  // The partitions of `waiting_` that have no running scan, in FIFO order.
   std::deque<PartitionId> turns_ ABSL_GUARDED_BY(mutex_);
   std::set<PartitionId> running_ ABSL_GUARDED_BY(mutex_);
 };

@@ -1,11 +1,12 @@
-// TailFeeds holds the tails of a node that wait for new records or a status change of their
-// replicas (docs/adr/0030-tails-share-reads-and-a-budget.md). A waiting tail costs no work.
+// TailFeeds holds a node's streaming reads (tails) that long-poll for new records or a status
+// change of their replicas (docs/adr/0030-tails-share-reads-and-a-budget.md). A waiting tail costs
+// no work.
 //
-//   * Tails that wait at the same position share one call, which the shard keeps until it has news.
-//     They get its answer one after the other, so that they share its encoding too.
+//   * Tails at the same position share one long poll to the shard (the replica's event loop).
+//     They get its response one after the other, so that they share its encoding too.
 //   * A message costs much more than a record in it. So a partition with many tails pauses after a
-//     message while the node is over its budget, and the next message has more records.
-//   * A stuck shard sends no news. So each shard is probed once a second while tails wait.
+//     message while the node is over its rate limit, and the next message has more records.
+//   * A stuck shard completes no poll. So each shard is probed once a second while tails wait.
 //
 // A tail that is behind, or that still writes a message, does not wait here. So it holds up nobody.
 //
@@ -39,7 +40,7 @@ class TailFeeds : public std::enable_shared_from_this<TailFeeds> {
   // A partition with at most so many tails never pauses, and is not counted. Its messages are
   // bounded by its appends.
   static constexpr size_t kFewTails = 8;
-  // Nobody pauses until the node is so far above its budget.
+  // The burst allowance of the rate limit (`messages_per_second`), as a time.
   static constexpr Duration kBurst = std::chrono::milliseconds(200);
   // With the time to send to a thousand tails, a reader is a quarter of a second behind at most.
   static constexpr Duration kPauseMax = std::chrono::milliseconds(150);
@@ -52,10 +53,9 @@ class TailFeeds : public std::enable_shared_from_this<TailFeeds> {
   uint64_t Join(PartitionId partition);
   void Leave(PartitionId partition, uint64_t tail);
 
-  // Replaces the tail's last wait, unless that has a higher `ticket`. `call` has `seen`, and no
-  // `done`. The error of the answer is kThrottled if the shard takes no calls, and kRequestTimedOut
-  // if it is stuck or if this node no longer serves clients. Records are given on a thread of the
-  // workers.
+  // Replaces the tail's last wait, unless that has a higher `ticket`. `call.seen` must be set, and
+  // `call.done` not. The result is kThrottled if the shard's queue is full, and kRequestTimedOut if
+  // it is stuck or if this node no longer serves clients. Records are delivered on a worker thread.
   void Wait(uint64_t tail, uint64_t ticket, const shard::ReadCall& call, Done done);
 
  private:
@@ -94,7 +94,7 @@ class TailFeeds : public std::enable_shared_from_this<TailFeeds> {
   const Duration message_cost_;
   Mutex mutex_;
   uint64_t last_tail_ ABSL_GUARDED_BY(mutex_) = 0;
-  // The time at which the budget has paid for all messages so far.
+  // The rate limiter's virtual time: each counted message advances it by `message_cost_`.
   MonoTime paid_at_ ABSL_GUARDED_BY(mutex_) = MonoTime::min();
   // The partitions that have tails.
   std::map<PartitionId, Feed> feeds_ ABSL_GUARDED_BY(mutex_);

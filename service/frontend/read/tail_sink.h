@@ -1,5 +1,5 @@
-// TailSink takes the messages of one partition's tail to the client. It is all that PartitionTail
-// knows of the call.
+// TailSink sends the responses of one partition's streaming read (tail) to the client. It is all
+// that PartitionTail knows of the call.
 //
 // Thread: any. End and HasEnded may be called at any time.
 
@@ -15,7 +15,7 @@
 
 namespace quorum::transport {
 
-// An encoded v1::TailResponse. Its bytes count against the budget until the last owner lets go.
+// An encoded v1::TailResponse. Its bytes count against the memory budget until it is destroyed.
 struct TailMessage {
   TailMessage(MemoryBudget& memory, const grpc::ByteBuffer& encoded)
       : bytes(encoded), charge(memory.Hold(MemoryUse::kRecords, encoded.Length())) {}

@@ -1,15 +1,15 @@
-// TailWindow bounds the memory of one TailMany stream, and shares it fairly among its tails.
+// TailWindow bounds the memory of one TailMany stream, and shares it fairly among its tails (the
+// streaming reads that it multiplexes, each of one partition).
 //
 // Each tail has at most one message in memory, but thousands of messages of 1 MiB are too many. So
 // a tail with a backlog reads only with a *reservation*, which holds bytes in a window until the
 // message exists. The message then takes its real size until the client has it. A tail at the end
-// of its log cannot hold a reservation while it waits. Its records are taken if the window is half
-// empty. Otherwise it drops them, and has a backlog from then on.
+// of its log cannot hold a reservation while it waits. Its records are accepted if queued messages
+// fill less than half of the window. Otherwise it drops them, and has a backlog from then on.
 //
 // Guarantees:
 //   1. Reservations are given in the order of the requests, and only while the window is not full.
-//   2. Tails without a reservation fill only half of the window, so they cannot keep others from
-//      theirs.
+//   2. Tails without a reservation fill only half of the window, so they cannot starve the others.
 //   3. A reservation expires after kReservationMax, so a partition that does not answer delays no
 //      other for long.
 //
@@ -41,11 +41,11 @@ class TailWindow {
   void Ask(Tail tail, size_t bytes, Work work);
   // Ends the tail's reservation, or its wait for one.
   void GiveUp(Tail tail);
-  // Begins the reservations that fit into the window, and returns their work.
+  // Grants the reservations that fit into the window, and returns their callbacks.
   std::vector<Work> Give(MonoTime now);
   void ExpireReservations(MonoTime now);
 
-  // A message waits for the client, and the client has taken it.
+  // Called when a message is queued for the client, and when it has been sent.
   void Queue(size_t bytes) { queued_ += bytes; }
   void Dequeue(size_t bytes) { queued_ -= bytes; }
 

@@ -63,7 +63,7 @@ class ClientService : public Service {
         });
   }
 
-  // For a method with a stream of responses. The handler makes a reactor.
+  // For a method with a stream of responses. The handler creates the object that writes them.
   template <typename Request, typename Serve>
   void AddStream(const char* name, Serve serve) {
     AddResponseStream<Request>(
@@ -88,7 +88,7 @@ class ClientService : public Service {
     std::optional<CallError> error = ReadOptions(parts_, context, request, options);
     if (error.has_value()) return error->Refused();
     if (parsed_bytes <= kFreeBytesMax) return std::nullopt;
-    // Not the share of appends, because those queue for it and would leave nothing.
+    // Not charged to the appends' pool, because queued appends would leave nothing of it.
     MemoryBudget::Charge charge =
         parts_.memory.Take(MemoryUse::kRecords, kRequestCopies * parsed_bytes);
     if (!charge) return Throttled("this node has no memory left for long requests").Refused();

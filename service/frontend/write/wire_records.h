@@ -1,4 +1,4 @@
-// The records of an append stay in the bytes in which they came.
+// Lazy parsing of append requests: the records stay in their protobuf wire encoding.
 //
 // The problem: a parsed record takes over a hundred bytes, however short it is, and a valid
 // AppendBatch may have three million records. So a limit on the parsed size (request_parser.h)
@@ -29,7 +29,7 @@ namespace quorum::transport {
 // The `records` and `text_records` of one batch. Refers to the bytes of the request.
 class WireRecords {
  public:
-  // The numbers of the two fields, in the message that holds them.
+  // The protobuf field numbers of the two fields, in the message that holds them.
   struct Numbers {
     int records = 0;
     int text_records = 0;
@@ -67,7 +67,7 @@ std::optional<CallError> ParseAppend(const RequestReader& reader, absl::string_v
                                      google::protobuf::Message* request,
                                      std::vector<WireRecords>* records, size_t* parsed_bytes);
 
-// The refusal of a record or a batch of `size` bytes. `what` says which of the two.
+// The error for a record or a batch of `size` bytes. `what` says which of the two.
 CallError RecordsTooLarge(const std::string& what, size_t limit, size_t size);
 
 }  // namespace quorum::transport
