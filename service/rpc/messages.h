@@ -1,4 +1,4 @@
-// Messages as gRPC carries them.
+// Helpers for grpc::ByteBuffer, the serialized form in which gRPC carries a message.
 //
 // Thread: any.
 

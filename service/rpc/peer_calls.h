@@ -35,15 +35,17 @@ enum class ChannelUse {
   kSnapshot,
   // Calls of clients that this node forwards.
   kForward,
-  // Relayed tails. One TailMany can use all streams of a connection, and other calls would wait.
+  // Proxied tails (streaming reads that follow a log). One TailMany call, which follows many
+  // partitions, can use all HTTP/2 streams of a connection, and other calls would wait.
   kTails,
 };
 
 // The caller's end of a stream. After Start, it lives at least until `on_end` has run.
 class PeerStream {
  public:
-  // The hooks run one after the other on a poller, and never inside a function of the stream. So a
-  // caller may hold a lock. They are destroyed after `on_end`.
+  // These callbacks run one at a time on a poller (a gRPC completion-queue thread), and never
+  // inside a function of the stream. So a caller may hold a lock. They are destroyed after
+  // `on_end`.
   struct Hooks {
     // Runs once for each Read that finds a message.
     std::function<void(grpc::ByteBuffer)> on_message;
@@ -68,7 +70,7 @@ class PeerStream {
 
 using Trailers = std::map<std::string, std::string>;
 
-// The end of a unary call. The message is valid only if the status is OK.
+// The result of a unary call. The message is valid only if the status is OK.
 struct PeerAnswer {
   grpc::Status status;
   grpc::ByteBuffer message = {};
@@ -92,7 +94,7 @@ class PeerChannel {
                                                 absl::string_view principal) = 0;
 };
 
-// A node that shuts down cancels its calls and streams, and waits for their completions.
+// A node that shuts down cancels its calls and streams, and waits for their callbacks.
 class Peers {
  public:
   virtual ~Peers() = default;
@@ -100,7 +102,7 @@ class Peers {
   // Returns null if the node's address is not known. Ask again for each call, because the
   // connection may be replaced.
   virtual std::shared_ptr<PeerChannel> Find(NodeId node, ChannelUse use) = 0;
-  // The shutdown also waits until the result is destroyed. Returns null if it has begun.
+  // Returns a guard that delays the shutdown until it is destroyed; null if the shutdown has begun.
   virtual std::shared_ptr<void> Hold() = 0;
 };
 
@@ -123,7 +125,7 @@ const std::string& PathOf() {
 template <typename Response>
 using UnaryDone = std::function<void(const grpc::Status&, Response)>;
 
-// Returns a completion that parses the answer for `done`. Before that, it fills `trailers` unless
+// Returns a callback that parses the response for `done`. Before that, it fills `trailers` unless
 // that is null.
 template <typename Response>
 std::function<void(PeerAnswer)> Parsing(UnaryDone<Response> done, Trailers* trailers = nullptr) {

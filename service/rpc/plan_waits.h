@@ -1,4 +1,5 @@
-// Each reason why a reassignment (plan) waits, with its name in DescribeQuorum and in /metrics.
+// Each reason why a partition reassignment (a "plan") is blocked, with its name in DescribeQuorum
+// and in /metrics. The "catalog" is the cluster metadata; raft::PlanWait explains each reason.
 #pragma once
 
 #include <array>

@@ -14,9 +14,10 @@
 
 namespace quorum::transport {
 
-// A few threads for work whose length depends on a request, such as cutting batches or encoding
-// long answers. A shard completes calls on its own thread. Long work there would delay the votes
-// and commits of all partitions of the shard. So a completion hands such work to these threads.
+// A few threads for work whose length depends on a request, such as splitting record batches or
+// encoding large responses. A shard (one of the node's event-loop threads, which run the Raft
+// replicas) runs the completion callbacks of calls itself. Long work there would delay the votes
+// and commits of all partitions of the shard. So a callback hands such work to these threads.
 //
 //   call.done = [this](shard::ReadResult read) {
 //     workers.Post([this, read = Share(std::move(read))] { Encode(*read); });
@@ -31,14 +32,14 @@ class Workers {
 
   virtual void Post(std::function<void()> work) = 0;
 
-  // Runs `work`, which handles `entries` entries of an answer: on the calling thread if they are
-  // few, because a change of threads would take longer than the work, and on a worker otherwise.
+  // Runs `work`, which handles `entries` entries of a response: on the calling thread if they are
+  // few, because a thread switch would take longer than the work, and on a worker otherwise.
   void Run(size_t entries, std::function<void()> work) {
     entries > kEntriesHereMax ? Post(std::move(work)) : work();
   }
 
  private:
-  // An answer with this many entries is encoded in about 10 us.
+  // A response with this many entries is encoded in about 10 us.
   static constexpr size_t kEntriesHereMax = 32;
 };
 
@@ -47,8 +48,8 @@ class Scheduler {
  public:
   virtual ~Scheduler() = default;
 
-  // Runs `run` once, when `wait` has passed. It runs on a poller: on the calling one, if that is
-  // one.
+  // Runs `run` once, when `wait` has passed. It runs on a poller (a gRPC completion-queue thread):
+  // on the calling thread, if that is a poller.
   virtual void RunAfter(Duration wait, std::function<void()> run) = 0;
   virtual std::unique_ptr<Workers> StartWorkers(size_t threads) = 0;
 };

@@ -13,9 +13,9 @@
 
 namespace quorum::transport {
 
-// The steps from a cluster without TLS to one with nothing else, in their order.
+// The steps of a rolling migration from plaintext to TLS only, in their order.
 enum class TlsMode {
-  // Both ports take TLS and plaintext. The node dials plaintext.
+  // The client port and the peer port accept TLS and plaintext. The node dials plaintext.
   kAccept,
   // The same, but the node dials TLS.
   kDial,
@@ -42,7 +42,8 @@ inline const char* Name(AccessMode mode) {
 
 struct SecurityConfig {
   bool DialsTls() const { return tls_mode != TlsMode::kAccept; }
-  // Plaintext counts as a node on the peer port, and for the methods of nodes on both ports.
+  // If true, a plaintext caller is trusted as a node: on the peer port, and for node-to-node
+  // methods on both ports.
   bool TakesPlaintextOfNodes() const { return tls_mode < TlsMode::kPeers; }
   bool TakesPlaintextOfClients() const { return tls_mode != TlsMode::kAll; }
 

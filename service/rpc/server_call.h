@@ -1,8 +1,9 @@
-// ServerCall is one call that has come in. A Reactor serves it: it starts operations, and its hooks
-// tell their ends.
+// ServerCall is one incoming RPC. A Reactor serves it, as in gRPC's callback API: it starts reads
+// and writes, and its hooks (the On... callbacks) report their completion.
 //
 // Guarantees:
-//   1. All hooks of a call run on one poller, after the handler that made the reactor has returned.
+//   1. All hooks of a call run on one poller (a gRPC completion-queue thread), after the handler
+//      that made the reactor has returned.
 //   2. OnDone is the last hook. It runs after Finish or Close, when all operations have ended. The
 //      call is destroyed after it.
 //
@@ -38,13 +39,14 @@ enum class Port {
   kPeer,
 };
 
-// The facts that the connection of a call proves.
+// The port on which a call has arrived, and the identity that TLS has verified.
 struct CallOrigin {
   Port port = Port::kShared;
   bool tls = false;
   // The names of the caller's certificate, which the port has verified against its CAs.
   std::optional<tls::Names> certificate;
-  // Present only on the peer port, and only if the certificate has a name of --peer-names.
+  // The node ids that the caller may act as. Present only on the peer port, and only if the
+  // certificate has a name of --peer-names.
   std::optional<tls::NodeRight> node;
 };
 
@@ -62,8 +64,8 @@ class ServerCall {
   virtual const CallOrigin& origin() const = 0;
   // The other end of the connection as HOST:PORT, for logs.
   virtual std::string RemoteAddress() const = 0;
-  // The caller as the authorizer has authenticated it, before the handler runs. Null on a shared
-  // port.
+  // The caller as the authorizer has authenticated it, before the handler runs. Null on a node
+  // without TLS.
   const std::shared_ptr<Caller>& caller() const { return caller_; }
   void set_caller(std::shared_ptr<Caller> caller) { caller_ = std::move(caller); }
   // The caller has gone, or the deadline has passed.
@@ -90,7 +92,7 @@ class ServerCall {
 
   // Ends the call with the outcome of a request. The server counts it if it is an error.
   virtual void Finish(const grpc::Status& status) = 0;
-  // Ends a call in which no request has failed, after `last` unless that is null.
+  // Ends a call in which no request has failed, after sending `last` unless that is null.
   virtual void Close(grpc::ByteBuffer* last, const grpc::Status& status) = 0;
   // Makes all operations end at once. It does not replace Finish or Close.
   virtual void Cancel() = 0;

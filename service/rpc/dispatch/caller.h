@@ -27,27 +27,27 @@ class Caller {
   virtual ~Caller() = default;
 
   virtual const std::string& principal() const = 0;
-  // The principal is `node`, which may do everything.
+  // The principal is `node`, which stands for any node of the cluster and may do everything.
   virtual bool is_node() const = 0;
-  // Whether a list may show this topic to the caller.
+  // Whether the caller's ACLs let it see this topic in a listing.
   virtual bool Sees(absl::string_view topic) const = 0;
-  // For a method with Rights::Naming::kParts: returns the denial if the caller lacks the method's
-  // right on this topic now.
+  // For a stream that serves many topics (Rights::Naming::kParts): returns the denial if the caller
+  // lacks the method's right on this topic now.
   virtual std::optional<CallError> JudgeTopic(const std::string& topic) = 0;
   // Counts bytes that the call has read, but not sent, against the read quota.
   virtual void NoteScanned(uint64_t bytes) = 0;
   // Fills the fields that a node without TLS has no value for.
   virtual void Describe(v1::DescribeCallerResponse* response) const = 0;
 
-  // The functions below are for RequestReader. One request follows the other.
+  // The functions below are for RequestReader. They handle one request at a time.
 
   // A request of this size has arrived.
   virtual void NoteRequest(size_t bytes) = 0;
-  // Checks each topic that the request names, and returns the error that refuses all of it. In a
-  // batch it clears the name of each denied topic and the number of each denied partition instead,
-  // so that no handler can execute these entries.
+  // Checks the ACLs of each topic in the request; an error rejects the whole request. In a batch
+  // request it clears the name of each denied topic and the number of each denied partition
+  // instead, so that no handler can execute these entries.
   virtual std::optional<CallError> Judge(google::protobuf::Message* request) = 0;
-  // Writes the denials of that batch over the handler's answers to the cleared entries.
+  // Overwrites the handler's results for those cleared entries with their authorization errors.
   virtual void AddDenials(google::protobuf::Message* response) const = 0;
 };
 

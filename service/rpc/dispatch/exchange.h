@@ -1,21 +1,22 @@
-// An Exchange is one request with its answer. A unary call has one, and a long-lived request stream
-// has one after the other. So one handler serves both.
+// An Exchange is one request with its response. A unary call has one, and a long-lived request
+// stream has one after the other. So one handler serves both.
 //
 //   arrives -> [waits for memory] -> request is read -> served -> answered
 //                                         ^                           |
 //                                         +---- a request stream -----+
 //
-// A method with a budget reads a request only when the node has memory for it. Otherwise thousands
-// of large appends could use up the memory of the node before any code of ours could refuse one. A
-// request that gets no memory in time is refused with THROTTLED. It has not been read, so it was
-// certainly not executed.
+// Backpressure: a method with a memory budget reads a request only when the node has memory for it.
+// Otherwise thousands of large appends could use up the memory of the node before any code of ours
+// could refuse one. A request that gets no memory in time is refused with THROTTLED. It has not
+// been read, so it was certainly not executed.
 //
 // Such a stream holds memory while it waits for its next request, because the client may send that
 // at any time. So the node ends it when it is idle, and when other calls need the memory. Every
-// request stream ends when the node stops. That status is a refusal too: a request that crosses it
-// is never executed.
+// request stream ends when the node stops. In all these cases, a request that the client has in
+// flight at that moment is never executed, so it is safe to retry.
 //
-// Thread: the functions run on a poller; UnaryResponder::Finish on any thread.
+// Thread: the functions run on a poller (a gRPC completion-queue thread); UnaryResponder::Finish on
+// any thread.
 
 #pragma once
 
@@ -60,8 +61,8 @@ struct ExchangeBudget {
   const Clock& clock;
   Scheduler& scheduler;
   Workers& workers;
-  // A request is read when there is memory for one of so many bytes. Once it has arrived, its real
-  // size is charged instead.
+  // The bytes to reserve before a request is read, when its size is not known yet. Once it has
+  // arrived, its real size is charged instead.
   size_t usual_max;
 };
 

@@ -22,12 +22,12 @@ struct RequestBudget {
   bool awaits_memory = false;
 };
 
-// Whether a request may be sent again after an attempt whose outcome is unknown.
+// Whether a request may be retried after an attempt whose outcome is unknown.
 enum class Repeat {
   kNever,
   kAlways,
-  // Only a request that says so: an append with a producer id and sequence, or a change with
-  // validate_only.
+  // Only if its fields make it idempotent: an append with a producer id and sequence, or a change
+  // with validate_only.
   kIfMarked,
 };
 

@@ -7,8 +7,8 @@
 // The idea: walk the bytes with the message's descriptor, and add up what protobuf would allocate
 // for each field, known or unknown. The walk stops at a limit. The sum is an upper bound.
 //
-// Handlers copy a name, such as that of a topic, into each entry of the list that stands next to
-// it. So the strings of a message count once more for each entry of its lists.
+// Handlers copy a string field, such as a topic name, into each entry of a repeated field of the
+// same message. So the strings of a message count once more for each such entry.
 //
 // Thread: any; an object is constant after its construction.
 

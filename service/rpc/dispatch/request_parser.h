@@ -1,5 +1,6 @@
-// RequestParser parses the requests of one method. It counts first (parsed_size.h), and refuses a
-// request that would take more memory than the method's budget or than the node can give.
+// RequestParser parses the requests of one method. It first estimates the parsed size
+// (parsed_size.h), and refuses a request that would take more memory than the method's budget or
+// than the node can give.
 //
 // Thread: any; an object is constant after its construction.
 
@@ -21,8 +22,8 @@
 
 namespace quorum::transport {
 
-// A request is in memory up to three times, for example parsed, encoded for the log, and sealed in
-// its batch.
+// A request is in memory up to three times, for example parsed, encoded for the log, and in its
+// finished record batch.
 inline constexpr size_t kRequestCopies = 3;
 
 // The bytes of one message in one piece of memory.
@@ -42,7 +43,7 @@ class FlatMessage {
   grpc::Slice slice_;
 };
 
-// The refusal of bytes that are no message of the expected type.
+// The error for bytes that do not parse as the expected message type.
 CallError Unparsable();
 
 class RequestParser {
@@ -51,7 +52,7 @@ class RequestParser {
   RequestParser(const Method& method, const google::protobuf::Descriptor& type, size_t memory_max);
 
   // Fills `request`, and adds the memory that it takes to `*parsed_bytes` unless that is null. The
-  // error is INVALID_REQUEST, with the promise "refused".
+  // error is INVALID_REQUEST, marked `refused`: the request was certainly not executed.
   std::optional<CallError> Parse(absl::string_view wire, google::protobuf::Message* request,
                                  size_t* parsed_bytes = nullptr) const;
 

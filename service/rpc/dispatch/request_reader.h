@@ -1,6 +1,6 @@
 // RequestReader turns the bytes of one call into requests that may be executed: it parses each one,
-// and has the caller's rights on its topics checked. Handlers get no other way to a request, so
-// none can forget the check.
+// and checks the caller's ACLs for its topics. Handlers get a request in no other way, so none
+// can forget the check.
 //
 // Thread: a small value, valid as long as its call.
 
@@ -32,7 +32,7 @@ class RequestReader {
     return error;
   }
 
-  // As RequestParser::Parse, followed by Caller::Judge.
+  // As RequestParser::Parse, followed by Caller::Authorize.
   std::optional<CallError> Parse(absl::string_view wire, google::protobuf::Message* request,
                                  size_t* parsed_bytes = nullptr) const {
     if (auto error = parser_.Parse(wire, request, parsed_bytes)) return error;
@@ -47,7 +47,7 @@ class RequestReader {
     return Parse(flat.bytes(), request, parsed_bytes);
   }
 
-  // Must be called before the response to a batch is sent.
+  // Adds the errors of the denied entries. Must be called before a batch response is sent.
   void Complete(google::protobuf::Message* response) const {
     if (caller_ != nullptr) caller_->AddDenials(response);
   }

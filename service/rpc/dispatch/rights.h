@@ -1,9 +1,12 @@
-// Rights says what a caller needs for one method. It is a column of the table in methods.cc:
+// Rights says how one RPC method is authorized, audited and charged to quotas. It is a column of
+// the table in methods.cc:
 //
 //   Needs(Right::kWrite).On("topic").RaisedBy("producer.producer_id", Right::kFence)
 //
-// A path names a field of the request, with dots between the levels. A list of paths has spaces
-// between them.
+// Here the caller needs `write` on the topic in the field `topic`, but `fence` if the request is
+// from a named producer (like a transactional id in Kafka: it fences earlier instances). A path
+// names a field of the request, with dots between the levels. A list of paths has spaces between
+// them.
 //
 // Thread: plain values.
 
@@ -30,14 +33,15 @@ enum class Right {
 
 struct Rights {
   enum class Naming {
-    // The caller needs the right on each name. Otherwise the whole request is refused.
+    // The caller needs the right on each topic that the request names. Otherwise the whole request
+    // is refused.
     kAll,
     // The same, but the name may be empty.
     kOptional,
     // The request and the response have a list `topics`, and each entry has its own outcome.
     kEntries,
-    // Each name begins a part of a stream with an outcome of its own, which may come days later.
-    // The handler asks Caller::JudgeTopic for it, at its start and from then on.
+    // One long-lived stream has subscriptions to many topics, and each fails on its own. The
+    // handler calls Caller::AuthorizeTopic when a subscription starts, and again while it runs.
     kParts,
   };
 
@@ -75,18 +79,19 @@ struct Rights {
   // The fields with `topic`, `name` or `token` in their names that need no check. Only a test reads
   // the list, so that nobody adds such a field without a decision.
   const char* exempt = "";
-  // The field with the id of the node that sends the request, which must fit its certificate. A
-  // request with `forwarded_by` or `envelope` needs no entry.
+  // The field with the id of the node that sends the request, which must match its certificate.
+  // Need not be set if the request has the field `forwarded_by` or `envelope`.
   const char* sender = "";
   // A call that needs `fence`, `manage`, `operate` or `admin` gets an audit line.
   bool audited = true;
   // The call counts towards the quota of its principal.
   bool metered = true;
-  // The bytes of a metered call count too, and not only the open call.
+  // The byte-rate quotas apply to a metered call too, not only the limit on concurrent calls.
   bool rated = true;
   // An open stream ends when its caller loses the right.
   bool checked_again = true;
-  // The call needs TLS, is refused under --access=audit too, and its audit line lists its changes.
+  // The call changes access control: it needs TLS, is enforced even under --access=audit, and its
+  // audit line lists its changes.
   bool changes_access = false;
 };
 

@@ -13,8 +13,8 @@
 //      that the schema names. Otherwise the process ends.
 //   2. No handler gets a request that RequestReader has refused. A handler of a stream of requests
 //      gets bytes, and the reader for them.
-//   3. On the two ports of a node with TLS, no handler gets a call that the authorizer has not
-//      admitted.
+//   3. On the client port and the peer port of a node with TLS, no handler gets a call that the
+//      authorizer has not admitted.
 //
 // Thread: methods are added before the server starts. Handlers run on a poller, which is
 // the thread of a completion queue.
@@ -47,7 +47,7 @@ namespace quorum::transport {
 // The --memory-max of a service that is not told the real one.
 inline constexpr size_t kMemoryMaxDefault = size_t{1} << 30;
 
-// A parsed request. It lives until it is answered.
+// A parsed request. It lives until the response is sent.
 template <typename Request>
 struct ParsedRequest {
   Request request;
@@ -55,7 +55,7 @@ struct ParsedRequest {
   size_t parsed_bytes = 0;
 };
 
-// One request that is parsed, and its answer. A completion may keep a copy. The references and the
+// One parsed request and its response. A callback may keep a copy. The references and the
 // pointers are valid until the call is finished.
 template <typename Request, typename Response>
 struct ServedCall {
@@ -63,7 +63,7 @@ struct ServedCall {
   void Finish(const grpc::Status& status) const { answer->Finish(status); }
   void Fail(const CallError& error) const { answer->Finish(error.ToGrpc()); }
 
-  // Returns a completion that finishes the call, after `response` has been filled.
+  // Returns a callback that finishes the call, after `response` has been filled.
   std::function<void()> FinishOkCallback() const {
     return [to = answer] { to->Finish(grpc::Status::OK); };
   }
@@ -108,7 +108,7 @@ class Service {
     AddUnary<Request, Response>(name, Bound(self, serve));
   }
 
-  // A method whose stream carries one call of `serve` after the other.
+  // A bidirectional stream of request/response pairs. `serve` handles them one at a time.
   template <typename Self, typename Request, typename Response>
   void AddRequestResponseStream(const char* name, Self* self,
                                 void (Self::*serve)(const ServedCall<Request, Response>&)) {
@@ -121,7 +121,8 @@ class Service {
                     ExchangeMethod method);
 
   // A method with one request and a stream of responses. `serve` is called as
-  // `serve(ServerCall&, const ParsedRequest<Request>&)`, and makes a reactor or ends the call.
+  // `serve(ServerCall&, const ParsedRequest<Request>&)`, and makes a Reactor (server_call.h) or
+  // ends the call.
   template <typename Request, typename Serve>
   void AddResponseStream(const char* name, Serve serve) {
     const RequestParser& parser = CheckNoMemoryBudget(ParserFor(name, *Request::descriptor()));
@@ -146,8 +147,8 @@ class Service {
     });
   }
 
-  // A method that is answered without its request. `serve` is called as `serve(ServerCall&)`, and
-  // returns the response.
+  // A method that responds without reading its request. `serve` is called as `serve(ServerCall&)`,
+  // and returns the response.
   template <typename Request, typename Serve>
   void AddUnaryIgnoringRequest(const char* name, Serve serve) {
     Register(ParserFor(name, *Request::descriptor()), [serve](ServerCall& call) {

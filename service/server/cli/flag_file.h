@@ -8,7 +8,7 @@
 // Unlike in a shell, a value may contain blanks without quotes, and nothing is expanded.
 //
 // Releases up to 0.1.0 took all of a line after its first '=' as the value, also a comment. Some
-// nodes have such a value on their disk, so the parser returns that reading too.
+// nodes have such a value on their disk, so the parser also returns the file as they parsed it.
 //
 // Thread: a pure function of the bytes. It does not know which flags exist.
 
@@ -47,7 +47,7 @@ Setting SplitSetting(absl::string_view word);
 
 struct FlagFile {
   std::vector<Setting> settings;
-  // One setting for each line, as the releases read it.
+  // One setting for each line, as releases up to 0.1.0 parsed it.
   std::vector<Setting> verbatim;
 };
 

@@ -29,11 +29,12 @@ struct Flag {
   // string, bool, int64 or uint64.
   std::string type;
   std::string help;
-  // The default, if the row was made from a fresh field.
+  // The field's value when the row was made: the default, unless the field was set before.
   std::string initial;
   // Stores a value in the field, and returns its normal form. Returns nothing if it is refused.
   std::function<std::optional<std::string>(const std::string&)> set;
-  // The verbs that use it, separated by spaces. The others accept it too, and ignore it.
+  // The subcommands (verbs) that use it, separated by spaces. The others accept it too, and ignore
+  // it.
   std::string verbs = {};
 };
 

@@ -1,5 +1,6 @@
-// Looks up the cluster of a data directory before a verb runs. The rules for new cluster ids and
-// flag files are stricter than those of the releases, and must not stop a node that exists.
+// Reads the cluster id of a data directory before a subcommand runs. Cluster ids and flag files are
+// validated more strictly than in earlier releases, and that must not keep a node that is already
+// formatted from starting.
 //
 // Thread: main's, before any other is started.
 
@@ -16,7 +17,7 @@ struct FormattedCluster {
   std::optional<std::string> id = {};
 };
 
-// Changes nothing. It opens the database, so only unusual flags should lead here.
+// Changes nothing. It opens the database, so call it only if a flag is suspect.
 FormattedCluster FindFormattedCluster(const std::string& data_dir);
 
 }  // namespace quorum::server

@@ -29,7 +29,8 @@ class TemporaryDirectory {
 
  private:
   std::string path_;
-  // The directory itself, locked with flock. The store's own lock is free between format and start.
+  // A descriptor of the directory, locked with flock to mark it as in use. The database's own lock
+  // would not do, because it is released between format and start.
   int held_ = -1;
 };
 

@@ -1,5 +1,6 @@
-// Turns the flags into the configuration of each verb, and checks their combinations: BAD_CONFIG
-// for flags that contradict each other, BAD_FLAG for a flag that is missing.
+// Turns the flags into the configuration of each subcommand (verb) of quorumd, and checks their
+// combinations: BAD_CONFIG for flags that contradict each other, BAD_FLAG for a flag that is
+// missing.
 //
 // Thread: main's.
 
@@ -15,11 +16,12 @@
 
 namespace quorum::server {
 
-// `seed` is 0 if none was given.
+// The random seed in `config` is 0 without --seed.
 std::optional<FatalError> LoadServeConfig(const Flags& flags, ServeConfig* config);
-// As RunDev takes it.
+// For `quorumd dev` (RunDev in verbs.h).
 std::optional<FatalError> LoadDevConfig(Flags flags, ServeConfig* config);
-// The directory id is zero if none was given. With --founder, it is a request to join.
+// The directory id is zero if none was given. With --founder, which names the one node that may
+// bootstrap the cluster, `config` is filled as for --join.
 std::optional<FatalError> LoadFormatConfig(const Flags& flags, FormatConfig* config);
 // After LoadFormatConfig. Leaves `config` empty unless --founder names this node.
 std::optional<FatalError> LoadFounderConfig(const Flags& flags,

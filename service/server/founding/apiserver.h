@@ -21,10 +21,10 @@ absl::StatusOr<std::string> ReadAccountFile(const std::string& account_dir, cons
 absl::StatusOr<HttpReply> CallApiserver(const Address& apiserver, const std::string& account_dir,
                                         const std::string& path, const std::string& body = "");
 
-// Empty if the body is no JSON, or has no text at this place.
+// Empty if the body is no JSON, or has no string at the JSON Pointer `pointer`.
 std::string TextInJson(const std::string& body, const char* pointer);
 
-// `needed` names the right that the account lacks if the status is 403.
+// `needed` names the RBAC permission that the account lacks if the status is 403.
 std::string ExplainApiRefusal(const HttpReply& reply, const char* needed);
 
 }  // namespace quorum::server

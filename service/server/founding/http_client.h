@@ -17,7 +17,7 @@ struct HttpRequest {
   // A request with a body is a POST of JSON, and one without is a GET.
   std::string body = {};
   // If it is set, the request uses TLS, and the server needs a certificate for its host from one of
-  // the authorities in this file.
+  // the CAs in this file.
   std::string authority_file = {};
   // Only with TLS.
   std::string bearer_token = {};
@@ -28,7 +28,7 @@ struct HttpReply {
   std::string body;
 };
 
-// UNAVAILABLE if no whole answer has come. Redirections are not followed.
+// UNAVAILABLE if no complete response has arrived. Redirects are not followed.
 absl::StatusOr<HttpReply> SendHttp(const HttpRequest& request);
 
 }  // namespace quorum::server

@@ -1,5 +1,6 @@
-// The bootstrap marker: a ConfigMap which says that the cluster has existed. It outlives all
-// volumes.
+// The bootstrap marker: a Kubernetes ConfigMap which records that the cluster has been
+// bootstrapped. It outlives all volumes, so that their loss does not lead to a second, empty
+// bootstrap.
 //
 // Thread: any. The calls block.
 

@@ -1,6 +1,5 @@
-// Asks a node whether it has ever joined its cluster. The answer stands on the page /metrics,
-// because
-// nodes of release 0.1.0 have it there too.
+// Asks a node whether it has ever joined its cluster. It scrapes the node's /metrics, because nodes
+// of release 0.1.0 report it there too.
 //
 // Thread: any. ProbePeer blocks.
 
@@ -13,11 +12,12 @@
 
 namespace quorum::server {
 
-// A node of another cluster counts as silent, because it says nothing about this one.
+// A node of another cluster counts as no response (kSilent), because it says nothing about this
+// one.
 ProbeResult ParseProbeResult(const std::string& address, const std::string& metrics,
                              const std::string& cluster_id);
 
-// Asks each IP address of the name. One node that has joined the cluster outweighs all others.
+// Probes each IP address that the host name resolves to. Returns kJoined if any of them has joined.
 ProbeResult ProbePeer(const Address& address, const std::string& cluster_id);
 
 }  // namespace quorum::server

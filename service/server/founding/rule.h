@@ -3,7 +3,7 @@
 //
 // A blank directory may be the first of a new cluster, or the replacement of a lost one. A second
 // bootstrap would begin an empty history under the old name. So the founder needs proof that there
-// is no cluster, and silence is no proof.
+// is no cluster, and a peer that does not respond is no proof.
 //
 // Thread: pure functions.
 
@@ -17,7 +17,7 @@
 
 namespace quorum::server {
 
-// The answer from one address.
+// The result of asking one address whether its node has ever joined the cluster (peer_probe.h).
 struct ProbeResult {
   enum class Kind {
     // No node of this cluster has answered the probe.
@@ -34,14 +34,15 @@ struct ProbeResult {
   std::string failure = {};
 };
 
-// The answer of the apiserver about the marker.
+// What the Kubernetes apiserver says about the marker, a ConfigMap which records that the cluster
+// has been bootstrapped (marker.h).
 struct MarkerState {
   enum class Kind { kUnknown, kAbsent, kPresent };
 
   // Of the ConfigMap.
   std::string name;
   Kind kind = Kind::kUnknown;
-  // The directory that has made the marker; zero if the marker names none.
+  // The id of the data directory that has created the marker; zero if the marker names none.
   DirectoryId directory = {};
   // Why it is unknown.
   std::string failure = {};
@@ -50,7 +51,7 @@ struct MarkerState {
 struct BootstrapEvidence {
   // All of them must answer.
   std::vector<ProbeResult> required_peers;
-  // These may veto, but their silence does not matter.
+  // These need not respond, but one that has joined prevents the bootstrap.
   std::vector<ProbeResult> others;
   // Absent if the cluster keeps no marker.
   std::optional<MarkerState> mark;

@@ -1,13 +1,13 @@
 // Census: a summary of everything that health and /metrics know about the replicas of a shard (one
-// event loop of the node), from one walk over them, with the time for which it holds. CensusTaker
-// makes and publishes it.
+// event loop of the node), from one scan (walk) of them, with the time at which it was valid.
+// CensusCollector makes and publishes it.
 //
 // A walk over ten thousand replicas takes milliseconds, because they are not in the processor's
-// caches. So walks are rare, and while nothing happens, the last result only gets a newer time. A
-// reader that must see the effect of an event does not guess how long that takes. It calls AskFor
-// with the time of the event, and compares `as_of` with it.
+// caches. So walks are rare, and while nothing happens, only the timestamp of the last result
+// advances. A reader that must see the effect of an event does not guess how long that takes. It
+// calls RequestRefresh with the time of the event, and compares `as_of` with it.
 //
-// Thread: Round on the shard's thread; AskFor and the getters from any.
+// Thread: Round on the shard's thread; RequestRefresh and the getters from any.
 
 #pragma once
 
@@ -37,24 +37,27 @@ struct Census {
   std::array<size_t, kRoles.size()> roles{};
   size_t quarantined = 0;
   // Replicas that are not behind: voters that have caught up once, observers, and quarantined
-  // replicas. The replica of the metadata log is not counted.
+  // replicas (taken out of service after a fault). The replica of the metadata log is not counted.
   size_t in_step = 0;
-  // See ShardStats.
+  // `catching_up`: voters that have not caught up since the process started. `loading`: replicas
+  // that install a snapshot. `refilling`: replicas that are rebuilt after they lost their log.
+  // `joining`: assigned replicas that are not voters yet. `lag`: the longest time for which a voter
+  // has been behind its leader's high watermark.
   size_t catching_up = 0;
   size_t loading = 0;
   size_t refilling = 0;
   size_t joining = 0;
   Duration lag = Duration::zero();
-  // The replicas that load a snapshot, without those that join.
+  // Like `loading`, but without replicas that are being added to or removed from their partition.
   size_t loading_members = 0;
-  // The bytes of the largest snapshot image that a compaction may have to build.
+  // The bytes of the largest snapshot that a compaction may have to build.
   uint64_t largest_fold = 0;
-  // The bytes of the logs of compacted topics, without their images.
+  // The bytes of the logs of compacted topics, without their snapshots.
   uint64_t uncompacted = 0;
 
-  // For the partitions that are led here.
+  // Counts the partitions that are led here and are close to losing their majority.
   transport::VoterMargin margin;
-  // The nodes that vote in a partition with a voter here, and the others among them that lead one.
+  // Over the partitions that have a voter here: the nodes of all voters, and the remote leaders.
   std::set<NodeId> voters;
   std::set<NodeId> leaders;
   // The number of voters here that know no leader.
@@ -62,8 +65,9 @@ struct Census {
   // The voters here that neither lead nor get answers from a leader. Unlike `leaderless`, it stays
   // up between two pre-votes, when a replica follows its lost leader again.
   size_t without_leader_contact = 0;
-  // The replicas that must take the vote of an earlier disk of this node, and have not yet. Only
-  // those that know a leader count, because the others may wait permanently.
+  // The replicas that must replace this node's former directory id in the voter set (after a disk
+  // replacement), and have not yet. Only those that know a leader count, because the others may
+  // wait permanently.
   size_t replacing = 0;
 
   // Adds the census of another shard. The sum has the older time.
@@ -72,7 +76,7 @@ struct Census {
 
 class CensusTaker {
  public:
-  // All of them outlive the taker. It writes the gauges of `stats` that a walk yields.
+  // All of them outlive the collector. It writes the gauges of `stats` that a walk yields.
   struct Parts {
     const shard::Shard& shard;
     NodeObserver& observer;
@@ -83,7 +87,8 @@ class CensusTaker {
   CensusTaker(const Parts& parts, const ReplicaKey& self, size_t facts_max)
       : parts_(parts), self_(self), facts_max_(facts_max) {}
 
-  // Must be called after each round of the shard. Returns when the next call is due at the latest.
+  // Must be called after each iteration of the shard's event loop. Returns when the next call is
+  // due at the latest.
   MonoTime Round(MonoTime now);
 
   // Asks for a census that is not older than `event`. It takes a second at most. Returns true if
@@ -114,15 +119,15 @@ class CensusTaker {
   const size_t facts_max_;
   Board<Census> census_;
   Board<std::vector<PartitionFacts>> facts_;
-  // The newest event of AskFor.
+  // The newest event of RequestRefresh.
   std::atomic<MonoTime> wanted_{MonoTime()};
   // The time of the published census, and of the last walk.
   MonoTime as_of_;
   MonoTime walked_at_;
-  // The replicas and the steps of the shard at the last walk.
+  // The shard's replica count and its count of Raft state machine steps at the last walk.
   size_t replicas_ = 0;
   uint64_t steps_ = 0;
-  // True while the result of the last walk is known to hold.
+  // True while the result of the last walk is known to be current.
   bool holds_ = false;
 };
 

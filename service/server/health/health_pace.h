@@ -1,9 +1,9 @@
-// HealthPace: how often a node checks its health, and how fresh the replica counts from other nodes
-// must be.
+// HealthPace: how often a node polls its health, and how fresh the "counts" from other nodes must
+// be. A count is a node's report on the health of the voters in the partitions that it leads.
 //
 // A node becomes ready after several exchanges with the other nodes, and each of them waits for the
-// next round on both sides. So rounds are short while this node or another one starts, and long
-// otherwise, which keeps an idle node cheap.
+// next poll on both sides. So the poll interval is short while this node or another one starts, and
+// long otherwise, which keeps an idle node cheap.
 //
 // Thread: one.
 
@@ -27,15 +27,16 @@ class HealthPace {
     return (!is_ready_ && now < starting_until_) || now < peer_starting_until_;
   }
 
-  // The time of the oldest count of another node that is good enough. A count from just after the
-  // registration may not show yet that this node has caught up, and the next one is seconds away.
-  // Counting is expensive, so the accepted age grows while a start drags on.
+  // The time of the oldest count of another node that is good enough. A count from just after this
+  // node's registration with the controller may not show yet that this node has caught up, and the
+  // next one is seconds away. Counting is expensive, so the accepted age grows while a start drags
+  // on.
   MonoTime OldestCount(MonoTime registered_at, MonoTime now) const {
     return is_ready_ ? registered_at : now - (now - registered_at) / 8;
   }
 
  private:
-  // A start that takes longer waits for something else than the next round.
+  // A start that takes longer waits for something else than the next poll.
   static constexpr Duration kStartMax = std::chrono::seconds(30);
   static constexpr Duration kPeerStartPeriod = std::chrono::seconds(1);
 

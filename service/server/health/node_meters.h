@@ -1,8 +1,9 @@
-// NodeMeters: the durations and the traffic of all shards of a node, for /metrics.
+// NodeMeters: the latency histograms and traffic counters of all shards (event-loop threads) of a
+// node, for /metrics.
 //
-// Topics and peers get a row each, up to a limit. All further ones share one row, so that the page
-// stays small and the rows still add up to the whole. The shards share the rows. Each shard
-// remembers those that it uses, so that an append takes no lock.
+// Topics and peers get a row (a label value) each, up to a limit. All further ones share one row,
+// so that the cardinality stays bounded and the rows still add up to the whole. The shards share
+// the rows. Each shard caches those that it uses, so that an append takes no lock.
 //
 // Thread: any, but each meter of AddShard belongs to the thread of its shard.
 
@@ -44,8 +45,8 @@ class NodeMeters {
   // The name of the shared row. No topic can have it.
   static constexpr char kOthers[] = "(other)";
   static constexpr size_t kPeersMax = 64;
-  // A topic or peer in the shared row gets a row that has become free after this time at the
-  // latest.
+  // The TTL of a shard's cache: a topic or peer in the shared row moves to a freed row within this
+  // time.
   static constexpr Duration kRememberFor = std::chrono::seconds(10);
 
   // Both return nothing for a topic or node that no longer exists. Its row is dropped then.

@@ -1,4 +1,4 @@
-// The answer of DescribeNode (proto/quorum/v1/admin.proto). It is made from the same values as
+// The response of DescribeNode (proto/quorum/v1/admin.proto). It is made from the same values as
 // /metrics, so the two cannot contradict each other.
 //
 // Thread: any.
@@ -14,7 +14,7 @@
 
 namespace quorum::server {
 
-// Without the time, the rack and the details.
+// Leaves the fields for the time, the rack and the details to the caller.
 v1::DescribeNodeResponse NodeReport(const NodeStats& stats);
 
 v1::DescribeNodeResponse::Details NodeDetails(const NodeStats& stats,

@@ -1,6 +1,7 @@
-// RecentSyncs: the times of the newest fsyncs. The histogram since the start would hide a disk that
-// has turned slow after a million fast fsyncs. A fixed span of time would be empty on a quiet node.
-// So the span is kSpan, or as much longer as it takes to hold kSyncsMin fsyncs.
+// RecentSyncs: a latency histogram of the latest fsyncs, over a sliding window. The histogram since
+// the start would hide a disk that has turned slow after a million fast fsyncs. A fixed window
+// would be empty on a quiet node. So the window is kSpan, or as much longer as it takes to hold
+// kSyncsMin fsyncs.
 //
 // Thread: any.
 
@@ -22,7 +23,7 @@ class RecentSyncs {
   static constexpr Duration kSpan = std::chrono::seconds(10);
   static constexpr uint64_t kSyncsMin = 10;
 
-  // `all` are the fsyncs since the start. Call it a few times a second.
+  // `all` is the cumulative histogram since the start. Call it a few times a second.
   void Note(MonoTime now, const Histogram::Counts& all);
 
   // The recent fsyncs, up to the last Note.
@@ -35,8 +36,8 @@ class RecentSyncs {
   };
 
   mutable Mutex mutex_;
-  // Each has more fsyncs than the one before it. So there are at most those of kSpan, or kSyncsMin
-  // and one. The first one is subtracted from the last one.
+  // Cumulative samples; Read returns the last minus the first. Each has more fsyncs than the one
+  // before it, so the queue holds at most the samples of kSpan, or kSyncsMin + 1.
   std::deque<Sample> samples_ ABSL_GUARDED_BY(mutex_) = {Sample()};
 };
 

@@ -1,11 +1,11 @@
-// KubeKeys gives the authorizer the keys with which Kubernetes signs the tokens of
-// service accounts.
+// KubeKeys gives the authorizer the public keys (JWKS) that verify the tokens of Kubernetes service
+// accounts.
 //
-// It fetches them regularly, so that a retired key stops working. But a token of a new key can
-// arrive before the next fetch, and most calls do not survive UNAUTHENTICATED. So such a token
-// starts a fetch, and gets a retriable error until a fetch that began after its arrival has brought
-// nothing new. Unauthenticated callers can send such tokens, so fetches are at least a second
-// apart.
+// It fetches them regularly, so that a retired key stops working. But a token signed with a new key
+// can arrive before the next fetch, and most calls are not retried after UNAUTHENTICATED. So such a
+// token starts a fetch, and gets a retriable error until a fetch that began after its arrival has
+// brought nothing new. Unauthenticated callers can send such tokens, so fetches are at least a
+// second apart.
 //
 // While the apiserver fails, the node keeps its keys.
 //
@@ -28,10 +28,10 @@ namespace quorum::server {
 
 class KubeKeys {
  public:
-  // `authorizer` must have no call yet, must outlive the object, and gets no call after its end.
+  // `authorizer` must outlive this object, and must serve RPCs only while this object exists.
   KubeKeys(KubeKeysConfig config, transport::AuthorizerState& authorizer);
 
-  // Why the last fetch has failed, for people. Empty if it has worked.
+  // Why the last fetch has failed, as text for operators. Empty if it has worked.
   std::string fault() const;
 
  private:
@@ -48,9 +48,9 @@ class KubeKeys {
   std::string in_use_;
 
   mutable Mutex mutex_;
-  // The refusals, each of which names a key, that wait for the next fetch.
+  // The error messages of tokens with an unknown key, since the last fetch. Each names its key.
   std::set<std::string> wanted_ ABSL_GUARDED_BY(mutex_);
-  // Those whose key the last fetch has not brought.
+  // Those whose key was still unknown after the last fetch. Their tokens get UNAUTHENTICATED.
   std::set<std::string> absent_ ABSL_GUARDED_BY(mutex_);
   std::string fault_ ABSL_GUARDED_BY(mutex_);
 

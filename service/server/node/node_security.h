@@ -1,5 +1,6 @@
-// NodeSecurity holds the certificates of a node that has --tls-dir, and reads their files again.
-// It gives them to both ports and to the channels that this process dials.
+// NodeSecurity holds the certificates of a node that has --tls-dir, and reloads them when their
+// files change. It gives them to the client port, to the peer port and to the channels that this
+// process dials.
 //
 // Thread: any. Load, Bind and WatchJwtKeys may block on the files.
 
@@ -35,22 +36,22 @@ class NodeSecurity {
   using Pause = std::function<void(Duration)>;
 
   // Reads and checks the files. Leaves `security` null if the node has no --tls-dir. Returns
-  // BAD_CONFIG for a faulty file, and for a data directory that has run with TLS if there is none
-  // now. With a `pause`, it waits while a certificate has expired or is not valid yet. `config` and
+  // BAD_CONFIG for a faulty file, and for a data directory that has run with TLS if TLS is off now.
+  // With a `pause`, it waits while a certificate has expired or is not valid yet. `config` and
   // `clock` must outlive the result.
   static std::optional<FatalError> Load(const ServeConfig& config, const Clock& clock,
                                         const Pause& pause,
                                         std::unique_ptr<NodeSecurity>* security);
 
-  // From now on the certificate must fit this node. Node 0 has no id yet. Returns BAD_CONFIG if the
-  // present one does not.
+  // From now on the certificate must be valid for this node id; 0 means that the node has none yet.
+  // Returns BAD_CONFIG if the current certificate is not.
   std::optional<FatalError> Bind(NodeId node);
   // Like Bind, and notes in the data directory that it has run with TLS. The store must be open.
   std::optional<FatalError> BindDirectory(NodeId node);
 
   // Starts the thread that calls Round.
   void Start();
-  // Reads the files once, and returns the time for the next round.
+  // Polls the files once, and returns the time of the next poll.
   MonoTime Round();
 
   const transport::SecurityConfig& config() const { return *serve_.security; }
@@ -58,11 +59,11 @@ class NodeSecurity {
   const transport::PortCertificates& peer_port() const { return peer_port_; }
 
   // Gives the content of --jwt-keys-file to `take`: at once, and on the reloading thread after each
-  // change. If `take` fails, it must keep its keys, and its message must fit after the name of the
-  // file. The node then warns and counts as stale. `take` must own all that it uses.
+  // change. If `take` fails, it must keep its keys, and its message is printed after the file name.
+  // The node then warns, and reports the fault in Stats. `take` must own all that it uses.
   void WatchJwtKeys(std::function<absl::Status(const std::string&)> take);
 
-  // Those of the certificates and CAs that the node depends on.
+  // The validity periods of the certificates and CAs that the node depends on.
   tls::Validities Validities() const;
   CredentialStats Stats() const;
 
@@ -73,7 +74,8 @@ class NodeSecurity {
   // `in_use` is node_files_ or client_files_, and `files` replace them.
   absl::Status TakeFiles(const tls::TlsFiles& files, tls::TlsFiles* in_use)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  // For a renewal of the certificate that clients see.
+  // Rejects a renewed client-facing certificate that drops a host name which clients are known to
+  // use, unless the old one has expired.
   absl::Status CheckHosts(const tls::TlsFiles& files, const tls::TlsFiles& in_use)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   absl::Status CheckNames(const tls::TlsFiles& files) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -102,7 +104,7 @@ class NodeSecurity {
   // By path.
   std::map<std::string, MonoTime> warned_of_expiry_at_ ABSL_GUARDED_BY(mutex_);
 
-  // A lock of its own, so that a disk that does not answer holds up no call.
+  // A lock of its own, so that a hung disk blocks no call.
   mutable Mutex published_mutex_;
   tls::Validities validities_ ABSL_GUARDED_BY(published_mutex_);
   std::vector<std::string> faults_ ABSL_GUARDED_BY(published_mutex_);

@@ -1,4 +1,4 @@
-// Translates the configuration of a node into the settings of its parts.
+// Translates the configuration of a node into the settings of its controller and of RocksDB.
 //
 // Thread: any. ControllerConfigOf reads the initial administrators from the data directory.
 

@@ -1,7 +1,8 @@
-// ReloadedSet follows files that belong together, and takes a new content only when it is good.
+// FileReloader hot-reloads files that belong together, such as a certificate and its key. Each call
+// of Round polls them once. New content is applied only if it is valid.
 //
-// Files may change one after the other, or be half written. So a content counts only when two
-// rounds in a row have read it. A content that is refused is tried again in each round, because a
+// Files may change one after the other, or be half written. So content is applied only when two
+// polls in a row have read the same. Rejected content is retried in each poll, because a
 // certificate may become valid later.
 //
 // Thread: one at a time. Round blocks while it reads.
@@ -23,14 +24,14 @@ template <typename Content>
 class ReloadedSet {
  public:
   using Read = std::function<absl::StatusOr<Content>()>;
-  // Checks the content, and uses it if it is good.
+  // Validates the content, and applies it if it is valid.
   using Take = std::function<absl::Status(const Content&)>;
 
   // `name` is for the log.
   ReloadedSet(std::string name, Read read, Take take)
       : name_(std::move(name)), read_(std::move(read)), take_(std::move(take)) {}
 
-  // The first reading, which counts at once.
+  // The initial load, which is applied without waiting for a second poll.
   absl::Status Load() {
     seen_ = read_();
     return TakeSeen();

@@ -28,17 +28,18 @@ struct SecurityFile {
 };
 
 // A file that is missing gives the defaults. A file that cannot be read or understood is
-// BAD_CONFIG, so that damage never opens a node.
+// BAD_CONFIG, so that a corrupt file never turns security off.
 std::optional<FatalError> LoadSecurityFile(const std::string& data_dir, SecurityFile* file);
 
-// Replaces the file in one step, and fsyncs it.
+// Replaces the file atomically, and fsyncs it.
 std::optional<FatalError> SaveSecurityFile(const std::string& data_dir, const SecurityFile& file);
 
-// The entries that the controller of a bootstrapping node writes (ControllerConfig::first_admins):
-// a grant of `admin` for each principal. A token is named `admin`, and gets such a grant too.
+// The ACL entries that the controller of a bootstrapping node writes
+// (ControllerConfig::first_admins): a grant of `admin` for each principal. A token is named
+// `admin`, and gets such a grant too.
 access::Change FirstAdminsOf(const SecurityFile& file);
 
-// Logs a fault of the file, and then returns no administrators.
+// LoadSecurityFile and FirstAdminsOf. If the file is bad, logs that and returns no administrators.
 access::Change ReadFirstAdmins(const std::string& data_dir);
 
 }  // namespace quorum::server
