@@ -1,8 +1,8 @@
-// AppendGatherer sends the batches of a producer to one node, those of many partitions in one
-// request, on streams that stay open.
+// AppendGatherer coalesces a producer's batches for one node into multi-partition requests, like
+// Kafka's Produce, and sends them on a pool of long-lived streams.
 //
-// A request is answered when its slowest batch is decided. So the caller gathers only batches that
-// are expected to commit at once, and a request that takes long does not hold back later ones.
+// The response comes only when every batch of the request has an outcome. So the caller adds only
+// batches that should commit promptly, and a slow request does not block later ones.
 //
 // Lifecycle: held by the producer and by its running operations. Thread: the event loop's.
 
@@ -28,12 +28,12 @@ namespace quorum::client {
 struct GatheredAppend {
   // Valid while `done` is set.
   v1::AppendRequest* request = nullptr;
-  // Gets the outcome, or nothing if the batch was not executed and needs a call of its own. A
-  // caller that gives up empties it.
+  // Gets the outcome, or nothing if the batch was not executed and must be retried as a unary
+  // Append. To cancel, the caller sets it to null.
   std::function<void(std::optional<Result<v1::AppendResponse>>)> done;
-  // It may have left this process.
+  // The batch was sent, so the node may have executed it.
   bool sent = false;
-  // A stream has refused it before.
+  // It was queued again because the node closed its stream. That happens at most once.
   bool requeued = false;
 };
 
@@ -43,7 +43,7 @@ class AppendGatherer : public std::enable_shared_from_this<AppendGatherer> {
   AppendGatherer(EventLoop& loop, NodeStubs& node, Duration timeout)
       : loop_(loop), node_(node), timeout_(timeout) {}
 
-  // Returns false if the node is not known to take streams; this begins to find that out.
+  // Returns false if the node is not known to support AppendStream, and then probes for support.
   bool Add(const std::shared_ptr<GatheredAppend>& append);
   // Ends all streams. No `done` runs afterwards.
   void Close();
@@ -73,10 +73,10 @@ class AppendGatherer : public std::enable_shared_from_this<AppendGatherer> {
   bool closed_ = false;
   MonoTime probe_after_ = MonoTime::min();
   std::shared_ptr<AppendStream> probe_;
-  // Bounded by the batches that the producer's partitions may have on their way.
+  // Bounded by the producer's limit of in-flight batches per partition.
   std::deque<std::shared_ptr<GatheredAppend>> queue_;
   std::optional<EventLoop::TimerId> flush_;
-  // The requests without an answer, by their number.
+  // The streams with a request in flight, by the request's sequence number.
   std::map<uint64_t, Timed> busy_;
   uint64_t requests_ = 0;
   // The oldest first.

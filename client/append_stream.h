@@ -29,9 +29,9 @@ class AppendStream : public std::enable_shared_from_this<AppendStream> {
 
   // Sends the request before it returns. `done` runs once, later, unless Abandon comes first.
   void Send(const v1::AppendBatchRequest& request, Duration timeout, Done done);
-  // Ends a stream that has sent nothing. `done` learns whether the node has this call.
+  // Closes an unused stream to test for support: `done` gets UNIMPLEMENTED from an older node.
   void Probe(Duration timeout, std::function<void(grpc::StatusCode)> done);
-  // Ends the stream. It starts no further operation, so the loop may stop.
+  // Cancels the stream. It starts no further gRPC operation, so the event loop may shut down.
   void Abandon();
 
  private:
@@ -42,7 +42,7 @@ class AppendStream : public std::enable_shared_from_this<AppendStream> {
 
   EventLoop& loop_;
   grpc::ClientContext context_;
-  // Lies in memory that belongs to `context_`.
+  // Allocated in the call arena, which `context_` owns.
   std::unique_ptr<grpc::ClientAsyncReaderWriter<v1::AppendBatchRequest, v1::AppendBatchResponse>>
       call_;
   grpc_byte_buffer* request_ = nullptr;

@@ -1,5 +1,5 @@
-// BatchCall: the call that appends one batch of a producer. Its first attempt may travel with the
-// batches of other partitions (append_gatherer.h). Every other attempt is a call of Append.
+// BatchCall: the call that appends one batch of a producer. Its first attempt may share a request
+// with batches of other partitions (append_gatherer.h). Every other attempt is a unary Append RPC.
 //
 // Thread: the event loop's.
 
@@ -21,7 +21,7 @@ using Gatherers = std::map<const NodeStubs*, std::shared_ptr<AppendGatherer>>;
 
 class BatchCall final : public UnaryCall<v1::AppendRequest, v1::AppendResponse> {
  public:
-  // With null for `gatherers`, the batch travels alone. `done` runs once.
+  // If `gatherers` is null, the batch gets a request of its own. `done` runs once.
   BatchCall(ClientCore& core, CallSettings settings, const ProducerBatchPointer& batch,
             std::shared_ptr<Gatherers> gatherers,
             std::function<void(Result<v1::AppendResponse>)> done);
@@ -36,7 +36,7 @@ class BatchCall final : public UnaryCall<v1::AppendRequest, v1::AppendResponse> 
   const ProducerBatchPointer batch_;
   // Null from the first attempt on.
   std::shared_ptr<Gatherers> gatherers_;
-  // Set while a gatherer has the attempt.
+  // Set while the attempt is queued or in flight in a gatherer.
   std::shared_ptr<GatheredAppend> gathered_;
 };
 

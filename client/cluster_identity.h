@@ -20,19 +20,19 @@ namespace quorum::client {
 
 class ClusterIdentity {
  public:
-  // kUnknown: the node has not read the cluster metadata yet, or no node has before.
+  // kUnknown: this response lacks the cluster metadata, or all that were passed to Note did.
   enum class Match { kSame, kOther, kUnknown };
 
   Match Compare(const v1::DescribeClusterResponse& answer) const;
-  // Takes an answer of the client's own cluster. An answer without cluster metadata changes
-  // nothing.
+  // Records a response from the client's own cluster. One without metadata changes nothing.
   void Note(const v1::DescribeClusterResponse& answer);
   bool known() const { return founding_number_.has_value() || !nodes_.empty(); }
 
  private:
   std::string cluster_id_;
+  // A random id that the cluster generates at bootstrap. Older clusters have none.
   std::optional<uint32_t> founding_number_;
-  // Node id and directory id, from the newest answer, because all nodes may be replaced in time.
+  // Node id and directory id, from the latest response, because all nodes may be replaced in time.
   std::set<std::pair<int32_t, std::string>> nodes_;
 };
 

@@ -1,4 +1,4 @@
-// Credentials: how a client proves who it is, and how it recognises the nodes.
+// Credentials: how a client authenticates (mTLS or a bearer token) and verifies the nodes.
 //
 //   CredentialOptions files;
 //   files.tls_dir = "pki/shop";
@@ -7,8 +7,8 @@
 //   options.credentials = *credentials;
 //
 // The files may be replaced while the program runs. The TLS files are read for each new connection.
-// The token is read each minute, and when a node has refused it. If a later reading fails, for
-// example in the middle of a copy, the last good content stays in use.
+// The token is read each minute, and when a node has refused it. If a reload fails, for example in
+// the middle of a copy, the last good content stays in use.
 //
 // Thread: any. Several clients may share one object.
 
@@ -35,7 +35,7 @@ struct CredentialOptions {
   // Use TLS even without `tls_dir`, with the CAs of the system.
   bool tls = false;
   // A folder with `ca.crt`, with `tls.crt` and `tls.key`, or with all three. It turns TLS on.
-  // Without `ca.crt` the CAs of the system count.
+  // Without `ca.crt` the system's CAs are trusted.
   std::string tls_dir = {};
   // The DNS name or the URI that each node's certificate must have. Empty: the host of the address.
   std::string tls_server_name = {};
@@ -49,14 +49,14 @@ struct CredentialOptions {
 
 class Credentials {
  public:
-  // Reads all files. An error names the file and its fault, and never shows its content. The result
-  // is null, which stands for plaintext, if the options are all empty.
+  // Reads all files. An error names the file and the problem, and never shows its content. The
+  // result is null, which stands for plaintext, if the options are all empty.
   static absl::StatusOr<std::shared_ptr<Credentials>> Load(const CredentialOptions& options);
 
   const CredentialOptions& options() const { return options_; }
 
-  // The same credentials for the numeric addresses behind the name `host`. The nodes must then have
-  // that name, unless the options have one.
+  // The same credentials for the IP addresses that `host` resolves to. Server certificates are
+  // verified against `host`, unless `tls_server_name` is set.
   std::shared_ptr<Credentials> ForHost(const std::string& host);
 
   // Reads the token file now. Returns false if there is no such option.
@@ -65,7 +65,7 @@ class Credentials {
   // Reads the TLS files now, and returns the last good ones.
   tls::TlsFiles Files();
 
-  // Makes a channel with the present TLS files. Each of its calls carries the present token.
+  // Makes a channel with the current TLS files. Each of its calls carries the current token.
   std::shared_ptr<grpc::Channel> Dial(const std::string& address, grpc::ChannelArguments arguments);
 
  private:

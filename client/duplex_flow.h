@@ -1,9 +1,10 @@
-// DuplexFlow: a CallFlow whose attempts are streams in both directions. If a stream breaks or falls
-// silent, the flow opens another one, at another node if possible. Its owner begins each stream in
-// `on_open`. The timeout of the flow limits only the time between two streams that work.
+// DuplexFlow: a bidirectional streaming RPC that reconnects. It is a CallFlow (one call with all
+// its retries) whose attempts are streams. If a stream breaks or times out, the flow opens another,
+// to another node if possible. The owner writes each stream's first request in `on_open`. The
+// flow's timeout limits only the time between two healthy streams.
 //
-// A stream that the flow has left stays open until Settle is called, because its end would tell a
-// coordinator that the member has gone. Nothing of it reaches the owner any more.
+// An abandoned stream stays open until MarkHealthy, because a group coordinator (lead.h) would take
+// its end for the member's exit. The owner gets no more callbacks from it.
 //
 // Thread: the event loop's.
 
@@ -33,20 +34,20 @@ class DuplexFlow : public CallFlow {
   using Call = std::unique_ptr<grpc::ClientAsyncReaderWriter<Request, Response>>;
   struct Steps {
     std::function<Call(NodeStubs&, grpc::ClientContext*, grpc::CompletionQueue*)> prepare;
-    // A new stream takes requests.
+    // A new stream is ready for Write.
     std::function<void()> on_open;
     std::function<void(Response&)> on_message;
     // Whether a stream that ends with OK ends the flow. Empty: never.
     std::function<bool()> may_end;
-    // The flow is over; `error` is null after such an end. No step runs after this one, nor after
-    // Stop.
+    // The flow is over; `error` is null after such an end. No callback runs after this one, nor
+    // after Stop.
     std::function<void(const Error* error)> on_finish;
-    // True: the first request closes the sending side.
+    // True: the first request half-closes the stream.
     bool one_request = false;
   };
 
-  // The first steps of a call with one request and a stream of responses. On the wire, that is a
-  // stream in both directions too.
+  // Sets `prepare` and `one_request` for a server-streaming RPC. On the wire, that is the same as a
+  // bidirectional stream.
   static Steps StepsOfOneRequest(std::string method) {
     Steps steps;
     steps.prepare = [method = std::move(method)](NodeStubs& node, grpc::ClientContext* context,
@@ -70,8 +71,8 @@ class DuplexFlow : public CallFlow {
     if (stream_->unsent.size() == 1 && stream_->started) WriteNext(stream_);
   }
 
-  // Leaves the stream unless the next call of this function comes within `time`. The node is
-  // probed if it does not come within `usual`.
+  // Resets the idle timeout: the stream is abandoned unless this is called again within `time`.
+  // After `usual` without such a call, the client starts to probe the node's liveness.
   void ExpectWithin(Duration time, Duration usual = Duration(0)) {
     ExpectAnswer(paused_ ? kNever : core().loop.Now() + usual);
     core().loop.CancelTimer(watch_);
@@ -81,21 +82,21 @@ class DuplexFlow : public CallFlow {
     });
   }
 
-  // A paused flow reads no message, and leaves no stream for its silence.
+  // A paused flow reads no message, and ignores the idle timeout.
   void SetPaused(bool paused) {
     paused_ = paused;
     if (paused) ExpectAnswer(kNever);
     Read();
   }
 
-  // The stream works: closes the earlier ones, and lets its end count as the first failure.
+  // Closes the abandoned streams. When the current one ends, backoff and timeout start afresh.
   void Settle() {
     stream_->settled = true;
     ExpectAnswer(kNever);
     CloseLeft(0);
   }
 
-  // Goes on at another node.
+  // Abandons the current stream, and fails over to another node.
   void Leave(Error why) override {
     if (stream_ == nullptr) return;
     left_.push_back(stream_);
@@ -103,7 +104,7 @@ class DuplexFlow : public CallFlow {
     EndAttempt(std::move(why));
   }
 
-  // Whether a stream has been left since the last Settle.
+  // Whether a stream has been abandoned since the last MarkHealthy.
   bool has_left() const { return !left_.empty(); }
 
   void Stop() {
@@ -140,9 +141,9 @@ class DuplexFlow : public CallFlow {
       if (steps_.may_end && steps_.may_end()) return End(nullptr);
       status = ClientError(google::rpc::UNAVAILABLE, "the stream ended too early");
     }
-    // A stream that was left may have joined after this one, so the member must not wait long.
+    // A late join on an abandoned stream may have displaced this one, so reset the backoff.
     if (status.reason == v1::ERROR_REASON_MEMBER_EXPIRED) Progressed();
-    // gRPC itself ends a stream so when a node is short of memory. The next one may succeed.
+    // gRPC itself returns this code when a node is short of memory. The next one may succeed.
     if (status.origin == Error::Origin::kTransport &&
         status.code == google::rpc::RESOURCE_EXHAUSTED) {
       status.code = google::rpc::UNAVAILABLE;
@@ -169,7 +170,7 @@ class DuplexFlow : public CallFlow {
  private:
   struct Stream {
     grpc::ClientContext context;
-    // Lies in memory that belongs to `context`.
+    // Allocated in the call arena, which `context` owns.
     Call call;
     bool started = false;
     bool may_read = false;
@@ -183,8 +184,8 @@ class DuplexFlow : public CallFlow {
 
   static constexpr size_t kLeftMax = 8;
 
-  // Makes the tag of an operation. `next` runs only if `stream` is still the current one, so a
-  // stream that was left or cancelled starts no operation on a queue that may be shut down.
+  // Makes a completion queue tag. `next` runs only if `stream` is still the current one, so a
+  // stream that was abandoned or cancelled starts no operation on a queue that may be shut down.
   void* Then(const StreamPointer& stream, std::function<void(bool)> next) {
     return EventLoop::Tag([self = SharedAs<DuplexFlow>(), stream, next = std::move(next)](bool ok) {
       if (self->stream_ == stream) next(ok);

@@ -1,4 +1,4 @@
-// GetKey reads one key of a compacted topic. CompareAndSet changes it unless somebody else has.
+// GetKey reads one key of a compacted topic. CompareAndSet changes it unless it has changed since.
 //
 //   for (;;) {
 //     const Result<KeyState> state = GetKey(client, {"settings", "color"});
@@ -34,7 +34,7 @@ struct GetSpec {
   // Empty: the one that PartitionOfKey gives, which costs a call for the number of partitions. Name
   // it if writers place keys themselves, or if the key was written before the topic grew.
   std::optional<uint32_t> partition = {};
-  // True: a replica answers from what it has. Otherwise the read is linearizable.
+  // True: any replica may serve the read, which may be stale. Otherwise the read is linearizable.
   bool stale_ok = false;
 };
 
@@ -45,7 +45,7 @@ struct KeyState {
   std::optional<std::string> value;
   // The offset of the record that has the value.
   std::optional<Offset> offset;
-  // The state is that after all records below this offset.
+  // The state reflects all records below this offset.
   Offset next_offset;
   // The epoch of the record before `next_offset`; empty if there is none.
   std::optional<Epoch> last_epoch;
@@ -62,7 +62,7 @@ Result<KeyState> GetKey(const QuorumClient& client, const GetSpec& spec,
 AppendSpec CompareAndSet(const KeyState& state, std::optional<std::string> value);
 
 // True if such an append was refused by its condition: get the key, and decide again. A conflict
-// may be spurious, as after a leader election. Never decide again after Unknown, because that
+// may be spurious, as after a leader election. Never do so after the outcome Unknown, because that
 // append may still commit.
 bool IsConflict(const AppendOutcome& outcome);
 

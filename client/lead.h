@@ -1,9 +1,11 @@
-// Member: one copy of a program that shares the partitions of a topic with its other copies. The
-// member runs a function for each partition that it owns:
+// Member: one process in a group that divides a topic's partitions among its members, like a Kafka
+// consumer group with leases and fencing (the Lead API). A coordinator on the server grants each
+// partition to one member, which runs a work function for it. The function gets a Shard: the owned
+// partition, with a table of the latest value of each key.
 //
 //   Member member(client, "orders", {}, [](Shard& shard) {
-//     const TableRow* row = shard.Find("k");  // Already holds every decision of earlier owners.
-//     shard.Put("k", "v");                    // Once, and refused if we were replaced.
+//     const TableRow* row = shard.Find("k");  // Reflects all writes of earlier owners.
+//     shard.Put("k", "v");                    // At most once; fenced if we were replaced.
 //     shard.AwaitEnd();                       // Revoked or lost.
 //   });
 //   if (const std::optional<Error> error = member.Wait()) return Report(*error);
@@ -16,7 +18,7 @@
 //      begins when the function has returned, or when the coordinator gives up waiting.
 //   4. If a node fails, the member joins again at another one, and its functions go on.
 //   5. All shards are lost when 0.9 of the topic's `lead.timeout.ms` has passed since the member
-//      sent its last heartbeat that was answered. If `lead.grace.ms` equals that timeout, no two
+//      sent its last acknowledged heartbeat. If `lead.grace.ms` equals that timeout, no two
 //      members own a partition at the same time, so the function may act outside of the log too.
 // docs/client-contract.md, "When a shard ends", lists what ends a shard, and what ends the member.
 //
@@ -50,14 +52,14 @@ namespace quorum::client {
 class MemberCore;
 class QuorumClient;
 
-// The ownership of one partition.
+// The coordinator's assignment of one partition to a member.
 struct Grant {
   PartitionName partition;
-  // Rises with each grant of the partition, so other systems can fence with it. They should compare
-  // the pair (leader_epoch, token), because offsets can repeat after a recovery.
+  // The fencing token: a log offset that rises with each grant of the partition. Other systems
+  // should compare (leader_epoch, token), because offsets can repeat after a disaster recovery.
   Offset token;
   Epoch leader_epoch;
-  // The offset after the last record of a client below the token.
+  // The offset after the last data record (not control record) below the token.
   Offset data_end;
   ProducerIdentity producer;
   // The id of the owner.
@@ -69,7 +71,7 @@ struct Grant {
 // Thread: the table and the appends belong to one thread at a time; the rest to any.
 class Shard {
  public:
-  // A state only moves on in this order.
+  // The state only advances, in this order.
   enum class State {
     kOwned,
     // Finish the work and return. Appends still succeed.
@@ -115,36 +117,36 @@ class Shard {
   virtual void Fail(Error /*error*/) {}
 };
 
-// The default of LeadOptions::timeout. The nanosecond tells it from a limit that a program has set.
+// The default of LeadOptions::timeout. The extra nanosecond distinguishes it from an explicit 30 s.
 inline constexpr Duration kLeadTimeoutDefault = std::chrono::seconds(30) + Duration(1);
 
 struct LeadOptions {
   // The name of the group, and of its producer in each partition. At most 255 bytes.
   std::string name = "lead";
-  // The id of this copy, such as the name of its pod. A new member with the same id replaces this
+  // The id of this member, such as the name of its pod. A new member with the same id replaces this
   // one. Empty: the name of the host and a random number.
   std::string member = {};
-  // Any text by which others find this copy (Admin::DescribeOwners). At most 1 KiB.
+  // Any text by which others find this member (Admin::DescribeOwners). At most 1 KiB.
   std::string address = {};
 
-  // False: the member reads nothing, and each table stays empty. It then needs no right to read.
+  // False: the member reads nothing, and each table stays empty. It needs no read permission.
   bool tables = true;
   // Memory for the rows that one table reads from the log, in bytes.
   size_t table_bytes_max = size_t{4} << 30;
 
-  // The limit for the first join and for leaving. A member that has joined once tries to join again
-  // without a limit. Positive.
+  // The timeout for the first join and for leaving. A member that has joined once retries later
+  // joins forever. Positive.
   Duration timeout = kLeadTimeoutDefault;
-  // Called on the client's thread before a stream or an append is repeated; must not block.
+  // Called on the client's thread before a stream or an append is retried; must not block.
   std::function<void(const RetryNotice&)> on_retry = nullptr;
-  // The limit for one append. Empty: `timeout` if the program has set that, and otherwise an append
-  // waits for a leader as long as its shard lives. Positive.
+  // The timeout of one append. Empty: `timeout` if the program has set that, and otherwise an
+  // append waits for a leader as long as its shard lives. Positive.
   std::optional<Duration> append_timeout = {};
 
-  // True: the table of a shard follows the log; see Shard::AwaitChanges. Needs `tables`.
+  // True: the table of a shard keeps tailing the log; see Shard::AwaitChanges. Needs `tables`.
   bool follow = false;
-  // True: a failure of a function or a table ends only its own shard, which starts again after a
-  // growing pause. Errors of the whole topic, such as ACCESS_DENIED, still end the member.
+  // True: a failure of a function or a table ends only its own shard, which restarts with
+  // exponential backoff. Errors of the whole topic, such as ACCESS_DENIED, still end the member.
   bool restart_on_error = false;
   // True: if a function still runs one `lead.timeout.ms` after the end of its shard, the member
   // leaves the group, so that others get its partitions. It joins again when that has returned.
@@ -171,8 +173,8 @@ class Member {
   void Leave();
 
   // Waits until the member has ended and all its functions have returned. Returns nothing after
-  // Leave. Errors: the lasting ones of Lead in lead.proto, such as MEMBER_REPLACED; those of a
-  // KeyedTable; that of Shard::Fail; and the last failure if the first join does not succeed in
+  // Leave. Errors: the non-retriable ones of Lead in lead.proto, such as MEMBER_REPLACED; those of
+  // a KeyedTable; that of Shard::Fail; and the last failure if the first join does not succeed in
   // time.
   std::optional<Error> Wait();
   // Waits at most for `time_max`. Returns true if Wait would return at once.
@@ -180,7 +182,7 @@ class Member {
 
   // Whether a coordinator has accepted the member at any time.
   bool has_joined() const;
-  // The id of LeadOptions::member, or the one that was made.
+  // The id of LeadOptions::member, or the generated one.
   const std::string& id() const;
 
  private:

@@ -1,11 +1,12 @@
-// MemberCore: the protocol of a Member (lead.h). It keeps the Lead stream and the lease, and starts
-// and ends the function of each partition:
+// MemberCore: the client side of the group protocol behind Member (lead.h). It maintains the stream
+// to the coordinator (the Lead RPC) and the lease, and starts and stops each partition's work
+// function. As a standby, it preloads a partition's key-value table before it is granted ownership:
 //
 //   standby --> grant --> table complete, lease valid --> function runs --> returns --> release
 //
-// Every event only notes its fact in the partition's PartitionState, and Advance then takes the
-// steps that have become possible. So the order in which a grant, its table and the lease come does
-// not matter.
+// Every event only updates the partition's PartitionState, and Advance then takes the steps that
+// have become possible. So the order in which a grant, its table and the lease come does not
+// matter.
 //
 // Lifecycle: Start once. After the end nothing refers to the producer or runs on the loop, except a
 // late Leave. Thread: the event loop's, unless a function says otherwise.
@@ -56,9 +57,9 @@ class MemberCore : public std::enable_shared_from_this<MemberCore> {
     std::shared_ptr<OwnedShard> running;
     bool standby = false;
     bool told_ready = false;
-    // The function of `running` has outlived its shard by a timeout.
+    // The function of `running` has not returned within `timeout_` after its shard ended.
     bool hangs = false;
-    // After a failure, neither the table nor the function starts before `failed_at + pause`.
+    // Restart backoff: neither the table nor the function starts before `failed_at + pause`.
     MonoTime failed_at = MonoTime::min();
     Duration pause = Duration(0);
 
@@ -74,12 +75,13 @@ class MemberCore : public std::enable_shared_from_this<MemberCore> {
   void OnJoined(const v1::LeadResponse::Joined& joined);
   void OnStandby(const v1::LeadResponse::Standby& standby);
   void OnGrant(const v1::LeadResponse::Grant::Partition& granted);
+  // Handles a heartbeat response, which extends the lease.
   void OnAlive(uint64_t number);
   // Ends the grant if it has the token of `holding`.
   void EndGrant(const v1::Holding& holding, Shard::State state);
   void Lose(uint32_t partition);
   void LoseAllIfLeaseIsOver();
-  // How long the coordinator may take to answer.
+  // How long the coordinator may take to respond.
   Duration ResponseTimeout() const;
 
   void Advance(uint32_t partition);
@@ -92,7 +94,7 @@ class MemberCore : public std::enable_shared_from_this<MemberCore> {
   void LookForHangs();
   // Joins again if the member has left because of functions that have all returned by now.
   void ReturnAfterHangs();
-  // Ends the grant, and tells the coordinator as soon as there is one.
+  // Ends the grant, and tells the coordinator as soon as the member is joined.
   void Release(uint32_t partition);
   // Sends all `release` and `ready` messages of this loop iteration together.
   void FlushSoon();
@@ -124,19 +126,20 @@ class MemberCore : public std::enable_shared_from_this<MemberCore> {
   std::optional<uint64_t> topic_id_;
   Duration timeout_ = Duration(0);
   Duration heartbeat_interval_ = Duration(0);
-  // A new coordinator names its standbys only after a while, and mostly the same ones.
+  // Unused tables are kept until then, because a new coordinator soon assigns mostly the same
+  // standbys again.
   MonoTime keep_tables_until_ = MonoTime::min();
-  // After a silent stream, any node may be the one that is cut off. It would hold a join that it
-  // cannot forward, and the member would lose a second third of its timeout there.
+  // Until then, joins ask not to be forwarded. After a stream timeout, the next node may be
+  // partitioned from the coordinator, and waiting there would cost another third of `timeout_`.
   MonoTime no_forward_until_ = MonoTime::min();
-  // When the heartbeats without an answer were sent on the current stream, by their numbers.
+  // The send times of the unacknowledged heartbeats of the current stream, by sequence number.
   std::map<uint64_t, MonoTime> heartbeats_;
   uint64_t last_heartbeat_ = 0;
   std::atomic<MonoTime> lease_end_{MonoTime::min()};
 
   std::optional<Error> last_failure_;
   std::atomic<bool> has_joined_{false};
-  // The current stream has brought `joined`.
+  // `joined` was received on the current stream.
   bool joined_ = false;
   bool leaving_ = false;
   // The member leaves, or has left, because of a hang.

@@ -1,6 +1,6 @@
-// Finds the options with which no call can work. They often come from a configuration file, so they
-// must not end the process. An object that has such an option fails each call with this error, and
-// sends nothing.
+// Validates options. They often come from a configuration file, so a bad one must not abort the
+// process. Instead, an object that has one fails each call with the validation error, and sends
+// nothing.
 //
 // Thread: pure functions.
 

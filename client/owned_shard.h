@@ -1,6 +1,7 @@
-// OwnedShard: the Shard that a member gives to its function.
+// OwnedShard: implements Shard (lead.h), a partition that a group member owns, with its key-value
+// table. The member passes it to the application's work function.
 //
-// A table that follows the log gets its events from the client's thread, and applies them on the
+// A table that tails the log gets its events from the client's thread, and applies them on the
 // function's thread. So the function reads its rows without a lock.
 //
 // Thread: as Shard; End, Offer and the queries from any.
@@ -30,8 +31,8 @@ Duration AppendTimeOf(const LeadOptions& options);
 
 class OwnedShard final : public Shard {
  public:
-  // `producer` has adopted the grant. Without a table, the shard keeps no rows. The references must
-  // be valid while the function runs.
+  // `producer` already uses the grant's producer id and epoch. Without a table, the shard keeps no
+  // rows. The references must be valid while the function runs.
   OwnedShard(Grant grant, std::optional<TableState> table, Producer& producer,
              const std::atomic<MonoTime>& lease_end, const Clock& clock);
 
@@ -39,10 +40,10 @@ class OwnedShard final : public Shard {
   // on the function's thread when the event queue has space again, and while an append waits for
   // the table.
   void Follow(const LeadOptions& options, std::function<void()> on_demand);
-  // Returns false if no further event should come before `on_demand`.
+  // Queues an event. False is backpressure: offer no more until `on_demand` is called.
   bool Offer(TailEvent event, size_t bytes);
 
-  // Moves the state on, never back.
+  // Advances the state; it never goes back.
   void End(State state);
   // Frees the rows, after the function has returned.
   void DropTable();
@@ -65,6 +66,7 @@ class OwnedShard final : public Shard {
   void Apply(Offset offset, std::vector<v1::Record> records);
   // Waits for events until `until` or the state `stop`, and applies those that have come.
   void Pump(MonoTime until, State stop);
+  // Waits until the table has applied an append that ends at `end`. A timeout loses the shard.
   void AwaitShown(Offset end, Epoch epoch, MonoTime until);
 
   const Grant grant_;

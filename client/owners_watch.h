@@ -1,4 +1,4 @@
-// OwnersWatch: follows the members of a group (lead.h) and their partitions, through failovers.
+// OwnersWatch: watches which member of a group (lead.h) owns which partition, across failovers.
 //
 //   OwnersWatch watch(client, "orders");
 //   for (auto owners = watch.Next(); owners.ok(); owners = watch.Next()) Route(owners.value());
@@ -21,16 +21,16 @@ class QuorumClient;
 
 class OwnersWatch {
  public:
-  // An empty `name` means "lead". `on_retry` is as in CallOptions.
+  // `name` is the group's; empty means "lead". `on_retry` is as in CallOptions.
   OwnersWatch(const QuorumClient& client, std::string topic, std::string name = "",
               std::function<void(const RetryNotice&)> on_retry = nullptr);
   ~OwnersWatch();
   OwnersWatch(const OwnersWatch&) = delete;
   OwnersWatch& operator=(const OwnersWatch&) = delete;
 
-  // Returns the newest state, as soon as it differs from the last one. Waits without a limit, also
-  // while no node answers. Errors: the lasting ones of WatchOwners in lead.proto; they are final.
-  // After a change of the coordinator, the members get up to 5 s to return before their partitions
+  // Returns the newest state, as soon as it differs from the last one. Has no timeout, even if no
+  // node responds. Errors: the non-retriable ones of WatchOwners in lead.proto; they are final.
+  // After a change of the coordinator, the members get up to 5 s to rejoin before their partitions
   // are shown without an owner.
   Result<v1::Owners> Next();
 

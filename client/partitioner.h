@@ -1,5 +1,5 @@
 // Chooses the partition of a record by its key, as the default partitioner of Kafka's Java client
-// does. So programs in any language can agree on the place of a key. In librdkafka, the same
+// does. So programs in any language can agree on a key's partition. In librdkafka, the same
 // partitioner has the name murmur2_random.
 //
 //   const Topic topic = admin.DescribeTopic("orders").value();

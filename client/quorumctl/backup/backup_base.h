@@ -1,15 +1,15 @@
 // BackupBase: an earlier backup, from which a new one takes the records that it need not read from
 // the cluster again (docs/adr/0023-backups-with-a-base.md).
 //
-// Equal ids and offsets do not prove that the base and the log have the same history. A recovery
-// gives offsets out again, and a cluster that an older release has bootstrapped again repeats all
+// Equal ids and offsets do not prove that the base and the log have the same history. A disaster
+// recovery reuses offsets, and a cluster that an older release has bootstrapped again reuses all
 // ids. So the content decides:
 //
 //   1. If the log begins with a snapshot, the base must begin with the same one.
 //   2. The last record of the base must be in the log, with the same offset, epoch, time and bytes.
 //      Two logs that agree in a record and its epoch agree in all records before it.
 //
-// The base is only read. Its files are linked into the new folder where that is possible.
+// The base is only read. Its files are hard-linked into the new folder where that is possible.
 //
 // Thread: the main thread.
 

@@ -1,11 +1,11 @@
 // A backup first records the end offset of each partition, and then copies one after the other.
 //
-// Cleanup continues meanwhile. If a new snapshot or retention overtakes the copy, the file
-// begins again, because old records and a new snapshot together are the state at no offset. Such a
-// snapshot may end above the planned offset. The partition's backup then ends there.
+// Compaction and retention continue meanwhile. If they remove records that are not copied yet, the
+// partition's copy restarts, because old records plus a newer snapshot would be inconsistent. Such
+// a snapshot may end above the planned offset. The partition's backup then ends there.
 //
-// With a base, a partition first gets the files that it can reuse (backup_base.h). The copy then
-// continues behind them, like one that was interrupted there.
+// In an incremental backup, a partition first gets the files that it can reuse (backup_base.h). The
+// copy then resumes after them, as it would after an interruption.
 //
 // Thread: the main thread.
 
@@ -27,10 +27,10 @@ struct Backup {
   std::string folder;
   // The folder of an earlier backup, whose records need not be read again.
   std::optional<std::string> base = {};
-  // Replaces the advice after a failure, if the user has not chosen the folder.
+  // Replaces the hint that is printed after a failure, if the user has not chosen the folder.
   std::optional<std::string> advice = {};
   bool stale_ok = false;
-  // If set, `folder` is a Staging, and the backup is then written to this stream.
+  // If set, `folder` is temporary (backup_stream.h), and the backup goes to this stream as tar.
   std::ostream* stream = nullptr;
   // If set, it becomes true if the copy fails for lack of space in `folder`.
   bool* volume_full = nullptr;

@@ -3,8 +3,8 @@
 //   2026-01-31T020000Z          a complete backup, named after its beginning in UTC
 //   2026-02-01T020000Z.partial  a backup that is being written or removed
 //
-// A rename begins and ends the life of a backup, so an interruption leaves only a partial folder.
-// All other entries belong to the user.
+// Both publishing and deleting a backup use an atomic rename, so an interruption leaves only a
+// partial folder. All other entries belong to the user.
 //
 // Thread: the main thread.
 
@@ -22,7 +22,7 @@ namespace quorum::client::quorumctl {
 
 inline constexpr char kPartialSuffix[] = ".partial";
 
-// Names of folders, the oldest first. Links are left out.
+// Names of folders, the oldest first. Symlinks are skipped.
 struct Series {
   std::vector<std::string> dated;
   std::vector<std::string> partial;
@@ -34,16 +34,16 @@ Result<Series> ListSeries(const std::string& folder);
 std::string NextBackupName(const Series& series, int64_t now_ms);
 
 // True if `newer` makes `older` dispensable: both are complete backups of --all, and are of the
-// same bootstrap of a cluster. A cluster that was bootstrapped again must not push out the last
+// same bootstrap of a cluster. A cluster that was bootstrapped again must not rotate out the last
 // backups of its predecessor.
 bool Supersedes(const BackupManifest& newer, const BackupManifest& older);
 
-// For the backup `newest` of the series in `folder`, which lacks topics: names them, and the older
-// backups that have them.
+// For the backup `newest` of the series in `folder`, which lacks topics: prints their names, and
+// the older backups that have them.
 void NameMissingTopics(const std::string& folder, const BackupManifest& newest,
                        const Session& session);
 
-// The newest backup if `folder` is a series, which standard error is told. Otherwise `folder`.
+// The newest backup if `folder` is a series (noted on standard error). Otherwise `folder`.
 std::string ChooseBackup(const std::string& folder, const Session& session);
 
 }  // namespace quorum::client::quorumctl

@@ -17,8 +17,8 @@
 
 namespace quorum::client::quorumctl {
 
-// A private directory. The destructor or a terminating signal removes it; after SIGKILL, the next
-// Create does. At most one exists in a process at a time.
+// A private temporary directory. The destructor or a terminating signal removes it; after SIGKILL,
+// the next Create does. At most one exists in a process at a time.
 class Staging {
  public:
   Staging() = default;
@@ -44,8 +44,8 @@ class Staging {
 struct BackupSource {
   // `name` is that of the option with the path.
   void Declare(const std::string& name, Options& options);
-  // Sets `folder` and `manifest`, or explains why `verb` fails. Unless `topics` is empty, the
-  // manifest keeps only those. The records are not verified yet.
+  // Sets `folder` and `manifest`, or prints why the subcommand `verb` fails. Unless `topics` is
+  // empty, the manifest keeps only those. The records are not verified yet.
   ExitCode Open(const std::string& verb, const std::vector<std::string>& topics,
                 const Session& session);
 

@@ -48,9 +48,9 @@ struct TarSink {
 };
 
 // Accepts any bytes. The sink gets only regular files whose base names pass IsBackupFileName, under
-// these names, and none twice. Other entries are skipped, because the manifest's digests decide.
-// DATA_LOSS: the stream is corrupt, lacks any part of its end marker, or has data after it.
-// INVALID_ARGUMENT: it may be intact, but must be decompressed or extracted first.
+// these names, and none twice. Other entries are skipped, because the manifest's checksums verify
+// the backup. DATA_LOSS: the stream is corrupt, lacks any part of its end marker, or has data after
+// it. INVALID_ARGUMENT: it may be intact, but must be decompressed or extracted first.
 absl::Status ReadTar(text::ByteSource& source, const TarSink& sink);
 
 }  // namespace quorum::client::quorumctl

@@ -28,7 +28,7 @@ std::vector<std::string> AlternativeNames(const tls::Names& names);
 // "expires at 2031-05-04T12:00:00Z", or "has expired at". Reads the clock.
 std::string ExpiryText(int64_t end_ms);
 
-// Those of the caller's own TLS folder. Empty if it has none.
+// The validity periods of the certificates in the client's TLS folder. Empty if it has none.
 tls::Validities ValiditiesOf(Credentials& credentials);
 
 // Warns of each file that is due for renewal.

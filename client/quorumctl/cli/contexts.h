@@ -1,4 +1,5 @@
-// Contexts: named connections in a file of the user. The file holds paths, and never a secret.
+// Contexts: named connection settings in a per-user file, as in kubectl. The file holds paths, and
+// never a secret.
 //
 //   {"current": "dev", "contexts": {"dev": {"bootstrap": "127.0.0.1:7101", "tlsDir":
 //   "/pki/admin"}}}
@@ -21,6 +22,7 @@ struct Connection {
   // As in --bootstrap; empty: the default.
   std::string bootstrap = {};
   CredentialOptions credentials = {};
+  // --direct: call only the bootstrap addresses, not those that the nodes advertise.
   bool direct = false;
 };
 
@@ -45,9 +47,9 @@ void DeclareConnection(Options& options);
 // Chooses the connection from the flags, the QUORUM_ variables and a context. `flags` has the value
 // of each flag that was given, by its name with the dashes.
 //
-// A flag comes before its variable, and that before the context. But a token must not go to another
-// cluster than its own. So --context ignores all variables, --bootstrap ignores QUORUM_CONTEXT, and
-// the current context counts only without both --bootstrap and QUORUM_BOOTSTRAP.
+// A flag overrides its environment variable, which overrides the context. But a token must not leak
+// to another cluster. So --context ignores all variables, --bootstrap ignores QUORUM_CONTEXT, and
+// the current context applies only without both --bootstrap and QUORUM_BOOTSTRAP.
 absl::StatusOr<Connection> ChooseConnection(const std::map<std::string, std::string>& flags);
 
 // The same from the flags alone.

@@ -1,8 +1,8 @@
-// Checks in advance whether new replicas fit above the low-water marks of the nodes. A copy that
-// does not fit would stop the appends of all topics there.
+// Checks in advance whether new replicas fit on the nodes' disks. A node whose free space falls
+// below its low-water mark rejects appends to all topics.
 //
-// The check refuses only what clearly cannot fit. Garbage counts as free, and a node that does not
-// report its disk has unlimited space.
+// The check refuses only what clearly cannot fit. Garbage (deleted records whose files still exist)
+// counts as free, and a node that does not report its disk has unlimited space.
 //
 // Thread: the main thread.
 
@@ -33,7 +33,7 @@ struct NewReplicas {
   std::set<int32_t> not_on = {};
 };
 
-// Unlimited without a report, or for a node that cannot tell its garbage.
+// Unlimited without a report, or for a node that does not report its garbage bytes.
 double SpaceOf(const v1::DescribeNodeResponse::Disk& disk);
 // The size of one replica, and the nodes that are assigned one.
 double ReplicaBytes(const PartitionQuorum& quorum);
@@ -44,13 +44,13 @@ NewReplicas ReplicasUpTo(size_t count, const PartitionQuorum& quorum);
 // Returns why the replicas cannot fit, or "".
 std::string FindLackOfSpace(const NodeSpace& space, const std::vector<NewReplicas>& replicas);
 
-// The partitions of the topic whose leaders answer soon.
+// The topic's partitions with their sizes. Omits those whose leaders miss a short timeout.
 std::vector<PartitionQuorum> SizedPartitions(const std::string& topic, const Session& session);
 
-// The replicas that other nodes get if these are drained. Omits topics that do not answer soon.
+// The replicas that other nodes get if these are drained. Omits topics that time out.
 std::vector<NewReplicas> ReplicasLeaving(const std::set<int32_t>& nodes, const Session& session);
 
-// Asks the nodes. If the replicas cannot fit although `freed` is deleted first, explains that and
+// Queries the nodes. If the replicas cannot fit even after `freed` is deleted, prints an error and
 // returns the exit code.
 std::optional<ExitCode> RefuseLackOfSpace(const std::string& what,
                                           const std::vector<NewReplicas>& replicas,

@@ -1,5 +1,5 @@
-// Finds out why no connection comes about. gRPC says only that it failed, and in words that change
-// with its version. So this makes a handshake of its own, and sends nothing after it.
+// Diagnoses a failed connection. gRPC says only that it failed, in a message that varies by
+// version. So this performs its own TLS handshake, and sends nothing after it.
 //
 // Thread: the main thread.
 
@@ -18,8 +18,8 @@ struct HandshakeFault {
   std::string advice;
 };
 
-// Tries the first few addresses. Empty if they are closed, silent or in order. `credentials` is
-// null for plaintext.
+// Tries the first few addresses. Empty if each refuses the connection, times out or has no TLS
+// problem. `credentials` is null for plaintext.
 std::optional<HandshakeFault> FindHandshakeFault(const std::vector<std::string>& addresses,
                                                  Credentials* credentials);
 

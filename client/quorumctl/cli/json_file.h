@@ -18,8 +18,8 @@ namespace quorum::client::quorumctl {
 // Not ordered_json, which needs quadratic time for an object with many members.
 using FileJson = nlohmann::json;
 
-// Accepts any bytes. The message of an error names the line or the repeated member, but not the
-// file. `bytes_max` is a multiple of 1 MiB.
+// Accepts any bytes. The message of an error names the line or the duplicate key, but not the file.
+// `bytes_max` is a multiple of 1 MiB.
 absl::StatusOr<FileJson> ReadJsonFile(text::ByteSource& source, size_t bytes_max);
 
 // The value as a flag would spell it. 100, 100.0, 1e2 and "100" are the same, because Helm writes

@@ -1,5 +1,5 @@
-// LineScan: finds the verb of a command line, and which of its words are values. The line may be
-// incomplete, because completion uses the same scan.
+// LineScan: finds the verb (subcommand) of a command line, and which of its words are values. The
+// line may be incomplete, because shell completion uses the same scan.
 //
 // CLI11 cannot do this part, because it alters values: it splits "[a,b]" in two, ends a verb at
 // "++", and takes the word after "--key=" as the key. Records are arbitrary bytes. So the scan puts
@@ -29,7 +29,7 @@ class LineScan {
   const Option* Find(const std::string& name) const;
 
   const Options& globals;
-  // The deepest node that the words name.
+  // The deepest node of the subcommand tree that the words name.
   const VerbNode* verb = &VerbAt("");
   // Null and empty if `verb` is a group.
   std::unique_ptr<Command> command;
@@ -42,7 +42,7 @@ class LineScan {
   const Option* awaiting = nullptr;
   // True if only global options followed a "--" after the arguments. They count as options.
   bool options_after_end = false;
-  // The words for CLI11.
+  // The words for CLI11, with a marker byte before each value.
   std::vector<std::string> marked;
 
  private:

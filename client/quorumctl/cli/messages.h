@@ -1,4 +1,4 @@
-// Messages: the form of the texts that quorumctl writes for people.
+// Messages: formatting of quorumctl's human-readable output.
 //
 // Thread: pure functions.
 
@@ -22,8 +22,8 @@ inline std::string Coloured(const std::string& text, Colour colour, bool on) {
 }
 
 // Makes a sentence safe for one line of a terminal, whichever parts of it come from a user or a
-// server. Each word is escaped and cut by text::Shown. Backslashes stay, so that a part which is
-// escaped already does not change.
+// server. Each word is escaped and truncated by text::Shown. Backslashes stay, so that a part which
+// is escaped already does not change.
 std::string MessageLine(absl::string_view sentence);
 
 // The three lines of a failure: what happened, why, and what to do.

@@ -1,4 +1,5 @@
-// NodeViews: asks each live node by itself how it sees the caller.
+// NodeViews: queries nodes individually for their local state: applied metadata, certificates and
+// the caller's permissions. With --direct, only the bootstrap addresses may be called.
 //
 // Thread: the main thread.
 
@@ -24,14 +25,15 @@ void AwaitNodes(const ClusterDescription& cluster, int64_t position, const Sessi
 // --direct it asks only one node, and without TLS none.
 void WarnOfExpiringCertificates(const ClusterDescription& cluster, const Session& session);
 
-// The reports of the live nodes that answer within a second. With --direct it asks only one node.
+// The DescribeNode responses that live nodes send within a second. With --direct it asks only one
+// node.
 std::vector<v1::DescribeNodeResponse> ReportsOfNodes(const ClusterDescription& cluster,
                                                      const Session& session);
 
 // False only if the caller is known to see all topics.
 bool MayHideTopics(const Session& session);
 
-// Warns if the caller's ACL entries may hide topics from a list, for a verb that means all topics.
+// Warns if the caller's ACL entries may hide topics from a list, for a command on all topics.
 void WarnOfHiddenTopics(const Session& session);
 
 }  // namespace quorum::client::quorumctl

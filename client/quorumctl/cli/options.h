@@ -1,5 +1,6 @@
-// Options: how a verb declares its options and arguments. The declarations are plain values, so
-// that only command_line.cc includes CLI11, which is slow to compile, and completion can read them.
+// Options: how a verb (subcommand) declares its options and arguments. The declarations are plain
+// values, so that only command_line.cc includes CLI11, which is slow to compile, and shell
+// completion can read them.
 //
 // `names` is "--key", "-K,--key-separator", a positional argument such as "FILE", or both kinds:
 // "VALUE,--value". A field may be a T, an optional<T>, which stays empty if the option is absent,
@@ -38,7 +39,7 @@ struct Option {
   Option& PathOrDash();
   // Stores this value now, and shows it in the help.
   Option& Default(const std::string& value);
-  // The option may stand without a value, and then has this one.
+  // The option may be given without a value, and then has this one.
   Option& Implicit(const std::string& value) { return Set(implicit, value); }
   Option& Env(const std::string& variable_name) { return Set(variable, variable_name); }
   // `other` is a long name or the name of an argument.

@@ -1,4 +1,4 @@
-// Roles: the text of roles and ACL entries, and the advice after a denial.
+// Roles: parses and formats roles and ACL entries (grants), and the hint after an ACL denial.
 //
 // Thread: pure functions.
 
@@ -19,7 +19,7 @@ std::string RoleName(v1::AccessRole role);
 // Takes "read" and "ACCESS_ROLE_READ", in any case.
 std::optional<v1::AccessRole> ParseRole(const std::string& text);
 
-// Empty if a cluster would accept the entry, whose role must be valid.
+// Why a cluster would reject the entry, or "". Its role must be valid.
 std::string FindGrantFault(const v1::AccessGrant& grant);
 
 // The word, quoted if a shell needs that.
@@ -28,14 +28,15 @@ std::string ShellWord(const std::string& word);
 // The arguments of `access grant`, quoted for a shell: "cn:shop write 'orders-*'".
 std::string GrantWords(const v1::AccessGrant& grant);
 
-// The ACL entry that a whole verb needs, as far as its command line tells.
+// The ACL entry that a whole verb (subcommand) needs, as far as its command line tells.
 struct Need {
   v1::AccessRole role = v1::ACCESS_ROLE_UNSPECIFIED;
   std::string topic = {};
 };
 
-// The `do:` line for an error with IsDenial. A verb's first call may need less than its later ones,
-// and a node that refuses a call unread does not know the topic. `need` makes up for both.
+// The suggested fix (the `do:` line of the output) for an error with IsDenial. The error alone may
+// not suffice: later RPCs may need a higher role, and a node that denies a request before parsing
+// it does not know the topic. `need` supplies both.
 std::string DenialAdvice(const Error& error, const Need& need, bool has_token);
 
 }  // namespace quorum::client::quorumctl

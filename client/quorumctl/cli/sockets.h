@@ -18,15 +18,15 @@ inline constexpr int kProbeSeconds = 2;
 // The host without brackets, and the port.
 std::pair<std::string, std::string> HostAndPort(absl::string_view address);
 
-// A socket that is connected to one of the addresses behind HOST:PORT, or -1. The caller closes it.
-// Each of its operations has a time limit.
+// A socket that is connected to one of the IP addresses of HOST:PORT, or -1. The caller closes it.
+// Each of its operations has a timeout.
 int ConnectTo(const std::string& address);
 
-// True if each HOST:PORT has an unknown name, or only addresses that refuse a connection. Silence
-// of a host or of the name server proves nothing.
+// True if each HOST:PORT is unknown to DNS, or refuses connections on all its IP addresses. A
+// connect or DNS timeout proves nothing, and gives false.
 bool NobodyRunsAt(const std::vector<std::string>& addresses);
 
-// The numeric addresses behind HOST:PORT that accept a connection.
+// The IP addresses of HOST:PORT that accept a connection.
 std::vector<std::string> OpenAddresses(const std::string& address);
 
 }  // namespace quorum::client::quorumctl

@@ -1,5 +1,5 @@
-// StopSignals: while it exists, SIGINT, SIGTERM and SIGHUP ask a verb to stop, instead of ending
-// the process. So the verb can tell what it has done.
+// StopSignals: while it exists, SIGINT, SIGTERM and SIGHUP request a graceful stop instead of
+// killing the process. So the subcommand can report its progress.
 //
 // A further signal ends the process at once, unless it follows the first within half a second:
 // `timeout` sends its signal twice. A signal that the process ignores stays ignored, as with nohup.
@@ -15,15 +15,15 @@
 
 namespace quorum::client::quorumctl {
 
-// The kernel sends the first process of a container only the signals that it handles. In such a
-// process, this function makes the three signals end it with the exit code that a shell would show.
+// The kernel sends PID 1 of a container only the signals that it handles. In such a process, this
+// function makes the three signals end it with the exit code that a shell would show.
 void EndOnSignalsAsFirstProcess();
 
 class StopSignals {
  public:
   // A signal wakes `input`, which must outlive this object.
   explicit StopSignals(text::ByteSource& input);
-  // Ends the process with the signal if one has come, because a shell ends a script only then.
+  // Re-raises a received signal, because a shell aborts a script only if the child died of it.
   // Flush the output before.
   ~StopSignals();
   StopSignals(const StopSignals&) = delete;

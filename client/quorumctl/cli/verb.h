@@ -1,5 +1,5 @@
-// The interface of a verb of quorumctl. A verb lives in one source file, which holds its help, its
-// options, the role that it needs, and its action:
+// The interface of a verb (subcommand) of quorumctl. A verb lives in one source file, which holds
+// its help, its options, the role that it needs, and its action:
 //
 //   struct TopicDelete : Command {
 //     std::string name;
@@ -65,7 +65,7 @@ class Command {
     return false;
   }
 
-  // The ACL entry that the whole verb needs, for the advice after a denial. Override it if the
+  // The ACL entry that the whole verb needs, for the hint after an ACL denial. Override it if the
   // first call may need less than the later ones, or does not name the topic.
   virtual Need Needs() const { return {}; }
 

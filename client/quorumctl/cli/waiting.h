@@ -1,5 +1,5 @@
-// Waiting: the loop of a verb that waits for the cluster, often in a pod whose log is all that its
-// user sees. So it writes the reason in whole lines, also if standard error is no terminal.
+// Waiting: polling with backoff, for a subcommand that waits for the cluster. It often runs in a
+// pod, so it logs why it waits in whole lines, even if standard error is not a terminal.
 //
 //   Waiting waiting(session, session.timeout);
 //   while (!Done(waiting.Call(), &why)) {
@@ -23,16 +23,16 @@ namespace quorum::client::quorumctl {
 
 class Waiting {
  public:
-  // Without a limit, the wait has no end.
+  // Without `limit` there is no timeout.
   Waiting(const Session& session, std::optional<Duration> limit);
 
-  // Options for one call. Its time is short, so that the reason of a failure is told soon.
+  // Options for one call. Its timeout is short, so that a failure is reported soon.
   CallOptions Call() const;
 
-  // Tells the reason unless that was done recently, and pauses. Returns false, without a pause, if
-  // the timeout has expired.
+  // Prints the reason (rate-limited), and sleeps for the backoff. Returns false at once if the
+  // timeout has expired.
   [[nodiscard]] bool Pause(const std::string& why);
-  // The same without a line.
+  // The same without printing.
   [[nodiscard]] bool Pause();
 
   Duration elapsed() const { return clock_.Now() - began_; }
@@ -50,10 +50,10 @@ class Waiting {
 // Blocks the thread for this time.
 void PauseFor(Duration time);
 
-// True if the call may succeed later. Only for calls whose repetition is harmless.
+// True if the call may succeed later. Only for idempotent calls.
 bool IsTransient(const Error& error);
 
-// True if the controller has given the description. That of another node may be old.
+// True if the controller served the description. That of another node may be stale.
 bool IsFromController(const ClusterDescription& cluster);
 
 }  // namespace quorum::client::quorumctl

@@ -23,29 +23,30 @@
 
 namespace quorum::client::quorumctl {
 
-// Another node, by its own answer. A later value is further from running.
+// The state that another node reports to a probe, ordered from running to down.
 enum class PeerStopState { kStays, kWantsToStop, kStops, kDown };
 // By node id, without the drained nodes.
 using PeerStopStates = std::map<int32_t, PeerStopState>;
 
 struct PeerStopView {
   PeerStopStates states;
-  // The nodes without an authorized notice. Everybody could have set their state, so it may delay
-  // a stop, but must not allow one.
+  // The nodes whose state no authorized caller has set. Anyone could have set it through the HTTP
+  // port, so it may delay a stop, but must not allow one.
   std::set<int32_t> unauthorized = {};
 };
 
 struct StopVerdict {
   // The partitions that would lose their majority. The node may stop if there is none.
   std::vector<std::string> partitions;
-  // One sentence for people, also if the node may stop.
+  // One human-readable sentence, even if the node may stop.
   std::string why;
-  // True if the node should move its replicas away. If somebody lowers the number of pods without
-  // a drain, the higher nodes do not return, and only a move lets this one stop safely.
+  // True if the node should move its replicas away. If somebody lowers the number of pods without a
+  // drain, the pods with higher ordinals do not return, and only a move lets this one stop safely.
   bool drain = false;
 };
 
-// A row without a leader must name its assignment in `target_replicas`.
+// `rows` has one entry per partition. One without a leader must list its assigned replicas in
+// `target_replicas`.
 StopVerdict JudgeStop(int32_t self, const ClusterDescription& cluster,
                       const std::vector<StatusRow>& rows, const PeerStopView& around);
 

@@ -1,4 +1,4 @@
-// The files of the folder page, as texts inside the program. BUILD.bazel generates the source.
+// The web console's static files (page/), embedded in the binary. BUILD.bazel generates the source.
 //
 // Thread: any.
 

@@ -1,6 +1,6 @@
-// The web server of `quorumctl console`. It serves the files of page/, and answers in JSON.
+// The web server of `quorumctl console`. It serves the files of page/, and a JSON API.
 //
-// The answers are made with the user's credentials, so only the user's browser may get them:
+// The responses are built with the user's credentials, so only the user's browser may get them:
 //   1. The server listens on 127.0.0.1, and takes only GET.
 //   2. Each path begins with a random secret. This keeps out other users of the machine. A cookie
 //      would not, because a browser sends it to every port of a host.
@@ -24,7 +24,7 @@ namespace quorum::client::quorumctl::console {
 
 // The parameters of a request.
 using Query = std::map<std::string, std::string>;
-// By path: a function that returns JSON.
+// The request handlers by path. Each returns a JSON body.
 using Answers = std::map<std::string, std::function<std::string(Query)>>;
 
 // Port 0 is any free one. Passes the address of the page to `announce`, and then serves until the

@@ -1,5 +1,6 @@
 // The checks of Diagnose (findings.h), and the number formatting that they share with the output of
-// `quorumctl doctor`. Each check adds its findings.
+// `quorumctl doctor`. Each check reads a Survey, the state collected from the cluster, and adds the
+// problems that it finds.
 //
 // Thread: pure functions.
 
@@ -30,7 +31,7 @@ void CheckClocks(const Survey& survey, Findings* found);
 void CheckFsyncs(const Survey& survey, Findings* found);
 void CheckDiskSpace(const Survey& survey, Findings* found);
 void CheckCertificates(const Survey& survey, Findings* found);
-// Must follow the other checks, because it is silent about nodes whose fault is named already.
+// Must follow the other checks, because it skips nodes that already have a finding.
 void CheckReadiness(const Survey& survey, Findings* found);
 // Must be the last check, because it replaces the findings whose advice cannot help.
 void CheckRestoredDisks(const Survey& survey, Findings* found);
@@ -46,10 +47,10 @@ void CheckReplication(const Survey& survey, Findings* found);
 void CheckLogTimes(const Survey& survey, Findings* found);
 void CheckRacks(const Survey& survey, Findings* found);
 
-// From here on, retention by time stops (the alarm clocks_disagree).
+// At this clock skew, time-based retention stops (the alarm clocks_disagree).
 inline constexpr double kClockFarApartSeconds = 600;
-// The offset and the uncertainty (SurveyedNode) of the median clock. It counts as right, because
-// that of this machine may be the wrong one.
+// The offset and the uncertainty (see SurveyedNode) of the median node clock. It is the reference,
+// because this machine's clock may be the wrong one.
 std::pair<Duration, Duration> MedianClock(const Survey& survey);
 
 // True if the node has answered this process, another node or the controller, or if none of them
@@ -58,8 +59,7 @@ bool SeemsToRun(const Survey& survey, const SurveyedNode& node);
 // The ids of all such nodes.
 std::set<int32_t> RunningNodes(const Survey& survey);
 
-// The time that three quarters of the node's recent fsyncs have not exceeded, in seconds. Empty if
-// there are too few.
+// The p75 latency of the node's recent fsyncs, in seconds. Empty if there are too few.
 std::optional<double> RecentSyncSeconds(const SurveyedNode& node);
 
 // "0.4 ms", "310 ms", "2.5 s", "12 minutes", "23 hours", "29 days".

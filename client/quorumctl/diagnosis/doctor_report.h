@@ -20,7 +20,7 @@ std::string DoctorText(const Survey& survey, const std::vector<Finding>& finding
 // {verdict, findings, cluster, nodes}. The details are those in the reports of the nodes.
 Json DoctorJson(const Survey& survey, const std::vector<Finding>& findings, bool with_details);
 
-// The same with the details, the partitions, and the version of this program.
+// The support bundle: the same with the details, the partitions, and the version of this program.
 Json BundleJson(const Survey& survey, const std::vector<Finding>& findings);
 
 ExitCode DoctorExitCode(const std::vector<Finding>& findings);

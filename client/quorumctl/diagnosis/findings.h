@@ -32,7 +32,7 @@ struct Finding {
   Severity severity = Severity::kWarning;
   // One of kChecks. Scripts rely on these names.
   std::string check;
-  // The nodes at fault, if any. For a link: the caller first.
+  // The nodes at fault, if any. For a network link: the connecting node first.
   std::vector<int32_t> nodes;
   // The partitions, if the finding is about some. One finding stands for all with the same problem.
   std::vector<PartitionName> partitions;
@@ -61,8 +61,8 @@ const char* SeverityName(Severity severity);
 // {severity, check, nodeIds, partitions, summary, advice, command, heading}
 Json FindingJson(const Finding& finding);
 
-// The duration in seconds that this share of the durations does not exceed, as Prometheus estimates
-// it. Empty if the histogram is empty or malformed.
+// The `share` quantile (0 to 1) in seconds, estimated like Prometheus's histogram_quantile. Empty
+// if the histogram is empty or malformed.
 std::optional<double> QuantileOf(const v1::DurationHistogram& times, double share);
 
 }  // namespace quorum::client::quorumctl
