@@ -78,7 +78,7 @@ void AppendGatherer::Close() {
   if (flush_.has_value()) loop_.CancelTimer(*flush_);
   if (probe_ != nullptr) std::exchange(probe_, nullptr)->Abandon();
   for (const auto& [number, busy] : std::exchange(busy_, {})) busy.stream->Abandon();
-  for (const Timed& idle : std::exchange(idle_, {})) idle.stream->Abandon();
+  for (const TimedStream& idle : std::exchange(idle_, {})) idle.stream->Abandon();
   queue_.clear();
 }
 
@@ -200,7 +200,7 @@ void AppendGatherer::OnAnswer(uint64_t number, const Appends& appends,
 
 void AppendGatherer::OnFailure(const Appends& appends, const Error& error) {
   // The other streams have probably ended for the same reason.
-  for (const Timed& idle : std::exchange(idle_, {})) idle.stream->Abandon();
+  for (const TimedStream& idle : std::exchange(idle_, {})) idle.stream->Abandon();
   const bool older = error.code == google::rpc::UNIMPLEMENTED;
   if (older) has_streams_ = false;
   const bool refused = ProvesRefusal(error);

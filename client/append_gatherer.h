@@ -50,7 +50,7 @@ class AppendGatherer : public std::enable_shared_from_this<AppendGatherer> {
 
  private:
   using Appends = std::vector<std::shared_ptr<GatheredAppend>>;
-  struct Timed {
+  struct TimedStream {
     std::shared_ptr<AppendStream> stream;
     MonoTime since;
   };
@@ -77,10 +77,10 @@ class AppendGatherer : public std::enable_shared_from_this<AppendGatherer> {
   std::deque<std::shared_ptr<GatheredAppend>> queue_;
   std::optional<EventLoop::TimerId> flush_;
   // The streams with a request in flight, by the request's sequence number.
-  std::map<uint64_t, Timed> busy_;
+  std::map<uint64_t, TimedStream> busy_;
   uint64_t requests_ = 0;
   // The oldest first.
-  std::deque<Timed> idle_;
+  std::deque<TimedStream> idle_;
 };
 
 }  // namespace quorum::client

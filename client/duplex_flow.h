@@ -90,22 +90,22 @@ class DuplexFlow : public CallFlow {
   }
 
   // Closes the abandoned streams. When the current one ends, backoff and timeout start afresh.
-  void Settle() {
+  void MarkHealthy() {
     stream_->settled = true;
     ExpectAnswer(kNever);
-    CloseLeft(0);
+    CloseAbandoned(0);
   }
 
   // Abandons the current stream, and fails over to another node.
   void Leave(Error why) override {
     if (stream_ == nullptr) return;
-    left_.push_back(stream_);
-    CloseLeft(kLeftMax);
+    abandoned_streams_.push_back(stream_);
+    CloseAbandoned(kAbandonedMax);
     EndAttempt(std::move(why));
   }
 
   // Whether a stream has been abandoned since the last MarkHealthy.
-  bool has_left() const { return !left_.empty(); }
+  bool has_abandoned() const { return !abandoned_streams_.empty(); }
 
   void Stop() {
     stopped_ = true;
@@ -131,7 +131,7 @@ class DuplexFlow : public CallFlow {
   }
 
   void Finish(const Error* error) override {
-    CloseLeft(0);
+    CloseAbandoned(0);
     if (!stopped_) steps_.on_finish(error);
   }
 
@@ -182,7 +182,7 @@ class DuplexFlow : public CallFlow {
   };
   using StreamPointer = std::shared_ptr<Stream>;
 
-  static constexpr size_t kLeftMax = 8;
+  static constexpr size_t kAbandonedMax = 8;
 
   // Makes a completion queue tag. `next` runs only if `stream` is still the current one, so a
   // stream that was abandoned or cancelled starts no operation on a queue that may be shut down.
@@ -222,14 +222,15 @@ class DuplexFlow : public CallFlow {
     }));
   }
 
-  void CloseLeft(size_t kept) {
-    for (; left_.size() > kept; left_.pop_front()) left_.front()->context.TryCancel();
+  void CloseAbandoned(size_t kept) {
+    for (; abandoned_streams_.size() > kept; abandoned_streams_.pop_front())
+      abandoned_streams_.front()->context.TryCancel();
   }
 
   const Steps steps_;
   // Null between two streams.
   StreamPointer stream_;
-  std::deque<StreamPointer> left_;
+  std::deque<StreamPointer> abandoned_streams_;
   EventLoop::TimerId watch_;
   bool paused_ = false;
   bool stopped_ = false;

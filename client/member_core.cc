@@ -95,7 +95,7 @@ void MemberCore::OpenFlow() {
   steps.may_end = [this] { return leaving_ || leaving_for_hang_; };
   steps.on_finish = [this](const Error* error) { OnFlowEnd(error); };
   const auto on_retry = [this](const RetryNotice& notice) {
-    if (joined_ && flow_->has_left()) no_forward_until_ = loop().Now() + timeout_ / 3;
+    if (joined_ && flow_->has_abandoned()) no_forward_until_ = loop().Now() + timeout_ / 3;
     joined_ = false;
     last_failure_ = notice.error;
     if (options_.on_retry) options_.on_retry(notice);
@@ -192,7 +192,7 @@ void MemberCore::OnJoined(const v1::LeadResponse::Joined& joined) {
   if (joined.has_topic_id()) topic_id_ = joined.topic_id();
   timeout_ = JoinedDuration(joined.timeout());
   heartbeat_interval_ = JoinedDuration(joined.heartbeat_interval());
-  flow_->Settle();
+  flow_->MarkHealthy();
   flow_->ExpectWithin(ResponseTimeout());
   if (options_.tables && !tables_.has_value()) {
     tables_.emplace(client_, topic_, topic_id_, options_,

@@ -117,8 +117,8 @@ AppendOutcome OwnedShard::Append(std::vector<v1::Record> records) {
   AppendOutcome outcome = producer_.AppendAndWait({grant_.partition, records});
   const auto* committed = std::get_if<Committed>(&outcome);
   if (committed != nullptr && fold_.has_value()) {
-    AwaitShown(committed->base_offset + static_cast<int64_t>(records.size()),
-               committed->leader_epoch, until);
+    AwaitApplied(committed->base_offset + static_cast<int64_t>(records.size()),
+                 committed->leader_epoch, until);
   } else if (committed != nullptr && keeps_rows_) {
     Apply(committed->base_offset, std::move(records));
   }
@@ -127,7 +127,7 @@ AppendOutcome OwnedShard::Append(std::vector<v1::Record> records) {
 }
 
 // A function that does not see its own decision would make it again, so the shard ends instead.
-void OwnedShard::AwaitShown(Offset end, Epoch epoch, MonoTime until) {
+void OwnedShard::AwaitApplied(Offset end, Epoch epoch, MonoTime until) {
   MonoTime late = clock_.Now() + ChannelPool::kProbeAfter;
   while (table().next_offset < end || table().last_epoch.value_or(epoch) < epoch) {
     if (state() == State::kLost || clock_.Now() >= until) return End(State::kLost);

@@ -67,7 +67,7 @@ class OwnedShard final : public Shard {
   // Waits for events until `until` or the state `stop`, and applies those that have come.
   void Pump(MonoTime until, State stop);
   // Waits until the table has applied an append that ends at `end`. A timeout loses the shard.
-  void AwaitShown(Offset end, Epoch epoch, MonoTime until);
+  void AwaitApplied(Offset end, Epoch epoch, MonoTime until);
 
   const Grant grant_;
   const bool keeps_rows_;

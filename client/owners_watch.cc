@@ -30,7 +30,7 @@ struct OwnersWatch::Core {
       flow->Write(request);
     };
     steps.on_message = [this](v1::WatchOwnersResponse& message) {
-      flow->Settle();
+      flow->MarkHealthy();
       Take(std::move(*message.mutable_owners()));
     };
     steps.on_finish = [this](const Error* error) {

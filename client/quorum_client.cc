@@ -20,7 +20,7 @@ namespace {
 // Shorter than the time from the start of one pod to the stop of the next in a rolling update.
 constexpr Duration kFollowNodesPeriod = std::chrono::seconds(2);
 
-bool NamesHost(const std::string& address) {
+bool MatchesHost(const std::string& address) {
   return address.rfind('[', 0) != 0 &&
          address.find_first_not_of("0123456789.:") != std::string::npos;
 }
@@ -69,7 +69,7 @@ void ClientCore::LeaveSilent(const std::string& address) {
 
 QuorumClient::QuorumClient(ClientOptions options) : core_(MakeCore(std::move(options))) {
   const std::vector<std::string>& bootstrap = core_->options.bootstrap;
-  if (std::any_of(bootstrap.begin(), bootstrap.end(), NamesHost)) {
+  if (std::any_of(bootstrap.begin(), bootstrap.end(), MatchesHost)) {
     core_->loop.Post([core = core_.get()] { FollowNodes(core); });
   }
 }

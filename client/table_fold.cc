@@ -19,8 +19,8 @@ size_t BytesOf(const std::string& key, const std::string& value) {
 }  // namespace
 
 TableFold::TableFold(PartitionName partition, Options options, TableState saved)
-    : partition_(std::move(partition)), options_(std::move(options)), shown_{std::move(saved)} {
-  for (const auto& [key, row] : state().rows) shown_.bytes += BytesOf(key, row.value);
+    : partition_(std::move(partition)), options_(std::move(options)), visible_{std::move(saved)} {
+  for (const auto& [key, row] : state().rows) visible_.bytes += BytesOf(key, row.value);
 }
 
 TailSpec RestOf(const PartitionName& partition, const TableState& state) {
@@ -33,7 +33,7 @@ TailSpec RestOf(const PartitionName& partition, const TableState& state) {
 
 TailSpec TableFold::Rest() const {
   TailSpec spec = RestOf(partition_, state());
-  spec.last_used = shown_.last_used;
+  spec.last_used = visible_.last_used;
   return spec;
 }
 
@@ -41,7 +41,7 @@ Result<bool> TableFold::Handle(TailEvent& next) {
   Result<bool> result = std::visit([this](auto& event) { return Take(event); }, next);
   if (!result.ok()) {
     in_snapshot_ = false;
-    aside_.reset();
+    rebuilding_.reset();
     DropBatch();
   }
   return result;
@@ -74,7 +74,7 @@ Result<bool> TableFold::Take(TailRecords& event) {
 }
 
 Result<bool> TableFold::Take(const TailProgress& event) {
-  shown_.state.topic_id = event.topic_id;
+  visible_.state.topic_id = event.topic_id;
   if (!event.next_offset.has_value()) return false;
   if (event.next_offset == cut_at_ && event.next_offset != event.high_watermark) return false;
   const bool was_cut = cut_at_.has_value();
@@ -85,7 +85,7 @@ Result<bool> TableFold::Take(const TailProgress& event) {
 Result<bool> TableFold::Take(const TailReset& event) {
   if (event.kind == v1::SNAPSHOT_KIND_UPLOADED) return Take(TailSnapshotPiece());
   DropBatch();
-  aside_ = Version();
+  rebuilding_ = Version();
   in_snapshot_ = event.snapshot;
   Reach(event.offset, event.last_epoch);
   return true;
@@ -105,14 +105,14 @@ Result<bool> TableFold::Take(const TailSnapshotEnd& event) {
 }
 
 bool TableFold::ApplyBatch() {
-  Version& version = loading() ? *aside_ : shown_;
+  Version& version = loading() ? *rebuilding_ : visible_;
   if (!BatchFits(version)) return false;
   std::vector<std::pair<std::string, std::optional<TableRow>>> changes;
   for (TailRecord& record : batch_) {
     if (!Apply(&record, &version) || loading()) continue;
-    shown_.state.next_offset = record.offset + 1;
-    shown_.state.last_epoch = record.leader_epoch;
-    shown_.last_used.reset();
+    visible_.state.next_offset = record.offset + 1;
+    visible_.state.last_epoch = record.leader_epoch;
+    visible_.last_used.reset();
     if (!options_.on_change) continue;
     const TableRow* row = Find(record.record.key());
     changes.emplace_back(record.record.key(), row == nullptr ? std::nullopt : std::optional(*row));
@@ -173,11 +173,11 @@ Error TableFold::FullError() const {
 
 bool TableFold::Reach(Offset offset, std::optional<Epoch> epoch) {
   if (in_snapshot_) return false;
-  TableState& filled = (loading() ? *aside_ : shown_).state;
+  TableState& filled = (loading() ? *rebuilding_ : visible_).state;
   Offset& next = filled.next_offset;
   const bool further = offset > next;
-  if (further && !loading() && !shown_.last_used.has_value()) {
-    shown_.last_used = TailPosition{next, filled.last_epoch};
+  if (further && !loading() && !visible_.last_used.has_value()) {
+    visible_.last_used = TailPosition{next, filled.last_epoch};
   }
   // The position goes back if a recovery has given up records that changed no row.
   next = offset;
@@ -188,9 +188,9 @@ bool TableFold::Reach(Offset offset, std::optional<Epoch> epoch) {
 }
 
 void TableFold::Swap() {
-  aside_->state.topic_id = state().topic_id;
-  const TableState before = std::exchange(shown_, std::move(*aside_)).state;
-  aside_.reset();
+  rebuilding_->state.topic_id = state().topic_id;
+  const TableState before = std::exchange(visible_, std::move(*rebuilding_)).state;
+  rebuilding_.reset();
   if (!options_.on_change) return;
   for (const auto& [key, row] : before.rows) {
     if (Find(key) == nullptr) options_.on_change(key, nullptr);

@@ -58,11 +58,11 @@ class TableFold {
   // the state stays valid, and needs a new tail.
   Result<bool> Handle(TailEvent& next);
 
-  const TableState& state() const { return shown_.state; }
-  TableState TakeState() && { return std::move(shown_.state); }
+  const TableState& state() const { return visible_.state; }
+  TableState TakeState() && { return std::move(visible_.state); }
   const TableRow* Find(const std::string& key) const;
   // True while the rows are rebuilt after a TailReset. The old ones stay visible until then.
-  bool loading() const { return aside_.has_value(); }
+  bool loading() const { return rebuilding_.has_value(); }
 
  private:
   struct Version {
@@ -103,8 +103,8 @@ class TableFold {
   // Set between the parts of a batch that exceeds one message: the end of the last part.
   std::optional<Offset> cut_at_;
   // The rows that readers see, and those that are being rebuilt after a TailReset.
-  Version shown_;
-  std::optional<Version> aside_;
+  Version visible_;
+  std::optional<Version> rebuilding_;
 };
 
 }  // namespace quorum::client

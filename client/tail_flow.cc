@@ -33,7 +33,7 @@ TailFlow::Steps TailFlow::StepsOfTail(TailFlow* flow) {
 }
 
 void TailFlow::OnMessage(v1::TailResponse& message) {
-  if (tail_.cursor.IsServedBy(message)) Settle();
+  if (tail_.cursor.IsServedBy(message)) MarkHealthy();
   // Runs on the thread that reads the queue.
   const auto on_room = [self = SharedAs<TailFlow>()] {
     self->core().loop.Post([self] {

@@ -117,7 +117,7 @@ void TailMux::OnOpen() {
 }
 
 void TailMux::OnMessage(v1::TailManyResponse& message) {
-  flow_->Settle();
+  flow_->MarkHealthy();
   flow_->ExpectWithin(kMuxSilenceMax, kMuxHeartbeat);
   for (v1::TailManyResponse::Entry& entry : *message.mutable_entries()) {
     const auto found = by_id_.find(entry.id());

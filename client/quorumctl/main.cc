@@ -67,7 +67,7 @@ int FinishOutput(int code, text::CheckedOutput* output, const Streams& streams) 
 
 int Main(const std::vector<std::string>& words) {
   PrepareStandardFiles();
-  EndOnSignalsAsFirstProcess();
+  ExitOnSignalsAsPid1();
   grpc_version::UseSystemResolver();
   // gRPC's log only repeats errors that quorumctl explains better.
   if (std::getenv("GRPC_VERBOSITY") == nullptr) grpc_version::RouteGrpcLog([](const auto&) {});

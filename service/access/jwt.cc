@@ -57,7 +57,7 @@ absl::Status CheckSignature(const KeySet& keys, const nlohmann::json& header,
   const std::string kid = TextMember(header, "kid");
   const std::vector<const VerifyingKey*> candidates = keys.Find(kid);
   for (const VerifyingKey* key : candidates) {
-    if (key->algorithm == algorithm && key->HasSigned(signed_text, *signature)) {
+    if (key->algorithm == algorithm && key->VerifySignature(signed_text, *signature)) {
       return absl::OkStatus();
     }
   }

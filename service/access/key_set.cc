@@ -120,7 +120,7 @@ std::string DerOfSignature(absl::string_view signature) {
 
 }  // namespace
 
-bool VerifyingKey::HasSigned(absl::string_view text, absl::string_view signature) const {
+bool VerifyingKey::VerifySignature(absl::string_view text, absl::string_view signature) const {
   std::string der;
   if (algorithm == "ES256") {
     if (signature.size() != 2 * kCoordinateBytes) return false;

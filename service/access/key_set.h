@@ -28,7 +28,7 @@ struct VerifyingKey {
   std::shared_ptr<evp_pkey_st> key;
 
   // `signature` has the form of RFC 7518, section 3.
-  bool HasSigned(absl::string_view text, absl::string_view signature) const;
+  bool VerifySignature(absl::string_view text, absl::string_view signature) const;
 };
 
 class KeySet {

@@ -26,7 +26,7 @@ class PatternMap {
     if (key.empty() || key.back() != '*') return exact_[key];
     key.remove_suffix(1);
     lengths_.insert(key.size());
-    return by_beginning_[key];
+    return by_prefix_[key];
   }
 
   // Returns the first value of a matching pattern for which `test` is true, or null. The exact name
@@ -37,15 +37,15 @@ class PatternMap {
     const auto exact = exact_.find(key);
     if (exact != exact_.end() && test(exact->second)) return &exact->second;
     for (auto length = lengths_.lower_bound(key.size()); length != lengths_.end(); ++length) {
-      const auto found = by_beginning_.find(key.substr(0, *length));
-      if (found != by_beginning_.end() && test(found->second)) return &found->second;
+      const auto found = by_prefix_.find(key.substr(0, *length));
+      if (found != by_prefix_.end() && test(found->second)) return &found->second;
     }
     return nullptr;
   }
 
  private:
   std::unordered_map<std::string_view, Value> exact_;
-  std::unordered_map<std::string_view, Value> by_beginning_;
+  std::unordered_map<std::string_view, Value> by_prefix_;
   std::set<size_t, std::greater<>> lengths_;
 };
 

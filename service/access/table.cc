@@ -78,7 +78,7 @@ bool Table::Allows(absl::string_view principal, Role role, absl::string_view top
   return HasOneOf(principal, BitOf(role), topic);
 }
 
-bool Table::Shows(absl::string_view principal, absl::string_view topic) const {
+bool Table::MayDescribe(absl::string_view principal, absl::string_view topic) const {
   // Each role of topics includes `read` or `write`.
   constexpr Roles kShowing = BitOf(Role::kRead) | BitOf(Role::kWrite) | BitOf(Role::kObserve);
   return HasOneOf(principal, kShowing, topic);

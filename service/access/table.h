@@ -38,7 +38,7 @@ class Table {
   // `admin` gives a role on a topic whose name begins with `__`.
   bool Allows(absl::string_view principal, Role role, absl::string_view topic) const;
   // Whether the principal may describe the topic: it has any role on it, or `observe`.
-  bool Shows(absl::string_view principal, absl::string_view topic) const;
+  bool MayDescribe(absl::string_view principal, absl::string_view topic) const;
   // The grants that match the principal, sorted.
   std::vector<AclEntry> GrantsOf(absl::string_view principal) const;
 

@@ -110,14 +110,14 @@ MonoTime NodeController::Impl::RunOnce() {
   follower.Follow();
   const MonoTime report_at = follower.ReportAlive();
   resignation.HandOver();
-  settings.RenewView();
+  settings.RenewSettingsLease();
   settings.TellShards();
   const bool shards_know_level = settings.told_level() >= follower.catalog().format_level();
   registration.RegisterSelf();
   replicas.ActOnCatalog(shards_know_level);
   recoveries.ReportRecoveries();
   plans.FollowPlans(shards_know_level);
-  const MonoTime return_at = preferred_election.ReturnLeaders();
+  const MonoTime return_at = preferred_election.RestorePreferredLeaders();
   leader.Run();
   if (loop.mailbox.size() > 0 || registrations.size() > 0) return loop.now;
   // Registration, and calls that a full mailbox has refused, are tried again after `retry`.

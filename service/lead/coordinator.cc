@@ -31,15 +31,15 @@ Effects Coordinator::Step(const Event& event, MonoTime now) {
     // Until then the group remembers which partitions were released, and need not wait.
     if (now >= topic_.settling.at() && group->MayBeForgotten()) groups_.erase(name);
   }
-  if (groups_.empty()) topic_.proofs.Cancel();
-  if (const auto round = topic_.proofs.Begin(now, topic_.settings.timeout)) {
+  if (groups_.empty()) topic_.read_index_rounds.Cancel();
+  if (const auto round = topic_.read_index_rounds.Begin(now, topic_.settings.timeout)) {
     topic_.effects.emplace_back(*round);
   }
   return std::exchange(topic_.effects, {});
 }
 
 MonoTime Coordinator::wake_at() const {
-  MonoTime at = topic_.proofs.wake_at();
+  MonoTime at = topic_.read_index_rounds.wake_at();
   for (const auto& [name, group] : groups_) at = std::min(at, group.wake_at());
   return at;
 }
@@ -63,10 +63,10 @@ uint64_t Coordinator::VersionOf(const std::string& name) const {
   return std::max(topic_.names_version, found == groups_.end() ? 0 : found->second.version());
 }
 
-Census Coordinator::Count() const {
-  Census census;
-  for (const auto& [name, group] : groups_) group.AddTo(&census);
-  return census;
+GroupCounts Coordinator::Count() const {
+  GroupCounts counts;
+  for (const auto& [name, group] : groups_) group.AddTo(&counts);
+  return counts;
 }
 
 void Coordinator::On(const Join& join) {
@@ -87,8 +87,8 @@ void Coordinator::On(const OfStream& event) {
 }
 
 void Coordinator::On(const RoundEnded& ended) {
-  if (!topic_.proofs.End(ended.round, ended.proved, topic_.now)) return;
-  for (const auto& [name, group] : groups_) Touch(name)->OnRoundProved();
+  if (!topic_.read_index_rounds.End(ended.round, ended.confirmed, topic_.now)) return;
+  for (const auto& [name, group] : groups_) Touch(name)->OnRoundConfirmed();
 }
 
 void Coordinator::On(const BindingsReported& reported) {

@@ -47,7 +47,7 @@ class Coordinator {
   uint64_t VersionOf(const std::string& group) const;
   // The same for all groups, and for Count.
   uint64_t version() const { return topic_.version; }
-  Census Count() const;
+  GroupCounts Count() const;
 
  private:
   // Each passes its event to the groups that it concerns.

@@ -69,7 +69,7 @@ struct StreamGone {
 // Answers ConfirmLeadership.
 struct RoundEnded {
   uint64_t round = 0;
-  bool proved = false;
+  bool confirmed = false;
 };
 
 // Answers BindingsCall (which producer may write to each partition). An answer may come in parts,

@@ -27,7 +27,7 @@ Holding Group::HoldingOf(uint32_t partition) const {
   return Holding{partition, grant.token, grant.leader_epoch};
 }
 
-void Group::OnRoundProved() {
+void Group::OnRoundConfirmed() {
   review_at_ = now();
   marked_.insert(marked_.end(), awaiting_round_.begin(), awaiting_round_.end());
   awaiting_round_.clear();
@@ -57,7 +57,7 @@ void Group::Grow(uint32_t partition_count) {
 }
 
 void Group::FireTimers() {
-  if (!settled_ && !empty() && topic_->settling.Passed(now(), &topic_->proofs)) Settle();
+  if (!settled_ && !empty() && topic_->settling.Passed(now(), &topic_->read_index_rounds)) Settle();
   if (now() >= review_at_) ReviewMembers();
   if (now() >= check_at_) CheckHoldings();
   while (!timers_.empty() && timers_.begin()->first <= now()) {
@@ -82,8 +82,8 @@ void Group::Finish() {
     }
   }
   // A lookup is cheap to repeat, and the next one may go to a leader that lives.
-  FlushCall(&ask_, /*patience=*/4);
-  FlushCall(&bind_, /*patience=*/1);
+  FlushCall(&lookup_call_, /*patience=*/4);
+  FlushCall(&bind_call_, /*patience=*/1);
 }
 
 MonoTime Group::wake_at() const {
@@ -153,14 +153,14 @@ void Group::Describe(Owners* owners) const {
   }
 }
 
-void Group::AddTo(Census* census) const {
+void Group::AddTo(GroupCounts* counts) const {
   if (empty()) return;
   size_t owned = 0;
   for (const auto& [id, member] : members_) owned += member.owns.size();
-  ++census->groups;
-  census->members += members_.size();
-  census->owned += owned;
-  census->unowned += slots_.size() - owned;
+  ++counts->groups;
+  counts->members += members_.size();
+  counts->owned += owned;
+  counts->unowned += slots_.size() - owned;
 }
 
 }  // namespace quorum::lead

@@ -45,7 +45,7 @@ class Group {
   void On(Member* member, const Leave& leave);
   void On(Member* member, const StreamGone& gone);
   void On(const BindingsReported& reported);
-  void OnRoundProved();
+  void OnRoundConfirmed();
   // `before` holds the settings that the members know.
   void OnSettingsChanged(const Settings& before);
   void Grow(uint32_t partition_count);
@@ -61,7 +61,7 @@ class Group {
 
   uint64_t version() const { return version_; }
   void Describe(Owners* owners) const;
-  void AddTo(Census* census) const;
+  void AddTo(GroupCounts* counts) const;
 
  private:
   MonoTime now() const { return topic_->now; }
@@ -84,7 +84,7 @@ class Group {
   // Whether the join is from an instance that had the member's id before the present one.
   bool WasReplacedBy(const Member& member, const Join& join) const;
   void TakeClaims(Member* member, const std::vector<Holding>& claims);
-  void JudgeClaims(Member* member);
+  void VerifyClaims(Member* member);
   void ReviewMembers();
   void SendJoined(Member* member);
   void AnswerHeartbeats(Member* member);
@@ -98,13 +98,13 @@ class Group {
   void AdvanceOwned(uint32_t partition);
   void GrantOrFree(uint32_t partition);
   // For `phase_deadline` and `waits_until`. Both schedule the next Advance if they return false.
-  bool HasTurn(uint32_t partition);
+  bool HasDeadlinePassed(uint32_t partition);
   bool HasWaited(uint32_t partition);
   void Own(uint32_t partition, Member* member);
   // The owner has released the partition.
   void Free(uint32_t partition);
   // The owner has not released it, and its lease may still be valid.
-  void Take(uint32_t partition);
+  void ForceRevoke(uint32_t partition);
   void SetReader(uint32_t partition, Member* reader);
   // Adds the partition to the call of the present step.
   void Request(BindingsCall* call, uint32_t partition,
@@ -142,8 +142,8 @@ class Group {
   // Of the present step.
   std::vector<uint32_t> marked_;
   std::map<std::string, Member*> marked_members_;
-  BindingsCall ask_;
-  BindingsCall bind_;
+  BindingsCall lookup_call_;
+  BindingsCall bind_call_;
 };
 
 }  // namespace quorum::lead

@@ -29,7 +29,7 @@ void Group::On(const Join& join) {
   CHECK(topic_->streams.emplace(join.stream, std::pair(this, member)).second);
   member->leaving = false;
   member->expiry = ConfirmedDeadline(now() + timeout());
-  member->join_round = topic_->proofs.Now(now());
+  member->join_round = topic_->read_index_rounds.Now(now());
   // A member that waits for Joined tries other nodes. That must not prolong its wait.
   member->claims_until = std::min(member->claims_until, now() + timeout() / 2);
   TakeClaims(member, join.claims);
@@ -63,7 +63,7 @@ Member* Group::Admit(const Join& join) {
     return member;
   }
   if (WasReplacedBy(*member, join)) return refuse(EndStream::Reason::kReplaced);
-  for (const uint32_t partition : std::set(member->owns)) Take(partition);
+  for (const uint32_t partition : std::set(member->owns)) ForceRevoke(partition);
   EndStreamOf(member, EndStream::Reason::kReplaced);
   member->replaced.push_back(std::exchange(member->instance, join.instance));
   if (member->replaced.size() > kReplacedMax) member->replaced.pop_front();
@@ -90,11 +90,11 @@ void Group::TakeClaims(Member* member, const std::vector<Holding>& claims) {
   for (const uint32_t partition : std::set(member->owns)) {
     const auto claim = member->claims.extract(partition);
     // A missing claim is no release: the join may be older than the grant.
-    if (claim.empty() || !(claim.mapped().holding == HoldingOf(partition))) Take(partition);
+    if (claim.empty() || !(claim.mapped().holding == HoldingOf(partition))) ForceRevoke(partition);
   }
 }
 
-void Group::JudgeClaims(Member* member) {
+void Group::VerifyClaims(Member* member) {
   for (auto next = member->claims.begin(); next != member->claims.end();) {
     const auto& [partition, claim] = *next;
     PartitionState& slot = slots_[partition];
@@ -127,13 +127,13 @@ void Group::ReviewMembers() {
     if (!member->expiry.noticed() && now() > member->expiry.at() + beat) {
       member->expiry = ConfirmedDeadline(now() + beat);
     }
-    if (member->expiry.Passed(now(), &topic_->proofs)) {
+    if (member->expiry.Passed(now(), &topic_->read_index_rounds)) {
       Remove(member, EndStream::Reason::kExpired);
       continue;
     }
-    JudgeClaims(member);
+    VerifyClaims(member);
     if (member->stream.has_value() && !member->joined_sent &&
-        topic_->proofs.Covers(member->join_round) &&
+        topic_->read_index_rounds.Covers(member->join_round) &&
         (member->claims.empty() || now() >= member->claims_until)) {
       SendJoined(member);
     }
@@ -183,7 +183,7 @@ void Group::On(Member* member, const Heartbeat& heartbeat) {
     return AnswerHeartbeats(member);
   }
   const uint64_t round =
-      topic_->proofs.Soon(topic_->settings.heartbeat_interval() / kRoundsPerHeartbeat);
+      topic_->read_index_rounds.Soon(topic_->settings.heartbeat_interval() / kRoundsPerHeartbeat);
   if (!member->pending_heartbeats.empty() && member->pending_heartbeats.back().round == round)
     member->pending_heartbeats.pop_back();
   member->pending_heartbeats.push_back(Member::PendingHeartbeat{heartbeat.number, round});
@@ -193,7 +193,7 @@ void Group::On(Member* member, const Heartbeat& heartbeat) {
 
 void Group::AnswerHeartbeats(Member* member) {
   while (member->joined_sent && !member->pending_heartbeats.empty() &&
-         topic_->proofs.Covers(member->pending_heartbeats.front().round)) {
+         topic_->read_index_rounds.Covers(member->pending_heartbeats.front().round)) {
     OutboxOf(member).alive = Alive{member->pending_heartbeats.front().number};
     member->acts_until = std::max(member->acts_until, now() + timeout());
     member->pending_heartbeats.pop_front();
@@ -257,7 +257,7 @@ void Group::Detach(Member* member) {
 }
 
 void Group::Remove(Member* member, EndStream::Reason reason) {
-  for (const uint32_t partition : std::set(member->owns)) Take(partition);
+  for (const uint32_t partition : std::set(member->owns)) ForceRevoke(partition);
   EndStreamOf(member, reason);
   for (const uint32_t partition : std::set(member->reads)) SetReader(partition, nullptr);
   for (PartitionState& slot : slots_) {

@@ -33,13 +33,13 @@ void Group::Advance(uint32_t partition) {
     case PartitionState::Phase::kBinding:
       break;
     case PartitionState::Phase::kBound:
-      if (HasTurn(partition)) GrantOrFree(partition);
+      if (HasDeadlinePassed(partition)) GrantOrFree(partition);
       break;
     case PartitionState::Phase::kOwned:
       AdvanceOwned(partition);
       break;
     case PartitionState::Phase::kRevoked:
-      if (HasTurn(partition)) Take(partition);
+      if (HasDeadlinePassed(partition)) ForceRevoke(partition);
       break;
   }
   SetReader(partition, ReaderFor(slots_[partition]));
@@ -49,7 +49,7 @@ void Group::AdvanceFree(uint32_t partition) {
   PartitionState& slot = slots_[partition];
   if (!slot.known) {
     if (empty() || slot.call != 0 || !HasWaited(partition)) return;
-    return Request(&ask_, partition, std::nullopt);
+    return Request(&lookup_call_, partition, std::nullopt);
   }
   if (slot.reserved || slot.target == nullptr) return;
   if (!slot.target->stream.has_value()) return PlanNow();
@@ -57,12 +57,12 @@ void Group::AdvanceFree(uint32_t partition) {
     slot.target->inherits = true;
     return;
   }
-  if (!HasTurn(partition)) return;
+  if (!HasDeadlinePassed(partition)) return;
   slot.phase = PartitionState::Phase::kBinding;
   slot.claimable = false;
   ConditionalBind conditional_bind{std::nullopt, slot.target->instance};
   if (slot.binding.has_value()) conditional_bind.replaces = slot.binding->producer;
-  Request(&bind_, partition, conditional_bind);
+  Request(&bind_call_, partition, conditional_bind);
 }
 
 void Group::Request(BindingsCall* call, uint32_t partition,
@@ -99,16 +99,16 @@ void Group::AdvanceOwned(uint32_t partition) {
     if (!slot.ready && !HasWaited(partition)) return;
   }
   slot.phase = PartitionState::Phase::kRevoked;
-  slot.turn = ConfirmedDeadline(now() + timeout());
-  timers_.emplace(slot.turn.at(), partition);
+  slot.phase_deadline = ConfirmedDeadline(now() + timeout());
+  timers_.emplace(slot.phase_deadline.at(), partition);
   OutboxOf(slot.owner).revoke.partitions.push_back(HoldingOf(partition));
 }
 
-bool Group::HasTurn(uint32_t partition) {
-  ConfirmedDeadline& turn = slots_[partition].turn;
-  if (turn.Passed(now(), &topic_->proofs)) return true;
-  if (now() < turn.at()) {
-    timers_.emplace(turn.at(), partition);
+bool Group::HasDeadlinePassed(uint32_t partition) {
+  ConfirmedDeadline& phase_deadline = slots_[partition].phase_deadline;
+  if (phase_deadline.Passed(now(), &topic_->read_index_rounds)) return true;
+  if (now() < phase_deadline.at()) {
+    timers_.emplace(phase_deadline.at(), partition);
   } else {
     awaiting_round_.insert(partition);
   }
@@ -141,20 +141,20 @@ void Group::Free(uint32_t partition) {
   marked_members_.emplace(owner->id, owner);
   slot.phase = PartitionState::Phase::kFree;
   slot.claimable = false;
-  slot.turn = ConfirmedDeadline();
+  slot.phase_deadline = ConfirmedDeadline();
   marked_.push_back(partition);
   // A plan may have left this partition where it was, because its owner was away.
   if (owner->leaving && slot.target == owner) PlanNow();
   NoteChange();
 }
 
-void Group::Take(uint32_t partition) {
+void Group::ForceRevoke(uint32_t partition) {
   PartitionState& slot = slots_[partition];
   Member* owner = slot.owner;
   OutboxOf(owner).lost.partitions.push_back(HoldingOf(partition));
   Free(partition);
-  slot.turn = ConfirmedDeadline(topic_->settings.leases() ? owner->acts_until : now());
-  guarded_until_ = std::max(guarded_until_, slot.turn.at());
+  slot.phase_deadline = ConfirmedDeadline(topic_->settings.leases() ? owner->acts_until : now());
+  guarded_until_ = std::max(guarded_until_, slot.phase_deadline.at());
 }
 
 void Group::SetReader(uint32_t partition, Member* reader) {
@@ -183,7 +183,7 @@ void Group::CheckHoldings() {
   check_at_ = now() + timeout();
   for (uint32_t partition = 0; partition < slots_.size(); ++partition) {
     const PartitionState& slot = slots_[partition];
-    if (slot.owner != nullptr && slot.call == 0) Request(&ask_, partition, std::nullopt);
+    if (slot.owner != nullptr && slot.call == 0) Request(&lookup_call_, partition, std::nullopt);
   }
 }
 
@@ -207,9 +207,10 @@ void Group::OnLookedUp(uint32_t partition, const BindingReport& report) {
   if (slot.known && (!answered || slot.binding == report.holder)) return;
   marked_.push_back(partition);
   if (!answered) return PauseAfterFailure(partition);
-  if (slot.owner != nullptr) Take(partition);
+  if (slot.owner != nullptr) ForceRevoke(partition);
   // A newer coordinator may have made this binding. Only a new round can rule that out.
-  if (!(slot.binding == report.holder)) slot.turn = ConfirmedDeadline(slot.turn.at());
+  if (!(slot.binding == report.holder))
+    slot.phase_deadline = ConfirmedDeadline(slot.phase_deadline.at());
   slot.known = true;
   slot.binding = report.holder;
   const bool may_be_leased = topic_->settings.restored && topic_->settings.leases();
@@ -227,7 +228,7 @@ void Group::OnBindingEnded(uint32_t partition, const BindingReport& report) {
     slot.phase = PartitionState::Phase::kBound;
     slot.binding = report.holder;
     slot.data_end = report.data_end;
-    slot.turn = ConfirmedDeadline(now());
+    slot.phase_deadline = ConfirmedDeadline(now());
   } else {
     slot.phase = PartitionState::Phase::kFree;
     slot.known = false;

@@ -119,7 +119,7 @@ struct PartitionState {
   bool reserved = true;
 
   // When to bind (in kFree), to send the grant (in kBound), or to revoke by force (in kRevoked).
-  ConfirmedDeadline turn;
+  ConfirmedDeadline phase_deadline;
   // In kFree the end of the backoff after a failed call, in kOwned that of the wait for Ready.
   MonoTime waits_until = MonoTime::min();
 
@@ -136,7 +136,7 @@ struct TopicState {
   MonoTime now;
   // The end of the first timeout of this leadership. Until then earlier owners may reclaim.
   ConfirmedDeadline settling;
-  ReadIndexRounds proofs;
+  ReadIndexRounds read_index_rounds;
   // Of the present step.
   Effects effects = {};
   std::map<StreamId, std::pair<Group*, Member*>> streams = {};

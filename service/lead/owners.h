@@ -31,7 +31,7 @@ struct Owners {
 };
 
 // Sums over the groups that have members.
-struct Census {
+struct GroupCounts {
   size_t groups = 0;
   size_t members = 0;
   size_t owned = 0;

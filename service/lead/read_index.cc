@@ -24,16 +24,16 @@ std::optional<ConfirmLeadership> ReadIndexRounds::Begin(MonoTime now, Duration l
   return ConfirmLeadership{++begun_, now + limit};
 }
 
-bool ReadIndexRounds::End(uint64_t round, bool proved, MonoTime now) {
+bool ReadIndexRounds::End(uint64_t round, bool confirmed, MonoTime now) {
   if (!out_ || round != begun_) return false;
   out_ = false;
-  if (proved) {
-    proved_ = round;
+  if (confirmed) {
+    confirmed_round_ = round;
   } else {
     paused_until_ = now + kPauseAfterFailedRound;
     wanted_at_ = now;
   }
-  return proved;
+  return confirmed;
 }
 
 MonoTime ReadIndexRounds::wake_at() const {

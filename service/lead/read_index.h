@@ -21,12 +21,12 @@ class ReadIndexRounds {
   uint64_t Soon(Duration interval) { return By(began_at_ + interval); }
 
   // True if this round or a later one has confirmed the leadership.
-  bool Covers(uint64_t round) const { return round <= proved_; }
+  bool Covers(uint64_t round) const { return round <= confirmed_round_; }
 
   // Begins the next round, if one is due and none is in flight.
   std::optional<ConfirmLeadership> Begin(MonoTime now, Duration limit);
   // Returns whether more rounds are covered now. A failed round is repeated after a backoff.
-  bool End(uint64_t round, bool proved, MonoTime now);
+  bool End(uint64_t round, bool confirmed, MonoTime now);
 
   // Nobody waits for a round any more.
   void Cancel() { wanted_at_ = kNever; }
@@ -37,7 +37,7 @@ class ReadIndexRounds {
   uint64_t By(MonoTime latest);
 
   uint64_t begun_ = 0;
-  uint64_t proved_ = 0;
+  uint64_t confirmed_round_ = 0;
   bool out_ = false;
   MonoTime began_at_ = MonoTime::min();
   MonoTime wanted_at_ = kNever;
@@ -58,10 +58,10 @@ class ConfirmedDeadline {
   bool noticed() const { return round_.has_value(); }
 
   // Asks for the round when the time has come.
-  bool Passed(MonoTime now, ReadIndexRounds* proofs) {
+  bool Passed(MonoTime now, ReadIndexRounds* read_index_rounds) {
     if (now < at_) return false;
-    if (!round_.has_value()) round_ = proofs->Now(now);
-    return proofs->Covers(*round_);
+    if (!round_.has_value()) round_ = read_index_rounds->Now(now);
+    return read_index_rounds->Covers(*round_);
   }
 
  private:

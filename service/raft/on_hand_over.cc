@@ -20,7 +20,7 @@ bool IsReadyToHandOver(const State& state, const Leader& leader) {
 
 }  // namespace
 
-bool MaySucceed(const State& state, const ReplicaKey& voter, MonoTime now) {
+bool CanTransferTo(const State& state, const ReplicaKey& voter, MonoTime now) {
   const Leader& leader = std::get<Leader>(state.role);
   const auto found = leader.progress.find(voter);
   if (found == leader.progress.end() || !state.voters.Latest().Contains(voter)) return false;

@@ -14,7 +14,7 @@ namespace quorum::raft {
 // Whether a leadership transfer to this voter can succeed: it has fetched within the fetch timeout
 // (or the leader is newer than that), and is neither being rebuilt nor loading a snapshot. `state`
 // must be that of a leader, with fetch times refreshed from the fetch sessions (Renew).
-bool MaySucceed(const State& state, const ReplicaKey& voter, MonoTime now);
+bool CanTransferTo(const State& state, const ReplicaKey& voter, MonoTime now);
 
 void OnHandOver(State& state, const HandOverRequested& event, StepContext& context);
 // Resigns once the transfer is ready, or ends it at its deadline. Call this after each event.

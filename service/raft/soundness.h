@@ -32,7 +32,7 @@ inline bool IsMissing(Soundness soundness) {
          soundness == Soundness::kLoading;
 }
 
-inline bool IsWeak(Soundness soundness) {
+inline bool IsDegraded(Soundness soundness) {
   return soundness != Soundness::kSound && !IsMissing(soundness);
 }
 

@@ -35,12 +35,12 @@ class Workers {
   // Runs `work`, which handles `entries` entries of a response: on the calling thread if they are
   // few, because a thread switch would take longer than the work, and on a worker otherwise.
   void Run(size_t entries, std::function<void()> work) {
-    entries > kEntriesHereMax ? Post(std::move(work)) : work();
+    entries > kInlineEntriesMax ? Post(std::move(work)) : work();
   }
 
  private:
   // A response with this many entries is encoded in about 10 us.
-  static constexpr size_t kEntriesHereMax = 32;
+  static constexpr size_t kInlineEntriesMax = 32;
 };
 
 // Outlives all its timers, which may outlive the services that have set them.

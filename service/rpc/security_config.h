@@ -44,8 +44,8 @@ struct SecurityConfig {
   bool DialsTls() const { return tls_mode != TlsMode::kAccept; }
   // If true, a plaintext caller is trusted as a node: on the peer port, and for node-to-node
   // methods on both ports.
-  bool TakesPlaintextOfNodes() const { return tls_mode < TlsMode::kPeers; }
-  bool TakesPlaintextOfClients() const { return tls_mode != TlsMode::kAll; }
+  bool AcceptsPlaintextFromNodes() const { return tls_mode < TlsMode::kPeers; }
+  bool AcceptsPlaintextFromClients() const { return tls_mode != TlsMode::kAll; }
 
   std::string tls_dir;
   // Empty: the client port uses `tls_dir` too.

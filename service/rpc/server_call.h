@@ -47,7 +47,7 @@ struct CallOrigin {
   std::optional<tls::Names> certificate;
   // The node ids that the caller may act as. Present only on the peer port, and only if the
   // certificate has a name of --peer-names.
-  std::optional<tls::NodeRight> node;
+  std::optional<tls::AllowedNodeIds> node;
 };
 
 class ServerCall {

@@ -256,7 +256,7 @@ void Router::OnResign(const ResignCall& call) {
   if (!Leads(hosted->replica) || hosted->replica.hands_over()) {
     error = raft::RaftError::kNotLeaderOrFollower;
   } else if (call.preferred.has_value() &&
-             (!raft::MaySucceed(hosted->replica.state(), *call.preferred, context_.now) ||
+             (!raft::CanTransferTo(hosted->replica.state(), *call.preferred, context_.now) ||
               rooms_.IsFull(*hosted, *call.preferred))) {
     error = raft::RaftError::kBrokerNotAvailable;
   } else {

@@ -69,7 +69,8 @@ void Router::OnPolicy(const PolicyCall& call) {
 void Router::SetPolicy(HostedReplica& hosted, const CleanupPolicy& policy, bool erase_now) {
   hosted.policy = policy;
   storage::ErasureRule rule{hosted.id, std::nullopt, erase_now};
-  if (const auto shares = SharesOf(policy, context_.config.snapshots)) rule.wait = shares->erasure;
+  if (const auto shares = LagBudgetOf(policy, context_.config.snapshots))
+    rule.wait = shares->erasure;
   context_.seams.writer.SetErasure(rule);
 }
 

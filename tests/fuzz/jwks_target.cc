@@ -22,7 +22,7 @@ Rewritten CheckKeySet(absl::string_view input) {
     for (const access::VerifyingKey* key : keys->Find(kid)) {
       const size_t size = key->algorithm == "ES256" ? 64 : 256;
       for (const char filler : {'\0', '\1'}) {
-        CHECK(!key->HasSigned("text", std::string(size, filler)));
+        CHECK(!key->VerifySignature("text", std::string(size, filler)));
       }
     }
   }

@@ -104,7 +104,7 @@ Rewritten CheckPeerNames(absl::string_view input) {
   names.common_names = {lines[1]};
   CHECK(!peers->Match(names).has_value());
   names.uris = {lines[1]};
-  const std::optional<tls::NodeRight> right = peers->Match(names);
+  const std::optional<tls::AllowedNodeIds> right = peers->Match(names);
   if (!right.has_value()) return std::string(input);
   CHECK(!right->every_node || absl::StrContains(lines[0], lines[1]));
   for (const NodeId node : right->nodes) {

@@ -130,7 +130,7 @@ Result<BackupManifest> ReadManifest(const std::string& folder) {
   const Result<std::string> beginning =
       file.value().Read(0, std::min<uint64_t>(size, kManifestLineBytesMax));
   if (!beginning.ok()) return beginning.error();
-  if (const absl::Status status = CheckManifestBeginning(beginning.value()); !status.ok()) {
+  if (const absl::Status status = CheckManifestPrefix(beginning.value()); !status.ok()) {
     Error error = Unusable(path, status.message());
     if (absl::IsUnimplemented(status)) error.code = google::rpc::UNIMPLEMENTED;
     return error;

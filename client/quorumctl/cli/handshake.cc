@@ -85,7 +85,8 @@ Handshake ShakeHands(const std::string& address, std::string name, const tls::Tl
   return seen;
 }
 
-HandshakeFault FaultOfChain(const std::string& address, long verdict, const tls::TlsFiles& files) {
+HandshakeFailure FaultOfChain(const std::string& address, long verdict,
+                              const tls::TlsFiles& files) {
   const std::string subject = absl::StrCat("the certificate of ", address);
   const std::string detail = absl::StrCat(" (", X509_verify_cert_error_string(verdict), ")");
   if (verdict == X509_V_ERR_CERT_HAS_EXPIRED || verdict == X509_V_ERR_CERT_NOT_YET_VALID) {
@@ -102,52 +103,52 @@ HandshakeFault FaultOfChain(const std::string& address, long verdict, const tls:
           "pass the cluster's ca.crt with --tls-dir"};
 }
 
-std::optional<HandshakeFault> FaultAt(const std::string& address, Credentials* credentials) {
+std::optional<HandshakeFailure> FaultAt(const std::string& address, Credentials* credentials) {
   const std::string host = HostAndPort(address).first;
   if (credentials == nullptr) {
     if (ShakeHands(address, host, {}, /*as_client=*/false).certificate.empty()) return std::nullopt;
-    return HandshakeFault{address + " speaks TLS, and this command used plaintext",
-                          "add --tls-dir=DIR with the cluster's ca.crt, or --tls, or --context"};
+    return HandshakeFailure{address + " speaks TLS, and this command used plaintext",
+                            "add --tls-dir=DIR with the cluster's ca.crt, or --tls, or --context"};
   }
   const CredentialOptions& options = credentials->options();
   const tls::TlsFiles files = credentials->Files();
   const std::string name = options.tls_server_name.empty() ? host : options.tls_server_name;
   const Handshake seen = ShakeHands(address, options.names_uri() ? host : name, files, true);
   if (seen.foreign) {
-    return HandshakeFault{address + " speaks plaintext, and this command used TLS",
-                          "check the port, or drop --tls, --tls-dir and the context"};
+    return HandshakeFailure{address + " speaks plaintext, and this command used TLS",
+                            "check the port, or drop --tls, --tls-dir and the context"};
   }
   const auto parsed = tls::ParseCertificates(seen.certificate);
   if (!parsed.ok()) return std::nullopt;
   if (seen.verdict != X509_V_OK) return FaultOfChain(address, seen.verdict, files);
   const tls::Names& names = parsed->front().names;
   if (options.names_uri() ? std::count(names.uris.begin(), names.uris.end(), name) == 0
-                          : !tls::NamesHost(seen.certificate, name)) {
-    return HandshakeFault{
+                          : !tls::MatchesHost(seen.certificate, name)) {
+    return HandshakeFailure{
         absl::StrCat("the certificate of ", address, " lacks the name ", name, "; it has ",
                      absl::StrJoin(AlternativeNames(names), ", ")),
         "pass one of them as --tls-server-name, or add the host: quorumctl certs node --host"};
   }
   if (!seen.turned_away) return std::nullopt;
   if (files.certificate.empty()) {
-    return HandshakeFault{address + " aborted the handshake; it probably requires mTLS",
-                          "pass a client certificate (tls.crt and tls.key) with --tls-dir"};
+    return HandshakeFailure{address + " aborted the handshake; it probably requires mTLS",
+                            "pass a client certificate (tls.crt and tls.key) with --tls-dir"};
   }
-  return HandshakeFault{
+  return HandshakeFailure{
       absl::StrCat(address, " refuses the client certificate ", files.PathOf(tls::kCertificateFile),
                    ", probably because it does not trust its CA"),
-      "quorumctl certs check " + ShellWord(files.directory) +
+      "quorumctl certs check " + ShellQuote(files.directory) +
           " shows the certificate; compare its CA with the node's"};
 }
 
 }  // namespace
 
-std::optional<HandshakeFault> FindHandshakeFault(const std::vector<std::string>& addresses,
-                                                 Credentials* credentials) {
+std::optional<HandshakeFailure> DiagnoseHandshake(const std::vector<std::string>& addresses,
+                                                  Credentials* credentials) {
   if (addresses.empty()) return std::nullopt;
   // OpenSSL writes to its socket without MSG_NOSIGNAL.
   const auto before = std::signal(SIGPIPE, SIG_IGN);
-  std::optional<HandshakeFault> fault;
+  std::optional<HandshakeFailure> fault;
   for (size_t i = 0; i < std::min(addresses.size(), kHandshakesMax) && !fault.has_value(); ++i) {
     fault = FaultAt(addresses[i], credentials);
   }

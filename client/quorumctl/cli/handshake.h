@@ -13,14 +13,14 @@
 
 namespace quorum::client::quorumctl {
 
-struct HandshakeFault {
+struct HandshakeFailure {
   std::string cause;
   std::string advice;
 };
 
 // Tries the first few addresses. Empty if each refuses the connection, times out or has no TLS
 // problem. `credentials` is null for plaintext.
-std::optional<HandshakeFault> FindHandshakeFault(const std::vector<std::string>& addresses,
-                                                 Credentials* credentials);
+std::optional<HandshakeFailure> DiagnoseHandshake(const std::vector<std::string>& addresses,
+                                                  Credentials* credentials);
 
 }  // namespace quorum::client::quorumctl

@@ -22,7 +22,7 @@ int RankOf(v1::AccessRole role) {
 
 }  // namespace
 
-std::string ShellWord(const std::string& word) {
+std::string ShellQuote(const std::string& word) {
   const bool plain = absl::c_all_of(word, [](char c) {
     return absl::ascii_isalnum(static_cast<unsigned char>(c)) || absl::StrContains("-_.:/@%+=,", c);
   });
@@ -51,14 +51,14 @@ std::optional<v1::AccessRole> ParseRole(const std::string& text) {
   return role;
 }
 
-std::string FindGrantFault(const v1::AccessGrant& grant) {
+std::string FindGrantError(const v1::AccessGrant& grant) {
   const auto role = static_cast<access::Role>(grant.role());
   return access::FindFault(access::AclEntry{grant.principal(), role, grant.topic()});
 }
 
-std::string GrantWords(const v1::AccessGrant& grant) {
-  return absl::StrCat(ShellWord(grant.principal()), " ", RoleName(grant.role()),
-                      grant.topic().empty() ? "" : " ", ShellWord(grant.topic()));
+std::string GrantArguments(const v1::AccessGrant& grant) {
+  return absl::StrCat(ShellQuote(grant.principal()), " ", RoleName(grant.role()),
+                      grant.topic().empty() ? "" : " ", ShellQuote(grant.topic()));
 }
 
 std::string DenialAdvice(const Error& error, const Need& need, bool has_token) {
@@ -90,7 +90,7 @@ std::string DenialAdvice(const Error& error, const Need& need, bool has_token) {
     grant.set_role(v1::ACCESS_ROLE_ADMIN);
     grant.clear_topic();
   }
-  return "quorumctl access grant " + GrantWords(grant);
+  return "quorumctl access grant " + GrantArguments(grant);
 }
 
 }  // namespace quorum::client::quorumctl

@@ -20,13 +20,13 @@ std::string RoleName(v1::AccessRole role);
 std::optional<v1::AccessRole> ParseRole(const std::string& text);
 
 // Why a cluster would reject the entry, or "". Its role must be valid.
-std::string FindGrantFault(const v1::AccessGrant& grant);
+std::string FindGrantError(const v1::AccessGrant& grant);
 
 // The word, quoted if a shell needs that.
-std::string ShellWord(const std::string& word);
+std::string ShellQuote(const std::string& word);
 
 // The arguments of `access grant`, quoted for a shell: "cn:shop write 'orders-*'".
-std::string GrantWords(const v1::AccessGrant& grant);
+std::string GrantArguments(const v1::AccessGrant& grant);
 
 // The ACL entry that a whole verb (subcommand) needs, as far as its command line tells.
 struct Need {

@@ -163,7 +163,7 @@ void Session::Explain(const std::string& what, const Error& error, const std::st
     const bool has_token = credentials != nullptr && !credentials->options().token_file.empty();
     return Explain(what, reason, DenialAdvice(error, need, has_token));
   }
-  const std::optional<HandshakeFault> fault = FindHandshakeFault(error.unreached, credentials);
+  const std::optional<HandshakeFailure> fault = DiagnoseHandshake(error.unreached, credentials);
   if (!fault.has_value()) return Explain(what, reason, advice);
   Explain(what, absl::StrCat(reason, "; ", fault->cause), fault->advice);
 }

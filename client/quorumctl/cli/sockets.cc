@@ -93,7 +93,7 @@ int ConnectTo(const std::string& address) {
   return -1;
 }
 
-bool NobodyRunsAt(const std::vector<std::string>& addresses) {
+bool NothingListensAt(const std::vector<std::string>& addresses) {
   return std::all_of(addresses.begin(), addresses.end(),
                      [](const std::string& address) { return KnockAt(address).nobody_runs; });
 }

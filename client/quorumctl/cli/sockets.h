@@ -24,7 +24,7 @@ int ConnectTo(const std::string& address);
 
 // True if each HOST:PORT is unknown to DNS, or refuses connections on all its IP addresses. A
 // connect or DNS timeout proves nothing, and gives false.
-bool NobodyRunsAt(const std::vector<std::string>& addresses);
+bool NothingListensAt(const std::vector<std::string>& addresses);
 
 // The IP addresses of HOST:PORT that accept a connection.
 std::vector<std::string> OpenAddresses(const std::string& address);

@@ -36,7 +36,7 @@ void OnStopSignal(int number) {
 
 }  // namespace
 
-void EndOnSignalsAsFirstProcess() {
+void ExitOnSignalsAsPid1() {
   if (getpid() != 1) return;
   for (const int number : StopSignals::kSignals) {
     if (std::signal(number, ExitBySignal) == SIG_IGN) std::signal(number, SIG_IGN);

@@ -17,7 +17,7 @@ namespace quorum::client::quorumctl {
 
 // The kernel sends PID 1 of a container only the signals that it handles. In such a process, this
 // function makes the three signals end it with the exit code that a shell would show.
-void EndOnSignalsAsFirstProcess();
+void ExitOnSignalsAsPid1();
 
 class StopSignals {
  public:

@@ -44,7 +44,7 @@ struct ClusterResize : Command {
   }
   // A hook of the chart may run before the certificates exist.
   bool RunsWithoutCredentials(const std::vector<std::string>& bootstrap) const override {
-    return if_running && NobodyRunsAt(bootstrap);
+    return if_running && NothingListensAt(bootstrap);
   }
   Need Needs() const override { return {v1::ACCESS_ROLE_OPERATE}; }
   ExitCode Run(Session& session) override;
@@ -108,7 +108,7 @@ class Resizing {
 
  private:
   Standing Round() {
-    if (command_.if_running && !answered_ && NobodyRunsAt(session_.options.bootstrap)) {
+    if (command_.if_running && !answered_ && NothingListensAt(session_.options.bootstrap)) {
       return {session_.Done(
           {{"size", command_.size}, {"running", false}},
           absl::StrCat("no node runs at ", absl::StrJoin(session_.options.bootstrap, ","),

@@ -113,7 +113,7 @@ class StopPreparation {
     // nothing.
     if (noticed == NoticeResult::kSilent && session_.options.credentials == nullptr)
       return Silent();
-    if (NobodyRunsAt(session_.options.bootstrap)) {
+    if (NothingListensAt(session_.options.bootstrap)) {
       if (noticed == NoticeResult::kRefused) return {true, "it does not run"};
       return {false, "the node runs, but no node is at the addresses of --bootstrap"};
     }
@@ -126,7 +126,7 @@ class StopPreparation {
     if (own == nodes.end()) return {true, "it has not joined the cluster"};
     // With a wrong --http the node may run all the same, so its own port decides.
     address_ = AddressOf(*own, session_.options.direct);
-    if (noticed == NoticeResult::kRefused && !address_.empty() && NobodyRunsAt({address_})) {
+    if (noticed == NoticeResult::kRefused && !address_.empty() && NothingListensAt({address_})) {
       return {true, "it does not run"};
     }
     if (!Notify("wanted")) return Silent();
@@ -173,7 +173,7 @@ class StopPreparation {
   // Wrong credentials say nothing about the cluster, so they must not pass for its silence.
   Step Failed(const Error& error) {
     Credentials* const credentials = session_.options.credentials.get();
-    if (!IsDenial(error) && !FindHandshakeFault(error.unreached, credentials).has_value()) {
+    if (!IsDenial(error) && !DiagnoseHandshake(error.unreached, credentials).has_value()) {
       return Unanswered(WhyLine(error));
     }
     shut_out_ = error;

@@ -146,7 +146,7 @@ NoticeResult SetStopNotice(const std::string& http, const std::string& stage) {
   client.set_read_timeout(kProbeSeconds);
   const httplib::Result answer = client.Get("/stop-notice/" + stage);
   if (answer) return answer->status == 200 ? NoticeResult::kYes : NoticeResult::kUnsupported;
-  return NobodyRunsAt({http}) ? NoticeResult::kRefused : NoticeResult::kSilent;
+  return NothingListensAt({http}) ? NoticeResult::kRefused : NoticeResult::kSilent;
 }
 
 NoticeResult CallStopNotice(const ClusterDescription& cluster, const std::string& address,

@@ -52,9 +52,9 @@ StatusRow RowOf(const std::string& topic, PartitionQuorum quorum) {
   if (all_heard) row.lag = lag;
   if (quorum.has_error() || !quorum.has_leader_id()) {
     row.state = StatusRow::State::kLeaderless;
-  } else if (count.IsAtLastMajority()) {
+  } else if (count.HasNoSpareVoter()) {
     row.state = StatusRow::State::kAtLastMajority;
-  } else if (count.IsShortOfVoters()) {
+  } else if (count.IsUnderReplicated()) {
     row.state = StatusRow::State::kShortOfVoters;
   } else if (quorum.restoring()) {
     row.state = StatusRow::State::kRestoring;

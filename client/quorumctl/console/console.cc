@@ -53,7 +53,7 @@ struct Console : Command {
     for (const auto& [name, value] : globals.given) {
       if (name == "--port" || name == "--output" || name == "--timeout") continue;
       const bool bare = value.empty() && (name == "--tls" || name == "--direct");
-      absl::StrAppend(&connection, " ", name, bare ? "" : "=" + ShellWord(value));
+      absl::StrAppend(&connection, " ", name, bare ? "" : "=" + ShellQuote(value));
     }
     return "";
   }
@@ -240,7 +240,7 @@ ExitCode Console::Run(Session& session) {
     return ConsoleState(*this, surveyor.Take({call.timeout}));
   };
   using console::Query;
-  const console::Answers answers = {
+  const console::JsonHandlers answers = {
       {"state", state},
       {"partition", [&](Query q) { return ConsolePartition(std::move(q), session.admin, call); }},
       {"records", [&](Query q) { return ConsoleRecords(std::move(q), session.client, call); }},

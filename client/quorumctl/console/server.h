@@ -25,11 +25,11 @@ namespace quorum::client::quorumctl::console {
 // The parameters of a request.
 using Query = std::map<std::string, std::string>;
 // The request handlers by path. Each returns a JSON body.
-using Answers = std::map<std::string, std::function<std::string(Query)>>;
+using JsonHandlers = std::map<std::string, std::function<std::string(Query)>>;
 
 // Port 0 is any free one. Passes the address of the page to `announce`, and then serves until the
 // process ends. Returns OK if `announce` has returned false.
-absl::Status Serve(uint16_t port, const Answers& answers,
+absl::Status Serve(uint16_t port, const JsonHandlers& answers,
                    const std::function<bool(const std::string& url)>& announce);
 
 }  // namespace quorum::client::quorumctl::console

@@ -37,7 +37,7 @@ void CheckReadiness(const Survey& survey, Findings* found);
 void CheckRestoredDisks(const Survey& survey, Findings* found);
 
 // checks_of_links.cc
-void CheckAnswers(const Survey& survey, Findings* found);
+void CheckReachability(const Survey& survey, Findings* found);
 void CheckLinks(const Survey& survey, Findings* found);
 void CheckPacketLoss(const Survey& survey, Findings* found);
 

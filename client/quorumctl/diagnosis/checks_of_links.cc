@@ -133,7 +133,7 @@ std::set<int32_t> RunningNodes(const Survey& survey) {
   return running;
 }
 
-void CheckAnswers(const Survey& survey, Findings* found) {
+void CheckReachability(const Survey& survey, Findings* found) {
   if (survey.cluster_error.has_value()) {
     AddFinding(found, IsDenial(*survey.cluster_error) ? Severity::kUnchecked : Severity::kCritical,
                "nodes", "no node describes the cluster: " + survey.cluster_error->ToString())

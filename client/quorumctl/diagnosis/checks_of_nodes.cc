@@ -135,7 +135,7 @@ Finding* AddExpiry(const std::string& holder, const std::string& file, tls::Vali
       left < kCertificateEndsSeconds ? Severity::kCritical : Severity::kWarning;
   return &AddFinding(found, severity, "certificates", summary)
               .Advise("renew it, because TLS handshakes fail once it has expired",
-                      "openssl x509 -noout -subject -enddate -in " + ShellWord(file),
+                      "openssl x509 -noout -subject -enddate -in " + ShellQuote(file),
                       "A certificate ends");
 }
 
@@ -386,7 +386,7 @@ void CheckRestoredDisks(const Survey& survey, Findings* found) {
     if (!node.report.has_value() || node.report->not_ready_reasons().empty()) return;
     const bool is_old = !node.report->refused_by().empty();
     (is_old ? refused : newest).insert(node.entry.node_id());
-    if (is_old) absl::StrAppend(&lost, " --lost=", ShellWord(node.report->directory_id()));
+    if (is_old) absl::StrAppend(&lost, " --lost=", ShellQuote(node.report->directory_id()));
     if (!is_old) absl::StrAppend(&inspections, " node", node.entry.node_id(), ".inspection");
   }
   if (newest.empty() || refused.size() < std::min<size_t>(2, newest.size())) return;

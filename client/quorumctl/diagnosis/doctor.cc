@@ -76,7 +76,7 @@ void ExplainHandshakes(const Session& session, Survey* survey) {
   for (SurveyedNode& node : survey->nodes) {
     if (!node.error.has_value() || node.error->unreached.empty()) continue;
     if (++tried > kExplainedNodesMax) return;
-    const auto fault = FindHandshakeFault({node.address}, session.options.credentials.get());
+    const auto fault = DiagnoseHandshake({node.address}, session.options.credentials.get());
     if (fault.has_value()) absl::StrAppend(&node.error->message, "; ", fault->cause);
   }
 }

@@ -166,11 +166,11 @@ std::string AdviceForSnapshots(const RecoverPlan& command, const std::vector<Ins
   if (lacked > 0) {
     absl::StrAppend(&text, " (it lacks ", Counted(lacked, "partition"), ", which would be lost)");
   }
-  absl::StrAppend(&text, ": quorumctl recover plan ", ShellWord(command.files[newest]));
+  absl::StrAppend(&text, ": quorumctl recover plan ", ShellQuote(command.files[newest]));
   for (const Inspection& disk : disks) {
     if (&disk != &disks[newest]) absl::StrAppend(&text, " --lost=", disk.key.directory.ToString());
   }
-  return absl::StrCat(text, " --to=", ShellWord(command.plan_file));
+  return absl::StrCat(text, " --to=", ShellQuote(command.plan_file));
 }
 
 ExitCode RecoverPlan::Run(Session& session) {

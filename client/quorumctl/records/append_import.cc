@@ -52,7 +52,7 @@ bool Import::Add(v1::Record record, uint32_t partition, int64_t line) {
   const size_t bytes = record.ByteSizeLong();
   const bool doubtful = bytes > kUsualRecordBytesMax;
   if (doubtful) {
-    Settle();
+    SendAndWait();
     if (Stopped()) return false;
   }
   if (bytes_ + bytes + kRecordFrameBytes > kUsualBatchBytesMax) Send();
@@ -69,7 +69,7 @@ bool Import::Add(v1::Record record, uint32_t partition, int64_t line) {
   batch.spec.records.push_back(std::move(record));
   bytes_ += bytes + kRecordFrameBytes;
   if (++records_ == command_.batch) Send();
-  if (doubtful) Settle();
+  if (doubtful) SendAndWait();
   return true;
 }
 
@@ -85,7 +85,7 @@ void Import::Send() {
   bytes_ = 0;
 }
 
-void Import::Settle() {
+void Import::SendAndWait() {
   Send();
   while (!producer_.Flush(kSignalCheckPeriod) && !signals_.came()) {
   }

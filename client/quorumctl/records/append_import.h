@@ -55,7 +55,7 @@ class Import {
   // Sends the buffered records.
   void Send();
   // Sends them, and waits for the results of all appends.
-  void Settle();
+  void SendAndWait();
 
   const Append& command_;
   Producer& producer_;

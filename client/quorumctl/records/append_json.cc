@@ -61,7 +61,7 @@ class RecordEvents final : public nlohmann::json_sax<nlohmann::json> {
     if (!fault_.empty()) return absl::InvalidArgumentError(fault_);
     // The bytes of a line that `tail` has printed are meant, however they look.
     if (!from_tail_ && !word_.empty()) {
-      read_.doubt =
+      read_.warning =
           absl::StrCat("\"", word_, "\" looks like text, but \"key\" and \"value\" are ",
                        "base64, so it was decoded to other bytes; the members \"keyText\" ",
                        "and \"valueText\" take text");
@@ -235,7 +235,7 @@ class RecordEvents final : public nlohmann::json_sax<nlohmann::json> {
     std::optional<std::string> bytes = FromBase64(encoded);
     if (!bytes.has_value()) return Other();
     // Padding shows that the writer has encoded the bytes.
-    if (word_.empty() && !absl::EndsWith(encoded, "=") && text::EncodeNames(*bytes) &&
+    if (word_.empty() && !absl::EndsWith(encoded, "=") && text::LooksLikeBase64Words(*bytes) &&
         !text::IsPrintableUtf8(*bytes)) {
       word_ = encoded;
     }
@@ -290,7 +290,7 @@ absl::StatusOr<JsonRecord> ParseJsonRecord(absl::string_view line) {
   }
   std::string plain;
   if (absl::StrContains(line, '\t') || absl::StrContains(line, '\r')) {
-    plain = WithPlainBlanks(line);
+    plain = NormalizeJsonWhitespace(line);
     line = plain;
   }
   RecordEvents events;

@@ -28,7 +28,7 @@ struct JsonRecord {
   // The partition that `tail` has read the line from.
   std::optional<uint64_t> partition;
   // A warning if the line is valid but probably a mistake; empty otherwise.
-  std::string doubt;
+  std::string warning;
 };
 
 // An error's message says what is wrong with the line.

@@ -118,8 +118,8 @@ absl::StatusOr<std::optional<v1::Record>> LineParser::ParseJson(const text::Line
   }
   if (absl::Status status = ChoosePartition(*read, line); !status.ok()) return status;
   sources_.set(source);
-  if (!read->doubt.empty())
-    Warn(Warning::kBase64, line, absl::StrCat("is probably a mistake: ", read->doubt));
+  if (!read->warning.empty())
+    Warn(Warning::kBase64, line, absl::StrCat("is probably a mistake: ", read->warning));
   return std::move(read->record);
 }
 

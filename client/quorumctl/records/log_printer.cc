@@ -40,7 +40,7 @@ std::string JsonLine(const PartitionName& partition, const TailRecord& record, J
   return Line(json);
 }
 
-std::string TextLine(const Reading& command, const PartitionName& partition,
+std::string TextLine(const RecordReadCommand& command, const PartitionName& partition,
                      const TailRecord& record) {
   const std::string key = record.record.has_key() ? text::Escaped(record.record.key()) : "-";
   const std::string value =
@@ -58,7 +58,7 @@ std::string TextLine(const Reading& command, const PartitionName& partition,
 
 }  // namespace
 
-void PrintTitle(const Reading& command, const Session& session) {
+void PrintTitle(const RecordReadCommand& command, const Session& session) {
   // Printed to standard error, because a pipe should get records only.
   if (session.json || session.raw || !session.streams.err_is_terminal) return;
   session.streams.err << (command.target.partition.has_value() ? "" : "PARTITION  ")
@@ -67,7 +67,8 @@ void PrintTitle(const Reading& command, const Session& session) {
                       << "VALUE\n";
 }
 
-LogPrinter::LogPrinter(const Reading& command, PartitionName partition, const Session& session)
+LogPrinter::LogPrinter(const RecordReadCommand& command, PartitionName partition,
+                       const Session& session)
     : command_(command),
       partition_(std::move(partition)),
       session_(session),
@@ -93,7 +94,7 @@ void LogPrinter::Print(const TailReset& reset) {
                        << std::flush;
 }
 
-void LogPrinter::NotePiece() {
+void LogPrinter::NoteUploadedSnapshot() {
   if (std::exchange(told_piece_, true)) return;
   Note(absl::StrCat("the uploaded bytes are not shown: quorumctl snapshot download ",
                     partition_.ToString(), " --to=FILE"));

@@ -16,25 +16,25 @@
 namespace quorum::client::quorumctl {
 
 // Prints the column headers to standard error, if that is a terminal and the output is text.
-void PrintTitle(const Reading& command, const Session& session);
+void PrintTitle(const RecordReadCommand& command, const Session& session);
 
 class LogPrinter {
  public:
-  LogPrinter(const Reading& command, PartitionName partition, const Session& session);
+  LogPrinter(const RecordReadCommand& command, PartitionName partition, const Session& session);
 
   const PartitionName& partition() const { return partition_; }
 
   void Print(const std::vector<TailRecord>& records);
   void Print(const TailReset& reset);
   // Says once per snapshot that its bytes, which an application has uploaded, are not printed.
-  void NotePiece();
+  void NoteUploadedSnapshot();
   // Writes a line to standard error. The line names the partition if the command reads a topic.
   void Note(const std::string& text) const;
 
  private:
   std::string LineOf(const TailRecord& record) const;
 
-  const Reading& command_;
+  const RecordReadCommand& command_;
   const PartitionName partition_;
   const Session& session_;
   // True if the consumer of the output may hold state that a reset invalidates.

@@ -10,7 +10,7 @@
 namespace quorum::client::quorumctl {
 namespace {
 
-struct ReadRange : Reading {
+struct ReadRange : RecordReadCommand {
   PartitionName partition;
   // Empty: the high watermark.
   std::optional<Offset> before;
@@ -23,7 +23,7 @@ struct ReadRange : Reading {
 
   std::string Check(const Globals& globals) override {
     target = {partition.topic, partition.index};
-    if (!std::holds_alternative<TailFromLatest>(from)) return Reading::Check(globals);
+    if (!std::holds_alternative<TailFromLatest>(from)) return RecordReadCommand::Check(globals);
     return "read does not wait for new records; use tail --from=latest";
   }
 
@@ -49,7 +49,7 @@ struct ReadRange : Reading {
       if (page.has_snapshot_begin()) {
         printer.Print(TailReset{true, Offset(page.snapshot_begin().snapshot().end_offset())});
       }
-      if (!page.snapshot_data().empty()) printer.NotePiece();
+      if (!page.snapshot_data().empty()) printer.NoteUploadedSnapshot();
       for (v1::RecordBatch& batch : *page.mutable_batches()) {
         if (spec.max_records.has_value()) *spec.max_records -= batch.records_size();
         printer.Print(TakeRecords(&batch));

@@ -26,7 +26,7 @@ std::optional<TailStart> ParseStart(const std::string& text) {
 
 }  // namespace
 
-void Reading::DeclareShared(Options& options, const std::string& starts) {
+void RecordReadCommand::DeclareShared(Options& options, const std::string& starts) {
   options.Value("--from", &from, ParseStart, starts, starts).Default("earliest");
   options.Number("--max", &max_records, 1, std::numeric_limits<int64_t>::max(),
                  "Stop after this many records");
@@ -43,7 +43,7 @@ void Reading::DeclareShared(Options& options, const std::string& starts) {
   options.TopicId("--id", &topic_id);
 }
 
-std::string Reading::Check(const Globals& globals) {
+std::string RecordReadCommand::Check(const Globals& globals) {
   if (!target.partition.has_value() && (min_offset.has_value() || last_epoch.has_value())) {
     return "--min-offset and --last-epoch belong to one partition; name it, such as orders:0";
   }

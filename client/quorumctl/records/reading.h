@@ -14,7 +14,7 @@
 
 namespace quorum::client::quorumctl {
 
-struct Reading : Command {
+struct RecordReadCommand : Command {
   Target target;
   TailStart from;
   // Counts the records of all partitions together.

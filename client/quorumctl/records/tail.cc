@@ -63,7 +63,7 @@ If retention or compaction has removed records, the command says so on standard 
 with the snapshot or the earliest record. With -o json it also prints a "reset" line, except at the
 start of --from=earliest. The command fails if the topic is restored meanwhile.)";
 
-struct Tail : Reading {
+struct Tail : RecordReadCommand {
   std::optional<int64_t> since_ms;
   // Start with this many records of each partition, instead of at `from`.
   std::optional<int64_t> last;
@@ -98,7 +98,7 @@ struct Tail : Reading {
       return "--until lies before --since; an age counts back from now, as in --since=1h "
              "--until=10m";
     }
-    return Reading::Check(globals);
+    return RecordReadCommand::Check(globals);
   }
 
   ExitCode Run(Session& session) override;
@@ -136,7 +136,7 @@ class TailRun {
   // A partition that has not ended.
   struct Part {
     LogPrinter printer;
-    TailCut cut;
+    TailRangeFilter cut;
     // With --last: the offsets at the start of the command.
     Offset earliest = {};
     Offset latest = {};
@@ -171,7 +171,7 @@ class TailRun {
 
   void AddPart(uint32_t index) {
     parts_.emplace(index, Part{LogPrinter(command_, {command_.target.topic, index}, session_),
-                               TailCut(command_.until_ms)});
+                               TailRangeFilter(command_.until_ms)});
   }
 
   bool IsEndDue() const { return awaited_ms_.has_value() && clock_.WallTimeMs() >= *awaited_ms_; }
@@ -339,7 +339,7 @@ class TailRun {
   }
 
   void Take(const TailSnapshotPiece&, Part& part) {
-    part.printer.NotePiece();
+    part.printer.NoteUploadedSnapshot();
     RestartSilence();
   }
 

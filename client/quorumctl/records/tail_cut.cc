@@ -21,8 +21,8 @@ struct Scanned {
 };
 
 // Reads from `start`, or from the beginning, up to the end of the search.
-Result<Scanned> ScanRange(const LastSearch& search, std::optional<Offset> start, const TailCut& cut,
-                          const Session& session) {
+Result<Scanned> ScanRange(const LastSearch& search, std::optional<Offset> start,
+                          const TailRangeFilter& cut, const Session& session) {
   ReadSpec spec{search.partition, start, search.end};
   // A replica that lags would count too few records.
   spec.min_offset = search.end;
@@ -68,16 +68,16 @@ LastStart StartOfScan(const Scanned& scanned, Offset end) {
 
 }  // namespace
 
-void TailCut::EndAt(Offset end) { end_ = std::min(end, end_.value_or(end)); }
+void TailRangeFilter::EndAt(Offset end) { end_ = std::min(end, end_.value_or(end)); }
 
-bool TailCut::Take(const TailReset& reset) {
+bool TailRangeFilter::Take(const TailReset& reset) {
   snapshot_end_.reset();
   if (reset.snapshot) snapshot_end_ = reset.offset;
   position_ = reset.offset;
   return !first_.has_value();
 }
 
-void TailCut::Take(TailRecords* event) {
+void TailRangeFilter::Take(TailRecords* event) {
   const auto outside = [this](const TailRecord& record) {
     if (record.offset < first_.value_or(Offset(0))) return true;
     if (snapshot_end_.has_value()) return !KeepsOfSnapshot(record, *snapshot_end_);
@@ -90,21 +90,21 @@ void TailCut::Take(TailRecords* event) {
   position_ = event->next_offset;
 }
 
-void TailCut::Take(const TailProgress& event) {
+void TailRangeFilter::Take(const TailProgress& event) {
   if (event.next_offset.has_value()) position_ = event.next_offset;
 }
 
-void TailCut::Take(const TailSnapshotEnd& event) {
+void TailRangeFilter::Take(const TailSnapshotEnd& event) {
   first_.reset();
   snapshot_end_.reset();
   position_ = event.next_offset;
 }
 
-bool TailCut::Reached(Offset offset) const {
+bool TailRangeFilter::Reached(Offset offset) const {
   return !snapshot_end_.has_value() && position_.has_value() && *position_ >= offset;
 }
 
-bool TailCut::KeepsOfSnapshot(const TailRecord& record, Offset snapshot_end) const {
+bool TailRangeFilter::KeepsOfSnapshot(const TailRecord& record, Offset snapshot_end) const {
   if (!until_ms_.has_value() || !end_.has_value() || *end_ > snapshot_end) return true;
   return record.offset < *end_ && record.timestamp_ms < *until_ms_;
 }
@@ -112,7 +112,8 @@ bool TailCut::KeepsOfSnapshot(const TailRecord& record, Offset snapshot_end) con
 // The end minus N is not the start, because control records take offsets too, and a snapshot has
 // gaps. So the search reads backwards from the end, in growing ranges, and counts. It reads the
 // snapshot only if the log after it has too few records.
-Result<LastStart> FindLast(const LastSearch& search, const TailCut& cut, const Session& session) {
+Result<LastStart> FindLast(const LastSearch& search, const TailRangeFilter& cut,
+                           const Session& session) {
   if (search.count == 0) return LastStart{search.end};
   if (search.earliest == Offset(0) && search.end.value() <= search.count) return LastStart{};
   LastSearch rest = search;

@@ -4,7 +4,7 @@
 // The client must filter, because a stream delivers a snapshot only whole, and the offset of a
 // future time is not known when it opens.
 //
-// Thread: FindLast on the main thread; a TailCut on one at a time.
+// Thread: FindLast on the main thread; a TailRangeFilter on one at a time.
 
 #pragma once
 
@@ -19,10 +19,10 @@
 
 namespace quorum::client::quorumctl {
 
-class TailCut {
+class TailRangeFilter {
  public:
   // `until_ms` is the time of --until, if one was given.
-  explicit TailCut(std::optional<int64_t> until_ms) : until_ms_(until_ms) {}
+  explicit TailRangeFilter(std::optional<int64_t> until_ms) : until_ms_(until_ms) {}
 
   // Leaves out the records below `first` of the snapshot that the stream begins with.
   void SkipInSnapshot(Offset first) { first_ = first; }
@@ -74,6 +74,7 @@ struct LastStart {
 
 // Finds where `tail --last=N` begins, or the first record if the partition has fewer. Records of
 // the snapshot count only if `cut` keeps them. Errors: those of ReadLog.
-Result<LastStart> FindLast(const LastSearch& search, const TailCut& cut, const Session& session);
+Result<LastStart> FindLast(const LastSearch& search, const TailRangeFilter& cut,
+                           const Session& session);
 
 }  // namespace quorum::client::quorumctl

@@ -74,7 +74,7 @@ ExitCode AccessApply::Run(Session& session) {
   }
   const AccessLists& wanted = file->lists;
   const Result<AccessLists> present = session.admin.DescribeAccess(session.Call());
-  if (!present.ok()) return session.Fail(CallKind::kRead, what, present.error(), kLookAtAccess);
+  if (!present.ok()) return session.Fail(CallKind::kRead, what, present.error(), kAccessListHint);
   const auto refuse = [&](const char* why, const char* advice) {
     return session.Abort(ExitCode::kRefused, what, why, advice);
   };
@@ -99,8 +99,8 @@ ExitCode AccessApply::Run(Session& session) {
   const ExitCode code = SendAccessChanges(what, changes, dry_run, session);
   if (code != ExitCode::kDone) return code;
   for (const v1::AlterAccessRequest& change : changes) {
-    session.Tell({{"change", ChangeWords(change)}, {"done", !dry_run}},
-                 (dry_run ? "would do: " : "done: ") + ChangeWords(change));
+    session.Tell({{"change", AccessCommandLine(change)}, {"done", !dry_run}},
+                 (dry_run ? "would do: " : "done: ") + AccessCommandLine(change));
   }
   if (changes.empty() && !session.json) session.Tell({}, "nothing to change");
   if (prune && !prune_tokens && !unlisted.empty()) {

@@ -77,7 +77,7 @@ struct ChangeGrant : AccessChange {
   }
   std::string Check(const Globals&) override {
     grant.set_role(*ParseRole(role));
-    return FindGrantFault(grant);
+    return FindGrantError(grant);
   }
 };
 
@@ -148,9 +148,10 @@ const Verb<QuotaDelete> kQuotaDelete("quota delete", kQuotaDeleteHelp);
 // True if `lists` has the entry that `change` deletes.
 bool HasDeleted(const AccessLists& lists, const v1::AlterAccessRequest& change) {
   if (change.delete_tokens_size() > 0) return HasToken(lists, change.delete_tokens(0));
-  return absl::c_any_of(
-      PlanAccess({}, lists, /*prune=*/true),
-      [words = ChangeWords(change)](const auto& one) { return ChangeWords(one) == words; });
+  return absl::c_any_of(PlanAccess({}, lists, /*prune=*/true),
+                        [words = AccessCommandLine(change)](const auto& one) {
+                          return AccessCommandLine(one) == words;
+                        });
 }
 
 }  // namespace
@@ -168,7 +169,7 @@ ExitCode SendAccessChanges(const std::string& what, const AccessChanges& changes
       call.set_validate_only(true);
       const Result<int64_t> checked = session.admin.AlterAccess(call, session.Call());
       if (!checked.ok())
-        return session.Fail(CallKind::kChange, what, checked.error(), kLookAtAccess);
+        return session.Fail(CallKind::kChange, what, checked.error(), kAccessListHint);
     }
   }
   if (dry_run || calls.empty()) return ExitCode::kDone;
@@ -183,7 +184,7 @@ ExitCode SendAccessChanges(const std::string& what, const AccessChanges& changes
     if (done.ok()) {
       position = done.value();
     } else if (i == 0) {
-      return session.Fail(CallKind::kChange, what, done.error(), kLookAtAccess);
+      return session.Fail(CallKind::kChange, what, done.error(), kAccessListHint);
     } else {
       session.Explain(what + ": partially applied", done.error(),
                       "fix the cause; the same command then applies the rest");
@@ -195,17 +196,17 @@ ExitCode SendAccessChanges(const std::string& what, const AccessChanges& changes
 }
 
 ExitCode AccessChange::Run(Session& session) {
-  const std::string what = ChangeWords(change);
+  const std::string what = AccessCommandLine(change);
   // The cluster takes the deletion of what does not exist, so a typing error would go unnoticed.
   bool missing = false;
   if (change.put_grants_size() + change.put_quotas_size() + change.put_topic_quotas_size() == 0) {
     const Result<AccessLists> present = session.admin.DescribeAccess(session.Call());
-    if (!present.ok()) return session.Fail(CallKind::kRead, what, present.error(), kLookAtAccess);
+    if (!present.ok()) return session.Fail(CallKind::kRead, what, present.error(), kAccessListHint);
     missing = !HasDeleted(present.value(), change);
   }
   const ExitCode code = SendAccessChanges(what, {change}, /*dry_run=*/false, session);
   if (code != ExitCode::kDone) return code;
-  if (missing) session.Warn(absl::StrCat("there was no such entry; see ", kLookAtAccess));
+  if (missing) session.Warn(absl::StrCat("there was no such entry; see ", kAccessListHint));
   return session.Done({{"change", what}, {"done", true}}, "done: " + what);
 }
 

@@ -16,7 +16,7 @@ namespace quorum::client::quorumctl {
 using AccessChanges = std::vector<v1::AlterAccessRequest>;
 
 // The command that error messages suggest for checking the current state.
-inline constexpr char kLookAtAccess[] = "quorumctl access list";
+inline constexpr char kAccessListHint[] = "quorumctl access list";
 
 // Sends the changes in as few requests as possible, and waits until the nodes have applied them.
 // `what` names the operation in error messages.

@@ -83,8 +83,8 @@ std::string ReadAccessEntry(const std::string& list, EntryReader& entry, AccessL
       entry.Note("\"role\" must be one of " + absl::StrJoin(RoleNames(), ", "));
     grant.set_role(role.value_or(v1::ACCESS_ROLE_UNSPECIFIED));
     grant.set_topic(entry.Text("topic", /*required=*/false));
-    if (role.has_value()) entry.Note(FindGrantFault(grant));
-    return GrantWords(grant);
+    if (role.has_value()) entry.Note(FindGrantError(grant));
+    return GrantArguments(grant);
   }
   if (list == "quotas") {
     v1::PrincipalQuota& quota = *lists->add_quotas();
@@ -109,7 +109,7 @@ std::string ReadAccessEntry(const std::string& list, EntryReader& entry, AccessL
   return token.name();
 }
 
-std::string KeyOf(const v1::AccessGrant& grant) { return GrantWords(grant); }
+std::string KeyOf(const v1::AccessGrant& grant) { return GrantArguments(grant); }
 std::string KeyOf(const v1::PrincipalQuota& quota) { return quota.principal(); }
 std::string KeyOf(const v1::TopicQuota& quota) { return quota.topic(); }
 
@@ -194,10 +194,10 @@ std::vector<v1::AlterAccessRequest> PlanAccess(const AccessLists& wanted,
   return changes;
 }
 
-std::string ChangeWords(const v1::AlterAccessRequest& change) {
-  if (change.put_grants_size() > 0) return "access grant " + GrantWords(change.put_grants(0));
+std::string AccessCommandLine(const v1::AlterAccessRequest& change) {
+  if (change.put_grants_size() > 0) return "access grant " + GrantArguments(change.put_grants(0));
   if (change.delete_grants_size() > 0)
-    return "access revoke " + GrantWords(change.delete_grants(0));
+    return "access revoke " + GrantArguments(change.delete_grants(0));
   if (change.put_tokens_size() > 0) return "token create " + change.put_tokens(0).name();
   if (change.delete_tokens_size() > 0) return "token delete " + change.delete_tokens(0);
   if (change.delete_quotas_size() > 0) return "quota delete " + change.delete_quotas(0);

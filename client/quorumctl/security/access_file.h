@@ -41,6 +41,6 @@ std::vector<v1::AlterAccessRequest> PlanAccess(const AccessLists& wanted,
                                                const AccessLists& present, bool prune);
 
 // The quorumctl arguments for a change of one entry: "access grant cn:shop write orders".
-std::string ChangeWords(const v1::AlterAccessRequest& change);
+std::string AccessCommandLine(const v1::AlterAccessRequest& change);
 
 }  // namespace quorum::client::quorumctl

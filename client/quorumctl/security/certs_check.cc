@@ -136,9 +136,9 @@ ExitCode CertsCheck::Run(Session& session) {
     return ExitCode::kFailed;
   }
   WarnOfDueFiles(*checked, session);
-  if (tls::IsKeyPublic(*files)) {
+  if (tls::IsKeyWorldReadable(*files)) {
     session.Warn("the private key is world-readable; run chmod 600 " +
-                 ShellWord(files->PathOf(tls::kKeyFile)));
+                 ShellQuote(files->PathOf(tls::kKeyFile)));
   }
   if (guessed && use == "client-port") {
     session.Warn("tls.crt lacks clientAuth, so it is valid only for --client-tls-dir");

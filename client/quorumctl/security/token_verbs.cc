@@ -99,7 +99,7 @@ struct TokenCreate : Command {
           std::chrono::ceil<std::chrono::seconds>(end).count());
       json["expireTime"] = ToJson(token.expire_time());
     }
-    const ExitCode code = SendAccessChanges(ChangeWords(change), {change}, false, session);
+    const ExitCode code = SendAccessChanges(AccessCommandLine(change), {change}, false, session);
     if (code == ExitCode::kDone) session.Tell(json, secret);
     if (code == ExitCode::kUnknown) {
       session.Warn("the token was not shown; delete its name before you create it again");

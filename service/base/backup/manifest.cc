@@ -232,7 +232,7 @@ bool BackupManifest::complete() const {
   return true;
 }
 
-absl::Status CheckManifestBeginning(absl::string_view text) {
+absl::Status CheckManifestPrefix(absl::string_view text) {
   if (absl::StartsWith(text, "\xFF\xFE") || absl::StartsWith(text, "\xFE\xFF")) {
     return absl::DataLossError("is encoded as UTF-16; convert it back to UTF-8");
   }
@@ -245,7 +245,7 @@ absl::Status CheckManifestBeginning(absl::string_view text) {
 }
 
 absl::StatusOr<BackupManifest> ParseManifest(absl::string_view text) {
-  if (absl::Status status = CheckManifestBeginning(text); !status.ok()) return status;
+  if (absl::Status status = CheckManifestPrefix(text); !status.ok()) return status;
   if (text.size() > kManifestBytesMax) return absl::DataLossError("is larger than 64 MiB");
   text = absl::StripTrailingAsciiWhitespace(absl::StripPrefix(text, kManifestByteOrderMark));
   absl::string_view body = text.substr(0, text.rfind('\n') + 1);

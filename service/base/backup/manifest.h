@@ -110,7 +110,7 @@ absl::StatusOr<BackupManifest> ParseManifest(absl::string_view text);
 
 // Fails if no manifest begins with `text`, which must hold the first line or 64 bytes. So a caller
 // need not read the rest of a wrong file.
-absl::Status CheckManifestBeginning(absl::string_view text);
+absl::Status CheckManifestPrefix(absl::string_view text);
 
 std::string FormatManifest(const BackupManifest& manifest);
 

@@ -16,9 +16,9 @@ struct VoterCount {
   // is removed first.
   size_t whole() const { return std::max(voters, assigned); }
 
-  bool IsShortOfVoters() const { return sound < whole(); }
+  bool IsUnderReplicated() const { return sound < whole(); }
   // Under-replicated, with no healthy voter to spare. Also true if the majority is lost already.
-  bool IsAtLastMajority() const { return IsShortOfVoters() && NeedsVoter(/*is_weak=*/false); }
+  bool HasNoSpareVoter() const { return IsUnderReplicated() && NeedsVoter(/*is_weak=*/false); }
 
   // Whether no majority remains if one of the counted voters stops. A degraded voter still votes,
   // so it may stop beside other degraded ones.

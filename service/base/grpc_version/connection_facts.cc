@@ -34,8 +34,8 @@ const tls::Names& NamesOfCertificate(std::string_view pem) {
 
 }  // namespace
 
-ConnectionFacts FactsOfConnection(grpc_call* call) {
-  ConnectionFacts facts;
+ConnectionTlsInfo GetConnectionTlsInfo(grpc_call* call) {
+  ConnectionTlsInfo facts;
   grpc_auth_context* const context = grpc_call_auth_context(call);
   if (context == nullptr) return facts;
   grpc_auth_property_iterator all = grpc_auth_context_property_iterator(context);

@@ -12,11 +12,11 @@
 
 namespace quorum::grpc_version {
 
-struct ConnectionFacts {
+struct ConnectionTlsInfo {
   bool tls = false;
   std::optional<tls::Names> certificate;
 };
 
-ConnectionFacts FactsOfConnection(grpc_call* call);
+ConnectionTlsInfo GetConnectionTlsInfo(grpc_call* call);
 
 }  // namespace quorum::grpc_version

@@ -63,7 +63,7 @@ class ShapeCheck final : public nlohmann::json_sax<nlohmann::json> {
 
 }  // namespace
 
-std::string WithPlainBlanks(absl::string_view text) {
+std::string NormalizeJsonWhitespace(absl::string_view text) {
   std::string plain(text);
   bool in_string = false;
   for (size_t at = 0; at < plain.size(); ++at) {
@@ -80,7 +80,7 @@ std::string WithPlainBlanks(absl::string_view text) {
 
 std::optional<JsonDefect> CheckJson(absl::string_view text, size_t depth_max, size_t values_max) {
   ShapeCheck check(depth_max, values_max);
-  nlohmann::json::sax_parse(WithPlainBlanks(text), &check);
+  nlohmann::json::sax_parse(NormalizeJsonWhitespace(text), &check);
   return check.defect();
 }
 

@@ -31,6 +31,6 @@ std::optional<JsonDefect> CheckJson(absl::string_view text, size_t depth_max,
 // Replaces tabs and line breaks outside of strings by spaces. That bounds memory: for a syntax
 // error, the parser makes several copies of all text after the last string, with eight bytes for
 // each control character.
-std::string WithPlainBlanks(absl::string_view text);
+std::string NormalizeJsonWhitespace(absl::string_view text);
 
 }  // namespace quorum

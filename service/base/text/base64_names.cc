@@ -51,7 +51,7 @@ bool AreNames(absl::string_view text) {
 
 }  // namespace
 
-bool EncodeNames(absl::string_view bytes) {
+bool LooksLikeBase64Words(absl::string_view bytes) {
   if (bytes.empty() || bytes.size() > kNameBytesMax) return false;
   // Binary numbers usually contain zero bytes. Lower-case letters never decode to one.
   if (absl::StrContains(bytes, '\0')) return false;

@@ -16,6 +16,6 @@ inline constexpr size_t kNameBytesMax = 96;
 
 // Whether the base64 form of the bytes consists of words or identifiers, such as "user",
 // "orderCreated" or "a-17".
-bool EncodeNames(absl::string_view bytes);
+bool LooksLikeBase64Words(absl::string_view bytes);
 
 }  // namespace quorum::text

@@ -82,7 +82,7 @@ absl::StatusOr<std::vector<Certificate>> ParseCertificates(absl::string_view pem
   return certificates;
 }
 
-bool NamesHost(absl::string_view pem, const std::string& host) {
+bool MatchesHost(absl::string_view pem, const std::string& host) {
   const absl::StatusOr<std::vector<OwnedX509>> read = ReadX509s(pem);
   if (!read.ok()) return false;
   X509* const own = read->front().get();

@@ -52,7 +52,7 @@ Certificate FactsOf(x509_st* certificate);
 
 // True if a client that calls this host name or IP address would find it in the first certificate
 // of `pem` (host name verification).
-bool NamesHost(absl::string_view pem, const std::string& host);
+bool MatchesHost(absl::string_view pem, const std::string& host);
 
 // Such as 2031-05-04T12:00:00Z.
 std::string ShownTime(int64_t time_ms);

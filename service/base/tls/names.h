@@ -24,7 +24,7 @@ struct Names {
 };
 
 // The node ids that the holder of a certificate may claim.
-struct NodeRight {
+struct AllowedNodeIds {
   bool Fits(NodeId node) const {
     return every_node || std::find(nodes.begin(), nodes.end(), node) != nodes.end();
   }

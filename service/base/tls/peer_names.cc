@@ -81,8 +81,8 @@ absl::StatusOr<PeerNames> PeerNames::Parse(absl::string_view list) {
   return names;
 }
 
-std::optional<NodeRight> PeerNames::Match(const Names& names) const {
-  NodeRight right;
+std::optional<AllowedNodeIds> PeerNames::Match(const Names& names) const {
+  AllowedNodeIds right;
   for (const std::vector<std::string>* kind : {&names.uris, &names.dns_names}) {
     for (const std::string& name : *kind) {
       for (const Entry& entry : entries_) {

@@ -33,7 +33,7 @@ class PeerNames {
   static absl::StatusOr<PeerNames> Parse(absl::string_view list);
 
   // Returns nothing if these are not the names of a node.
-  std::optional<NodeRight> Match(const Names& names) const;
+  std::optional<AllowedNodeIds> Match(const Names& names) const;
 
   // Lists the names that match a node, for an error message. 0 means a node without an id yet,
   // which only entries without `{id}` match.

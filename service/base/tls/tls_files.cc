@@ -220,7 +220,7 @@ absl::StatusOr<TlsFiles> ReadTlsDirectory(const std::string& directory) {
   return files;
 }
 
-bool IsKeyPublic(const TlsFiles& files) {
+bool IsKeyWorldReadable(const TlsFiles& files) {
   struct stat facts = {};
   return stat(files.PathOf(kKeyFile).c_str(), &facts) == 0 && (facts.st_mode & S_IROTH) != 0;
 }

@@ -48,7 +48,7 @@ absl::StatusOr<std::string> ReadCredentialFile(const std::string& path);
 absl::StatusOr<TlsFiles> ReadTlsDirectory(const std::string& directory);
 
 // True if every user of the machine may read the key.
-bool IsKeyPublic(const TlsFiles& files);
+bool IsKeyWorldReadable(const TlsFiles& files);
 
 // How a TLS directory is used: as a TLS server, as a TLS client (`dials`), or both.
 struct Purpose {

@@ -168,7 +168,7 @@ Judgement Judge(const Facts& facts, const NodeIdRequest& request) {
                                   ClusterLevel{request.format_level})) {
     return *std::move(refusal);
   }
-  return GiveNodeId(facts, request.directory);
+  return AllocateNodeId(facts, request.directory);
 }
 
 Judgement Judge(const Facts& facts, const BrokerRegistration& registration) {

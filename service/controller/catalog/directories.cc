@@ -118,7 +118,7 @@ Judgement JudgeSuccession(const Facts& facts, const ReplicaKey& key) {
 
 // The id is committed before the directory hears it. So a directory that has missed the answer, or
 // has crashed before it stored the id, gets the same one from any later controller.
-Judgement GiveNodeId(const Facts& facts, const DirectoryId& id) {
+Judgement AllocateNodeId(const Facts& facts, const DirectoryId& id) {
   Judgement judgement;
   if (const Directory* known = facts.catalog.FindDirectory(id)) {
     judgement.result.node = known->node;

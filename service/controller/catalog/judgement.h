@@ -40,12 +40,12 @@ struct CatalogRepair {};
 // The controller's automatic changes: new assignments, and the end of reassignments that were
 // reported as done.
 struct Rearrangement {};
-struct Settlement {};
+struct ReassignmentCompletion {};
 
-using ChangeRequest =
-    std::variant<TopicCreation, TopicRemoval, NodeRequest, ProducerIdAllocation, TopicAlteration,
-                 ClusterUpgrade, DeletionSweep, CatalogRepair, QuorumAlteration, DrainRequest,
-                 RemovalRequest, Rearrangement, Settlement, ClusterBootstrap, AccessAlteration>;
+using ChangeRequest = std::variant<TopicCreation, TopicRemoval, NodeRequest, ProducerIdAllocation,
+                                   TopicAlteration, ClusterUpgrade, DeletionSweep, CatalogRepair,
+                                   QuorumAlteration, DrainRequest, RemovalRequest, Rearrangement,
+                                   ReassignmentCompletion, ClusterBootstrap, AccessAlteration>;
 
 // The liveness of the nodes, as the controller sees it.
 struct NodeLiveness {
@@ -135,7 +135,7 @@ std::optional<Judgement> RefuseForeignDirectory(const Facts& facts, const Replic
 // the records retire that one.
 Judgement JudgeSuccession(const Facts& facts, const ReplicaKey& key);
 // Answers a directory that asks for a node id.
-Judgement GiveNodeId(const Facts& facts, const DirectoryId& id);
+Judgement AllocateNodeId(const Facts& facts, const DirectoryId& id);
 
 // --- plan_changes.cc, node_changes.cc ---
 // The refusal for a cluster whose format level allows no change of voters.

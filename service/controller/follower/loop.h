@@ -32,7 +32,7 @@ struct ControllerLoop {
 
   // Returns a callback that passes its arguments to `then` in the next round.
   template <typename Then>
-  auto Here(Then then) {
+  auto InNextRound(Then then) {
     return [this, then](auto... answer) {
       this->Later([then, kept = std::make_tuple(std::move(answer)...)] { std::apply(then, kept); });
     };
@@ -47,7 +47,7 @@ struct ControllerLoop {
   template <typename Call, typename Then>
   bool Ask(Call call, Then then) {
     const PartitionId partition = call.partition;
-    call.done = Here(std::move(then));
+    call.done = InNextRound(std::move(then));
     return Post(partition, std::move(call));
   }
   template <typename Then>
@@ -74,12 +74,12 @@ struct ControllerLoop {
     request.envelope.cluster_id = config.cluster_id;
     request.envelope.to.key = from;
     request.envelope.lane = lane;
-    seams.transport.Send(std::move(request), config.request_timeout, Here(std::move(then)));
+    seams.transport.Send(std::move(request), config.request_timeout, InNextRound(std::move(then)));
   }
   // `then` runs only if the replica answers and knows its voters.
   void AskForVoters(PartitionId partition,
                     const std::function<void(const std::vector<ReplicaKey>&)>& then) {
-    const auto done = [here = Here(then)](const shard::PartitionDescription& found) {
+    const auto done = [here = InNextRound(then)](const shard::PartitionDescription& found) {
       std::vector<ReplicaKey> voters;
       for (const Voter& voter : found.voters) voters.push_back(voter.key);
       if (!voters.empty()) here(std::move(voters));

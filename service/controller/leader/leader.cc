@@ -44,7 +44,7 @@ void CatalogLeader::OnAppended(const shard::AppendResult& appended) {
 
 // Gives an answer without records when a ReadIndex round has confirmed that this node still leads.
 // Nobody else changes the catalog in its epoch, so the answer is still true then.
-void CatalogLeader::ProveAndFinish() {
+void CatalogLeader::ConfirmLeadershipAndFinish() {
   shard::DescribeCall call;
   call.partition = kMetadataPartition;
   call.linearizable = true;
@@ -69,7 +69,7 @@ void CatalogLeader::Decide(const shard::PartitionDescription& metadata) {
   Judgement judgement = std::visit(
       Overloaded{
           [this](const Rearrangement&) { return planning_.JudgeRearrangement(); },
-          [this](const Settlement&) { return planning_.JudgeSettlement(); },
+          [this](const ReassignmentCompletion&) { return planning_.JudgeSettlement(); },
           [facts = MakeFacts()](const auto& request) -> Judgement { return Judge(facts, request); },
       },
       under_way_->change.request);
@@ -77,7 +77,7 @@ void CatalogLeader::Decide(const shard::PartitionDescription& metadata) {
   if (judgement.records.empty()) {
     under_way_->result.hint = follower_.hint();
     under_way_->result.catalog_offset = catalog_.position();
-    ProveAndFinish();
+    ConfirmLeadershipAndFinish();
     return;
   }
   under_way_->topic = judgement.topic;

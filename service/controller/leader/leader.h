@@ -78,7 +78,7 @@ class CatalogLeader : CatalogUser {
   ControllerResult Refusal(ControllerError error, std::string message = "") const;
   void FinishUnderWay(ControllerResult result);
   void OnAppended(const shard::AppendResult& appended);
-  void ProveAndFinish();
+  void ConfirmLeadershipAndFinish();
   void Decide(const shard::PartitionDescription& metadata);
   void Begin();
   void Conclude();

@@ -28,7 +28,7 @@ bool Liveness::CountLive(const shard::PartitionDescription& metadata) {
   };
   nodes_.weak.clear();
   for (const raft::ReplicaDescription& row : metadata.replicas) {
-    const bool weak = row.soundness.has_value() && raft::IsWeak(*row.soundness);
+    const bool weak = row.soundness.has_value() && raft::IsDegraded(*row.soundness);
     if (weak && catalog_.IsCurrent(row.key)) nodes_.weak.insert(row.key.id);
     if (row.last_fetch.has_value()) hear(row.key, *row.last_fetch);
   }

@@ -100,7 +100,7 @@ void Planning::NoteMoves() {
 // `running` stays true until the change has ended in any way.
 void Planning::Submit(ChangeRequest request, bool LeaderEpoch::*running) {
   leader_epoch_.*running = true;
-  add_change_(std::move(request), loop_.Here([this, running](const ControllerResult&) {
+  add_change_(std::move(request), loop_.InNextRound([this, running](const ControllerResult&) {
     leader_epoch_.*running = false;
   }));
 }
@@ -115,7 +115,7 @@ void Planning::SettleIfDue() {
   }
   if (leader_epoch_.finished.empty()) return;
   leader_epoch_.settle_at = loop_.now + config_.retry;
-  Submit(Settlement(), &LeaderEpoch::settling);
+  Submit(ReassignmentCompletion(), &LeaderEpoch::settling);
 }
 
 void Planning::RearrangeIfDue() {

@@ -27,7 +27,7 @@ std::vector<ReplicaKey> FindUnfit(const Catalog& catalog, const PartitionPlan& p
 }  // namespace
 
 // Every node keeps its replica of `__metadata`, because it reads the catalog from it.
-bool LocalPlans::MustGo(const PartitionPlan& plan) const {
+bool LocalPlans::ShouldDeleteReplica(const PartitionPlan& plan) const {
   return plan.id != kMetadataPartition && !Names(plan.assignment, config_.self);
 }
 
@@ -47,7 +47,7 @@ bool LocalPlans::TellPlan(PartitionId id) {
     preferred_election_.AwaitCopy(id);
   }
   told_[id] = std::move(news);
-  if (plan->moving() || MustGo(*plan)) {
+  if (plan->moving() || ShouldDeleteReplica(*plan)) {
     watched_.replicas.insert(id);
   } else {
     watched_.replicas.erase(id);
@@ -60,7 +60,7 @@ bool LocalPlans::TellPlan(PartitionId id) {
 // it had begun to campaign. The leader has forgotten it, and refuses that epoch. So the replica
 // would never read its removal. It therefore introduces itself to the voters (Readmit).
 void LocalPlans::IntroduceIfStranded(const PartitionPlan& plan, bool hears_leader) {
-  if (hears_leader || plan.moving() || !MustGo(plan)) {
+  if (hears_leader || plan.moving() || !ShouldDeleteReplica(plan)) {
     stranded_since_.erase(plan.id);
     return;
   }
@@ -88,9 +88,9 @@ void LocalPlans::OnPlanDescribed(const shard::PartitionDescription& found) {
   // replica to an earlier process. So may a plan that a recovery has brought back.
   if (!registration_.was_registered() || IsFromOldCatalog(catalog_, *plan)) return;
   IntroduceIfStranded(*plan, found.hears_leader);
-  if (found.released && version >= plan->version && MustGo(*plan) && follower_.caught_up() &&
-      replicas_.IsOpen(plan->id)) {
-    replicas_.Bury(plan->id);
+  if (found.released && version >= plan->version && ShouldDeleteReplica(*plan) &&
+      follower_.caught_up() && replicas_.IsOpen(plan->id)) {
+    replicas_.DeleteReplica(plan->id);
   }
 }
 

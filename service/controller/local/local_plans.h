@@ -54,7 +54,7 @@ class LocalPlans : CatalogUser {
     }
   };
 
-  bool MustGo(const PartitionPlan& plan) const;
+  bool ShouldDeleteReplica(const PartitionPlan& plan) const;
   bool TellPlan(PartitionId id);
   void IntroduceIfStranded(const PartitionPlan& plan, bool hears_leader);
   void OnPlanDescribed(const shard::PartitionDescription& found);

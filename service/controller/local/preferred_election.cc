@@ -103,7 +103,7 @@ void PreferredLeaderElection::AwaitCopy(PartitionId id) {
   request_at_.reset();
 }
 
-MonoTime PreferredLeaderElection::ReturnLeaders() {
+MonoTime PreferredLeaderElection::RestorePreferredLeaders() {
   if (!IsSwitchedOn(config_)) pending_.clear();
   if (pending_.empty()) {
     began_.reset();

@@ -35,7 +35,7 @@ class PreferredLeaderElection : CatalogUser {
   // replica has caught up.
   void AwaitCopy(PartitionId id);
   // Sends the next transfer request if it is due. Returns the time of the next one, or kNever.
-  MonoTime ReturnLeaders();
+  MonoTime RestorePreferredLeaders();
   // Transfers the leadership to `asker` if this node leads the partition and `asker` is its
   // preferred leader.
   void TransferToPreferred(PartitionId id, const ReplicaKey& asker);

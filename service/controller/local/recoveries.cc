@@ -86,7 +86,7 @@ void RecoveryReports::Send(RecoveryReport report) {
   reporting_ = true;
   // The answer does not matter, because the catalog shows what must be reported again.
   registration_.AskController(std::move(notice),
-                              loop_.Here([this](const std::optional<ControllerResult>&) {
+                              loop_.InNextRound([this](const std::optional<ControllerResult>&) {
                                 reporting_ = false;
                                 look_at_ = loop_.now + config_.retry;
                               }));

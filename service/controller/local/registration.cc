@@ -79,7 +79,7 @@ void SelfRegistration::RegisterSelf() {
   if (follower_.IsRegistered() && !MustRepeatLevel()) return;
   if (!follower_.hint().leader.has_value() || !HasReadCatalog()) return;
   registering_ = true;
-  auto done = loop_.Here(
+  auto done = loop_.InNextRound(
       [this, epoch = follower_.hint().epoch](const std::optional<ControllerResult>& result) {
         OnRegistrationAnswer(epoch, result);
       });

@@ -69,7 +69,7 @@ void NodeReplicas::FinishAct() {
   if (--acts_in_flight_ == 0) act_again_ = true;
 }
 
-void NodeReplicas::Give(const PartitionPlan& plan, std::optional<size_t> place) {
+void NodeReplicas::CreateReplica(const PartitionPlan& plan, std::optional<size_t> place) {
   shard::BirthCall call;
   call.partition = plan.id;
   call.policy = catalog_.FindTopic(plan.id.topic)->policy;
@@ -105,7 +105,7 @@ void NodeReplicas::Give(const PartitionPlan& plan, std::optional<size_t> place) 
   ++acts_in_flight_;
 }
 
-void NodeReplicas::Bury(PartitionId id) {
+void NodeReplicas::DeleteReplica(PartitionId id) {
   shard::BuryCall call;
   call.partition = id;
   const auto buried = [this, id](const std::optional<ElectionState>& election) {
@@ -119,7 +119,7 @@ void NodeReplicas::Bury(PartitionId id) {
     act_again_ = true;
     return;
   }
-  local_[id] = ReplicaLifecycle::kBurying;
+  local_[id] = ReplicaLifecycle::kDeleting;
   ++acts_in_flight_;
 }
 
@@ -167,7 +167,7 @@ bool NodeReplicas::AdmitToElect(const PartitionPlan& plan, size_t* electing) {
   return true;
 }
 
-void NodeReplicas::GiveAssigned() {
+void NodeReplicas::CreateAssigned() {
   std::map<TopicId, size_t> electing = CountElecting();
   held_back_.clear();
   for (const auto& [id, plan] : catalog_.partitions()) {
@@ -176,7 +176,7 @@ void NodeReplicas::GiveAssigned() {
     // removes it.
     const bool votes = Names(plan.leaving, config_.self) && tombstones_.count(id) == 0;
     if ((!place.has_value() && !votes) || local_.count(id) > 0) continue;
-    if (AdmitToElect(plan, &electing[id.topic])) Give(plan, place);
+    if (AdmitToElect(plan, &electing[id.topic])) CreateReplica(plan, place);
   }
   release_at_ = loop_.now + config_.fetch_timeout;
   // After a restart, a replica that was held back must still start with the first voters.
@@ -184,14 +184,14 @@ void NodeReplicas::GiveAssigned() {
   acted_position_ = catalog_.PositionOf(catalog_.position());
 }
 
-void NodeReplicas::TakeDeleted(const Catalog& catalog) {
+void NodeReplicas::DeleteRemoved(const Catalog& catalog) {
   for (const auto& [id, life] : local_) {
     if (life != ReplicaLifecycle::kOpen || id == kMetadataPartition) continue;
     const bool deleted = Planted(Plant::kHalfReadCatalogBuries)
                              ? catalog.FindPartition(id) == nullptr
                              : catalog.IsDeleted(id.topic);
     const bool planted = Planted(Plant::kRecoveredCatalogBuries) && catalog.MayBeLost(id.topic);
-    if (deleted || planted) Bury(id);
+    if (deleted || planted) DeleteReplica(id);
   }
 }
 
@@ -247,7 +247,7 @@ void NodeReplicas::OpenMetadataReplica() {
 
 void NodeReplicas::ActOnCatalog(bool shards_know_level) {
   if (Planted(Plant::kHalfReadCatalogBuries) && follower_.load().has_value()) {
-    TakeDeleted(follower_.load()->partial());
+    DeleteRemoved(follower_.load()->partial());
   }
   if (!follower_.caught_up() || follower_.failed()) return;
   // A shard must know the level before it creates a replica that needs it.
@@ -255,8 +255,8 @@ void NodeReplicas::ActOnCatalog(bool shards_know_level) {
   if (!held_back_.empty() && loop_.now >= release_at_) act_again_ = true;
   if (std::exchange(act_again_, false)) {
     Introduce();
-    if (registration_.was_registered()) GiveAssigned();
-    TakeDeleted(catalog_);
+    if (registration_.was_registered()) CreateAssigned();
+    DeleteRemoved(catalog_);
     if (catalog_.Allows(Feature::kTopicTombstones)) ForgetDeleted();
   }
   NotePosition();

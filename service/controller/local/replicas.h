@@ -35,7 +35,7 @@
 
 namespace quorum::controller {
 
-enum class ReplicaLifecycle { kOpening, kOpen, kBurying };
+enum class ReplicaLifecycle { kOpening, kOpen, kDeleting };
 
 class NodeReplicas : CatalogUser {
  public:
@@ -54,7 +54,7 @@ class NodeReplicas : CatalogUser {
   // Does nothing until the shards (the event-loop threads of the replicas) know the format level.
   void ActOnCatalog(bool shards_know_level);
   // Deletes an open replica, and keeps its tombstone.
-  void Bury(PartitionId id);
+  void DeleteReplica(PartitionId id);
 
   const std::map<PartitionId, ReplicaLifecycle>& all() const { return local_; }
   bool IsOpen(PartitionId id) const;
@@ -68,12 +68,12 @@ class NodeReplicas : CatalogUser {
   VoterSet InitialVoters(const PartitionPlan& plan) const;
   bool IsFirstCreation(const PartitionPlan& plan) const;
   void FinishAct();
-  void Give(const PartitionPlan& plan, std::optional<size_t> place);
+  void CreateReplica(const PartitionPlan& plan, std::optional<size_t> place);
   void Introduce();
   std::map<TopicId, size_t> CountElecting();
   bool AdmitToElect(const PartitionPlan& plan, size_t* electing);
-  void GiveAssigned();
-  void TakeDeleted(const Catalog& catalog);
+  void CreateAssigned();
+  void DeleteRemoved(const Catalog& catalog);
   void ForgetDeleted();
   void NotePosition();
 

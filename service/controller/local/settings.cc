@@ -20,7 +20,7 @@ bool ShardSettings::TellPolicy(PartitionId id) {
   const auto local = replicas_.all().find(id);
   const Topic* topic = catalog_.FindTopic(id.topic);
   if (local == replicas_.all().end()) return true;
-  if (topic == nullptr && local->second == ReplicaLifecycle::kBurying) return true;
+  if (topic == nullptr && local->second == ReplicaLifecycle::kDeleting) return true;
   // The last settings of a topic that the catalog no longer has are unknown, so it keeps
   // everything.
   const CleanupPolicy policy = topic == nullptr ? CleanupPolicy() : topic->policy;
@@ -29,7 +29,7 @@ bool ShardSettings::TellPolicy(PartitionId id) {
 
 // A leader compacts by itself only after a segment of records, and after as many bytes as the image
 // has. Deleting most topics may write less, and every later start would read them all.
-bool ShardSettings::IsWorthFolding() const {
+bool ShardSettings::IsWorthCompacting() const {
   const uint64_t dead = follower_.dead().total - follower_.dead().folded;
   return follower_.caught_up() && dead >= config_.fold_dead_min &&
          dead > catalog_.CountLiveRecords() &&
@@ -43,7 +43,8 @@ void ShardSettings::TellMetadataPolicy() {
   call.partition = kMetadataPartition;
   call.policy.kind = CleanupPolicy::Kind::kCompact;
   call.policy.segment_bytes = config_.metadata_segment_bytes;
-  call.fold_below = IsWorthFolding() ? follower_.dead().data_end : fold_below_.value_or(Offset(0));
+  call.fold_below =
+      IsWorthCompacting() ? follower_.dead().data_end : fold_below_.value_or(Offset(0));
   if (fold_below_ == call.fold_below) return;
   loop_.views.SetMetadataPolicy(call.policy);
   if (loop_.Post(kMetadataPartition, call)) fold_below_ = call.fold_below;
@@ -89,11 +90,11 @@ void ShardSettings::TellShards() {
   TellView();
 }
 
-void ShardSettings::RenewView() {
+void ShardSettings::RenewSettingsLease() {
   if (follower_.failed() || renewing_ || loop_.now < renew_at_) return;
   if (!catalog_.has_retention() || !follower_.hint().leader.has_value()) return;
   const std::function<void(std::optional<Offset>)> done =
-      loop_.Here([this, asked_at = loop_.now](std::optional<Offset> position) {
+      loop_.InNextRound([this, asked_at = loop_.now](std::optional<Offset> position) {
         OnConfirmed(asked_at, position);
       });
   renewing_ = true;

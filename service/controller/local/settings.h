@@ -31,7 +31,7 @@ class ShardSettings : CatalogUser {
   void OnRewound() { confirmed_ = Confirmation(); }
   void TellShards();
   // Confirms periodically, by ReadIndex, that the catalog (the applied metadata log) is current.
-  void RenewView();
+  void RenewSettingsLease();
   MonoTime NextRenewal() const { return renew_at_ > loop_.now ? renew_at_ : kNever; }
   // The format level that every shard has got.
   uint32_t told_level() const { return told_.format_level; }
@@ -44,7 +44,7 @@ class ShardSettings : CatalogUser {
   };
 
   bool TellPolicy(PartitionId id);
-  bool IsWorthFolding() const;
+  bool IsWorthCompacting() const;
   void TellMetadataPolicy();
   void TellView();
   void OnConfirmed(MonoTime asked_at, std::optional<Offset> position);

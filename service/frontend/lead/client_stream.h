@@ -100,7 +100,7 @@ class ClientStream final : public Reactor, public std::enable_shared_from_this<C
   const std::shared_ptr<LeadThread> thread_;
   const Clock& clock_;
   const MonoTime end_;
-  LeadAlarm alarm_;
+  LeadTimer alarm_;
 
   // Only the poller changes these. Absent for a watcher.
   std::optional<RequestReader> reader_;

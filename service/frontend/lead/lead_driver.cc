@@ -236,12 +236,12 @@ void LeadDriver::Show(const std::string& group, Watched* watched) const {
   for (const auto& [id, stream] : watched->streams) stream->Send(message);
 }
 
-void LeadDriver::Count(const lead::Census& census) {
-  const lead::Census before = std::exchange(counted_, census);
-  lead_.groups += census.groups - before.groups;
-  lead_.members += census.members - before.members;
-  lead_.owned += census.owned - before.owned;
-  lead_.unowned += census.unowned - before.unowned;
+void LeadDriver::Count(const lead::GroupCounts& counts) {
+  const lead::GroupCounts before = std::exchange(counted_, counts);
+  lead_.groups += counts.groups - before.groups;
+  lead_.members += counts.members - before.members;
+  lead_.owned += counts.owned - before.owned;
+  lead_.unowned += counts.unowned - before.unowned;
 }
 
 void LeadDriver::FollowCatalog() {

@@ -111,19 +111,19 @@ class LeadDriver : public std::enable_shared_from_this<LeadDriver> {
   void OnAlarm();
   // Updates the metrics, and sends the owners to the watchers of each group that has changed.
   void Publish();
-  void Count(const lead::Census& census);
+  void Count(const lead::GroupCounts& counts);
   void Show(const std::string& group, Watched* watched) const;
   void End(const CallError& error);
 
   LeadParts& lead_;
   ClientParts& parts_;
-  LedTopic topic_;
+  CoordinatedTopic topic_;
   const Epoch epoch_;
   LeadSettings settings_;
   // Both are null after the end.
   std::shared_ptr<lead::Coordinator> coordinator_;
   std::shared_ptr<const shard::Subscriber> subscriber_;
-  LeadAlarm alarm_;
+  LeadTimer alarm_;
 
   lead::StreamId last_stream_ = 0;
   std::map<lead::StreamId, Member> members_;
@@ -134,7 +134,7 @@ class LeadDriver : public std::enable_shared_from_this<LeadDriver> {
   // event is being processed.
   std::deque<lead::Event> events_;
   // This driver's share of the metrics.
-  lead::Census counted_;
+  lead::GroupCounts counted_;
 };
 
 }  // namespace quorum::transport

@@ -25,7 +25,7 @@ void EncodeHoldings(const std::vector<lead::Holding>& holdings,
   for (const lead::Holding& holding : holdings) EncodeHolding(holding, messages->Add());
 }
 
-void EncodeJoined(const lead::Joined& joined, const LedTopic& topic,
+void EncodeJoined(const lead::Joined& joined, const CoordinatedTopic& topic,
                   v1::LeadResponse::Joined* message) {
   EncodeHoldings(joined.claims, message->mutable_claims());
   EncodeDuration(joined.settings.timeout, message->mutable_timeout());
@@ -60,7 +60,7 @@ grpc::Status GroupLimitReached(const std::string& message, size_t limit) {
 
 }  // namespace
 
-v1::LeadResponse EncodeLeadResponse(const lead::Message& message, const LedTopic& topic) {
+v1::LeadResponse EncodeLeadResponse(const lead::Message& message, const CoordinatedTopic& topic) {
   v1::LeadResponse response;
   std::visit(
       Overloaded{
@@ -84,7 +84,8 @@ v1::LeadResponse EncodeLeadResponse(const lead::Message& message, const LedTopic
   return response;
 }
 
-v1::Owners EncodeOwners(const lead::Owners& owners, const LedTopic& topic, NodeId coordinator) {
+v1::Owners EncodeOwners(const lead::Owners& owners, const CoordinatedTopic& topic,
+                        NodeId coordinator) {
   v1::Owners message;
   for (const lead::Owners::Member& member : owners.members) {
     v1::Owners::Member* entry = message.add_members();
@@ -104,7 +105,7 @@ v1::Owners EncodeOwners(const lead::Owners& owners, const LedTopic& topic, NodeI
 }
 
 grpc::Status StatusOfEnd(lead::EndStream::Reason reason, const std::string& member,
-                         const LedTopic& topic) {
+                         const CoordinatedTopic& topic) {
   using Reason = lead::EndStream::Reason;
   switch (reason) {
     case Reason::kLeft:

@@ -18,17 +18,18 @@
 namespace quorum::transport {
 
 // The topic of a coordinator. Only its partition count can change.
-struct LedTopic {
+struct CoordinatedTopic {
   std::string name;
   TopicId id;
   uint32_t partition_count = 0;
 };
 
-v1::LeadResponse EncodeLeadResponse(const lead::Message& message, const LedTopic& topic);
-v1::Owners EncodeOwners(const lead::Owners& owners, const LedTopic& topic, NodeId coordinator);
+v1::LeadResponse EncodeLeadResponse(const lead::Message& message, const CoordinatedTopic& topic);
+v1::Owners EncodeOwners(const lead::Owners& owners, const CoordinatedTopic& topic,
+                        NodeId coordinator);
 
 // The status that ends the stream of `member`.
 grpc::Status StatusOfEnd(lead::EndStream::Reason reason, const std::string& member,
-                         const LedTopic& topic);
+                         const CoordinatedTopic& topic);
 
 }  // namespace quorum::transport

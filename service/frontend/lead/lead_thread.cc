@@ -27,7 +27,7 @@ void LeadThread::Stop() {
   ending.swap(thread_);
 }
 
-void LeadAlarm::SetBy(MonoTime due, std::weak_ptr<void> owner) {
+void LeadTimer::SetBy(MonoTime due, std::weak_ptr<void> owner) {
   if (due >= due_) return;
   const MonoTime now = clock_.Now();
   due_ = std::clamp(due, now, now + kAlarmWaitMax);

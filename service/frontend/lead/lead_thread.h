@@ -37,9 +37,9 @@ class LeadThread : public std::enable_shared_from_this<LeadThread> {
 };
 
 // Calls a function on the lead thread, at a given time or earlier. Thread: the lead thread.
-class LeadAlarm {
+class LeadTimer {
  public:
-  LeadAlarm(std::shared_ptr<LeadThread> thread, const Clock& clock, std::function<void()> ring)
+  LeadTimer(std::shared_ptr<LeadThread> thread, const Clock& clock, std::function<void()> ring)
       : thread_(std::move(thread)), clock_(clock), ring_(std::move(ring)) {}
 
   // Fires once, no later than the earliest `due` that was set. The timer is a member of `owner`,

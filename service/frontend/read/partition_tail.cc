@@ -29,16 +29,16 @@ constexpr Duration kShardAnswerMax = std::chrono::milliseconds(3'500);
 }  // namespace
 
 PartitionTail::PartitionTail(ReadParts& shared, v1::TailRequest request, CallOptions options,
-                             std::shared_ptr<TailSink> outlet)
+                             std::shared_ptr<TailSink> sink)
     : shared_(shared),
       parts_(shared.parts),
-      watch_(std::make_shared<ResponseTimer>(parts_.clock, parts_.scheduler)),
-      outlet_(std::move(outlet)),
+      response_timer_(std::make_shared<ResponseTimer>(parts_.clock, parts_.scheduler)),
+      sink_(std::move(sink)),
       options_(std::move(options)),
       request_(std::move(request)) {
   // Completions of the stream may outlive the call.
   options_.context = nullptr;
-  options_.cancelled = [outlet = outlet_] { return outlet->HasEnded(); };
+  options_.cancelled = [sink = sink_] { return sink->HasEnded(); };
   // The leader is asked for its watermark even with `no_forward`.
   options_.may_forward = true;
 }
@@ -49,16 +49,16 @@ void PartitionTail::Open() {
   if (!error.has_value() && !parts_.memory.Take(MemoryUse::kRecords, 1)) {
     error = NoMemoryForReaders();
   }
-  if (error.has_value()) return outlet_->End(error->ToGrpc());
+  if (error.has_value()) return sink_->End(error->ToGrpc());
   options_.deadline = LongestWait(parts_, options_);
   LocateReader(parts_, options_, request_.topic(), start,
                [self = shared_from_this()](const grpc::Status& status, const TailStart& located) {
-                 status.ok() ? self->Begin(located) : self->outlet_->End(status);
+                 status.ok() ? self->Begin(located) : self->sink_->End(status);
                });
 }
 
 void PartitionTail::Begin(const TailStart& start) {
-  if (outlet_->HasEnded()) return;
+  if (sink_->HasEnded()) return;
   {
     // Close reads it.
     MutexLock lock(&mutex_);
@@ -78,49 +78,49 @@ void PartitionTail::Do(const Reader::Action& action) {
       return Describe();
     case Action::kRetry:
       return parts_.scheduler.RunAfter(kFailedReadPause, [self] {
-        if (!self->outlet_->HasEnded()) self->Describe();
+        if (!self->sink_->HasEnded()) self->Describe();
       });
     case Action::kSearch:
       return Search();
     case Action::kReadLog:
       if (reader_->plan().next() < reader_->replica().exposed) {
-        return outlet_->AwaitReservation([self] { self->ReadLog(); });
+        return sink_->AwaitReservation([self] { self->ReadLog(); });
       }
-      outlet_->GiveUpReservation();
+      sink_->GiveUpReservation();
       return ReadLog();
     case Action::kWait:
-      outlet_->GiveUpReservation();
+      sink_->GiveUpReservation();
       return Wait();
     case Action::kReadImage:
-      return outlet_->AwaitReservation([self] { self->ReadImage(); });
+      return sink_->AwaitReservation([self] { self->ReadImage(); });
     case Action::kSend:
-      if (Hold(0)) outlet_->Send(action.message);
+      if (Hold(0)) sink_->Send(action.message);
       return;
     case Action::kLeave:
       return RelayOr(action.status, action.stall);
     case Action::kNoReplica:
       return RelayWithoutReplica();
     case Action::kEnd:
-      return outlet_->End(action.status);
+      return sink_->End(action.status);
   }
 }
 
 template <typename Call, typename Done>
 void PartitionTail::Post(Call call, Done done) {
   const uint64_t ticket =
-      watch_->Expect(parts_.clock.Now() + kShardAnswerMax, [self = shared_from_this()] {
+      response_timer_->Expect(parts_.clock.Now() + kShardAnswerMax, [self = shared_from_this()] {
         if (!self->MustEnd(/*checks_topic=*/false)) self->Step(Reader::Unanswered{});
       });
-  call.done = [watch = watch_, ticket, done = std::move(done)](auto result) {
+  call.done = [watch = response_timer_, ticket, done = std::move(done)](auto result) {
     if (watch->Claim(ticket)) done(std::move(result));
   };
   if (!parts_.shards.ForPartition(partition_).Post(std::move(call))) {
-    outlet_->End(Throttled("this node is overloaded").ToGrpc());
+    sink_->End(Throttled("this node is overloaded").ToGrpc());
   }
 }
 
 bool PartitionTail::MustEnd(bool checks_topic) {
-  if (outlet_->HasEnded()) return true;
+  if (sink_->HasEnded()) return true;
   std::optional<CallError> error = RefuseCall(parts_, "");
   // Looked up by id, because a new topic may have the same name.
   if (!error.has_value() && checks_topic && parts_.catalog.FindTopic(partition_.topic) == nullptr) {
@@ -128,7 +128,7 @@ bool PartitionTail::MustEnd(bool checks_topic) {
         LookUp(parts_, options_, request_.topic(), partition_.index, partition_.topic);
     if (const auto* gone = std::get_if<CallError>(&found)) error = *gone;
   }
-  if (error.has_value()) outlet_->End(error->ToGrpc());
+  if (error.has_value()) sink_->End(error->ToGrpc());
   return error.has_value();
 }
 
@@ -146,7 +146,7 @@ void PartitionTail::Search() {
   SearchTime(parts_.shards.ForPartition(partition_),
              {partition_, reader_->plan().start().timestamp_ms, replica.image.end, replica.exposed,
               [self = shared_from_this()](std::optional<Offset> found) {
-                if (!self->outlet_->HasEnded()) self->Step(Reader::Searched{found});
+                if (!self->sink_->HasEnded()) self->Step(Reader::Searched{found});
               }});
 }
 
@@ -158,10 +158,10 @@ size_t PartitionTail::MessageBytes() const {
 void PartitionTail::ReadLog() {
   shard::ReadCall call = reader_->NextRead();
   // The records of a read with such news are dropped, so it reads only one batch.
-  call.max_bytes = reader_->HasEpochNews() ? 1 : MessageBytes();
+  call.max_bytes = reader_->HasEpochChanged() ? 1 : MessageBytes();
   if (reader_->plan().start().page.has_value() && !Hold(call.max_bytes)) return;
   Post(std::move(call), [self = shared_from_this()](shard::ReadResult result) {
-    if (self->outlet_->HasEnded()) return;
+    if (self->sink_->HasEnded()) return;
     const auto read = Share(SharedRead{std::move(result)});
     if (read->result.batches.empty()) return self->OnRead(*read);
     self->parts_.workers.Post([self, read] { self->OnRead(*read); });
@@ -180,18 +180,18 @@ void PartitionTail::Wait() {
   // Other tails share the call, so the limit of a page does not count.
   call.max_bytes = MessageBytesMax(parts_);
   const std::shared_ptr<PartitionTail> self = shared_from_this();
-  const uint64_t ticket = watch_->Expect(reader_->WaitDeadline(), [self] {
+  const uint64_t ticket = response_timer_->Expect(reader_->WaitDeadline(), [self] {
     if (!self->MustEnd(/*checks_topic=*/false)) self->Step(Reader::WaitEnded{});
   });
   shared_.feeds->Wait(number, ticket, call, [self, ticket](SharedRead& read) {
-    if (self->watch_->Claim(ticket)) self->OnRead(read);
+    if (self->response_timer_->Claim(ticket)) self->OnRead(read);
   });
 }
 
 void PartitionTail::OnRead(SharedRead& read) {
   const bool has_batches = !read.result.batches.empty();
   if (MustEnd(/*checks_topic=*/!has_batches)) return;
-  Step(Reader::LogRead{read, !has_batches || outlet_->TakesRecords()});
+  Step(Reader::LogRead{read, !has_batches || sink_->TakesRecords()});
 }
 
 void PartitionTail::ReadImage() {
@@ -199,7 +199,7 @@ void PartitionTail::ReadImage() {
   shard::ReadImageCall call = cursor.NextRead(MessageBytes());
   if (!Hold(cursor.pending_bytes() + call.max_bytes)) return;
   Post(std::move(call), [self = shared_from_this()](shard::ReadImageResult result) {
-    if (self->outlet_->HasEnded()) return;
+    if (self->sink_->HasEnded()) return;
     self->parts_.workers.Post([self, read = Share(std::move(result))] {
       if (self->MustEnd(/*checks_topic=*/false)) return;
       if (self->Hold(self->reader_->plan().cursor().pending_bytes())) {
@@ -229,14 +229,14 @@ void PartitionTail::RelayWithoutReplica() {
     return RelayOr(error.ToGrpc(), shard::Stall::kNone);
   }
   reader_->plan().Resume(&request_);
-  outlet_->End(WithRest(error, request_));
+  sink_->End(WithResumeRequest(error, request_));
 }
 
 void PartitionTail::RelayOr(const grpc::Status& status, shard::Stall stall) {
-  if (request_.has_forwarded_by() || request_.no_forward()) return outlet_->End(status);
+  if (request_.has_forwarded_by() || request_.no_forward()) return sink_->End(status);
   reader_->plan().Resume(&request_);
   const auto relay = std::make_shared<TailRelay>(
-      parts_, shared_.links, options_.caller, request_, outlet_,
+      parts_, shared_.links, options_.caller, request_, sink_,
       [self = shared_from_this()](const grpc::Status& end) { self->OnRelayEnded(end); });
   {
     MutexLock lock(&mutex_);
@@ -249,13 +249,13 @@ void PartitionTail::RelayOr(const grpc::Status& status, shard::Stall stall) {
 
 // The relay ends only after the client has taken its last message, so no other step is running.
 void PartitionTail::OnRelayEnded(const grpc::Status& status) {
-  std::optional<v1::TailRequest> rest = RestIn(status);
-  if (!rest.has_value()) return outlet_->End(status);
+  std::optional<v1::TailRequest> rest = ResumeRequestIn(status);
+  if (!rest.has_value()) return sink_->End(status);
   // The relay has asked for its own interval, and a node with an older program drops `as_text`.
   rest->set_as_text(request_.as_text());
   EncodeDuration(reader_->plan().start().progress_interval, rest->mutable_progress_interval());
   TailStart start;
-  if (CheckTail(*rest, &start).has_value()) return outlet_->End(status);
+  if (CheckTail(*rest, &start).has_value()) return sink_->End(status);
   {
     MutexLock lock(&mutex_);
     relay_.reset();
@@ -275,7 +275,7 @@ void PartitionTail::OnSent() {
 }
 
 void PartitionTail::Close() {
-  watch_->Stop();
+  response_timer_->Stop();
   // The relay holds a reference to this tail, so it must be released here.
   std::shared_ptr<TailRelay> relay;
   MemoryBudget::Charge charge;

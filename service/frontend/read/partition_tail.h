@@ -45,7 +45,7 @@ struct ReadParts {
 class PartitionTail : public std::enable_shared_from_this<PartitionTail> {
  public:
   PartitionTail(ReadParts& shared, v1::TailRequest request, CallOptions options,
-                std::shared_ptr<TailSink> outlet);
+                std::shared_ptr<TailSink> sink);
 
   // Checks the request, finds its partition, and begins.
   void Open();
@@ -87,8 +87,8 @@ class PartitionTail : public std::enable_shared_from_this<PartitionTail> {
 
   ReadParts& shared_;
   ClientParts& parts_;
-  const std::shared_ptr<ResponseTimer> watch_;
-  const std::shared_ptr<TailSink> outlet_;
+  const std::shared_ptr<ResponseTimer> response_timer_;
+  const std::shared_ptr<TailSink> sink_;
   // The options of the call, without the parts that refer to gRPC's context.
   CallOptions options_;
   v1::TailRequest request_;

@@ -88,7 +88,7 @@ Action Reader::On(const Described& event) {
     if (!plan_.Begin(replica)) return AwaitStart();
   }
   if (plan_.phase() == Phase::kLog) return ReadLog();
-  if (HasEpochNews()) return SendProgress();
+  if (HasEpochChanged()) return SendProgress();
   if (plan_.phase() == Phase::kImage) return ReadImage();
   // The status does not show when a lost image is back, so the stream must try again.
   if (plan_.StayIn(replica.image)) return LeaveOrHold(ReplicaLoading(), Action::kRetry);
@@ -236,7 +236,7 @@ Action Reader::On(const LogRead& event) {
   }
   // The client must learn of a new epoch before it gets records behind the change. The records of
   // this read are dropped here, and read again after the progress message.
-  return HasEpochNews() ? SendProgress() : TakeRecords(event);
+  return HasEpochChanged() ? SendProgress() : TakeRecords(event);
 }
 
 Action Reader::TakeRecords(const LogRead& event) {

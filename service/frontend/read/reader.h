@@ -111,7 +111,7 @@ class Reader {
   // The calls lack `done` and `max_bytes`.
   shard::ReadCall NextRead() const;
   // Whether a progress message must come before the records of the next read.
-  bool HasEpochNews() const { return !is_page() && told_epoch_ != replica_.hint.epoch; }
+  bool HasEpochChanged() const { return !is_page() && told_epoch_ != replica_.hint.epoch; }
   shard::ReadCall NextWait() const;
   MonoTime WaitDeadline() const;
 

@@ -20,13 +20,13 @@ constexpr Duration kSearchStalled = std::chrono::seconds(1);
 
 }  // namespace
 
-grpc::Status WithRest(const CallError& error, const v1::TailRequest& rest) {
+grpc::Status WithResumeRequest(const CallError& error, const v1::TailRequest& rest) {
   google::rpc::Status status = error.ToRpc();
   CHECK(status.add_details()->PackFrom(rest));
   return StatusOf(status);
 }
 
-std::optional<v1::TailRequest> RestIn(const grpc::Status& status) {
+std::optional<v1::TailRequest> ResumeRequestIn(const grpc::Status& status) {
   const google::rpc::Status details = RpcStatusOf(status);
   for (const auto& detail : details.details()) {
     v1::TailRequest rest;
@@ -47,7 +47,7 @@ RelayCall::RelayCall(ClientParts& parts, std::shared_ptr<const Caller> caller,
           {/*may_wait=*/true, /*may_repeat=*/true, /*any_replica=*/true, ChannelUse::kTails}),
       request_(std::move(request)),
       hooks_(std::move(hooks)),
-      watch_(std::make_shared<ResponseTimer>(parts.clock, parts.scheduler)),
+      response_timer_(std::make_shared<ResponseTimer>(parts.clock, parts.scheduler)),
       had_others_(resumes),
       search_until_(parts.clock.Now() + kSearchUnanswered),
       first_wait_(kRelayFirstWait) {
@@ -76,7 +76,8 @@ bool RelayCall::IsOnlyHere(const FoundPartition& place) const {
 // if the partition has moved to this node alone in the meantime, its replica gets the stream back.
 void RelayCall::TryHere() {
   if (!had_others_ || !IsOnlyHere(partition())) return Ended(AttemptResult::kElsewhere);
-  status_ = WithRest(CallError(v1::ERROR_REASON_NOT_LEADER, "the partition has moved"), request_);
+  status_ = WithResumeRequest(CallError(v1::ERROR_REASON_NOT_LEADER, "the partition has moved"),
+                              request_);
   Ended(AttemptResult::kDone);
 }
 
@@ -104,7 +105,7 @@ void RelayCall::TryAt(NodeId target, const std::shared_ptr<PeerChannel>& channel
 void RelayCall::Next(MonoTime due) {
   MutexLock lock(&mutex_);
   if (stream_ == nullptr || cancelled_) return;
-  ticket_ = watch_->Expect(due, [this, self = shared_from_this(), stream = stream_] {
+  ticket_ = response_timer_->Expect(due, [this, self = shared_from_this(), stream = stream_] {
     MutexLock inner(&mutex_);
     if (stream == stream_) silent_ = true;
     stream->Cancel();
@@ -115,7 +116,7 @@ void RelayCall::Next(MonoTime due) {
 // A message that has come too late is still passed on, and the end of the stream follows it.
 bool RelayCall::NoteAnswer() {
   MutexLock lock(&mutex_);
-  (void)watch_->Claim(ticket_);
+  (void)response_timer_->Claim(ticket_);
   return !cancelled_;
 }
 
@@ -165,7 +166,7 @@ bool RelayCall::IsCancelled() const {
 }
 
 void RelayCall::Cancel() {
-  watch_->Stop();
+  response_timer_->Stop();
   MutexLock lock(&mutex_);
   cancelled_ = true;
   if (stream_ != nullptr) stream_->Cancel();

@@ -28,9 +28,9 @@
 namespace quorum::transport {
 
 // Returns the error, with the request that resumes the stream as a status detail.
-grpc::Status WithRest(const CallError& error, const v1::TailRequest& rest);
+grpc::Status WithResumeRequest(const CallError& error, const v1::TailRequest& rest);
 // Returns the request that WithResumeRequest has added, if any, as a client would send it.
-std::optional<v1::TailRequest> RestIn(const grpc::Status& status);
+std::optional<v1::TailRequest> ResumeRequestIn(const grpc::Status& status);
 
 class RelayCall : public RoutedCall {
  public:
@@ -66,7 +66,7 @@ class RelayCall : public RoutedCall {
 
   v1::TailRequest request_;
   const Hooks hooks_;
-  const std::shared_ptr<ResponseTimer> watch_;
+  const std::shared_ptr<ResponseTimer> response_timer_;
   // Whether the cluster metadata has named a replica on another node since the start.
   mutable bool had_others_;
   // The error of the first stalled replica; OK if there was none.

@@ -43,7 +43,7 @@ TailFeeds::TailFeeds(ClientParts& parts, size_t messages_per_second)
 
 uint64_t TailFeeds::Join(PartitionId partition) {
   shard::ShardApi* const shard = &parts_.shards.ForPartition(partition);
-  const auto is_its = [shard](const ShardWatch& watch) { return watch.shard == shard; };
+  const auto is_its = [shard](const ShardProbe& watch) { return watch.shard == shard; };
   MutexLock lock(&mutex_);
   if (watches_.empty()) ProbeLater();
   if (std::none_of(watches_.begin(), watches_.end(), is_its)) {
@@ -145,7 +145,7 @@ void TailFeeds::Probe() {
     if (feeds_.empty()) return watches_.clear();
     ProbeLater();
     const bool serves = !RefuseCall(parts_, "").has_value();
-    for (const ShardWatch& watch : watches_) {
+    for (const ShardProbe& watch : watches_) {
       const bool stuck = ++*watch.unanswered > kUnansweredProbesMax;
       // No topic has the id 0, so the shard answers without a look at any replica.
       shard::ReadCall probe;

@@ -78,7 +78,7 @@ class TailFeeds : public std::enable_shared_from_this<TailFeeds> {
     std::map<ReadKey, std::shared_ptr<Group>> groups;
     MonoTime paused_until = MonoTime::min();
   };
-  struct ShardWatch {
+  struct ShardProbe {
     shard::ShardApi* shard;
     // The probes that were sent since the last answer.
     std::shared_ptr<std::atomic<int>> unanswered;
@@ -99,7 +99,7 @@ class TailFeeds : public std::enable_shared_from_this<TailFeeds> {
   // The partitions that have tails.
   std::map<PartitionId, Feed> feeds_ ABSL_GUARDED_BY(mutex_);
   // Empty while no probe is planned.
-  std::vector<ShardWatch> watches_ ABSL_GUARDED_BY(mutex_);
+  std::vector<ShardProbe> watches_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace quorum::transport

@@ -269,7 +269,7 @@ std::optional<CallError> ManyTails::Admit(const v1::TailRequest& request, Slot* 
                                           CallOptions* options) {
   if (request.topic().size() > kEchoedTopicBytesMax) return InvalidField("topic", "is too long");
   if (const std::shared_ptr<Caller>& caller = server_call().caller()) {
-    if (auto denial = caller->JudgeTopic(request.topic())) return denial;
+    if (auto denial = caller->AuthorizeTopic(request.topic())) return denial;
   }
   if (auto error = ReadOptions(parts_, server_call(), request, options)) return error;
   {
@@ -328,7 +328,7 @@ void ManyTails::EndDeniedTails() {
   if (caller == nullptr) return;
   std::vector<SlotPtr> denied;
   for (const auto& [topic, slots] : by_topic_) {
-    const std::optional<CallError> denial = caller->JudgeTopic(topic);
+    const std::optional<CallError> denial = caller->AuthorizeTopic(topic);
     if (!denial.has_value()) continue;
     const grpc::Status status = denial->ToGrpc();
     for (const auto& [number, slot] : slots) {

@@ -45,11 +45,11 @@ void ResumeBehind(const v1::TailResponse& message, v1::TailRequest* request) {
 }  // namespace
 
 TailRelay::TailRelay(ClientParts& parts, RelayLinks& links, std::shared_ptr<const Caller> caller,
-                     v1::TailRequest request, std::shared_ptr<TailSink> outlet, OnEnd on_end)
+                     v1::TailRequest request, std::shared_ptr<TailSink> sink, OnEnd on_end)
     : parts_(parts),
       links_(links),
       caller_(std::move(caller)),
-      outlet_(std::move(outlet)),
+      sink_(std::move(sink)),
       on_end_(std::move(on_end)),
       progress_interval_(ProgressIntervalOf(request)),
       request_(std::move(request)) {
@@ -74,7 +74,7 @@ void TailRelay::OnSent() {
     MutexLock lock(&mutex_);
     needs_reservation = is_behind_ && link_ == nullptr;
   }
-  needs_reservation ? outlet_->AwaitReservation(go_on) : go_on();
+  needs_reservation ? sink_->AwaitReservation(go_on) : go_on();
 }
 
 void TailRelay::GoOn(shard::Stall stall) {
@@ -97,7 +97,7 @@ void TailRelay::GoOn(shard::Stall stall) {
     }
     client_waits_ = message == nullptr && !end.has_value();
   }
-  if (message != nullptr) outlet_->Send(std::move(message));
+  if (message != nullptr) sink_->Send(std::move(message));
   if (end.has_value()) on_end_(*end);
   if (call != nullptr) call->Start();
 }
@@ -149,7 +149,7 @@ void TailRelay::JoinLink(NodeId node, PeerChannel& channel) {
 
 void TailRelay::OnLinkMessage(uint64_t source, absl::string_view message) {
   v1::TailResponse outline = OutlineOf(message);
-  const bool has_room = outline.has_progress() || outlet_->TakesRecords();
+  const bool has_room = outline.has_progress() || sink_->TakesRecords();
   {
     MutexLock lock(&mutex_);
     if (source != source_) return;

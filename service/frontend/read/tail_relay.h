@@ -11,7 +11,8 @@
 //
 // If the other node ends the tail, the client's stream ends with the same status. There is one
 // exception, because partitions move: a node whose replica is deleted ends the tail with the
-// request for the rest (WithRest), and the owner of the relay begins again with that request.
+// request for the rest (WithResumeRequest), and the owner of the relay begins again with that
+// request.
 //
 // Lifecycle: Start, then OnSent after each message, until on_end has run or Cancel. Thread: any.
 
@@ -44,7 +45,7 @@ class TailRelay : public std::enable_shared_from_this<TailRelay> {
 
   // `caller` and `request` are the client's.
   TailRelay(ClientParts& parts, RelayLinks& links, std::shared_ptr<const Caller> caller,
-            v1::TailRequest request, std::shared_ptr<TailSink> outlet, OnEnd on_end);
+            v1::TailRequest request, std::shared_ptr<TailSink> sink, OnEnd on_end);
 
   // `stall` is that of this node's replica.
   void Start(shard::Stall stall) { GoOn(stall); }
@@ -70,7 +71,7 @@ class TailRelay : public std::enable_shared_from_this<TailRelay> {
   ClientParts& parts_;
   RelayLinks& links_;
   const std::shared_ptr<const Caller> caller_;
-  const std::shared_ptr<TailSink> outlet_;
+  const std::shared_ptr<TailSink> sink_;
   const OnEnd on_end_;
   // The interval that the client has asked for.
   const Duration progress_interval_;

@@ -33,13 +33,13 @@ bool IsPlainText(const std::string& bytes) {
 
 bool ProvesEncoding(const std::string& bytes) {
   if (bytes.empty()) return false;
-  return IsPlainText(bytes) ? bytes.size() >= kProofMin : !text::EncodeNames(bytes);
+  return IsPlainText(bytes) ? bytes.size() >= kProofMin : !text::LooksLikeBase64Words(bytes);
 }
 
 }  // namespace
 
 bool LooksUnencoded(absl::string_view bytes) {
-  return !text::IsUtf8(bytes) && text::EncodeNames(bytes);
+  return !text::IsUtf8(bytes) && text::LooksLikeBase64Words(bytes);
 }
 
 std::optional<UnencodedText> FindUnencodedText(

@@ -30,10 +30,10 @@ class Caller {
   // The principal is `node`, which stands for any node of the cluster and may do everything.
   virtual bool is_node() const = 0;
   // Whether the caller's ACLs let it see this topic in a listing.
-  virtual bool Sees(absl::string_view topic) const = 0;
+  virtual bool CanSee(absl::string_view topic) const = 0;
   // For a stream that serves many topics (Rights::Naming::kParts): returns the denial if the caller
   // lacks the method's right on this topic now.
-  virtual std::optional<CallError> JudgeTopic(const std::string& topic) = 0;
+  virtual std::optional<CallError> AuthorizeTopic(const std::string& topic) = 0;
   // Counts bytes that the call has read, but not sent, against the read quota.
   virtual void NoteScanned(uint64_t bytes) = 0;
   // Fills the fields that a node without TLS has no value for.
@@ -46,14 +46,14 @@ class Caller {
   // Checks the ACLs of each topic in the request; an error rejects the whole request. In a batch
   // request it clears the name of each denied topic and the number of each denied partition
   // instead, so that no handler can execute these entries.
-  virtual std::optional<CallError> Judge(google::protobuf::Message* request) = 0;
+  virtual std::optional<CallError> Authorize(google::protobuf::Message* request) = 0;
   // Overwrites the handler's results for those cleared entries with their authorization errors.
   virtual void AddDenials(google::protobuf::Message* response) const = 0;
 };
 
 // Whether a list may show the topic. `caller` is null on a node without TLS.
 inline bool IsShown(const Caller* caller, absl::string_view topic) {
-  return caller == nullptr || caller->Sees(topic);
+  return caller == nullptr || caller->CanSee(topic);
 }
 
 // The principal for whom a call is forwarded (runtime/principal_header.h).

@@ -58,7 +58,7 @@ constexpr Rights kLeading =
         .On("join.topic")
         .Exempting("join.topic_id join.name join.claims.token release.partitions.token")
         .SentBy("join.forwarded_by")
-        .FreeOfRates();
+        .NoRateLimit();
 constexpr Rights kOwners = Needs(Right::kDescribe).On("topic").Exempting("topic_id name");
 constexpr Rights kDescribing = Needs(Right::kDescribe).OnEntries("topics.topic");
 constexpr Rights kManaging = Needs(Right::kManage).On("name").Exempting("topic_id");
@@ -70,7 +70,7 @@ constexpr Rights kAlterAccess = Needs(Right::kAdmin)
                                         "put_grants.topic delete_grants.topic put_tokens.name "
                                         "delete_tokens put_topic_quotas.topic delete_topic_quotas")
                                     .ChangingAccess()
-                                    .Free();
+                                    .Unmetered();
 // Only here does an id select a topic. The handler filters those topics as it filters the list.
 constexpr Rights kMetadata =
     Needs(Right::kDescribe).OnEntries("topics.name").Exempting("topics.topic_id all_topics");
@@ -85,9 +85,9 @@ constexpr Rights kPlanReport =
             "finished.topic_id wanted_lead.topic_id plans_finished.plans.topic_id "
             "stranded.topic_id lead.topic_id")
         .SentBy("node_id");
-constexpr Rights kHealth = Needs(Right::kAnyGrant).OnlyAtTheStart().Free();
+constexpr Rights kHealth = Needs(Right::kAnyGrant).CheckedOnlyAtStart().Unmetered();
 constexpr Rights kReflection =
-    Needs(Right::kAnyGrant).Exempting("file_by_filename").OnlyAtTheStart();
+    Needs(Right::kAnyGrant).Exempting("file_by_filename").CheckedOnlyAtStart();
 
 constexpr Method kMethods[] = {
     {"/quorum.v1.LogService/Append", kAppend, kRecords, Repeat::kIfMarked},
@@ -135,7 +135,7 @@ constexpr Method kMethods[] = {
     {"/quorum.v1.AdminService/AlterAccess", kAlterAccess, kPlain, Repeat::kIfMarked},
     {"/quorum.v1.AdminService/DescribeAccess", Needs(Right::kAdmin).Exempting("page_token"), kPlain,
      Repeat::kAlways},
-    {"/quorum.v1.AdminService/DescribeCaller", Needs(Right::kNothing).Free(), kName,
+    {"/quorum.v1.AdminService/DescribeCaller", Needs(Right::kNothing).Unmetered(), kName,
      Repeat::kAlways},
     {"/quorum.v1.AdminService/DescribeNode", Needs(Right::kObserve), kName, Repeat::kAlways},
     {"/quorum.v1.AdminService/SetStopNotice", kOperating, kName, Repeat::kAlways},

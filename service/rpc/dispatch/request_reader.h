@@ -36,7 +36,7 @@ class RequestReader {
   std::optional<CallError> Parse(absl::string_view wire, google::protobuf::Message* request,
                                  size_t* parsed_bytes = nullptr) const {
     if (auto error = parser_.Parse(wire, request, parsed_bytes)) return error;
-    return caller_ == nullptr ? std::nullopt : caller_->Judge(request);
+    return caller_ == nullptr ? std::nullopt : caller_->Authorize(request);
   }
 
   // Both steps.

@@ -63,9 +63,9 @@ struct Rights {
   constexpr Rights Exempting(const char* paths) const { return With(&Rights::exempt, paths); }
   constexpr Rights SentBy(const char* path) const { return With(&Rights::sender, path); }
   constexpr Rights Unaudited() const { return With(&Rights::audited, false); }
-  constexpr Rights Free() const { return With(&Rights::metered, false); }
-  constexpr Rights FreeOfRates() const { return With(&Rights::rated, false); }
-  constexpr Rights OnlyAtTheStart() const { return With(&Rights::checked_again, false); }
+  constexpr Rights Unmetered() const { return With(&Rights::metered, false); }
+  constexpr Rights NoRateLimit() const { return With(&Rights::rate_limited, false); }
+  constexpr Rights CheckedOnlyAtStart() const { return With(&Rights::checked_again, false); }
   constexpr Rights ChangingAccess() const { return With(&Rights::changes_access, true); }
 
   Right right = Right::kNode;
@@ -87,7 +87,7 @@ struct Rights {
   // The call counts towards the quota of its principal.
   bool metered = true;
   // The byte-rate quotas apply to a metered call too, not only the limit on concurrent calls.
-  bool rated = true;
+  bool rate_limited = true;
   // An open stream ends when its caller loses the right.
   bool checked_again = true;
   // The call changes access control: it needs TLS, is enforced even under --access=audit, and its

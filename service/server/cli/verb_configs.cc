@@ -163,12 +163,12 @@ std::optional<FatalError> ReadJwtFlags(const Flags& flags, ServeConfig* config,
 }
 
 std::optional<FatalError> CheckSecurityModes(const SecurityConfig& security) {
-  if (security.client_certificates_required && security.TakesPlaintextOfClients()) {
+  if (security.client_certificates_required && security.AcceptsPlaintextFromClients()) {
     return ConfigError(kBadConfig,
                        "--client-certificates=required needs --tls-mode=all, because a client "
                        "without a certificate could use plaintext instead.");
   }
-  if (security.TakesPlaintextOfNodes() && security.access == AccessMode::kEnforce) {
+  if (security.AcceptsPlaintextFromNodes() && security.access == AccessMode::kEnforce) {
     return ConfigError(kBadConfig,
                        absl::StrCat("--tls-mode=", Name(security.tls_mode),
                                     " needs --access=audit, because everybody may still act as a "

@@ -18,7 +18,7 @@ struct HttpRequest {
   std::string body = {};
   // If it is set, the request uses TLS, and the server needs a certificate for its host from one of
   // the CAs in this file.
-  std::string authority_file = {};
+  std::string ca_file = {};
   // Only with TLS.
   std::string bearer_token = {};
 };

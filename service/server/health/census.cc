@@ -53,7 +53,7 @@ void Census::Add(const Census& other) {
   joining += other.joining;
   lag = std::max(lag, other.lag);
   loading_members += other.loading_members;
-  largest_fold = std::max(largest_fold, other.largest_fold);
+  largest_snapshot_bytes = std::max(largest_snapshot_bytes, other.largest_snapshot_bytes);
   uncompacted += other.uncompacted;
   margin.Add(other.margin);
   voters.insert(other.voters.begin(), other.voters.end());
@@ -63,7 +63,7 @@ void Census::Add(const Census& other) {
   replacing += other.replacing;
 }
 
-MonoTime CensusTaker::Round(MonoTime now) {
+MonoTime CensusCollector::Round(MonoTime now) {
   const shard::Shard& shard = parts_.shard;
   const size_t open = parts_.stats.replicas;
   // A replica rests only while it hears its leader or all its voters, and it wakes when one of them
@@ -85,7 +85,7 @@ MonoTime CensusTaker::Round(MonoTime now) {
   return parts_.stats.catching_up > 0 ? now + HurriedWalkPeriod(replicas_) : kNever;
 }
 
-bool CensusTaker::AskFor(MonoTime event) {
+bool CensusCollector::RequestRefresh(MonoTime event) {
   MonoTime wanted = wanted_.load();
   while (wanted < event) {
     if (wanted_.compare_exchange_weak(wanted, event)) return true;
@@ -93,7 +93,7 @@ bool CensusTaker::AskFor(MonoTime event) {
   return false;
 }
 
-void CensusTaker::Take(MonoTime now) {
+void CensusCollector::Take(MonoTime now) {
   const shard::Shard& shard = parts_.shard;
   replicas_ = parts_.stats.replicas;
   steps_ = shard.step_count();
@@ -110,7 +110,7 @@ void CensusTaker::Take(MonoTime now) {
       census.lag = std::max(census.lag, replica.Lag(now));
     }
     if (const uint64_t fold = shard.FoldBytes(id); fold > 0) {
-      census.largest_fold = std::max(census.largest_fold, fold);
+      census.largest_snapshot_bytes = std::max(census.largest_snapshot_bytes, fold);
       census.uncompacted += fold - shard.FindStart(id)->image.size;
     }
     if (replicas_ <= facts_max_) rows.push_back(FactsOf(id, replica, now));
@@ -127,7 +127,7 @@ void CensusTaker::Take(MonoTime now) {
   census_.Set(std::move(census));
 }
 
-void CensusTaker::SetGauges(const Census& census) {
+void CensusCollector::SetGauges(const Census& census) {
   ShardStats& stats = parts_.stats;
   for (size_t i = 0; i < census.roles.size(); ++i) stats.roles[i] = census.roles[i];
   stats.quarantined = census.quarantined;
@@ -144,7 +144,7 @@ void CensusTaker::SetGauges(const Census& census) {
 // its partition was created. And a replica that returns to a partition reads the old voter sets
 // that name it, until it has reached the end that it promised when it left. A node relies on its
 // own replica of the metadata log in any case.
-bool CensusTaker::IsOutsider(PartitionId id, const raft::Replica& replica) const {
+bool CensusCollector::IsOutsider(PartitionId id, const raft::Replica& replica) const {
   if (id == kMetadataPartition) return false;
   const bool promised = replica.election().promised_end.has_value();
   if (promised ? parts_.observer.WasRefilled(id) : replica.is_voter()) return false;
@@ -152,8 +152,8 @@ bool CensusTaker::IsOutsider(PartitionId id, const raft::Replica& replica) const
   return plan == nullptr || plan->version > Offset(0);
 }
 
-void CensusTaker::CountProgress(PartitionId id, const raft::Replica& replica,
-                                Census* census) const {
+void CensusCollector::CountProgress(PartitionId id, const raft::Replica& replica,
+                                    Census* census) const {
   const auto* role = std::find(kRoles.begin(), kRoles.end(), replica.role());
   ++census->roles[static_cast<size_t>(role - kRoles.begin())];
   const bool quarantined = replica.quarantine().has_value();
@@ -173,7 +173,7 @@ void CensusTaker::CountProgress(PartitionId id, const raft::Replica& replica,
   if (!behind && !loading && !refilling && id != kMetadataPartition) ++census->in_step;
 }
 
-void CensusTaker::CountVoters(PartitionId id, const raft::Replica& replica, Walk* walk) const {
+void CensusCollector::CountVoters(PartitionId id, const raft::Replica& replica, Walk* walk) const {
   if (replica.quarantine().has_value()) return;
   Census& census = walk->census;
   const auto& leader = replica.election().leader;
@@ -196,7 +196,7 @@ void CensusTaker::CountVoters(PartitionId id, const raft::Replica& replica, Walk
   }
 }
 
-void CensusTaker::CountLed(PartitionId id, const raft::Replica& replica, Walk* walk) const {
+void CensusCollector::CountLed(PartitionId id, const raft::Replica& replica, Walk* walk) const {
   const shard::Shard& shard = parts_.shard;
   walk->awaits_follower = walk->awaits_follower || AVoterLacksRecords(replica);
   const raft::VoterPlan* plan = shard.FindPlan(id);
@@ -209,8 +209,8 @@ void CensusTaker::CountLed(PartitionId id, const raft::Replica& replica, Walk* w
   walk->waiting.push_back({id, found.plan_wait->kind, std::move(found.plan_wait_text)});
 }
 
-PartitionFacts CensusTaker::FactsOf(PartitionId id, const raft::Replica& replica,
-                                    MonoTime now) const {
+PartitionFacts CensusCollector::FactsOf(PartitionId id, const raft::Replica& replica,
+                                        MonoTime now) const {
   PartitionFacts row;
   row.partition = id;
   row.role = replica.role();

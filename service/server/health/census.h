@@ -51,7 +51,7 @@ struct Census {
   // Like `loading`, but without replicas that are being added to or removed from their partition.
   size_t loading_members = 0;
   // The bytes of the largest snapshot that a compaction may have to build.
-  uint64_t largest_fold = 0;
+  uint64_t largest_snapshot_bytes = 0;
   // The bytes of the logs of compacted topics, without their snapshots.
   uint64_t uncompacted = 0;
 
@@ -74,7 +74,7 @@ struct Census {
   void Add(const Census& other);
 };
 
-class CensusTaker {
+class CensusCollector {
  public:
   // All of them outlive the collector. It writes the gauges of `stats` that a walk yields.
   struct Parts {
@@ -84,7 +84,7 @@ class CensusTaker {
   };
 
   // With more than `facts_max` replicas, facts() is empty.
-  CensusTaker(const Parts& parts, const ReplicaKey& self, size_t facts_max)
+  CensusCollector(const Parts& parts, const ReplicaKey& self, size_t facts_max)
       : parts_(parts), self_(self), facts_max_(facts_max) {}
 
   // Must be called after each iteration of the shard's event loop. Returns when the next call is
@@ -93,7 +93,7 @@ class CensusTaker {
 
   // Asks for a census that is not older than `event`. It takes a second at most. Returns true if
   // the shard must be woken for it.
-  bool AskFor(MonoTime event);
+  bool RequestRefresh(MonoTime event);
 
   Census census() const { return census_.Get(); }
   std::vector<PartitionFacts> facts() const { return facts_.Get(); }

@@ -38,7 +38,7 @@ MonoTime DiskSpaceMonitor::Round() {
   if (space.has_value()) {
     size_ = space->size;
     free_ = space->free;
-    largest_fold_ = actions_.largest_fold();
+    largest_fold_ = actions_.largest_snapshot_bytes();
     const uint64_t after_fold = space->free - std::min(space->free, largest_fold_.load());
     shard::DiskRoom room = shard::JudgeRoom(room_, space->free, free_min_);
     if (room == shard::DiskRoom::kPlenty &&

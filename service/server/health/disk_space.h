@@ -50,7 +50,7 @@ class DiskSpaceMonitor {
     // again.
     std::function<bool(shard::DiskRoomCall)> tell;
     // The bytes of the largest image that the node may have to build.
-    std::function<uint64_t()> largest_fold = [] { return uint64_t{0}; };
+    std::function<uint64_t()> largest_snapshot_bytes = [] { return uint64_t{0}; };
     // The bytes of all logs that a compaction would replace.
     std::function<uint64_t()> uncompacted = [] { return uint64_t{0}; };
     // Tells the store.

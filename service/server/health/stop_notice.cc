@@ -12,7 +12,7 @@ void StopNotice::Set(Stage stage) {
   PublishChange();
 }
 
-void StopNotice::AddOpen(Stage stage) {
+void StopNotice::AddUnauthorized(Stage stage) {
   if (stage == Stage::kNone) return;
   MutexLock lock(&mutex_);
   notices_.at(static_cast<size_t>(stage)) = {stage};
@@ -23,7 +23,7 @@ void StopNotice::Refresh(MonoTime now, bool stopping) {
   MutexLock lock(&mutex_);
   stopping_ = stopping;
   for (Notice& notice : notices_) {
-    if (!notice.expires_at.has_value()) notice.expires_at = now + kLife;
+    if (!notice.expires_at.has_value()) notice.expires_at = now + kTtl;
     if (now >= *notice.expires_at) notice.stage = Stage::kNone;
   }
   PublishChange();

@@ -35,7 +35,7 @@ class StopNotice {
   enum class Stage { kNone, kWanted, kBegun };
 
   // Longer than one poll of prepare-stop, and than the time from its exit to the node's SIGTERM.
-  static constexpr Duration kLife = std::chrono::seconds(20);
+  static constexpr Duration kTtl = std::chrono::seconds(20);
 
   using Publish = std::function<void(const std::string& service, bool serving)>;
 
@@ -45,7 +45,7 @@ class StopNotice {
   // nodes seeing it. Set is for an authorized caller, and replaces all notices. AddUnauthorized is
   // for any other.
   void Set(Stage stage);
-  void AddOpen(Stage stage);
+  void AddUnauthorized(Stage stage);
 
   // Must be called regularly. A node that is `stopping` stays at kBegun.
   void Refresh(MonoTime now, bool stopping);

@@ -336,7 +336,7 @@ HttpPages::Pages HealthPages(NodeHealth& health, bool secured) {
        {std::pair("none", Stage::kNone), std::pair("wanted", Stage::kWanted),
         std::pair("begun", Stage::kBegun)}) {
     pages[absl::StrCat("/stop-notice/", name)] = [&health, answer, secured, reached = stage] {
-      secured ? health.stop_notice().AddOpen(reached) : health.stop_notice().Set(reached);
+      secured ? health.stop_notice().AddUnauthorized(reached) : health.stop_notice().Set(reached);
       return answer(true, "");
     };
   }

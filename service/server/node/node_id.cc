@@ -46,7 +46,7 @@ v1::RegisterBrokerRequest MakeRequest(const storage::NodeIdentity& node) {
 
 Answer Ask(const std::string& address, NodeId callee, const v1::RegisterBrokerRequest& request) {
   grpc::ClientContext context;
-  transport::NamePrincipal({}, &context);
+  transport::AddPrincipalHeader({}, &context);
   context.set_deadline(gpr_time_from_nanos(kTimeout.count(), GPR_TIMESPAN));
   v1::RegisterBrokerResponse response;
   const grpc::Status status = v1::ObserverService::NewStub(transport::ConnectAgain(address, callee))

@@ -50,7 +50,7 @@ std::optional<FatalError> CheckWithoutTls(const ServeConfig& config, const Secur
 
 // A supervisor does not restart a node after BAD_CONFIG, so the node waits for a certificate that
 // is out of date. It then waits through all faults, because a renewal writes one file at a time.
-absl::Status LoadOrWait(ReloadedSet<tls::TlsFiles>& set, const NodeSecurity::Pause& pause) {
+absl::Status LoadOrWait(FileReloader<tls::TlsFiles>& set, const NodeSecurity::Pause& pause) {
   absl::Status loaded = set.Load();
   if (!pause || !absl::IsOutOfRange(loaded)) return loaded;
   for (absl::Status logged; !loaded.ok(); loaded = set.Load()) {
@@ -98,7 +98,7 @@ absl::Status NodeSecurity::LoadDirectories(const Pause& pause) {
 
 absl::Status NodeSecurity::CheckNames(const tls::TlsFiles& files) const {
   const tls::PeerNames& wanted = config().peer_names;
-  const std::optional<tls::NodeRight> right =
+  const std::optional<tls::AllowedNodeIds> right =
       wanted.Match(tls::ParseCertificates(files.certificate)->front().names);
   if (right.has_value() && (!node_.has_value() || right->Fits(*node_))) return absl::OkStatus();
   std::string fault = "has no name of --peer-names as a URI or DNS name";
@@ -115,7 +115,7 @@ absl::Status NodeSecurity::CheckNames(const tls::TlsFiles& files) const {
 absl::Status NodeSecurity::CheckHosts(const tls::TlsFiles& files, const tls::TlsFiles& in_use) {
   if (in_use.certificate.empty()) return absl::OkStatus();
   const auto is_dropped = [&](const std::string& host) {
-    return tls::NamesHost(in_use.certificate, host) && !tls::NamesHost(files.certificate, host);
+    return tls::MatchesHost(in_use.certificate, host) && !tls::MatchesHost(files.certificate, host);
   };
   const std::string path = files.PathOf(tls::kCertificateFile);
   const std::string advertised = ParseAddress(serve_.advertised_address).value_or(Address()).host;
@@ -159,11 +159,11 @@ absl::Status NodeSecurity::TakeFiles(const tls::TlsFiles& files, tls::TlsFiles* 
 }
 
 void NodeSecurity::WarnOfRiskyFiles(const tls::TlsFiles& files, bool serves_clients) const {
-  LOG_IF(WARNING, tls::IsKeyPublic(files))
+  LOG_IF(WARNING, tls::IsKeyWorldReadable(files))
       << "every user of this machine may read " << files.PathOf(tls::kKeyFile);
   const std::optional<Address> advertised = ParseAddress(serve_.advertised_address);
   if (!serves_clients || !advertised.has_value()) return;
-  LOG_IF(WARNING, !tls::NamesHost(files.certificate, advertised->host))
+  LOG_IF(WARNING, !tls::MatchesHost(files.certificate, advertised->host))
       << files.PathOf(tls::kCertificateFile) << " does not name the advertised host "
       << advertised->host << ", so clients need another server name for this node";
 }
@@ -178,7 +178,7 @@ void NodeSecurity::PublishFaults() {
   add(jwt_set_);
   const tls::TlsFiles& served = client_set_.has_value() ? client_files_ : node_files_;
   for (auto next = dropped_hosts_.begin(); next != dropped_hosts_.end();) {
-    if (clock_.Now() >= next->second || tls::NamesHost(served.certificate, next->first)) {
+    if (clock_.Now() >= next->second || tls::MatchesHost(served.certificate, next->first)) {
       next = dropped_hosts_.erase(next);
       continue;
     }

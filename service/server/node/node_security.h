@@ -95,9 +95,9 @@ class NodeSecurity {
   tls::TlsFiles node_files_ ABSL_GUARDED_BY(mutex_);
   // Empty without --client-tls-dir.
   tls::TlsFiles client_files_ ABSL_GUARDED_BY(mutex_);
-  std::optional<ReloadedSet<tls::TlsFiles>> node_set_ ABSL_GUARDED_BY(mutex_);
-  std::optional<ReloadedSet<tls::TlsFiles>> client_set_ ABSL_GUARDED_BY(mutex_);
-  std::optional<ReloadedSet<std::string>> jwt_set_ ABSL_GUARDED_BY(mutex_);
+  std::optional<FileReloader<tls::TlsFiles>> node_set_ ABSL_GUARDED_BY(mutex_);
+  std::optional<FileReloader<tls::TlsFiles>> client_set_ ABSL_GUARDED_BY(mutex_);
+  std::optional<FileReloader<std::string>> jwt_set_ ABSL_GUARDED_BY(mutex_);
   MonoTime end_sessions_at_ ABSL_GUARDED_BY(mutex_);
   // Hosts that a renewal has dropped, each with the time until which the node reports it.
   std::map<std::string, MonoTime> dropped_hosts_ ABSL_GUARDED_BY(mutex_);

@@ -21,14 +21,14 @@
 namespace quorum::server {
 
 template <typename Content>
-class ReloadedSet {
+class FileReloader {
  public:
   using Read = std::function<absl::StatusOr<Content>()>;
   // Validates the content, and applies it if it is valid.
   using Take = std::function<absl::Status(const Content&)>;
 
   // `name` is for the log.
-  ReloadedSet(std::string name, Read read, Take take)
+  FileReloader(std::string name, Read read, Take take)
       : name_(std::move(name)), read_(std::move(read)), take_(std::move(take)) {}
 
   // The initial load, which is applied without waiting for a second poll.

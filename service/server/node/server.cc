@@ -304,7 +304,7 @@ void Server::Node::MakeShards() {
                                 [this](shard::DiskRoomCall call) {
                                   return shards->PostAll([call] { return shard::ShardCall(call); });
                                 },
-                                [this] { return shards->census().largest_fold; },
+                                [this] { return shards->census().largest_snapshot_bytes; },
                                 [this] { return shards->census().uncompacted; },
                                 [this](uint64_t bytes) { store->SetHeadroom(bytes); }});
 }

@@ -27,7 +27,7 @@ struct ShardPool::Runner {
             shard::ShardSeams{parts.clock, parts.writer, parts.reader, parts.transport, observer,
                               parts.starts, *pulse, *windows, parts.images},
             [this] { loop.WakeInline(); }, meter),
-        taker(CensusTaker::Parts{shard, observer, stats}, config.self, parts.facts_max) {}
+        taker(CensusCollector::Parts{shard, observer, stats}, config.self, parts.facts_max) {}
 
   MonoTime Round() {
     const MonoTime next = shard.RunOnce();
@@ -41,7 +41,7 @@ struct ShardPool::Runner {
   NodeObserver observer;
   LoopThread loop;
   shard::Shard shard;
-  CensusTaker taker;
+  CensusCollector taker;
 };
 
 shard::SnapshotConfig ShareOf(const shard::SnapshotConfig& node, size_t count) {
@@ -149,7 +149,7 @@ Census ShardPool::census() const {
 
 void ShardPool::AskForCensus(MonoTime event) {
   for (const auto& runner : runners_) {
-    if (runner->taker.AskFor(event)) runner->loop.WakeInline();
+    if (runner->taker.RequestRefresh(event)) runner->loop.WakeInline();
   }
 }
 

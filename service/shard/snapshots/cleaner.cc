@@ -165,7 +165,7 @@ bool Cleaner::Compact(const HostedReplica& hosted, std::string* dispute, Steps& 
 
 bool Cleaner::IsFoldDueByTime(const HostedReplica& hosted) {
   const std::optional<CompactionLagBudget> shares =
-      SharesOf(hosted.policy, context_.config.snapshots);
+      LagBudgetOf(hosted.policy, context_.config.snapshots);
   if (!shares.has_value()) {
     unfolded_.erase(hosted.id);
     return false;

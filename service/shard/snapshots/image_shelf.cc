@@ -196,7 +196,7 @@ bool ImageShelf::PeerLacks(PartitionId partition, const ImageId& image,
 void ImageShelf::Sweep(const HostedReplica& hosted) {
   const Duration linger = context_.config.snapshots.linger;
   const std::optional<CompactionLagBudget> shares =
-      SharesOf(hosted.policy, context_.config.snapshots);
+      LagBudgetOf(hosted.policy, context_.config.snapshots);
   std::vector<ImageId> unused;
   // With the time of the last use.
   std::vector<std::pair<MonoTime, ImageId>> spare;

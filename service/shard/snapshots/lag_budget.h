@@ -27,8 +27,8 @@ struct CompactionLagBudget {
 };
 
 // Absent if the policy has no deadline.
-inline std::optional<CompactionLagBudget> SharesOf(const CleanupPolicy& policy,
-                                                   const SnapshotConfig& config) {
+inline std::optional<CompactionLagBudget> LagBudgetOf(const CleanupPolicy& policy,
+                                                      const SnapshotConfig& config) {
   if (!policy.compaction_lag_ms.has_value()) return std::nullopt;
   const Duration lag = std::chrono::milliseconds(*policy.compaction_lag_ms);
   // The minimums keep a short lag usable. Without them, a busy partition would be compacted without

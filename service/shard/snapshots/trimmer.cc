@@ -93,7 +93,7 @@ bool Trimmer::HoldsBack(const HostedReplica& hosted, const Adoption& adopted) {
   const uint64_t bytes = hosted.log.derived.BytesAbove(nullptr);
   const Hold& hold = holds_.try_emplace(hosted.id, Hold{context_.now, bytes}).first->second;
   if (bytes >= hold.bytes + std::max(adopted.image.size, hosted.policy.segment_bytes)) return false;
-  const std::optional<CompactionLagBudget> shares = SharesOf(hosted.policy, config);
+  const std::optional<CompactionLagBudget> shares = LagBudgetOf(hosted.policy, config);
   if (shares.has_value() && hold.since + shares->grace <= context_.now) return false;
   // An image that is being read has no other limit in time, or a long download would never end.
   MonoTime read = shelf_.LastRead(hosted.id, adopted.image.end);

@@ -52,7 +52,7 @@ class Authorizer::AuditTimer : public std::enable_shared_from_this<AuditTimer> {
 
 Authorizer::Authorizer(AuthorizerParts parts)
     : state_(std::move(parts)), audit_timer_(std::make_shared<AuditTimer>(&state_.audit)) {
-  for (const Poller* poller : Poller::All()) rounds_[poller] = std::make_shared<StreamRound>();
+  for (const Poller* poller : Poller::All()) rounds_[poller] = std::make_shared<StreamRechecker>();
   audit_timer_->Run();
 }
 

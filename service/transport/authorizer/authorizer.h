@@ -42,7 +42,7 @@ class Authorizer {
 
   AuthorizerState state_;
   std::list<MethodRules> rules_;
-  std::map<const Poller*, std::shared_ptr<StreamRound>> rounds_;
+  std::map<const Poller*, std::shared_ptr<StreamRechecker>> rounds_;
   const std::shared_ptr<AuditTimer> audit_timer_;
 };
 

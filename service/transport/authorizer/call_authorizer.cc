@@ -132,10 +132,10 @@ std::optional<CallError> CallAuthorizer::Check() {
   if (credential_.kind == Credential::Kind::kBearer) jwts_ = authorizer_.Jwts();
   rate_.reset();
   if (auto error = CheckIdentity()) return error;
-  const bool metered = table_ != nullptr && comes_in_here() && rules_.rights().metered;
+  const bool metered = table_ != nullptr && is_entry_node() && rules_.rights().metered;
   if (const access::Quota* quota = metered ? table_->QuotaOf(principal_) : nullptr) {
     rate_ = meter() == Meter::kReads ? quota->read_bytes_per_second : quota->write_bytes_per_second;
-    if (!rules_.rights().rated) rate_.reset();
+    if (!rules_.rights().rate_limited) rate_.reset();
     calls_max_ = quota->calls_max;
   }
   const Right right = rules_.rights().right;
@@ -153,7 +153,7 @@ std::optional<CallError> CallAuthorizer::CheckIdentity() {
   absl::StatusOr<access::Identity> identity =
       credential_.Identify(table_.get(), jwts_.get(), now_ms);
   if (identity.ok() && !admitted_) principal_ = identity->principal;
-  if (identity.ok() && identity->principal == principal_ && !unnamed_) {
+  if (identity.ok() && identity->principal == principal_ && !unauthenticated_) {
     // A forwarded token keeps its expiry while there is no table.
     if (table_ != nullptr || identity->expires_ms.has_value()) expires_ms_ = identity->expires_ms;
     if (now_ms < expires_ms_.value_or(INT64_MAX)) return std::nullopt;
@@ -164,12 +164,12 @@ std::optional<CallError> CallAuthorizer::CheckIdentity() {
         .With("principal", principal_)
         .Refused();
   }
-  unnamed_ = unnamed_ || !admitted_;
+  unauthenticated_ = unauthenticated_ || !admitted_;
   if (credential_.kind == Credential::Kind::kFaulty) {
     authorizer_.refused_credentials.Note(credential_.text, authorizer_.clock.Now());
   }
   if (absl::IsUnavailable(identity.status())) return Postpone();
-  if (identity.ok() && unnamed_) {
+  if (identity.ok() && unauthenticated_) {
     waived_ = true;
     return std::nullopt;
   }
@@ -213,7 +213,7 @@ std::optional<CallError> CallAuthorizer::Deny(const CallError& error, const Need
                                               bool may_waive, const std::string& reason) {
   if (may_waive && std::exchange(waived_, true)) return std::nullopt;
   // The node that has forwarded the call has logged it.
-  if (may_waive && !comes_in_here()) return std::nullopt;
+  if (may_waive && !is_entry_node()) return std::nullopt;
   const Decision decision = may_waive ? Decision::kWouldDeny : Decision::kDeny;
   authorizer_.Count(decision);
   counted_ = true;
@@ -241,7 +241,7 @@ void CallAuthorizer::NoteRequest(size_t bytes) {
   Charge(cost);
 }
 
-std::optional<CallError> CallAuthorizer::Judge(google::protobuf::Message* request) {
+std::optional<CallError> CallAuthorizer::Authorize(google::protobuf::Message* request) {
   MutexLock lock(&mutex_);
   denied_.clear();
   if (auto error = CheckSenders(*request)) return error;
@@ -254,7 +254,7 @@ std::optional<CallError> CallAuthorizer::Judge(google::protobuf::Message* reques
     if (auto error = JudgeWhole(*request)) return error;
   }
   const bool is_piece = requests_ > 1 && !rules_.streams_responses();
-  if (!counted_ && !is_piece && comes_in_here()) authorizer_.Count(Decision::kAllow);
+  if (!counted_ && !is_piece && is_entry_node()) authorizer_.Count(Decision::kAllow);
   NoteRequestInLine(*request);
   return std::nullopt;
 }
@@ -268,7 +268,7 @@ void CallAuthorizer::NoteRequestInLine(const google::protobuf::Message& request)
 }
 
 std::optional<CallError> CallAuthorizer::CheckSenders(const google::protobuf::Message& request) {
-  const std::optional<tls::NodeRight>& right = call_.origin().node;
+  const std::optional<tls::AllowedNodeIds>& right = call_.origin().node;
   if (!right.has_value() || right->every_node) return std::nullopt;
   for (const int32_t sender : rules_.SendersOf(request)) {
     if (right->Fits(NodeId(sender))) continue;
@@ -307,7 +307,7 @@ void CallAuthorizer::JudgeEntries(google::protobuf::Message* request) {
 }
 
 // The table is that of the last check, which an open stream repeats whenever the grants change.
-std::optional<CallError> CallAuthorizer::JudgeTopic(const std::string& topic) {
+std::optional<CallError> CallAuthorizer::AuthorizeTopic(const std::string& topic) {
   MutexLock lock(&mutex_);
   return CheckNeed({rules_.rights().right, topic});
 }
@@ -319,9 +319,9 @@ void CallAuthorizer::AddDenials(google::protobuf::Message* response) const {
   }
 }
 
-bool CallAuthorizer::Sees(absl::string_view topic) const {
+bool CallAuthorizer::CanSee(absl::string_view topic) const {
   MutexLock lock(&mutex_);
-  return is_node() || MayWaive() || (table_ != nullptr && table_->Shows(principal_, topic));
+  return is_node() || MayWaive() || (table_ != nullptr && table_->MayDescribe(principal_, topic));
 }
 
 void CallAuthorizer::Describe(v1::DescribeCallerResponse* response) const {
@@ -360,7 +360,7 @@ void CallAuthorizer::Describe(v1::DescribeCallerResponse* response) const {
 
 // All open calls are counted, so that a quota that is set later knows of them.
 std::optional<CallError> CallAuthorizer::OpenQuota() {
-  if (is_node() || !comes_in_here() || !rules_.rights().metered) return std::nullopt;
+  if (is_node() || !is_entry_node() || !rules_.rights().metered) return std::nullopt;
   if (auto error = CheckDebt()) return error;
   is_open_in_ledger_ = authorizer_.quotas.Open(principal_, calls_max_, authorizer_.clock.Now());
   if (is_open_in_ledger_) return std::nullopt;
@@ -418,7 +418,7 @@ void CallAuthorizer::NoteResponse(size_t bytes) {
 }
 
 void CallAuthorizer::NoteNeed(const Need& need) {
-  if (!comes_in_here() || has_written_) return;
+  if (!is_entry_node() || has_written_) return;
   if (!line_.has_value()) {
     if (!uses_node_certificate() && !(rules_.rights().audited && IsWorthAnAuditLine(need))) return;
     line_ = EntryOf(Decision::kAllow, "");

@@ -3,7 +3,7 @@
 //
 //   Admit      the headers have come: who calls, and does the caller hold the right on any topic?
 //   Recheck    a request has come, or a stream is open: does all that still hold?
-//   Judge      the request is parsed: does the caller hold the right on each of its topics?
+//   Authorize  the request is parsed: does the caller hold the right on each of its topics?
 //   End        the audit line gets its outcome.
 //
 // Under --access=audit a denial is *waived*: it is logged as `would_deny`, and the request goes on
@@ -54,18 +54,18 @@ class CallAuthorizer final : public Caller {
   // Idempotent. `response` is the last message of the call, if it ends with one.
   void End(const grpc::Status& status, const grpc::ByteBuffer* response = nullptr);
 
-  // A node's own RPC to another node. It needs only Admit and Judge.
+  // A node's own RPC to another node. It needs only Admit and Authorize.
   bool is_between_nodes() const { return is_node() && !uses_node_certificate(); }
   const MethodRules& rules() const { return rules_; }
 
   const std::string& principal() const override { return principal_; }
   bool is_node() const override { return credential_.is_node(); }
-  bool Sees(absl::string_view topic) const override;
-  std::optional<CallError> JudgeTopic(const std::string& topic) override;
+  bool CanSee(absl::string_view topic) const override;
+  std::optional<CallError> AuthorizeTopic(const std::string& topic) override;
   void Describe(v1::DescribeCallerResponse* response) const override;
   void NoteScanned(uint64_t bytes) override;
   void NoteRequest(size_t bytes) override;
-  std::optional<CallError> Judge(google::protobuf::Message* request) override;
+  std::optional<CallError> Authorize(google::protobuf::Message* request) override;
   void AddDenials(google::protobuf::Message* response) const override;
 
  private:
@@ -74,7 +74,7 @@ class CallAuthorizer final : public Caller {
   }
   // The client called this node directly, so this node counts and logs the call and enforces
   // quotas.
-  bool comes_in_here() const {
+  bool is_entry_node() const {
     return credential_.kind != Credential::Kind::kForwarded && !is_between_nodes();
   }
   bool MayWaive() const;
@@ -129,7 +129,7 @@ class CallAuthorizer final : public Caller {
   std::optional<int64_t> expires_ms_ ABSL_GUARDED_BY(mutex_);
   bool admitted_ ABSL_GUARDED_BY(mutex_) = false;
   // The caller could not be authenticated at the start, which only --access=audit lets pass.
-  bool unnamed_ ABSL_GUARDED_BY(mutex_) = false;
+  bool unauthenticated_ ABSL_GUARDED_BY(mutex_) = false;
   // No check applies to the present request any more.
   bool waived_ ABSL_GUARDED_BY(mutex_) = false;
   // The present request has been counted as denied.

@@ -16,7 +16,7 @@ constexpr char kAuthorizationHeader[] = "authorization";
 
 Credential OnPeerPort(const ServerCall& call, const SecurityConfig& config) {
   const CallOrigin& origin = call.origin();
-  if (origin.tls ? !origin.node.has_value() : !config.TakesPlaintextOfNodes()) {
+  if (origin.tls ? !origin.node.has_value() : !config.AcceptsPlaintextFromNodes()) {
     return {Kind::kNotANode,
             "this is the port for nodes, and the caller has no certificate with a name of "
             "--peer-names: clients must call the port of --listen-address"};
@@ -33,7 +33,8 @@ Credential OnPeerPort(const ServerCall& call, const SecurityConfig& config) {
 Credential OnClientPort(const ServerCall& call, const SecurityConfig& config, Right right) {
   const CallOrigin& origin = call.origin();
   if (call.Header(kPrincipalHeader).has_value()) return {Kind::kWrongPort};
-  if (!origin.tls && right == Right::kNode && config.TakesPlaintextOfNodes()) return {Kind::kNode};
+  if (!origin.tls && right == Right::kNode && config.AcceptsPlaintextFromNodes())
+    return {Kind::kNode};
   if (const std::optional<absl::string_view> bearer = call.Header(kAuthorizationHeader)) {
     if (!origin.tls) {
       return {

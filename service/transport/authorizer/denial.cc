@@ -64,7 +64,7 @@ std::string ExplainLack(const Need& need) {
 bool Meets(const access::Table& table, const std::string& principal, const Need& need) {
   if (need.right == Right::kNothing) return true;
   if (need.right == Right::kAnyGrant || need.right == Right::kDescribe) {
-    return need.topic.has_value() ? table.Shows(principal, *need.topic)
+    return need.topic.has_value() ? table.MayDescribe(principal, *need.topic)
                                   : table.HasAnyGrant(principal);
   }
   const std::optional<Role> role = LeastRole(need);

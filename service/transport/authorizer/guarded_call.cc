@@ -2,14 +2,14 @@
 
 namespace quorum::transport {
 
-void StreamRound::Add(GuardedCall* stream) {
+void StreamRechecker::Add(GuardedCall* stream) {
   streams_.insert(stream);
   Schedule();
 }
 
-void StreamRound::Schedule() {
+void StreamRechecker::Schedule() {
   if (streams_.empty() || std::exchange(scheduled_, true)) return;
-  Poller::Near().RunAfter(kStreamRoundPause, [self = shared_from_this()] {
+  Poller::Near().RunAfter(kStreamRecheckInterval, [self = shared_from_this()] {
     self->scheduled_ = false;
     // A stream is removed in an event of its own, so the set does not change meanwhile.
     for (GuardedCall* stream : self->streams_) stream->Review();
@@ -18,7 +18,7 @@ void StreamRound::Schedule() {
 }
 
 GuardedCall::GuardedCall(ServerCall& call, const std::shared_ptr<CallAuthorizer>& caller,
-                         const Clock& clock, StreamRound* round)
+                         const Clock& clock, StreamRechecker* round)
     : Reactor(call), call_(call), judged_(*caller), clock_(clock), round_(round) {
   set_caller(caller);
   if (round_ != nullptr) round_->Add(this);

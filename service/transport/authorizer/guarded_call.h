@@ -39,12 +39,12 @@ namespace quorum::transport {
 
 // How often open streams are rechecked. A token bucket holds one second of quota, so this
 // granularity costs a throttled stream no throughput.
-inline constexpr Duration kStreamRoundPause = std::chrono::milliseconds(200);
+inline constexpr Duration kStreamRecheckInterval = std::chrono::milliseconds(200);
 
 class GuardedCall;
 
 // Rechecks the open streams of one poller (gRPC completion-queue thread). Thread: that poller.
-class StreamRound : public std::enable_shared_from_this<StreamRound> {
+class StreamRechecker : public std::enable_shared_from_this<StreamRechecker> {
  public:
   void Add(GuardedCall* stream);
   void Remove(GuardedCall* stream) { streams_.erase(stream); }
@@ -60,7 +60,7 @@ class GuardedCall final : public ServerCall, private Reactor {
  public:
   // On the call's poller. `caller` has passed Admit. `round` is null for a unary call.
   GuardedCall(ServerCall& call, const std::shared_ptr<CallAuthorizer>& caller, const Clock& clock,
-              StreamRound* round);
+              StreamRechecker* round);
 
   // Interrupts the stream if it has lost its permission, and resumes it if its throttling is over.
   void Review();
@@ -114,7 +114,7 @@ class GuardedCall final : public ServerCall, private Reactor {
   ServerCall& call_;
   CallAuthorizer& judged_;
   const Clock& clock_;
-  StreamRound* const round_;
+  StreamRechecker* const round_;
   Poller& poller_ = Poller::Near();
   // Only the poller uses these two.
   Reactor* handler_ = nullptr;

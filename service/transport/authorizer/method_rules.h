@@ -62,7 +62,8 @@ class MethodRules {
   // For a request that is not a batch.
   std::vector<Need> NeedsOf(const google::protobuf::Message& request) const;
 
-  // Clears the entries of a batch that `allows` refuses, as Caller::Judge says, and returns them.
+  // Clears the entries of a batch that `allows` refuses, as Caller::Authorize says, and returns
+  // them.
   std::vector<DeniedEntry> ClearDenied(google::protobuf::Message* request,
                                        const std::function<bool(const Need&)>& allows) const;
   // Writes `error` into the entry's response, and restores what was cleared.

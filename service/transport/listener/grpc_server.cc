@@ -113,7 +113,7 @@ bool GrpcServer::ServeSecured(const SecuredPort& secured, ConnectionAges* ages,
       grpc_version::ServerTls{[&certificates] { return certificates.files(); },
                               !for_clients || config.client_certificates_required})};
   accepting.take_tls = [this](int listener, int socket) { tls_intake_->Take(listener, socket); };
-  if (for_clients ? config.TakesPlaintextOfClients() : config.TakesPlaintextOfNodes()) {
+  if (for_clients ? config.AcceptsPlaintextFromClients() : config.AcceptsPlaintextFromNodes()) {
     served.intakes.push_back(&plaintext_intake_.emplace());
     accepting.take_plaintext = [this](int listener, int socket) {
       plaintext_intake_->Take(listener, socket);

@@ -43,7 +43,7 @@ std::vector<MarginAnswers::Probe> MarginAnswers::Begin(const std::set<NodeId>& n
     }
   }
   std::sort(in_turn.begin(), in_turn.end());
-  in_turn.resize(std::min(in_turn.size(), kTurns));
+  in_turn.resize(std::min(in_turn.size(), kRoundRobinProbes));
   for (const auto& [asked_at, node] : in_turn) probes.push_back({node, false});
   for (const Probe& probe : probes) {
     Answer& answer = answers_[probe.node];

@@ -38,7 +38,7 @@ class MarginAnswers {
   // An older answer does not count, because voters may have been lost since.
   static constexpr Duration kAnswerAgeMax = std::chrono::seconds(5);
   // How many of the round-robin nodes are probed at a time.
-  static constexpr size_t kTurns = 32;
+  static constexpr size_t kRoundRobinProbes = 32;
   // How many responses PeerReach covers. One is late if it took kLateBy longer than the fastest,
   // which is TCP's minimum retransmission timeout.
   static constexpr size_t kTimedAnswers = 20;

@@ -12,12 +12,12 @@ void VoterMargin::Count(const std::vector<std::pair<NodeId, raft::Soundness>>& v
   VoterCount count{voters.size(), assignment.size()};
   for (const auto& [id, soundness] : voters) {
     if (soundness == raft::Soundness::kSound) ++count.sound;
-    if (raft::IsWeak(soundness)) ++count.weak;
+    if (raft::IsDegraded(soundness)) ++count.weak;
   }
-  if (count.IsShortOfVoters()) ++short_of_voters;
-  if (count.IsAtLastMajority()) ++at_last_majority;
+  if (count.IsUnderReplicated()) ++short_of_voters;
+  if (count.HasNoSpareVoter()) ++at_last_majority;
   for (const auto& [id, soundness] : voters) {
-    if (!raft::IsWeak(soundness) || count.sound < count.majority()) continue;
+    if (!raft::IsDegraded(soundness) || count.sound < count.majority()) continue;
     ++nodes[id].weak;
     nodes[id].weakness = soundness;
   }
@@ -28,11 +28,11 @@ void VoterMargin::Count(const std::vector<std::pair<NodeId, raft::Soundness>>& v
   // A node that a small partition is leaving must not stop yet, because it may not come back.
   const bool moves = !assignment.empty() && concerned.size() > assignment.size();
   const bool misses_voter = count.sound + count.weak < count.whole();
-  const bool needs_sound = count.IsShortOfVoters() || moves;
+  const bool needs_sound = count.IsUnderReplicated() || moves;
   const bool needs_weak = count.NeedsVoter(/*is_weak=*/true) && (misses_voter || moves);
   for (const auto& [id, soundness] : voters) {
     if (raft::IsMissing(soundness)) continue;
-    if (raft::IsWeak(soundness) ? needs_weak : needs_sound) ++nodes[id].live;
+    if (raft::IsDegraded(soundness) ? needs_weak : needs_sound) ++nodes[id].live;
   }
   if (!needs_weak || !misses_voter) return;
   for (const NodeId& id : concerned) ++nodes[id].assigned;

@@ -87,7 +87,7 @@ void CoreCall::OnArrived(bool ok) {
 }
 
 void CoreCall::ReadOrigin(Port port, const tls::PeerNames& peer_names) {
-  grpc_version::ConnectionFacts facts = grpc_version::FactsOfConnection(call_);
+  grpc_version::ConnectionTlsInfo facts = grpc_version::GetConnectionTlsInfo(call_);
   origin_.port = port;
   origin_.tls = facts.tls;
   origin_.certificate = std::move(facts.certificate);

@@ -43,7 +43,7 @@ class GrpcPeers::Channel final : public PeerChannel {
                                         absl::string_view principal) override {
     auto stream = std::make_shared<GrpcStream>(peers_.calls_, route_->channel, path);
     stream->context().AddMetadata(kFoundingHeader, FoundingTextOf(peers_.founding_));
-    NamePrincipal(principal, &stream->context());
+    AddPrincipalHeader(principal, &stream->context());
     return stream;
   }
 

@@ -25,7 +25,7 @@ std::shared_ptr<const PeerTls>* CurrentPeerTls() {
 }
 
 absl::Status CheckCallee(const tls::PeerNames& wanted, NodeId callee, const tls::Names& names) {
-  const std::optional<tls::NodeRight> right = wanted.Match(names);
+  const std::optional<tls::AllowedNodeIds> right = wanted.Match(names);
   if (!right.has_value()) {
     return absl::UnauthenticatedError("the server's certificate has no name of --peer-names");
   }

@@ -19,7 +19,7 @@ inline constexpr char kPrincipalHeader[] = "quorum-principal";
 
 // `principal` is empty for the node's own call. Without TLS such a call gets no header, because a
 // node in --tls-mode=accept still calls the client ports of the others.
-inline void NamePrincipal(absl::string_view principal, grpc::ClientContext* context) {
+inline void AddPrincipalHeader(absl::string_view principal, grpc::ClientContext* context) {
   if (!principal.empty()) return context->AddMetadata(kPrincipalHeader, std::string(principal));
   if (DialsPeersWithTls()) context->AddMetadata(kPrincipalHeader, access::kNode);
 }

@@ -123,7 +123,7 @@ class StreamPool::Pool : public std::enable_shared_from_this<Pool> {
     }
     const auto opened = std::make_shared<PooledStream>(
         std::make_shared<GrpcStream>(call->calls, channel_, path_ + "Stream"));
-    NamePrincipal({}, &opened->stream().context());
+    AddPrincipalHeader({}, &opened->stream().context());
     if (!opened->Start() || !StartOn(opened, call)) return call->done(ShuttingDownStatus(), {}, "");
     // After the first call, so that it gets the status if the stream fails at once.
     opened->stream().WatchEnd();

@@ -38,7 +38,7 @@ void StartUnaryBytes(OutstandingCalls& calls, const std::shared_ptr<grpc::Channe
                      const std::shared_ptr<grpc::ClientContext>& context,
                      absl::string_view principal) {
   if (channel == nullptr) return done({NoAddressStatus()});
-  NamePrincipal(principal, context.get());
+  AddPrincipalHeader(principal, context.get());
   context->set_deadline(gpr_time_from_nanos(timeout.count(), GPR_TIMESPAN));
   std::shared_ptr<void> outstanding = calls.Add([context] { context->TryCancel(); });
   if (outstanding == nullptr) return done({ShuttingDownStatus()});

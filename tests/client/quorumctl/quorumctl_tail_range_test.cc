@@ -296,7 +296,7 @@ TEST(TailCutTest, ShowsALaterSnapshotWhole) {
     event.records[1].offset = Offset(7);
     return event;
   };
-  TailCut cut(std::nullopt);
+  TailRangeFilter cut(std::nullopt);
   cut.SkipInSnapshot(Offset(7));
   EXPECT_FALSE(cut.Take(TailReset{true, Offset(10)}));
   TailRecords first = records();

@@ -29,7 +29,7 @@ Table TableOfGrants(std::set<AclEntry> grants) {
 TEST(TableTest, AnEmptyTableAllowsOnlyNodes) {
   const Table table;
   EXPECT_FALSE(table.HasAnyGrant(kAnonymous));
-  EXPECT_FALSE(table.Shows("cn:node", "a"));
+  EXPECT_FALSE(table.MayDescribe("cn:node", "a"));
   EXPECT_TRUE(table.HasAnyGrant(kNode));
   EXPECT_TRUE(table.HasAnywhere(kNode, Role::kAdmin));
   EXPECT_TRUE(table.Allows(kNode, Role::kRead, "__metadata"));
@@ -42,8 +42,8 @@ TEST(TableTest, OnlyAnAdministratorReadsTheCatalog) {
                                      {"cn:admin", Role::kAdmin}});
   EXPECT_TRUE(table.Allows("cn:all", Role::kRead, "_a"));
   EXPECT_FALSE(table.Allows("cn:all", Role::kRead, "__metadata"));
-  EXPECT_FALSE(table.Shows("cn:all", "__metadata"));
-  EXPECT_TRUE(table.Shows("cn:operator", "__metadata"));
+  EXPECT_FALSE(table.MayDescribe("cn:all", "__metadata"));
+  EXPECT_TRUE(table.MayDescribe("cn:operator", "__metadata"));
   EXPECT_FALSE(table.Allows("cn:operator", Role::kRead, "a"));
   EXPECT_TRUE(table.Allows("cn:admin", Role::kRead, "__metadata"));
 }
@@ -88,7 +88,7 @@ void CompareWithSearch(const Table& table, const std::string& principal, const s
     EXPECT_EQ(table.HasAnywhere(principal, role), anywhere);
     EXPECT_EQ(table.Allows(principal, role, topic), here) << principal << " " << topic;
   }
-  EXPECT_EQ(table.Shows(principal, topic), shows);
+  EXPECT_EQ(table.MayDescribe(principal, topic), shows);
 }
 
 TEST(TableTest, AnswersAsASearchOfAllGrantsWould) {

@@ -48,15 +48,15 @@ class NamedCaller final : public Caller {
 
   const std::string& principal() const override { return name_; }
   bool is_node() const override { return false; }
-  bool Sees(absl::string_view /*topic*/) const override { return true; }
-  std::optional<CallError> JudgeTopic(const std::string& topic) override {
+  bool CanSee(absl::string_view /*topic*/) const override { return true; }
+  std::optional<CallError> AuthorizeTopic(const std::string& topic) override {
     if (denied_.count(topic) == 0) return std::nullopt;
     return CallError(v1::ERROR_REASON_ACCESS_DENIED, "the test says so");
   }
   void Describe(v1::DescribeCallerResponse* /*response*/) const override {}
   void NoteScanned(uint64_t /*bytes*/) override {}
   void NoteRequest(size_t /*bytes*/) override {}
-  std::optional<CallError> Judge(google::protobuf::Message* /*request*/) override {
+  std::optional<CallError> Authorize(google::protobuf::Message* /*request*/) override {
     return std::nullopt;
   }
   void AddDenials(google::protobuf::Message* /*response*/) const override {}

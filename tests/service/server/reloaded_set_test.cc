@@ -21,12 +21,12 @@ class ReloadedSetTest : public testing::Test {
   absl::StatusOr<std::string> on_disk_ = "first ";
   bool refuses_ = false;
   std::string taken_;
-  ReloadedSet<std::string> set_{"files", [this] { return on_disk_; },
-                                [this](const std::string& content) {
-                                  if (refuses_) return absl::InvalidArgumentError("refused");
-                                  taken_ += content;
-                                  return absl::OkStatus();
-                                }};
+  FileReloader<std::string> set_{"files", [this] { return on_disk_; },
+                                 [this](const std::string& content) {
+                                   if (refuses_) return absl::InvalidArgumentError("refused");
+                                   taken_ += content;
+                                   return absl::OkStatus();
+                                 }};
 };
 
 TEST_F(ReloadedSetTest, AContentCountsOnceWhenItWasReadTwice) {

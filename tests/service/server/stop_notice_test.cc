@@ -17,11 +17,11 @@ TEST(StopNoticeTest, ShowsAtOnce_LapsesUnlessRepeated_AndStaysWhileTheNodeStops)
   EXPECT_TRUE(said.at("no-stop-begun"));
   notice.Refresh(start, false);
   notice.Set(StopNotice::Stage::kBegun);
-  notice.Refresh(start + StopNotice::kLife, false);
+  notice.Refresh(start + StopNotice::kTtl, false);
   EXPECT_FALSE(said.at("no-stop-begun"));
-  notice.Refresh(start + 2 * StopNotice::kLife, false);
+  notice.Refresh(start + 2 * StopNotice::kTtl, false);
   EXPECT_TRUE(said.at("no-stop-wanted") && said.at("no-stop-begun"));
-  notice.Refresh(start + 3 * StopNotice::kLife, true);
+  notice.Refresh(start + 3 * StopNotice::kTtl, true);
   notice.Set(StopNotice::Stage::kNone);
   EXPECT_FALSE(said.at("no-stop-begun"));
 }
@@ -31,22 +31,22 @@ TEST(StopNoticeTest, AnOpenNoticeIsNotAuthorized_AndWithdrawsNone) {
   std::map<std::string, bool> said;
   StopNotice notice([&said](const std::string& name, bool serving) { said[name] = serving; });
   const MonoTime start;
-  notice.AddOpen(Stage::kBegun);
+  notice.AddUnauthorized(Stage::kBegun);
   notice.Refresh(start, false);
-  notice.AddOpen(Stage::kWanted);
-  notice.AddOpen(Stage::kNone);
+  notice.AddUnauthorized(Stage::kWanted);
+  notice.AddUnauthorized(Stage::kNone);
   EXPECT_FALSE(said.at("no-stop-begun"));
   EXPECT_TRUE(said.at("no-stop-authorized"));
-  notice.Refresh(start + StopNotice::kLife, false);
+  notice.Refresh(start + StopNotice::kTtl, false);
   EXPECT_TRUE(said.at("no-stop-begun"));
   EXPECT_FALSE(said.at("no-stop-wanted"));
   notice.Set(Stage::kBegun);
-  notice.AddOpen(Stage::kNone);
-  notice.AddOpen(Stage::kWanted);
+  notice.AddUnauthorized(Stage::kNone);
+  notice.AddUnauthorized(Stage::kWanted);
   EXPECT_FALSE(said.at("no-stop-begun") || said.at("no-stop-authorized"));
   notice.Set(Stage::kNone);
   EXPECT_TRUE(said.at("no-stop-wanted") && said.at("no-stop-authorized"));
-  notice.Refresh(start + StopNotice::kLife, true);
+  notice.Refresh(start + StopNotice::kTtl, true);
   EXPECT_FALSE(said.at("no-stop-authorized"));
 }
 

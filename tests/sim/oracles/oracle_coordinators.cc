@@ -122,7 +122,7 @@ void CoordinatorOracle::On(Term& term, const lead::StreamGone& gone) {
 void CoordinatorOracle::On(Term& term, const lead::RoundEnded& ended) {
   // An answer that was lost before the healing can stall a fetch session for seconds (ADR 0011).
   const bool slow = std::exchange(term.round_slow_at, WorldTime::max()) < Now();
-  if (slow || !ended.proved) Disturb(Now());
+  if (slow || !ended.confirmed) Disturb(Now());
 }
 
 void CoordinatorOracle::On(Term& term, const lead::BindingsReported& reported) {

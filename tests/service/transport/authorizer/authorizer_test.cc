@@ -102,7 +102,7 @@ class AuthorizerTest : public testing::Test {
     v1::TailRequest request;
     request.set_topic("orders");
     EXPECT_FALSE(tail->Admit().has_value());
-    EXPECT_FALSE(tail->Judge(&request).has_value());
+    EXPECT_FALSE(tail->Authorize(&request).has_value());
     return tail;
   }
 
@@ -169,7 +169,7 @@ TEST_F(AuthorizerTest, AServiceWithoutTheAuthorizerServesNoCallOverTls) {
 }
 
 TEST_F(AuthorizerTest, AStreamEndsInTheFirstRoundAfterARevocation) {
-  EXPECT_LE(kStreamRoundPause, milliseconds(500));
+  EXPECT_LE(kStreamRecheckInterval, milliseconds(500));
   const auto tail = OpenTail();
   Publish();
   EXPECT_FALSE(tail->RecheckStream().has_value());
@@ -311,7 +311,7 @@ TEST_F(AuthorizerTest, ABatchHasTheOutcomeOfItsFirstFailedEntry) {
       partitions { partition: 0 before_offset: 1 }
       partitions { partition: 1 before_offset: 9 } })");
   ASSERT_FALSE(trim.Admit().has_value());
-  ASSERT_FALSE(trim.Judge(&request).has_value());
+  ASSERT_FALSE(trim.Authorize(&request).has_value());
   auto response = MessageOfText<v1::TrimTopicResponse>(R"(topics { topic: "orders"
       partitions { partition: 0 earliest_offset: 1 } partitions { partition: 1 } })");
   *response.mutable_topics(0)->mutable_partitions(1)->mutable_error() =

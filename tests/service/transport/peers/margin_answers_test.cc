@@ -70,9 +70,9 @@ TEST_F(MarginAnswersTest, AnswersAreLateIfTheyTakeARetransmissionLongerThanTheFa
 TEST_F(MarginAnswersTest, PartnersAreAskedEachTimeAndAllOthersInTurn) {
   EXPECT_EQ(Round(), nodes_);
   std::set<NodeId> all;
-  for (size_t round = 0; round <= nodes_.size() / MarginAnswers::kTurns; ++round) {
+  for (size_t round = 0; round <= nodes_.size() / MarginAnswers::kRoundRobinProbes; ++round) {
     const std::set<NodeId> asked = Round();
-    EXPECT_EQ(asked.size(), partners_.size() + MarginAnswers::kTurns);
+    EXPECT_EQ(asked.size(), partners_.size() + MarginAnswers::kRoundRobinProbes);
     all.insert(asked.begin(), asked.end());
     const MarginAnswers::Heard heard = answers_.Collect(nodes_, now_);
     EXPECT_TRUE(heard.complete);
@@ -93,14 +93,14 @@ TEST_F(MarginAnswersTest, ANodeThatIsSilentOrReportsSomethingIsAskedUntilThatEnd
   short_of_voters_.clear();
   Round();
   EXPECT_EQ(answers_.Collect(nodes_, now_).reports.at(NodeId(600)).margin.short_of_voters, 0u);
-  EXPECT_EQ(Round().size(), partners_.size() + MarginAnswers::kTurns);
+  EXPECT_EQ(Round().size(), partners_.size() + MarginAnswers::kRoundRobinProbes);
 }
 
 TEST_F(MarginAnswersTest, AllNodesAreAskedWhoseCountsAreTooOld) {
   Round();
   wanted_as_of_ = now_ + Duration(1);
   EXPECT_EQ(Round(), nodes_);
-  EXPECT_EQ(Round().size(), partners_.size() + MarginAnswers::kTurns);
+  EXPECT_EQ(Round().size(), partners_.size() + MarginAnswers::kRoundRobinProbes);
 }
 
 TEST_F(MarginAnswersTest, AnAnswerToANodeNamesOnlyThatNodeAndTheFailures) {
