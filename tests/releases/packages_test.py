@@ -205,8 +205,12 @@ class Examples:
         page = self.folder / "docs/clients/python.md"
         # Version 0.2.0 had one page for all languages.
         section = (page if page.exists() else self.folder / "docs/clients.md").read_text()
-        plain, with_asyncio, test, controller, election = re.findall(
+        # The counter is there since version 0.4.0.
+        plain, with_asyncio, *counters, test, controller, election = re.findall(
             r"(?s)```python\n(.*?)```", section.replace("127.0.0.1:7101", self.nodes))
+        for counter in counters:
+            self.addCleanup(self.output, QUORUMCTL, "topic", "delete", "settings")
+            self.assertEqual(self.output(PYTHON, "-Bc", counter), "b'1'\n")
         self.assertEqual(self.output(PYTHON, "-Bc", plain), "b'order-7' b'paid'\nb'paid'\n")
         self.assertEqual(self.output(PYTHON, "-Bc", with_asyncio), "b'running'\n")
         self.addCleanup(self.output, QUORUMCTL, "topic", "delete", "jobs")
