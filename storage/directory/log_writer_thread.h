@@ -114,8 +114,8 @@ class LogWriterThread : public LogWriter {
   void Submit(WriteSet set, std::function<void()> on_durable) override;
   void SetErasure(const ErasureRule& rule) override;
 
-  // The engine calls this after each fsync. If the calling thread is a writer inside a write, the
-  // watchdog times the next fsync from now. Fsyncs of other threads do not count, because they
+  // The engine calls this before and after each fsync. If the calling thread is a writer inside a
+  // write, the watchdog's timer restarts. Fsyncs of other threads do not count, because they
   // would hide a hung WAL.
   static void NoteFsync();
 

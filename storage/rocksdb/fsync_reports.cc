@@ -14,20 +14,23 @@ using rocksdb::IODebugContext;
 using rocksdb::IOOptions;
 using rocksdb::IOStatus;
 
-IOStatus Reported(IOStatus fsync) {
-  LogWriterThread::NoteFsync();
-  return fsync;
-}
+// Reports the start of an fsync, and its end.
+struct FsyncReport {
+  FsyncReport() { LogWriterThread::NoteFsync(); }
+  ~FsyncReport() { LogWriterThread::NoteFsync(); }
+};
 
 class ReportingFile : public rocksdb::FSWritableFileOwnerWrapper {
  public:
   using FSWritableFileOwnerWrapper::FSWritableFileOwnerWrapper;
 
   IOStatus Sync(const IOOptions& options, IODebugContext* debug) override {
-    return Reported(target()->Sync(options, debug));
+    const FsyncReport report;
+    return target()->Sync(options, debug);
   }
   IOStatus Fsync(const IOOptions& options, IODebugContext* debug) override {
-    return Reported(target()->Fsync(options, debug));
+    const FsyncReport report;
+    return target()->Fsync(options, debug);
   }
 };
 
@@ -37,7 +40,8 @@ class ReportingDirectory : public rocksdb::FSDirectoryWrapper {
 
   IOStatus FsyncWithDirOptions(const IOOptions& options, IODebugContext* debug,
                                const rocksdb::DirFsyncOptions& reason) override {
-    return Reported(FSDirectoryWrapper::FsyncWithDirOptions(options, debug, reason));
+    const FsyncReport report;
+    return FSDirectoryWrapper::FsyncWithDirOptions(options, debug, reason);
   }
 };
 

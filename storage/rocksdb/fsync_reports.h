@@ -1,5 +1,6 @@
-// Reports each fsync of the database to the log writer's watchdog. One write can take several: a
-// WAL switch fsyncs both WALs, the directory and the MANIFEST.
+// Reports the start and the end of each fsync of the database to the log writer's watchdog, which
+// detects a hung disk. At a WAL switch one write fsyncs both WALs, the directory and the manifest.
+// It may also wait for two fsyncs of a flush. The watchdog times each fsync and each wait alone.
 //
 // Thread: any.
 

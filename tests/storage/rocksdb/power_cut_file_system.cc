@@ -215,6 +215,10 @@ void PowerCutFileSystem::SetObserverBefore(std::function<void()> observer) {
   observer_before_ = std::move(observer);
 }
 
+void PowerCutFileSystem::SetWriteObserver(std::function<void()> observer) {
+  write_observer_ = std::move(observer);
+}
+
 void PowerCutFileSystem::BeforeSync(const std::string& path) {
   if (observer_before_) observer_before_();
   if (!EndsWith(path, ".log")) return;
@@ -223,6 +227,7 @@ void PowerCutFileSystem::BeforeSync(const std::string& path) {
 }
 
 void PowerCutFileSystem::CountWrite(const std::string& path, absl::string_view bytes) {
+  if (write_observer_) write_observer_();
   MutexLock lock(&mutex_);
   File& file = FileAt(path);
   file.written.append(bytes.data(), bytes.size());

@@ -52,6 +52,8 @@ class PowerCutFileSystem : public rocksdb::FileSystemWrapper {
   void SetObserver(std::function<void()> observer);
   // Called before each sync of a file or directory, on the thread that syncs.
   void SetObserverBefore(std::function<void()> observer);
+  // Called after each write to a file, on the thread that writes.
+  void SetWriteObserver(std::function<void()> observer);
 
   bool SyncFails(const std::string& path) const;
   // Tells the observer, and waits while the syncs of `path` are held.
@@ -101,6 +103,7 @@ class PowerCutFileSystem : public rocksdb::FileSystemWrapper {
   std::map<std::string, std::vector<Names>> directories_ ABSL_GUARDED_BY(mutex_);
   std::function<void()> observer_;
   std::function<void()> observer_before_;
+  std::function<void()> write_observer_;
   CondVar released_;
   bool held_ ABSL_GUARDED_BY(mutex_) = false;
   std::atomic<bool> fail_wal_syncs_{false};

@@ -265,6 +265,32 @@ TEST(HangingDisk, TheWatchdogCountsWithoutTheDisk) {
       [&watchdog] { return watchdog.Outstanding(RealClock()->Now()) == Duration::zero(); }));
 }
 
+// A write waits for the fsyncs of a flush, and then makes its own. The sum is no hung disk.
+TEST(HangingDisk, AnFsyncIsTimedWithoutTheWaitBeforeIt) {
+  struct : Clock {
+    MonoTime Now() const override { return MonoTime() + std::chrono::seconds(seconds.load()); }
+    int64_t WallTimeMs() const override { return 0; }
+    std::atomic<int> seconds{1};
+  } clock;
+  SyncWatchdog watchdog;
+  std::atomic<int> waits{0};
+  const PowerCutEnv env;
+  env.file_system->SetWriteObserver([&] {
+    ++clock.seconds;
+    if (watchdog.Outstanding(clock.Now()) > Duration::zero()) ++waits;
+  });
+  env.file_system->SetObserverBefore(
+      [&] { EXPECT_EQ(watchdog.Outstanding(clock.Now()), Duration::zero()); });
+  const std::string directory = FreshPath("data");
+  FormatOrDie(directory);
+  StoreOptions options = MakeOptions(directory);
+  options.tuning.env = env.env.get();
+  options.writer.clock = &clock;
+  options.writer.watchdog = &watchdog;
+  WriteAndWait(OpenOrDie(options).get(), BirthSet(kPartition));
+  EXPECT_GT(waits, 0);
+}
+
 TEST(FailingDiskDeathTest, AFailedSyncEndsTheProcessBeforeAnyCompletion) {
   ::testing::FLAGS_gtest_death_test_style = "threadsafe";
   const std::string directory = FreshPath("data");
