@@ -126,8 +126,9 @@ std::vector<RecordFields> EncodeFirstAdmins(const Facts& facts);
 // The refusal of a topic that would exceed a partition quota; absent for any other.
 std::optional<Judgement> RefuseAboveQuota(const Facts& facts, const TopicCreation& creation);
 
-// --- directories.cc --- The refusal of a retired (permanently fenced) directory; absent for any
-// other.
+// --- directories.cc ---
+
+// The refusal of a retired (permanently fenced) directory; absent for any other.
 std::optional<Judgement> RefuseRetired(const Facts& facts, const DirectoryId& id);
 // The refusal of a directory id that belongs to another node id; absent for any other.
 std::optional<Judgement> RefuseForeignDirectory(const Facts& facts, const ReplicaKey& key);

@@ -27,13 +27,13 @@ struct ShardPool::Runner {
             shard::ShardSeams{parts.clock, parts.writer, parts.reader, parts.transport, observer,
                               parts.starts, *pulse, *windows, parts.images},
             [this] { loop.WakeInline(); }, meter),
-        taker(CensusCollector::Parts{shard, observer, stats}, config.self, parts.facts_max) {}
+        collector(CensusCollector::Parts{shard, observer, stats}, config.self, parts.facts_max) {}
 
   MonoTime Round() {
     const MonoTime next = shard.RunOnce();
     stats.unsynced_bytes = shard.unsynced_bytes();
     stats.waiters = shard.waiter_count();
-    return std::min(next, taker.Round(clock.Now()));
+    return std::min(next, collector.Round(clock.Now()));
   }
 
   const Clock& clock;
@@ -41,7 +41,7 @@ struct ShardPool::Runner {
   NodeObserver observer;
   LoopThread loop;
   shard::Shard shard;
-  CensusCollector taker;
+  CensusCollector collector;
 };
 
 shard::SnapshotConfig ShareOf(const shard::SnapshotConfig& node, size_t count) {
@@ -142,14 +142,14 @@ size_t ShardPool::replica_count() const {
 }
 
 Census ShardPool::census() const {
-  Census sum = runners_.front()->taker.census();
-  for (size_t i = 1; i < runners_.size(); ++i) sum.Add(runners_[i]->taker.census());
+  Census sum = runners_.front()->collector.census();
+  for (size_t i = 1; i < runners_.size(); ++i) sum.Add(runners_[i]->collector.census());
   return sum;
 }
 
 void ShardPool::AskForCensus(MonoTime event) {
   for (const auto& runner : runners_) {
-    if (runner->taker.RequestRefresh(event)) runner->loop.WakeInline();
+    if (runner->collector.RequestRefresh(event)) runner->loop.WakeInline();
   }
 }
 
@@ -164,7 +164,8 @@ std::vector<QuarantinedReplica> ShardPool::Quarantined() const {
 std::vector<PartitionFacts> ShardPool::facts() const {
   std::vector<PartitionFacts> all;
   if (replica_count() > parts_.facts_max) return all;
-  for (const auto& runner : runners_) absl::c_move(runner->taker.facts(), std::back_inserter(all));
+  for (const auto& runner : runners_)
+    absl::c_move(runner->collector.facts(), std::back_inserter(all));
   return all;
 }
 

@@ -289,7 +289,7 @@ TEST_F(TailRangeTest, JsonText_IsAlsoForTables) {
             "{\"keyText\":\"k\",\"valueText\":\"v0\",\"offset\":\"0\"}\n");
 }
 
-TEST(TailCutTest, ShowsALaterSnapshotWhole) {
+TEST(TailRangeFilterTest, ShowsALaterSnapshotWhole) {
   const auto records = [] {
     TailRecords event;
     event.records.resize(2);

@@ -10,7 +10,7 @@
 namespace quorum::server {
 namespace {
 
-class ReloadedSetTest : public testing::Test {
+class FileReloaderTest : public testing::Test {
  protected:
   void SetUp() override { ASSERT_TRUE(set_.Load().ok()); }
 
@@ -29,7 +29,7 @@ class ReloadedSetTest : public testing::Test {
                                  }};
 };
 
-TEST_F(ReloadedSetTest, AContentCountsOnceWhenItWasReadTwice) {
+TEST_F(FileReloaderTest, AContentCountsOnceWhenItWasReadTwice) {
   on_disk_ = "half ";
   Rounds(1);
   on_disk_ = absl::NotFoundError("missing");
@@ -44,7 +44,7 @@ TEST_F(ReloadedSetTest, AContentCountsOnceWhenItWasReadTwice) {
   EXPECT_EQ(taken_, "first second ");
 }
 
-TEST_F(ReloadedSetTest, AFaultIsStaleUntilTheOldContentReturns) {
+TEST_F(FileReloaderTest, AFaultIsStaleUntilTheOldContentReturns) {
   on_disk_ = absl::NotFoundError("missing");
   Rounds(2);
   EXPECT_FALSE(set_.fault().ok());
@@ -54,7 +54,7 @@ TEST_F(ReloadedSetTest, AFaultIsStaleUntilTheOldContentReturns) {
   EXPECT_EQ(taken_, "first ");
 }
 
-TEST_F(ReloadedSetTest, ARefusedContentIsTakenWhenItBecomesValid) {
+TEST_F(FileReloaderTest, ARefusedContentIsTakenWhenItBecomesValid) {
   on_disk_ = "early ";
   refuses_ = true;
   Rounds(5);
