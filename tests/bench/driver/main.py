@@ -85,6 +85,7 @@ def _sides(options: argparse.Namespace) -> list[Programs]:
     _output("tools/release/flavour.py", str(quorumd))
     if {"secure", "clients", "stubs", "java", "far"} & set(options.runs):
         options.quorumctl = _program("client/quorumctl/quorumctl", options.bin)
+        _output("tools/release/flavour.py", str(options.quorumctl))
     sides = [Programs("quorum", quorumd, generator.resolve(), options.quorumd)]
     if options.against:
         folder = options.against
