@@ -115,7 +115,8 @@ const char* DiskAdvice(const v1::DescribeNodeResponse::Disk& disk) {
     return "delete nothing yet, because the node is freeing its garbage; if that does not suffice, "
            "enlarge the disk";
   }
-  if (disk.uncompacted_bytes() > disk.live_bytes() / 2) {
+  // The advice cannot help logs below the segment size that it names.
+  if (disk.uncompacted_bytes() > std::max<uint64_t>(disk.live_bytes() / 2, 1 << 20)) {
     return "most of the data awaits compaction: set segment.bytes=1MiB for compacted topics; if "
            "that does not suffice, enlarge the disk, or delete topics";
   }

@@ -246,6 +246,14 @@ TEST_F(FindingsTest, RoomGetsWorseInSteps) {
   }
 }
 
+TEST_F(FindingsTest, CompactionIsNotAdvisedForAnEmptyDiskThatIsTooSmall) {
+  Disk(3).set_room(Report::ROOM_NONE);
+  Disk(3).set_uncompacted_bytes(2000);
+  EXPECT_TRUE(absl::StartsWith(First().advice, "enlarge the disk")) << First().advice;
+  Disk(3).set_uncompacted_bytes(kGiB);
+  EXPECT_TRUE(absl::StrContains(First().advice, "awaits compaction")) << First().advice;
+}
+
 TEST_F(FindingsTest, ADrainIsOfferedOnlyIfOtherNodesCanTakeTheReplicas) {
   Grow(4);
   Disk(3).set_room(Report::ROOM_NONE);
