@@ -90,9 +90,16 @@ final class ScriptedNode implements AutoCloseable {
   final BlockingQueue<Exchange<GetRequest, GetResponse>> gets = new LinkedBlockingQueue<>();
   private final AtomicInteger producers = new AtomicInteger();
   private final BlockingQueue<Batch> batches = new LinkedBlockingQueue<>();
+  private final int id;
   private final Server server;
+  private volatile boolean ignoresProbes;
 
   ScriptedNode() throws IOException {
+    this(1);
+  }
+
+  ScriptedNode(int id) throws IOException {
+    this.id = id;
     var loopback = new InetSocketAddress(InetAddress.getLoopbackAddress(), 0);
     server =
         NettyServerBuilder.forAddress(loopback)
@@ -113,6 +120,14 @@ final class ScriptedNode implements AutoCloseable {
 
   String address() {
     return "127.0.0.1:" + server.getPort();
+  }
+
+  void ignoreProbes() {
+    ignoresProbes = true;
+  }
+
+  boolean hasBatch() {
+    return !batches.isEmpty();
   }
 
   /** Skips the attempts that have timed out on a busy machine. */
@@ -164,11 +179,14 @@ final class ScriptedNode implements AutoCloseable {
     };
   }
 
-  private static final class Admin extends AdminServiceGrpc.AdminServiceImplBase {
+  private final class Admin extends AdminServiceGrpc.AdminServiceImplBase {
     @Override
     public void describeCluster(
         DescribeClusterRequest request, StreamObserver<DescribeClusterResponse> answers) {
-      reply(answers, DescribeClusterResponse.newBuilder().setClusterId("c").setNodeId(1).build());
+      if (!ignoresProbes) {
+        var answer = DescribeClusterResponse.newBuilder().setClusterId("c").setFoundingNumber(1);
+        reply(answers, answer.setNodeId(id).build());
+      }
     }
 
     @Override

@@ -67,6 +67,7 @@ public final class ClientCore implements QuorumClient {
     var client = new ClientCore(seeds, direct, credentials, timeoutMs, tableBytesMax);
     try {
       client.awaitNode(timeoutMs);
+      client.loop.workers().execute(Failure::warmUp);
       return client;
     } catch (QuorumException e) {
       client.close();
@@ -261,6 +262,6 @@ public final class ClientCore implements QuorumClient {
 
   private void onCrash(Throwable error) {
     shutDown(Failure.local(Status.Code.INTERNAL, "", "the client has failed: " + error));
-    Log.LOG.log(Level.ERROR, "the client has failed, and is closed", error);
+    Log.write(Level.ERROR, "the client has failed, and is closed", error);
   }
 }

@@ -126,7 +126,7 @@ final class Cluster {
   void warnRarely(String message) {
     if (Time.now() - warnedAt >= WARNING_INTERVAL_MS) {
       warnedAt = Time.now();
-      Log.LOG.log(Level.WARNING, message);
+      Log.write(Level.WARNING, message);
     }
   }
 

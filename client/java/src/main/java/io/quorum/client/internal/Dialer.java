@@ -135,7 +135,7 @@ final class Dialer {
       backgroundRedialMs = REDIAL_MS;
     } else {
       if (cause.isOtherCluster() && (failure == null || !failure.isOtherCluster())) {
-        Log.LOG.log(Level.WARNING, "ignoring " + address + ", which leads to " + cause.message());
+        Log.write(Level.WARNING, "ignoring " + address + ", which leads to " + cause.message());
       }
       backgroundRedialMs = Math.min(2 * backgroundRedialMs, BACKGROUND_REDIAL_MS_MAX);
       retire();

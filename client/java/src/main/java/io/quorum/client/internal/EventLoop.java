@@ -22,7 +22,7 @@ import org.jspecify.annotations.Nullable;
  * a call that races with {@code close} still gets its answer.
  */
 final class EventLoop implements Executor {
-  private static final long IDLE_SECONDS = 5;
+  static final long IDLE_SECONDS = 5;
   private static final int YIELDS_MAX = 8;
 
   private final ScheduledThreadPoolExecutor loop =

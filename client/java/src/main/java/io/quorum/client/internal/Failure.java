@@ -40,6 +40,7 @@ record Failure(
     UNKNOWN
   }
 
+  private static final String DOMAIN = "quorum.v1";
   private static final String OTHER_CLUSTER = "INCONSISTENT_CLUSTER_ID";
   // docs/client-contract.md, "Retries", has these lists. Proxies end streams with any such code.
   private static final Set<Status.Code> LOST =
@@ -94,6 +95,22 @@ record Failure(
     return local(Status.Code.FAILED_PRECONDITION, OTHER_CLUSTER, message);
   }
 
+  /**
+   * Decodes a made-up error. The first one makes protobuf build its descriptors, which takes a
+   * second on a busy machine. The loop must not do that, because a failover often brings the first
+   * error of a process.
+   */
+  static void warmUp() {
+    var info = ErrorInfo.newBuilder().setDomain(DOMAIN).putMetadata("outcome", "refused");
+    var status =
+        com.google.rpc.Status.newBuilder()
+            .setCode(Status.Code.UNAVAILABLE.value())
+            .addDetails(Any.pack(info.build()))
+            .addDetails(Any.pack(RetryInfo.getDefaultInstance()));
+    var error = StatusProto.toStatusException(status.build());
+    var unused = of(error.getStatus(), Objects.requireNonNull(error.getTrailers()));
+  }
+
   static Failure of(Status status, Metadata trailers) {
     com.google.rpc.Status.Builder details;
     try {
@@ -115,11 +132,11 @@ record Failure(
         if (detail.is(RetryInfo.class)) {
           retryDelayMs = Time.millis(detail.unpack(RetryInfo.class).getRetryDelay());
         } else if (detail.is(ErrorInfo.class)
-            && detail.unpack(ErrorInfo.class).getDomain().equals("quorum.v1")) {
+            && detail.unpack(ErrorInfo.class).getDomain().equals(DOMAIN)) {
           info = detail.unpack(ErrorInfo.class);
         }
       } catch (InvalidProtocolBufferException e) {
-        Log.LOG.log(Level.DEBUG, "ignoring a malformed detail of an error", e);
+        Log.write(Level.DEBUG, "ignoring a malformed detail of an error", e);
       }
     }
     // A status code alone proves nothing, because a proxy may have sent it.

@@ -193,7 +193,7 @@ final class GroupMember implements Member, Resource, LeadSession.Listener {
 
   private void noteError(QuorumException cause) {
     // The program may never call await.
-    Log.LOG.log(Level.ERROR, "the member of " + topic + " ends", cause);
+    Log.write(Level.ERROR, "the member of " + topic + " ends", cause);
     error = Objects.requireNonNullElse(error, cause);
   }
 
@@ -280,7 +280,7 @@ final class GroupMember implements Member, Resource, LeadSession.Listener {
 
   private void onLeaseOver() {
     if (running.values().stream().anyMatch(shard -> !shard.ended())) {
-      Log.LOG.log(Level.WARNING, topic + ": the lease has expired, so all shards are lost");
+      Log.write(Level.WARNING, topic + ": the lease has expired, so all shards are lost");
     }
     // A shard that has not started has done nothing under the old lease.
     claims.values().stream()
@@ -442,7 +442,7 @@ final class GroupMember implements Member, Resource, LeadSession.Listener {
     try {
       shard.flush();
     } catch (QuorumException e) {
-      Log.LOG.log(Level.WARNING, "a send of the " + shard + " has failed: " + e.getMessage());
+      Log.write(Level.WARNING, "a send of the " + shard + " has failed: " + e.getMessage());
     }
   }
 
@@ -471,7 +471,7 @@ final class GroupMember implements Member, Resource, LeadSession.Listener {
     String text = "the function still runs " + groupTimeoutMs + " ms after the end of its shard";
     var hang = new ShardFailedException(topic, shard.partition(), new TimeoutException(text));
     String remedy = options.leaveOnHang() ? "; leaving the group until it returns" : "";
-    Log.LOG.log(Level.ERROR, hang.getMessage() + remedy);
+    Log.write(Level.ERROR, hang.getMessage() + remedy);
     if (options.leaveOnHang()) {
       if (!isLeaving()) {
         sendLeave();
@@ -486,7 +486,7 @@ final class GroupMember implements Member, Resource, LeadSession.Listener {
     var failed = new ShardFailedException(topic, partition, cause);
     long pauseMs = backoff.onFailure(partition);
     if (options.restartOnError()) {
-      Log.LOG.log(
+      Log.write(
           Level.ERROR, "restarting " + topic + ":" + partition + " in " + pauseMs + " ms", cause);
       notifyUser(failed);
     } else {

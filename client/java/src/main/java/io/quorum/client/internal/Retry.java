@@ -76,7 +76,7 @@ final class Retry {
     }
     hurried = false;
     long delayMs = Math.max(pauseMs, failure.retryDelayMs());
-    Log.LOG.log(Level.DEBUG, () -> "next attempt in " + delayMs + " ms, after " + failure);
+    Log.write(Level.DEBUG, "next attempt in " + delayMs + " ms, after " + failure);
     if (++failures >= FAILURES_TO_WARN) {
       cluster.warnRarely("still retrying after " + failures + " attempts: " + failure);
     }

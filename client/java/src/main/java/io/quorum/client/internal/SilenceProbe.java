@@ -53,7 +53,7 @@ final class SilenceProbe {
     if (ended || suspect.silent) {
       return;
     }
-    Log.LOG.log(Level.WARNING, "the node at " + suspect.address + " is unresponsive; failing over");
+    Log.write(Level.WARNING, "the node at " + suspect.address + " is unresponsive; failing over");
     timer.cancel();
     suspect.silent = true;
     suspect.cluster.onSilence(suspect);

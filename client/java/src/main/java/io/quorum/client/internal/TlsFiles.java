@@ -39,7 +39,7 @@ public final class TlsFiles {
     try {
       credentials = load();
     } catch (IllegalArgumentException e) {
-      Log.LOG.log(Level.WARNING, "keeping the previous certificates: " + e.getMessage());
+      Log.write(Level.WARNING, "keeping the previous certificates: " + e.getMessage());
     }
     return credentials;
   }

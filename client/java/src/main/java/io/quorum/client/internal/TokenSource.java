@@ -74,7 +74,7 @@ public final class TokenSource {
     try {
       token = load();
     } catch (IllegalArgumentException e) {
-      Log.LOG.log(Level.WARNING, "keeping the previous token: " + e.getMessage());
+      Log.write(Level.WARNING, "keeping the previous token: " + e.getMessage());
     }
   }
 

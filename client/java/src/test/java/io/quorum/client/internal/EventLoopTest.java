@@ -1,0 +1,76 @@
+package io.quorum.client.internal;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+
+import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.atomic.AtomicBoolean;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+/** The order and the end of the wait in {@link EventLoop#executeAfterBurst}. */
+@Timeout(60)
+class EventLoopTest {
+  private final BlockingQueue<String> events = new LinkedBlockingQueue<>();
+  private final EventLoop loop = new EventLoop(error -> events.add("crash: " + error.getMessage()));
+
+  @Test
+  void tasksRunInOrderBehindTheBurst() throws Exception {
+    loop.execute(
+        () -> {
+          loop.executeAfterBurst(note("first"));
+          loop.execute(note("burst"));
+          loop.executeAfterBurst(note("second"));
+        });
+    expect("burst", "first", "second");
+  }
+
+  @Test
+  void taskMayWaitForAnotherBurst() throws Exception {
+    loop.execute(() -> loop.executeAfterBurst(() -> loop.executeAfterBurst(note("again"))));
+    expect("again");
+    loop.execute(note("end"));
+    expect("end");
+  }
+
+  @Test
+  void busyLoopDoesNotStarveTask() throws Exception {
+    var done = new AtomicBoolean();
+    loop.execute(() -> spinUntil(done));
+    loop.execute(() -> loop.executeAfterBurst(note("ran")));
+    try {
+      expect("ran");
+    } finally {
+      done.set(true);
+    }
+  }
+
+  @Test
+  void crashIsReportedAndSparesOtherTasks() throws Exception {
+    loop.execute(
+        () -> {
+          loop.executeAfterBurst(
+              () -> {
+                throw new IllegalStateException("broken");
+              });
+          loop.executeAfterBurst(note("next"));
+        });
+    expect("crash: broken", "next");
+  }
+
+  private void spinUntil(AtomicBoolean done) {
+    if (!done.get()) {
+      loop.execute(() -> spinUntil(done));
+    }
+  }
+
+  private Runnable note(String event) {
+    return () -> events.add(event);
+  }
+
+  private void expect(String... expected) throws InterruptedException {
+    for (String event : expected) {
+      assertEquals(event, events.take());
+    }
+  }
+}
