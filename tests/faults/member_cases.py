@@ -206,7 +206,7 @@ def poison(scene: Scene) -> None:
     group.put(3, {b"poison": b"x"})
     group.wait("the shard starts again", lambda: len(group.grants(3)) >= len(before[3]) + 2)
     group.progress(0, 1, 2)
-    scene.assertIn("poison", "".join(member.errors() for member in members))
+    group.wait("the failure is logged", lambda: any("poison" in one.errors() for one in members))
     group.put(3, {b"poison": None})
     group.progress()
     scene.assertEqual([group.grants(partition) for partition in range(3)], before[:3])

@@ -67,6 +67,7 @@ public final class ClientCore implements QuorumClient {
     var client = new ClientCore(seeds, direct, credentials, timeoutMs, tableBytesMax);
     try {
       client.awaitNode(timeoutMs);
+      client.loop.workers().execute(Log::warmUp);
       client.loop.workers().execute(Failure::warmUp);
       return client;
     } catch (QuorumException e) {

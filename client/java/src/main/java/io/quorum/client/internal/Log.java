@@ -31,6 +31,9 @@ final class Log {
 
   private Log() {}
 
+  /** Loads this class, and so the logging backend, which the loop must not wait for either. */
+  static void warmUp() {}
+
   static void write(Level level, String message) {
     write(level, message, null);
   }
