@@ -1,6 +1,7 @@
 package io.quorum.client;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -42,7 +43,7 @@ class SilentNodeTest {
   }
 
   @Test
-  void failoverDoesNotWaitForLogHandler() throws Exception {
+  void stuckLogHandlerDelaysOnlyClose() throws Exception {
     try (var one = new ScriptedNode(1);
         var two = new ScriptedNode(2);
         var handler = new StuckHandler()) {
@@ -67,7 +68,9 @@ class SilentNodeTest {
         Thread.sleep(10);
       }
       assertEquals(4, sent.get().offset());
+      long before = System.nanoTime();
       client.close();
+      assertTrue(System.nanoTime() - before >= 1_000_000_000, "close must wait for the log");
     }
   }
 }

@@ -195,6 +195,7 @@ public final class ClientCore implements QuorumClient {
       }
     } finally {
       shutDown(Failure.closed("client"));
+      Log.flush();
     }
     if (error != null) {
       throw error;

@@ -4,6 +4,7 @@ import static java.util.concurrent.TimeUnit.SECONDS;
 
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Executor;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.ThreadPoolExecutor;
@@ -42,6 +43,17 @@ final class Log {
   static void write(Level level, String message, @Nullable Throwable cause) {
     if (LOGGER.isLoggable(level)) {
       WRITER.execute(() -> LOGGER.log(level, message, cause));
+    }
+  }
+
+  /** Waits up to a second for the messages so far, because the JVM does not wait for a daemon. */
+  static void flush() {
+    var written = new CountDownLatch(1);
+    WRITER.execute(written::countDown);
+    try {
+      written.await(1, SECONDS);
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
     }
   }
 }
