@@ -187,15 +187,10 @@ class Cases(unittest.TestCase):
         products = shutil.ignore_patterns("target", "node_modules", "venv")
         shutil.copytree(f"{ROOT}/{source}", copy, ignore=products)
         shutil.copytree(f"{ROOT}/proto", copy / "proto")
-        # Installing and compiling the same files again would only take time.
+        # Installing the same packages again would only take time.
         if language == "Python":
             (copy / "venv").symlink_to(f"{ROOT}/{source}/venv")
             steps = steps[2:]
-        elif language == "Java":
-            steps = [steps[0].replace(" package", " generate-sources"),
-                     "test -e target/generated-sources/protobuf/io/quorum/v1/LogServiceGrpc.java"]
-            shutil.copytree(f"{ROOT}/{source}/target/lib", copy / "target/lib")
-            shutil.copy(f"{ROOT}/{source}/target/controller.jar", copy / "target")
         for command in steps:
             self.shell(command.replace(source, "."), copy)
         return copy, [word.replace(source, ".") for word in words]
