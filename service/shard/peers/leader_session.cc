@@ -34,11 +34,12 @@ FetchAnswerEntry ErrorEntry(PartitionId partition, raft::RaftError error) {
 }
 
 LeaderSession::LeaderSession(PeerIdentity follower, uint64_t session_id, std::set<Lane> lanes,
-                             size_t read_bytes_max)
+                             size_t read_bytes_max, std::function<size_t()> other_read_slots)
     : follower_(follower),
       session_id_(session_id),
       lanes_(std::move(lanes)),
-      read_bytes_max_(read_bytes_max) {}
+      read_bytes_max_(read_bytes_max),
+      other_read_slots_(std::move(other_read_slots)) {}
 
 LeaderSession::Admission LeaderSession::Admit(const SessionRequestPlace& place) const {
   // Nobody can have received an answer that was not sent.
@@ -365,8 +366,11 @@ bool LeaderSession::GatherPiece(PartitionId partition, Ready* ready, Gathering* 
 
 bool LeaderSession::ReadLater(PartitionId partition, const Ready& ready, Gathering* gathering) {
   if (from_disk_.size() >= kDiskReadsMax) return false;
+  const size_t slots = AllowedReadSlots();
+  const bool spent =
+      from_disk_.size() >= slots || UnusedReadBytes(slots) < read_bytes_max_ / kDiskReadsMax;
   // The metadata log never waits for the records of other partitions to leave.
-  if (partition != kMetadataPartition && UnusedReadBytes() < read_bytes_max_ / kDiskReadsMax) {
+  if (spent && partition != kMetadataPartition) {
     gathering->lacks_read_budget = true;
     return false;
   }
@@ -377,8 +381,18 @@ bool LeaderSession::ReadLater(PartitionId partition, const Ready& ready, Gatheri
   return true;
 }
 
-size_t LeaderSession::UnusedReadBytes() const {
-  size_t unused = read_bytes_max_;
+size_t LeaderSession::UsedReadSlots() const {
+  const size_t unused = UnusedReadBytes(kDiskReadsMax) * kDiskReadsMax / read_bytes_max_;
+  return std::max(from_disk_.size(), kDiskReadsMax - unused);
+}
+
+size_t LeaderSession::AllowedReadSlots() const {
+  if (other_read_slots_ == nullptr) return kDiskReadsMax;
+  return kDiskReadsMax - std::min(other_read_slots_(), kDiskReadsMax - 1);
+}
+
+size_t LeaderSession::UnusedReadBytes(size_t slots) const {
+  size_t unused = read_bytes_max_ * slots / kDiskReadsMax;
   for (const auto& [partition, bytes] : from_disk_) unused -= std::min(unused, bytes);
   return unused;
 }
@@ -386,7 +400,7 @@ size_t LeaderSession::UnusedReadBytes() const {
 // A follower gets one read of each partition per round trip, so a lone read takes the whole budget.
 std::vector<LeaderSession::Uncached> LeaderSession::TakeUncached() {
   if (uncached_.empty()) return {};
-  const size_t share = UnusedReadBytes() / uncached_.size();
+  const size_t share = UnusedReadBytes(AllowedReadSlots()) / uncached_.size();
   for (Uncached& uncached : uncached_) {
     const size_t least =
         uncached.partition == kMetadataPartition ? read_bytes_max_ / kDiskReadsMax : 0;

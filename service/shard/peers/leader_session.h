@@ -99,9 +99,12 @@ class LeaderSession {
   using ReadCache = std::function<std::optional<std::vector<RecordBatch>>(
       PartitionId, const raft::ServeRecords&, size_t max_bytes)>;
 
-  // All reads from the disk together take `read_bytes_max`, until their records are sent.
+  // All reads from the disk together take `read_bytes_max`, until their records are sent. This
+  // budget has kDiskReadsMax equal slots, and the follower's sessions share it. `other_read_slots`
+  // returns how many the other sessions use. Each session may always use one, so none starves.
   LeaderSession(PeerIdentity follower, uint64_t session_id, std::set<Lane> lanes = {Lane(0)},
-                size_t read_bytes_max = size_t{8} << 20);
+                size_t read_bytes_max = size_t{8} << 20,
+                std::function<size_t()> other_read_slots = nullptr);
 
   const PeerIdentity& follower() const { return follower_; }
   uint64_t session_id() const { return session_id_; }
@@ -194,6 +197,8 @@ class LeaderSession {
     size_t max_bytes = 0;
   };
   std::vector<Uncached> TakeUncached();
+  // A read takes at least one slot, because it returns a whole batch even above its limit.
+  size_t UsedReadSlots() const;
   size_t entry_count() const { return entries_.size(); }
 
  private:
@@ -248,7 +253,8 @@ class LeaderSession {
   bool GatherPiece(PartitionId partition, Ready* ready, Gathering* gathering) const;
   // Has the records of a ready answer read from the disk. Returns false if too many reads are open.
   bool ReadLater(PartitionId partition, const Ready& ready, Gathering* gathering);
-  size_t UnusedReadBytes() const;
+  size_t AllowedReadSlots() const;
+  size_t UnusedReadBytes(size_t slots) const;
   bool MaySendRecords() const;
   // The index of the parked request whose deadline comes first.
   size_t FirstDue() const;
@@ -258,6 +264,7 @@ class LeaderSession {
   const uint64_t session_id_;
   const std::set<Lane> lanes_;
   const size_t read_bytes_max_;
+  const std::function<size_t()> other_read_slots_;
   uint64_t executed_request_ = 0;
   uint64_t last_answer_ = 0;
   // The newest answer that an executed request has named.

@@ -30,8 +30,18 @@ LeaderSession& LeaderSessions::Open(const PeerIdentity& follower, const std::set
                                     uint64_t session_id) {
   const SessionKey key{follower.key, *lanes.begin()};
   return sessions_
-      .emplace(key, LeaderSession(follower, session_id, lanes, context_.config.fetch_bytes_max))
+      .try_emplace(key, follower, session_id, lanes, context_.config.fetch_bytes_max,
+                   [this, key] { return OtherReadSlots(key); })
       .first->second;
+}
+
+size_t LeaderSessions::OtherReadSlots(const SessionKey& key) const {
+  size_t slots = 0;
+  auto other = sessions_.lower_bound(SessionKey{key.follower, Lane(0)});
+  for (; other != sessions_.end() && other->first.follower == key.follower; ++other) {
+    if (other->first.lane != key.lane) slots += other->second.UsedReadSlots();
+  }
+  return slots;
 }
 
 void LeaderSessions::Withdraw(const HostedReplica& hosted) {

@@ -51,6 +51,8 @@ class LeaderSessions {
   using Sessions = std::map<SessionKey, LeaderSession>;
 
   explicit LeaderSessions(const ShardContext& context) : context_(context) {}
+  LeaderSessions(const LeaderSessions&) = delete;
+  LeaderSessions& operator=(const LeaderSessions&) = delete;
 
   Sessions& all() { return sessions_; }
   const Sessions& all() const { return sessions_; }
@@ -87,6 +89,9 @@ class LeaderSessions {
   void CountRequest() { ++requests_; }
 
  private:
+  // The slots of the disk-read budget that the follower's other sessions use.
+  size_t OtherReadSlots(const SessionKey& key) const;
+
   const ShardContext& context_;
   Sessions sessions_;
   uint64_t requests_ = 1;

@@ -151,6 +151,25 @@ TEST_F(FarLinkTest, OnePartitionCatchesUpFromTheDiskWithTheWholeBudget) {
   EXPECT_LE(round_trips, 35);
 }
 
+TEST_F(FarLinkTest, TheSessionsOfAFollowerShareOneBudgetForDiskReads) {
+  constexpr uint32_t kPartitions = 128;
+  Start(Ms(60), kPartitions, /*cache_bytes=*/0);
+  cluster_->Kill(3);
+  for (uint32_t index = 0; index < kPartitions; ++index) (void)Send(index, 100);
+  cluster_->Advance(Ms(3'000));
+  cluster_->HoldReads(1, true);
+  cluster_->Restart(3);
+  cluster_->Advance(Ms(1'500));
+  int reads = 0;
+  while (cluster_->disk(1).CompleteReads(1)) ++reads;
+  // One session may take all eight slots, and each of the other 15 still gets one.
+  EXPECT_GE(reads, 16);
+  EXPECT_LE(reads, 8 + 15);
+  cluster_->HoldReads(1, false);
+  cluster_->Advance(Ms(1'500));
+  for (uint32_t index = 0; index < kPartitions; ++index) EXPECT_TRUE(HasCaughtUp(index)) << index;
+}
+
 TEST_F(FarLinkTest, ASmallAppendWaitsForFiveShortResponsesAtMost) {
   Start(Ms(2), 33);
   cluster_->Kill(3);
