@@ -148,6 +148,20 @@ TEST_F(LeaderSessionTest, SteadySmallRangesLeaveHalfOfAnAnswerToRecordsFromTheDi
   EXPECT_THAT(Says(*Flush()), ElementsAre("10+1", "11+1", "3+2"));
 }
 
+TEST_F(LeaderSessionTest, AReadGetsWhatTheOtherSessionsLeaveButAtLeastOneSlot) {
+  constexpr size_t kSlot = 1 << 20;
+  for (const auto& [others, own] : std::map<size_t, size_t>{{0, 8}, {5, 3}, {20, 1}}) {
+    LeaderSession session(session_.follower(), kSession, {Lane(0)}, 8 * kSlot,
+                          [used = others] { return used; });
+    (void)session.Execute(RequestNo(1, 8 * kSlot), nullptr, At(0), At(500), reader_);
+    (void)session.Await(Id(10), Epoch(1), 1);
+    session.Answer(Id(10), 1, Records(Id(10)));
+    ASSERT_FALSE(session.Flush(At(0), reader_).has_value());
+    EXPECT_EQ(session.TakeUncached().at(0).max_bytes, own * kSlot);
+    EXPECT_EQ(session.UsedReadSlots(), own);
+  }
+}
+
 TEST_F(LeaderSessionTest, AReadThatWaitsForTheBudgetDoesNotKeepItsHolderFromBeingSent) {
   constexpr size_t kBudget = 8 << 20;
   const PartitionId waiter = Id(10);
