@@ -77,7 +77,7 @@ inline std::string SettingsOf(const Topic& topic) {
   return text;
 }
 
-// "  founding 481726395", which tells two clusters of one id apart; empty if there is no number.
+// "  bootstrap id 481726395", which tells two clusters of one id apart; empty if there is none.
 inline std::string FoundingText(const ClusterDescription& cluster) {
   return cluster.has_founding_number() ? absl::StrCat("  bootstrap id ", cluster.founding_number())
                                        : "";

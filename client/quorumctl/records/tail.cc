@@ -21,7 +21,7 @@
 #include "client/quorumctl/records/log_printer.h"
 #include "client/quorumctl/records/reading.h"
 #include "client/quorumctl/records/stall_notices.h"
-#include "client/quorumctl/records/tail_cut.h"
+#include "client/quorumctl/records/tail_range.h"
 #include "service/base/system_clock.h"
 
 namespace quorum::client::quorumctl {

@@ -161,15 +161,15 @@ void LeadDriver::Do(const lead::EndStream& end) {
   member.mapped().stream->End(StatusOfEnd(end.reason, member.mapped().id, topic_));
 }
 
-void LeadDriver::Do(const lead::ConfirmLeadership& prove) {
+void LeadDriver::Do(const lead::ConfirmLeadership& request) {
   const auto ended = Posting(&LeadDriver::Step);
   const auto done = [ended, epoch = epoch_,
-                     round = prove.round](const shard::PartitionDescription& own) {
+                     round = request.round](const shard::PartitionDescription& own) {
     ended(lead::RoundEnded{round, LeadsIn(own, epoch)});
   };
   const PartitionId first{topic_.id, 0};
-  const shard::DescribeCall call{first, done, /*linearizable=*/true, prove.deadline};
-  if (!parts_.shards.ForPartition(first).Post(call)) ended(lead::RoundEnded{prove.round, false});
+  const shard::DescribeCall call{first, done, /*linearizable=*/true, request.deadline};
+  if (!parts_.shards.ForPartition(first).Post(call)) ended(lead::RoundEnded{request.round, false});
 }
 
 void LeadDriver::Do(const lead::BindingsCall& call) {

@@ -100,7 +100,8 @@ class LeadDriver : public std::enable_shared_from_this<LeadDriver> {
   void Step(lead::Event event);
   void Do(const lead::Send& send);
   void Do(const lead::EndStream& end);
-  void Do(const lead::ConfirmLeadership& prove);
+  void Do(const lead::ConfirmLeadership& request);
+  // Reads or changes which producer may write to each partition. A change fences the old owner.
   void Do(const lead::BindingsCall& call);
   // Returns a function for any thread, which passes its argument to `handle` on the lead thread,
   // unless the driver has ended by then.

@@ -24,7 +24,7 @@
 #include "service/base/tls/tls_files.h"
 #include "service/rpc/security_config.h"
 #include "service/server/health/metrics.h"
-#include "service/server/node/reloaded_set.h"
+#include "service/server/node/file_reloader.h"
 #include "service/server/node/server_config.h"
 #include "service/server/process/loop_thread.h"
 #include "service/transport/listener/port_certificates.h"

@@ -12,7 +12,7 @@
 
 #include "absl/strings/str_replace.h"
 #include "service/base/check.h"
-#include "service/base/grpc_version/connection_facts.h"
+#include "service/base/grpc_version/connection_tls.h"
 #include "service/rpc/messages.h"
 
 namespace quorum::transport {

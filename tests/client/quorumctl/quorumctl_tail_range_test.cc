@@ -13,7 +13,7 @@
 #include "absl/time/time.h"
 #include "client/quorumctl/cli/json.h"
 #include "client/quorumctl/records/catch_up_limiter.h"
-#include "client/quorumctl/records/tail_cut.h"
+#include "client/quorumctl/records/tail_range.h"
 #include "service/base/system_clock.h"
 #include "tests/client/fake_node.h"
 #include "tests/client/quorumctl/fake_topic.h"

@@ -1,4 +1,4 @@
-#include "client/quorumctl/records/tail_cut.h"
+#include "client/quorumctl/records/tail_range.h"
 
 #include <algorithm>
 #include <deque>

@@ -1,4 +1,4 @@
-#include "service/base/grpc_version/connection_facts.h"
+#include "service/base/grpc_version/connection_tls.h"
 
 #include <grpc/grpc_security.h>
 #include <grpc/grpc_security_constants.h>

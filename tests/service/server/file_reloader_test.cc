@@ -1,4 +1,4 @@
-#include "service/server/node/reloaded_set.h"
+#include "service/server/node/file_reloader.h"
 
 #include <gtest/gtest.h>
 
