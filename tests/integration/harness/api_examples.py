@@ -19,7 +19,7 @@ SERVICES = ["quorum.v1.LogService", "quorum.v1.LeadService", "quorum.v1.AdminSer
 # Fields whose numbers must be exactly those of the document, because they are the same in every
 # run.
 EXACT = {"partition", "partitionCount", "replicaCount", "offsetDelta", "recordCount", "code"}
-EXACT |= {"laneCount", "count"}
+EXACT |= {"laneCount", "count", "formatLevel"}
 ADDRESS_OR_ID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|[\w.]+:\d+")
 
 
