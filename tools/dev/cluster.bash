@@ -181,7 +181,7 @@ build_programs() {
   elif [[ -n "$(ls -A "${QUORUM_TOOLS%/*}/quorum-bazel" 2>/dev/null)" ]]; then
     echo "dev: building; about a minute or two, from the cache" >&2
   else
-    echo "dev: building for the first time; about $(((20 + cores - 1) / cores)) minutes on" \
+    echo "dev: building for the first time; about $(((22 + cores - 1) / cores)) minutes on" \
       "${cores} cores" >&2
   fi
   build_with_progress --ui_event_filters=-info -- "${targets[@]}" ||
