@@ -151,6 +151,10 @@ func (w *Writer) deliver(
 		if failure == nil {
 			return result.committed, nil, false
 		}
+		// A node that is cut off from its peers answers probes, but would hold the retry too.
+		if result.route != nil {
+			try.avoid, _ = result.route.taken()
+		}
 		indeterminate = indeterminate || failure.outcome == ErrUnknown
 		retryable := client.retryable(failure) || renewable(failure, false, w.belongsToShard)
 		if result.shared && !retryable && w.buffer.life.Err() == nil {

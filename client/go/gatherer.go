@@ -45,6 +45,8 @@ type attempt struct {
 	bytes   int
 	timeout time.Duration
 	result  chan result
+	// The link of the last failure, which a call of its own takes last. May be nil.
+	avoid *link
 }
 
 type result struct {
@@ -53,6 +55,13 @@ type result struct {
 	failure *Error
 	// Whether the failure is that of a gathered request as a whole.
 	shared bool
+	// The way that the attempt took. Nil if the caller has not waited for its end.
+	route *route
+}
+
+func (r result) via(way *route) result {
+	r.route = way
+	return r
 }
 
 // gatherer sends the batches of all writers of a client, many in one request, on streams that stay
@@ -108,11 +117,11 @@ func yieldWhileGrowing[T any](mutex *sync.Mutex, queue *[]T) {
 // send returns as soon as the context ends. An attempt that goes alone has a call of its own.
 func (g *gatherer) send(ctx context.Context, try attempt, alone bool) result {
 	if alone {
-		answer, failure := g.call(ctx, g.requestOf([]*attempt{&try}))
+		answer, r, failure := g.call(ctx, g.requestOf([]*attempt{&try}), try.avoid)
 		if failure != nil {
-			return result{failure: failure}
+			return result{failure: failure, route: r}
 		}
-		return resultOf(entriesOf(answer)[try.at])
+		return resultOf(entriesOf(answer)[try.at]).via(r)
 	}
 	try.result = make(chan result, 1)
 	g.mutex.Lock()
@@ -171,13 +180,13 @@ func (g *gatherer) serve(stream *appendStream, tries []*attempt, bytes int) {
 	if bytes <= smallRequestBytesMax {
 		aging = time.AfterFunc(youngAge, g.uncount)
 	}
-	answer, failure := g.exchange(stream, g.requestOf(tries))
+	answer, r, failure := g.exchange(stream, g.requestOf(tries))
 	entries := entriesOf(answer)
 	for _, try := range tries {
 		if failure != nil {
-			try.result <- result{failure: failure, shared: true}
+			try.result <- result{failure: failure, shared: true, route: r}
 		} else {
-			try.result <- resultOf(entries[try.at])
+			try.result <- resultOf(entries[try.at]).via(r)
 		}
 	}
 	g.mutex.Lock()
@@ -266,40 +275,40 @@ func (g *gatherer) requestOf(tries []*attempt) *pb.AppendBatchRequest {
 // exchange uses the stream, or AppendBatch while the cluster has an older node.
 func (g *gatherer) exchange(
 	stream *appendStream, request *pb.AppendBatchRequest,
-) (*pb.AppendBatchResponse, *Error) {
+) (*pb.AppendBatchResponse, *route, *Error) {
 	g.mutex.Lock()
 	older := time.Now().Before(g.unaryUntil)
 	g.mutex.Unlock()
 	if !older {
-		answer, failure := stream.exchange(g.client, g.node, request)
+		answer, r, failure := stream.exchange(g.client, g.node, request)
 		if failure == nil || failure.Code != codes.Unimplemented {
-			return answer, failure
+			return answer, r, failure
 		}
 		g.mutex.Lock()
 		g.unaryUntil = time.Now().Add(unaryFallbackTime)
 		g.mutex.Unlock()
 	}
-	return g.call(g.client.life, request)
+	return g.call(g.client.life, request, nil)
 }
 
 func (g *gatherer) call(
-	ctx context.Context, request *pb.AppendBatchRequest,
-) (*pb.AppendBatchResponse, *Error) {
+	ctx context.Context, request *pb.AppendBatchRequest, avoid *link,
+) (*pb.AppendBatchResponse, *route, *Error) {
 	ctx, cancel := context.WithTimeout(ctx, request.Timeout.AsDuration()+answerGrace)
 	defer cancel()
-	r := g.client.nodes.route(ctx, routeOptions{prefer: g.node})
+	r := g.client.nodes.route(ctx, routeOptions{prefer: g.node, avoid: avoid})
 	defer r.close()
 	r.expect(0)
 	var node peer.Peer
 	answer, err := g.client.log.AppendBatch(r.ctx, request, grpc.Peer(&node))
 	switch {
 	case err == nil:
-		return answer, nil
+		return answer, r, nil
 	case node.Addr == nil:
 		// The call never had a connection.
-		return nil, errorOf(status.Convert(err)).with(ErrRefused)
+		return nil, r, errorOf(status.Convert(err)).with(ErrRefused)
 	}
-	return nil, appendErrorOf(r.statusOf(err))
+	return nil, r, appendErrorOf(r.statusOf(err))
 }
 
 // appendStream opens a stream when it needs one.
@@ -319,7 +328,7 @@ func (s *appendStream) close() {
 
 func (s *appendStream) exchange(
 	c *Client, node int32, request *pb.AppendBatchRequest,
-) (answer *pb.AppendBatchResponse, failure *Error) {
+) (answer *pb.AppendBatchResponse, _ *route, failure *Error) {
 	// The pool may have cancelled the stream while it was idle.
 	if s.stream == nil || s.misrouted || s.route.ctx.Err() != nil {
 		s.close()
@@ -341,7 +350,7 @@ func (s *appendStream) exchange(
 	var err error
 	if s.stream == nil {
 		if s.stream, err = c.log.AppendStream(r.ctx); err != nil {
-			return nil, errorOf(r.statusOf(err)).with(ErrRefused)
+			return nil, r, errorOf(r.statusOf(err)).with(ErrRefused)
 		}
 		_, taken := r.taken()
 		s.misrouted = node != 0 && taken != node
@@ -351,9 +360,9 @@ func (s *appendStream) exchange(
 		answer, err = s.stream.Recv()
 	}
 	if err != nil {
-		return nil, appendErrorOf(r.statusOf(err))
+		return nil, r, appendErrorOf(r.statusOf(err))
 	}
-	return answer, nil
+	return answer, r, nil
 }
 
 func entriesOf(answer *pb.AppendBatchResponse) map[partitionName]*pb.AppendBatchResponse_Partition {

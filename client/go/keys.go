@@ -70,9 +70,10 @@ func (c *Client) Get(
 
 func (c *Client) scan(ctx context.Context, request *pb.GetRequest) (*pb.GetResponse, *Error) {
 	limit := attemptTimeout
+	var w routeOptions
 	return retryLoop(ctx, c, func(ctx context.Context) (*pb.GetResponse, *Error, bool) {
 		request.Timeout = durationpb.New(limit)
-		answer, failure, again := invokeOnce(ctx, c, 0, limit+answerGrace, c.log.Get, request)
+		answer, failure, again := invokeOnce(ctx, c, &w, limit+answerGrace, c.log.Get, request)
 		switch orZero(failure).Code {
 		case codes.DeadlineExceeded:
 			// The scan of a large partition must get the time to finish.

@@ -4,6 +4,7 @@ package quorum
 // it belongs to the client's cluster, and until the node turns out to be silent (silence.go).
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -73,6 +74,11 @@ func (l *link) disconnect() {
 
 func (l *link) usable() bool { return l.healthy && l.checked && !l.silent }
 
+// differs reports whether the links may lead to different nodes. The other one may be nil.
+func (l *link) differs(other *link) bool {
+	return other == nil || l != other && (l.node == 0 || l.node != other.node)
+}
+
 // pool holds the links of a client, and is the picker of its channel.
 type pool struct {
 	client *Client
@@ -131,8 +137,10 @@ func (p *pool) Pick(info balancer.PickInfo) (balancer.PickResult, error) {
 	if r != nil && r.prefer != 0 {
 		l = p.find(func(l *link) bool { return l.node == r.prefer })
 	}
-	if r != nil && l == nil && r.avoid != nil {
-		l = p.find(func(l *link) bool { return l != r.avoid && (l.node == 0 || l.node != r.avoid.node) })
+	if r != nil && l == nil {
+		// The route has a link already if gRPC itself retries, as the service config tells it to.
+		l = cmp.Or(p.find(func(l *link) bool { return l.differs(r.avoid) && l.differs(r.link) }),
+			p.find(func(l *link) bool { return l.differs(r.avoid) }))
 	}
 	if l == nil {
 		l = p.find(func(*link) bool { return true })

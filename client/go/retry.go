@@ -97,30 +97,33 @@ func invokeAt[Request, Answer any](
 	ctx context.Context, c *Client, node int32,
 	call func(context.Context, *Request, ...grpc.CallOption) (*Answer, error), request *Request,
 ) (*Answer, *Error) {
+	var w routeOptions
 	return retryLoop(ctx, c, func(ctx context.Context) (*Answer, *Error, bool) {
-		prefer, limit := c.nodes.plan(node)
+		var limit time.Duration
+		w.prefer, limit = c.nodes.plan(node)
 		if node = 0; limit == attemptTimeout {
 			// The request has this timeout too, and the node's own answer names the cause.
 			limit += answerGrace
 		}
-		return invokeOnce(ctx, c, prefer, limit, call, request)
+		return invokeOnce(ctx, c, &w, limit, call, request)
 	})
 }
 
-// invokeOnce makes one attempt, at the node if that one is connected.
+// invokeOnce makes one attempt. If that fails, it changes the options to avoid its node.
 func invokeOnce[Request, Answer any](
-	ctx context.Context, c *Client, node int32, limit time.Duration,
+	ctx context.Context, c *Client, w *routeOptions, limit time.Duration,
 	call func(context.Context, *Request, ...grpc.CallOption) (*Answer, error), request *Request,
 ) (_ *Answer, _ *Error, again bool) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	r := c.nodes.route(ctx, routeOptions{prefer: node})
+	r := c.nodes.route(ctx, *w)
 	defer r.close()
 	r.expect(0)
 	answer, err := call(r.ctx, request)
 	if err == nil {
 		return answer, nil, false
 	}
+	w.avoid, _ = r.taken()
 	failure := errorOf(r.statusOf(err))
 	return nil, failure, c.retryable(failure)
 }
