@@ -18,10 +18,9 @@ common "--repo_env=PATH=${cxx}/bin:/usr/bin:/bin"
 common "--repo_env=CC=${cxx}/bin/clang"
 build "--test_env=PATH=${python}/bin:/usr/local/bin:/usr/bin:/bin:/usr/sbin:/sbin"
 build --test_env=PYTHONNOUSERSITE=1
+# The tilde in .bazelrc follows the user database, not HOME or XDG_CACHE_HOME.
+build "--disk_cache=${QUORUM_TOOLS%/*}/quorum-bazel"
 TEXT
-  # .bazelrc names the usual place.
-  [[ "${QUORUM_TOOLS}" == "${HOME}/.cache/"* ]] ||
-    echo "build \"--disk_cache=${QUORUM_TOOLS%/*}/quorum-bazel\"" >>"${paths}.$$"
   mv "${paths}.$$" "${paths}"
 fi
 
