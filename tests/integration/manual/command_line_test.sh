@@ -1,7 +1,7 @@
 #!/bin/bash
-# Runs every command of README.md and docs/start.md in its order, with a cluster of ./dev up, and
-# the installation of the programs. Then runs grpcurl on the same cluster, and every example of
-# docs/api.md on a new one. Each command is a test case.
+# Runs every command of README.md and docs/start.md in its order, with a cluster of ./dev up.
+# Then runs grpcurl on the same cluster, and every example of docs/api.md on a new one. Each command
+# is a test case.
 #
 # usage: command_line_test.sh GRPCURL RESULTS
 #
@@ -55,16 +55,13 @@ $(seq -s '|' "$((port + 100))" "$((port + 102))"))\$" || {
 }
 base_port="$(pick_base_port)"
 
-# --- README.md, docs/start.md and the installation ---
+# --- README.md and docs/start.md ---
 
 # Prints the commands, one on each line. They are the lines that are indented as code. Leaves out
 # apt-get, because ./dev test has installed all packages and need not be root, and ./dev test,
 # because this script is a part of it.
 readme_commands() {
-  {
-    cat README.md docs/start.md
-    sed -n '/^## Install$/,/^## /p' docs/operations/install.md
-  } | sed '/^```/,//d' | sed -n 's/^    //p' |
+  cat README.md docs/start.md | sed '/^```/,//d' | sed -n 's/^    //p' |
     sed -e ':join' -e '/\\$/{N;s/\\\n */ /;bjoin' -e '}' |
     grep -vxE '\./dev test|apt-get .*'
 }
@@ -74,7 +71,6 @@ readme_commands() {
 here() {
   local leader="$1" command="$2"
   command="${command//\/tmp\//${scratch}/}"
-  command="${command//\/usr\/local/${scratch}}"
   command="${command//127.0.0.1:7101/127.0.0.1:${base_port}}"
   command="${command//127.0.0.1:7102/127.0.0.1:$((base_port + 1))}"
   command="${command//.quorum\//${QUORUM_CLUSTER_DIR}/}"
@@ -103,7 +99,7 @@ run_readme() {
         0 | 6) ok "README: the appends go on after the leader is killed" ;;
         *) bad "README: ${command}" "$(cat "${scratch}/background")" ;;
       esac
-    elif [[ "${mine}" =~ ^\./dev\ (up|build|install) ]]; then
+    elif [[ "${mine}" =~ ^\./dev\ (up|build) ]]; then
       # This command builds first, so it has no time limit.
       if eval "${mine}" >"${output}" 2>&1; then ok "README: ${command}"; else
         bad "README: ${command}" "$(cat "${output}")"

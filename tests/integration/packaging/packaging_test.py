@@ -38,6 +38,21 @@ class ValidatorsTest(unittest.TestCase):
         run("systemd-analyze", "security", "--offline=true", "--threshold=20", unit)
 
 
+class InstallTest(unittest.TestCase):
+    """clone_test.py runs all of ./dev install, which needs a release build."""
+
+    def test_programs_run_after_a_second_installation_and_a_move(self):
+        folder = scratch_folder(self)
+        (folder / "prefix/bin").mkdir(parents=True)
+        for _ in range(2):
+            run(ROOT / "tools/release/install.py", QUORUMD, QUORUMCTL, folder / "prefix")
+        moved = (folder / "prefix").rename(folder / "moved")
+        self.assertEqual(os.listdir(moved / "lib"), ["quorum"])
+        for program in (QUORUMD, QUORUMCTL):
+            self.assertEqual(run(moved / "bin" / program.name, "--version"),
+                             run(program, "--version"))
+
+
 class WrongInputTest(unittest.TestCase):
     def setUp(self):
         self.folder = scratch_folder(self)
