@@ -66,6 +66,8 @@ go_findings() {
 check_go() {
   local staticcheck file folder subject place code=0
   local -A names=()
+  # Most of the time goes into the dependencies, and much of that into garbage collection.
+  local -x GOGC=400 GOMEMLIMIT=2GiB
   use go
   staticcheck="$(tools/install/staticcheck.sh)" || return 1
   for file in "$@"; do
@@ -95,13 +97,16 @@ clang_tidy_stamp() {
 
 # clang_tidy_run FILE SUBJECT...: checks a file that holds the subjects, and stamps them if it passes.
 clang_tidy_run() {
-  local file="$1" output generated subject
+  local file="$1" output define generated subject
   shift
   # The build reports the compiler's warnings, which are wrong for a header that is read alone.
   local flags=(--quiet -p . --config-file=.clang-tidy --extra-arg=-w --extra-arg=-iquote.
     "--extra-arg=-resource-dir=${CLANG_RESOURCE_DIR}" "--header-filter=(^|/)($(tr ' ,' '||' <<<"$*"))\$")
-  # A header or a unit gets the command of any source nearby, which may use no schema and no plant.
-  flags+=(--extra-arg=-DQUORUM_PLANTS=1)
+  # A header or a unit gets the command of any source nearby, which may need fewer libraries.
+  flags+=(--extra-arg=-std=c++20)
+  while read -r define; do
+    flags+=("--extra-arg=${define}")
+  done < <(grep -o '"-D[A-Z][^"]*' compile_commands.json | cut -c2- | sort -u)
   while read -r generated; do
     flags+=("--extra-arg=-isystem${generated}")
   done < <(grep -o '/[^" ]*/bazel-out/[^" ]*/generated' compile_commands.json | sort -u)
@@ -112,35 +117,38 @@ clang_tidy_run() {
   for subject in "$@"; do touch "$(clang_tidy_stamp "${subject}")"; done
 }
 
-# Checks subjects of one folder. Their headers take most of the time, so they are joined as in
-# third_party/units.bzl. If that unit fails, each subject is checked alone, for the true lines.
+# The libraries' headers take most of the time, so the subjects are joined as in
+# third_party/units.bzl. A unit that fails is bisected: that gives a finding its true line, and
+# separates sources whose local names clash.
 clang_tidy_subjects() {
-  local subject file scratch unit code=0
-  if (($# > 1)); then
-    scratch="$(mktemp -d)"
-    unit="${scratch}/${1%%.*}.cc"
-    mkdir -p "${unit%/*}"
-    for subject in "$@"; do
-      file="${subject%,*}"
-      case "${file}" in
-        *.h) echo "#include \"${file}\"" ;;
-        *_test.cc) sed "s/^namespace {$/namespace $(basename "${file}" .cc) {/" "${file}" ;;
-        *) cat "${file}" ;;
-      esac
-    done >"${unit}"
-    clang_tidy_run "${unit}" "$@" >/dev/null || code=1
-    rm -rf "${scratch}"
-    ((code != 0)) || return 0
+  local subject file scratch unit half=$(($# / 2)) code=0
+  if (($# == 1)); then
+    clang_tidy_run "${1%,*}" "$1"
+    return
   fi
+  scratch="$(mktemp -d)"
+  unit="${scratch}/${1%%.*}.cc"
+  mkdir -p "${unit%/*}"
+  for subject in "$@"; do
+    file="${subject%,*}"
+    case "${file}" in
+      *.h) echo "#include \"${file}\"" ;;
+      *_test.cc) sed "s/^namespace {$/namespace ${file//[^a-z0-9]/_} {/" "${file}" ;;
+      *) cat "${file}" ;;
+    esac
+  done >"${unit}"
+  clang_tidy_run "${unit}" "$@" >/dev/null || code=1
+  rm -rf "${scratch}"
+  ((code != 0)) || return 0
   code=0
-  for subject in "$@"; do clang_tidy_run "${subject%,*}" "${subject}" || code=1; done
+  clang_tidy_subjects "${@:1:half}" || code=1
+  clang_tidy_subjects "${@:half+1}" || code=1
   return "${code}"
 }
 
 # Needs a current compile_commands.json.
 check_clang_tidy() {
-  local file subject group
-  local -A groups=()
+  local file subject joined=() alone=()
   CLANG_TIDY_VERSION="$(clang-tidy --version)"
   # The package of clang-tidy lacks the compiler's builtin headers, such as stddef.h.
   CLANG_RESOURCE_DIR="$("$(toolchain cxx)/bin/clang" -print-resource-dir)" || return 1
@@ -153,10 +161,13 @@ check_clang_tidy() {
     subject="${file}"
     [[ "${file}" == *.h || " $* " != *" ${file%.cc}.h "* ]] || subject+=",${file%.cc}.h"
     [[ ! -e "$(clang_tidy_stamp "${subject}")" ]] || continue
-    group="$(dirname "${file}")"
-    ! grep -qE '^(int main|extern "C")' "${file}" || group="${file}"
-    groups["${group}"]+=" ${subject}"
+    # Each program and each fuzz target defines the same entry point.
+    if [[ "${file}" == tests/fuzz/*_target.cc ]] || grep -qE '^(int main|extern "C")' "${file}"; then
+      alone+=("${subject}")
+    else
+      joined+=("${subject}")
+    fi
   done
-  for group in "${groups[@]}"; do xargs -n 16 <<<"${group}"; done |
+  { xargs -r -n 24 <<<"${joined[*]}" && xargs -r -n 1 <<<"${alone[*]}"; } |
     xargs -r -P "$(nproc)" -L 1 bash -c 'clang_tidy_subjects "$@"' clang_tidy_subjects
 }

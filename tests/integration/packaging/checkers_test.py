@@ -92,6 +92,14 @@ class CheckersTest(TreeCase):
             self.check(f"echo // >>a.cc; check_clang_tidy a.cc {name}", name, "int* F();\n",
                        "inline int* F() { return 0; }\n", f"{name}:1:", "modernize-use-nullptr")
 
+    def test_clang_tidy_separates_sources_whose_local_names_clash(self):
+        self.fake_compile_commands()
+        good = f"// {self.tree}\nstatic int* local = nullptr;\n"
+        for name in ("a.cc", "b.cc"):
+            (self.tree / name).write_text(f"// {name}\n{good}")
+        self.check("echo // >>a.cc; echo // >>b.cc; check_clang_tidy a.cc b.cc c.cc", "c.cc", good,
+                   good.replace("nullptr", "0"), "c.cc:2:", "modernize-use-nullptr")
+
     def test_clang_tidy_finds_the_builtin_headers(self):
         self.fake_compile_commands()
         start = f"// {self.tree}\n#include <stddef.h>\n"
