@@ -54,3 +54,7 @@ target_link_libraries(quorum_client PUBLIC PkgConfig::GRPC protobuf::libprotobuf
 target_precompile_headers(quorum_client PRIVATE <functional> <map> <string> <variant> <vector>
   <absl/strings/str_cat.h> <glog/logging.h> <google/protobuf/reflection_ops.h>
   <google/protobuf/wire_format.h> <grpcpp/grpcpp.h>)
+# Sources that are compiled together instantiate their templates only once. Generated sources stay
+# apart, because protoc gives their local variables the same names.
+set_target_properties(quorum_client PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 12)
+set_source_files_properties(${STUBS} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
