@@ -40,7 +40,7 @@ if [[ "$*" == tsan ]]; then
   suites='ShardPool*:LoopThread*:InlineRound*:Waker*:StopGuardTest.*:LogOutputTest.*'
   suites+=':RocksStoreTest.*:HangingDisk.*:BackgroundPaceTest.*:PreparedWalTest.*:GarbageCollectorTest.*'
   run_stage ThreadSanitizer sanitized tsan "${suites}-*DeathTest*" \
-    //tests/service/server:server_test //tests/storage/rocksdb:rocksdb_test
+    //tests/service/server/threads:threads_test //tests/storage/rocksdb:rocksdb_test
 else
   run_stage "AddressSanitizer, UBSan" sanitized asan '*' //tests/fuzz/... \
     //tests/service/{frontend,rpc,transport}/...
