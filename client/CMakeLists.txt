@@ -56,5 +56,7 @@ target_precompile_headers(quorum_client PRIVATE <functional> <map> <string> <var
   <google/protobuf/wire_format.h> <grpcpp/grpcpp.h>)
 # Sources that are compiled together instantiate their templates only once. Generated sources stay
 # apart, because protoc gives their local variables the same names.
-set_target_properties(quorum_client PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 12)
+if(NOT DEFINED CMAKE_UNITY_BUILD)
+  set_target_properties(quorum_client PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 12)
+endif()
 set_source_files_properties(${STUBS} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
