@@ -11,7 +11,7 @@ python="$(toolchain python)"
 
 # The paths depend on the home folder, so they cannot stand in .bazelrc. A file serves every verb of
 # Bazel, and arguments would not.
-paths="${python}/bazelrc-${cxx##*/}"
+paths="${python}/${cxx##*/}.bazelrc"
 if [[ ! -e "${paths}" ]]; then
   cat >"${paths}.$$" <<TEXT
 common "--repo_env=PATH=${cxx}/bin:/usr/bin:/bin"

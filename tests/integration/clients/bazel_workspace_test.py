@@ -20,7 +20,8 @@ from local_cluster import LocalCluster, free_port
 QUORUMD = sys.argv[1] if sys.argv[1:] else None
 WORKSPACE = os.path.join(generated_stubs.ROOT, "client", "examples", "bazel")
 # The first build compiles the client again. Later builds find it in the cache.
-BUILD_FLAGS = ["--disk_cache=~/.cache/quorum-bazel", "--symlink_prefix=/", "--noshow_progress"]
+CACHE = os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")
+BUILD_FLAGS = [f"--disk_cache={CACHE}/quorum-bazel", "--symlink_prefix=/", "--noshow_progress"]
 # The client is one library. Released programs name it by these labels, which are aliases.
 PUBLIC = [f"@quorum//client:{name}"
           for name in ("admin", "bootstrap", "consumer", "keyed_table", "producer", "quorum_client",
