@@ -162,7 +162,8 @@ check_clang_tidy() {
     [[ "${file}" == *.h || " $* " != *" ${file%.cc}.h "* ]] || subject+=",${file%.cc}.h"
     [[ ! -e "$(clang_tidy_stamp "${subject}")" ]] || continue
     # Each program and each fuzz target defines the same entry point.
-    if [[ "${file}" == tests/fuzz/*_target.cc ]] || grep -qE '^(int main|extern "C")' "${file}"; then
+    if [[ "${file}" == tests/fuzz/*_target.cc ]] ||
+      grep -qE '^(int main|extern "C")' "${file}"; then
       alone+=("${subject}")
     else
       joined+=("${subject}")

@@ -52,7 +52,7 @@ class OperationsTest(unittest.TestCase):
     def run_blocks(self, blocks: list[Block]) -> None:
         sections = operations_document.sections()
         setup = [block for title in operations_document.SETUP for block in sections[title]]
-        # "Install" needs the build, so command_line_test.sh runs it.
+        # "Install" needs a release build, so packaging/clone_test.py runs it.
         elsewhere = setup + sections["Install"]
         # recovery_test.py restores the volumes first.
         elsewhere += sections["Restored volume snapshots"]

@@ -1,6 +1,7 @@
 """Installs from a clone of HEAD, deletes the clone, and runs a cluster. This builds the programs
 again, or takes them from Bazel's cache, so only `./dev release --check` runs it."""
 
+import re
 import shutil
 import unittest
 
@@ -16,8 +17,11 @@ class CloneTest(unittest.TestCase):
         folder = scratch_folder(self)
         clone = folder / "clone"
         run("git", "-c", "safe.directory=*", "clone", "--quiet", ROOT.as_uri(), clone)
+        page = (clone / "docs/operations/install.md").read_text()
+        (command,) = re.findall(r"(?m)^    \./dev (install .*)$", page)
+        words = [word.replace("/usr/local", "my programs") for word in command.split()]
         try:
-            run(clone / "dev", "install", "--prefix=my programs", cwd=folder, limit=BUILD_SECONDS)
+            run(clone / "dev", *words, cwd=folder, limit=BUILD_SECONDS)
         finally:
             run(clone / "dev", "bazel", "clean", "--expunge", cwd=clone)
         shutil.rmtree(clone)
