@@ -28,7 +28,7 @@ ALONE = "routine"
 # This story restarts the apiserver, which would end the `kubectl exec` of all others.
 LAST = "keys"
 # These stories run every block of the manual.
-QUICK = [name for name in STORIES if name != LAST]
+OF_THE_MANUAL = [name for name in STORIES if name != LAST]
 
 
 def tell(story: Story) -> None:
@@ -58,7 +58,7 @@ def main(names: list[str]) -> int:
             list(pool.map(tell, stories))
     failed = sum(story.failed for story in stories)
     unfollowed = set(manual.blocks()).difference(*(story.space.followed for story in stories))
-    if unfollowed and not failed and set(names) >= set(QUICK):
+    if unfollowed and not failed and set(names) >= set(OF_THE_MANUAL):
         print(f"  FAIL  no story runs these blocks of deploy/README.md: {sorted(unfollowed)}")
         failed += 1
     print(f"{sum(story.passed for story in stories)} passed, {failed} failed")
@@ -66,4 +66,4 @@ def main(names: list[str]) -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main(QUICK if sys.argv[1:] == ["--quick"] else sys.argv[1:] or list(STORIES)))
+    sys.exit(main([ALONE] if sys.argv[1:] == ["--quick"] else sys.argv[1:] or list(STORIES)))

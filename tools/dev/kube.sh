@@ -23,7 +23,7 @@ Without them, as on cgroup v2, only the rendered chart is tested, and --story or
   --build              build the programs of this tree, and make an image of them
   --dns-cache=SECONDS  how long the cluster's DNS caches answers (default: 0)
   --old-programs=DIR   run the manifests of 0.1.0 with the quorumd and quorumctl of DIR
-  --quick              leave out the story keys, which runs alone and waits for minutes
+  --quick              only the rendered chart and the story routine
   --story=NAME         only this story: routine, disasters, secure, trial, apply, adopt or keys;
                        may be repeated
   -- COMMAND...        run this in place of the tests, with kubectl and helm; for example: -- bash

@@ -89,5 +89,5 @@ if "${check}"; then
   tests/integration/run.sh packaging/clone_test.py
   tests/integration/run.sh clients/bazel_workspace_test.py "${from}/quorumd"
   image=("${scratch}"/quorum-*-image.tar)
-  tools/dev/kube.sh "--image=${image[0]}"
+  tools/dev/kube.sh --dns-cache=30 "--image=${image[0]}"
 fi
