@@ -38,7 +38,8 @@ symbolizer="$(toolchain lint)/bin/llvm-symbolizer" || exit
 if [[ "$*" == tsan ]]; then
   # The suites that have threads but open no channel, because gRPC is not instrumented.
   suites='ShardPool*:LoopThread*:InlineRound*:Waker*:StopGuardTest.*:LogOutputTest.*'
-  suites+=':RocksStoreTest.*:HangingDisk.*:BackgroundPaceTest.*:PreparedWalTest.*:GarbageCollectorTest.*'
+  suites+=':RocksStoreTest.*:HangingDisk.*:BackgroundPaceTest.*:PreparedWalTest.*'
+  suites+=':GarbageCollectorTest.*'
   run_stage ThreadSanitizer sanitized tsan "${suites}-*DeathTest*" \
     //tests/service/server/threads:threads_test //tests/storage/rocksdb:rocksdb_test
 else
