@@ -190,13 +190,14 @@ if "${rest}"; then
   run_stage "build of the rest" build_with_progress --keep_going -- //...
   run_stage "the benchmark's code" bazel_tests bench -- "${TESTS[@]}"
   run_stage ThreadSanitizer counted tools/dev/sanitize.sh tsan
-  run_stage "planted bugs, explorer" bazel_tests sim -- "${TESTS[@]}"
   in_background computing_stages
+  # The stages that wait most come first, while the background has work for their idle time.
   waiting_stages
-  run_stage "damaged files, power cuts" bazel_tests disk -- "${TESTS[@]}"
-  run_stage integration integration
+  run_stage "clients in five languages" counted tools/dev/polyglot.sh
   run_stage "README, grpcurl" command_line
   run_stage "Bazel workspace of a user" user_workspace
-  run_stage "clients in five languages" counted tools/dev/polyglot.sh
+  run_stage "planted bugs, explorer" bazel_tests sim -- "${TESTS[@]}"
+  run_stage "damaged files, power cuts" bazel_tests disk -- "${TESTS[@]}"
+  run_stage integration integration
 fi
 summary
