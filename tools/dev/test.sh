@@ -154,6 +154,15 @@ console() {
   counted tests/integration/run.sh clients/console_test.py "${QUORUMD}" "${QUORUMCTL}"
 }
 
+# Its build takes five minutes from an empty cache. A run that exceeds CI's limit reports nothing.
+thread_sanitizer() {
+  if [[ -n "${QUORUM_CI_DEADLINE:-}" ]] && ((QUORUM_CI_DEADLINE - $(date +%s) < 600)); then
+    echo "under ten minutes of CI's limit are left; run ./dev sanitize tsan"
+    return "${CANNOT_RUN}"
+  fi
+  counted tools/dev/sanitize.sh tsan
+}
+
 computing_stages() {
   run_stage lint counted tools/dev/lint.sh
   run_stage "800 more seeds" more_seeds
@@ -189,7 +198,6 @@ fi
 if "${rest}"; then
   run_stage "build of the rest" build_with_progress --keep_going -- //...
   run_stage "the benchmark's code" bazel_tests bench -- "${TESTS[@]}"
-  run_stage ThreadSanitizer counted tools/dev/sanitize.sh tsan
   in_background computing_stages
   # The stages that wait most come first, while the background has work for their idle time.
   waiting_stages
@@ -199,5 +207,6 @@ if "${rest}"; then
   run_stage "planted bugs, explorer" bazel_tests sim -- "${TESTS[@]}"
   run_stage "damaged files, power cuts" bazel_tests disk -- "${TESTS[@]}"
   run_stage integration integration
+  run_stage ThreadSanitizer thread_sanitizer
 fi
 summary
