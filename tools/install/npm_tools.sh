@@ -6,6 +6,10 @@ set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../dev/common.bash"
 
 tools="${QUORUM_TOOLS}/$(sha256sum tools/install/package-lock.json | cut -c1-16)"
+# Two stages of ./dev test may need the tools at once.
+mkdir -p "${QUORUM_TOOLS}"
+exec 9>"${tools}.lock"
+flock 9
 if [[ ! -f "${tools}/complete" ]]; then
   command -v npm >/dev/null || install_packages npm
   echo "dev: installing npm tools into ${tools}" >&2

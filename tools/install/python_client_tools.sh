@@ -19,6 +19,6 @@ if [[ ! -d "${tools}" ]]; then
     --only-binary=:all: --requirement="${requirements}" >&2 ||
     die "pip could not install ${requirements}"
   # Move the complete folder in one step, so that no other process sees a part of it.
-  mv -T "${new}/venv" "${tools}"
+  mv -T "${new}/venv" "${tools}" || [[ -d "${tools}" ]]
 fi
 echo "${tools}/bin/python"
