@@ -66,7 +66,7 @@ go_findings() {
 check_go() {
   local staticcheck file folder subject place code=0
   local -A names=()
-  # Most of the time goes into the dependencies, and much of that into garbage collection.
+  # The checkers also analyse all dependencies. A larger heap needs fewer garbage collections.
   local -x GOGC=400 GOMEMLIMIT=2GiB
   use go
   staticcheck="$(tools/install/staticcheck.sh)" || return 1
