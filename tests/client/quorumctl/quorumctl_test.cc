@@ -251,7 +251,7 @@ TEST_F(QuorumctlTest, Get_NamesTheReleaseThatAnOldNodeLacks) {
   node_.get.Always([](auto...) { return grpc::Status(grpc::StatusCode::UNIMPLEMENTED, ""); });
   const Output output = Run({"get", "orders:1", "k"});
   EXPECT_EQ(output.code, ExitCode::kFailed);
-  EXPECT_THAT(output.err, HasSubstr("0.4.0"));
+  EXPECT_THAT(output.err, HasSubstr("0.5.0"));
 }
 
 TEST_F(QuorumctlTest, Offsets_UnknownTopicAndEmptyAnswer) {
