@@ -151,9 +151,9 @@ affinity: {}
 # Default: best-effort spread over zones, or over regions with that tuning.
 topologySpreadConstraints: []
 
-# For all pods. The image is for x86-64. Your selectors are added to this one; null removes it.
-nodeSelector:
-  kubernetes.io/arch: amd64
+# For all pods. They prefer x86-64 machines, because others must emulate the image. If your Arm
+# machines cannot, select `kubernetes.io/arch: amd64`.
+nodeSelector: {}
 tolerations: []
 priorityClassName: ""
 # Set the three ids to null on OpenShift, which assigns them.

@@ -46,9 +46,13 @@ spec:
         runAsUser: 65532
         seccompProfile:
           type: RuntimeDefault
-      nodeSelector:
-        kubernetes.io/arch: amd64
       affinity:
+        # The image is for x86-64. This is no requirement, because an Arm machine may emulate it.
+        nodeAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              preference:
+                matchExpressions: [{key: kubernetes.io/arch, operator: In, values: [amd64]}]
         # Two voters on one machine would fail together.
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:

@@ -242,7 +242,6 @@ class ChartTest(unittest.TestCase):
                                         "image": {"repository": "localhost:5000/q", "tag": "1"}}
         found = pods(render(values) | render(values | {"recovery": True}))
         self.assertEqual(len(found), 10)
-        shared["nodeSelector"] = {"a": "b", "kubernetes.io/arch": "amd64"}
         for pod in found.values():
             self.assertEqual({name: pod["spec"][name] for name in shared}, shared)
             self.assertEqual(pod["metadata"]["labels"]["team"], "a")
@@ -252,8 +251,16 @@ class ChartTest(unittest.TestCase):
                 self.assertEqual(set(container["resources"]["requests"]), {"cpu", "memory"})
                 self.assertIn("memory", container["resources"]["limits"])
 
-    def test_pods_need_x86_unless_the_selector_is_removed(self) -> None:
-        self.assertEqual(node_pod({})["spec"]["nodeSelector"], {"kubernetes.io/arch": "amd64"})
+    def test_pods_prefer_x86_but_do_not_need_it(self) -> None:
+        x86 = {"key": "kubernetes.io/arch", "operator": "In", "values": ["amd64"]}
+        preferred = {"preferredDuringSchedulingIgnoredDuringExecution":
+                     [{"weight": 100, "preference": {"matchExpressions": [x86]}}]}
+        values = EVERYTHING | {"affinity": {"podAffinity": {}}}
+        for pod in pods(render(values) | render(EVERYTHING | {"recovery": True})).values():
+            self.assertNotIn("nodeSelector", pod["spec"])
+            self.assertEqual(pod["spec"]["affinity"]["nodeAffinity"], preferred)
+        own = {"nodeAffinity": {}}
+        self.assertEqual(node_pod({"affinity": own})["spec"]["affinity"], own)
         for selector in (None, {"kubernetes.io/arch": None}):
             self.assertNotIn("nodeSelector", node_pod({"nodeSelector": selector})["spec"])
 

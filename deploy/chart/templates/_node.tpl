@@ -155,6 +155,9 @@ readinessProbe:
 
 {{- define "quorum.placement" -}}
 affinity:
+{{- if not (hasKey (.Values.affinity | default dict) "nodeAffinity") }}
+  {{- include "quorum.nodeAffinity" . | nindent 2 }}
+{{- end }}
 {{- if .Values.affinity }}
   {{- toYaml .Values.affinity | nindent 2 }}
 {{- else }}

@@ -8,7 +8,14 @@ shareProcessNamespace: true
 {{- with .Values.podSecurityContext }}
 securityContext: {{- toYaml . | nindent 2 }}
 {{- end }}
-{{- range $field := list "imagePullSecrets" "nodeSelector" "tolerations" }}
+{{- $selector := dict }}
+{{- range $label, $value := .Values.nodeSelector }}
+{{- if kindIs "string" $value }}{{ $_ := set $selector $label $value }}{{ end }}
+{{- end }}
+{{- with $selector }}
+nodeSelector: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- range $field := list "imagePullSecrets" "tolerations" }}
 {{- with index $.Values $field }}
 {{ $field }}: {{- toYaml . | nindent 2 }}
 {{- end }}
@@ -16,6 +23,15 @@ securityContext: {{- toYaml . | nindent 2 }}
 {{- with .Values.priorityClassName }}
 priorityClassName: {{ quote . }}
 {{- end }}
+{{- end }}
+
+{{- define "quorum.nodeAffinity" -}}
+# The image is for x86-64. This is no requirement, because an Arm machine may emulate it.
+nodeAffinity:
+  preferredDuringSchedulingIgnoredDuringExecution:
+    - weight: 100
+      preference:
+        matchExpressions: [{key: kubernetes.io/arch, operator: In, values: [amd64]}]
 {{- end }}
 
 {{/* The fields that all containers share. */}}
@@ -57,6 +73,8 @@ The spec of a pod that runs one command. Takes a dict:
 {{- define "quorum.toolPod" -}}
 {{- $tls := and (include "quorum.dialsTls" .root) (not .offline) -}}
 {{ include "quorum.pod" .root }}
+affinity:
+  {{- include "quorum.nodeAffinity" .root | nindent 2 }}
 restartPolicy: Never
 containers:
   - name: {{ first .command }}
