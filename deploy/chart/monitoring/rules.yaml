@@ -119,6 +119,13 @@ groups:
         annotations:
           summary: "{{ $value }} partitions lack a healthy voter."
           runbook: docs/operations/troubleshooting.md, "Partitions would lose their majority with one more node"
+      - alert: QuorumPartitionsRackAtRisk
+        expr: max by (job) (quorum_partitions_rack_at_risk{job=~".*quorum.*"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The loss of one rack stops {{ $value }} partitions, although the racks allow a safer assignment."
+          runbook: docs/operations/troubleshooting.md, "One rack holds a majority"
       - alert: QuorumReplicaLags
         expr: quorum_replica_lag_seconds_max{job=~".*quorum.*"} > 30
         for: 15m

@@ -126,6 +126,17 @@ tests:
     promql_expr_test:
       - {eval_time: 59m, expr: &PartitionsShortOfVoters 'count by (job, instance) (ALERTS{alertname="QuorumPartitionsShortOfVoters",alertstate="firing"})'}
       - {eval_time: 60m, expr: *PartitionsShortOfVoters, exp_samples: [{labels: '{job="quorum"}', value: 1}]}
+  - name: QuorumPartitionsRackAtRisk
+    interval: 1m
+    input_series:
+      # Only the controller counts, so the alert must outlast a change of the controller.
+      - {series: 'quorum_partitions_rack_at_risk{job="quorum",instance="bad"}', values: 1+0x14 0+0x25}
+      - {series: 'quorum_partitions_rack_at_risk{job="quorum",instance="next"}', values: 0+0x14 1+0x19 0+0x5}
+      - {series: 'quorum_partitions_rack_at_risk{job="quorum-good",instance="good"}', values: 0+0x40}
+    promql_expr_test:
+      - {eval_time: 29m, expr: &PartitionsRackAtRisk 'count by (job, instance) (ALERTS{alertname="QuorumPartitionsRackAtRisk",alertstate="firing"})'}
+      - {eval_time: 30m, expr: *PartitionsRackAtRisk, exp_samples: [{labels: '{job="quorum"}', value: 1}]}
+      - {eval_time: 35m, expr: *PartitionsRackAtRisk}
   - name: QuorumReplicaLags
     interval: 1m
     input_series:
