@@ -61,8 +61,10 @@ topics: []
 backup:
   # A CronJob backs up all topics to the claim NAME-backups, which outlives the release.
   enabled: false
+  # A disaster loses the records since the last completed run. "* * * * *" backs up each minute.
+  # Runs never overlap: the next one waits, and further ones are skipped.
   schedule: "17 3 * * *"
-  # The number of backups to retain.
+  # The number of backups to retain. With a backup each minute, 60 reach back one hour.
   keep: 7
   size: 50Gi
   className: ""

@@ -276,6 +276,16 @@ class ChartTest(unittest.TestCase):
     def test_scaling_leaves_the_pods_as_they_are(self) -> None:
         self.assertEqual(node_pod({"replicas": 3}), node_pod({"replicas": 7}))
 
+    def test_backups_of_each_minute_neither_overlap_nor_pile_up(self) -> None:
+        values = {"backup": {"enabled": True, "schedule": "* * * * *", "keep": 60}}
+        objects = render(values)
+        wanted = {"schedule": "* * * * *", "concurrencyPolicy": "Forbid",
+                  "successfulJobsHistoryLimit": 3, "failedJobsHistoryLimit": 3}
+        spec = objects["CronJob", "quorum-backup"]["spec"]
+        self.assertEqual({name: spec.get(name) for name in wanted}, wanted)
+        container, = pods(objects)["CronJob", "quorum-backup"]["spec"]["containers"]
+        self.assertIn("--keep=60", container["command"])
+
     def test_a_changed_job_has_a_new_name(self) -> None:
         first = {"topics": [{"name": "a"}]}
         for change in ({"topics": [{"name": "b"}]}, {"image": {"tag": "9"}},

@@ -14,6 +14,9 @@ spec:
   # A cluster that is half restored or stopped has nothing worth a backup.
   suspend: {{ or $backup.restorePod (eq .Values.recovery true) }}
   concurrencyPolicy: Forbid
+  # A schedule of each minute must not pile up pods, or lose the log of a failure with the next one.
+  successfulJobsHistoryLimit: 3
+  failedJobsHistoryLimit: 3
   jobTemplate:
     spec:
       backoffLimit: 2
