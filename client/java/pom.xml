@@ -107,7 +107,7 @@
         <artifactId>maven-surefire-plugin</artifactId>
         <version>3.5.4</version>
         <configuration>
-          <argLine>-XX:TieredStopAtLevel=1</argLine>
+          <argLine>-XX:TieredStopAtLevel=1 "-Djdk.net.hosts.file=${project.basedir}/src/test/hosts"</argLine>
         </configuration>
       </plugin>
       <plugin>

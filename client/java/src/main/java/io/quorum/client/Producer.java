@@ -8,7 +8,10 @@ import io.quorum.client.internal.Checks;
  * batches. An append blocks while 32 MiB are buffered. {@link Writer} describes the outcomes.
  */
 public interface Producer extends AutoCloseable {
-  /** Returns the number of partitions that the topic had when this producer was opened. */
+  /**
+   * Returns the number of partitions that the topic had when this producer was opened. Reopen the
+   * producer after the topic has grown, because a get hashes keys over the new number.
+   */
   int partitions();
 
   /** Returns the writer of one partition. */
@@ -55,6 +58,8 @@ public interface Producer extends AutoCloseable {
    *
    * @param also further records for the same batch in the state's partition; their keys must be
    *     unchanged since that read too
+   * @throws IllegalArgumentException if the get has hashed its key, and a key of {@code also}
+   *     hashes to another partition
    * @throws ConflictException if nothing was written; get the key, and decide again
    * @throws UnknownOutcomeException if the update may still commit; deciding again could apply it
    *     twice

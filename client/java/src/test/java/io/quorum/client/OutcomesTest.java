@@ -16,11 +16,16 @@ import io.quorum.v1.TextRecord;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
+import java.util.logging.Logger;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
@@ -211,7 +216,10 @@ class OutcomesTest {
       failure(ConflictException.class, refused);
       var inDoubt = supplyAsync(() -> producer.compareAndSet(state, "v"));
       node.expect(batch).lose();
-      node.expect(batch).refuse(reason);
+      // An older node fences an epoch without a proof.
+      boolean fenced = reason.equals("FENCED_LEADER_EPOCH");
+      node.expect(batch)
+          .refuse(fenced ? ScriptedNode.status(reason, Map.of()) : ScriptedNode.status(reason));
       failure(UnknownOutcomeException.class, inDoubt);
     }
     var wholePartition = supplyAsync(() -> writer.appendIf(5, List.of(NewRecord.of("k", "v"))));
@@ -222,15 +230,85 @@ class OutcomesTest {
   }
 
   @Test
+  void provenFencingEndsDoubtAndKeepsSequence() throws Exception {
+    Producer producer = client.producer("t");
+    KeyState state = absentKey();
+    var inDoubt = supplyAsync(() -> producer.compareAndSet(state, "v"));
+    node.expect("1/0/0 [k]").lose();
+    node.expect("1/0/0 [k]")
+        .refuse(ScriptedNode.status("FENCED_LEADER_EPOCH", Map.of("log_end", "0")));
+    assertEquals("FENCED_LEADER_EPOCH", failure(ConflictException.class, inDoubt).reason());
+    var next = supplyAsync(() -> producer.compareAndSet(state, "w"));
+    node.expect("1/0/0 [k]").commit(9);
+    assertEquals(9, next.get().offset());
+
+    var withoutEpoch = supplyAsync(() -> writer.appendIf(5, List.of(NewRecord.of("k", "v"))));
+    node.next().lose();
+    node.next().refuse("FENCED_LEADER_EPOCH");
+    failure(UnknownOutcomeException.class, withoutEpoch);
+  }
+
+  @Test
+  void alsoStaysInPartitionOfHashedKey() throws Exception {
+    Producer producer = client.producer("t");
+    // The count of the get matters, and not that of the producer.
+    node.partitions = 7;
+    KeyState hashed = absentKey();
+    var stray = NewRecord.of(key(hashed, false), "");
+    var neighbour = NewRecord.of(key(hashed, true), "");
+    assertThrows(
+        IllegalArgumentException.class,
+        () -> producer.compareAndSet(hashed, "v", neighbour, stray));
+    assertThrows(IllegalArgumentException.class, () -> producer.compareAndDelete(hashed, stray));
+    var together = supplyAsync(() -> producer.compareAndSet(hashed, "v", neighbour));
+    node.expect("1/0/0 [k, " + key(hashed, true) + "]").commit(5);
+    together.get();
+
+    var options = GetOptions.builder().partition(hashed.partition()).build();
+    var named = supplyAsync(() -> client.get("t", hashed.key(), options));
+    answerGet(null);
+    assertEquals(Set.of(hashed), new HashSet<>(List.of(hashed, named.get())));
+    var placed = supplyAsync(() -> producer.compareAndSet(named.join(), "v", stray));
+    node.expect("1/0/2 [k, " + key(hashed, false) + "]").commit(7);
+    placed.get();
+  }
+
+  @Test
+  void getWarnsOnceOfProducerThatHashesOverOldCount() throws Exception {
+    var warnings = new CopyOnWriteArrayList<String>();
+    Logger logger = Logger.getLogger("io.quorum.client");
+    logger.setFilter(
+        record -> !record.getMessage().contains("grown") || !warnings.add(record.getMessage()));
+    try {
+      // The producer of `writer` names its partition, and a closed one writes nothing.
+      try (Producer closed = client.producer("t")) {
+        closed.partitionFor("k");
+      }
+      client.producer("t").partitionFor("k");
+      absentKey();
+      node.partitions = 21;
+      client.producer("t").partitionFor("k");
+      absentKey();
+      absentKey();
+      client.close();
+    } finally {
+      logger.setFilter(null);
+    }
+    assertEquals(1, warnings.size(), warnings.toString());
+    assertTrue(warnings.get(0).startsWith("topic t has grown from 20 to 21 partitions; reopen"));
+  }
+
+  @Test
   void compareAndSetHasItsConditionAndBatchOfItsOwn() throws Exception {
     Producer producer = client.producer("t");
     KeyState state = absentKey();
-    var update = supplyAsync(() -> producer.compareAndDelete(state, NewRecord.of("j", "")));
-    var first = node.expect("1/0/0 [k, j]");
+    String other = key(state, true);
+    var update = supplyAsync(() -> producer.compareAndDelete(state, NewRecord.of(other, "")));
+    var first = node.expect("1/0/0 [k, " + other + "]");
     var later = send(producer.partition(state.partition()), "later");
     // The refused batch goes back into the queue, where the later append waits.
     first.refuse("NOT_LEADER");
-    var second = node.expect("1/0/0 [k, j]");
+    var second = node.expect("1/0/0 [k, " + other + "]");
     var sent = second.sent();
     assertTrue(sent.getSameKeys() && !sent.getRecords(0).hasValue());
     assertEquals(List.of(5L, 3L), List.of(sent.getExpectedOffset(), sent.getLeaderEpoch()));
@@ -253,6 +331,16 @@ class OutcomesTest {
     KeyState state = absentKey();
     var keyless = NewRecord.ofValue(ByteString.EMPTY);
     assertThrows(IllegalArgumentException.class, () -> producer.compareAndDelete(state, keyless));
+  }
+
+  /** Returns another key, inside or outside the partition of a state. */
+  private String key(KeyState state, boolean inside) {
+    return Stream.iterate(0, number -> number + 1)
+        .map(number -> "j" + number)
+        .filter(
+            key -> inside == (QuorumClient.partitionOf(key, node.partitions) == state.partition()))
+        .findFirst()
+        .orElseThrow();
   }
 
   private KeyState absentKey() throws Exception {

@@ -27,16 +27,19 @@ import io.quorum.v1.LeadResponse;
 import io.quorum.v1.LeadServiceGrpc;
 import io.quorum.v1.LogServiceGrpc;
 import io.quorum.v1.ProducerStamp;
+import io.quorum.v1.TailManyRequest;
+import io.quorum.v1.TailManyResponse;
 import io.quorum.v1.TopicDescription;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
+import java.util.Map;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 
-/** A node on loopback whose appends, gets and Lead streams the test answers by hand. */
+/** A node on loopback whose appends, gets, tails and Lead streams the test answers by hand. */
 final class ScriptedNode implements AutoCloseable {
   /** One request, with the means to answer it. */
   record Exchange<Q, R>(Q request, StreamObserver<R> answers, boolean unary) {}
@@ -66,7 +69,11 @@ final class ScriptedNode implements AutoCloseable {
     }
 
     void refuse(String reason) {
-      answer(AppendBatchResponse.Partition.newBuilder().setRefused(status(reason)));
+      refuse(status(reason));
+    }
+
+    void refuse(com.google.rpc.Status status) {
+      answer(AppendBatchResponse.Partition.newBuilder().setRefused(status));
     }
 
     /** Fails as a proxy does. */
@@ -88,6 +95,11 @@ final class ScriptedNode implements AutoCloseable {
 
   final AtomicInteger connections = new AtomicInteger();
   final BlockingQueue<Exchange<GetRequest, GetResponse>> gets = new LinkedBlockingQueue<>();
+  final BlockingQueue<Exchange<TailManyRequest, TailManyResponse>> tails =
+      new LinkedBlockingQueue<>();
+  final BlockingQueue<Exchange<LeadRequest, LeadResponse>> leads = new LinkedBlockingQueue<>();
+  volatile int partitions = 20;
+  volatile boolean answersHeartbeats = true;
   private final AtomicInteger producers = new AtomicInteger();
   private final BlockingQueue<Batch> batches = new LinkedBlockingQueue<>();
   private final int id;
@@ -119,7 +131,11 @@ final class ScriptedNode implements AutoCloseable {
   }
 
   String address() {
-    return "127.0.0.1:" + server.getPort();
+    return "127.0.0.1:" + port();
+  }
+
+  int port() {
+    return server.getPort();
   }
 
   void ignoreProbes() {
@@ -154,8 +170,12 @@ final class ScriptedNode implements AutoCloseable {
 
   /** Returns an error of a node whose log ends at offset 9. */
   static com.google.rpc.Status status(String reason) {
+    return status(reason, Map.of("log_end", "9"));
+  }
+
+  static com.google.rpc.Status status(String reason, Map<String, String> metadata) {
     var info =
-        ErrorInfo.newBuilder().setDomain("quorum.v1").setReason(reason).putMetadata("log_end", "9");
+        ErrorInfo.newBuilder().setDomain("quorum.v1").setReason(reason).putAllMetadata(metadata);
     return com.google.rpc.Status.newBuilder().setCode(9).addDetails(Any.pack(info.build())).build();
   }
 
@@ -192,7 +212,8 @@ final class ScriptedNode implements AutoCloseable {
     @Override
     public void describeTopic(
         DescribeTopicRequest request, StreamObserver<DescribeTopicResponse> answers) {
-      var topic = TopicDescription.newBuilder().setName("t").setTopicId(7).setPartitionCount(20);
+      var topic =
+          TopicDescription.newBuilder().setName("t").setTopicId(7).setPartitionCount(partitions);
       reply(answers, DescribeTopicResponse.newBuilder().setTopic(topic).build());
     }
   }
@@ -212,6 +233,11 @@ final class ScriptedNode implements AutoCloseable {
     }
 
     @Override
+    public StreamObserver<TailManyRequest> tailMany(StreamObserver<TailManyResponse> answers) {
+      return onEach(request -> tails.add(new Exchange<>(request, answers, false)));
+    }
+
+    @Override
     public void appendBatch(
         AppendBatchRequest request, StreamObserver<AppendBatchResponse> answers) {
       batches.add(new Batch(new Exchange<>(request, answers, true)));
@@ -225,7 +251,7 @@ final class ScriptedNode implements AutoCloseable {
   }
 
   /** Grants partition 0 with the producer 9, once. */
-  private static final class Lead extends LeadServiceGrpc.LeadServiceImplBase {
+  private final class Lead extends LeadServiceGrpc.LeadServiceImplBase {
     @Override
     public StreamObserver<LeadRequest> lead(StreamObserver<LeadResponse> answers) {
       return onEach(
@@ -238,7 +264,8 @@ final class ScriptedNode implements AutoCloseable {
               answers.onNext(answer.build());
               answer.getGrantBuilder().addPartitionsBuilder().setProducerId(9).setToken(1);
               answers.onNext(answer.build());
-            } else if (request.hasHeartbeat()) {
+              leads.add(new Exchange<>(request, answers, false));
+            } else if (request.hasHeartbeat() && answersHeartbeats) {
               answer.getAliveBuilder().setNumber(request.getHeartbeat().getNumber());
               answers.onNext(answer.build());
             } else if (request.hasLeave()) {

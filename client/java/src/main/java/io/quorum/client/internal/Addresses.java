@@ -4,6 +4,8 @@ import static java.util.Objects.requireNonNull;
 
 import io.quorum.v1.DescribeClusterResponse;
 import io.quorum.v1.Endpoint;
+import java.net.URI;
+import java.net.URISyntaxException;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Optional;
@@ -43,6 +45,15 @@ public final class Addresses {
           option + " \"" + name + "\" is not a DNS name; grpc-java cannot check a URI");
     }
     return name;
+  }
+
+  /** False for a name such as {@code quorum_1}, which DNS and Docker allow. */
+  static boolean isUriHost(String host) {
+    try {
+      return new URI(null, host, null, null).getHost() != null;
+    } catch (URISyntaxException e) {
+      return false;
+    }
   }
 
   /** Returns the address at which a node serves clients. */

@@ -28,12 +28,14 @@ final class AppendPipeline {
   // without a majority limits the others.
   private static final int COUNTED_MAX = 2;
   private static final long YOUNG_MS = 10;
-  // A larger request always counts, because many of them would all time out on a slow link.
+  // A larger request always counts, because many of them would share a slow link, and all be late.
   private static final int SMALL_REQUEST_BYTES_MAX = 128 << 10;
   private static final int REQUEST_BYTES_MAX = 2 << 20;
   private static final int REQUEST_BATCHES_MAX = 1000;
   // A node ends a stream that is idle for a second. The client ends it first.
   private static final long IDLE_MS = 500;
+  // That second includes the upload of every request but the first, so a larger one opens a stream.
+  private static final int LATER_REQUEST_BYTES_MAX = 64 << 10;
 
   /** One attempt to append one batch. */
   static final class Attempt {
@@ -226,12 +228,15 @@ final class AppendPipeline {
         return;
       }
       timer.cancel();
-      if (call == null) {
-        call = new Call<>(connection, LogServiceGrpc.getAppendStreamMethod(), this);
-      }
       inFlight = attempts;
       long limitMs = limitMs(attempts);
       AppendBatchRequest request = request(attempts, limitMs);
+      if (request.getSerializedSize() > LATER_REQUEST_BYTES_MAX) {
+        close();
+      }
+      if (call == null) {
+        call = new Call<>(connection, LogServiceGrpc.getAppendStreamMethod(), this);
+      }
       counted.add(this);
       concurrent = attempts.size() > 1 || counted.size() > 1;
       if (request.getSerializedSize() <= SMALL_REQUEST_BYTES_MAX) {

@@ -1,5 +1,6 @@
 package io.quorum.client.internal;
 
+import com.google.protobuf.MessageLite;
 import io.grpc.CallOptions;
 import io.grpc.ClientCall;
 import io.grpc.Metadata;
@@ -8,7 +9,10 @@ import io.grpc.Status;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
-/** One gRPC call, with a limit on the wait for its next message. */
+/**
+ * One gRPC call, with a limit on the wait for its next message. The limit starts again while a slow
+ * transfer makes progress; see {@link Traffic}.
+ */
 final class Call<Q, R> {
   /** A caller that has waited this much longer than it expects causes a probe of its node. */
   static final long LATE_MS = 250;
@@ -31,13 +35,17 @@ final class Call<Q, R> {
   private boolean open = true;
   private long probeAt;
   private long expiresAt;
+  private long patienceMs;
+  // The size of the large requests that were sent since the last message.
+  private long uploadBytes;
 
   Call(Connection connection, MethodDescriptor<Q, R> method, Listener<R> listener) {
     this.connection = connection;
     this.listener = listener;
     EventLoop loop = connection.cluster.loop;
     timer = loop.newTimer();
-    call = connection.channel().newCall(method, CallOptions.DEFAULT.withExecutor(loop));
+    CallOptions options = connection.traffic.observe(CallOptions.DEFAULT.withExecutor(loop));
+    call = connection.channel().newCall(method, options);
     var headers = new Metadata();
     connection.cluster.credentials.authorize(headers, loop.workers());
     call.start(new Events(), headers);
@@ -83,6 +91,11 @@ final class Call<Q, R> {
   void send(Q message) {
     if (open) {
       call.sendMessage(message);
+      int bytes = ((MessageLite) message).getSerializedSize();
+      if (bytes >= Traffic.UPLOAD_BYTES_MIN && listener != null) {
+        uploadBytes += bytes;
+        connection.traffic.beginUpload(bytes);
+      }
     }
   }
 
@@ -101,6 +114,7 @@ final class Call<Q, R> {
     if (listener != null) {
       probeAt = Time.now() + dueMs + LATE_MS;
       expiresAt = Time.now() + limitMs;
+      patienceMs = Math.max(limitMs, LATE_MS + Connection.SILENCE_MS);
       arm();
     }
   }
@@ -143,7 +157,15 @@ final class Call<Q, R> {
   private void detach() {
     listener = null;
     timer.cancel();
+    endUpload();
     connection.forget(this);
+  }
+
+  private void endUpload() {
+    if (uploadBytes > 0) {
+      connection.traffic.endUpload(uploadBytes);
+      uploadBytes = 0;
+    }
   }
 
   private void arm() {
@@ -152,19 +174,26 @@ final class Call<Q, R> {
 
   private void onLate() {
     long now = Time.now();
+    Traffic traffic = connection.traffic;
+    boolean uploading = uploadBytes > 0 && traffic.isUploading();
+    long progressAt = uploading ? traffic.receivedAt() : traffic.congestedAt();
+    expiresAt = Math.max(expiresAt, progressAt + patienceMs);
     if (now >= expiresAt) {
       // After a pause of this process, the timer runs before gRPC has read the socket.
       timer.set(now - expiresAt > GRACE_MS ? GRACE_MS : 0, () -> abort(Failure.timedOut()));
       return;
     }
-    probeAt = now + LATE_MS;
+    if (now >= probeAt) {
+      probeAt = now + LATE_MS;
+      connection.suspect();
+    }
     arm();
-    connection.suspect();
   }
 
   private final class Events extends ClientCall.Listener<R> {
     @Override
     public void onMessage(R message) {
+      endUpload();
       Listener<R> target = listener;
       if (target != null) {
         // gRPC would turn an exception into a failed stream, which is retried.

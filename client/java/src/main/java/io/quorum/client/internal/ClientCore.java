@@ -117,12 +117,15 @@ public final class ClientCore implements QuorumClient {
 
   @Override
   public KeyState get(String topic, ByteString key, GetOptions options) {
-    return Keys.get(
-        cluster,
-        Checks.name("topic", topic),
-        requireNonNull(key, "key"),
-        requireNonNull(options, "options"),
-        timeoutMs);
+    Values.Key state =
+        Keys.get(
+            cluster,
+            Checks.name("topic", topic),
+            requireNonNull(key, "key"),
+            requireNonNull(options, "options"),
+            timeoutMs);
+    resources(TopicProducer.class).forEach(producer -> producer.warnIfOutgrown(state));
+    return state;
   }
 
   @Override

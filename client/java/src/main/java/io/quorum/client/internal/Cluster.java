@@ -1,5 +1,6 @@
 package io.quorum.client.internal;
 
+import io.grpc.Status;
 import io.quorum.v1.DescribeClusterResponse;
 import java.lang.System.Logger.Level;
 import java.util.ArrayList;
@@ -235,6 +236,8 @@ final class Cluster {
   private Failure explainNoNode() {
     var tried = new ArrayList<String>();
     boolean onlyOtherClusters = true;
+    // A setup that has worked once has only a passing problem, such as too many open files.
+    boolean misconfigured = id().isEmpty();
     for (Dialer dialer : dialers) {
       Failure failure = dialer.failure();
       boolean foreign = failure != null && failure.isOtherCluster();
@@ -244,7 +247,12 @@ final class Cluster {
         return failure;
       }
       onlyOtherClusters &= foreign || !(seeds.contains(dialer.address) || dialer.isDialing());
+      misconfigured &= failure != null && failure.isMisconfigured();
       tried.add(dialer.address + " (" + (failure == null ? "timed out" : failure.message()) + ")");
+    }
+    if (misconfigured) {
+      String text = "this program cannot connect to " + String.join(", ", tried);
+      return Failure.local(Status.Code.FAILED_PRECONDITION, "", text);
     }
     return onlyOtherClusters
         ? Failure.otherCluster("the cluster is no longer at " + String.join(", ", tried))

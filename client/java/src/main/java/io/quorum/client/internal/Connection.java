@@ -22,6 +22,7 @@ final class Connection {
   final Cluster cluster;
   final String address;
   final long openedAt = Time.now();
+  final Traffic traffic = new Traffic();
 
   /** The calls that fail if the node is found silent. */
   final Set<Call<?, ?>> calls = new LinkedHashSet<>();

@@ -8,10 +8,13 @@ import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
 import io.grpc.TlsChannelCredentials;
+import java.net.InetAddress;
+import java.net.UnknownHostException;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.Executor;
+import java.util.concurrent.ThreadLocalRandom;
 import org.jspecify.annotations.Nullable;
 
 /** Makes the channels and headers of a client. Any thread may call this class. */
@@ -29,8 +32,11 @@ public record Credentials(
   private static final String VERSION =
       Objects.toString(Credentials.class.getPackage().getImplementationVersion(), "unknown");
 
-  /** Reads the TLS files, and so may block. */
-  ManagedChannel newChannel(String address) {
+  /**
+   * Reads the TLS files, and so may block. An unchecked exception means that the setup is wrong.
+   */
+  ManagedChannel newChannel(String address) throws UnknownHostException {
+    GrpcProviders.registerMissing();
     ChannelCredentials security;
     if (files != null) {
       security = files.current();
@@ -39,8 +45,20 @@ public record Credentials(
     }
     int colon = address.lastIndexOf(':');
     int port = Integer.parseInt(address.substring(colon + 1));
+    String host = address.substring(0, colon);
+    String authority = serverName;
+    if (!Addresses.isUriHost(host)) {
+      if (serverName == null && !(security instanceof InsecureChannelCredentials)) {
+        throw new IllegalArgumentException(
+            "Java cannot match a certificate against the name " + host + "; set tlsServerName");
+      }
+      authority = Objects.requireNonNullElse(serverName, address);
+      // The resolver of gRPC rejects such a name.
+      InetAddress[] found = InetAddress.getAllByName(host);
+      host = found[ThreadLocalRandom.current().nextInt(found.length)].getHostAddress();
+    }
     var builder =
-        Grpc.newChannelBuilderForAddress(address.substring(0, colon), port, security)
+        Grpc.newChannelBuilderForAddress(host, port, security)
             .userAgent("quorum-client-java/" + VERSION)
             .maxInboundMessageSize(32 << 20)
             // A node accepts one ping per 4 s.
@@ -50,8 +68,8 @@ public record Credentials(
             .disableRetry()
             .disableServiceConfigLookUp()
             .defaultServiceConfig(SERVICE_CONFIG);
-    if (serverName != null) {
-      builder.overrideAuthority(serverName);
+    if (authority != null) {
+      builder.overrideAuthority(authority);
     }
     return builder.build();
   }

@@ -3,6 +3,8 @@ package io.quorum.client.internal;
 import io.grpc.ManagedChannel;
 import io.grpc.Status;
 import java.lang.System.Logger.Level;
+import java.net.UnknownHostException;
+import java.util.ServiceConfigurationError;
 import org.jspecify.annotations.Nullable;
 
 /** One address, with its newest connection. */
@@ -98,8 +100,10 @@ final class Dialer {
     try {
       ManagedChannel channel = cluster.credentials.newChannel(address);
       cluster.loop.execute(() -> verify(new Connection(cluster, address, channel)));
-    } catch (RuntimeException | LinkageError e) {
+    } catch (UnknownHostException e) {
       cluster.loop.execute(() -> finish(Failure.notSent(e.toString())));
+    } catch (RuntimeException | LinkageError | ServiceConfigurationError e) {
+      cluster.loop.execute(() -> finish(Failure.misconfigured(e)));
     }
   }
 
@@ -124,7 +128,8 @@ final class Dialer {
           if (cause.code() == Status.Code.DEADLINE_EXCEEDED) {
             checkMs = Math.min(2 * checkMs, CHECK_MS_MAX);
           }
-          finish(cause.reason().isEmpty() ? Failure.notSent(cause.message()) : cause);
+          boolean plain = cause.reason().isEmpty() && !cause.isMisconfigured();
+          finish(plain ? Failure.notSent(cause.message()) : cause);
         });
   }
 

@@ -42,6 +42,7 @@ record Failure(
 
   private static final String DOMAIN = "quorum.v1";
   private static final String OTHER_CLUSTER = "INCONSISTENT_CLUSTER_ID";
+  private static final Map<String, String> SETUP = Map.of("cause", "client_setup");
   // docs/client-contract.md, "Retries", has these lists. Proxies end streams with any such code.
   private static final Set<Status.Code> LOST =
       EnumSet.of(
@@ -91,6 +92,15 @@ record Failure(
     return local(Status.Code.CANCELLED, "", "the " + what + " is closed");
   }
 
+  /** gRPC cannot make a channel. {@link Cluster} decides whether that is permanent. */
+  static Failure misconfigured(Throwable cause) {
+    String advice =
+        cause instanceof IllegalArgumentException
+            ? ""
+            : "; check that grpc-netty-shaded is present, and that all jars of gRPC have one version";
+    return new Failure(Status.Code.UNAVAILABLE, "", cause + advice, SETUP, 0, Effect.NOT_SENT);
+  }
+
   static Failure otherCluster(String message) {
     return local(Status.Code.FAILED_PRECONDITION, OTHER_CLUSTER, message);
   }
@@ -121,6 +131,9 @@ record Failure(
     String message = Objects.toString(status.getDescription(), "");
     // Only the cause tells a refused connection from a wrong certificate.
     Throwable cause = status.getCause();
+    if (cause instanceof LinkageError) {
+      return misconfigured(cause).with(Effect.UNKNOWN);
+    }
     return of(details.setMessage(cause == null ? message : message + ": " + cause).build());
   }
 
@@ -181,6 +194,10 @@ record Failure(
     return reason.isEmpty()
         ? LOST.contains(code)
         : RETRY_ELSEWHERE.contains(reason) && !isOtherCluster();
+  }
+
+  boolean isMisconfigured() {
+    return metadata.equals(SETUP);
   }
 
   /** Whether the client itself has found that an address leads to another cluster. */

@@ -103,7 +103,7 @@ final class GroupMember implements Member, Resource, LeadSession.Listener {
             .setAddress(options.address())
             .build();
     session = new LeadSession(client.cluster, this);
-    tables = new MemberTables(client, topic, this::onTableUpdate);
+    tables = new MemberTables(client, topic, session, this::onTableUpdate);
     leaseTimer = loop.newTimer();
     deadline = loop.newTimer();
     reportTimer = loop.newTimer();

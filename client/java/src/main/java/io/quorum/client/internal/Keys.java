@@ -3,7 +3,6 @@ package io.quorum.client.internal;
 import com.google.protobuf.ByteString;
 import io.grpc.Status;
 import io.quorum.client.GetOptions;
-import io.quorum.client.KeyState;
 import io.quorum.client.Position;
 import io.quorum.client.RefusedException;
 import io.quorum.v1.GetRequest;
@@ -16,17 +15,19 @@ import java.util.Optional;
 final class Keys {
   private Keys() {}
 
-  static KeyState get(
+  static Values.Key get(
       Cluster cluster, String topic, ByteString key, GetOptions options, long timeoutMs) {
     long deadline = Time.now() + timeoutMs;
     var request =
         GetRequest.newBuilder().setTopic(topic).setBinaryKey(key).setStaleOk(options.staleOk());
+    int hashedOver = 0;
     if (options.partition().isPresent()) {
       request.setPartition(options.partition().getAsInt());
     } else {
       TopicDescription described =
           Requests.describeTopic(cluster, topic).await(timeoutMs).getTopic();
-      request.setPartition(Partitioner.partitionOf(key, described.getPartitionCount()));
+      hashedOver = described.getPartitionCount();
+      request.setPartition(Partitioner.partitionOf(key, hashedOver));
       // The number of partitions is valid only for this id.
       request.setTopicId(described.getTopicId());
     }
@@ -43,7 +44,7 @@ final class Keys {
         new Position(answer.getNextOffset(), answer.getLeaderEpoch(), answer.getTopicId());
     Optional<ByteString> value =
         answer.hasRecord() ? Optional.of(valueOf(answer.getRecord())) : Optional.empty();
-    return new Values.Key(topic, request.getPartition(), key, value, position);
+    return new Values.Key(topic, request.getPartition(), key, value, position, hashedOver);
   }
 
   private static ByteString valueOf(TextRecord record) {

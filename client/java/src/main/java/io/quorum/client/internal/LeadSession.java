@@ -51,6 +51,7 @@ final class LeadSession implements Call.Listener<LeadResponse> {
   private long timeoutMs;
   private long intervalMs;
   private long lastNumber;
+  private long answeredSentAt;
 
   LeadSession(Cluster cluster, Listener listener) {
     this.cluster = cluster;
@@ -74,6 +75,11 @@ final class LeadSession implements Call.Listener<LeadResponse> {
 
   boolean isJoined() {
     return joined;
+  }
+
+  /** Whether the coordinator may yet answer a request of this time, as on a slow link. */
+  boolean mayStillAnswer(long sentAt) {
+    return running && answeredSentAt <= sentAt;
   }
 
   /** Explains why the first join takes so long. */
@@ -185,6 +191,7 @@ final class LeadSession implements Call.Listener<LeadResponse> {
     Long sentAt = heartbeats.get(number);
     if (sentAt != null) {
       heartbeats.headMap(number, true).clear();
+      answeredSentAt = sentAt;
       retry.reset();
       streams.getLast().expect(Math.max(0, sentAt + intervalMs - Time.now()), timeoutMs / 3);
       // The lease ends early, for clocks that run at different rates.

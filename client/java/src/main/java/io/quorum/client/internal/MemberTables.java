@@ -16,13 +16,15 @@ final class MemberTables {
 
   private final ClientCore client;
   private final String topic;
+  private final LeadSession session;
   private final Consumer<Integer> onUpdate;
   private final TailMultiplexer multiplexer;
   private final Map<Integer, Kept> tables = new HashMap<>();
 
-  MemberTables(ClientCore client, String topic, Consumer<Integer> onUpdate) {
+  MemberTables(ClientCore client, String topic, LeadSession session, Consumer<Integer> onUpdate) {
     this.client = client;
     this.topic = topic;
+    this.session = session;
     this.onUpdate = onUpdate;
     multiplexer = new TailMultiplexer(client.cluster, true);
   }
@@ -51,8 +53,21 @@ final class MemberTables {
   void dropLater(int partition) {
     Kept kept = tables.get(partition);
     if (kept != null && !kept.expiry.isSet()) {
-      kept.expiry.set(LINGER_MS, () -> drop(partition));
+      linger(partition, kept, Time.now());
     }
+  }
+
+  private void linger(int partition, Kept kept, long unusedSince) {
+    kept.expiry.set(
+        LINGER_MS,
+        () -> {
+          // The next grant may be queued behind the download of another table.
+          if (session.mayStillAnswer(unusedSince)) {
+            linger(partition, kept, unusedSince);
+          } else {
+            drop(partition);
+          }
+        });
   }
 
   void drop(int partition) {

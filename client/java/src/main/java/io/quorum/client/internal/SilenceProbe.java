@@ -8,13 +8,19 @@ import java.util.List;
  * short limit for calls would fail those that are merely slow. So lateness only causes a probe,
  * which a live node answers at once. Another node must answer too, because this process or its
  * network may be the slow part.
+ *
+ * <p>On a slow link, the probe waits behind a large message. During a download, the bytes show that
+ * the node is alive. During an upload nothing comes back, so a second connection asks the node.
  */
 final class SilenceProbe {
   private static final long LIMIT_MS = 5000;
   private static final long WITNESS_LIMIT_MS = 1000;
+  // A new connection needs these round trips for TCP, TLS and its first call.
+  private static final int DIAL_ROUND_TRIPS = 3;
 
   private final Connection suspect;
   private final Runnable onEnd;
+  private final Dialer bypass;
   private final EventLoop.Timer timer;
   private final long startedAt = Time.now();
   private boolean ended;
@@ -22,6 +28,7 @@ final class SilenceProbe {
   SilenceProbe(Connection suspect, Runnable onEnd) {
     this.suspect = suspect;
     this.onEnd = onEnd;
+    bypass = new Dialer(suspect.cluster, suspect.address, false);
     timer = suspect.cluster.loop.newTimer();
   }
 
@@ -32,16 +39,20 @@ final class SilenceProbe {
   }
 
   private void askWitnesses() {
+    if (suspect.traffic.isUploading()) {
+      askOverBypass();
+    }
     // The early rounds only open the connections.
     List<Connection> witnesses = suspect.cluster.connectToOthers(suspect);
-    if (Time.now() - startedAt >= suspect.silenceMs) {
+    long askedAt = Time.now();
+    if (askedAt - quietSince() >= suspect.silenceMs) {
       for (Connection witness : witnesses) {
         witness.describe(
             WITNESS_LIMIT_MS,
-            answer -> onWitness(),
+            answer -> onWitness(askedAt),
             failure -> {
               if (!failure.reason().isEmpty()) {
-                onWitness();
+                onWitness(askedAt);
               }
             });
       }
@@ -49,8 +60,25 @@ final class SilenceProbe {
     timer.set(Call.LATE_MS, this::askWitnesses);
   }
 
-  private void onWitness() {
-    if (ended || suspect.silent) {
+  private void askOverBypass() {
+    bypass.dial();
+    Connection second = bypass.usable();
+    if (second != null && second.nodeId != suspect.nodeId) {
+      // The address stands for several nodes.
+      second.retire();
+    } else if (second != null) {
+      suspect.traffic.onSlowProgress(second.traffic.receivedAt());
+      second.describe(LIMIT_MS, answer -> {}, failure -> {});
+    }
+  }
+
+  private long quietSince() {
+    return Math.max(startedAt, suspect.traffic.receivedAt() + Call.LATE_MS);
+  }
+
+  private void onWitness(long askedAt) {
+    long dialMs = suspect.traffic.isUploading() ? DIAL_ROUND_TRIPS * (Time.now() - askedAt) : 0;
+    if (ended || suspect.silent || askedAt - quietSince() < suspect.silenceMs + dialMs) {
       return;
     }
     Log.write(Level.WARNING, "the node at " + suspect.address + " is unresponsive; failing over");
@@ -64,9 +92,11 @@ final class SilenceProbe {
   private void end(boolean replied) {
     ended = true;
     timer.cancel();
+    bypass.discard();
     if (replied) {
       suspect.silent = false;
-      suspect.silenceMs = Math.max(Connection.SILENCE_MS, 2 * (Time.now() - startedAt));
+      long delayMs = Time.now() - Math.max(startedAt, suspect.traffic.congestedAt());
+      suspect.silenceMs = Math.max(Connection.SILENCE_MS, 2 * delayMs);
     } else if (suspect.silent) {
       suspect.retire();
     }

@@ -36,7 +36,8 @@ final class StubChannel extends Channel {
     }
     try {
       Connection connection = client.awaitNode(timeoutMs);
-      return new NodeCall<>(connection, connection.channel().newCall(method, options));
+      CallOptions observed = connection.traffic.observe(options);
+      return new NodeCall<>(connection, connection.channel().newCall(method, observed));
     } catch (QuorumException e) {
       return new FailedCall<>(e.code().toStatus().withDescription(e.getMessage()).withCause(e));
     }

@@ -11,8 +11,6 @@ import java.nio.file.LinkOption;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.security.cert.Certificate;
-import java.security.cert.CertificateException;
-import java.security.cert.CertificateFactory;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -81,23 +79,13 @@ public final class TlsFiles {
     }
     TlsChannelCredentials.Builder builder = TlsChannelCredentials.newBuilder();
     if (ca != null) {
-      var unused = firstCertificate(CA, ca);
-      builder.trustManager(ca.newInput());
+      builder.trustManager(Certificates.toPem(Certificates.read(CA, ca, true)).newInput());
     }
     if (chain != null && key != null) {
-      ByteString pkcs8 = PrivateKeys.toPkcs8(key, firstCertificate(CHAIN, chain).getPublicKey());
-      builder.keyManager(chain.newInput(), pkcs8.newInput());
+      List<Certificate> own = Certificates.read(CHAIN, chain, false);
+      ByteString pkcs8 = PrivateKeys.toPkcs8(key, own.get(0).getPublicKey());
+      builder.keyManager(Certificates.toPem(own).newInput(), pkcs8.newInput());
     }
     return builder.build();
-  }
-
-  private static Certificate firstCertificate(String name, ByteString pem)
-      throws CertificateException {
-    try {
-      var all = CertificateFactory.getInstance("X.509").generateCertificates(pem.newInput());
-      return all.stream().findFirst().orElseThrow(CertificateException::new);
-    } catch (CertificateException e) {
-      throw new CertificateException(name + " has no valid PEM certificate", e);
-    }
   }
 }

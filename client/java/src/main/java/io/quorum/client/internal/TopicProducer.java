@@ -13,10 +13,12 @@ import io.quorum.client.Producer;
 import io.quorum.client.RefusedException;
 import io.quorum.client.Writer;
 import io.quorum.v1.TopicDescription;
+import java.lang.System.Logger.Level;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicBoolean;
 
 /** The {@link Producer}. Any thread may call this class. */
 final class TopicProducer implements Producer, Resource {
@@ -26,6 +28,8 @@ final class TopicProducer implements Producer, Resource {
   private final TopicDescription topic;
   private final AppendBuffer buffer = new AppendBuffer(BUFFER_BYTES);
   private final Map<Integer, Sequencer> sequencers = new ConcurrentHashMap<>();
+  private final AtomicBoolean warned = new AtomicBoolean();
+  private volatile boolean hashesKeys;
 
   TopicProducer(ClientCore client, TopicDescription topic) {
     this.client = client;
@@ -45,6 +49,12 @@ final class TopicProducer implements Producer, Resource {
               .formatted(partitions() - 1, topic.getName(), index));
     }
     return writer(index);
+  }
+
+  @Override
+  public Writer partitionFor(ByteString key) {
+    hashesKeys = true;
+    return Producer.super.partitionFor(key);
   }
 
   @Override
@@ -82,12 +92,40 @@ final class TopicProducer implements Producer, Resource {
     client.forget(this);
   }
 
+  /** The producer keeps its partition count, because the order of each key depends on that. */
+  void warnIfOutgrown(Values.Key state) {
+    if (hashesKeys
+        && state.position().topicId() == topic.getTopicId()
+        && state.hashedOver() > partitions()
+        && !warned.getAndSet(true)) {
+      Log.write(
+          Level.WARNING,
+          ("topic %s has grown from %d to %d partitions; reopen its producer, because a get does"
+                  + " not find the keys that it places by the old count")
+              .formatted(topic.getName(), partitions(), state.hashedOver()));
+    }
+  }
+
+  private static void checkAlso(KeyState state, NewRecord record) {
+    ByteString key = requireNonNull(record, "a record of also").key();
+    if (key == null) {
+      throw new IllegalArgumentException("each record of also needs a key");
+    }
+    if (state instanceof Values.Key read && read.hashedOver() > 0) {
+      int home = Partitioner.partitionOf(key, read.hashedOver());
+      if (home != state.partition()) {
+        throw new IllegalArgumentException(
+            ("a key of also belongs to partition %d, but the batch goes to %d, where a get would not"
+                    + " find it; keep such keys in one partition, and name it in each get")
+                .formatted(home, state.partition()));
+      }
+    }
+  }
+
   private Committed update(KeyState state, NewRecord first, NewRecord[] also) {
     var records = new ArrayList<>(List.of(first));
     for (NewRecord record : requireNonNull(also, "also")) {
-      if (requireNonNull(record, "a record of also").key() == null) {
-        throw new IllegalArgumentException("each record of also needs a key");
-      }
+      checkAlso(state, record);
       records.add(record);
     }
     if (!state.topic().equals(topic.getName())) {

@@ -30,9 +30,29 @@ public final class Values {
 
   record Commit(String topic, int partition, long offset, Position end) implements Committed {}
 
+  /** {@code hashedOver} is the partition count that has placed the key, or 0 if the caller has. */
   record Key(
-      String topic, int partition, ByteString key, Optional<ByteString> value, Position position)
-      implements KeyState {}
+      String topic,
+      int partition,
+      ByteString key,
+      Optional<ByteString> value,
+      Position position,
+      int hashedOver)
+      implements KeyState {
+    @Override
+    public boolean equals(Object other) {
+      return other instanceof Key state && shown().equals(state.shown());
+    }
+
+    @Override
+    public int hashCode() {
+      return shown().hashCode();
+    }
+
+    private List<Object> shown() {
+      return List.of(topic, partition, key, value, position);
+    }
+  }
 
   record Entry(
       String topic,
