@@ -34,13 +34,12 @@ from ._values import (
     check_int,
     check_text,
     check_timeout,
-    check_type,
+    items_of,
     naming,
 )
 
 _TIMEOUT_SECONDS = 30.0
 _TOPICS_PER_PAGE = 1000
-_SETTING_BYTES_MAX = 1 << 20
 _TAIL_HEARTBEAT_SECONDS = 5
 
 
@@ -65,14 +64,6 @@ def _topic_of(answer: _HasTopic) -> Topic:
 
 def _check_topic_id(topic_id: int | None) -> int | None:
     return None if topic_id is None else check_int("topic_id", topic_id, 1, 2**64 - 1)
-
-
-def _settings(config: Mapping[str, str | int | None]) -> dict[str, str]:
-    """The cluster judges their names and ranges, because it may be newer than the client."""
-    check_type("config", config, Mapping)
-    with naming("config"):
-        return {check_text("a name", key): check_text(key, str(value), 0, _SETTING_BYTES_MAX)
-                for key, value in config.items()}
 
 
 def _described(topic: admin_pb2.TopicDescription) -> Topic:
@@ -135,8 +126,11 @@ class ClientCore:
             name=check_text("name", name),
             partitions=check_int("partitions", partitions, 1, 2**32 - 1),
             replicas=None if replicas is None else check_int("replicas", replicas, 1, 2**32 - 1),
-            config=_settings(config or {}),
         )
+        settings = items_of("config", config or {})
+        # The cluster judges the names and ranges, because it may be newer than the client.
+        with naming("config"):
+            request.config.update({key: str(value) for key, value in settings})
         check_flag("exist_ok", exist_ok)
         attempts = Attempts(Kind.IDEMPOTENT if exist_ok else Kind.CHANGE, self.timeout)
         try:
@@ -172,11 +166,12 @@ class ClientCore:
     async def alter_topic(
         self, name: str, config: Mapping[str, str | int | None], topic_id: int | None
     ) -> Topic:
-        settings = _settings(config)
-        request = admin_pb2.AlterTopicRequest(
-            config={key: value for key, value in settings.items() if config[key] is not None},
-            remove_config=[key for key in settings if config[key] is None],
-        )
+        settings = list(items_of("config", config))
+        with naming("config"):
+            request = admin_pb2.AlterTopicRequest(
+                config={key: str(value) for key, value in settings if value is not None},
+                remove_config=[key for key, value in settings if value is None],
+            )
         return await self._alter(request, name, topic_id)
 
     async def increase_partitions(self, name: str, count: int, topic_id: int | None) -> Topic:

@@ -85,7 +85,7 @@ def lead(
 ) -> None:
     if not callable(function) or inspect.iscoroutinefunction(function):
         raise TypeError("function must be a plain function; for `async def`, use quorum_client.aio")
-    if stop is not None and not hasattr(stop, "is_set"):
+    if stop and not hasattr(stop, "is_set"):
         raise TypeError(f"stop must be a threading.Event, not {type(stop).__name__}")
     thread.check_may_wait()
     member = client.member(options, functools.partial(_in_thread, function, thread))

@@ -30,6 +30,7 @@ from ._values import (
     check_text,
     check_timeout,
     check_type,
+    items_of,
     naming,
     to_bytes,
 )
@@ -64,6 +65,15 @@ def _encode(new: NewRecord) -> record_pb2.Record:
                 data = None if value is None else to_bytes("a value", value)
                 record.headers.add(name=name, value=data)
     return record
+
+
+def _check_topic_ids(topic_ids: Mapping[str, int]) -> dict[str, int]:
+    checked = dict(items_of("topic_ids", topic_ids))
+    for topic, topic_id in checked.items():
+        # Another type would match no topic, and so protect none.
+        check_type("a topic in topic_ids", topic, str)
+        check_int("an id in topic_ids", topic_id, 1, 2**64 - 1)
+    return checked
 
 
 def _memory_of(append: Append) -> int:
@@ -101,7 +111,6 @@ class ProducerCore:
         topic_ids: Mapping[str, int] | None,
         granted: Granted | None = None,
     ) -> None:
-        check_type("topic_ids", topic_ids or {}, Mapping)
         self._loop = loop
         self._buffer_bytes_max = check_int("buffer_bytes_max", buffer_bytes_max, 1, 2**62)
         self._shared = Shared(
@@ -110,11 +119,7 @@ class ProducerCore:
             None if name is None else check_text("name", name),
             check_timeout(timeout),
             check_int("batch_bytes_max", batch_bytes_max, 1, _APPEND_BYTES_MAX),
-            {
-                check_text("a topic in topic_ids", topic):
-                    check_int("an id in topic_ids", topic_id, 1, 2**64 - 1)
-                for topic, topic_id in (topic_ids or {}).items()
-            },
+            _check_topic_ids(topic_ids or {}),
             self._on_decided,
             granted,
         )

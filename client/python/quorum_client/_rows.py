@@ -19,7 +19,7 @@ from ._values import (
     TableState,
     check_int,
     check_position,
-    check_type,
+    naming,
     to_bytes,
 )
 
@@ -34,14 +34,17 @@ def check_bytes_max(name: str, bytes_max: int) -> int:
     return check_int(name, bytes_max, 1, 2**62)
 
 
-def _check_saved(saved: TableState) -> None:
-    check_type("saved", saved, TableState)
-    check_position("saved.position", saved.position)
-    check_type("saved.rows", saved.rows, Mapping)
+def _load(saved: TableState) -> tuple[dict[bytes, bytes], Position]:
+    """Takes any object with the members of a TableState, such as a named tuple."""
+    if not hasattr(saved, "rows") or not hasattr(saved, "position"):
+        raise TypeError(f"saved must be a TableState, not {type(saved).__name__}")
+    with naming("saved.rows"):
+        rows = dict(saved.rows)
     # JSON would return text, and no record would ever match such a key.
-    if not all(isinstance(key, bytes) and isinstance(value, bytes | bytearray | memoryview)
-               for key, value in saved.rows.items()):
-        raise TypeError("the keys and values of saved.rows must be bytes")
+    if any(isinstance(key, str) for key in rows):
+        raise TypeError("the keys of saved.rows must be bytes, not str")
+    position = Position(saved.position) if isinstance(saved.position, int) else saved.position
+    return rows, check_position("saved.position", position)
 
 
 def _size(key: bytes, value: bytes | None) -> int:
@@ -68,8 +71,6 @@ class Rows:
             raise TypeError("on_change must be a plain function; hand its work to a queue")
         if on_change is not None and not callable(on_change):
             raise TypeError(f"on_change must be a function, not {type(on_change).__name__}")
-        if saved is not None:
-            _check_saved(saved)
         self.on_change = on_change
         self._bytes_max = check_bytes_max("bytes_max", bytes_max)
         # The keys and values that wait for the next Position.
@@ -78,9 +79,9 @@ class Rows:
         self._loading_bytes = 0
         # Guards the members below, so that no other thread sees a part of a batch.
         self._lock = threading.Lock()
-        self._rows = {} if saved is None else dict(saved.rows)
-        self._bytes = sum(map(_size, self._rows, self._rows.values()))
-        self.position = Position(0) if saved is None else saved.position
+        self._rows, self.position = ({}, Position(0)) if saved is None else _load(saved)
+        with naming("saved.rows"):
+            self._bytes = sum(map(_size, self._rows, self._rows.values()))
 
     def get(self, key: bytes) -> bytes | None:
         with self._lock:

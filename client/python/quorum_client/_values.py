@@ -2,10 +2,16 @@
 
 import contextlib
 import math
+import numbers
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Literal, TypeAlias
+from typing import Literal, TypeAlias, TypeVar
+
+Key = TypeVar("Key")
+Value = TypeVar("Value")
+
+_FALSE_TEXTS = {"0", "f", "false", "n", "no", "off"}
 
 # Text is encoded as UTF-8.
 Data: TypeAlias = str | bytes | bytearray | memoryview
@@ -189,10 +195,18 @@ def check_text(name: str, text: str, bytes_min: int = 1, bytes_max: int = 255) -
 
 
 def check_flag(name: str, flag: bool) -> bool:
-    """The text "false" from a configuration file would count as true."""
-    if isinstance(flag, str | bytes):
-        raise TypeError(f"{name} must be a bool, not {type(flag).__name__}")
-    return flag
+    """Any value counts as in an `if`, except a text that says the opposite, such as "false"."""
+    text = flag.decode(errors="replace") if isinstance(flag, bytes) else flag
+    if isinstance(text, str) and text.strip().lower() in _FALSE_TEXTS:
+        raise TypeError(f"{name} is the text {flag!r}, which would count as true; pass False")
+    return bool(flag)
+
+
+def items_of(name: str, mapping: Mapping[Key, Value]) -> Iterable[tuple[Key, Value]]:
+    """Not every class with `items` is registered as a Mapping."""
+    if not hasattr(mapping, "items"):
+        raise TypeError(f"{name} must be a Mapping, not {type(mapping).__name__}")
+    return mapping.items()
 
 
 def check_type(name: str, value: object, kind: type) -> None:
@@ -210,12 +224,12 @@ def check_position(name: str, position: Position) -> Position:
 
 def check_wait(seconds: float, name: str = "timeout") -> float:
     """Checks a time that may be over already."""
-    if not isinstance(seconds, int | float):
+    if not isinstance(seconds, int | float | numbers.Real):
         raise TypeError(f"{name} must be a number of seconds, not {type(seconds).__name__}")
     # Timers and locks overflow with an endless time. This one is 30 years.
-    if math.isnan(seconds := max(min(seconds, 1e9), -1e9)):
+    if math.isnan(limited := max(min(seconds, 1e9), -1e9)):
         raise ValueError(f"{name} must be a number of seconds, not nan")
-    return seconds
+    return limited if isinstance(limited, int) else float(limited)
 
 
 def check_timeout(seconds: float, name: str = "timeout") -> float:

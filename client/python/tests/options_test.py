@@ -20,7 +20,7 @@ from support import WAIT
 NAMES = ["", "x" * 256, "\udc80", b"name", 5]
 TIMEOUTS = [0, -1, math.nan, "30"]
 SIZES = [0, -1, 1.5, "1", True, 2**64]
-FLAGS = ["false"]
+FLAGS = ["false", "0", " No\n", b"OFF"]
 PARTITIONS = [-1, 2**32, "0", 0.0]
 POSITIONS = [Position(-1), Position("1"), Position(0, -1), Position(0, None, 2**64)]
 STARTS = ["first", -1, 2**62, 1.5, None, datetime.datetime.min, *POSITIONS]
@@ -98,7 +98,7 @@ class ClientTest(Refusals):
         self.refuses(self.client.tail_many, {"topic": "t"}, topic=NAMES, follow=FLAGS,
                      partitions=[3, "0,1", [0, -1], *({0: start} for start in STARTS)])
         saved = [{}, TableState({"k": "v"}, Position(1)), TableState(None, Position(1)),
-                 TableState({}, 1), *(TableState({}, position) for position in POSITIONS)]
+                 TableState({}, -1), *(TableState({}, position) for position in POSITIONS)]
         self.refuses(self.client.table, place, topic=NAMES, partition=PARTITIONS, saved=saved,
                      on_change=["print", coroutine], bytes_max=SIZES, timeout=TIMEOUTS)
 
