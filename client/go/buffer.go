@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -82,7 +83,7 @@ type buffer struct {
 	mutex  sync.Mutex
 	open   map[*Pending]struct{}
 	closed bool
-	// The first failure of a Send that no Flush has returned.
+	// The gravest failure of a Send that no Flush has returned.
 	unreported error
 }
 
@@ -123,12 +124,21 @@ func (b *buffer) reserve(ctx context.Context, p *Pending) *Error {
 // settle gives an append its outcome. The caller holds the mutex.
 func (b *buffer) settle(p *Pending, committed Committed, err error) {
 	p.committed, p.err, p.records = committed, err, nil
-	if p.async && b.unreported == nil {
-		b.unreported = err
+	if p.async {
+		b.unreported = graver(b.unreported, err)
 	}
 	delete(b.open, p)
 	b.budget.Release(p.share)
 	close(p.done)
+}
+
+// graver returns the first error, unless only the second one is an unknown outcome. A caller would
+// send a refused record again.
+func graver(first, second error) error {
+	if first == nil || errors.Is(second, ErrUnknown) && !errors.Is(first, ErrUnknown) {
+		return second
+	}
+	return first
 }
 
 func (b *buffer) flush(ctx context.Context) error {
@@ -142,14 +152,12 @@ func (b *buffer) flush(ctx context.Context) error {
 		}
 		if p.async && p.err != nil {
 			// A Flush in another goroutine may take the first failure.
-			failed = p.err
+			failed = graver(failed, p.err)
 		}
 	}
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
-	if b.unreported != nil {
-		failed, b.unreported = b.unreported, nil
-	}
+	failed, b.unreported = graver(b.unreported, failed), nil
 	return failed
 }
 

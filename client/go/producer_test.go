@@ -384,3 +384,20 @@ func TestConnectExplainsAFailedHandshakeWithoutWaiting(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestFlushReportsAnUnknownOutcomeBeforeAnyRefusal(t *testing.T) {
+	for _, texts := range []string{"refused unknown", "unknown refused"} {
+		synctest.Test(t, func(t *testing.T) {
+			log := judging(&seen{}, func(_ context.Context, e *batchEntry) error {
+				return map[string]error{"refused": denied, "unknown": lostLeader}[valuesOf(e)]
+			})
+			ctx := patience(t)
+			p := must(scripted(t, log).Producer(ctx, "t", nil))
+			for text := range strings.FieldsSeq(texts) {
+				<-p.Send(ctx, value(text)).Done()
+			}
+			expectError(t, p.Flush(ctx), ErrUnknown)
+			expectError(t, p.Flush(ctx), nil)
+		})
+	}
+}
