@@ -138,6 +138,10 @@ func (w *Writer) deliver(
 ) (_ *pb.AppendBatchResponse_Committed, _ *Error, indeterminate bool) {
 	client := w.buffer.client
 	deadline, _ := ctx.Deadline()
+	// A transfer, or the queue behind one, could otherwise outlast the batch's time by minutes.
+	sending, cancel := context.WithDeadline(w.buffer.life, deadline.Add(attemptTimeMin+answerGrace))
+	defer cancel()
+	try.pace.transfer = try.bytes > promptBytesMax
 	w.buffer.mutex.Lock()
 	// A failing partition must not hold up the others.
 	alone := w.lastFailure != nil
@@ -145,15 +149,18 @@ func (w *Writer) deliver(
 	for failures := 0; ; failures++ {
 		node, limit := client.nodes.plan(w.leader)
 		try.timeout = min(max(time.Until(deadline), attemptTimeMin), limit)
-		result := client.gathererOf(node).send(w.buffer.life, try, alone)
+		result := client.gathererOf(node).send(sending, try, alone)
 		w.leader = result.committed.GetLeaderId()
 		failure := result.failure
 		if failure == nil {
 			return result.committed, nil, false
 		}
-		// A node that is cut off from its peers answers probes, but would hold the retry too.
-		if result.route != nil {
-			try.avoid, _ = result.route.taken()
+		if r := result.route; r != nil {
+			// A node that is cut off from its peers answers probes, but would hold the retry too.
+			try.avoid, _ = r.taken()
+			// The batches of a large request still share the link when each has a call of its own.
+			try.pace.transfer = try.pace.transfer || r.currentPace().transfer
+			try.pace.note(r, failure)
 		}
 		indeterminate = indeterminate || failure.outcome == ErrUnknown
 		retryable := client.retryable(failure) || renewable(failure, false, w.belongsToShard)
@@ -188,6 +195,9 @@ func outcomeOf(last *Error, indeterminate bool, entry *pb.AppendBatchRequest_Par
 		last.number("log_end") > entry.GetExpectedOffset():
 		// A committed record refuses every attempt that may still arrive. It is not of this batch,
 		// because the log looks for duplicates first. A record of another key proves nothing.
+		return ErrRefused
+	case last.Reason == "FENCED_LEADER_EPOCH" && last.Metadata["log_end"] != "":
+		// The leader has committed in a later epoch without the batch, so no attempt can commit.
 		return ErrRefused
 	case indeterminate:
 		return ErrUnknown

@@ -37,6 +37,8 @@ type Client struct {
 	// The gatherer of each leader, by node id. That of 0 sends to any node.
 	gatherers sync.Map
 	newTopics newTopics
+	// The set of open producers that have placed a key by its hash.
+	hashingProducers sync.Map
 	// The node that has taken the last change of a topic.
 	changedAt atomic.Int32
 
@@ -57,7 +59,7 @@ type Client struct {
 // one. With grpc.WithDefaultServiceConfig, the balancer of that config chooses the nodes. The
 // client then checks only discovered addresses, each once, and neither prefers leaders nor probes.
 func Connect(ctx context.Context, nodes string, options ...grpc.DialOption) (*Client, error) {
-	list, err := parseNodes(nodes)
+	list, err := parseNodes(nodes, options)
 	if err != nil {
 		return nil, err
 	}

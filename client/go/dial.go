@@ -33,7 +33,7 @@ var ServiceConfig string
 // [WithTokenFile], [WithTokenFunc], [WithDirect] and those of gRPC, which replace those of Dial.
 // Dial fails if it cannot use one of the files.
 func Dial(nodes string, options ...grpc.DialOption) (*grpc.ClientConn, error) {
-	list, err := parseNodes(nodes)
+	list, err := parseNodes(nodes, options)
 	if err != nil {
 		return nil, err
 	}
@@ -41,30 +41,37 @@ func Dial(nodes string, options ...grpc.DialOption) (*grpc.ClientConn, error) {
 	return connection, err
 }
 
-func parseNodes(nodes string) (nodeList, error) {
+// parseNodes takes an invalid port for a node that is down, unless no node is left. gRPC would
+// report no error for such a list, and try to connect endlessly.
+func parseNodes(nodes string, options []grpc.DialOption) (nodeList, error) {
 	list := nodeList{lookUp: net.DefaultResolver.LookupHost}
+	// An option of gRPC may be a dialer, for which any text can be a port.
+	usable := slices.ContainsFunc(options, func(o grpc.DialOption) bool {
+		_, own := o.(option)
+		return !own && o != grpc.EmptyDialOption{}
+	})
 	for _, node := range strings.Split(nodes, ",") {
 		node = strings.TrimSpace(node)
 		address := strings.TrimPrefix(node, "dns:///")
-		// gRPC reports no error for such an address. It would try to connect endlessly.
-		if !isAddress(address) {
+		_, port, err := net.SplitHostPort(address)
+		if err != nil || port == "" {
 			return list, fmt.Errorf("quorum: %q in the list of nodes is no address; use HOST:PORT", node)
 		}
+		usable = usable || isPort(port)
 		if address == node {
 			list.single = append(list.single, address)
 		} else {
 			list.names = append(list.names, address)
 		}
 	}
+	if !usable {
+		return list, fmt.Errorf("quorum: the list of nodes %q has no valid port; use HOST:PORT", nodes)
+	}
 	return list, nil
 }
 
-func isAddress(text string) bool {
-	_, port, err := net.SplitHostPort(text)
-	if err != nil {
-		return false
-	}
-	number, err := net.LookupPort("tcp", port)
+func isPort(text string) bool {
+	number, err := net.LookupPort("tcp", text)
 	return err == nil && number != 0
 }
 

@@ -104,15 +104,11 @@ func (s *streamGroup[Request, Answer]) run(d *duplex[Request, Answer]) *Error {
 	}
 	s.goroutines.Go(func() { d.send(d.ctx, stream) })
 	for {
-		inTime := func() bool { return true }
 		if s.heartbeat > 0 {
-			d.expect(s.heartbeat)
-			inTime = time.AfterFunc(s.heartbeat+heartbeatDelayMax, func() { d.cancel(errSilent) }).Stop
+			d.require(s.heartbeat, s.heartbeat+heartbeatDelayMax)
 		}
 		answer, err := stream.Recv()
 		switch d.heard(); {
-		case !inTime():
-			return &Error{Code: codes.Unavailable, Message: "timed out waiting for a heartbeat"}
 		case err == io.EOF:
 			return &Error{Code: codes.Unavailable, Message: "the node closed the stream", cause: err}
 		case err != nil:

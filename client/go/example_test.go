@@ -18,7 +18,8 @@ func Example() {
 		log.Fatal(err)
 	}
 	defer client.Close()
-	if err := client.CreateTopic(ctx, "orders", &quorum.TopicOptions{Partitions: 3}); err != nil {
+	err = client.CreateTopic(ctx, "orders", &quorum.TopicOptions{Partitions: 3})
+	if err != nil && !errors.Is(err, quorum.ErrTopicExists) {
 		log.Fatal(err)
 	}
 

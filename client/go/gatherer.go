@@ -47,6 +47,7 @@ type attempt struct {
 	result  chan result
 	// The link of the last failure, which a call of its own takes last. May be nil.
 	avoid *link
+	pace  pace
 }
 
 type result struct {
@@ -117,7 +118,8 @@ func yieldWhileGrowing[T any](mutex *sync.Mutex, queue *[]T) {
 // send returns as soon as the context ends. An attempt that goes alone has a call of its own.
 func (g *gatherer) send(ctx context.Context, try attempt, alone bool) result {
 	if alone {
-		answer, r, failure := g.call(ctx, g.requestOf([]*attempt{&try}), try.avoid)
+		answer, r, failure := g.call(ctx, g.requestOf([]*attempt{&try}),
+			routeOptions{avoid: try.avoid, pace: try.pace})
 		if failure != nil {
 			return result{failure: failure, route: r}
 		}
@@ -180,7 +182,11 @@ func (g *gatherer) serve(stream *appendStream, tries []*attempt, bytes int) {
 	if bytes <= smallRequestBytesMax {
 		aging = time.AfterFunc(youngAge, g.uncount)
 	}
-	answer, r, failure := g.exchange(stream, g.requestOf(tries))
+	p := pace{transfer: bytes > promptBytesMax}
+	for _, try := range tries {
+		p.moved, p.expiries = p.moved || try.pace.moved, max(p.expiries, try.pace.expiries)
+	}
+	answer, r, failure := g.exchange(stream, g.requestOf(tries), p)
 	entries := entriesOf(answer)
 	for _, try := range tries {
 		if failure != nil {
@@ -274,13 +280,13 @@ func (g *gatherer) requestOf(tries []*attempt) *pb.AppendBatchRequest {
 
 // exchange uses the stream, or AppendBatch while the cluster has an older node.
 func (g *gatherer) exchange(
-	stream *appendStream, request *pb.AppendBatchRequest,
+	stream *appendStream, request *pb.AppendBatchRequest, p pace,
 ) (*pb.AppendBatchResponse, *route, *Error) {
 	g.mutex.Lock()
 	older := time.Now().Before(g.unaryUntil)
 	g.mutex.Unlock()
 	if !older {
-		answer, r, failure := stream.exchange(g.client, g.node, request)
+		answer, r, failure := stream.exchange(g.client, g.node, request, p)
 		if failure == nil || failure.Code != codes.Unimplemented {
 			return answer, r, failure
 		}
@@ -288,15 +294,16 @@ func (g *gatherer) exchange(
 		g.unaryUntil = time.Now().Add(unaryFallbackTime)
 		g.mutex.Unlock()
 	}
-	return g.call(g.client.life, request, nil)
+	return g.call(g.client.life, request, routeOptions{pace: p})
 }
 
 func (g *gatherer) call(
-	ctx context.Context, request *pb.AppendBatchRequest, avoid *link,
+	ctx context.Context, request *pb.AppendBatchRequest, w routeOptions,
 ) (*pb.AppendBatchResponse, *route, *Error) {
-	ctx, cancel := context.WithTimeout(ctx, request.Timeout.AsDuration()+answerGrace)
+	ctx, cancel := context.WithTimeout(ctx, w.pace.limit(request.Timeout.AsDuration()+answerGrace))
 	defer cancel()
-	r := g.client.nodes.route(ctx, routeOptions{prefer: g.node, avoid: avoid})
+	w.prefer = g.node
+	r := g.client.nodes.route(ctx, w)
 	defer r.close()
 	r.expect(0)
 	var node peer.Peer
@@ -327,23 +334,19 @@ func (s *appendStream) close() {
 }
 
 func (s *appendStream) exchange(
-	c *Client, node int32, request *pb.AppendBatchRequest,
+	c *Client, node int32, request *pb.AppendBatchRequest, p pace,
 ) (answer *pb.AppendBatchResponse, _ *route, failure *Error) {
-	// The pool may have cancelled the stream while it was idle.
-	if s.stream == nil || s.misrouted || s.route.ctx.Err() != nil {
+	// The pool may have cancelled the stream while it was idle. And only the first request of a
+	// stream may take more than a second to arrive.
+	if s.stream == nil || s.misrouted || p.transfer || s.route.ctx.Err() != nil {
 		s.close()
 		s.route = c.nodes.route(c.life, routeOptions{prefer: node})
 	}
 	r := s.route
-	r.expect(0)
-	watch := time.AfterFunc(request.Timeout.AsDuration()+answerGrace, r.close)
+	r.setPace(p)
+	r.require(0, request.Timeout.AsDuration()+answerGrace)
 	defer func() {
-		r.heard()
-		late := !watch.Stop()
-		if late && failure != nil && failure.Code == codes.Canceled {
-			failure.Code, failure.Message = codes.DeadlineExceeded, "timed out: "+failure.Message
-		}
-		if late || failure != nil {
+		if r.heard(); failure != nil {
 			s.close()
 		}
 	}()

@@ -22,6 +22,9 @@ type KeyState struct {
 	Value []byte
 	// Next is the position of the read: the value is the result of all records below it.
 	Next Position
+	// PartitionCount is the number of partitions over which the get has hashed the key. It is 0 if
+	// the caller has named the partition.
+	PartitionCount uint32
 }
 
 // GetOptions are the options of [Client.Get].
@@ -46,12 +49,15 @@ func (c *Client) Get(
 	place := &pb.GetRequest_Partition{Partition: orZero(o.Partition)}
 	request := &pb.GetRequest{ClusterId: c.clusterID, Topic: topic, Place: place, StaleOk: o.StaleOK,
 		KeyKind: &pb.GetRequest_BinaryKey{BinaryKey: []byte(key)}}
+	var count uint32
 	if o.Partition == nil {
 		described, failure := c.describeForKeys(ctx, topic)
 		if failure != nil {
 			return KeyState{}, failure.during(action)
 		}
-		place.Partition = PartitionOfKey([]byte(key), described.PartitionCount)
+		c.warnOfOutgrownProducers(described)
+		count = described.PartitionCount
+		place.Partition = PartitionOfKey([]byte(key), count)
 		// The number of partitions is valid only for this id.
 		request.TopicId = &described.TopicId
 	}
@@ -59,7 +65,7 @@ func (c *Client) Get(
 	if failure != nil {
 		return KeyState{}, failure.during(action)
 	}
-	state := KeyState{Topic: topic, Partition: place.Partition, Key: key,
+	state := KeyState{Topic: topic, Partition: place.Partition, Key: key, PartitionCount: count,
 		Next: Position{answer.GetTopicId(), answer.GetNextOffset(), answer.GetLeaderEpoch()}}
 	if record := answer.Record; record != nil {
 		// A record has only one of the two.
@@ -68,17 +74,33 @@ func (c *Client) Get(
 	return state, nil
 }
 
+// warnOfOutgrownProducers warns once for each producer. A producer keeps its count, because the
+// order of a key's records depends on it.
+func (c *Client) warnOfOutgrownProducers(topic *pb.TopicDescription) {
+	for key := range c.hashingProducers.Range {
+		p := key.(*Producer)
+		if p.topicID != topic.TopicId || p.partitions >= topic.PartitionCount {
+			continue
+		}
+		if _, first := c.hashingProducers.LoadAndDelete(p); first && p.buffer.life.Err() == nil {
+			c.logger().Warn("quorum: the topic has grown; reopen its producer, because a get does not "+
+				"find the keys that it places by the old count",
+				"topic", p.topic, "from", p.partitions, "to", topic.PartitionCount)
+		}
+	}
+}
+
 func (c *Client) scan(ctx context.Context, request *pb.GetRequest) (*pb.GetResponse, *Error) {
 	limit := attemptTimeout
 	var w routeOptions
 	return retryLoop(ctx, c, func(ctx context.Context) (*pb.GetResponse, *Error, bool) {
 		request.Timeout = durationpb.New(limit)
 		answer, failure, again := invokeOnce(ctx, c, &w, limit+answerGrace, c.log.Get, request)
-		switch orZero(failure).Code {
-		case codes.DeadlineExceeded:
+		switch e := orZero(failure); {
+		case e.Code == codes.DeadlineExceeded && e.Reason != "":
 			// The scan of a large partition must get the time to finish.
 			limit = min(2*limit, defaultTimeout)
-		case codes.Unimplemented:
+		case e.Code == codes.Unimplemented:
 			failure.Message = "Get needs nodes of 0.4.0 or later; upgrade them, or use a table"
 		}
 		return answer, failure, again
@@ -87,7 +109,8 @@ func (c *Client) scan(ctx context.Context, request *pb.GetRequest) (*pb.GetRespo
 
 // CompareAndSet sets the key of a state, unless the key was written after the state was read. Nil
 // counts as an empty value. Further records go into the same batch in the state's partition, and
-// their keys must be unchanged since that read too.
+// their keys must be unchanged since that read too. If the get has hashed its key, a record whose
+// key hashes to another partition is refused, because no such get would find it.
 //
 // After [ErrConflict], nothing was written: get the key, and decide again. After [ErrUnknown], the
 // update may still commit, so deciding again could apply it twice.
@@ -124,6 +147,12 @@ func (p *Producer) checkUpdate(state KeyState, records []Record) *Error {
 			"the state has the topic id %d, and the producer %d", state.Next.TopicID, p.topicID)}
 	case slices.ContainsFunc(records, func(r Record) bool { return r.Key == nil }):
 		return invalid("each record needs a key")
+	}
+	for i, r := range records[1:] {
+		if state.PartitionCount > 0 && PartitionOfKey(r.Key, state.PartitionCount) != state.Partition {
+			return invalid(fmt.Sprintf("the key of also[%d] hashes to another partition than %d; "+
+				"to place keys yourself, set GetOptions.Partition", i, state.Partition))
+		}
 	}
 	return checkPosition("KeyState.Next", state.Next)
 }

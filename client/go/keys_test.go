@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"reflect"
 	"strings"
 	"sync/atomic"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
@@ -20,6 +22,10 @@ var (
 	stateOfK = KeyState{Topic: "t", Partition: 0, Key: "k", Next: Position{7, 5, 3}}
 	newEpoch = refusal(codes.FailedPrecondition, "FENCED_LEADER_EPOCH")
 )
+
+func newEpochAt(end string) error {
+	return refusal(codes.FailedPrecondition, "FENCED_LEADER_EPOCH", "log_end", end)
+}
 
 func TestGetAsksThePartitionOfTheKeyAndReturnsItsState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -34,7 +40,7 @@ func TestGetAsksThePartitionOfTheKeyAndReturnsItsState(t *testing.T) {
 			return &pb.GetResponse{Record: records[string(r.GetBinaryKey())], TopicId: new(uint64(7)),
 				NextOffset: new(int64(5)), LeaderEpoch: new(int64(3))}, nil
 		}})
-		want := KeyState{"t", 40, "21", []byte("text"), Position{7, 5, 3}}
+		want := KeyState{"t", 40, "21", []byte("text"), Position{7, 5, 3}, 100}
 		if got := must(client.Get(patience(t), "t", "21", nil)); !reflect.DeepEqual(got, want) {
 			t.Errorf("got %v", got)
 		}
@@ -81,6 +87,8 @@ func TestOnlyARefusalOfAllAttemptsIsAConflict(t *testing.T) {
 		{[]error{lostLeader}, nil, "1/0/0 a,1/0/0 a,1/0/1 b"},
 		{[]error{lostLeader, endsAt("9")}, ErrUnknown, "1/0/0 a,1/0/0 a,1/1/0 b"},
 		{[]error{broken, newEpoch}, ErrUnknown, "1/0/0 a,1/0/0 a,1/1/0 b"},
+		{[]error{broken, newEpochAt("9")}, ErrConflict, "1/0/0 a,1/0/0 a,1/0/0 b"},
+		{[]error{lostLeader, newEpochAt("0")}, ErrConflict, "1/0/0 a,1/0/0 a,1/0/0 b"},
 	} {
 		t.Run(fmt.Sprint(i), timeless(func(t *testing.T) {
 			var batches seen
@@ -145,5 +153,67 @@ func TestAStateOfAnotherTopicIsRefusedUnsent(t *testing.T) {
 		expectError(t, err, ErrRefused, reasonError("INVALID_REQUEST"))
 		_, err = p.CompareAndDelete(patience(t), stateOfK, value("no key"))
 		expectError(t, err, ErrRefused, reasonError("INVALID_REQUEST"))
+	})
+}
+
+func TestAFurtherRecordMustHashToThePartitionOfAHashedKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var batches seen
+		log := judging(&batches, func(context.Context, *batchEntry) error { return nil })
+		log.get = func(*pb.GetRequest) (*pb.GetResponse, error) { return &pb.GetResponse{}, nil }
+		ctx, client := patience(t), scripted(t, log)
+		p, hashed := must(client.Producer(ctx, "t", nil)), must(client.Get(ctx, "t", "21", nil))
+		named := must(client.Get(ctx, "t", "21", &GetOptions{Partition: &hashed.Partition}))
+		neighbour := 22
+		for PartitionOfKey(fmt.Append(nil, neighbour), 100) != hashed.Partition {
+			neighbour++
+		}
+		near, far := rowRecord(fmt.Sprint(neighbour), []byte("n")), rowRecord("abc", []byte("f"))
+		invalid := reasonError("INVALID_REQUEST")
+		expectError(t, errorIn(p.CompareAndSet(ctx, hashed, nil, near, far)), ErrRefused, invalid)
+		expectError(t, errorIn(p.CompareAndDelete(ctx, hashed, far)), ErrRefused, invalid)
+		must(p.CompareAndDelete(ctx, hashed, near))
+		must(p.CompareAndDelete(ctx, named, far))
+		batches.expect(t, "1/0/0 n", "1/0/2 f")
+	})
+}
+
+func TestAGetWarnsOnceOfEachProducerThatHashesByAnOldCount(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var logs seen
+		var added atomic.Uint32
+		grow := grpc.WithChainUnaryInterceptor(func(ctx context.Context, method string, in, out any,
+			to *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption,
+		) error {
+			err := invoke(ctx, method, in, out, to, options...)
+			if described, ok := out.(*pb.DescribeTopicResponse); ok {
+				described.Topic.PartitionCount += added.Load()
+			}
+			return err
+		})
+		log := judging(&seen{}, func(context.Context, *batchEntry) error { return nil })
+		log.get = func(*pb.GetRequest) (*pb.GetResponse, error) { return &pb.GetResponse{}, nil }
+		ctx := patience(t)
+		c := network{}.serve(t, "first:1", plainServer(log)).connect(t, grow, logTo(&logs, slog.LevelWarn))
+		hashing := func() *Producer {
+			p := must(c.Producer(ctx, "t", nil))
+			must(p.Put(ctx, "k", nil))
+			return p
+		}
+		expectWarnings := func(want int) {
+			t.Helper()
+			must(c.Get(ctx, "t", "k", nil))
+			if got := logs.take(); len(got) != want {
+				t.Errorf("got %v, want %d warnings", got, want)
+			}
+		}
+		hashing()
+		must(0, hashing().Close(ctx))
+		must(must(c.Producer(ctx, "t", nil)).Partition(0).Put(ctx, "k", nil))
+		expectWarnings(0)
+		added.Add(1)
+		hashing()
+		expectWarnings(1)
+		expectWarnings(0)
 	})
 }

@@ -245,8 +245,11 @@ func (c *Client) upload(
 		return answer, err
 	}
 	request, piece := &pb.UploadSnapshotRequest{Header: header}, make([]byte, uploadPieceBytes)
+	var w routeOptions
 	for {
-		answer, failure := invokeAt(ctx, c, leader, send, request)
+		limited, cancel := context.WithTimeout(ctx, transferTimeout)
+		answer, failure := invokeWith(limited, c, leader, &w, send, request)
+		cancel()
 		if failure != nil || answer.Adopted {
 			return failure
 		}

@@ -52,6 +52,11 @@ type lane struct {
 	removed []uint64
 	// The streams in a row that have brought nothing.
 	failures int
+	// Whether the stream has brought a message.
+	heard bool
+	// The ids of the open tails that have not caught up.
+	behind map[uint64]bool
+	pace   pace
 }
 
 // multiplexer reads any number of partitions on one stream. Partitions that stall at its node move
@@ -73,6 +78,7 @@ type multiplexer struct {
 func newMultiplexer(c *Client) *multiplexer {
 	m := &multiplexer{client: c, tasks: newMailbox[func()](), waiting: map[*feed]time.Time{}}
 	m.first.open, m.spare.open = map[uint64]*feed{}, map[uint64]*feed{}
+	m.first.behind, m.spare.behind = map[uint64]bool{}, map[uint64]bool{}
 	m.streams.call, m.streams.nodes, m.streams.heartbeat = c.log.TailMany, c.nodes, manyHeartbeat
 	m.streams.arrivals = make(chan arrival[pb.TailManyRequest, pb.TailManyResponse])
 	return m
@@ -133,8 +139,10 @@ func (m *multiplexer) run(ctx context.Context) {
 		if now := time.Now(); !now.Before(m.due) {
 			m.openDue(ctx, now)
 		}
-		m.first.flushRemovals()
-		m.spare.flushRemovals()
+		for _, l := range []*lane{&m.first, &m.spare} {
+			l.flushRemovals()
+			l.updatePace()
+		}
 		timer.Reset(time.Until(m.due))
 	}
 	m.runTasks()
@@ -174,6 +182,7 @@ func (m *multiplexer) end(f *feed, failure *Error) {
 func (f *feed) detach() {
 	if f.id != 0 {
 		delete(f.lane.open, f.id)
+		delete(f.lane.behind, f.id)
 		f.lane.removed, f.id = append(f.lane.removed, f.id), 0
 	}
 }
@@ -190,12 +199,17 @@ func (m *multiplexer) openDue(ctx context.Context, now time.Time) {
 		delete(m.waiting, f)
 		m.lastID++
 		f.id, f.heard, f.lane.open[m.lastID] = m.lastID, false, f
+		// Its first progress may share a message with many records.
+		f.lane.behind[f.id] = true
 		add := &pb.TailManyRequest_Add{Id: f.id, Tail: f.request(m.client.clusterID)}
 		adds[f.lane] = append(adds[f.lane], add)
 	}
 	for l, all := range adds {
 		if l.stream == nil {
-			l.stream, l.removed = m.streams.open(ctx, l.avoid.elsewhere()), nil
+			w := l.avoid.elsewhere()
+			l.heard, l.pace.transfer = false, false
+			w.pace = l.pace
+			l.stream, l.removed = m.streams.open(ctx, w), nil
 		}
 		for some := range slices.Chunk(all, requestAddsMax) {
 			l.stream.requests.post(&pb.TailManyRequest{
@@ -237,6 +251,13 @@ func (l *lane) flushRemovals() {
 	l.removed = nil
 }
 
+func (l *lane) updatePace() {
+	if l.stream != nil && l.heard {
+		l.pace.read(len(l.behind) > 0)
+		l.stream.setPace(l.pace)
+	}
+}
+
 func (m *multiplexer) arrive(a arrival[pb.TailManyRequest, pb.TailManyResponse]) {
 	l := &m.first
 	if a.from != l.stream {
@@ -248,10 +269,11 @@ func (m *multiplexer) arrive(a arrival[pb.TailManyRequest, pb.TailManyResponse])
 	if a.failure != nil {
 		m.client.logRetry(a.failure.during("tail many"), l.failures)
 		l.failures++
+		l.pace.note(l.stream.route, a.failure)
 		m.abandon(l, a.failure)
 		return
 	}
-	l.failures = 0
+	l.failures, l.heard = 0, true
 	for _, entry := range a.answer.GetEntries() {
 		switch f := l.open[entry.Id]; {
 		case f == nil:
@@ -270,6 +292,11 @@ func (m *multiplexer) accept(f *feed, message *pb.TailResponse) {
 	stalled := message.GetProgress().GetStalled() != nil
 	if !stalled {
 		f.heard, f.failures = true, 0
+	}
+	if isBehind(message) {
+		f.lane.behind[f.id] = true
+	} else {
+		delete(f.lane.behind, f.id)
 	}
 	if err := f.cursor.accept(message, f.to); err != nil {
 		m.end(f, &Error{Code: codes.Aborted, cause: err})

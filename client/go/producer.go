@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"math/rand/v2"
+	"sync"
 	"time"
 
 	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
@@ -49,7 +50,8 @@ type Producer struct {
 	topicID    uint64
 	partitions uint32
 	// An id without a name is valid on every partition.
-	id identity
+	id       identity
+	firstKey sync.Once
 
 	// The buffer's mutex guards the rest.
 	writers map[uint32]*Writer
@@ -124,6 +126,11 @@ func (p *Producer) writer(index uint32) *Writer {
 
 func (p *Producer) writerOf(record Record) *Writer {
 	if record.Key != nil {
+		p.firstKey.Do(func() {
+			open := &p.buffer.client.hashingProducers
+			open.Store(p, nil)
+			context.AfterFunc(p.buffer.life, func() { open.Delete(p) })
+		})
 		return p.Partition(PartitionOfKey(record.Key, p.partitions))
 	}
 	p.buffer.mutex.Lock()
@@ -158,6 +165,7 @@ func (p *Producer) Delete(ctx context.Context, key string) (Committed, error) {
 
 // Flush waits for the outcomes of all appends that began before it. It returns the first failure of
 // a Send since the last Flush, so a caller that ignores each [Pending] loses no record unawares.
+// [ErrUnknown] wins over [ErrRefused], so after a refusal no failed record is in the log.
 func (p *Producer) Flush(ctx context.Context) error { return p.buffer.flush(ctx) }
 
 // Close refuses new appends, and flushes. If the context ends first, appends that were not sent are

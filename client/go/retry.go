@@ -97,7 +97,14 @@ func invokeAt[Request, Answer any](
 	ctx context.Context, c *Client, node int32,
 	call func(context.Context, *Request, ...grpc.CallOption) (*Answer, error), request *Request,
 ) (*Answer, *Error) {
-	var w routeOptions
+	return invokeWith(ctx, c, node, &routeOptions{}, call, request)
+}
+
+// invokeWith is for a series of calls that share what their attempts have learnt.
+func invokeWith[Request, Answer any](
+	ctx context.Context, c *Client, node int32, w *routeOptions,
+	call func(context.Context, *Request, ...grpc.CallOption) (*Answer, error), request *Request,
+) (*Answer, *Error) {
 	return retryLoop(ctx, c, func(ctx context.Context) (*Answer, *Error, bool) {
 		var limit time.Duration
 		w.prefer, limit = c.nodes.plan(node)
@@ -105,7 +112,7 @@ func invokeAt[Request, Answer any](
 			// The request has this timeout too, and the node's own answer names the cause.
 			limit += answerGrace
 		}
-		return invokeOnce(ctx, c, &w, limit, call, request)
+		return invokeOnce(ctx, c, w, limit, call, request)
 	})
 }
 
@@ -114,6 +121,12 @@ func invokeOnce[Request, Answer any](
 	ctx context.Context, c *Client, w *routeOptions, limit time.Duration,
 	call func(context.Context, *Request, ...grpc.CallOption) (*Answer, error), request *Request,
 ) (_ *Answer, _ *Error, again bool) {
+	w.pace.transfer = isLarge(request)
+	// A short attempt during an election says nothing about the link.
+	hurried := limit == electionAttemptTimeout && !w.pace.transfer
+	if !hurried {
+		limit = w.pace.limit(limit)
+	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	r := c.nodes.route(ctx, *w)
@@ -125,5 +138,8 @@ func invokeOnce[Request, Answer any](
 	}
 	w.avoid, _ = r.taken()
 	failure := errorOf(r.statusOf(err))
+	if !hurried {
+		w.pace.note(r, failure)
+	}
 	return nil, failure, c.retryable(failure)
 }

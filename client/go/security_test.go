@@ -127,7 +127,7 @@ func TestHandshakesSucceedOrNameTheirFault(t *testing.T) {
 		{node, "", WithTLS(), "the cluster's CA"},
 		{serve(t, grpc.NewServer()), "", alice, "without TLS"},
 	} {
-		list := must(parseNodes(c.node))
+		list := must(parseNodes(c.node, nil))
 		list.lookUp = func(context.Context, string) ([]string, error) {
 			return []string{"127.0.0.1"}, nil
 		}

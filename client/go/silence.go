@@ -32,7 +32,10 @@ const (
 	electionAttemptTimeout = 500 * time.Millisecond
 )
 
-var errSilent = errors.New("the node is unresponsive")
+var (
+	errSilent = errors.New("the node is unresponsive")
+	errLate   = errors.New("timed out waiting for a response")
+)
 
 // watch checks a new connection, and then probes it on demand until the connection ends.
 func (p *pool) watch(ctx context.Context, l *link, stub pb.AdminServiceClient) {
@@ -193,6 +196,8 @@ type routeOptions struct {
 	avoid *link
 	// Replaces the cancellation of the call when its node is silent. It runs with the pool's mutex.
 	onSilent func()
+	// The route's mutex guards it, because it changes while a stream runs.
+	pace pace
 }
 
 // route is the way of one attempt of a call, or of one stream.
@@ -207,6 +212,9 @@ type route struct {
 	mutex   sync.Mutex
 	timer   *time.Timer
 	waiting bool
+	// The start of the wait, and its usual limit; 0 means none.
+	since time.Time
+	usual time.Duration
 }
 
 // route returns a route whose context the call must get. The caller must close it.
@@ -224,9 +232,29 @@ func (r *route) close() {
 func (r *route) leave() {
 	if r.onSilent != nil {
 		r.onSilent()
-	} else {
+	} else if !r.currentPace().stays() {
 		r.cancel(errSilent)
 	}
+}
+
+func (r *route) currentPace() pace {
+	r.mutex.Lock()
+	defer r.mutex.Unlock()
+	return r.pace
+}
+
+func (r *route) setPace(p pace) {
+	r.mutex.Lock()
+	defer r.mutex.Unlock()
+	r.pace = p
+}
+
+// require is like expect, and also cancels the route after the time that its pace makes of usual.
+func (r *route) require(within, usual time.Duration) {
+	r.expect(within)
+	r.mutex.Lock()
+	defer r.mutex.Unlock()
+	r.since, r.usual = time.Now(), usual
 }
 
 // expect says that the node should send something within this time. Probes begin when that is
@@ -248,7 +276,7 @@ func (r *route) heard() {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
 	if r.waiting {
-		r.waiting = false
+		r.waiting, r.usual = false, 0
 		r.timer.Stop()
 	}
 }
@@ -257,6 +285,9 @@ func (r *route) late() {
 	r.pool.suspect(func(l *link) bool { return l == r.link })
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
+	if r.usual > 0 && time.Since(r.since) >= r.pace.limit(r.usual) {
+		r.cancel(errLate)
+	}
 	if r.waiting && r.ctx.Err() == nil {
 		r.timer.Reset(probeDelay)
 	}
@@ -275,6 +306,9 @@ func (r *route) taken() (*link, int32) {
 // statusOf tells the cause of a call that the pool has cancelled.
 func (r *route) statusOf(err error) *status.Status {
 	s := status.Convert(err)
+	if s.Code() == codes.Canceled && context.Cause(r.ctx) == errLate {
+		return status.New(codes.DeadlineExceeded, errLate.Error())
+	}
 	if s.Code() == codes.Canceled && context.Cause(r.ctx) == errSilent {
 		if l, _ := r.taken(); l != nil {
 			return status.Newf(codes.Unavailable, "%s: %v", l.address.Addr, errSilent)

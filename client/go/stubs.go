@@ -5,6 +5,7 @@ package quorum
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	quorumv1 "github.com/quorum-log/quorum/client/go/quorum/v1"
@@ -12,16 +13,17 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 )
 
 // Round robin also reaches a node that is frozen or cut off, so Retry and Follow wait only briefly
-// for one node. Their limits double when they run out, because the cluster may merely be slow.
+// for one node. Their limits double when they run out, because the cluster may merely be slow. No
+// probe can tell that here, so a transfer gets its long limit only after one timeout.
 const (
 	stubAttemptTimeout = 2 * time.Second
 	followHeartbeat    = time.Second
 	followSilenceMax   = 3 * followHeartbeat
-	stubTimeoutMax     = time.Minute
 )
 
 // Passing is the earlier name of [IsRetryable].
@@ -67,7 +69,8 @@ func errorInfo(err error) *errdetails.ErrorInfo {
 
 // Retry sends a request until it is answered, fails permanently, or ctx ends. The request must be
 // one that may arrive twice: a read, InitProducer, or an append with a ProducerStamp. The first
-// attempt gets two seconds, and each timeout doubles that.
+// attempt of these gets two seconds, and each timeout doubles that. Any other request is repeated
+// only after an error, never because its answer is late.
 func Retry[Request, Answer any](
 	ctx context.Context,
 	call func(context.Context, *Request, ...grpc.CallOption) (*Answer, error),
@@ -75,7 +78,10 @@ func Retry[Request, Answer any](
 ) (*Answer, error) {
 	for limit := stubAttemptTimeout; ; {
 		began := time.Now()
-		attempt, cancel := context.WithTimeout(ctx, limit)
+		attempt, cancel := ctx, func() {}
+		if mayArriveTwice(request) {
+			attempt, cancel = context.WithTimeout(ctx, limit)
+		}
 		answer, err := call(attempt, request)
 		cancel()
 		if err == nil || !retryableForStubs(err) || ctx.Err() != nil {
@@ -83,10 +89,35 @@ func Retry[Request, Answer any](
 		}
 		// A node gives up a little before the deadline.
 		if time.Since(began) > limit/2 {
-			limit = min(2*limit, stubTimeoutMax)
+			limit *= 2
+			if _, reads := any(request).(*quorumv1.ReadRequest); reads || isLarge(request) {
+				limit = max(limit, transferTimeout)
+			}
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
+}
+
+func mayArriveTwice(request any) bool {
+	switch request := request.(type) {
+	case *quorumv1.AppendRequest:
+		return request.GetProducer() != nil
+	case *quorumv1.AppendBatchRequest:
+		for _, topic := range request.GetTopics() {
+			for _, partition := range topic.GetPartitions() {
+				if partition.GetProducer() == nil {
+					return false
+				}
+			}
+		}
+		return true
+	case *quorumv1.InitProducerRequest, *quorumv1.ReadRequest, *quorumv1.GetRequest:
+		return true
+	case proto.Message:
+		name := string(proto.MessageName(request).Name())
+		return strings.HasPrefix(name, "Describe") || strings.HasPrefix(name, "List")
+	}
+	return false
 }
 
 // Follow calls visit with each committed record from an offset on, in order, without a gap or a
@@ -155,19 +186,23 @@ func tail(
 	if err != nil {
 		return true, err
 	}
-	for {
-		silence.Reset(at.silenceMax)
+	for behind := false; ; {
+		if behind && at.silenceMax > followSilenceMax {
+			silence.Reset(max(at.silenceMax, transferTimeout))
+		} else {
+			silence.Reset(at.silenceMax)
+		}
 		message, err := stream.Recv()
 		// The time of visit does not count.
 		if !silence.Stop() {
-			at.silenceMax = min(2*at.silenceMax, stubTimeoutMax)
+			at.silenceMax = min(2*at.silenceMax, transferTimeout)
 		} else if message.GetProgress().GetCaughtUp() {
 			at.silenceMax = followSilenceMax
 		}
 		if err != nil {
 			return true, err
 		}
-		at.heard, at.worked = true, true
+		at.heard, at.worked, behind = true, true, isBehind(message)
 		progress := message.GetProgress()
 		if progress != nil && at.topicID == nil {
 			at.topicID = progress.TopicId

@@ -157,9 +157,10 @@ type streams struct {
 	heard bool
 	// The link of the last stream.
 	last *link
+	pace pace
 }
 
-// A stream counts as dead if its heartbeat is so late. A large message may take seconds.
+// A stream counts as dead if its heartbeat is so late, unless it is a transfer.
 const heartbeatDelayMax = 10 * time.Second
 
 // follow returns nil only at the cursor's end. The error of the reader is the cause of its result.
@@ -194,46 +195,45 @@ func (s *streams) follow(ctx context.Context) *Error {
 }
 
 // read reads one stream until it breaks.
-func (s *streams) read(ctx context.Context) *Error {
-	s.heard = false
+func (s *streams) read(ctx context.Context) (failure *Error) {
+	// The first message is small, and shows whether the node works.
+	s.heard, s.pace.transfer = false, false
 	request := s.cursor.request()
 	request.Topic, request.Partition, request.ClusterId = s.at.topic, &s.at.index, s.client.clusterID
 	request.StaleOk, request.ProgressInterval = s.staleOK, durationpb.New(s.heartbeat)
-	r := s.client.nodes.route(ctx, routeOptions{avoid: s.last})
+	r := s.client.nodes.route(ctx, routeOptions{avoid: s.last, pace: s.pace})
 	defer func() {
 		r.close()
-		s.last, _ = r.taken()
+		if s.last, _ = r.taken(); failure != nil {
+			s.pace.note(r, failure)
+		}
 	}()
-	r.expect(0)
-	silence := time.AfterFunc(s.heartbeat+heartbeatDelayMax, r.close)
-	defer silence.Stop()
+	r.require(0, s.heartbeat+heartbeatDelayMax)
 	stream, err := s.client.log.Tail(r.ctx, request)
 	if err != nil {
 		return errorOf(r.statusOf(err))
 	}
 	for {
 		message, err := stream.Recv()
-		r.heard()
 		// The reader may take any time.
-		silent := !silence.Stop()
+		r.heard()
 		switch {
 		case err == io.EOF && s.cursor.end != nil && s.cursor.snapshotEnd == nil:
 			return nil
 		case err == io.EOF:
 			return &Error{Code: codes.Unavailable, Message: "the stream ended too early"}
-		case err != nil && silent:
-			return &Error{Code: codes.Unavailable, Message: "timed out waiting for a heartbeat"}
 		case err != nil:
 			return errorOf(r.statusOf(err))
 		}
 		s.heard = s.heard || message.GetProgress().GetStalled() == nil
+		s.pace.read(isBehind(message))
+		r.setPace(s.pace)
 		if err := s.cursor.accept(message, s.to); err != nil {
 			return &Error{Code: codes.Aborted, cause: err}
 		}
 		if s.cursor.done() {
 			return nil
 		}
-		r.expect(s.heartbeat)
-		silence.Reset(s.heartbeat + heartbeatDelayMax)
+		r.require(s.heartbeat, s.heartbeat+heartbeatDelayMax)
 	}
 }

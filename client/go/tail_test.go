@@ -218,7 +218,8 @@ func TestRetryLeavesASilentNodeAndOutwaitsASlowOne(t *testing.T) {
 			sleep(ctx, 5*time.Second)
 			return &pb.AppendResponse{}, ctx.Err()
 		}
-		must(Retry(patience(t), scripted(t, &scriptedLog{append: slow}).log.Append, &pb.AppendRequest{}))
+		stamped := &pb.AppendRequest{Producer: &pb.ProducerStamp{}}
+		must(Retry(patience(t), scripted(t, &scriptedLog{append: slow}).log.Append, stamped))
 		limits.expect(t, "2s", "4s", "8s")
 	})
 }

@@ -43,8 +43,12 @@ func TestConnectNamesEachBadOptionAndDialsNothing(t *testing.T) {
 		with := func(options ...grpc.DialOption) error {
 			return errorIn(Connect(t.Context(), "a:1", append(options, dialer)...))
 		}
-		for _, nodes := range []string{"", " ", "a:1,", "a:", "a:0", "a:-1", "a:65536", "a:1 b:2"} {
+		for _, nodes := range []string{"", " ", "a:1,", "a:", "a:1 b:2"} {
 			expectNamed(t, "list of nodes", errorIn(Connect(t.Context(), nodes, dialer)))
+		}
+		// A dialer could use these.
+		for _, nodes := range []string{"127.0.0.1:0", "127.0.0.1:-1,127.0.0.1:65536"} {
+			expectNamed(t, "list of nodes", errorIn(Connect(t.Context(), nodes, WithDirect(), WithToken(""))))
 		}
 		failing := func() (string, error) { return "", errors.ErrUnsupported }
 		expectNamed(t, "an option is nil", with(WithDirect(), nil))

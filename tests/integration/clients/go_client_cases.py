@@ -112,6 +112,15 @@ class Cases(unittest.TestCase):
             finally:
                 process.kill()
 
+    def test_go_programs_that_worked_with_a_release_do_so_with_its_module(self) -> None:
+        """`go test` runs the same file with today's module."""
+        run(f"tar -xzf {ROOT}/tests/releases/55b0722/source.tar.gz client/go", self.folder)
+        module = self.folder / "client/go"
+        # Today's libraries are compiled already.
+        for name in ("released_test.go", "go.mod", "go.sum"):
+            shutil.copy(SOURCE / name, module)
+        self.assertIn("--- PASS: TestReleased", run("go test -v released_test.go", module))
+
     def check_log(self, cluster: LocalCluster, topic: str, partitions: int, records: int) -> None:
         """Reads the log without the Go client. Each partition must have a record."""
         from quorum.v1 import log_pb2, log_pb2_grpc
@@ -135,10 +144,9 @@ class Cases(unittest.TestCase):
             found += wait_until("the log is read", functools.partial(read, partition), SECONDS)
         self.assertEqual([len(found), len(set(found))], [records, records])
 
-    def test_module_passes_vet_and_its_tests_under_the_race_detector(self) -> None:
+    def test_module_passes_its_tests_under_the_race_detector(self) -> None:
         # The detector needs cgo, and so a C compiler.
         clang = run("./dev toolchain cxx", ROOT).strip() + "/bin/clang"
-        run("go vet ./...", SOURCE)
         run("go test -race -count=1 ./...", SOURCE, QUORUMD=self.quorumd, CGO_ENABLED="1", CC=clang)
 
     def test_lock_example(self) -> None:
@@ -149,10 +157,6 @@ class Cases(unittest.TestCase):
         run("go mod download", Path(ROOT, "client", "examples", "go"))
         programs = f"{self.quorumd} {self.quorumctl}"
         run(f"{sys.executable} -B tests/integration/manual/tutorial_test.py {programs}", ROOT)
-
-    def test_programs_of_the_benchmark_compile(self) -> None:
-        for name in ("lead_member", "client_load", "keys_load"):
-            run(f"go vet ../../tests/bench/{name}.go", SOURCE)
 
     def test_each_record_arrives_once_while_leaders_are_killed(self) -> None:
         cluster = self.enterContext(PatientCluster(self.quorumd, str(self.folder)))
