@@ -37,7 +37,7 @@ func schedule(ctx context.Context, shard *quorum.Shard) error {
 			load[string(worker)]++
 		}
 	}
-	log.Printf("shard %d: begins with token %d and %v", shard.Partition(), shard.Token().Offset, load)
+	log.Printf("shard %d: begins with token %+v and %v", shard.Partition(), shard.Token(), load)
 	defer func() { log.Printf("shard %d: ends: %v", shard.Partition(), context.Cause(ctx)) }()
 	for {
 		changed := state.Changed()
