@@ -179,7 +179,7 @@ build_programs() {
   if [[ -x "${QUORUMD}" ]]; then
     echo "dev: building; some seconds when little has changed" >&2
   elif [[ -n "$(ls -A "${QUORUM_TOOLS%/*}/quorum-bazel" 2>/dev/null)" ]]; then
-    echo "dev: building; about a minute or two, from the cache" >&2
+    echo "dev: building; the cache may have some of the objects" >&2
   else
     echo "dev: building for the first time; about $(((22 + cores - 1) / cores)) minutes on" \
       "${cores} cores" >&2

@@ -52,6 +52,11 @@ use() {
 # Installs what a build needs, and makes `bazel` the one of the toolchain, or ends the command.
 use_bazel() {
   local name
+  for name in awk cksum find grep sed setsid sha256sum; do
+    command -v "${name}" >/dev/null || die "this needs the program ${name}; install it first"
+  done
+  [[ "${QUORUM_TOOLS}" != *[[:space:]]* ]] || die "the build cannot use tools in" \
+    "${QUORUM_TOOLS}, because that path has a space; point XDG_CACHE_HOME at a folder without one"
   for name in bazel cxx python; do toolchain "${name}" >/dev/null || exit; done
   export PATH="${QUORUM_ROOT}/tools/dev/bin:${PATH}"
 }

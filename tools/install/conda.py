@@ -47,6 +47,12 @@ def _rattler() -> Any:
     return importlib.import_module("rattler")
 
 
+def require() -> None:
+    """Fails now if `link` would lack its tool, so that no download is in vain."""
+    if not shutil.which("micromamba"):
+        _rattler()
+
+
 def channel_url() -> str:
     """Returns the address of conda-forge, or of the user's mirror."""
     alias = os.environ.get("CONDA_CHANNEL_ALIAS")

@@ -62,6 +62,7 @@ def install(environment: str) -> pathlib.Path:
     shutil.rmtree(unpacked, ignore_errors=True)
     if shutil.disk_usage(TOOLS).free < needed:
         raise _disk_is_full(needed)
+    conda.require()
     channel = conda.channel_url()
     progress = Progress(environment)
     try:

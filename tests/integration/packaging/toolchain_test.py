@@ -98,6 +98,27 @@ class InstallTest(unittest.TestCase):
         self.assert_installs()
         self.assertTrue(list(self.folder.glob("cache/quorum-tools/py-rattler-*")))
 
+    def test_a_missing_program_is_named_before_the_download(self):
+        for name in ("dirname", "uname"):
+            (self.folder / name).symlink_to(shutil.which(name))
+        self.environment["PATH"] = str(self.folder)
+        self.assertIn("needs the program awk", self.dev("test", code=1).stderr)
+        self.assertFalse((self.folder / "cache").exists())
+
+    def test_a_python_that_is_too_old_for_rattler_is_named_before_the_download(self):
+        with mock.patch.object(locks, "TOOLS", self.folder), \
+                mock.patch.object(installer, "TOOLS", self.folder), \
+                mock.patch.object(installer, "download", side_effect=AssertionError), \
+                mock.patch.dict(os.environ, self.environment | {"PATH": ""}), \
+                mock.patch.object(sys, "version_info", (3, 9)), \
+                self.assertRaisesRegex(locks.ToolchainError, "needs Python 3.10"):
+            installer.install("grpcurl")
+
+    def test_a_cache_with_a_space_in_its_path_is_refused_before_the_download(self):
+        self.environment["XDG_CACHE_HOME"] = str(self.folder / "my cache")
+        self.assertIn("has a space; point XDG_CACHE_HOME", self.dev("test", code=1).stderr)
+        self.assertFalse((self.folder / "my cache").exists())
+
     def test_a_changed_package_is_refused_and_the_next_run_goes_on(self):
         right = self.served.read_bytes()
         self.served.write_bytes(right + b"\0")
