@@ -6,6 +6,29 @@ QUORUMCTL = "//client/quorumctl"
 # Bazel gives such a test its own network and process namespaces. So all ports are free, and no process outlives the test.
 SANDBOXED = ["block-network", "integration"]
 
+# The tests of this list get the tag "gate", so .ci/run runs them. They guard acknowledged data and access where the simulator
+# cannot. All others run in ./dev qualify. Each name costs every change about half a minute of CPU.
+_GATE = [
+    "cluster/refused_disk_test",
+    "cluster/soundness_test",
+    "cluster/two_foundings_test",
+    "log/backup_test",
+    "log/get_test",
+    "log/lost_records_test",
+    "log/restored_lead_test",
+    "log/rewrite_test",
+    "log/same_keys_test",
+    "security/access_test",
+    "security/gate_test",
+    "security/open_port_test",
+    "security/rights_test",
+    "security/security_policy_test",
+    "security/tls_cluster_test",
+]
+
+# Such a test reads the whole clone, so ./dev lint runs it, outside of the sandbox.
+LINT = ["external", "lint", "local", "no-cache"]
+
 def python_tests(names, programs = [QUORUMD, QUORUMCTL], tags = SANDBOXED):
     """Makes a test of each script NAME.py in this folder.
 
@@ -27,5 +50,5 @@ def python_tests(names, programs = [QUORUMD, QUORUMCTL], tags = SANDBOXED):
                 "//client/examples/python",
                 "//tests/integration/harness:python",
             ],
-            tags = tags,
+            tags = tags + (["gate"] if "%s/%s" % (folder, name) in _GATE else []),
         )

@@ -1,5 +1,8 @@
 """The tests of one recorded release. The BUILD file in its folder calls the macro."""
 
+# The gate checks the interface of this release, and ./dev qualify upgrades from it.
+NEWEST = "55b0722"
+
 _PROGRAMS = [
     "//service/server:quorumd",
     "//client/quorumctl",
@@ -41,8 +44,9 @@ def release_tests(cpp_examples):
     Args:
       cpp_examples: the C++ sources in source.tar.gz that no earlier release has, with their paths below client/examples.
     """
+    newest = native.package_name().endswith("/" + NEWEST)
     loopback = ["//tests/releases:own_loopback.so"]
     clock = ["//tests/releases:clock_back.so"]
     _python_test("data_test", _PROGRAMS + loopback + clock, tags = ["default"])
-    _python_test("interface_test", _PROGRAMS + loopback)
+    _python_test("interface_test", _PROGRAMS + loopback, tags = ["gate"] if newest else [])
     _python_test("examples_test", _PROGRAMS[:1] + [_cpp_example(path) for path in cpp_examples])

@@ -5,6 +5,7 @@
 # The checkers came after this commit, so they leave its files alone.
 # shellcheck disable=SC2034
 LAST_UNCHECKED_COMMIT=13b958d
+GO_CHECKERS=(vet staticcheck)
 
 check_ruff() {
   local tools
@@ -64,25 +65,33 @@ go_findings() {
 
 # Checks each package once. A file outside of a module is a program of its own, which uses client/go.
 check_go() {
-  local staticcheck file folder subject place code=0
+  local checker command file folder subject place code=0
   local -A names=()
   # The checkers also analyse all dependencies. A larger heap needs fewer garbage collections.
   local -x GOGC=400 GOMEMLIMIT=2GiB
   use go
-  staticcheck="$(tools/install/staticcheck.sh)" || return 1
   for file in "$@"; do
     folder="$(dirname "${file}")"
     subject="${folder}"
     [[ "$(cd "${folder}" && go env GOMOD)" != /dev/null ]] || subject="${file}"
     names["${subject}"]+="|${file##*/}"
   done
-  for subject in "${!names[@]}"; do
-    place=("${subject}" .)
-    [[ -d "${subject}" ]] || place=(client/go "${QUORUM_ROOT}/${subject}")
-    go_findings "${place[@]}" "${names[${subject}]#|}" go vet || code=1
-    go_findings "${place[@]}" "${names[${subject}]#|}" "${staticcheck}" || code=1
+  for checker in "${GO_CHECKERS[@]}"; do
+    command=(go vet)
+    [[ "${checker}" == vet ]] || command=("$(tools/install/staticcheck.sh)") || return 1
+    for subject in "${!names[@]}"; do
+      place=("${subject}" .)
+      [[ -d "${subject}" ]] || place=(client/go "${QUORUM_ROOT}/${subject}")
+      go_findings "${place[@]}" "${names[${subject}]#|}" "${command[@]}" || code=1
+    done
   done
   return "${code}"
+}
+
+# The library's old files get no exception.
+check_go_client() {
+  use go
+  GOFLAGS=-buildvcs=false go vet -C client/go ./...
 }
 
 # A subject of clang-tidy is a source, a header, or both with a comma between them. Prints the file
@@ -134,6 +143,8 @@ clang_tidy_subjects() {
     case "${file}" in
       *.h) echo "#include \"${file}\"" ;;
       *_test.cc) sed "s/^namespace {$/namespace ${file//[^a-z0-9]/_} {/" "${file}" ;;
+      # Each fuzz target defines the same function.
+      *_target.cc) sed "s/^namespace quorum::fuzz/&::${file//[^a-z0-9]/_}/" "${file}" ;;
       *) cat "${file}" ;;
     esac
   done >"${unit}"
@@ -148,7 +159,7 @@ clang_tidy_subjects() {
 
 # Needs a current compile_commands.json.
 check_clang_tidy() {
-  local file subject joined=() alone=()
+  local file subject joined=() fuzzed=() alone=()
   CLANG_TIDY_VERSION="$(clang-tidy --version)"
   # The package of clang-tidy lacks the compiler's builtin headers, such as stddef.h.
   CLANG_RESOURCE_DIR="$("$(toolchain cxx)/bin/clang" -print-resource-dir)" || return 1
@@ -161,14 +172,16 @@ check_clang_tidy() {
     subject="${file}"
     [[ "${file}" == *.h || " $* " != *" ${file%.cc}.h "* ]] || subject+=",${file%.cc}.h"
     [[ ! -e "$(clang_tidy_stamp "${subject}")" ]] || continue
-    # Each program and each fuzz target defines the same entry point.
-    if [[ "${file}" == tests/fuzz/*_target.cc ]] ||
-      grep -qE '^(int main|extern "C")' "${file}"; then
+    # Each program defines the same entry point.
+    if grep -qE '^(int main|extern "C")' "${file}"; then
       alone+=("${subject}")
+    elif [[ "${file}" == tests/fuzz/*_target.cc ]]; then
+      fuzzed+=("${subject}")
     else
       joined+=("${subject}")
     fi
   done
-  { xargs -r -n 24 <<<"${joined[*]}" && xargs -r -n 1 <<<"${alone[*]}"; } |
+  { xargs -r -n 24 <<<"${joined[*]}" && xargs -r <<<"${fuzzed[*]}" &&
+    xargs -r -n 1 <<<"${alone[*]}"; } |
     xargs -r -P "$(nproc)" -L 1 bash -c 'clang_tidy_subjects "$@"' clang_tidy_subjects
 }

@@ -1,10 +1,10 @@
 #!/usr/bin/env -S python3 -B
 """Counts the test cases of Bazel test targets: count_cases.py --since=TIME [--tags=EXPR] PATTERN...
 
-Prints "PASSED FAILED SKIPPED", the numbers of cases. Prints each failed target, and each skipped
-case with its reason, to standard error. Patterns and tags are those of Bazel. If the test.xml of a
-target is older than TIME, the target did not run, for example because it did not build. It counts
-as one failed case. With --list instead of --since, prints the labels of the targets.
+Prints "N passed, N failed", and fails if a case has failed. Prints each failed target, and each
+skipped case with its reason, to standard error. Patterns and tags are those of Bazel. If the
+test.xml of a target is older than TIME, the target did not run, for example because it did not
+build. It counts as one failed case. With --list instead of --since, prints the targets' labels.
 """
 
 import argparse
@@ -85,8 +85,11 @@ def main():
         if counts[1]:
             print(f"  failed: {label} ({counts[1]} of {sum(counts)} cases)", file=sys.stderr)
         total = [a + b for a, b in zip(total, counts)]
-    print(*total)
-    return 0
+    passed, failed, skipped = total
+    if skipped:
+        print(f"{skipped} skipped, for the reasons above")
+    print(f"{passed} passed, {failed} failed")
+    return 1 if failed else 0
 
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
 #!/bin/bash
-# ./dev fuzz [TARGET...] [--seconds=N]: runs libFuzzer on the targets of tests/fuzz.
+# ./dev fuzz [TARGET...] [--seconds=N | --runs=N]: runs libFuzzer on the targets of tests/fuzz.
 set -euo pipefail
 # shellcheck source=tools/dev/common.bash
 source "$(dirname "${BASH_SOURCE[0]}")/common.bash"
@@ -10,29 +10,32 @@ for source in tests/fuzz/*_target.cc; do known+=("$(basename "${source}" _target
 
 usage() {
   cat <<TEXT
-usage: ./dev fuzz [TARGET...] [--seconds=N]
+usage: ./dev fuzz [TARGET...] [--seconds=N | --runs=N]
 
 Fuzzes the parsers under the address and undefined-behaviour sanitizers, one target after the other.
 
   TARGET        any of: ${known[*]} (default: all)
   --seconds=N   for each target (default: 60)
+  --runs=N      instead, N inputs for each target, however long they take
 
 Logs and inputs stay in ${folder}, and the next run goes on from them.
 TEXT
 }
 
-seconds=60
+limit=-max_total_time=60
 targets=()
 for argument in "$@"; do
   if [[ "${argument}" == -h || "${argument}" == --help ]]; then
     usage
     exit 0
   elif [[ "${argument}" =~ ^--seconds=([1-9][0-9]{0,7})$ ]]; then
-    seconds="${BASH_REMATCH[1]}"
+    limit="-max_total_time=${BASH_REMATCH[1]}"
+  elif [[ "${argument}" =~ ^--runs=([1-9][0-9]{0,8})$ ]]; then
+    limit="-runs=${BASH_REMATCH[1]}"
   elif [[ "${argument}" =~ ^[a-z]+$ && " ${known[*]} " == *" ${argument} "* ]]; then
     targets+=("${argument}")
   else
-    echo "dev: '${argument}' is neither a target nor --seconds with a number above 0" >&2
+    echo "dev: '${argument}' is neither a target nor --seconds or --runs with a number above 0" >&2
     usage >&2
     exit 2
   fi
@@ -52,7 +55,7 @@ fuzz() {
   local here="${folder}/$1" program="${programs}/$1_fuzzer" TIMEFORMAT=%0U code=0
   mkdir -p "${here}/corpus"
   { time QUORUM_FUZZ_SEEDS="${here}/corpus" UBSAN_OPTIONS=print_stacktrace=1 "${program}" \
-    -max_total_time="${seconds}" -max_len=8192 -timeout=25 -print_final_stats=1 \
+    "${limit}" -max_len=8192 -timeout=25 -print_final_stats=1 \
     -artifact_prefix="${here}/" "${here}/corpus"; } >"${here}/log" 2>&1 || code=$?
   printf '%-10s %12s %12s %8s\n' "$1" \
     "$(sed -n 's/^stat::number_of_executed_units: *//p' "${here}/log")" \

@@ -1,6 +1,6 @@
 #!/bin/bash
 # ./dev kube: tests the chart alone, and then follows deploy/README.md on a real Kubernetes. If
-# this machine cannot run Kubernetes, it says so. The last line is "N passed, N failed".
+# this machine cannot run Kubernetes, it says so. Each of the two parts prints its own counts.
 set -euo pipefail
 caller="${PWD}"
 # shellcheck source=tools/dev/common.bash
@@ -63,25 +63,6 @@ done
 
 scratch="$(mktemp -d)"
 trap 'rm -rf "${scratch}"' EXIT
-passed=0 failed=0
-
-finish() {
-  printf '\n%d passed, %d failed\n' "${passed}" "${failed}"
-  exit $((failed > 0))
-}
-
-# Runs a test, and adds the counts of its last line. A failure without a count is one failed case.
-count() {
-  local code=0 failed_before="${failed}"
-  "$@" 2>&1 | tee "${scratch}/output" || code=$?
-  if [[ "$(tail -n 1 "${scratch}/output")" =~ ^([0-9]+)\ passed,\ ([0-9]+)\ failed$ ]]; then
-    passed=$((passed + BASH_REMATCH[1]))
-    failed=$((failed + BASH_REMATCH[2]))
-  else
-    code=1
-  fi
-  ((code == 0 || failed > failed_before)) || failed=$((failed + 1))
-}
 
 choose_image() {
   local released=(dist/quorum-*-image.tar)
@@ -118,15 +99,16 @@ derive_from_image() {
 }
 
 use helm python
+code=0
 if ((${#stories[@]} + ${#command[@]} == 0)); then
-  count env PYTHONPATH=tests/integration/harness python3 -B tests/kube/chart_test.py
+  PYTHONPATH=tests/integration/harness python3 -B tests/kube/chart_test.py || code=1
 fi
 
 reason="$(obstacle /sys/fs/cgroup "${scratch}")"
 if [[ -n "${reason}" ]]; then
-  ((${#stories[@]} + ${#command[@]} == 0)) || die "Kubernetes cannot run, because ${reason}"
   report_skip "${reason}"
-  finish
+  ((${#stories[@]} + ${#command[@]} == 0)) || code="${CANNOT_RUN}"
+  exit "${code}"
 fi
 runtime="$(tools/install/container_runtime.sh)"
 PATH="${runtime}:${PATH}"
@@ -143,6 +125,6 @@ cluster=(setpriv --pdeathsig TERM tests/kube/cluster/run.sh "${dns_cache}"
 if ((${#command[@]})); then
   "${cluster[@]}" "${command[@]}"
 else
-  count "${cluster[@]}" python3 -B tests/kube/walk.py "${quick[@]}" "${stories[@]}"
-  finish
+  "${cluster[@]}" python3 -B tests/kube/walk.py "${quick[@]}" "${stories[@]}"
+  exit "${code}"
 fi

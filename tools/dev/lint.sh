@@ -1,5 +1,5 @@
 #!/bin/bash
-# ./dev lint [--fix]: checks formats, shell scripts, tidy rules and layering.
+# ./dev lint [--fix]: checks formats, shell scripts, tidy rules, layering and the manual's links.
 # New files also get the usual checkers of their language (checkers.bash).
 # The compiler's checks of locks and of includes are a part of every build instead.
 set -euo pipefail
@@ -7,35 +7,26 @@ set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 # shellcheck source=tools/dev/checkers.bash
 source "${QUORUM_ROOT}/tools/dev/checkers.bash"
+# shellcheck source=tools/dev/stages.bash
+source "${QUORUM_ROOT}/tools/dev/stages.bash"
 
 fix=false
 case "${1:-}" in
   "") ;;
   --fix) fix=true ;;
+  # staticcheck analyses all dependencies again, so the gate leaves it to ./dev qualify.
+  --without-staticcheck) GO_CHECKERS=(vet) ;;
+  --only-staticcheck) GO_CHECKERS=(staticcheck) ;;
   *)
-    echo "usage: ./dev lint [--fix]" >&2
+    echo "usage: ./dev lint [--fix | --without-staticcheck | --only-staticcheck]" >&2
     exit 2
     ;;
 esac
 
+[[ -e .git ]] || die "lint asks git for the files and their history, so it needs a clone"
 use_bazel
 # lint has a newer clang-format, which format must hide.
 use lint format python
-passed=0
-failed=0
-
-# Runs one check. Shows its output only if it fails.
-check() {
-  local name="$1" output
-  shift
-  if output="$("$@" 2>&1)"; then
-    passed=$((passed + 1))
-    printf '  ok    %s\n' "${name}"
-  else
-    failed=$((failed + 1))
-    printf '  FAIL  %s\n%s\n' "${name}" "${output}"
-  fi
-}
 
 # Prints the files that match the patterns, separated by NUL. These are all files that git tracks,
 # and new ones that it does not ignore.
@@ -102,55 +93,40 @@ check_new() {
 }
 
 check_new_files() {
-  local new_files code=0
-  new_files="$(tools/dev/new_files.py "${LAST_UNCHECKED_COMMIT}")" || code=$?
-  if ((code == 3)); then
-    echo "  skip  checkers of new files: without commit ${LAST_UNCHECKED_COMMIT}, git cannot tell" \
-      "which files are new; run git fetch --unshallow"
-    return
-  fi
-  ((code == 0)) || die "git could not list the new files"
   check_new ruff check_ruff '\.py$'
   check_new mypy check_mypy '\.py$' '^tests/|_test\.py$|^client/python/'
   check "mypy, the Python client" check_python_client
-  check_new "go vet and staticcheck" check_go '\.go$' '\.pb\.go$'
+  check "go vet, the Go client" check_go_client
   check_new eslint check_eslint '\.[cm]?js$'
   check "tsc, the page of the console" check_typescript client/quorumctl/console
   check_new clang-tidy check_clang_tidy '\.(cc|h)$'
 }
 
-# Runs Bazel tests, and counts each of their cases as a check.
-bazel_checks() {
-  local log started counts
-  log="$(mktemp)"
-  started="$(date +%s)"
-  if bazel test --nocache_test_results --keep_going --noshow_progress \
-    "$@" >"${log}" 2>&1; then
-    printf '  ok    %s\n' "$*"
-  else
-    printf '  FAIL  %s\n' "$*"
-    cat "${log}"
-  fi
-  rm -f "${log}"
-  counts="$(tools/dev/count_cases.py --since="${started}" "$@")"
-  passed=$((passed + $(cut -d' ' -f1 <<<"${counts}")))
-  failed=$((failed + $(cut -d' ' -f2 <<<"${counts}")))
+check_all_files() {
+  tools="$(tools/install/npm_tools.sh)"
+  CI=true check "tidy rules, layering" bazel_tests "" -- //tests/tidy/... //tests/layering/...
+  CI=true check "the manual's links, a clone on Windows" bazel_tests lint -- //tests/...
+  check "compile commands" tools/dev/compile-commands.sh
+  check "clang-format" clang_format
+  check "buildifier" buildifier
+  check "buf format" buf_format
+  check "buf lint" buf_lint
+  for sources in tests/releases/*/source.tar.gz; do
+    check "buf breaking, against $(basename "${sources%/*}")" buf_breaking "${sources}"
+  done
+  check "shellcheck" shell_check
+  check "actionlint" actionlint
 }
 
-tools="$(tools/install/npm_tools.sh)"
-# Bazel runs one command at a time. These come first, so that it is free for other stages.
-bazel_checks //tests/tidy/... //tests/layering/...
-check "compile commands" tools/dev/compile-commands.sh
-check "clang-format" clang_format
-check "buildifier" buildifier
-check "buf format" buf_format
-check "buf lint" buf_lint
-for sources in tests/releases/*/source.tar.gz; do
-  check "buf breaking, against $(basename "${sources%/*}")" buf_breaking "${sources}"
-done
-check "shellcheck" shell_check
-check "actionlint" actionlint
-check_new_files
-
-echo "lint: ${passed} passed, ${failed} failed"
-((failed == 0))
+[[ "${1:-}" == --only-staticcheck ]] || check_all_files
+if new_files="$(tools/dev/new_files.py "${LAST_UNCHECKED_COMMIT}")"; then
+  [[ "${1:-}" == --only-staticcheck ]] || check_new_files
+  check_new "Go: ${GO_CHECKERS[*]}" check_go '\.go$' '\.pb\.go$'
+elif (($? == 3)); then
+  echo "1 skipped, the checkers of new files: without commit ${LAST_UNCHECKED_COMMIT}, git cannot" \
+    "tell which files are new; run git fetch --unshallow"
+else
+  die "git could not list the new files"
+fi
+printf 'lint: '
+report

@@ -9,7 +9,7 @@ source "${QUORUM_ROOT}/tools/dev/debian_root.bash"
 
 usage() {
   cat <<'TEXT'
-usage: ./dev release [--from=DIR] [--out=DIR] [--check]
+usage: ./dev release [--from=DIR] [--out=DIR] [--check[=packages]]
 
 Makes a tarball, an image, a .deb, the chart, the list of libraries and checksums. The programs and
 their libraries come from the locked toolchain, so this needs no root.
@@ -19,18 +19,19 @@ their libraries come from the locked toolchain, so this needs no root.
   --out=DIR     the folder for the files (default: dist)
   --check       then install the files and a clone of HEAD, and test three nodes of each. Also build
                 the Bazel workspace of a user, and run ./dev kube with the image. This needs root
-                and apt, for a fresh root of Debian 13
+                and apt, for a fresh root of Debian 13. --check=packages only installs the files
   --suite=NAME  has no effect
 TEXT
 }
 
-from="" out="${QUORUM_ROOT}/dist" check=false
+from="" out="${QUORUM_ROOT}/dist" check=false rest=true
 for argument in "$@"; do
   case "${argument}" in
     --suite=*) echo "dev: --suite has no effect; the libraries come from the toolchain" >&2 ;;
     --from=?*) from="$(cd "${caller}" && realpath -m -- "${argument#*=}")" ;;
     --out=?*) out="$(cd "${caller}" && realpath -m -- "${argument#*=}")" ;;
     --check) check=true ;;
+    --check=packages) check=true rest=false ;;
     -h | --help) usage && exit 0 ;;
     *) echo "dev: release does not take ${argument}" >&2 && usage >&2 && exit 2 ;;
   esac
@@ -85,7 +86,9 @@ fi
 tools/release/pack.py "--from=${from}" "--out=${scratch}"
 publish
 if "${check}"; then
-  tests/integration/run.sh packaging/artefacts_test.py "--dist=${out}" "--debian=${debian}"
+  tests/integration/run.sh packaging/artefacts_test.py "--dist=${out}" "--debian=${debian}" \
+    "--quorumd=${from}/quorumd" "--quorumctl=${from}/quorumctl"
+  "${rest}" || exit 0
   tests/integration/run.sh packaging/clone_test.py
   tests/integration/run.sh clients/bazel_workspace_test.py "${from}/quorumd"
   image=("${scratch}"/quorum-*-image.tar)

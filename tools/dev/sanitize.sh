@@ -10,10 +10,11 @@ usage() {
   cat <<'TEXT'
 usage: ./dev sanitize [asan | tsan]
 
-  asan   the tests of the parsers, the frontend and the transport, under AddressSanitizer and UBSan
+  asan   the tests of the parsers, storage, shards, frontend, transport and the C++ client, under
+         AddressSanitizer and UBSan
   tsan   the tests of the event loops, the shard pool and the log writer, under ThreadSanitizer
 
-The default is asan. Each needs a build of its own. ./dev test --all runs tsan.
+The default is asan. Each needs a build of its own. ./dev qualify runs both.
 TEXT
 }
 
@@ -28,7 +29,7 @@ sanitized() {
   local config="--config=$1"
   QUORUM_TEST_LOGS="$(bazel info "${config}" --ui_event_filters=-info bazel-testlogs)" || return
   export QUORUM_TEST_LOGS
-  bazel_tests -integration "${config}" "--test_filter=$2" \
+  bazel_tests -integration "${config}" --{jobs,local_test_jobs}=auto "--test_filter=$2" \
     "--test_env=${1^^}_SYMBOLIZER_PATH=${symbolizer}" -- "${@:3}"
 }
 
@@ -40,10 +41,9 @@ if [[ "$*" == tsan ]]; then
   suites='ShardPool*:LoopThread*:InlineRound*:Waker*:StopGuardTest.*:LogOutputTest.*'
   suites+=':RocksStoreTest.*:HangingDisk.*:BackgroundPaceTest.*:PreparedWalTest.*'
   suites+=':GarbageCollectorTest.*'
-  run_stage ThreadSanitizer sanitized tsan "${suites}-*DeathTest*" \
+  sanitized tsan "${suites}-*DeathTest*" \
     //tests/service/server/threads:threads_test //tests/storage/rocksdb:rocksdb_test
 else
-  run_stage "AddressSanitizer, UBSan" sanitized asan '*' //tests/fuzz/... \
-    //tests/service/{frontend,rpc,transport}/...
+  sanitized asan '*' //tests/{client,fuzz,storage}/... \
+    //tests/service/{frontend,rpc,shard,transport}/...
 fi
-summary

@@ -1,5 +1,6 @@
 #!/bin/bash
-# ./dev soak [FLAGS]: ages a cluster for an hour, or measures a large store. --help lists the flags.
+# ./dev soak [FLAGS]: ages a cluster for an hour and checks that dead data gives way, or measures a
+# large store. --help lists the flags.
 set -euo pipefail
 started_in="${PWD}"
 # shellcheck source=tools/dev/common.bash

@@ -1,102 +1,188 @@
-# Runs the stages of ./dev test, and counts their cases. Source this file after common.bash.
+# The commands of the stages in stages.txt. Source this file after common.bash.
 #
-# A stage is a command that reports its counts with add_counts. If it fails without a failed case,
-# that counts as one. If it exits with CANNOT_RUN, it is skipped, and its last line is the reason.
-# shellcheck shell=bash
+# Each stage builds and installs what it needs, because ./dev qualify may resume at any of them.
+# shellcheck shell=bash disable=SC2034
 
-scratch="$(mktemp -d)"
-background=""
-trap '[[ -z "${background}" ]] || kill -- "-${background}" 2>/dev/null; rm -rf "${scratch}"' EXIT
+# shellcheck source=tools/dev/java.bash
+source "${QUORUM_ROOT}/tools/dev/java.bash"
 
-# add_counts PASSED FAILED [SKIPPED]
-add_counts() {
-  echo "$1 $2 ${3:-0}" >>"${stage_folder}/counts"
-}
+# ./dev polyglot --bin sets the first variable, and ./dev test --fast the second.
+BIN="${QUORUM_BIN:-${QUORUM_ROOT}/bazel-bin}"
+FAST="${QUORUM_FAST:-0}"
+QUORUMD="${BIN}/service/server/quorumd"
+QUORUMCTL="${BIN}/client/quorumctl/quorumctl"
+RELEASE="${QUORUM_ROOT}/dist/programs"
+NEWEST_RELEASE="$(sed -n 's/^NEWEST = "\(.*\)"$/\1/p' tests/releases/defs.bzl)"
+# From this seed on, topics grow.
+GROWTH_SEEDS=$((10 ** 18 / 2))
+# ./dev lint runs the last two.
+TESTS=(//tests/... -//tests/tidy/... -//tests/layering/...)
+# Unit tests have none of these tags.
+UNIT_TAGS=-sim,-integration,-disk,-bench,-lint
+passed=0 failed=0
 
-# run_stage NAME COMMAND...: adds the row "SECONDS PASSED FAILED SKIPPED NAME" to the summary.
-run_stage() {
-  local name="$1" stage_folder started="${SECONDS}" code passed failed skipped
+# check NAME COMMAND...: runs a command as one case. Shows its output only if it fails.
+check() {
+  local name="$1" output
   shift
-  stage_folder="$(mktemp -d -p "${scratch}")"
-  echo "=== ${name}"
-  add_counts 0 0
-  "$@" 2>&1 | tee "${stage_folder}/log"
-  code="${PIPESTATUS[0]}"
-  read -r passed failed skipped < <(awk '{ p += $1; f += $2; s += $3 } END { print p, f, s }' \
-    "${stage_folder}/counts")
-  ((skipped == 0)) || echo "skipped: ${skipped} in the stage \"${name}\""
-  if ((code == CANNOT_RUN && failed == 0)); then
-    echo "skipped: the stage \"${name}\": $(tail -n 1 "${stage_folder}/log" | sed 's/^dev: //')"
-    skipped=$((skipped + 1))
-  elif ((code != 0 && failed == 0)); then
-    failed=1
+  if output="$("$@" 2>&1)"; then
+    passed=$((passed + 1))
+    printf '  ok    %s\n' "${name}"
+  else
+    failed=$((failed + 1))
+    printf '  FAIL  %s\n%s\n' "${name}" "${output}"
   fi
-  echo "$((SECONDS - started)) ${passed} ${failed} ${skipped} ${name}" >>"${scratch}/rows"
-  return "${code}"
 }
 
-# counted COMMAND...: runs a command whose last line is "N passed, N failed", and adds these counts.
-counted() {
-  local log="${stage_folder}/command" code failed skipped
-  "$@" 2>&1 | tee "${log}"
-  code="${PIPESTATUS[0]}"
-  ((code != CANNOT_RUN)) || return "${code}"
-  skipped="$(sed -n 's/^\([0-9]*\) skipped, .*/\1/p' "${log}" |
-    awk '{ n += $1 } END { print n + 0 }')"
-  if [[ "$(tail -n 1 "${log}")" =~ ([0-9]+)\ passed,\ ([0-9]+)\ failed$ ]]; then
-    failed=$((BASH_REMATCH[2] > 0 ? BASH_REMATCH[2] : code != 0))
-    add_counts "${BASH_REMATCH[1]}" "${failed}" "${skipped}"
-  else
-    add_counts 0 1
-  fi
+report() {
+  echo "${passed} passed, ${failed} failed"
+  ((failed == 0))
+}
+
+# once COMMAND...: a stage of one case, with all its output. A failure ends the stage's shell.
+once() {
+  "$@"
+  echo "1 passed, 0 failed"
 }
 
 # bazel_tests TAGS [FLAG...] -- PATTERN...: runs the tests with these tags. A test that has passed
 # runs again only if its inputs have changed, or if the variable CI is set.
 bazel_tests() {
-  local tags="$1" flags=() started code=0 counts
+  # Many tests wait for much of their time, so more of them run than there are cores.
+  local tags="$1" jobs=$(($(nproc) + 2)) started code=0
+  local flags=("--jobs=${jobs}" "--local_test_jobs=${jobs}")
   shift
   while [[ "$1" != -- ]]; do flags+=("$1") && shift; done
   [[ -z "${CI:-}" ]] || flags+=(--nocache_test_results)
   started="$(date +%s)"
   bazel test --color=no --curses=no --show_progress --show_progress_rate_limit=1 \
     --keep_going --build_tests_only "${flags[@]}" \
-    --test_tag_filters="${tags}" "$@" 2>&1 | show_progress
-  code="${PIPESTATUS[0]}"
+    --test_tag_filters="${tags}" "$@" 2>&1 | show_progress || code="${PIPESTATUS[0]}"
   # With these codes every test was built, so an older report is a cached one.
   ((code != 0 && code != 3)) || started=0
-  counts="$(tools/dev/count_cases.py --since="${started}" --tags="${tags}" "$@")" || return 1
-  # shellcheck disable=SC2086 # Three numbers.
-  add_counts ${counts}
+  tools/dev/count_cases.py --since="${started}" --tags="${tags}" "$@" && return "${code}"
+}
+
+# Two cores get one node shard by default, which would leave the other threads untested.
+integration() {
+  needs_namespaces
+  bazel_tests integration --config=shards -- "$@"
+}
+
+build_default() {
+  local labels
+  mapfile -t labels < <(tools/dev/count_cases.py --list --tags="${UNIT_TAGS}" -- "${TESTS[@]}"
+    ((FAST)) || tools/dev/count_cases.py --list --tags=default -- "${TESTS[@]}")
+  once build_with_progress --keep_going -- //tests/sim:quorum_sim "${labels[@]}"
+}
+
+build() { bazel build --ui_event_filters=-info "$@"; }
+
+build_programs() {
+  [[ -n "${QUORUM_BIN:-}" ]] || build //service/server:quorumd //client/quorumctl "$@"
+}
+
+build_release() {
+  tools/dev/build.sh --config=release //service/server:quorumd //client/quorumctl
+  install -D -t "${RELEASE}" bazel-bin/{service/server/quorumd,client/quorumctl/quorumctl}
+}
+
+# Ubuntu 24.04 and plain containers restrict namespaces.
+needs_namespaces() {
+  local user=()
+  ((EUID == 0)) || user=(--user --map-root-user)
+  if ! unshare "${user[@]}" --net --mount --pid --fork true 2>/dev/null; then
+    echo "this user may not make network, mount and process namespaces"
+    exit "${CANNOT_RUN}"
+  fi
+  install_packages iproute2 jq nftables
+}
+
+needs_program() { command -v "$1" >/dev/null || install_packages "$1"; }
+
+# Users build their programs with the compilers and libraries of their distribution, so these come
+# from Debian. The build of the server does not see them.
+needs_languages() {
+  install_packages cmake g++ git haproxy iproute2 jq pkg-config \
+    protobuf-compiler-grpc-java-plugin "${CLIENT_PACKAGES[@]}"
+  use_java
+  use go python
+  # Otherwise Go asks git for the present commit, which fails if the clone belongs to another user.
+  export GOFLAGS=-buildvcs=false
+  build_programs //tests/faults:driver //tests/faults:planted_driver
+}
+
+tool() { echo "$(toolchain "$1")/bin/$1"; }
+
+script() { tests/integration/run.sh "$@"; }
+
+with_programs() {
+  build_programs
+  script "$1" "${QUORUMD}" "${QUORUMCTL}"
+}
+
+# The simulator limits how many seeds may end early, so those are no skipped tests.
+simulate() {
+  local output code=0 lines=2
+  build //tests/sim:quorum_sim
+  output="$(bazel-bin/tests/sim/quorum_sim --jobs="$(nproc)" "$@")" || code=$? lines=100
+  echo "./dev sim $*"
+  tail -n "${lines}" <<<"${output}" | sed 's/ skipped, because they ended early$/ ended early/'
   return "${code}"
 }
 
-# in_background FUNCTION: runs stages that only compute beside the following ones, which mostly
-# wait. They get the lowest priority, because tests with real processes have time-outs.
-in_background() {
-  # Its own process group lets the trap end all of it.
-  set -m
-  (
-    renice -n 19 -p "${BASHPID}" >/dev/null
-    "$1"
-    # Each stage has written its own row. Another exit code means that rows are missing.
-    exit 0
-  ) >"${scratch}/background" 2>&1 </dev/null &
-  background=$!
-  set +m
+pinned_seeds() {
+  local seed
+  build //tests/sim:quorum_sim
+  while read -r seed _; do
+    [[ ! "${seed}" =~ ^[0-9]+$ ]] ||
+      check "./dev sim --from=${seed} --seeds=1" bazel-bin/tests/sim/quorum_sim --from="${seed}" \
+        --seeds=1
+  done <tests/sim/pinned_seeds.txt
+  report
 }
 
-# Prints the output of the background stages, and a table of all stages. Fails if a case has failed.
-summary() {
-  if [[ -n "${background}" ]]; then
-    echo "=== waiting for the stages in the background"
-    wait "${background}" || echo "0 0 1 0 stages in the background" >>"${scratch}/rows"
-    background=""
-    cat "${scratch}/background"
-  fi
-  printf '\n%-34s %8s %8s %8s %8s\n' stage seconds passed failed skipped
-  awk '
-    { name = $0; sub(/^[0-9]+ [0-9]+ [0-9]+ [0-9]+ /, "", name)
-      printf "%-34s %8d %8d %8d %8d\n", name, $1, $2, $3, $4; passed += $2; failed += $3 }
-    END { printf "\n%d passed, %d failed\n", passed, failed; exit failed > 0 }' "${scratch}/rows"
+go_client() {
+  use go
+  build_programs
+  QUORUMD="${QUORUMD}" GOFLAGS=-buildvcs=false once go test -C client/go -count=1 ./...
+}
+
+# The stage polyglot also runs install_test.py.
+python_client() {
+  local python file
+  python="$(tools/install/python_client_tools.sh)"
+  build_programs
+  export QUORUMD PYTHONPATH="${QUORUM_ROOT}/client/python:${QUORUM_ROOT}/tests/integration/harness"
+  for file in "${QUORUM_ROOT}"/client/python/tests/*_test.py; do
+    [[ "${file}" == */install_test.py ]] || check "${file##*/}" timeout 900 "${python}" -B "${file}"
+  done
+  report
+}
+
+java_client() {
+  build_programs
+  QUORUMD="${QUORUMD}" once tools/install/java_client.sh --check
+}
+
+polyglot() {
+  local npm
+  npm="$(tools/install/npm_tools.sh)"
+  script clients/polyglot_test.py "${QUORUMD}" "$(tool grpcurl)" "${npm}/node_modules/.bin/buf" \
+    "${QUORUMCTL}"
+}
+
+command_line() {
+  local counts
+  counts="$(mktemp)"
+  install_packages iproute2 jq
+  tests/integration/manual/command_line_test.sh "$(tool grpcurl)" "${counts}" || true
+  read -r passed failed <"${counts}"
+  rm "${counts}"
+  report
+}
+
+upgrade() {
+  build_release
+  ./dev upgrade-test --new="${RELEASE}" "$@"
 }

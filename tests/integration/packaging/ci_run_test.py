@@ -1,63 +1,204 @@
-"""Tests .ci/run with a false ./dev, which only prints counts. All commands must run, and the last
-line must be the sum of their counts."""
+"""Tests .ci/run, ./dev test and ./dev qualify with a table of fake stages, in a folder whose name
+has a space."""
 
 import os
+import re
 import shutil
+import signal
 import subprocess
 import tempfile
 import unittest
+from pathlib import Path
 
 import case_report
+from local_cluster import WAIT_SECONDS, wait_until
 
-ROOT = os.path.normpath(os.path.join(os.path.realpath(__file__), "../../../.."))
+ROOT = Path(__file__).resolve().parents[3]
+GOOD = "echo 2 passed, 0 failed"
+# Uses one second of CPU, however busy the machine is.
+BURN = "python3 -c 'import time; any(time.process_time() > 1 for _ in iter(int, 1))'"
 
 
-class CiRunTest(unittest.TestCase):
-    def run_ci(self, default, rest):
-        """Returns the last line, and whether the exit code was 0. The arguments are the lines
-        of bash that the false ./dev runs for these commands."""
-        with tempfile.TemporaryDirectory() as folder:
-            os.mkdir(os.path.join(folder, ".ci"))
-            shutil.copy(os.path.join(ROOT, ".ci", "run"), os.path.join(folder, ".ci", "run"))
-            dev = os.path.join(folder, "dev")
-            with open(dev, "w", encoding="utf-8") as stream:
-                stream.write(f'#!/bin/bash\ncase "$*" in\ntest) {default} ;;\n')
-                stream.write(f'"test --all --without-default") {rest} ;;\nesac\n')
-            os.chmod(dev, 0o755)
-            done = subprocess.run(
-                ["bash", os.path.join(folder, ".ci", "run")], stdin=subprocess.DEVNULL,
-                stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, check=False,
-            )
-        self.lines = done.stdout.decode().splitlines()
-        return self.lines[-1], done.returncode == 0
+class TreeCase(unittest.TestCase):
+    def setUp(self):
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory())).resolve()
+        self.tree = self.folder / "my quorum"
+        for name in (".ci", "tools/dev"):
+            shutil.copytree(ROOT / name, self.tree / name)
+        shutil.copy(ROOT / "dev", self.tree)
+        self.write("tests/releases/defs.bzl", "")
+        with (self.tree / "tools/dev/common.bash").open("a") as common:
+            common.write("use() { :; }\nuse_bazel() { :; }\n")
+        self.environment = os.environ | {"XDG_CACHE_HOME": str(self.folder / "cache"),
+                                         "NOTES": str(self.folder), "CI": ""}
+
+    def write(self, name, text):
+        (self.tree / name).parent.mkdir(parents=True, exist_ok=True)
+        (self.tree / name).write_text(text)
+
+    def table(self, *rows):
+        """Each stage also notes that it has started."""
+        self.write("tools/dev/stages.txt", "".join(
+            f'{head} echo {head.split()[0]} >>"$NOTES/started"; {command}\n'
+            for head, command in rows))
+
+    def started(self):
+        """The stages that have started since the last call."""
+        path = self.folder / "started"
+        names = path.read_text().split() if path.exists() else []
+        path.unlink(missing_ok=True)
+        return names
+
+    def call(self, *words):
+        """Returns the exit code, and keeps the lines of the output."""
+        done = subprocess.run(words, cwd=self.tree, env=self.environment, text=True, check=False,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        self.output, self.lines = done.stdout, done.stdout.splitlines()
+        return done.returncode
+
+
+class CiRunTest(TreeCase):
+    def run_ci(self, first, second):
+        """Returns the last line, and whether the exit code was 0."""
+        self.table(("a test -", first), ("b gate -", second), ("c full -", "false"))
+        code = self.call(".ci/run")
+        return self.lines[-1], code == 0
 
     def test_counts_add_up(self):
-        self.assertEqual(self.run_ci("echo 7 passed, 0 failed", "echo 2 passed, 0 failed"),
+        self.assertEqual(self.run_ci("echo 1 passed, 1 failed; echo 7 passed, 0 failed", GOOD),
                          ("9 passed, 0 failed", True))
 
-    def test_a_skipped_part_is_counted_with_its_reason(self):
-        passes, kube = "echo 2 passed, 0 failed", "echo skipped: no root; echo 1 passed, 0 failed"
-        self.assertEqual(self.run_ci(passes, kube), ("3 passed, 0 failed", True))
-        self.assertEqual(self.lines[-3:-1], ["all together, with 1 skipped:", "skipped: no root"])
+    def test_skips_are_counted_with_their_reasons(self):
+        packages = "PATH=/nowhere QUORUM_PACKAGES= install_packages haproxy; false"
+        self.assertEqual(self.run_ci(f"echo 13 skipped, no root; {GOOD}", packages),
+                         ("2 passed, 0 failed", True))
+        self.assertRegex(self.output, r"(?m)^all .* 14\n\nskipped: a: 13 skipped, no root\n"
+                                      r"skipped: b: .*packages: haproxy")
 
-    def test_the_skipped_cases_of_a_stage_are_counted(self):
-        good = "echo 2 passed, 0 failed"
-        self.run_ci(f"echo skipped: 13 in sim; {good}", f"echo skipped: no root; {good}")
-        self.assertEqual(self.lines[-4], "all together, with 14 skipped:")
-        self.assertEqual(self.lines[-3], "skipped: 13 in sim")
+    def test_a_failure_counts_whatever_its_last_line_says_and_the_next_stage_runs(self):
+        for command in ("false", "true", "echo 0 passed, 1 failed", "echo 0 passed, 0 failed",
+                        "echo no network; exit 2", "kill -9 $$", f"false; {GOOD}", "once false",
+                        "check one false; report", "echo 1 skipped, no root; exit 1",
+                        "echo 0 passed, 1 failed; exit 77"):
+            self.assertEqual(self.run_ci(command, GOOD), ("2 passed, 1 failed", False), command)
+        self.assertEqual(self.run_ci(f"{GOOD}; exit 1", GOOD), ("4 passed, 1 failed", False))
 
-    def test_second_runs_when_the_first_fails(self):
-        self.assertEqual(self.run_ci("echo 7 passed, 3 failed; exit 1", "echo 2 passed, 0 failed"),
-                         ("9 passed, 3 failed", False))
+    def test_each_flag_runs_its_tiers(self):
+        self.table(*((f"{tier[0]} {tier} -", GOOD) for tier in ("test", "gate", "full", "release")))
+        for flags, names in [("", "t"), ("--gate", "tg"), ("--all", "tgf"), ("r t", "tr"),
+                             ("--all --without-default", "gf")]:
+            self.assertEqual(self.call("./dev", "test", *flags.split()), 0, self.output)
+            self.assertEqual(self.started(), list(names))
+        self.assertEqual((self.call("./dev", "test", "t", "x"), self.started()), (2, []))
 
-    def test_failure_without_a_count_is_one(self):
-        self.assertEqual(self.run_ci("echo 7 passed, 0 failed", "echo no network; exit 2"),
-                         ("7 passed, 1 failed", False))
-        self.assertEqual(self.run_ci("echo 7 passed, 0 failed; exit 1", "echo 2 passed, 0 failed"),
-                         ("9 passed, 1 failed", False))
-        # The exit code is 0, but there is no count.
-        self.assertEqual(self.run_ci("echo 7 passed, 0 failed", "true"),
-                         ("7 passed, 1 failed", False))
+    def test_bazel_fails_a_stage_by_its_exit_code_or_by_a_report(self):
+        self.write("bin/bazel", '#!/bin/bash\n[[ $1 != query ]] || exec echo //a:b\n'
+                                'echo "$*"; exit "$CODE"\n')
+        (self.tree / "bin/bazel").chmod(0o755)
+        self.environment["PATH"] = f"{self.tree}/bin:{self.environment['PATH']}"
+        for code, case, expected in [(0, "", "3 passed, 0 failed"), (1, "", "2 passed, 1 failed"),
+                                     (3, "", "3 passed, 1 failed"),
+                                     (0, "<failure/>", "2 passed, 1 failed")]:
+            self.write("bazel-testlogs/a/b/test.xml", f"<s><testcase>{case}</testcase></s>")
+            os.utime(self.tree / "bazel-testlogs/a/b/test.xml", (1, 1))
+            last, _ = self.run_ci(f"CODE={code} bazel_tests gate -- //a:b", GOOD)
+            self.assertEqual(last, expected, self.output)
+            self.assertIn("--nocache_test_results", self.output)
+
+    def cpu_seconds(self, stage):
+        return int(re.search(rf"(?m)^--- {stage}: .* (\d+) s of CPU$", self.output)[1])
+
+    def test_the_cpu_of_a_daemon_counts_for_the_stage_in_which_it_works(self):
+        os.mkfifo(self.folder / "go")
+        os.mkfifo(self.folder / "done")
+        self.write("daemon", f'read <"$NOTES/go"; {BURN}; {BURN}; echo >"$NOTES/done"')
+        self.run_ci(f"setsid --fork bash daemon &>/dev/null; {GOOD}",
+                    f'echo >"$NOTES/go"; read <"$NOTES/done"; {GOOD}')
+        self.assertLess(self.cpu_seconds("a"), 2)
+        self.assertIn(self.cpu_seconds("b"), (2, 3))
+
+    def test_a_bazel_server_that_ran_before_counts_and_a_stranger_does_not(self):
+        for name, workspace in (("a", self.folder), ("b", self.tree)):
+            os.mkfifo(pipe := self.folder / name)
+            script = f'read <"$0"; {BURN}; {BURN}; echo >"$0"; read'
+            self.enterContext(subprocess.Popen(
+                ["bash", "-c", script, pipe, f"--workspace_directory={workspace}"],
+                stdin=subprocess.PIPE))
+        self.run_ci(*(f'echo >"$NOTES/{name}"; read <"$NOTES/{name}"; {GOOD}' for name in "ab"))
+        self.assertLess(self.cpu_seconds("a"), 2)
+        self.assertIn(self.cpu_seconds("b"), (2, 3))
+
+    def test_qualify_says_that_a_source_archive_has_no_commit(self):
+        self.assertEqual(self.call("./dev", "qualify"), 1)
+        self.assertIn("needs a clone", self.output)
+
+
+class QualifyTest(TreeCase):
+    def commit(self):
+        script = "git init -q; git add .; git -c user.name=a -c user.email=a@a.example commit -qm."
+        self.assertEqual(self.call("bash", "-ec", script), 0, self.output)
+
+    def qualify(self, *words):
+        """Returns the exit code, and the stages that have started."""
+        return self.call("./dev", "qualify", *words), self.started()
+
+    def test_a_change_repeats_only_the_stages_that_read_the_file(self):
+        self.table(("a gate -", GOOD), ("pages full -", GOOD), ("soak release *.md", GOOD))
+        self.commit()
+        self.assertEqual(self.qualify("--status"), (1, []))
+        self.assertEqual(self.qualify("soak"), (0, ["soak"]))
+        self.assertEqual(self.qualify("--status"), (1, []))
+        self.assertEqual(self.qualify(), (0, ["pages"]))
+        for name, again in [("docs/a page.md", ["pages"]), ("service/a.cc", ["pages", "soak"])]:
+            self.write(name, "new")
+            self.assertEqual(self.qualify("--status"), (0, []))
+            self.assertIn("uncommitted", self.output)
+            self.commit()
+            self.assertEqual(self.qualify("--status"), (1, []))
+            self.assertEqual(self.qualify(), (0, again))
+        self.assertEqual(self.qualify(), (0, []))
+        self.assertEqual(self.qualify("unknown"), (2, []))
+
+    def test_a_skip_and_a_failure_are_no_pass(self):
+        self.table(("a full -", f"echo 1 skipped, no root; {GOOD}"), ("b full -", "exit 77"),
+                   ("c full -", "false"), ("d full -", GOOD))
+        self.commit()
+        self.assertEqual(self.qualify(), (1, list("abcd")))
+        self.assertEqual(self.qualify(), (1, list("abc")))
+        for name in "abc":
+            self.assertEqual(self.qualify("--status", name), (1, []))
+
+    def test_stages_see_the_commit_and_neither_edits_nor_leftovers(self):
+        self.table(("a full -", f"grep committed file; test ! -e left; touch left; {GOOD}"))
+        for number in range(2):
+            self.write("file", f"committed {number}")
+            self.commit()
+            self.write("file", "edited")
+            self.assertEqual(self.qualify(), (0, ["a"]), self.output)
+        self.assertFalse((self.tree / "left").exists())
+
+    def test_a_killed_run_resumes_at_the_stage_that_it_was_in(self):
+        hang = 'if [[ -n ${HANG:-} ]]; then echo $$ >"$NOTES/pid"; sleep 1000; fi'
+        self.table(("a full -", GOOD), ("b full -", f"{hang}; {GOOD}"), ("c release -", GOOD))
+        self.commit()
+        pid = self.folder / "pid"
+        for kill, number, names in [(os.killpg, signal.SIGKILL, ["a", "b"]),
+                                    (os.kill, signal.SIGTERM, ["b"])]:
+            pid.write_text("")
+            with subprocess.Popen(["./dev", "qualify"], cwd=self.tree, start_new_session=True,
+                                  env=self.environment | {"HANG": "1"},
+                                  stdout=subprocess.DEVNULL) as run:
+                try:
+                    stat = Path("/proc", wait_until("b hangs", pid.read_text).strip(), "cmdline")
+                    self.assertEqual(self.qualify(), (1, names))
+                    self.assertIn("another ./dev qualify is running", self.output)
+                finally:
+                    kill(run.pid, number)
+                self.assertNotEqual(run.wait(WAIT_SECONDS), 0)
+            wait_until("the stage ends", lambda: self.call("grep", "-q", ".", stat) != 0)
+            self.assertEqual(self.qualify("--status"), (1, []))
+        self.assertEqual(self.qualify(), (0, ["b", "c"]))
+        self.assertEqual(self.qualify("--status"), (0, []))
 
 
 if __name__ == "__main__":

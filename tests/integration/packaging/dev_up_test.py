@@ -248,6 +248,8 @@ class FlagsTest(DevCase):
             (["start", "1", "2"], "usage: ./dev start N"),
             (["logs"], "usage: ./dev logs N [-f]"),
             (["test", "--quick"], "usage: ./dev test [--fast"),
+            (["test", "nothing"], "there is no stage nothing"),
+            (["qualify", "--all"], "usage: ./dev qualify"),
             (["upgrade-test"], "usage: ./dev upgrade-test"),
             (["record-release", "HEAD", "--all"], "usage: ./dev record-release"),
             (["compile-commands", "//..."], "usage: ./dev compile-commands"),
@@ -306,40 +308,6 @@ class ProgressTest(unittest.TestCase):
         self.assertEqual(self.run_bash("time_left 100 400 120"), ", about 6 minutes left\n")
         self.assertEqual(self.run_bash("time_left 390 400 120"), ", less than a minute left\n")
         self.assertEqual(self.run_bash("time_left 3 400 2"), "", "too early to say")
-
-
-class StagesTest(unittest.TestCase):
-    """The counts of ./dev test (tools/dev/stages.bash)."""
-
-    def run_stages(self, script):
-        """Returns the lines of the output, and whether the exit code was 0."""
-        sources = f"source {ROOT}/tools/dev/common.bash; source {ROOT}/tools/dev/stages.bash"
-        done = subprocess.run(["bash", "-uo", "pipefail", "-c", f"{sources}; {script}; summary"],
-                              stdout=subprocess.PIPE, text=True, check=False)
-        return done.stdout.splitlines(), done.returncode == 0
-
-    def test_a_failure_counts_whatever_its_last_line_says(self):
-        for command in ("false", "counted true", "counted echo 0 passed, 1 failed",
-                        "counted sh -c 'echo 0 passed, 0 failed; exit 3'"):
-            lines, green = self.run_stages(
-                f"run_stage a {command}; run_stage b counted echo 2 passed, 0 failed")
-            self.assertEqual((lines[-1], green), ("2 passed, 1 failed", False), command)
-
-    def test_a_stage_in_the_background_counts(self):
-        lines, green = self.run_stages(
-            "late() { run_stage a counted echo 3 passed, 1 failed; }; in_background late")
-        self.assertEqual((lines[-1], green), ("3 passed, 1 failed", False))
-
-    def test_background_stages_that_are_killed_count_as_failed(self):
-        lines, green = self.run_stages("killed() { kill -9 $BASHPID; }; in_background killed")
-        self.assertEqual((lines[-1], green), ("0 passed, 1 failed", False))
-
-    def test_a_stage_that_lacks_packages_is_skipped_with_the_reason(self):
-        lines, green = self.run_stages(
-            "needs() { PATH=/nowhere QUORUM_PACKAGES= install_packages haproxy; }; "
-            "run_stage a needs")
-        self.assertTrue(green)
-        self.assertRegex("\n".join(lines), r'(?m)^skipped: the stage "a": .*packages: haproxy')
 
 
 if __name__ == "__main__":

@@ -20,7 +20,7 @@ obstacle() {
   fi
 }
 
-# report_skip REASON: the first line counts in the summary of ./dev test. The second becomes a
+# report_skip REASON: the first line counts in the summary of a stage. The second becomes a
 # warning on the page of a GitHub run.
 report_skip() {
   echo "1 skipped, THE CHART HAS NOT RUN ON KUBERNETES, because $1"

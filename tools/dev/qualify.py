@@ -1,0 +1,97 @@
+"""Runs the stages that a release needs beyond .ci/run, on a copy of HEAD, so that edits cannot
+change a run. A pass is kept until the stage's inputs change, so a stopped run resumes. A stage
+that skips a test has not passed."""
+
+import argparse
+import fcntl
+import fnmatch
+import hashlib
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import stages
+from stages import Stage
+
+_TIERS = ("full", "release")
+_FOLDER = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "quorum-qualify"
+
+
+def _git(*words: str | Path) -> str:
+    return subprocess.check_output(["git", "-c", "safe.directory=*", *words], text=True)
+
+
+def _pass_file(stage: Stage, commit: str) -> Path:
+    """The name depends on the git hashes of the stage's inputs, which include its command."""
+    entries = _git("ls-tree", "-r", "-z", commit).split("\0")
+    inputs = [entry for entry in entries
+              if not fnmatch.fnmatchcase(entry.partition("\t")[2], stage.ignores)]
+    digest = hashlib.sha256("\0".join(inputs).encode()).hexdigest()
+    return _FOLDER / "passed" / f"{stage.name}-{digest[:32]}"
+
+
+def _check_out(commit: str) -> Path:
+    """The path is the same each time, so that Bazel keeps its outputs."""
+    tree = _FOLDER.resolve() / "tree"
+    _git("init", "--quiet", tree)
+    # Only a killed run can have left it, because we hold the lock.
+    (tree / ".git/index.lock").unlink(missing_ok=True)
+    _git("-C", tree, "fetch", "--quiet", "--update-shallow", Path.cwd(), commit)
+    _git("-C", tree, "checkout", "--quiet", "--force", "-B", "main", commit)
+    _git("-C", tree, "clean", "--quiet", "--force", "-dx", "--exclude=/bazel-*")
+    return tree
+
+
+def _status(passes: dict[Stage, Path]) -> int:
+    for stage, path in passes.items():
+        print(f"{stage.name:18}", path.read_text().strip() if path.exists() else "NOT PASSED")
+    done = sum(path.exists() for path in passes.values())
+    print(f"{done} of {len(passes)} stages have passed")
+    return 0 if done == len(passes) else 1
+
+
+def _run(passes: dict[Stage, Path], commit: str) -> None:
+    (_FOLDER / "passed").mkdir(parents=True, exist_ok=True)
+    with (_FOLDER / "lock").open("w") as lock:
+        try:
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            sys.exit(f"dev: another ./dev qualify is running in {_FOLDER}; wait for its end")
+        tree = _check_out(commit)
+        # Bazel's cache would repeat a skip for ever.
+        os.environ["CI"] = "true"
+        results = []
+        for stage, path in passes.items():
+            if not path.exists():
+                results.append(result := stages.run(stage, tree))
+                if not result.failed and not result.skipped:
+                    path.write_text(f"passed at {commit[:7]}: {result.passed} cases, "
+                                    f"{result.seconds:.0f} s, {result.cpu_seconds:.0f} s of CPU\n")
+        stages.summarize(results)
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser("./dev qualify", description=__doc__, allow_abbrev=False)
+    parser.add_argument("--status", action="store_true",
+                        help="run nothing; exit with 0 only if the stages have passed for HEAD")
+    parser.add_argument("names", nargs="*", metavar="STAGE",
+                        help=f"of {stages.TABLE}; default: all after the gate")
+    options = parser.parse_args()
+    if not Path(".git").exists():
+        sys.exit("dev: qualify judges a commit, so it needs a clone; here, run ./dev test --all")
+    commit = _git("rev-parse", "HEAD").strip()
+    table = stages.parse(_git("show", f"{commit}:{stages.TABLE}"))
+    chosen = stages.choose([one for one in table if one.tier in _TIERS], options.names or _TIERS)
+    if not chosen:
+        parser.error("the stages of the gate belong to .ci/run")
+    passes = {stage: _pass_file(stage, commit) for stage in chosen}
+    if _git("--no-optional-locks", "status", "--porcelain"):
+        print(f"dev: this judges {commit[:7]}, without your uncommitted changes", file=sys.stderr)
+    if not options.status and not all(path.exists() for path in passes.values()):
+        _run(passes, commit)
+    return _status(passes)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,168 @@
+"""Runs stages of stages.txt in the present tree, one after the other: stages.py NAME_OR_TIER...
+
+A failed stage does not stop later ones. The last line is "N passed, N failed".
+"""
+
+import contextlib
+import ctypes
+import dataclasses
+import os
+import re
+import signal
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Iterable
+from pathlib import Path
+from typing import IO
+
+TABLE = "tools/dev/stages.txt"
+_TIERS = ("test", "gate", "full", "release")
+_PRELUDE = ("set -euo pipefail; source tools/dev/common.bash; source tools/dev/stages.bash; "
+            "use_bazel; use python; ")
+# As in common.bash.
+_CANNOT_RUN = 77
+_PR_SET_CHILD_SUBREAPER = 36
+
+
+@dataclasses.dataclass(frozen=True)
+class Stage:
+    name: str
+    tier: str
+    ignores: str
+    command: str
+
+
+@dataclasses.dataclass
+class Result:
+    name: str
+    seconds: float = 0
+    cpu_seconds: float = 0
+    passed: int = 0
+    failed: int = 0
+    skipped: int = 0
+    reason: str = ""
+
+
+def parse(table: str) -> list[Stage]:
+    rows = [line.split(maxsplit=3) for line in table.splitlines() if line[:1] not in ("", "#")]
+    for row in rows:
+        if len(row) != 4 or row[1] not in _TIERS:
+            sys.exit(f"dev: this row of {TABLE} needs four columns and a tier: {' '.join(row)}")
+    return [Stage(*row) for row in rows]
+
+
+def choose(stages: list[Stage], words: Iterable[str]) -> list[Stage]:
+    """The stages with these names or tiers, in the order of the table."""
+    wanted = set(words)
+    if unknown := wanted - {*_TIERS, *(stage.name for stage in stages)}:
+        print(f"dev: there is no stage {min(unknown)}; there are:",
+              *(stage.name for stage in stages), file=sys.stderr)
+        sys.exit(2)
+    return [stage for stage in stages if wanted & {stage.name, stage.tier}]
+
+
+def _family(root: int, workspace: Path | None = None) -> dict[int, int]:
+    """Maps a process and its descendants to their clock ticks of CPU, which include those of their
+    ended children. The Bazel server of `workspace` counts as a descendant, whoever started it."""
+    children: dict[int, list[tuple[int, int]]] = {}
+    server = f"\0--workspace_directory={workspace}\0".encode()
+    for folder in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError, IndexError):
+            fields = (folder / "stat").read_bytes().rpartition(b")")[2].split()
+            pid, parent = int(folder.name), int(fields[1])
+            if pid == root:
+                parent = -1
+            elif workspace and server in (folder / "cmdline").read_bytes():
+                parent = root
+            children.setdefault(parent, []).append((pid, sum(map(int, fields[11:15]))))
+    found = children.get(-1, [])
+    for pid, _ in found:
+        found += children.get(pid, [])
+    return dict(found)
+
+
+def _cpu_seconds(tree: Path) -> float:
+    return sum(_family(os.getpid(), tree).values()) / os.sysconf("SC_CLK_TCK")
+
+
+def _read_output(lines: IO[str], result: Result) -> None:
+    """Passes the lines on. The last counts are those of the stage."""
+    last = ""
+    with lines:
+        for line in lines:
+            print(line, end="", flush=True)
+            last = line.strip() or last
+            if found := re.fullmatch(r"(?:\w+: )?(\d+) passed, (\d+) failed\n", line):
+                result.passed, result.failed = int(found[1]), int(found[2])
+            elif found := re.match(r"(\d+) skipped, ", line):
+                result.skipped += int(found[1])
+                result.reason = last
+    result.reason = result.reason or last.removeprefix("dev: ")
+
+
+def _wait(process: "subprocess.Popen[str]") -> int:
+    """Also reaps the orphans, so that their CPU time is added to that of this process."""
+    def stop(number: int, _: object) -> None:
+        for pid in _family(process.pid):
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, number)
+        sys.exit(128 + number)
+
+    # Ctrl-C reaches the stage by itself.
+    signal.signal(signal.SIGINT, lambda number, _: sys.exit(128 + number))
+    signal.signal(signal.SIGTERM, stop)
+    while (ended := os.wait())[0] != process.pid:
+        pass
+    process.returncode = os.waitstatus_to_exitcode(ended[1])
+    return process.returncode
+
+
+def run(stage: Stage, tree: Path) -> Result:
+    print(f"=== {stage.name}", flush=True)
+    # Daemons, such as Bazel's server and the nodes of ./dev up, then stay our descendants.
+    ctypes.CDLL(None).prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
+    result, began, cpu_before = Result(stage.name), time.monotonic(), _cpu_seconds(tree)
+    process = subprocess.Popen(
+        ["bash", "-c", _PRELUDE + stage.command], cwd=tree, text=True, errors="replace",
+        stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    reader = threading.Thread(target=_read_output, args=(process.stdout, result), daemon=True)
+    reader.start()
+    code = _wait(process)
+    reader.join()
+    if code == _CANNOT_RUN and not result.failed:
+        result.skipped = max(result.skipped, 1)
+    elif code != 0 or not result.passed + result.skipped:
+        result.failed = max(result.failed, 1)
+    result.seconds = time.monotonic() - began
+    result.cpu_seconds = _cpu_seconds(tree) - cpu_before
+    print(f"--- {stage.name}: {result.seconds:.0f} s, {result.cpu_seconds:.0f} s of CPU",
+          flush=True)
+    return result
+
+
+def summarize(results: list[Result]) -> Result:
+    """Prints a table and the reasons of skips, and returns the sums."""
+    columns = ("seconds", "cpu_seconds", "passed", "failed", "skipped")
+    total = Result("all")
+    for column in columns:
+        setattr(total, column, sum(getattr(one, column) for one in results))
+    print(f"\n{'stage':18}", *(f"{column.replace('cpu_', 'CPU '):>11}" for column in columns))
+    for one in [*results, total]:
+        print(f"{one.name:18}", *(f"{getattr(one, column):11.0f}" for column in columns))
+    print()
+    for one in results:
+        if one.skipped:
+            print(f"skipped: {one.name}: {one.reason}")
+    print(f"{total.passed} passed, {total.failed} failed")
+    return total
+
+
+def main() -> int:
+    stages = choose(parse(Path(TABLE).read_text(encoding="utf-8")), sys.argv[1:])
+    return 1 if summarize([run(stage, Path.cwd()) for stage in stages]).failed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
