@@ -29,7 +29,7 @@ PATIENCE = 6 * WAIT_SECONDS
 class Script:
     """A shell that calls `increment` some times. faulty_grpcurl.sh explains the faults."""
 
-    def __init__(self, cluster, increments, faults="", recipe=RECIPE):
+    def __init__(self, cluster, increments, faults="", recipe=RECIPE, call="increment"):
         folder = Path(new_folder())
         (folder / "grpcurl").symlink_to(Path(__file__).with_name("faulty_grpcurl.sh").resolve())
         self.calls, self.output = folder / "calls", folder / "output"
@@ -38,8 +38,8 @@ class Script:
                      "NODES": " ".join(cluster.addresses.values()), "CALLS": str(self.calls)}
         with self.output.open("w") as output:
             self.process = subprocess.Popen(
-                ["bash", "-e", "-c", recipe + "increment\n" * increments], stdout=output,
-                stderr=output, env=os.environ | variables, start_new_session=True)
+                ["bash", "-euo", "pipefail", "-c", recipe + f"{call}\n" * increments],
+                stdout=output, stderr=output, env=os.environ | variables, start_new_session=True)
 
     def __enter__(self):
         return self
@@ -49,9 +49,9 @@ class Script:
             os.killpg(self.process.pid, signal.SIGKILL)
         self.process.wait()
 
-    def finish(self):
+    def finish(self, code=0):
         """Returns the output."""
-        assert self.process.wait(PATIENCE) == 0, self.output.read_text()[-3000:]
+        assert self.process.wait(PATIENCE) == code, self.output.read_text()[-3000:]
         return self.output.read_text()
 
     def count(self, method):
@@ -76,7 +76,7 @@ class CounterTest(unittest.TestCase):
 
     def test_an_unknown_outcome_counts_once_and_twice_with_a_new_stamp(self):
         self.start(replicas=1)
-        wrong = RECIPE.replace("    sleep ", "    unset producer sequence; sleep ")
+        wrong = RECIPE.replace("|| sleep ", "|| producer=; sleep ")
         for fault in ("lose", "delay"):
             for recipe, added in ((RECIPE, 1), (wrong, 2)):
                 before = self.visits()
@@ -99,7 +99,34 @@ class CounterTest(unittest.TestCase):
         writer.result()
         self.assertEqual(self.visits(), 5)
         self.assertIn(script.count("Append"), (5, 6))
-        self.assertEqual(script.count("InitProducer"), 1)
+        self.assertEqual(script.count("InitProducer"), 5)
+
+    def test_a_call_in_a_subshell_counts(self):
+        self.start(replicas=1)
+        self.script(2, "", RECIPE, "increment; answer=$(increment)").finish()
+        self.assertEqual(self.visits(), 4)
+
+    def test_a_failed_call_is_repeated_before_anything_is_written(self):
+        self.start(replicas=1)
+        put(self.channel, "settings", visits="7")
+        for method in ("InitProducer", "Get"):
+            script = self.script(1, f"fail-{method}")
+            script.finish()
+            self.assertEqual([script.count(method), script.count("Append")], [2, 1], method)
+        self.assertEqual(self.visits(), 9)
+
+    def test_only_a_number_that_jq_can_raise_is_overwritten(self):
+        self.start(replicas=1)
+        for value in (b"\xff\xfe", b"", b"many", b"nan", b"1.5", b"%d" % 2**53, b"%d" % 2**64):
+            must(self.channel, "Append", topic="settings", partition=0,
+                 records=[{"key": b"visits", "value": value}])
+            script = self.script(1)
+            script.finish(code=1)
+            self.assertEqual(script.count("Append"), 0, value)
+        for number in (10**15 - 1, 2**53 - 1):
+            put(self.channel, "settings", visits=str(number))
+            self.script(1).finish()
+            self.assertEqual(self.visits(), number + 1)
 
     def test_eight_scripts_count_exactly_through_delays_and_elections(self):
         self.start(replicas=3)

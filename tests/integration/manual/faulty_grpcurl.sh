@@ -5,6 +5,7 @@
 # The words of $FAULTS apply to the first appends, one each. Both faults look like a timeout:
 #   lose   drops the response
 #   delay  holds the request back, and sends it just before the script's next append
+# Instead, the one word fail-METHOD makes the first call of that method fail.
 set -uo pipefail
 read -ra nodes <<<"${NODES:?}"
 read -ra faults <<<"${FAULTS:-}"
@@ -20,9 +21,12 @@ if [[ "${method}" == */Append ]]; then
     xargs -0 "${GRPCURL}" <"${CALLS}.delayed" >&2
     rm "${CALLS}.delayed"
   fi
+elif [[ "${FAULTS:-}" == "fail-${method#*/}" ]] && ! grep -qx "${method}" "${CALLS}"; then
+  fault=fail
 fi
 echo "${method}" >>"${CALLS}"
 case "${fault}" in
+  fail) ;;
   lose) "${GRPCURL}" "${words[@]}" >&2 ;;
   delay) printf '%s\0' "${words[@]}" >"${CALLS}.delayed" ;;
   *) exec "${GRPCURL}" "${words[@]}" ;;

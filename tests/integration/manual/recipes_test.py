@@ -1,0 +1,145 @@
+"""Makes each read of the manual's recipes fail in turn. No recipe may then write.
+
+usage: recipes_test.py QUORUMD QUORUMCTL
+
+operations_test.py runs the same recipes without a failure, and counter_test.py has the counter.
+"""
+
+import os
+import re
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+import case_report
+import operations_document
+
+QUORUMD, QUORUMCTL = (os.path.abspath(path) for path in sys.argv[1:3])
+SECTIONS = operations_document.sections()
+# A script that stops at a failure, and a terminal, which goes on.
+SHELLS = ["set -euo pipefail", ""]
+READS = ["get", "offsets", "read", "tail", "access list"]
+
+# Notes each step, and each write that succeeds. The step that $FAILS names ends with a code that
+# also means "not found", after $BYTES bytes of its output.
+FAULTS = f"""
+step() {{
+  echo "$1" >>steps
+  [[ "$1" == "$FAILS" ]] || {{ "${{@:2}}"; return; }}
+  "${{@:2}}" | head -c "$BYTES" || true
+  return 3
+}}
+jq() {{ step jq command jq "$@"; }}
+quorumctl() {{
+  local verb
+  for verb in {" ".join(map(repr, READS))}; do
+    [[ "$* " != "$verb "* ]] || {{ step "$verb" {QUORUMCTL} "$@"; return; }}
+  done
+  {QUORUMCTL} "$@" && echo "$*" >>writes
+}}
+"""
+
+CAS = SECTIONS["Compare-and-set a key"][0].commands
+CREATE = SECTIONS["Create a key if it is absent"][0].commands
+CREATE_FUNCTION = CREATE[:CREATE.index("\n}\n") + 3]
+UPLOAD = SECTIONS["Replace old records with a snapshot of your own"][1].commands
+EXPORT = SECTIONS["Export records"][0].commands
+SAVE_ACLS, = (block.commands for block in SECTIONS["Roles"] if "access list" in block.commands)
+
+
+class RecipesTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        home = cls.enterClassContext(tempfile.TemporaryDirectory())
+        cls.environment = os.environ | {"TMPDIR": home, "XDG_CONFIG_HOME": home}
+        node = cls.enterClassContext(subprocess.Popen(
+            [QUORUMD, "dev", "--listen-address=127.0.0.1:0"], env=cls.environment,
+            stdout=subprocess.PIPE, text=True))
+        cls.addClassCleanup(node.kill)
+        cls.environment["QUORUM_BOOTSTRAP"] = node.stdout.readline().strip().partition("=")[2]
+
+    def setUp(self):
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def bash(self, commands, options=SHELLS[0], fails="", size=0):
+        for name in ("steps", "writes"):
+            (self.folder / name).write_text("")
+        return subprocess.run(
+            ["bash", "-c", f"{options}\n{FAULTS}\n{commands}"], cwd=self.folder, text=True,
+            env=self.environment | {"FAILS": fails, "BYTES": str(size)}, capture_output=True,
+            check=False)
+
+    def must(self, commands):
+        done = self.bash(commands)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return done.stdout
+
+    def noted(self, name):
+        return (self.folder / name).read_text().splitlines()
+
+    def check(self, recipe, steps):
+        for options in SHELLS:
+            for step in steps:
+                for size in (0, 5):
+                    with self.subTest(options=options, step=step, size=size):
+                        self.bash(recipe, options, step, size)
+                        self.assertIn(step, self.noted("steps"))
+                        self.assertEqual(self.noted("writes"), [])
+        self.must(recipe)
+        self.assertCountEqual(set(self.noted("steps")), steps)
+        self.assertTrue(self.noted("writes"))
+
+    def compacted(self, topic):
+        self.must(f"quorumctl topic create {topic} --config=cleanup.policy=compact\n"
+                  f"quorumctl append {topic} --key=shard-2 node-a")
+
+    def test_compare_and_set(self):
+        self.compacted("swapped")
+        self.check(CAS.replace("owners", "swapped"), ["get", "jq"])
+        self.assertEqual(self.must("quorumctl get swapped shard-2"), "node-b\n")
+
+    def test_create_if_absent(self):
+        self.compacted("created")
+        self.check(CREATE.replace("owners", "created"), ["get", "jq"])
+        self.assertEqual(self.must("quorumctl get created shard-3"), "node-a\n")
+
+    def test_one_of_several_rivals_creates_each_key(self):
+        self.compacted("raced")
+        codes = self.must(CREATE_FUNCTION + """
+            for key in a b; do for rival in -1 -2 -3; do
+              { create raced $key $rival >&2 && code=0 || code=$?; echo $key $code $rival; } &
+            done; done
+            wait""")
+        for key in "ab":
+            self.assertCountEqual(re.findall(rf"{key} (\d+)", codes), "055")
+            self.assertIn(f"{key} 0 " + self.must(f"quorumctl get raced {key}"), codes)
+
+    def test_create_tells_a_missing_topic_from_a_missing_key(self):
+        self.assertEqual(self.bash(CREATE_FUNCTION + "create nowhere k v").returncode, 3)
+
+    def test_snapshot_upload(self):
+        self.must(SECTIONS["Replace old records with a snapshot of your own"][0].commands)
+        self.check(UPLOAD, ["offsets", "jq", "read"])
+
+    def test_export(self):
+        self.must("quorumctl topic create users --partitions=3; quorumctl append users --key=k v")
+        self.check(EXPORT, ["tail"])
+
+    def test_a_failed_listing_keeps_the_saved_acls(self):
+        saved = self.folder / "access.json"
+        saved.write_text("saved")
+        for options in SHELLS:
+            self.assertEqual(self.bash(SAVE_ACLS, options, "access list").returncode, 3)
+            self.assertEqual(saved.read_text(), "saved")
+
+    def test_no_other_block_of_these_pages_saves_a_read(self):
+        saves = rf"\$\(quorumctl (?:{'|'.join(READS)}) |quorumctl (?:{'|'.join(READS)}) [^\n]* >"
+        found = [block.commands for blocks in SECTIONS.values() for block in blocks
+                 if re.search(saves, block.commands)]
+        self.assertCountEqual(found, [CAS, CREATE, UPLOAD, EXPORT, SAVE_ACLS])
+
+
+if __name__ == "__main__":
+    case_report.main()
