@@ -35,13 +35,13 @@ BLOCK_SECONDS = 120
 Block = collections.namedtuple("Block", "commands expected")
 
 
-def enter_namespaces():
+def enter_namespaces(*options):
     """Starts this program again in new namespaces. All ports are free there, and its child
-    processes end with it."""
+    processes end with it. `options` are further ones of unshare."""
     if os.environ.get("QUORUM_OPERATIONS") == "1":
         subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
         return
-    command = ["unshare", "--net", "--pid", "--fork", "--kill-child"]
+    command = ["unshare", "--net", "--pid", "--fork", "--kill-child", *options]
     if os.geteuid() != 0:
         command += ["--user", "--map-root-user"]
     environment = dict(os.environ, QUORUM_OPERATIONS="1")

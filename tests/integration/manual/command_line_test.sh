@@ -1,7 +1,6 @@
 #!/bin/bash
-# Runs every command of README.md and docs/start.md in its order, with a cluster of ./dev up.
-# Then runs grpcurl on the same cluster, and every example of docs/api.md on a new one. Each command
-# is a test case.
+# Runs grpcurl on a cluster of ./dev up, and every example of docs/api.md on a new one. Each command
+# is a test case. first_hour_test.py runs the README and the pages that follow it.
 #
 # usage: command_line_test.sh GRPCURL RESULTS
 #
@@ -55,61 +54,13 @@ $(seq -s '|' "$((port + 100))" "$((port + 102))"))\$" || {
 }
 base_port="$(pick_base_port)"
 
-# --- README.md and docs/start.md ---
-
-# Prints the commands, one on each line. They are the lines that are indented as code. Leaves out
-# apt-get, because ./dev test has installed all packages and need not be root, and ./dev test,
-# because this script is a part of it.
-readme_commands() {
-  cat README.md docs/start.md | sed '/^```/,//d' | sed -n 's/^    //p' |
-    sed -e ':join' -e '/\\$/{N;s/\\\n */ /;bjoin' -e '}' |
-    grep -vxE '\./dev test|apt-get .*'
-}
-
-# Prints the command with the addresses and folders of this test, and with the number of the present
-# leader.
-here() {
-  local leader="$1" command="$2"
-  command="${command//\/tmp\//${scratch}/}"
-  command="${command//127.0.0.1:7101/127.0.0.1:${base_port}}"
-  command="${command//127.0.0.1:7102/127.0.0.1:$((base_port + 1))}"
-  command="${command//.quorum\//${QUORUM_CLUSTER_DIR}/}"
-  command="${command/#.\/dev up/.\/dev up --base-port=${base_port}}"
-  command="${command/#.\/dev kill N/.\/dev kill ${leader}}"
-  command="${command/#.\/dev start N/.\/dev start ${leader}}"
-  echo "${command}"
-}
-
-run_readme() {
-  local command mine leader="" output
-  output="${scratch}/output"
-  while IFS= read -r -u 3 command; do
-    [[ "${command}" != *" kill N" ]] ||
-      leader="$(./dev ctl quorum describe orders:0 -o json | grep -oE '"leaderId":[0-9]+' |
-        head -n 1 | cut -d: -f2)"
-    mine="$(here "${leader}" "${command}")"
-    if [[ "${mine}" == *"&" ]]; then
-      # The next command is `wait`, which gets the exit code.
-      eval "${mine%&} >'${scratch}/background' 2>&1 &"
-    elif [[ "${mine}" == wait ]]; then
-      # The exit code is 0 if all records are committed, and 6 if the outcome of some is unknown.
-      # Both are right, because the leader was killed.
-      wait $!
-      case $? in
-        0 | 6) ok "README: the appends go on after the leader is killed" ;;
-        *) bad "README: ${command}" "$(cat "${scratch}/background")" ;;
-      esac
-    elif [[ "${mine}" =~ ^\./dev\ (up|build) ]]; then
-      # This command builds first, so it has no time limit.
-      if eval "${mine}" >"${output}" 2>&1; then ok "README: ${command}"; else
-        bad "README: ${command}" "$(cat "${output}")"
-      fi
-    elif timeout "${LIMIT}" bash -o pipefail -c "${mine}" >"${output}" 2>&1; then
-      ok "README: ${command}"
-    else
-      bad "README: ${command}" "exit $? of ${mine}: $(cat "${output}")"
-    fi
-  done 3< <(readme_commands)
+# Replaces the cluster with a new one, for the cases named $1.
+new_cluster() {
+  local output
+  ./dev down --wipe >/dev/null 2>&1
+  output="$(./dev up --detach --base-port="${base_port}" 2>&1)" && return
+  bad "$1: a new cluster" "${output}"
+  return 1
 }
 
 # --- grpcurl ---
@@ -152,9 +103,10 @@ run_grpcurl() {
   local read='{"topic":"orders","partition":0,"earliest":true,"untilHighWatermark":true}'
   local text='{"topic":"orders","partition":0,"textRecords":[{"key":"word","value":"test"}]}'
   local read_text="${read/earliest/asText\":true,\"earliest}"
-  # A user who forgets that JSON has bytes as base64 would type this. The record has no key, so
-  # it goes to the topic of docs/start.md that is not compacted.
-  local typed='{"topic":"events","partition":0,"records":[{"value":"test"}]}'
+  # A user who forgets that JSON has bytes as base64 would type this.
+  local typed='{"topic":"orders","partition":0,"records":[{"value":"test"}]}'
+  new_cluster grpcurl || return
+  ./dev ctl topic create orders --replicas=3 >/dev/null
   for node in 0 1 2; do
     port=$((base_port + node))
     expect "append at node $((node + 1))" 0 '"baseOffset": "[0-9]+"' '"leaderEpoch": "[0-9]+"' \
@@ -199,11 +151,7 @@ run_grpcurl() {
 # Uses a new cluster, because the document shows topics and offsets of a new one.
 run_api_examples() {
   local output="${scratch}/output" ok_count failed_count
-  ./dev down --wipe >/dev/null 2>&1
-  if ! ./dev up --detach --base-port="${base_port}" >"${output}" 2>&1; then
-    bad "api.md: a new cluster" "$(cat "${output}")"
-    return
-  fi
+  new_cluster docs/api.md || return
   python3 -B tests/integration/harness/api_examples.py "${grpcurl}" "${base_port}" docs/api.md \
     2>&1 | tee "${output}"
   if [[ "$(tail -n 1 "${output}")" =~ ^([0-9]+)\ passed,\ ([0-9]+)\ failed$ ]]; then
@@ -215,7 +163,6 @@ run_api_examples() {
   fi
 }
 
-run_readme
 run_grpcurl
 run_api_examples
 ((failed == 0))

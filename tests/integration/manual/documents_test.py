@@ -7,6 +7,7 @@ import subprocess
 import unittest
 
 import case_report
+import metrics_table
 
 # Bazel runs this file through a symbolic link, which leads to the whole tree.
 ROOT = os.path.normpath(os.path.join(os.path.realpath(__file__), "../../../.."))
@@ -231,6 +232,19 @@ class OperationsTest(unittest.TestCase):
         named = set(re.findall(r"\b((?:quorum|process)_\w+)", text))
         self.assertGreater(len(named), 8)
         self.assertLessEqual(named, metrics)
+
+    def test_the_table_of_metrics_is_current_and_complete(self):
+        page = read("docs/operations/metrics.md")
+        self.assertEqual(page, metrics_table.current_page(),
+                         "run python3 tests/integration/manual/metrics_table.py")
+        self.assertCountEqual(
+            re.findall(r"^\| `(\w+)` \| (?:counter|gauge|histogram) ", page, re.MULTILINE),
+            re.findall(r'"((?:quorum|process)_\w+)"', read("service/server/health/metrics.cc")))
+
+    def test_no_example_gives_a_key_and_a_partition(self):
+        # `get` would look for the key in the partition of its hash.
+        for page in ["README.md", *pages("docs/operations/"), "docs/start.md", "docs/tutorial.md"]:
+            self.assertEqual(re.findall(r"append [\w.-]+:\d+ .*--key.*", read(page)), [], page)
 
     def test_flags_exist(self):
         text = read("service/server/cli/flags.cc")

@@ -4,6 +4,7 @@ usage: operations_test.py QUORUMD QUORUMCTL
 """
 
 import os
+import re
 import subprocess
 import sys
 import tempfile
@@ -61,8 +62,24 @@ class OperationsTest(unittest.TestCase):
         await_free_ports()
         with tempfile.TemporaryDirectory() as folder:
             with operations_document.Shell(folder, PROGRAMS) as shell:
-                for block in setup + own:
+                for block in [Block("set -u", []), *setup, *own]:
                     shell.run(block)
+
+    def test_three_machines_form_one_cluster(self) -> None:
+        page = operations_document.read(os.path.join(operations_document.FOLDER, "install.md"))
+        machine, client = re.findall(r"(?s)```sh\n(.*?)```", page.split("## Three machines")[1])
+        await_free_ports()
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        shell = self.enterContext(operations_document.Shell(folder, PROGRAMS))
+        shell.run(Block(f"""
+            boot() {{ (node=$1; mkdir $node; cd $node\n{machine}) 2>>machine$1.log & }}
+            for node in 1 2 3; do ip address add 10.0.0.$node/32 dev lo; boot $node; done
+            {client}
+            for node in 1 2 3; do
+              until curl --noproxy '*' -fs 10.0.0.$node:7201/readyz; do sleep 0.1; done
+            done
+            quorumctl cluster describe
+        """, ["1 committed", "zone-1", "zone-2", "zone-3"]))
 
 
 def add_a_case_for_each_page():

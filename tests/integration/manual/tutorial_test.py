@@ -1,5 +1,5 @@
-"""Runs docs/tutorial.md and docs/machine.md as written, and the controller of the README. The test
-has a network of its own, so Go's modules must be downloaded already.
+"""Tests what first_hour_test.py leaves out of docs/tutorial.md, and the controller of the README.
+The test has a network of its own, so Go's modules must be downloaded already.
 
 usage: tutorial_test.py QUORUMD QUORUMCTL
 """
@@ -18,7 +18,7 @@ from operations_document import Block, Shell
 
 PROGRAMS = [os.path.abspath(path) for path in sys.argv[1:3]]
 SECTIONS = operations_document.sections("../tutorial.md")
-PLAIN, SECURED = "Start a node", "Or use a secured cluster"
+PLAIN, SECURED = "Create its topic", "Or use a secured cluster"
 
 
 def stripped(text: str) -> str:
@@ -32,8 +32,10 @@ class TutorialTest(unittest.TestCase):
         shell.run(Block(f"export TMPDIR={folder}; cd {shlex.quote(ROOT)}", []))
         return shell
 
-    def follow(self, cluster: list[Block]) -> None:
+    def test_with_a_secured_cluster(self) -> None:
         shell, printed = self.shell(), ""
+        founding = operations_document.sections("security.md")["Ten commands to a secured cluster"]
+        cluster = [Block('cd "$work"', []), founding[0], *SECTIONS[SECURED]]
         for title, blocks in (SECTIONS | {PLAIN: cluster, SECURED: []}).items():
             if title == "Stop":
                 # The audit would also pass if nothing had been decided.
@@ -41,24 +43,14 @@ class TutorialTest(unittest.TestCase):
             for block in blocks:
                 printed = shell.run(block)
 
-    def test_with_one_node(self) -> None:
-        self.follow(SECTIONS[PLAIN])
-
-    def test_with_a_secured_cluster(self) -> None:
-        founding = operations_document.sections("security.md")["Ten commands to a secured cluster"]
-        self.follow(founding[:1] + SECTIONS[SECURED])
-
-    def test_the_lock_service_outside_the_checkout(self) -> None:
-        shell = self.shell()
-        shell.run(Block("export GOPROXY=file://$(go env GOMODCACHE)/cache/download GOSUMDB=off "
-                        "no_proxy=127.0.0.1", []))
-        for block in operations_document.blocks("../machine.md"):
-            shell.run(block)
-
     def test_the_stopped_scheduler_gets_more_partitions_through_a_backup(self) -> None:
         shell = self.shell()
-        for block in SECTIONS["Build it"] + SECTIONS[PLAIN]:
-            shell.run(block)
+        shell.run(SECTIONS["Build it"][0])
+        shell.run(Block("""
+            cd "$work"
+            quorumd dev >node.log 2>&1 &
+            until quorumctl topic create jobs --partitions=6; do sleep 0.1; done
+        """, []))
 
         def schedule(member: str) -> tuple[int, list[int]]:
             """Returns the number of decided jobs, and the epochs of the fencing tokens."""
