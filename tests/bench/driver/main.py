@@ -11,6 +11,7 @@ import sys
 import time
 from pathlib import Path
 
+import backups
 import chart
 import clients
 import far
@@ -20,6 +21,7 @@ import java
 import keys
 import lead
 import options as flags
+import replays
 import report
 import report_far
 import results
@@ -46,7 +48,8 @@ RUNS = {
     "catalog": scenarios.catalog, "voters": scenarios.voters, "secure": secure.secure,
     "relayed": scenarios.relayed, "lead": lead.lead, "clients": clients.clients,
     "tables": lead.idle_tables, "overload": runs.overload, "stubs": stubs.stubs,
-    "java": java.java, "far": far.far, "keys": keys.keys,
+    "java": java.java, "far": far.far, "keys": keys.keys, "replays": replays.replays,
+    "backups": backups.backups,
 }
 # The runs that measure peers, with these peers.
 PEERS_OF = {"load": PEERS, "open": PEERS, "syncs": PEERS, "kills": ("etcd",), "lead": ("etcd",),
@@ -78,12 +81,13 @@ def _sides(options: argparse.Namespace) -> list[Programs]:
                 "//service/server:quorumd", "//tests/integration/harness:libstuck_sync.so",
                 "//client/quorumctl")
     # These runs have clients of their own.
-    unused = set(options.runs) <= {"lead", "clients", "tables", "stubs", "java", "keys"}
+    unused = set(options.runs) <= {"lead", "clients", "tables", "stubs", "java", "keys", "replays",
+                                   "backups"}
     generator = options.generator or (Path(GENERATOR) if unused else
                                       _program(GENERATOR, options.bin, Path("bazel-bin")))
     quorumd = _program("service/server/quorumd", options.bin)
     _output("tools/release/flavour.py", str(quorumd))
-    if {"secure", "clients", "stubs", "java", "far"} & set(options.runs):
+    if {"secure", "clients", "stubs", "java", "far", "replays", "backups"} & set(options.runs):
         options.quorumctl = _program("client/quorumctl/quorumctl", options.bin)
         _output("tools/release/flavour.py", str(options.quorumctl))
     sides = [Programs("quorum", quorumd, generator.resolve(), options.quorumd)]

@@ -15,13 +15,14 @@ SYSTEMS = ("quorum", "etcd", "nats", "kafka", "floors")
 DEFAULT_RUNS = ("writers", "kills", "many", "relayed", "tables", "overload", "keys")
 OTHER_RUNS = ("load", "open", "spread", "tails", "catchup", "syncs", "secure", "instructions",
               "idle", "busy", "compact", "space", "install", "catalog", "voters", "lead", "clients",
-              "stubs", "java", "far")
+              "stubs", "java", "far", "replays", "backups")
 CLIENTS = ("append", "producer", "batch", "idempotent")
 # Each saved figure is the median of at least so many rounds.
 SAVED_ROUNDS_MIN = 3
 # The value of each flag without and with --quick.
 DEFAULTS = {"seconds": (10, 1), "kafka_warmup": (60, 5), "kills": (0, 2),
-            "lag": (500_000, 100_000), "many": (10_000, 1000), "starts": (20, 2), "settle": (10, 2)}
+            "lag": (500_000, 100_000), "many": (10_000, 1000), "starts": (20, 2), "settle": (10, 2),
+            "backups": (1000, 100)}
 EXAMPLES = """\
   ./dev bench --save                      the default runs, saved in docs/benchmarks.md
   ./dev bench --quick                     short runs, whose figures are only rough
@@ -130,9 +131,11 @@ def _add_runs(add: Callable[..., object]) -> None:
     add("--cases", type=_names(FAR_CASES), default=FAR_CASES, metavar="LIST",
         help=f"rows of far (default {','.join(FAR_CASES)})")
     add("--partitions", type=_whole(1, 9999), default=1000, metavar="N",
-        help="partitions of spread, idle and install (default 1000)")
+        help="partitions of spread, idle, install and the cold start of replays (default 1000)")
     add("--tails", type=_whole(1, 10_000), default=1000, metavar="N",
-        help="readers of the run tails (default 1000)")
+        help="readers of tails and replays (default 1000)")
+    add("--backups", type=_whole(100, 10**6), metavar="N",
+        help="runs of backup --into in backups (default 1000)")
     add("--lag", type=_whole(100, 10**9), metavar="N",
         help="records that a node lacks in catchup (default 500000)")
     add("--kills", type=_whole(1, 999), metavar="N",
@@ -156,12 +159,12 @@ def parse(arguments: Sequence[str]) -> argparse.Namespace:
     _add_runs(parser.add_argument_group("what is measured").add_argument)
     add = parser.add_argument_group("programs and files").add_argument
     add("--bin", type=Path, metavar="DIR",
-        help="folder with a built quorumd, flat or like bazel-bin; nothing is built then")
+        help="folder with quorumd and quorumctl, flat or like bazel-bin; nothing is built then")
     add("--generator", type=Path, metavar="FILE",
         help="quorum_bench (default: that of --bin, or else of bazel-bin)")
     add("--against", metavar="COMMIT|DIR",
         help="another quorumd for writers, kills, many, overload, spread, tails, catchup, "
-        "instructions, far and --load")
+        "instructions, far, replays and --load")
     add("--against-generator", type=Path, metavar="FILE",
         help="another quorum_bench for that side, to compare two clients")
     add("--quorumd", type=str.split, default=[], metavar="FLAGS",

@@ -104,6 +104,11 @@ def _fields(path: Path) -> dict[str, int]:
     return {words[0][:-1]: int(words[1]) for words in lines if words[1:] and words[1].isdigit()}
 
 
+def read_bytes(pid: int) -> int:
+    """The bytes that a process has read from a disk, and not from the page cache."""
+    return _fields(Path(f"/proc/{pid}/io"))["read_bytes"]
+
+
 def _compiling_seconds(task: Path) -> float:
     """The CPU time of a thread if it is a compiler of a JVM, and otherwise 0."""
     try:

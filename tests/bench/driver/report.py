@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
 import report_clients
+import report_disk
 import report_far
 import report_java
 import report_keys
@@ -146,6 +147,8 @@ SECTIONS: list[tuple[str, str, str, Callable[[Sequence[Run]], Iterable[str]]]] =
     ("far", "Zones and regions", "far", report_far.lines),
     ("costs", "Idle cost and overload", "many tables relayed overload", report_page.costs),
     ("keys", "Get and conditions on keys", "keys", report_keys.lines),
+    ("replays", "Replays from disk", "replays", report_disk.replays),
+    ("backups", "Frequent backups", "backups", report_disk.backups),
     ("summary", "Summary", "writers kills", report_summary.lines),
     ("lead", "Lead", "lead", report_lead.lines),
     ("clients", "The Go and Python libraries", "clients", report_clients.lines),
@@ -222,7 +225,7 @@ def too_few_rounds(page: str, runs: Sequence[Run], rounds_min: int) -> list[str]
         if run["row"].split()[0] in shown:
             # These fields tell apart the figures that share a row.
             case = [run.get(name) for name in ("run", "system", "load", "frozen", "timeout_ms",
-                                               "tables")]
+                                               "tables", "readers", "mark")]
             rounds.setdefault((run["row"], str(case)), set()).add(run["round"])
     return sorted({row for (row, _), seen in rounds.items() if len(seen) < rounds_min})
 

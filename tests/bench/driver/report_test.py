@@ -143,6 +143,34 @@ class ClientsTest(unittest.TestCase):
                          ["400 (300-500) ms, n = 2", "2,000 ms, n = 1"])
 
 
+class DiskTest(unittest.TestCase):
+    def test_many_readers_are_compared_with_few_and_no_error_is_hidden(self):
+        def readers(count, rate, errors=0, calls=1000):
+            return {"run": "readers", "row": "replays readers", "readers": count, "calls": calls,
+                    "mb_per_second": rate, "p50_ms": 2, "p99_ms": 4, "reader_errors": errors,
+                    "first_reader_error": "hung" * bool(errors), "errors": 0, "first_error": ""}
+
+        runs = [readers(1000, 30, 5, 999), readers(8, 60), readers(1000, 30), readers(1000, 90)]
+        self.assertEqual([row[1:] for row in rows_of(runs, "replays")], [
+            ["60.0", "30.0 (30.0-90.0)", "0.50"], ["2.0", "2.0 (2.0-2.0)", "1.00"],
+            ["4.0", "-", "-"], ["0", "5", ""], ["0", "0", ""]])
+        self.assertIn("The first failure: hung", text_of(runs))
+
+    def test_cold_reads_have_a_ratio_only_with_other_programs(self):
+        runs = [{"row": "replays cold", "system": side} | run
+                for side, n in (("quorum", 4), ("against", 1)) for run in (
+                    {"run": "replay", "cold_mb_per_second": n, "warm_mb_per_second": 8},
+                    {"run": "cold_start", "partitions": 9, "seconds": 1 / n, "read_mb": n})]
+        self.assertEqual([row[3] for row in rows_of(runs, "replays")],
+                         ["4.00", "1.00", "0.25", "4.00"])
+        self.assertEqual(rows_of(runs[:2], "replays")[0][1:], ["4.0"])
+
+    def test_the_late_backups_are_compared_with_the_early_ones(self):
+        runs = [{"run": "backup", "row": "backups", "mark": mark, "files": mark, "ms": ms, "mb": 1}
+                for mark, ms in ((100, 20), (1000, 30))]
+        self.assertEqual([row[3] for row in rows_of(runs, "backups")], ["10.00", "1.50", "1.00"])
+
+
 class LoadsTest(unittest.TestCase):
     def test_a_rate_is_the_median_with_its_range(self):
         runs = [load("quorum", rate) for rate in (900, 5000, 1000)]
