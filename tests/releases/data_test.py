@@ -96,6 +96,8 @@ class DataCase(unittest.TestCase):
             # The records of a restored topic follow a reset.
             found = [line for line in found if "reset" not in line]
             self.assertEqual(part_of(found, wanted), wanted, command)
+        for command, value in note.get("gets", {}).items():
+            self.assertEqual(self.programs.insist(command), value, command)
         for partition, text in note["snapshots"].items():
             self.programs.insist(f"quorumctl snapshot download {partition} --to=downloaded")
             self.assertEqual((self.folder / "downloaded").read_text(), text)
@@ -184,9 +186,10 @@ class DataCase(unittest.TestCase):
         self.assertEqual(reason_of(caught.exception), "PRODUCER_FENCED")
 
     def check_restored_epochs(self, note):
-        for topic, epoch in note.get("epochs", {}).items():
-            self.ctl(f"append {topic}:0 --key=k now")
-            last = self.ctl(f"tail {topic}:0 --last=1 --until-end --linearizable -o json")
+        restored = {f"{topic}:0": epoch for topic, epoch in note.get("epochs", {}).items()}
+        for partition, epoch in (restored | note.get("inherited", {})).items():
+            self.ctl(f"append {partition} --key=k now")
+            last = self.ctl(f"tail {partition} --last=1 --until-end --linearizable -o json")
             self.assertGreater(int(json_lines(last)[-1]["leaderEpoch"]), epoch)
 
     def start(self, nodes):
@@ -274,6 +277,29 @@ if RELEASE.has("rewritten"):
                 self.ctl(f"restore users --from={backup}")
                 self.check_answers(note, ignored=NEW_AFTER_RESTORE)
                 self.ctl("topic delete users")
+
+
+if RELEASE.has("rescued"):
+
+    class RescueAndDigestTest(DataCase):
+        def test_restore_the_backups_of_a_stopped_node(self):
+            note = RELEASE.read("rescued")
+            RELEASE.unpack("rescued", self.folder)
+            with self.cluster:
+                self.cluster.found(self.programs)
+                for topic in note["topics"]:
+                    self.ctl(f"verify rescued-{topic}")
+                    self.ctl(f"restore {topic} --from=rescued-{topic}")
+                self.check_answers(note, ignored=NEW_AFTER_RESTORE)
+
+        def test_a_topic_knows_the_backup_that_the_release_has_restored(self):
+            restores = RELEASE.read("stopped")["digests"]
+            for part in ("stopped", "rewritten"):
+                RELEASE.unpack(part, self.folder)
+            with self.cluster:
+                self.start(NODES)
+                self.programs.insist(f"quorumctl {restores['same']}")
+                self.assertEqual(self.programs.run(f"quorumctl {restores['other']}").returncode, 5)
 
 
 if RELEASE.has("series"):

@@ -117,6 +117,20 @@ COMMANDS_OF_GROWTH = [
     "quorumctl append clicks --input=json --keep-partitions -o json < '{\"partition\":1}'",
     "quorumctl verify - < truncated",
 ]
+# The commands that 0.4.0 has added. They run before LATER_COMMANDS too.
+COMMANDS_OF_KEYS = [
+    "quorumctl topic create settings --replicas=3 --config=cleanup.policy=compact -o json",
+    "quorumctl append settings --key=k1 v1 -o json",
+    "quorumctl get settings k1 -o json",
+    "quorumctl get settings:0 k2 -o json",
+    "quorumctl get orders:0 k1 -o json",
+    "quorumctl get nowhere k1 -o json",
+    "quorumctl append settings:0 --key=k1 --expected-offset=0 --same-keys late -o json",
+    "quorumctl append settings:0 --same-keys v2 -o json",
+    "quorumctl backup settings --to=whole -o json",
+    "quorumctl verify whole --complete -o json",
+    "quorumd dump backup --data-dir=nowhere --topic=settings --to=rescued",
+]
 
 
 def server_flags(programs: Programs) -> list[str]:
@@ -251,6 +265,7 @@ def cluster_facts(programs: Programs, commands: list[str]) -> tuple[list[list[st
 def describe(programs: Programs) -> dict[str, Any]:
     commands = COMMANDS + (COMMANDS_OF_LEAD if programs.has_lead else [])
     commands += COMMANDS_OF_GROWTH if programs.has_growth else []
+    commands += COMMANDS_OF_KEYS if programs.has_keys else []
     commands += LATER_COMMANDS if programs.has_format_levels else []
     results, pages = cluster_facts(programs, commands)
     return {

@@ -45,11 +45,8 @@ class LockService:
     def lease(self, lock: str) -> Any:
         return self._call("GET", lock)
 
-    def acquire(self, lock: str, owner: str) -> Any:
-        return self._call("PUT", lock, owner=owner, ttl=CENTURY)
-
-    def release(self, lock: str, owner: str) -> None:
-        self._call("PUT", lock, owner=owner, ttl="0")
+    def acquire(self, lock: str, owner: str, ttl: str = CENTURY) -> Any:
+        return self._call("PUT", lock, owner=owner, ttl=ttl)
 
 
 @contextlib.contextmanager
@@ -75,8 +72,8 @@ def record_machine(release: Release, programs: Programs) -> None:
             leases = {"in-snapshot": service.acquire("in-snapshot", "ann")}
 
             def snapshot_counts() -> bool:
-                # A snapshot is due after 16 MiB of commands. This one changes nothing.
-                service.release("none", "x" * 900_000)
+                # A snapshot is due after 16 MiB of commands. This lease ends at once.
+                service.acquire("filler", "x" * 900_000, ttl="1ns")
                 offsets = json.loads(programs.output("quorumctl offsets locks:0 -o json"))
                 return int(offsets["earliestOffset"]) > 0
 

@@ -1,11 +1,11 @@
-"""Runs the examples of the Go module and of the Python package of each release, unchanged, against
+"""Runs the examples of the Go, Java and Python packages of each release, unchanged, against
 today's server: once with the packages of the release, and once with today's. An example that
 several releases have in the same form runs only once with today's.
 
 usage: packages_test.py QUORUMD QUORUMCTL PYTHON
 
 PYTHON has the libraries of client/python/requirements.txt. `./dev polyglot` runs this program,
-because it needs Go and the registries of both languages.
+because it needs Go, Maven and the registries of these languages.
 """
 
 import os
@@ -188,7 +188,44 @@ class Examples:
         self.output(QUORUMCTL, "restore", "--from=machine")
         with machine_data.serving(self.build("locks"), self.nodes) as service:
             self.assertEqual({lock: service.lease(lock) for lock in leases}, leases)
-            self.assertEqual(service.acquire("today", "cat")["token"], len(leases) + 1)
+            new = service.acquire("today", "cat")
+        if "epoch" not in new:
+            self.assertEqual(new["token"], len(leases) + 1)
+        # From 0.4.0 on, the fencing token is a position in the log.
+        for old in leases.values():
+            self.assertGreater(*((one.get("epoch", 0), one["token"]) for one in (new, old)))
+
+    def java_library(self):
+        if self.today:
+            return self.output(ROOT / "tools/install/java_client.sh").strip()
+        self.output("mvn", "--batch-mode", "--quiet", "-Dmaven.test.skip", "-Dmaven.source.skip",
+                    "-DincludeScope=runtime", "package", "dependency:copy-dependencies",
+                    folder="client/java")
+        target = self.folder / "client/java/target"
+        return f"{target}/*:{target}/dependency/*"
+
+    @example("docs/clients/java.md")
+    def test_java_manual(self):
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        library = self.java_library()
+        # The programs create topics that other cases have too.
+        cluster = self.enterContext(LocalCluster(QUORUMD, str(folder), nodes=1))
+        cluster.start()
+        page = (self.folder / "docs/clients/java.md").read_text()
+        for source in re.findall(r"(?s)```java\n(.*?)```", page):
+            name = re.search(r"public class (\w+)", source)[1]
+            source = source.replace("127.0.0.1:7101", cluster.addresses[1])
+            (folder / f"{name}.java").write_text(source)
+        self.output("javac", "-proc:none", "-cp", library, *folder.glob("*.java"))
+        java = ["java", "-XX:TieredStopAtLevel=1", "-cp", f"{folder}:{library}"]
+        self.assertEqual(self.output(*java, "Orders"), "tail: paid\ntable: paid\n")
+        for number in (1, 2):
+            self.assertEqual(self.output(*java, "Visits"), f"visit {number}\n")
+            member = self.spawn(*java, "Controller")
+            wait_until("it owns both partitions",
+                       lambda: member.output().count(f"owner {number} of") == 2, 4 * WAIT_SECONDS)
+            member.process.terminate()
+            member.end()
 
     @example("client/examples/python/scheduler.py")
     def test_python_scheduler(self):

@@ -15,7 +15,7 @@ import interface
 import machine_data
 import operations_document
 from mixed_cluster import Programs
-from release import FOLDER, PACKAGES, SOURCES, Release
+from release import FOLDER, JAVA_PACKAGE, PACKAGES, SOURCES, Release
 from secured_data import record_secured
 from stored_data import Recorder
 
@@ -23,8 +23,7 @@ BUILD_FILE = """\
 # Made by ./dev record-release; see ../README.md.
 load("//tests/releases:defs.bzl", "release_tests")
 
-release_tests(cpp_examples = [
-{}])
+release_tests(cpp_examples = [{}])
 """
 
 
@@ -39,7 +38,7 @@ def write_build_file(release: Release) -> None:
     lines = "".join(f'    "{path.removeprefix("client/examples/")}",\n'
                     for path in sorted(release.sources("client/examples"))
                     if path.endswith(".cc") and release.introduces(path))
-    (release.folder / "BUILD.bazel").write_text(BUILD_FILE.format(lines))
+    (release.folder / "BUILD.bazel").write_text(BUILD_FILE.format(lines and f"\n{lines}"))
 
 
 def record(release: Release, quorumd: pathlib.Path, quorumctl: pathlib.Path) -> None:
@@ -49,7 +48,8 @@ def record(release: Release, quorumd: pathlib.Path, quorumctl: pathlib.Path) -> 
             (scratch / part).mkdir()
         generated_stubs.make(str(scratch / "stubs"))
         programs = Programs(quorumd, quorumctl, scratch / "data")
-        keep_sources(release, SOURCES + (PACKAGES if programs.has_lead else []))
+        keep_sources(release, SOURCES + (PACKAGES if programs.has_lead else [])
+                     + (JAVA_PACKAGE if programs.has_keys else []))
         write_build_file(release)
         Recorder(release, programs).record()
         if programs.has_lead:
@@ -70,7 +70,7 @@ def main() -> None:
     except BaseException:
         shutil.rmtree(release.folder)
         raise
-    print(f"recorded {release.folder}; commit it, and add the release to CHANGELOG.md")
+    print(f"recorded {release.folder}; set NEWEST in tests/releases/defs.bzl, and commit both")
 
 
 if __name__ == "__main__":

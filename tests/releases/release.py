@@ -13,6 +13,7 @@ FOLDER = pathlib.Path(__file__).resolve().parent
 SOURCES = ["buf.yaml", "proto", "client/examples", "client/service_config.json"]
 # The same for a release with client packages. The manual has the examples of the Python package.
 PACKAGES = ["client/go", "client/python/quorum_client", "docs/clients/python.md"]
+JAVA_PACKAGE = ["client/java", "docs/clients/java.md"]
 
 
 @dataclasses.dataclass(frozen=True)

@@ -9,6 +9,9 @@ data_test.py reads the notes. A note has these members:
   deleted    names of deleted topics, with their ids
   grant      the last grant of Lead in the topic `shards`; only from format level 2 on
   epochs     restored topics, with the epoch that their leaders exceed; only from format level 3 on
+  gets       commands, with the value that they print; only from format level 4 on
+  inherited  partitions that were added after a restore, with the epoch that their leaders exceed
+  digests    a restore that the cluster must take for done, and one of another backup
   time       of the recording, in seconds since 1970
 """
 
@@ -61,6 +64,8 @@ class Recorder:
             if self._programs.has_growth:
                 self._store_growth()
                 self._keep_rewritten()
+            if self._programs.has_keys:
+                self._store_level_four()
             if self._programs.has_lead:
                 self._keep_series()
             if self._programs.has_format_levels:
@@ -68,6 +73,8 @@ class Recorder:
             self._note_answers()
             self._cluster.stop()
             self._keep("stopped", DIRECTORIES)
+            if self._programs.has_keys:
+                self._keep_rescued()
 
             # The records of this second life are only in the write-ahead log.
             self._cluster.start(self._programs)
@@ -227,6 +234,31 @@ class Recorder:
         answers = {command: self._lines(f"{command} --linearizable") for command in commands}
         self._release.pack("rewritten", self._programs.folder, ["original", "rewritten"])
         self._release.write("rewritten", {"rewrite": REWRITE, "answers": answers, "snapshots": {}})
+
+    def _store_level_four(self) -> None:
+        """Stores a partition that inherits the epoch of a restore, and the digest of a backup."""
+        self._programs.insist("quorumctl topic alter users --partitions=5 --force")
+        self._append("users:4", "added\n", "--key=late")
+        self._logs.append("users:4")
+        self._note["inherited"] = {"users:4": EPOCH_BEFORE_RESTORE}
+        self._note["digests"] = {"same": "restore users --from=original --as=digested",
+                                 "other": "restore users --from=rewritten --as=digested"}
+        self._ctl(self._note["digests"]["same"])
+        # One key is in the snapshot, and the other one in the log after it.
+        gets = [f"quorumctl get owners:0 shard-{number} -o raw" for number in (0, 1)]
+        self._note["gets"] = {command: self._programs.output(command) for command in gets}
+
+    def _keep_rescued(self) -> None:
+        """Keeps the backups that `quorumd dump backup` makes of the stopped node 1."""
+        topics = ["orders", "owners"]
+        for topic in topics:
+            self._programs.output(
+                f"quorumd dump backup --data-dir=node1 --topic={topic} --to=rescued-{topic}")
+        self._release.pack("rescued", self._programs.folder, [f"rescued-{one}" for one in topics])
+        answers = {command: lines for command, lines in self._note["answers"].items()
+                   if any(f" {topic}:" in command for topic in topics)}
+        self._release.write("rescued", {"topics": topics, "answers": answers, "snapshots": {},
+                                        "gets": self._note["gets"]})
 
     def _keep_series(self) -> None:
         """Keeps three backups, each of which has the one before it as its base."""
