@@ -24,10 +24,9 @@ jobs:
         include:
           - name: test
             command: ./dev test
-          # The rest installs packages and makes namespaces, so it needs root. GitHub's runners have
-          # cgroup v2, so the chart does not run on Kubernetes here, and each run warns about that.
-          - name: all but Kubernetes
-            command: sudo env "HOME=$HOME" "PATH=$PATH" GITHUB_ACTIONS=true ./dev test --all --without-default
+          # The other stages of .ci/run install packages and make namespaces, so they need root.
+          - name: gate
+            command: sudo env "HOME=$HOME" "PATH=$PATH" CI=true ./dev test gate
           - name: sanitize
             command: ./dev sanitize
     steps:

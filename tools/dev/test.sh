@@ -18,7 +18,7 @@ has passed runs again when its inputs change, or with CI=true.
   --all              also more seeds, all tests with real processes, the manual's commands, the
                      packages, the clients in five languages, and Kubernetes
   --without-default  with --all: leave out what ./dev test has run
-  STAGE              only these stages of tools/dev/stages.txt
+  STAGE              only these stages or tiers of tools/dev/stages.txt
 
 A stage that lacks Debian packages, namespaces or root is skipped, with the reason.
 TEXT
