@@ -13,6 +13,7 @@ from typing import TypeAlias
 
 import grpc
 
+from ._fork import making_channel
 from ._values import check_flag, check_type, naming, to_bytes
 
 _LOG = logging.getLogger("quorum_client")
@@ -75,14 +76,16 @@ class Credentials:
         # Without a scheme, gRPC takes a host such as "unix" for one.
         target = f"dns:///{address}"
         if self._tls is None:
-            return grpc.aio.insecure_channel(target, options)
+            with making_channel():
+                return grpc.aio.insecure_channel(target, options)
         try:
             self._tls = self._load_tls()
         except Exception as error:
             _LOG.warning("reload failed, keeping the previous certificates: %s", error)
         if self._server_name is not None:
             options = [*options, ("grpc.ssl_target_name_override", self._server_name)]
-        return grpc.aio.secure_channel(target, self._tls, options)
+        with making_channel():
+            return grpc.aio.secure_channel(target, self._tls, options)
 
     def headers(self) -> tuple[tuple[str, str], ...]:
         if self._token is None:

@@ -9,6 +9,8 @@ import threading
 from collections.abc import AsyncIterator, Coroutine, Iterator
 from typing import Any, TypeVar
 
+from ._fork import check_process
+
 Result = TypeVar("Result")
 
 
@@ -24,10 +26,10 @@ class LoopThread:
 
     @classmethod
     def shared(cls) -> "LoopThread":
+        check_process()
         with cls._lock:
-            if cls._shared is None:
+            if cls._shared is None or cls._shared.pid != os.getpid():
                 cls._shared = cls()
-        cls._shared.check_process()
         return cls._shared
 
     def __init__(self) -> None:
@@ -38,11 +40,7 @@ class LoopThread:
         self._thread.start()
 
     def check_process(self) -> None:
-        if os.getpid() != self.pid:
-            raise RuntimeError(
-                "a client does not survive fork(); connect only after the fork, or let "
-                'multiprocessing use the start method "spawn"'
-            )
+        check_process(self.pid)
 
     def check_may_wait(self) -> None:
         self.check_process()

@@ -396,7 +396,7 @@ class ProcessTest(Scripted):
 
     def test_a_client_of_another_process_raises_instead_of_hanging(self) -> None:
         producer = self.connect().producer()
-        with mock.patch("quorum_client._thread.os") as os:
+        with mock.patch("quorum_client._fork.os") as os:
             os.getpid.return_value = -1
             self.assertRaisesRegex(RuntimeError, "fork", producer.send, "t", "a", partition=0)
             self.assertRaisesRegex(RuntimeError, "fork", quorum.connect, self.node.address)
