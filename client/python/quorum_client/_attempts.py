@@ -8,6 +8,7 @@ from collections.abc import Callable
 import grpc
 
 from ._errors import Failure, QuorumError, refused, unknown
+from ._patience import Patience
 
 # The time for which a call waits for one node before it asks another one.
 ATTEMPT_SECONDS = 5.0
@@ -76,8 +77,11 @@ class Attempts:
         deadline: float | None = None,
         clock: Callable[[], float] = time.monotonic,
         worked: bool = False,
+        large_response: bool = False,
     ) -> None:
+        """`large_response`: an attempt that times out may have been a transfer."""
         self._kind = kind
+        self._large_response = large_response
         self._clock = clock
         self._deadline = clock() + timeout if deadline is None else deadline
         self._margin = 0 if kind is Kind.READ else send_seconds_min(timeout)
@@ -90,6 +94,7 @@ class Attempts:
         # True if the stream, or the member, behind the call has worked before.
         self.worked = worked
         self.may_repeat = kind is not Kind.CHANGE
+        self.patience = Patience()
         self.failures = 0
         # True while an attempt is on its way.
         self.sending = False
@@ -112,7 +117,12 @@ class Attempts:
         return self._short_seconds is not None
 
     def attempt_seconds(self) -> float:
+        """The time that a node gets for the next attempt."""
         return max(0.0, min(self._short_seconds or self._attempt_seconds, self.left()))
+
+    def wait_seconds(self) -> float:
+        """The time that the client waits for it, which includes that of a transfer."""
+        return max(0.0, min(self.patience.seconds(self.attempt_seconds()), self.left()))
 
     def after(self, failure: Failure, renew_token: Callable[[], bool]) -> float:
         """Returns the wait before the next attempt, or raises the outcome of the call."""
@@ -124,6 +134,8 @@ class Attempts:
         if failure.code is grpc.StatusCode.DEADLINE_EXCEEDED and not self.shortened:
             # A cluster that is merely slow must get the time to answer.
             self._attempt_seconds = min(2 * self._attempt_seconds, _ATTEMPT_SECONDS_MAX)
+            self.patience.transfer |= self._large_response and not failure.reason
+        self.patience.note_failure(failure)
         self._short_seconds = None
         again = is_retryable(failure) and (self.may_repeat or not self._indeterminate)
         if failure.is_other_cluster:

@@ -9,6 +9,7 @@ from google.protobuf.message import Message
 
 from ._errors import Failure
 from ._link import Answer, Link, Method, failures
+from ._patience import Patience
 
 _LAST_LOOK_SECONDS = 0.1
 
@@ -19,6 +20,7 @@ class Duplex(Generic[Answer]):
 
     def __init__(self, link: Link, method: Method[Answer], request: Message | None = None) -> None:
         self.link = link
+        self.patience = Patience()
         self._answer = method.answer
         self._outbox: asyncio.Queue[Message] = asyncio.Queue()
         self._writer: asyncio.Task[None] | None = None
@@ -45,15 +47,17 @@ class Duplex(Generic[Answer]):
             self._reader = asyncio.create_task(self._read())
         reader = self._reader
         if not reader.done():
-            async with self.link.waiting(None, due_seconds):
+            async with self.link.waiting(None, due_seconds, self.patience):
                 await asyncio.wait([reader], timeout=seconds)
         return reader.done()
 
     async def receive(self, seconds: float, due_seconds: float = 0) -> Answer | None:
         """Returns None if the stream has ended with OK."""
-        # After a pause of this process, the timer runs before gRPC has read the socket.
-        for limit in (seconds, _LAST_LOOK_SECONDS):
-            await self.has_message(limit, due_seconds)
+        await self.has_message(seconds, due_seconds)
+        # A transfer may have begun meanwhile. And after a pause of this process, the timer runs
+        # before gRPC has read the socket.
+        more = self.patience.seconds(seconds) - seconds
+        await self.has_message(more + _LAST_LOOK_SECONDS, 0 if more else due_seconds)
         if (reader := self._reader) is None or not reader.done():
             raise Failure.late()
         self._reader = None

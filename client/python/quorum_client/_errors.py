@@ -88,6 +88,8 @@ class Failure(QuorumError):
     sent = True
     # The wait that the node asks for, in seconds.
     retry_delay = 0.0
+    # True if the client has left the node, because it ignored a probe.
+    node_silent = False
 
     @classmethod
     def not_sent(cls, message: str) -> Self:
@@ -98,6 +100,12 @@ class Failure(QuorumError):
     @classmethod
     def lost(cls, message: str) -> Self:
         return cls(message, grpc.StatusCode.UNAVAILABLE)
+
+    @classmethod
+    def silent(cls, address: str) -> Self:
+        failure = cls.lost(f"the node at {address} is unresponsive")
+        failure.node_silent = True
+        return failure
 
     @classmethod
     def late(cls) -> Self:

@@ -7,7 +7,7 @@ only after a node that still serves the others has turned a feed away.
 import asyncio
 import itertools
 from collections.abc import Callable, Coroutine, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from ._attempts import Attempts, Kind
@@ -16,6 +16,7 @@ from ._duplex import Duplex
 from ._errors import Failure, QuorumError
 from ._link import TAIL_MANY, Link
 from ._nodes import Nodes
+from ._patience import Patience, is_behind
 from ._v1.log_pb2 import TailManyRequest, TailManyResponse, TailResponse
 from ._values import Event, Position
 
@@ -49,6 +50,8 @@ class Feed:
 class _Stream:
     duplex: Duplex[TailManyResponse]
     feeds: dict[int, Feed]
+    # The feeds for which the node may have more to send. A new feed's first message may be large.
+    behind: set[Feed] = field(default_factory=set)
 
 
 def _is_at_end(message: TailResponse) -> bool:
@@ -69,6 +72,8 @@ class Feeds:
         self._streams: dict[Link, _Stream] = {}
         self._tasks: set[asyncio.Task[None]] = set()
         self._ids = itertools.count(1)
+        # A stream that fails leaves its patience here for the next one.
+        self._patience = Patience()
         # The streams are read only while this is set, so that a slow user slows down the nodes.
         self.wanted = asyncio.Event()
         self.wanted.set()
@@ -119,10 +124,13 @@ class Feeds:
                 add = request.add.add(id=next(self._ids), tail=feed.cursor.request())
                 add.tail.cluster_id = self._nodes.cluster_id
                 feed.place, stream.feeds[add.id] = (stream, add.id), feed
+                stream.behind.add(feed)
+            stream.duplex.patience.transfer = True
             stream.duplex.send(request)
 
     def _open(self, link: Link) -> _Stream:
         stream = self._streams[link] = _Stream(Duplex(link, TAIL_MANY), {})
+        stream.duplex.patience, self._patience = self._patience, Patience()
         self._spawn(self._read(stream))
         return stream
 
@@ -138,7 +146,10 @@ class Feeds:
                 for entry in message.entries:
                     if entry.id in stream.feeds:
                         self._accept(stream, stream.feeds[entry.id], entry)
+                stream.duplex.patience.note_message(bool(stream.behind))
         except Failure as failure:
+            self._patience = stream.duplex.patience
+            self._patience.note_failure(failure)
             self._nodes.note_failure(stream.duplex.link, failure)
             self._retry(list(stream.feeds.values()), failure)
         finally:
@@ -148,6 +159,7 @@ class Feeds:
     def _accept(self, stream: _Stream, feed: Feed, entry: TailManyResponse.Entry) -> None:
         try:
             if entry.HasField("response"):
+                (stream.behind.add if is_behind(entry.response) else stream.behind.discard)(feed)
                 self._deliver(feed, entry.response)
             elif entry.end.code:
                 raise Failure.of_status(entry.end)
@@ -205,4 +217,5 @@ class Feeds:
     def _unplace(self, feed: Feed) -> None:
         if feed.place is not None:
             del feed.place[0].feeds[feed.place[1]]
+            feed.place[0].behind.discard(feed)
         feed.place, feed.live = None, False

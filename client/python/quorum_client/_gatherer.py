@@ -19,6 +19,7 @@ from ._attempts import Attempts
 from ._errors import Failure
 from ._link import APPEND_BATCH, APPEND_STREAM, Link, failures
 from ._nodes import Nodes, Place
+from ._patience import REQUEST_BYTES_SMALL
 from ._v1.log_pb2 import AppendBatchRequest, AppendBatchResponse
 
 Commit: TypeAlias = AppendBatchResponse.Committed
@@ -128,10 +129,17 @@ class Gatherer:
     def __init__(self, nodes: Nodes) -> None:
         self._nodes = nodes
         self._queues: dict[Link, _Queue] = {}
+        self._bytes_in_flight = 0
 
     async def send(self, batch: Batch, alone: bool) -> Commit:
         """Makes one attempt. If it is `alone` in its request, no other batch waits for it."""
-        commit = await (self._send_alone(batch) if alone else self._send_shared(batch))
+        self._bytes_in_flight += batch.size
+        # Many small requests fill a slow link as one large request does.
+        batch.attempts.patience.transfer |= self._bytes_in_flight > REQUEST_BYTES_SMALL
+        try:
+            commit = await (self._send_alone(batch) if alone else self._send_shared(batch))
+        finally:
+            self._bytes_in_flight -= batch.size
         self._nodes.note_leader(batch.place, commit.leader_id)
         return commit
 
@@ -264,11 +272,17 @@ class _Queue:
         if not taken:
             return
         request = _request_of(batch for batch, _ in taken)
-        seconds = min(batch.attempts.attempt_seconds() for batch, _ in taken)
-        self._nodes.complete(request, seconds)
+        self._nodes.complete(request, min(batch.attempts.attempt_seconds() for batch, _ in taken))
+        seconds = max(batch.attempts.wait_seconds() for batch, _ in taken)
+        size = sum(batch.size for batch, _ in taken)
         try:
-            with self._in_flight(stream, sum(batch.size for batch, _ in taken)):
-                outcomes = _Outcomes(await stream.exchange(request, seconds))
+            with self._in_flight(stream, size):
+                if size > REQUEST_BYTES_SMALL:
+                    # A node ends a stream whose next request takes more than a second to arrive.
+                    work = self._link.unary(APPEND_BATCH, request, seconds)
+                else:
+                    work = stream.exchange(request, seconds)
+                outcomes = _Outcomes(await work)
         except Failure as failure:
             self._nodes.note_failure(self._link, failure)
             for _, future in taken:

@@ -18,6 +18,7 @@ from google.protobuf.message import Message
 
 from ._credentials import Credentials
 from ._errors import Failure
+from ._patience import Patience
 from ._v1 import admin_pb2, lead_pb2, log_pb2
 from ._version import __version__
 
@@ -139,14 +140,17 @@ class Overdue:
 class _Wait:
     """See `Link.waiting`."""
 
-    def __init__(self, link: "Link", seconds: float | None, due_seconds: float) -> None:
+    def __init__(
+        self, link: "Link", seconds: float | None, due_seconds: float, patience: Patience | None
+    ) -> None:
         self._link = link
+        self._patience = patience
         self._timeout = asyncio.timeout(seconds)
         self._overdue = Overdue(link.suspect, due_seconds)
         self._aborted = False
 
     def abort(self) -> None:
-        if not self._timeout.expired():
+        if not self._timeout.expired() and not (self._patience and self._patience.stays):
             self._aborted = True
             self._timeout.reschedule(0)
 
@@ -169,8 +173,7 @@ class _Wait:
             await self._timeout.__aexit__(kind, error, trace)
         except TimeoutError as late:
             _forget_call(late)
-            silent = Failure.lost(f"the node at {self._link.address} is unresponsive")
-            raise silent if self._aborted else Failure.late() from None
+            raise Failure.silent(self._link.address) if self._aborted else Failure.late() from None
 
 
 class Link:
@@ -192,7 +195,7 @@ class Link:
         # False after the node has answered that it is too old for AppendStream.
         self.has_append_stream = True
         self._credentials = credentials
-        self._channel = credentials.dial(address, _OPTIONS)
+        self._open_channel: grpc.aio.Channel | None = credentials.dial(address, _OPTIONS)
         self._made_at = time.monotonic()
         self._on_unused = on_unused
         self._on_late = on_late
@@ -210,8 +213,10 @@ class Link:
             self._on_unused(self)
 
     async def close(self) -> None:
-        self._verified = None
-        await self._channel.close(None)
+        """Also frees the channel, because no forked child can connect while one exists."""
+        channel, self._open_channel, self._verified = self._open_channel, None, None
+        if channel is not None:
+            await channel.close(None)
 
     def is_usable(self) -> bool:
         return self._verified is not None and not self.silent and self._is_connected()
@@ -254,10 +259,13 @@ class Link:
         for wait in self.waits:
             wait.abort()
 
-    def waiting(self, seconds: float | None, due_seconds: float = 0) -> _Wait:
+    def waiting(
+        self, seconds: float | None, due_seconds: float = 0, patience: Patience | None = None
+    ) -> _Wait:
         """For `async with` around a wait for the node. It ends with a Failure after `seconds`, or
-        when the node is found silent. The node is probed if it takes more than `due_seconds`."""
-        return _Wait(self, seconds, due_seconds)
+        when the node is found silent and `patience` does not stay. The node is probed if it takes
+        more than `due_seconds`."""
+        return _Wait(self, seconds, due_seconds, patience)
 
     async def describe(self, seconds: float) -> admin_pb2.DescribeClusterResponse:
         request = admin_pb2.DescribeClusterRequest(no_forward=True)
@@ -272,11 +280,11 @@ class Link:
         return True
 
     async def unary(
-        self, method: Method[Answer], request: Message, seconds: float, may_repeat: bool = True
+        self, method: Method[Answer], request: Message, seconds: float, stays: bool = False
     ) -> Answer:
-        """A call that cannot be repeated keeps waiting for a silent node."""
+        """A call that `stays` keeps waiting for a silent node."""
         self._check_usable()
-        if not may_repeat:
+        if stays:
             with Overdue(self.suspect):
                 return await self._call(method, request, seconds)
         async with self.waiting(None):
@@ -295,6 +303,12 @@ class Link:
         self._check_usable()
         call = self._channel.stream_stream(method.path, _serialize, method.answer.FromString)
         return call(metadata=self._credentials.headers())
+
+    @property
+    def _channel(self) -> grpc.aio.Channel:
+        if self._open_channel is None:
+            raise Failure.lost("the connection was closed")
+        return self._open_channel
 
     def _is_connected(self) -> bool:
         return self._channel.get_state() is grpc.ChannelConnectivity.READY

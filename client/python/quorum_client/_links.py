@@ -281,6 +281,9 @@ class Links:
         if await probe:
             link.silent = False
             link.silence_seconds = max(SILENCE_SECONDS, 2 * (time.monotonic() - began))
+        elif link.silent and self._links.get(link.address) is link:
+            # The data of the calls that have moved would keep using the bandwidth.
+            self._drop(link.address)
 
     async def _another_replies(self, suspect: Link) -> bool:
         async def replies(link: Link) -> bool:

@@ -19,6 +19,7 @@ from google.protobuf.message import Message
 from ._attempts import Attempts, Kind, is_node_failure
 from ._credentials import Credentials
 from ._errors import Failure, closed
+from ._fork import check_process
 from ._link import Answer, Link, Method
 from ._links import Links
 
@@ -121,10 +122,10 @@ class Nodes:
         link = await self.route(place, attempts)
         try:
             with self.using(link):
-                seconds = attempts.attempt_seconds()
-                self.complete(request, seconds)
+                self.complete(request, attempts.attempt_seconds())
                 attempts.sending = True
-                return unpack(await link.unary(method, request, seconds, attempts.may_repeat))
+                stays = attempts.patience.stays or not attempts.may_repeat
+                return unpack(await link.unary(method, request, attempts.wait_seconds(), stays))
         except Failure:
             if place is not None:
                 self.leaders.pop(place, None)
@@ -139,6 +140,7 @@ class Nodes:
 
     async def route(self, place: Place | None, attempts: Attempts) -> Link:
         """Returns the link to the leader, or else to a node that forwards the attempt."""
+        check_process()
         if place is None:
             return await self.acquire(attempts.left_to_send())
         if (leader := self.leaders.get(place)) and (link := self._links.to_node(leader)):
@@ -151,6 +153,7 @@ class Nodes:
 
     async def acquire(self, seconds: float) -> Link:
         """Returns a link that is usable."""
+        check_process()
         deadline = time.monotonic() + seconds
         while not self.closed:
             if self._current is not None and self._current.is_usable():

@@ -12,6 +12,7 @@ from ._cursor import Cursor
 from ._errors import Failure, QuorumError, RecordsGoneError
 from ._link import TAIL, Link, failures
 from ._nodes import Nodes
+from ._patience import Patience, is_behind
 from ._v1.log_pb2 import TailResponse
 from ._values import Event, Position, Record, Reset, SnapshotPiece
 
@@ -41,6 +42,7 @@ class Reader(Inbox):
         self._stream: tuple[Link, grpc.aio.UnaryStreamCall[Message, TailResponse]] | None = None
         self._task: asyncio.Task[None] | None = None
         self._attempts: Attempts | None = None
+        self._patience = Patience()
         self._worked = False
 
     def suspect(self) -> None:
@@ -90,6 +92,7 @@ class Reader(Inbox):
             try:
                 message = await self._receive(attempts)
                 self._worked = attempts.worked = True
+                self._patience.note_message(is_behind(message))
                 self.pending.extend(self._cursor.accept(message))
                 if message.progress.HasField("stalled"):
                     # A tail outlasts any time without a leader, but keeps its back-off meanwhile.
@@ -100,6 +103,7 @@ class Reader(Inbox):
                 if self._stream is not None:
                     self._nodes.note_failure(self._stream[0], failure)
                 self._drop_stream()
+                self._patience.note_failure(failure)
                 if failure.reason == "RECORDS_LOST" and self._cursor.step_back():
                     continue
                 if failure.extends_deadline:
@@ -107,7 +111,7 @@ class Reader(Inbox):
                 await self._nodes.pause(attempts, failure)
 
     async def _receive(self, attempts: Attempts) -> TailResponse:
-        seconds: float = _HEARTBEATS_MISSED * self._heartbeat
+        seconds = self._patience.seconds(_HEARTBEATS_MISSED * self._heartbeat)
         worked = self._stream is not None
         try:
             with failures():
@@ -118,8 +122,11 @@ class Reader(Inbox):
                     request.progress_interval.seconds = self._heartbeat
                     self._stream = link, link.read_stream(TAIL, request)
                     link.hold()
+                    # The first message is small.
+                    self._patience.transfer = False
                     seconds = attempts.attempt_seconds()
-                async with self._stream[0].waiting(seconds, self._heartbeat if worked else 0):
+                due = self._heartbeat if worked else 0
+                async with self._stream[0].waiting(seconds, due, self._patience):
                     message = await self._stream[1].read()
             if not isinstance(message, TailResponse):
                 raise Failure.lost("the stream ended too early")

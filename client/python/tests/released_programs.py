@@ -66,7 +66,7 @@ PROGRAMS = {
     "rows with other values": lambda: loads(quorum.TableState({b"k": b"v", b"j": "text"}, at)),
     "config as items": lambda: client.create_topic("a", config=Items(**SETTING)),
     "alter with items": lambda: client.alter_topic("t", Items(**SETTING)),
-    "a setting named by bytes": lambda: client.create_topic("b", config={b"retention.ms": 10**9}),
+    "a setting named by bytes": lambda: client.alter_topic("t", {b"cleanup.policy": "compact"}),
     "topic_ids as items": lambda: appends(topic_ids=Items(t=at.topic_id)),
     "topic_ids with a spare entry": lambda: appends(topic_ids={"": 1}),
     "poll with a fraction": lambda: client.tail("t", 0).poll(fractions.Fraction(120)),
