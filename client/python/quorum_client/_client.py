@@ -200,7 +200,10 @@ class ClientCore:
         await self._nodes.call(DELETE_TOPIC, request, attempts, lambda answer: None)
 
     async def get(self, topic: str, key: Data, partition: int | None, stale_ok: bool) -> KeyState:
-        return await get(self._nodes, topic, key, partition, stale_ok, self.timeout)
+        state = await get(self._nodes, topic, key, partition, stale_ok, self.timeout)
+        for producer in list(self._producers):
+            producer.warn_if_grown(state)
+        return state
 
     def producer(
         self,

@@ -10,7 +10,16 @@ from ._link import DESCRIBE_TOPIC, GET
 from ._nodes import Nodes
 from ._partitioner import partition_of_key
 from ._v1 import admin_pb2, log_pb2
-from ._values import Data, KeyState, Position, check_flag, check_partition, check_text, to_bytes
+from ._values import (
+    Data,
+    KeyState,
+    Position,
+    check_flag,
+    check_partition,
+    check_text,
+    note_hashed,
+    to_bytes,
+)
 
 
 async def get(
@@ -22,6 +31,7 @@ async def get(
         stale_ok=check_flag("stale_ok", stale_ok),
     )
     deadline = time.monotonic() + timeout
+    partitions = None
     if partition is None:
         described = await nodes.call(
             DESCRIBE_TOPIC,
@@ -29,18 +39,22 @@ async def get(
             Attempts(Kind.READ, timeout, deadline),
             lambda answer: answer.topic,
         )
-        partition = partition_of_key(request.binary_key, described.partition_count)
+        partitions = described.partition_count
+        partition = partition_of_key(request.binary_key, partitions)
         # The number of partitions is valid only for this id.
         request.topic_id = described.topic_id
     request.partition = check_partition(partition)
     try:
-        attempts = Attempts(Kind.READ, timeout, deadline)
-        return await nodes.call(GET, request, attempts, lambda answer: _state_of(request, answer))
+        attempts = Attempts(Kind.READ, timeout, deadline, large_response=True)
+        state = await nodes.call(GET, request, attempts, lambda answer: _state_of(request, answer))
     except RefusedError as error:
         if error.code is not grpc.StatusCode.UNIMPLEMENTED:
             raise
         text = "get needs nodes of 0.4.0 or later; upgrade them, or use a table"
         raise RefusedError(text, error.code) from None
+    if partitions is not None:
+        note_hashed(state, partitions)
+    return state
 
 
 def _state_of(request: log_pb2.GetRequest, answer: log_pb2.GetResponse) -> KeyState:

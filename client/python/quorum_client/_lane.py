@@ -112,8 +112,10 @@ def correct_outcome(
         # The log holds records with these numbers, in a batch that it no longer remembers.
         return unknown(error)
     if same_keys and error.reason in ("OFFSET_MISMATCH", "FENCED_LEADER_EPOCH"):
-        # Such a refusal may be spurious, so it proves nothing about an attempt in doubt.
-        if isinstance(error, RefusedError):
+        # Such a refusal may be spurious, so it proves nothing about an attempt in doubt. But a
+        # leader adds `log_end` to the second reason only if no batch of the old epoch can commit.
+        proven = error.reason == "FENCED_LEADER_EPOCH" and "log_end" in error.metadata
+        if proven or isinstance(error, RefusedError):
             return ConflictError(error.message, error.code, error.reason, error.metadata)
     elif error.reason == "OFFSET_MISMATCH" and expected_offset is not None:
         # A committed record refuses every attempt that may still arrive. It is not of this batch,

@@ -117,7 +117,8 @@ class Client:
         """Adds empty partitions until the topic has `count`.
 
         No record moves, so hashed keys change their partition and lose their order. `lead` gets
-        the new partitions, but a producer that has used the topic keeps the old count.
+        the new partitions, but a producer that has used the topic keeps the old count. Reopen it,
+        because `get` hashes with the new count.
         """
         return self._thread.run(self._core.increase_partitions(name, count, topic_id))
 

@@ -3,6 +3,7 @@
 import asyncio
 import concurrent.futures
 import copy
+import logging
 import random
 import threading
 import time
@@ -30,10 +31,13 @@ from ._values import (
     check_text,
     check_timeout,
     check_type,
+    hashed_among,
     items_of,
     naming,
     to_bytes,
 )
+
+_LOG = logging.getLogger("quorum_client")
 
 BUFFER_BYTES = 32 << 20
 BATCH_BYTES = 512 << 10
@@ -84,15 +88,18 @@ class _Partitions:
     """Chooses the partitions of one topic."""
 
     def __init__(self, count: int) -> None:
-        self._count = count
+        self.count = count
+        self.has_hashed = False
+        self.warned = False
         self._turn = random.randrange(count)
         self._turn_bytes = 0
 
     def choose(self, append: Append) -> int:
         if append.records[0].HasField("key"):
-            return partition_of_key(append.records[0].key, self._count)
+            self.has_hashed = True
+            return partition_of_key(append.records[0].key, self.count)
         if self._turn_bytes >= _TURN_BYTES:
-            self._turn, self._turn_bytes = (self._turn + 1) % self._count, 0
+            self._turn, self._turn_bytes = (self._turn + 1) % self.count, 0
         self._turn_bytes += append.size
         return self._turn
 
@@ -186,8 +193,29 @@ class ProducerCore:
         append = self.prepare(state.topic, state.partition, records, read_at.offset, future, True)
         if not all(record.HasField("key") for record in append.records):
             raise ValueError("each record of also needs a key")
+        if (count := hashed_among(state)) is not None:
+            for number, record in enumerate(append.records[1:]):
+                if (home := partition_of_key(record.key, count)) != state.partition:
+                    raise ValueError(
+                        f"the key of also[{number}] belongs to partition {home}, but the batch "
+                        f"goes to {state.topic}:{state.partition}, where a get would not find it; "
+                        "keep such keys in one partition, and name it in every get and append"
+                    )
         append.read_at = read_at
         return append
+
+    def warn_if_grown(self, state: KeyState) -> None:
+        """The producer keeps its partition count, because the order of a key depends on it."""
+        known, count = self._partitions.get(state.topic), hashed_among(state) or 0
+        if known is None or not known.has_hashed or known.warned or count <= known.count:
+            return
+        if state.position.topic_id == self._shared.topic_ids[state.topic]:
+            known.warned = True
+            _LOG.warning(
+                "topic %s has grown from %d to %d partitions; reopen its producer, because a get "
+                "does not find the keys that it places by the old count",
+                state.topic, known.count, count,
+            )
 
     def offer(self, append: Append, in_turn: bool = False) -> bool:
         """Takes the append if that needs no wait. Otherwise call `admit`."""

@@ -78,8 +78,15 @@ class Position:
     topic_id: int | None = None
 
 
+class _Hashed:
+    """Remembers the partition count with which a get has hashed its key. A field would change the
+    constructor and the equality of KeyState."""
+
+    __slots__ = ("_partitions",)
+
+
 @dataclass(frozen=True, slots=True)
-class KeyState:
+class KeyState(_Hashed):
     """The result of `get`, and the condition of `compare_and_set`. The value is the result of all
     records below `position`. It is None if the key is absent or deleted."""
 
@@ -153,6 +160,15 @@ Event: TypeAlias = Record | Reset | SnapshotPiece | SnapshotEnd
 Start: TypeAlias = Literal["earliest", "latest"] | int | datetime | Position
 OnChange: TypeAlias = Callable[[bytes, bytes | None], object]
 OnError: TypeAlias = Callable[[int, BaseException], object]
+
+
+def note_hashed(state: KeyState, partitions: int) -> None:
+    object.__setattr__(state, "_partitions", partitions)
+
+
+def hashed_among(state: KeyState) -> int | None:
+    """Returns None if the caller has named the partition, or has made the state."""
+    return getattr(state, "_partitions", None)
 
 
 def to_bytes(name: str, data: Data) -> bytes:

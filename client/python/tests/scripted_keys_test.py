@@ -13,6 +13,7 @@ from support import WAIT
 STATE = KeyState("t", 1, b"k", None, Position(5, 3, 7))
 MISMATCH = refuse("OFFSET_MISMATCH", "ABORTED", log_end="9")
 NEW_EPOCH = refuse("FENCED_LEADER_EPOCH")
+PROVEN = refuse("FENCED_LEADER_EPOCH", log_end="0")
 
 
 class GetTest(Scripted):
@@ -35,6 +36,23 @@ class GetTest(Scripted):
         self.assertRaisesRegex(RefusedError, "needs nodes of 0.4.0", client.get, "t", "k")
         self.assertEqual(len(self.node.get_requests), 3)
 
+    def test_it_warns_once_if_an_open_producer_hashes_with_an_older_count(self) -> None:
+        client = self.connect()
+        client.producer().append("t", "v")
+        with client.producer() as closed:
+            closed.append("t", "v", key="k")
+        client.producer().append("t", "v", key="k")
+        with self.assertNoLogs("quorum_client", "WARNING"):
+            client.get("t", "k")
+            self.node.partition_count = 5
+            client.get("t", "k", partition=0)
+        client.producer().append("t", "v", key="k")
+        with self.assertLogs("quorum_client", "WARNING") as logs:
+            client.get("t", "k")
+            client.get("t", "j")
+        self.assertEqual(len(logs.output), 1)
+        self.assertIn("t has grown from 3 to 5 partitions; reopen its producer", logs.output[0])
+
 
 class CompareAndSetTest(Scripted):
     def test_only_a_refusal_of_all_attempts_is_a_conflict(self) -> None:
@@ -55,6 +73,26 @@ class CompareAndSetTest(Scripted):
         stamps = [batch[:3] for batch in self.node.batches()]
         self.assertEqual(stamps, [(1, 0, 0)] * 6 + [(1, 1, 0)] * 2 + [(1, 2, 0)] * 2)
         self.assertEqual(set(self.node.topic_ids), {7})
+
+    def test_a_new_leader_that_names_its_log_end_ends_the_doubt(self) -> None:
+        producer = self.connect().producer("me")
+        for doubt in (fail("UNAVAILABLE"), fail("UNAVAILABLE", "COMMIT_UNKNOWN")):
+            self.node.appends += [doubt, PROVEN]
+            self.assertRaises(ConflictError, producer.compare_and_set, STATE, "v")
+        producer.compare_and_set(STATE, "v")
+        self.assertEqual([batch[:3] for batch in self.node.batches()], [(1, 0, 0)] * 5)
+
+    def test_also_takes_only_keys_of_the_partition_if_the_get_has_hashed(self) -> None:
+        client = self.connect()
+        update, state = client.producer().compare_and_set, client.get("t", "k")
+        homes = {quorum.partition_of_key(key, 3) == state.partition: key for key in "abcdefgh"}
+        near, far = NewRecord("v", homes[True]), NewRecord("v", homes[False])
+        self.assertRaisesRegex(ValueError, r"also\[1\]", update, state, "v", also=[near, far])
+        self.assertEqual(self.node.requests, [])
+        update(state, "v", also=[near])
+        named = client.get("t", "k", partition=state.partition)
+        self.assertEqual((named, len(dataclasses.astuple(state))), (state, 5))
+        update(named, "v", also=[far])
 
     def test_it_has_its_condition_and_a_batch_of_its_own(self) -> None:
         async def run() -> None:
