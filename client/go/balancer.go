@@ -8,6 +8,7 @@ package quorum
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -23,8 +24,10 @@ const balancerName = "quorum_nodes"
 
 func init() { balancer.Register(balancerBuilder{}) }
 
+// The timeouts of ServiceConfig would cut a transfer short.
 func balancedConfig() string {
-	return strings.Replace(ServiceConfig, "round_robin", balancerName, 1)
+	timeout := fmt.Sprintf(`"%.0fs"`, transferTimeout.Seconds())
+	return strings.NewReplacer("round_robin", balancerName, `"35s"`, timeout).Replace(ServiceConfig)
 }
 
 // The keys of the resolver's attributes.

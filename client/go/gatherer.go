@@ -184,7 +184,7 @@ func (g *gatherer) serve(stream *appendStream, tries []*attempt, bytes int) {
 	}
 	p := pace{transfer: bytes > promptBytesMax}
 	for _, try := range tries {
-		p.moved, p.expiries = p.moved || try.pace.moved, max(p.expiries, try.pace.expiries)
+		p.moves, p.expiries = max(p.moves, try.pace.moves), max(p.expiries, try.pace.expiries)
 	}
 	answer, r, failure := g.exchange(stream, g.requestOf(tries), p)
 	entries := entriesOf(answer)

@@ -95,6 +95,8 @@ func (c *Client) scan(ctx context.Context, request *pb.GetRequest) (*pb.GetRespo
 	var w routeOptions
 	return retryLoop(ctx, c, func(ctx context.Context) (*pb.GetResponse, *Error, bool) {
 		request.Timeout = durationpb.New(limit)
+		// One lost attempt may be a frozen node. Two suggest a large value.
+		w.pace.transfer = w.pace.moves+w.pace.expiries >= 2
 		answer, failure, again := invokeOnce(ctx, c, &w, limit+answerGrace, c.log.Get, request)
 		switch e := orZero(failure); {
 		case e.Code == codes.DeadlineExceeded && e.Reason != "":

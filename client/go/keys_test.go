@@ -194,7 +194,8 @@ func TestAGetWarnsOnceOfEachProducerThatHashesByAnOldCount(t *testing.T) {
 		log := judging(&seen{}, func(context.Context, *batchEntry) error { return nil })
 		log.get = func(*pb.GetRequest) (*pb.GetResponse, error) { return &pb.GetResponse{}, nil }
 		ctx := patience(t)
-		c := network{}.serve(t, "first:1", plainServer(log)).connect(t, grow, logTo(&logs, slog.LevelWarn))
+		nodes := network{}.serve(t, "first:1", plainServer(log))
+		c := nodes.connect(t, grow, logTo(&logs, slog.LevelWarn))
 		hashing := func() *Producer {
 			p := must(c.Producer(ctx, "t", nil))
 			must(p.Put(ctx, "k", nil))

@@ -26,8 +26,9 @@ import (
 
 const (
 	// The bytes that the key and the batch add to a command, roughly. Empty commands count too.
-	commandOverhead  = 100
-	uploadPieceBytes = 1 << 20
+	commandOverhead = 100
+	// A keepalive ping may wait behind a piece, which must therefore arrive within 15 seconds.
+	uploadPieceBytes = 512 << 10
 	// A new attempt writes the whole state again.
 	snapshotRetryPause = 10 * time.Second
 	// "QuorumM1" in ASCII.

@@ -23,10 +23,8 @@ const (
 type pace struct {
 	// Whether the next message may be large.
 	transfer bool
-	// Whether it has left a silent node.
-	moved bool
-	// The attempts that the client has ended because they were late.
-	expiries int
+	// The attempts that the client has ended: at a silent node, and because they were late.
+	moves, expiries int
 }
 
 // limit returns the longest wait for a message that normally gets the usual time.
@@ -38,13 +36,13 @@ func (p pace) limit(usual time.Duration) time.Duration {
 }
 
 // stays reports whether the attempt must not leave a silent node. Its own bytes may be what delays
-// the probes, and they would do that at every node.
-func (p pace) stays() bool { return p.transfer && p.moved }
+// the probes, and they would do that at every node. So may those of other calls.
+func (p pace) stays() bool { return p.moves >= 2 || p.transfer && p.moves == 1 }
 
 // note learns from a failed attempt.
 func (p *pace) note(r *route, failure *Error) {
 	if context.Cause(r.ctx) == errSilent {
-		p.moved = true
+		p.moves++
 	} else if failure.Code == codes.DeadlineExceeded && failure.Reason == "" {
 		p.expiries++
 	}

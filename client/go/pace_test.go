@@ -165,7 +165,8 @@ func TestTailManyCatchesUpOnASlowLink(t *testing.T) {
 
 func TestFollowCatchesUpOnASlowLink(t *testing.T) {
 	slowTest(t, 500, backlog*mebibyte, logWithBacklog(backlog), func(ctx context.Context, c *Client) {
-		must(0, Follow(ctx, c.log, "t", 0, 0, func(at int64, _ *pb.Record) bool { return at < backlog-1 }))
+		visit := func(at int64, _ *pb.Record) bool { return at < backlog-1 }
+		must(0, Follow(ctx, c.log, "t", 0, 0, visit))
 	})
 }
 
@@ -178,6 +179,19 @@ func TestLargeAppendsCommitOnASlowLink(t *testing.T) {
 		for range backlog {
 			must(producer.Append(ctx, Record{Value: make([]byte, mebibyte)}))
 		}
+	})
+}
+
+func TestAGetOfALargeValueNeedsThreeAttemptsAtMost(t *testing.T) {
+	log := func() *scriptedLog {
+		value := &pb.TextRecord_BinaryValue{BinaryValue: make([]byte, mebibyte)}
+		return &scriptedLog{get: func(*pb.GetRequest) (*pb.GetResponse, error) {
+			return &pb.GetResponse{Record: &pb.TextRecord{ValueKind: value}}, nil
+		}}
+	}
+	// The link may carry twice this.
+	slowTest(t, 500, 16*mebibyte/10, log, func(ctx context.Context, c *Client) {
+		must(c.Get(ctx, "t", "k", nil))
 	})
 }
 

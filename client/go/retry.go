@@ -112,6 +112,7 @@ func invokeWith[Request, Answer any](
 			// The request has this timeout too, and the node's own answer names the cause.
 			limit += answerGrace
 		}
+		w.pace.transfer = isLarge(request)
 		return invokeOnce(ctx, c, w, limit, call, request)
 	})
 }
@@ -121,7 +122,6 @@ func invokeOnce[Request, Answer any](
 	ctx context.Context, c *Client, w *routeOptions, limit time.Duration,
 	call func(context.Context, *Request, ...grpc.CallOption) (*Answer, error), request *Request,
 ) (_ *Answer, _ *Error, again bool) {
-	w.pace.transfer = isLarge(request)
 	// A short attempt during an election says nothing about the link.
 	hurried := limit == electionAttemptTimeout && !w.pace.transfer
 	if !hurried {

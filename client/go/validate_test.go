@@ -48,7 +48,8 @@ func TestConnectNamesEachBadOptionAndDialsNothing(t *testing.T) {
 		}
 		// A dialer could use these.
 		for _, nodes := range []string{"127.0.0.1:0", "127.0.0.1:-1,127.0.0.1:65536"} {
-			expectNamed(t, "list of nodes", errorIn(Connect(t.Context(), nodes, WithDirect(), WithToken(""))))
+			_, err := Connect(t.Context(), nodes, WithDirect(), WithToken(""))
+			expectNamed(t, "list of nodes", err)
 		}
 		failing := func() (string, error) { return "", errors.ErrUnsupported }
 		expectNamed(t, "an option is nil", with(WithDirect(), nil))
