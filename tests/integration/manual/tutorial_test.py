@@ -1,5 +1,4 @@
 """Tests what first_hour_test.py leaves out of docs/tutorial.md, and the controller of the README.
-The test has a network of its own, so Go's modules must be downloaded already.
 
 usage: tutorial_test.py QUORUMD QUORUMCTL
 """
@@ -7,6 +6,7 @@ usage: tutorial_test.py QUORUMD QUORUMCTL
 import os
 import re
 import shlex
+import subprocess
 import sys
 import tempfile
 import unittest
@@ -102,5 +102,9 @@ class TutorialTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
+    if "QUORUM_OPERATIONS" not in os.environ:
+        # Compiling gRPC may take longer than a block is given.
+        subprocess.run(["go", "build", "-C", "client/examples/go", "./lead", "./scheduler"],
+                       cwd=ROOT, check=True)
     operations_document.enter_namespaces()
     unittest.main(argv=sys.argv[:1] + sys.argv[3:])
