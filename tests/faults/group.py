@@ -198,6 +198,12 @@ class Group:
                         log.append(Entry(offset, record.key, record.value))
         return log
 
+    def log_start(self, partition: int) -> int:
+        """The end of the snapshot, if there is one."""
+        topics = [{"topic": self.topic, "partitions": [partition]}]
+        answer = self.ask("Log", "ListOffsets", topics=topics)
+        return max((one.earliest_offset for one in answer.topics[0].partitions), default=0)
+
     def counts(self, partition: int) -> list[tuple[int, int, int]]:
         """The offset, the number and the token of each count."""
         counts = (entry for entry in self.log(partition) if entry.key == b"n")

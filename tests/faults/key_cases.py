@@ -144,3 +144,29 @@ def linearizable_keys(scene: Scene) -> None:
     calls = sorted((call for caller in callers for call in caller.calls), key=lambda c: c.began)
     scene.assertIn("conflict", {call.outcome for call in calls})
     _check(calls, cluster.folder)
+
+
+@case(together=True)
+def certain_updates(scene: Scene) -> None:
+    """The leader dies while a compare-and-set is on its way. The next leader knows its outcome."""
+    cluster = scene.cluster()
+    group = scene.group(1, {"cleanup.policy": "compact"}, cluster)
+    drivers = [group.start("keys", language) for language in scene.programs]
+    with ThreadPoolExecutor(len(drivers)) as pool:
+        for frozen in (True, False, True):
+            for driver in drivers:
+                scene.assertEqual(driver.ask(f"put {driver.name} old"), "done ok\n")
+                scene.assertEqual(driver.ask(f"get {driver.name}"), "done ok old\n")
+            leader = group.leader(0)
+            if frozen:
+                cluster.freeze(leader)
+            answers = pool.map(lambda driver: driver.ask("cas new"), drivers)
+            # A frozen leader leaves each attempt in doubt. Otherwise the attempt may commit.
+            time.sleep(0.5 if frozen else 0.002)
+            cluster.kill(leader)
+            cluster.silent.discard(leader)
+            for driver, answer in zip(drivers, list(answers), strict=True):
+                values = {"done ok\n": "new", "done conflict\n": "old"}
+                scene.assertIn(answer, values, driver.title)
+                scene.assertEqual(driver.ask(f"get {driver.name}"), f"done ok {values[answer]}\n")
+            cluster.start()

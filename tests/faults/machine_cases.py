@@ -35,20 +35,15 @@ def _check(group: Group, *machines: Driver) -> None:
     assert views.pop()[0] <= most, "wrong state: a refused command was applied"
 
 
-def _snapshot_end(group: Group) -> int:
-    answer = group.ask("Log", "ListOffsets", topics=[{"topic": group.topic}])
-    return max((one.earliest_offset for one in answer.topics[0].partitions), default=0)
-
-
 @case(["go"])
 def machine_failovers(scene: Scene) -> None:
     def progress() -> None:
-        start = _snapshot_end(group)
+        start = group.log_start(0)
         for machine in writers:
             done = _done(machine)
             group.wait(f"{machine.title} proposes", lambda: _done(machine) > done)
             _view(group, machine)
-        group.wait("a snapshot is adopted", lambda: _snapshot_end(group) > start)
+        group.wait("a snapshot is adopted", lambda: group.log_start(0) > start)
 
     cluster = scene.cluster(relayed=True)
     group = scene.group(1, POLICY, cluster)
@@ -105,12 +100,12 @@ def machine_log_stays_bounded(scene: Scene) -> None:
     cluster.kill(group.leader(0))
     for machine in machines:
         machine.tell("return")
-    group.wait("a snapshot is adopted", lambda: _snapshot_end(group))
+    group.wait("a snapshot is adopted", lambda: group.log_start(0))
     cluster.start()
     machines.append(group.start("machine", "new", *options))
     for bursts in range(2, 5):
         burst()
-        group.wait("snapshots keep up", lambda: _snapshot_end(group) > (bursts - 1.5) * commands)
+        group.wait("snapshots keep up", lambda: group.log_start(0) > (bursts - 1.5) * commands)
     group.wait("the log is trimmed", is_short)
     _check(group, *machines)
 
@@ -125,10 +120,10 @@ def machine_restored_topic(scene: Scene) -> None:
     for name, commands in (("a", 5), ("b", 60), ("c", 1)):
         machine = group.start("machine", name, "state=5000", f"burst={commands}")
         scene.assertIn(view, (None, _view(group, machine)), "wrong state")
-        start = _snapshot_end(group)
+        start = group.log_start(0)
         machine.tell("burst")
         group.wait("the burst ends", lambda: machine.said("burst"))
-        group.wait("a snapshot is adopted", lambda: name != "b" or _snapshot_end(group) > start)
+        group.wait("a snapshot is adopted", lambda: name != "b" or group.log_start(0) > start)
         view = _view(group, machine)
         cluster.ctl(f"backup {group.topic} --to={cluster.folder}/{name}")
         cluster.ctl(f"restore {group.topic} --from={cluster.folder}/{name} --replace")

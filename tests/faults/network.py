@@ -17,6 +17,7 @@ from drivers import SECONDS
 from local_cluster import CLUSTER_ID, LocalCluster, free_port, wait_until
 
 _SETTINGS_BYTES_MAX = 100
+_SLOW_PIECE_BYTES = 4096
 DEFAULT_NODES = ("--election-timeout-ms=1000", "--fetch-timeout-ms=2000",
                  "--request-timeout-ms=2000")
 # Three times the defaults. On a starved machine, shorter timeouts let each election end the one
@@ -176,13 +177,71 @@ class RelayedCluster(Cluster):
                 back.join()
 
 
-def _carry(source: socket.socket, sink: socket.socket, passes: Callable[[int], None]) -> None:
+class _Wire:
+    """One direction of a slow link."""
+
+    def __init__(self, kbit: int) -> None:
+        self.bytes = 0
+        self._byte_seconds = 8 / (1000 * kbit)
+        self._free_at = 0.0
+        self._lock = threading.Lock()
+
+    def passes(self, size: int) -> None:
+        with self._lock:
+            self.bytes += size
+            # A thread that wakes late makes up for it, so that a busy machine keeps the rate.
+            began = max(self._free_at, time.monotonic() - 0.2)
+            self._free_at = due = began + size * self._byte_seconds
+        time.sleep(max(0, due - time.monotonic()))
+
+
+class SlowLink:
+    """A TCP relay to each node. All their connections share one rate in each direction."""
+
+    def __init__(self, cluster: Cluster, kbit: int) -> None:
+        self.up, self.down = _Wire(kbit), _Wire(kbit)
+        self._listeners = [self._socket() for _ in cluster.addresses]
+        for listener, address in zip(self._listeners, cluster.addresses.values(), strict=True):
+            listener.bind(("127.0.0.1", 0))
+            listener.listen()
+            _start(self._accept, listener, int(address.split(":")[1]))
+        self.bootstrap = ",".join(f"127.0.0.1:{one.getsockname()[1]}" for one in self._listeners)
+
+    @staticmethod
+    def _socket() -> socket.socket:
+        """With the segments of loopback, the sender's kernel would queue megabytes."""
+        one = socket.socket()
+        one.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1460)
+        one.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16 << 10)
+        return one
+
+    def _accept(self, listener: socket.socket, port: int) -> None:
+        with contextlib.suppress(OSError):
+            while True:
+                _start(self._serve, listener.accept()[0], port)
+
+    def _serve(self, near: socket.socket, port: int) -> None:
+        with contextlib.suppress(OSError), near, self._socket() as far:
+            far.connect(("127.0.0.1", port))
+            back = _start(_carry, far, near, self.down.passes, _SLOW_PIECE_BYTES)
+            _carry(near, far, self.up.passes, _SLOW_PIECE_BYTES)
+            back.join()
+
+    def close(self) -> None:
+        for listener in self._listeners:
+            listener.shutdown(socket.SHUT_RDWR)
+            listener.close()
+
+
+def _carry(
+    source: socket.socket, sink: socket.socket, passes: Callable[[int], None], piece: int = 1 << 18
+) -> None:
     with contextlib.suppress(OSError):
         sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         # The settings of HTTP/2 always pass. A node gives up a connection if they are late, and
         # the search for its caller takes time.
         sink.sendall(source.recv(_SETTINGS_BYTES_MAX))
-        while data := source.recv(1 << 18):
+        while data := source.recv(piece):
             passes(len(data))
             sink.sendall(data)
     passes(0)

@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 
 from group import PATIENT, Group
 from local_cluster import CLUSTER_ID
-from network import PATIENT_NODES, Cluster, Haproxy, RelayedCluster
+from network import PATIENT_NODES, Cluster, Haproxy, RelayedCluster, SlowLink
 
 LANGUAGES = ("cpp", "go", "java", "python")
 
@@ -79,6 +79,9 @@ class Scene(unittest.TestCase):
 
     def haproxy(self, cluster: Cluster, **settings) -> Haproxy:
         return self._owned.enter_context(contextlib.closing(Haproxy(cluster, **settings)))
+
+    def slow_link(self, cluster: Cluster, kbit: int) -> SlowLink:
+        return self._owned.enter_context(contextlib.closing(SlowLink(cluster, kbit)))
 
     def group(
         self,

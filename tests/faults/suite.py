@@ -21,6 +21,7 @@ import machine_cases  # noqa: E402, F401
 import member_cases  # noqa: E402, F401
 import node_cases  # noqa: E402, F401
 import reader_cases  # noqa: E402, F401
+import slow_cases  # noqa: E402, F401
 import storm  # noqa: E402
 from network import Cluster  # noqa: E402
 from scene import CASES, LANGUAGES, Scene  # noqa: E402
