@@ -26,6 +26,9 @@ PASSING = {
 }
 # A Tail asks for a message every second, and leaves a node that sends none for so long.
 SILENCE_SECONDS = 3
+# The link may be slow instead. So once the next stream has answered, each message gets this long,
+# until the Tail has caught up.
+TRANSFER_SECONDS = 120
 # The timeout that retry has chosen for the present attempt.
 _attempt_seconds = contextvars.ContextVar[float | None]("attempt_seconds", default=None)
 
@@ -102,14 +105,15 @@ class Nodes:
         sent.CopyFrom(request)
         sent.progress_interval.FromSeconds(1)
         stream = self._stubs[node].Tail(sent, **options)
+        seconds = patience
         try:
-            while message := _receive(stream, patience):
+            while message := _receive(stream, seconds):
                 if message.progress.caught_up:
                     patience = SILENCE_SECONDS
+                seconds = patience if patience == SILENCE_SECONDS else TRANSFER_SECONDS
                 yield message
         except grpc.RpcError as error:
             if isinstance(error, SilentNodeError):
-                # On a slow link, one large message may need longer.
                 self._patience[place] = 2 * patience
             if error.code() in PASSING:
                 self._leave(node)
@@ -161,6 +165,9 @@ def connect(nodes: str) -> Nodes:
         ("grpc.keepalive_timeout_ms", 5_000),
         # Without this option, current versions of gRPC wait a minute for the answer to a ping.
         ("grpc.http2.ping_timeout_ms", 5_000),
+        # gRPC would also ping to measure the bandwidth. On a slow link, the answer waits behind
+        # the records, and that timeout would end the connection.
+        ("grpc.http2.bdp_probe", 0),
         # By default, gRPC tries an address that was dead for long only every two minutes.
         ("grpc.max_reconnect_backoff_ms", 1_000),
         ("grpc.dns_min_time_between_resolutions_ms", 1_000),

@@ -13,7 +13,8 @@ import case_report
 import generated_stubs
 import scripted_log
 from controller_scenario import ControllerScenario
-from local_cluster import LocalCluster
+from local_cluster import WAIT_SECONDS, LocalCluster
+from tcp_proxy import Proxy
 
 QUORUMD = sys.argv[1]
 EXAMPLES = os.path.join(generated_stubs.ROOT, "client", "examples", "python")
@@ -44,6 +45,22 @@ class ControllerTest(unittest.TestCase):
 
     def test_a_message_that_is_too_large_is_an_error(self):
         scripted_log.check_exhausted(self, CONTROLLER)
+
+    def test_follow_finishes_on_a_slow_link(self):
+        """The record takes 8 s, and the answer to a ping would wait behind it."""
+        from quorum.v1 import log_pb2
+
+        def tail(_request, _context):
+            yield log_pb2.TailResponse(progress={"next_offset": 0, "high_watermark": 1})
+            batch = {"records": [{"value": bytes(1_000_000)}]}
+            yield log_pb2.TailResponse(records={"batches": [batch], "next_offset": 1})
+
+        code = "import sys, quorum_log as q; next(q.follow(q.connect(sys.argv[1]), 't', 0))"
+        with scripted_log.serve(Tail=tail) as node:
+            link = Proxy(lambda _: node)
+            link.bytes_per_second = 1e6 / 8
+            subprocess.run([*CONTROLLER[:-1], "-c", code, link.address], cwd=EXAMPLES, check=True,
+                           timeout=4 * WAIT_SECONDS)
 
 
 if __name__ == "__main__":
