@@ -61,6 +61,10 @@ class InstallTest(unittest.TestCase):
             self.assertIn(README, (info / "METADATA").read_text())
         shutil.rmtree(clone)
 
+        # The README and the tutorial have made these topics.
+        with quorum_client.connect(node.address, timeout=WAIT) as client:
+            client.create_topic("orders", 3, config={"cleanup.policy": "compact"})
+            client.create_topic("jobs", 6)
         plain, with_asyncio, counter, test, controller, election = PROGRAMS
         for program, wanted in [(plain, "b'order-7' b'paid'\nb'paid'\n"),
                                 (with_asyncio, "b'running'\n"),
@@ -69,7 +73,7 @@ class InstallTest(unittest.TestCase):
             (self.folder / "app.py").write_text(program.replace("127.0.0.1:7101", node.address))
             self.assertEqual(run("venv/bin/python app.py 2>&1", self.folder), wanted)
         for program, wanted in [(controller, "owner 1 of"), (controller, "owner 2 of"),
-                                (election, "in charge")]:
+                                (election, "in charge, with fencing token (")]:
             self.check_member(program.replace("127.0.0.1:7101", node.address), wanted)
         (self.folder / "test_app.py").write_text(test)
         temporary = self.folder / "tmp"
