@@ -29,6 +29,7 @@ QUORUMD = os.path.abspath(sys.argv[1])
 ROOT = pathlib.Path(generated_stubs.ROOT)
 PAGE = (ROOT / "docs/clients/java.md").read_text()
 PROTOBUF_4 = "4.36.2"
+PEM_FILES = ("ca.crt", "tls.crt", "tls.key")
 POM = """<project>
   <modelVersion>4.0.0</modelVersion>
   <groupId>example</groupId><artifactId>example</artifactId><version>1</version>
@@ -83,8 +84,7 @@ class Case(unittest.TestCase):
 
 class BuildTest(Case):
     def test_format_linters_and_unit_tests(self):
-        run(f"mvn --batch-mode -ntp -Plint -Doutput={self.folder} test", ROOT / "client/java",
-            QUORUMD=QUORUMD)
+        run("tools/install/java_client.sh --check", QUORUMD=QUORUMD)
 
     def test_version_is_that_of_the_other_libraries(self):
         version = (ROOT / "client/python/quorum_client/_version.py").read_text().split('"')[1]
@@ -102,7 +102,7 @@ class PageTest(Case):
         cluster.start()
         self.project = self.folder / "project"
         (self.project / "src/main/java").mkdir(parents=True)
-        for name in ("Controller", "Orders", "Visits"):
+        for name in ("Cleanup", "Controller", "Orders", "Visits"):
             source = block("java", f"class {name}").replace("127.0.0.1:7101", cluster.addresses[1])
             (self.project / f"src/main/java/{name}.java").write_text(source)
         local = self.local_repository_without_quorum()
@@ -134,6 +134,10 @@ class PageTest(Case):
         controller.wait()
         self.assertCountEqual(controller.lines, [f"owner {owner} of partition {p}" for p in "01"])
         self.assertNotIn("Exception", controller.errors())
+        if owner == 1:
+            job = self.start("env", f"--chdir={self.project}", "bash", "-c",
+                             java.replace("Controller", "Cleanup"))
+            self.wait(job, "it repeats", lambda: job.lines[:2] == ["cleaning"] * 2)
 
     def test_package_with_protobuf_3_and_4(self):
         run(command("pack-java"), clone=str(ROOT), **self.environment)
@@ -217,6 +221,36 @@ class RotationTest(Case):
         for member in members:
             member.leave()
             self.assertEqual(len(member.said("own")), 1, member.report())
+
+    def test_files_that_openssl_reads(self):
+        ca, certificate, key = ((self.tls / name).read_bytes() for name in PEM_FILES)
+        marked = b"\xef\xbb\xbf"
+        layouts = {
+            "windows": [marked + pem.replace(b"\n", b"\r\n") for pem in (ca, certificate, key)],
+            "together": [b"# CA\n" + ca + b"the end", key + b"\nsubject=shop\n" + certificate,
+                         certificate + key],
+            "labels": [self.trusted("-addtrust", "serverAuth", "-addreject", "clientAuth"),
+                       certificate.replace(b" CERTIFICATE", b" X509 CERTIFICATE"), key],
+        }
+        for topic, contents in layouts.items():
+            (self.folder / topic).mkdir()
+            for name, content in zip(PEM_FILES, contents):
+                (self.folder / topic / name).write_bytes(content)
+            member = self.member(topic, self.folder / topic)
+            self.progress([member])
+            member.leave()
+
+    def test_authority_that_openssl_does_not_trust_is_named(self):
+        ca = (self.tls / "ca.crt").read_bytes()
+        for content in (self.trusted("-addreject", "serverAuth"), b"# " + ca, ca + ca[:200],
+                        self.trusted("-addtrust", "emailProtection")):
+            (self.trust / "ca.crt").write_bytes(content)
+            member = self.start(*self.java, self.cluster.addresses[1], "a", self.trust)
+            member.wait()
+            self.assertRegex(member.errors(), "IllegalArgumentException: tlsDir .*: ca.crt")
+
+    def trusted(self, *settings):
+        return openssl("x509", "-in", str(self.tls / "ca.crt"), "-trustout", *settings)
 
     def test_unusable_key_is_named(self):
         for key in (b"", openssl("ecparam", "-name", "prime256v1", "-genkey")):
