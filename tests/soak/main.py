@@ -1,6 +1,7 @@
 """Ages a cluster of three nodes on small disks, under the load of a controller. Fails if a write is
 lost, a disk fills, a node exceeds the memory of the chart's small profile, or a figure does not
-level off. Writes the logs, samples.json and the plot soak.svg into the output folder."""
+level off. Then runs phases that leave dead data, after each of which the disks must shrink. Writes
+the logs, samples.json and the plot soak.svg into the output folder."""
 
 import argparse
 import os
@@ -12,6 +13,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 import large_store
+import phases
 import small_disks
 import soak
 
@@ -39,11 +41,17 @@ def parse_options() -> argparse.Namespace:
     add("--programs", type=Path, required=True, metavar="DIR",
         help="has quorumd and quorumctl; by default, ./dev builds them from this tree")
     add("--output", type=Path, metavar="DIR", help="a new folder; by default a temporary one")
-    add("--duration", type=amount(SECONDS, "2m"), default="1h",
-        help="default: 1h. The figures need ten minutes to settle, so a run under 40m may fail")
+    choose = parser.add_mutually_exclusive_group().add_argument
+    choose("--duration", type=amount(SECONDS, "2m"), default="1h",
+           help="of the aging; default: 1h. The figures need ten minutes to settle, so a run under "
+                "40m may fail")
+    choose("--writes", type=amount({"": 1}, "15000"), metavar="N",
+           help="end the aging after N writes, of which it makes about 110 a second. Times and CPU "
+                "load are then only reported, so that no verdict depends on the clock")
+    choose("--phases-only", action="store_true", help="skip the aging")
     add("--partitions", type=amount({"": 1}, "2"), default="1000", help="default: 1000")
     add("--disk", type=amount(BYTES, "768MiB"), default="1GiB", metavar="SIZE",
-        help="of each node, in memory; default: 1GiB")
+        help="of each node in the aging, in memory; default: 1GiB")
     add("--flag", action="append", default=[], metavar="--NAME=VALUE",
         help="a further flag of the nodes, as in --flag=--fetch-timeout-ms=4000; may be repeated")
     add("--large-store", type=amount(BYTES, "100MB"), metavar="SIZE",
@@ -59,6 +67,14 @@ def parse_options() -> argparse.Namespace:
     if options.large_store and os.geteuid() != 0:
         parser.error("--large-store needs root, to mount its disks")
     return options
+
+
+def age_and_shrink(options: argparse.Namespace, programs: Path, output: Path) -> bool:
+    length = soak.Length(options.writes or options.duration, in_writes=bool(options.writes))
+    passed = options.phases_only or soak.run(programs, output, length, options.partitions,
+                                             options.disk, options.flag)
+    phases.run(programs, output / "phases", options.flag)
+    return passed
 
 
 def main() -> int:
@@ -77,8 +93,7 @@ def main() -> int:
         if options.large_store:
             passed = large_store.run(programs, output, options.large_store, options.flag)
         else:
-            passed = soak.run(programs, output, options.duration, options.partitions, options.disk,
-                              options.flag)
+            passed = age_and_shrink(options, programs, output)
     except AssertionError as error:
         print(f"FAIL  {error}")
         passed = False

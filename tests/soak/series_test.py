@@ -3,12 +3,12 @@
 import random
 import unittest
 
-from series import DISK, JUDGED, OTHERS, P99, RESTART, RSS, judge
+from series import CPU, DISK, JUDGED, OTHERS, P99, RESTART, RSS, judge, promised_bytes
 
 HOUR = 3600
 
 
-def verdicts(series, shape, others=0.0, step=5):
+def verdicts(series, shape, others=0.0, step=5, by_clock=True):
     """All other series are flat. Returns the verdicts that are not `ok`."""
     def points(of, step=5):
         return [(time, of(time)) for time in range(step, HOUR + 1, step)]
@@ -16,7 +16,8 @@ def verdicts(series, shape, others=0.0, step=5):
     samples = {one.name: {"node 1": points(lambda _: 100)} for one in JUDGED}
     samples[series.name]["node 2"] = points(shape, step)
     samples[OTHERS] = {"machine": points(lambda _: others)}
-    return [verdict for verdict in judge(samples, HOUR) if not verdict.text.startswith("ok")]
+    return [verdict for verdict in judge(samples, HOUR, by_clock)
+            if not verdict.text.startswith("ok")]
 
 
 class VerdictTest(unittest.TestCase):
@@ -55,6 +56,16 @@ class VerdictTest(unittest.TestCase):
         (verdict,) = verdicts(P99, lambda time: time, others=0.9)
         self.assertEqual((verdict.failed, verdict.text[:4]), (False, "skip"))
         self.assertTrue(self.fails(RSS, lambda time: time, others=0.9))
+
+    def test_a_run_that_counts_writes_judges_nothing_by_the_clock(self):
+        for series in JUDGED:
+            for step in (5, 1000):
+                with self.subTest(series.name, step=step):
+                    self.assertEqual(self.fails(series, lambda at: at, step=step, by_clock=False),
+                                     series not in (CPU, P99, RESTART))
+
+    def test_the_promised_size_is_that_of_the_example_in_sizing(self):
+        self.assertEqual(promised_bytes(1000 << 20, 1000, 1 << 20), 3 * 1000 * 5.5 * 2**20)
 
     def test_missing_samples_fail(self):
         self.assertTrue(self.fails(RESTART, lambda time: 1, step=1000))

@@ -5,6 +5,7 @@ fails if a node's peak RSS exceeds the limit. Node 1 is never killed, so that a 
 """
 
 import contextlib
+import dataclasses
 import json
 import os
 import statistics
@@ -27,6 +28,15 @@ KILLS, BACKUPS = 24, 8
 HOLDERS = ("log", "garbage", "images", "tables", "wal", "reserve")
 
 
+@dataclasses.dataclass(frozen=True)
+class Length:
+    """The seconds of a run, or its acknowledged writes. Kills, backups and the quarters of the
+    verdicts follow the same measure."""
+
+    end: int
+    in_writes: bool
+
+
 def _machine_cpu_seconds() -> float:
     ticks = Path("/proc/stat").read_text().split()[1:9]
     user, nice, system, _, _, irq, soft, steal = map(int, ticks)
@@ -34,27 +44,34 @@ def _machine_cpu_seconds() -> float:
 
 
 class Soak:
-    def __init__(self, cluster: MeteredCluster, load: subprocess.Popen[str], seconds: int) -> None:
-        self._cluster, self._load, self._seconds = cluster, load, seconds
+    def __init__(self, cluster: MeteredCluster, load: subprocess.Popen[str],
+                 length: Length) -> None:
+        self._cluster, self._load, self._length = cluster, load, length
         self.samples: series.Samples = {}
-        self._began = self._sampled = time.monotonic()
+        self._began = self._sampled = self._written = time.monotonic()
         self._cpu = {node: cluster.cpu_seconds(node) for node in NODES}
         self._machine_cpu = _machine_cpu_seconds()
-        self._figures: dict[str, float] = {}
+        self._figures: dict[str, float] = {"writes": 0}
         self._peak_rss = 0
+        self._seconds = 0.0
         self._holders: list[tuple[float, dict[str, float]]] = []
 
     def _now(self) -> float:
         return time.monotonic() - self._began
 
+    def _position(self) -> float:
+        return self._figures["writes"] if self._length.in_writes else self._now()
+
     def _note(self, name: str, source: str, value: float) -> None:
         points = self.samples.setdefault(name, {}).setdefault(source, [])
-        points.append((round(self._now(), 1), round(value, 3)))
+        points.append((round(self._position(), 1), round(value, 3)))
 
     def _read_load(self) -> None:
         line = self._load.stdout.readline()
         assert line, "the load has failed"
-        self._figures = json.loads(line)
+        before, self._figures = self._figures, json.loads(line)
+        if self._figures["writes"] > before["writes"]:
+            self._written = time.monotonic()
 
     def _check_memory(self, node: int) -> None:
         self._cluster.check_runs(node)
@@ -62,6 +79,10 @@ class Soak:
         assert self._peak_rss <= MEMORY_LIMIT, f"node {node} took {self._peak_rss // MIB} MiB"
 
     def _sample(self) -> None:
+        with contextlib.suppress(BrokenPipeError):
+            os.write(self._load.stdin.fileno(), b"\n")
+        self._read_load()
+        assert time.monotonic() < self._written + self._cluster.wait_seconds, "writes have stopped"
         cluster, now, machine_cpu = self._cluster, time.monotonic(), _machine_cpu_seconds()
         elapsed, others = now - self._sampled, machine_cpu - self._machine_cpu
         self._sampled, self._machine_cpu = now, machine_cpu
@@ -76,10 +97,7 @@ class Soak:
             self._note(series.DESCRIPTORS.name, source, cluster.descriptors(node))
             self._note(series.CPU.name, source, cpu / elapsed)
         self._note(series.OTHERS, "machine", max(0, others) / elapsed / os.cpu_count())
-        self._holders.append((self._now(), cluster.metrics(1)))
-        with contextlib.suppress(BrokenPipeError):
-            os.write(self._load.stdin.fileno(), b"\n")
-        self._read_load()
+        self._holders.append((self._position(), cluster.metrics(1)))
         if "p99_ms" in self._figures:
             self._note(series.P99.name, "clients", self._figures["p99_ms"])
 
@@ -98,15 +116,16 @@ class Soak:
               f"{seconds:.1f} s")
 
     def age(self) -> None:
-        kills = 0
+        kills, end = 0, self._length.end
         with contextlib.closing(Backups(self._cluster)) as backups:
-            while self._now() < self._seconds:
+            while self._position() < end:
                 time.sleep(SAMPLE_SECONDS)
                 self._sample()
-                backups.step(due=self._now() > (backups.count + 0.5) * self._seconds / BACKUPS)
-                if self._now() > (kills + 0.5) * self._seconds / KILLS:
+                backups.step(due=self._position() > (backups.count + 0.5) * end / BACKUPS)
+                if self._position() > (kills + 0.5) * end / KILLS:
                     self._restart(2 + kills % 2)
                     kills += 1
+        self._seconds = self._now()
         assert backups.count > 0, "no backup has succeeded"
         print(f"ok    {kills} kills, {backups.count} backups, and no STORAGE_FULL")
 
@@ -118,12 +137,12 @@ class Soak:
     def print_sizing(self) -> None:
         def late(name: str) -> list[float]:
             return [value for points in self.samples[name].values()
-                    for value in quarter(points, self._seconds, 4)] or [0]
+                    for value in quarter(points, self._length.end, 4)] or [0]
 
         def spread(name: str) -> str:
             return f"{name}: median {statistics.median(late(name)):.4g}, most {max(late(name)):.4g}"
 
-        metrics = [page for when, page in self._holders if when > self._seconds * 3 / 4]
+        metrics = [page for when, page in self._holders if when > self._length.end * 3 / 4]
         stored = {holder: statistics.median(page[f'quorum_stored_bytes{{holder="{holder}"}}']
                                             for page in metrics) for holder in HOLDERS}
         print(f"load: {self._figures['writes'] / self._seconds:.0f} writes/s, "
@@ -148,7 +167,7 @@ class Soak:
             self._check_memory(node)
 
 
-def run(programs: Path, output: Path, seconds: int, partitions: int, disk: int,
+def run(programs: Path, output: Path, length: Length, partitions: int, disk: int,
         flags: list[str]) -> bool:
     load_program = output / "load"
     subprocess.run(["go", "build", "-buildvcs=false", "-o", load_program], check=True,
@@ -167,7 +186,7 @@ def run(programs: Path, output: Path, seconds: int, partitions: int, disk: int,
             stdout=subprocess.PIPE, stderr=stack.enter_context(load_log.open("w"))))
         stack.callback(load.kill)
         load.stdout.readline()
-        soak = Soak(cluster, load, seconds)
+        soak = Soak(cluster, load, length)
         try:
             soak.age()
             soak.check_writes()
@@ -176,8 +195,8 @@ def run(programs: Path, output: Path, seconds: int, partitions: int, disk: int,
             raise
         finally:
             (output / "samples.json").write_text(json.dumps(soak.samples))
-            (output / "soak.svg").write_text(plot.draw(soak.samples))
-        verdicts = list(series.judge(soak.samples, seconds))
+            (output / "soak.svg").write_text(plot.draw(soak.samples, length.in_writes))
+        verdicts = list(series.judge(soak.samples, length.end, by_clock=not length.in_writes))
         print(*(verdict.text for verdict in verdicts), sep="\n")
         soak.print_sizing()
         soak.replace_disk()

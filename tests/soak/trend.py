@@ -10,7 +10,7 @@ import dataclasses
 import statistics
 from collections.abc import Sequence
 
-# Seconds since the start, and a value.
+# The seconds or the writes since the start, and a value.
 Point = tuple[float, float]
 _POINTS_MIN = 2
 
