@@ -118,6 +118,19 @@ class BaseSurvey {
   Sha256 below_;
 };
 
+// Returns how many of the files stay as they are. The others are merged into one. A file stays if
+// it is larger than all newer ones together. So their number grows with the logarithm of the
+// partition's size, and so does the number of times that a record is copied.
+size_t CountUnmerged(const std::vector<PartFile>& files) {
+  constexpr uint64_t kUnmergedBytesMin = 64 << 10;
+  uint64_t newer = JoinFiles(files).size;
+  for (size_t count = 0; count < files.size(); ++count) {
+    newer -= files[count].part.bytes;
+    if (files[count].part.bytes < std::max(newer, kUnmergedBytesMin)) return count;
+  }
+  return files.size();
+}
+
 // Takes one partition from the base.
 class PartitionReuse {
  public:
@@ -189,23 +202,26 @@ class PartitionReuse {
   std::optional<Error> TakeFiles(const std::vector<PartFile>& files,
                                  const std::vector<BaseSurvey::Range>& ranges, Offset from,
                                  const CopyState& position) {
-    std::vector<size_t> needed;
+    std::vector<PartFile> needed;
+    bool first_is_cut = false;
     for (size_t file = 0; file < files.size(); ++file) {
       const bool deleted = from > Offset(0) && ranges[file].last < from;
-      if (files[file].part.bytes > 0 && !deleted) needed.push_back(file);
+      if (files[file].part.bytes == 0 || deleted) continue;
+      if (needed.empty()) first_is_cut = from > Offset(0) && ranges[file].first < from;
+      needed.push_back(files[file]);
     }
-    if (needed.size() > kEarlierPartsMax) {
-      return Decline(absl::StrCat("the base has more than ", kEarlierPartsMax, " files for it"));
-    }
+    const size_t unmerged = CountUnmerged(needed);
     std::vector<BackupPart> earlier;
-    for (const size_t file : needed) {
+    for (auto next = needed.begin(); next != needed.end();) {
+      const std::vector<PartFile> sources(next, earlier.size() < unmerged ? next + 1 : needed.end());
+      next += static_cast<std::ptrdiff_t>(sources.size());
       const std::string path = EarlierPath(folder_, topic_, index_, earlier.size());
       // An interrupted run may have left a link here, and a write to that would change the base.
       if (auto error = RemoveFile(path)) return error;
-      const bool whole = from == Offset(0) || ranges[file].first >= from;
-      const Result<BackupPart> part = whole && LinkPrivateFile(files[file].path, path)
-                                          ? Result<BackupPart>(files[file].part)
-                                          : CopyPart(files[file], from, path);
+      const bool whole = sources.size() == 1 && !(earlier.empty() && first_is_cut);
+      const Result<BackupPart> part = whole && LinkPrivateFile(sources[0].path, path)
+                                          ? Result<BackupPart>(sources[0].part)
+                                          : CopyParts(sources, from, path);
       if (!part.ok()) return part.error();
       earlier.push_back(part.value());
     }
@@ -214,7 +230,7 @@ class PartitionReuse {
     return std::nullopt;
   }
 
-  Result<BackupPart> CopyPart(const PartFile& source, Offset from, const std::string& path) const {
+  Result<BackupPart> CopyParts(const std::vector<PartFile>& sources, Offset from, const std::string& path) const {
     PartWriter writer(path);
     const auto copy = [&](size_t /*file*/, const ImageEntry& entry) {
       if (entry.application) writer.AddApplication(entry.bytes);
@@ -222,7 +238,7 @@ class PartitionReuse {
         if (record.offset >= from) writer.Add(record);
       }
     };
-    const Result<Digest> scanned = ScanFiles({source}, kOffsetLimit, session_, copy);
+    const Result<Digest> scanned = ScanFiles(sources, kOffsetLimit, session_, copy);
     if (!scanned.ok()) return scanned.error();
     return writer.Finish();
   }

@@ -207,8 +207,9 @@ TEST_F(BackupBaseTest, GrownLog_IsReadFromTheLastSavedRecordOn) {
   ExpectNext("1a 2b 3c 4d 5e 6");
   log_.Append("f");
   ExpectNext("1a 2b 3c 4d 5e 6f 7");
-  EXPECT_TRUE(Shared("0/17-0.records", "3/17-0.part1"));
-  EXPECT_TRUE(Shared("1/17-0.records", "3/17-0.part2"));
+  EXPECT_TRUE(Shared("0/17-0.records", "1/17-0.part1"));
+  EXPECT_TRUE(Shared("2/17-0.part1", "3/17-0.part1"));
+  EXPECT_FALSE(std::filesystem::exists(root_ + "3/17-0.part2")) << "small parts are merged";
   for (const char* base : {"0", "1", "2"}) std::filesystem::remove_all(root_ + base);
   EXPECT_EQ(Restored("3"), "1a 2b 3c 4d 5e 6f 7");
 }
