@@ -15,6 +15,7 @@
 #include "service/base/check.h"
 #include "tests/fuzz/parser.h"
 #include "tests/service/base/text/string_source.h"
+#include "service/base/backup/tar_writer.h"
 
 namespace quorum::fuzz {
 namespace {
@@ -38,7 +39,7 @@ std::string WithTarChecksums(std::string tar) {
 
 std::string Pack(const TarFiles& files) {
   std::ostringstream out;
-  client::quorumctl::TarWriter writer(out, 0);
+  TarWriter writer(out, 0);
   for (const auto& [name, bytes] : files) {
     writer.Begin(name, bytes.size());
     writer.Add(bytes);

@@ -20,6 +20,7 @@
 #include "client/quorumctl/backup/backup_tar.h"
 #include "client/quorumctl/cli/file.h"
 #include "service/base/system_clock.h"
+#include "service/base/backup/tar_writer.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -1,4 +1,4 @@
-// A backup as one tar stream: the files of its directory, with the manifest last.
+// Reads a backup from a tar stream (tar_writer.h).
 //
 // Thread: one at a time.
 
@@ -6,40 +6,13 @@
 
 #include <cstdint>
 #include <functional>
-#include <memory>
-#include <ostream>
 #include <string>
 
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
 #include "service/base/text/byte_source.h"
 
-struct archive;
-
 namespace quorum::client::quorumctl {
-
-using Archive = std::unique_ptr<archive, int (*)(archive*)>;
-
-// Writes the pax format, so a file may exceed 8 GiB.
-class TarWriter {
- public:
-  // `out` must outlive the writer. All files get the modification time `time_ms`.
-  TarWriter(std::ostream& out, int64_t time_ms);
-  // Without Finish, the stream gets no end marker, so ReadTar refuses it.
-  ~TarWriter();
-
-  // Begins a file. Add must then get exactly `size` bytes.
-  void Begin(const std::string& name, uint64_t size);
-  void Add(absl::string_view bytes);
-  // Returns false if any write has failed.
-  [[nodiscard]] bool Finish();
-
- private:
-  std::ostream& out_;
-  const int64_t time_ms_;
-  const Archive tar_;
-  bool ok_ = true;
-};
 
 // Receives the files of a stream. An error stops the reading.
 struct TarSink {

@@ -149,12 +149,35 @@ std::vector<Flag> FormatFlags(Flags* flags) {
   };
 }
 
+Flag PartitionFlag(DumpConfig* dump) {
+  Flag flag = ParsedFlag(
+      "partition", &dump->partition, ParsePartition,
+      "[stable] dump: the partition as TOPICID:INDEX; required for dump log. The metadata log "
+      "is 1:0. The last seven digits of a topic id are enough, so the first topic is 2.");
+  flag.set = [dump, set = flag.set](const std::string& text) {
+    const std::optional<PartitionId> before = dump->partition;
+    std::optional<std::string> normal = set(text);
+    dump->several_partitions |= before.has_value() && before != dump->partition;
+    return normal;
+  };
+  return flag;
+}
+
+Flag TopicsFlag(DumpConfig* dump) {
+  const auto add = [dump](const std::string& text) -> std::optional<std::string> {
+    if (!text.empty()) dump->topics.push_back(text);
+    return text;
+  };
+  return {"topic", "string",
+          "[stable] dump backup: the name or the id of a topic to save; may be repeated. Without "
+          "it, all topics are saved. With --partition instead, one partition is saved as a topic "
+          "of its own.",
+          "", add};
+}
+
 std::vector<Flag> OfflineFlags(Flags* flags) {
   return {
-      ParsedFlag(
-          "partition", &flags->dump.partition, ParsePartition,
-          "[stable] dump: the partition as TOPICID:INDEX; required for dump log. The metadata log "
-          "is 1:0. The last seven digits of a topic id are enough, so the first topic is 2."),
+      PartitionFlag(&flags->dump),
       NumberFlag("from_offset", &flags->dump.from, 0, int64_t{1} << 62,
                  "[stable] dump log: start with the batch that contains this offset."),
       NumberFlag("max_batches", &flags->dump.batches_max, 1, 1'000'000'000,
@@ -165,12 +188,10 @@ std::vector<Flag> OfflineFlags(Flags* flags) {
       BoolFlag("snapshot", &flags->dump.snapshot,
                "[stable] dump log: first print the records of the snapshot, which stands for the "
                "log below its start."),
-      TextFlag("topic", &flags->dump.topic,
-               "[stable] dump backup: the name or the id of the topic to save. With --partition "
-               "instead, one partition is saved as a topic of its own."),
+      TopicsFlag(&flags->dump),
       TextFlag("to", &flags->dump.to,
                "[stable] dump backup: a new directory, or that of a run on another node, which "
-               "then gets the newer copy of each partition."),
+               "then gets the newer copy of each partition. - is a tar stream on standard output."),
       BoolFlag("committed_only", &flags->dump.committed_only,
                "[stable] dump backup: leave out the records above the stored high watermark. "
                "Default: off, because they may be acknowledged."),
@@ -295,6 +316,10 @@ std::vector<Flag> SnapshotFlags(Flags* flags) {
       NumberFlag("scrub_rate", &serve.shard.snapshots.scrub_rate, 64 * kKiB, kTiB,
                  "[stable] The scrub's read limit in bytes per second, split among the node's "
                  "shards. 16 MiB are enough for 1.3 TiB a day."),
+      NumberFlag("compaction_rate", &serve.shard.snapshots.paced_fold_rate, 64 * kKiB, kTiB,
+                 "[advanced] The bytes per second of snapshots that this node's leaders compact "
+                 "because much of them may be deleted or overwritten; 16 times as many while a "
+                 "disk needs space. Compactions that segment.bytes triggers have no limit."),
       NumberFlag(
           "metadata_segment_bytes", &serve.controller.metadata_segment_bytes, kKiB, kGiB,
           "[advanced] The metadata log is compacted after it has grown by this many bytes. The "

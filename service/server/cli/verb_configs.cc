@@ -428,11 +428,10 @@ std::optional<FatalError> LoadDumpConfig(const Flags& flags, const std::string& 
   } else if (subject == "backup") {
     config->subject = DumpSubject::kBackup;
     if (config->to.empty()) return Missing("--to");
-    if (config->to == "-") return ConfigError(kBadFlag, "--to takes a directory, not a stream.");
-    const std::string fault = text::FindPathFault(config->to);
+    const std::string fault = config->to == "-" ? "" : text::FindPathFault(config->to);
     if (!fault.empty()) return ConfigError(kBadFlag, "--to: " + fault + ".");
-    if (config->topic.empty() != config->partition.has_value()) {
-      return ConfigError(kBadFlag, "dump backup needs either --topic or --partition.");
+    if (config->several_partitions || (!config->topics.empty() && config->partition.has_value())) {
+      return ConfigError(kBadFlag, "dump backup takes either topics or a single --partition.");
     }
   } else {
     return ConfigError(kUsage, absl::StrCat("dump takes node, quorum-state, log or backup, not \"",

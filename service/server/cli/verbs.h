@@ -55,7 +55,7 @@ std::optional<FatalError> RunFounder(const FormatConfig& format, const FounderCo
 
 // Prints the content of a directory, line by line. No server may be using the directory.
 std::optional<FatalError> RunDump(const DumpConfig& config);
-// The same for DumpSubject::kBackup, which writes a backup of a topic.
+// The same for DumpSubject::kBackup, which writes a backup of topics.
 std::optional<FatalError> RunRescue(const DumpConfig& config);
 
 // Checks all data in a directory. Changes nothing.

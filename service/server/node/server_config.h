@@ -115,8 +115,11 @@ struct DumpConfig {
   uint64_t batches_max = 1000;
   bool records = false;
   bool snapshot = false;
-  // For a backup: the name or id of the topic, unless there is a partition; and the folder.
-  std::string topic;
+  // For a backup: the names or ids of the topics, and the folder or "-". Without a topic and a
+  // partition, all topics are saved.
+  std::vector<std::string> topics;
+  // The command line has named different partitions.
+  bool several_partitions = false;
   std::string to;
   bool committed_only = false;
 };
