@@ -24,7 +24,7 @@ constexpr char kProgramHelp[] =
 
 Examples:
   quorumctl topic create orders --partitions=3 --replicas=3
-  quorumctl append orders:0 --key=k1 v1
+  quorumctl append orders --key=k1 v1
   seq 1000 | quorumctl append orders:0 --batch=100
   quorumctl tail orders:0 --from=earliest --max=10
   quorumctl tail orders:0 --until-end -o raw >values

@@ -32,17 +32,17 @@ constexpr char kAppendHelp[] = R"(Append records to a partition, and wait for th
 
 Examples:
   quorumctl append orders:0 v1 v2 v3
-  quorumctl append orders:0 --key=k1 v1
-  quorumctl append orders:0 --key=k1 --tombstone
-  quorumctl append orders:0 --key=k1 --value-file=order.pdf
+  quorumctl append orders --key=k1 v1
+  quorumctl append orders --key=k1 --tombstone
+  quorumctl append orders --key=k1 --value-file=order.pdf
   seq 1000 | quorumctl append orders:0 --batch=100
   quorumctl append orders:0 --expected-offset=17 v1
-  quorumctl append orders:0 --key=k1 --expected-offset=17 --same-keys v1
+  quorumctl append orders --key=k1 --expected-offset=17 --same-keys v1
   quorumctl append orders:0 --producer=controller v1
   quorumctl append orders:0 --header=source=import v1
   echo k1:v1 | quorumctl append orders --key-separator=:
-  echo k1:NULL | quorumctl append orders:0 --key-separator=: --null-marker=NULL
-  echo '{"keyText":"k1","valueText":"v1"}' | quorumctl append orders:0 --input=json
+  echo k1:NULL | quorumctl append orders --key-separator=: --null-marker=NULL
+  echo '{"keyText":"k1","valueText":"v1"}' | quorumctl append orders --input=json
   quorumctl tail orders:0 --until-end -o json | quorumctl append copy:0 --input=json
   quorumctl tail orders --until-end -o json | quorumctl append copy --input=json --keep-partitions
 

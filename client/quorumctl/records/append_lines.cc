@@ -93,6 +93,11 @@ absl::StatusOr<std::optional<v1::Record>> LineParser::ParseText(const text::Line
     record.set_key(value.data(), found);
     value.remove_prefix(found + separator.size());
   }
+  if (command_.key.has_value() && line.number == 2) {
+    Warn(Warning::kSameKey, line,
+         "is another record of the same key, so the last line will be its value; --value-file=- "
+         "stores the whole input as one value");
+  }
   const std::optional<std::string>& marker = command_.lines.null_marker;
   if (!marker.has_value() || value != *marker) record.set_value(value.data(), value.size());
   partition_ = PartitionFor(command_, record);

@@ -77,7 +77,7 @@ class LineParser {
   std::vector<std::string> TakeWarnings() { return std::exchange(warnings_, {}); }
 
  private:
-  enum class Warning { kReturn, kMark, kInnerReturn, kBase64, kPartition, kHash, kCount };
+  enum class Warning { kReturn, kMark, kInnerReturn, kBase64, kPartition, kHash, kSameKey, kCount };
   // The most partitions that a topic can have. This index stands for lines without a partition.
   static constexpr size_t kSourcesMax = 10'000;
 

@@ -1,12 +1,14 @@
 #include <optional>
 #include <ostream>
 #include <string>
+#include <fstream>
 
 #include "absl/strings/str_cat.h"
 #include "client/get.h"
 #include "client/quorumctl/cli/json.h"
 #include "client/quorumctl/cli/verb.h"
 #include "service/base/text/shown.h"
+#include "client/quorumctl/cli/file.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -27,18 +29,25 @@ struct GetCommand : Command {
   Target target;
   std::string key;
   bool stale_ok = false;
+  std::string value_file;
 
   void Declare(Options& options) override {
     options.TopicOrPartition(&target, "A partition, or a topic whose partition the key picks")
         .Required();
     options.Text("KEY,--key", &key, "The key").Required();
     options.Flag("--stale-ok", &stale_ok, "Accept a replica that may lack new changes");
+    options.NonEmpty("--value-file", &value_file, "Write just the value there; - is standard output")
+        .PathOrDash();
   }
   bool HasRawOutput() const override { return true; }
   Need Needs() const override { return {v1::ACCESS_ROLE_READ, target.topic}; }
 
   ExitCode Run(Session& session) override {
     const std::string what = absl::StrCat("get from ", target.ToString());
+    if (session.json && value_file == "-") {
+      return session.Abort(ExitCode::kUsage, what, "--value-file=- and JSON share standard output",
+                           "name a file, or leave out -o");
+    }
     const Result<KeyState> result =
         GetKey(session.client, {target.topic, key, target.partition, stale_ok}, session.Call());
     if (!result.ok()) {
@@ -48,11 +57,18 @@ struct GetCommand : Command {
     session.ClearProgress();
     const KeyState& state = result.value();
     std::ostream& out = session.streams.out;
-    if (session.json) {
-      out << Line(JsonOfKey(state, session.json_bytes));
-    } else if (state.value.has_value()) {
-      out << (session.raw ? *state.value : text::Escaped(*state.value)) << "\n";
+    if (state.value.has_value() && value_file == "-") {
+      out << *state.value;
+    } else if (state.value.has_value() && !value_file.empty()) {
+      std::ofstream file(value_file, std::ios::binary);
+      if (!(file << *state.value << std::flush)) {
+        return session.GiveUp(what, Cannot("write", value_file), "name a writable --value-file");
+      }
+    } else if (state.value.has_value() && !session.json) {
+      const bool escapes = session.streams.out_is_terminal && !session.raw;
+      out << (escapes ? text::Escaped(*state.value) : *state.value) << "\n";
     }
+    if (session.json) out << Line(JsonOfKey(state, session.json_bytes));
     if (state.value.has_value()) return ExitCode::kDone;
     session.Explain(absl::StrCat(what, ": not found"),
                     absl::StrCat("the key ", text::Escaped(key), " has no value in ",
@@ -68,10 +84,14 @@ Examples:
   quorumctl get settings color
   quorumctl get settings:2 color -o raw
   quorumctl get settings color -o json-text
+  quorumctl get settings logo --value-file=logo.png
 
 The value includes every append that was acknowledged before the command. A node scans the partition
 for it. Given a topic, the key picks the partition as in append. So name the partition if the
 producer chose it, or if partitions were added. A key with no value exits with code 3.
+
+A newline follows the value, and a terminal gets control characters escaped. --value-file gets
+exactly the stored bytes; it stays untouched if the key has no value.
 
 With -o json the output has nextOffset, leaderEpoch and topicId, also for a key with no value. To
 change the key only if nobody else has, give them to append --same-keys as --expected-offset,
