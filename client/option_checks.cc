@@ -39,7 +39,6 @@ std::optional<Error> CheckOptions(const ClientOptions& options) {
       "ClientOptions",
       {
           {!options.bootstrap.empty(), "bootstrap needs at least one address"},
-          {IsPositive(options.connect_timeout), "connect_timeout must be positive"},
           {IsPositive(options.contact_time_max), "contact_time_max must be positive"},
           {IsPositive(options.attempt_timeout), "attempt_timeout must be positive"},
       });
@@ -57,8 +56,6 @@ std::optional<Error> CheckOptions(const LeadOptions& options) {
           {options.name.size() <= kNameOptionBytesMax, "name has more than 255 bytes"},
           {options.address.size() <= kAddressOptionBytesMax, "address has more than 1 KiB"},
           {IsPositive(options.timeout), "timeout must be positive"},
-          {IsPositive(options.append_timeout), "append_timeout must be positive"},
-          {options.tables || !options.follow, "follow needs tables"},
       });
 }
 
@@ -70,7 +67,6 @@ std::optional<Error> CheckOptions(const ProducerOptions& options) {
           {text::IsUtf8(options.name), "name is not UTF-8"},
           {options.outstanding_max >= 1 && options.outstanding_max <= 5,
            "outstanding_max must be in [1, 5]"},
-          {IsPositive(options.timeout), "timeout must be positive"},
       });
 }
 
