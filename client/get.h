@@ -58,7 +58,8 @@ Result<KeyState> GetKey(const QuorumClient& client, const GetSpec& spec,
                         const CallOptions& options = {});
 
 // The append that sets the key to `value`, or deletes it if that is empty, unless the key was
-// written after `state`. Further records may be added. Their keys must be unchanged too.
+// written after `state`. Further records may be added. Their keys must be unchanged too, and
+// must belong to the state's partition (PartitionOfKey), or no get will find them.
 AppendSpec CompareAndSet(const KeyState& state, std::optional<std::string> value);
 
 // True if such an append was refused by its condition: get the key, and decide again. A conflict

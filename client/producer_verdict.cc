@@ -27,7 +27,10 @@ bool ProvesRefused(const Error& error, const FailedBatch& batch) {
   const bool overtaken = error.reason == v1::ERROR_REASON_OFFSET_MISMATCH &&
                          batch.expected_offset.has_value() &&
                          DetailExceeds(error, "log_end", batch.expected_offset->value());
-  return overtaken || !error.earlier_unproven;
+  // A later leader has committed a log without the batch, which is for an earlier epoch.
+  const bool epoch_is_over =
+      error.reason == v1::ERROR_REASON_FENCED_LEADER_EPOCH && DetailExceeds(error, "log_end", -1);
+  return overtaken || epoch_is_over || !error.earlier_unproven;
 }
 
 }  // namespace

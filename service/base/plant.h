@@ -192,6 +192,8 @@ enum class Plant {
   kOldResponseServesNewFetch,
   // Each spare poll gets the whole byte budget of its session.
   kSparePollIgnoresBudget,
+  // A new leader refuses all attempts of an older epoch's batch before it has committed a record.
+  kNewLeaderRefusesAllAttempts,
 };
 
 #ifdef QUORUM_PLANTS

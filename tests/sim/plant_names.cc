@@ -99,6 +99,7 @@ constexpr NamedPlant kPlants[] = {
     {"PollOvertakesWithdrawal", Plant::kPollOvertakesWithdrawal},
     {"OldResponseServesNewFetch", Plant::kOldResponseServesNewFetch},
     {"SparePollIgnoresBudget", Plant::kSparePollIgnoresBudget},
+    {"NewLeaderRefusesAllAttempts", Plant::kNewLeaderRefusesAllAttempts},
 };
 
 }  // namespace

@@ -112,6 +112,7 @@ constexpr KnownPlant kKnownPlants[] = {
     {"PollOvertakesWithdrawal", 21},
     {"OldResponseServesNewFetch", 1},
     {"SparePollIgnoresBudget", 1},
+    {"NewLeaderRefusesAllAttempts", 1},
     {"GrantLeavesBeforeCommit", kFirstMemberSeed + 2},
     {"BindingIgnoresItsCondition", kFirstMemberSeed + 7},
     {"ClaimIsBelievedUnchecked", kFirstMemberSeed + 1},

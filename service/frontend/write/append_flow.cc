@@ -1,7 +1,7 @@
 // Each attempt stores its outcome in outcome_, and the client usually gets the last one. There is
 // one exception. After an attempt whose outcome is unknown, the batch may be in the log, and the
 // refusal of a later attempt does not change that. So unknown_ keeps the first unknown outcome, and
-// Answer prefers it to a refusal.
+// Answer prefers it to a refusal, unless that refusal covers all attempts.
 
 #include "service/frontend/write/append_flow.h"
 
@@ -116,7 +116,9 @@ class AppendFlow : public RoutedCall {
   }
 
   void Answer() override {
-    if (Planted(Plant::kRefusalHidesUnknown)) unknown_.reset();
+    const bool refuses_all = HasReason(outcome_.refused(), v1::ERROR_REASON_FENCED_LEADER_EPOCH) &&
+                             MetadataNumber(outcome_.refused(), "log_end").has_value();
+    if (refuses_all || Planted(Plant::kRefusalHidesUnknown)) unknown_.reset();
     done_(outcome_.has_refused() && unknown_.has_value() ? *unknown_ : outcome_);
   }
 

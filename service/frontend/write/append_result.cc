@@ -73,6 +73,7 @@ CallError RefusalOf(const ClientParts& parts, const shard::AppendResult& result)
       if (result.hint.leader.has_value()) {
         error.With("leader_id", result.hint.leader->id.value());
       }
+      if (result.refuses_all_attempts) error.With("log_end", result.committed_end.value());
       return error.With("leader_epoch", result.hint.epoch.value());
     }
     case raft::RaftError::kThrottled:

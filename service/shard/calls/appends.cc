@@ -44,6 +44,13 @@ std::optional<Offset> WhyNotExpected(const ProducerStates& producers, Offset exp
   return producers.WhyNotExpected(expected);
 }
 
+// Whether the log has not reached the batch's sequence number.
+bool IsAbsent(const ProducerVerdict& verdict, const ProducerStamp& stamp) {
+  return verdict.kind == ProducerVerdict::Kind::kNew ||
+         (verdict.kind == ProducerVerdict::Kind::kOutOfOrder &&
+          verdict.expected_sequence < stamp.base_sequence);
+}
+
 // One batch is always taken, however large it is. Otherwise it would be refused each time.
 bool IsAbove(size_t held, size_t more, size_t max) { return held > 0 && held + more > max; }
 
@@ -211,7 +218,11 @@ std::optional<Appends::Judged> Appends::Judge(const HostedReplica& hosted, const
     return Duplicate(hosted, *verdict);
   }
   const Epoch epoch = hosted.replica.election().epoch;
-  if (call.leader_epoch.value_or(epoch) != epoch) return std::nullopt;
+  if (call.leader_epoch.value_or(epoch) != epoch) {
+    const bool absent = verdict.has_value() && IsAbsent(*verdict, *call.draft.producer);
+    if (*call.leader_epoch > epoch || !absent) return std::nullopt;
+    return EpochIsOver(hosted, *verdict);
+  }
   if (verdict.has_value() && verdict->kind != ProducerVerdict::Kind::kNew) {
     return RefusedBy(hosted, *verdict);
   }
@@ -281,10 +292,22 @@ Appends::Judged Appends::Mismatch(const HostedReplica& hosted, Offset rests_on) 
   return JudgedAt(hosted, rests_on, AppendRefusal::kOffsetMismatch);
 }
 
+// The batch is for an older epoch, and this log lacks it. Another voter may still have it, win the
+// next election and commit it (figure 8 of the Raft paper). That ends once this leader has committed
+// a record of its own epoch.
+Appends::Judged Appends::EpochIsOver(const HostedReplica& hosted, const ProducerVerdict& verdict) {
+  Judged judged = Mismatch(hosted, verdict.rests_on);
+  judged.if_committed = Refused(raft::RaftError::kFencedLeaderEpoch);
+  judged.if_committed.refuses_all_attempts = true;
+  return judged;
+}
+
 void Appends::Add(const HostedReplica& hosted, Judged judged) {
   const bool refusal = judged.if_committed.outcome == AppendResult::Outcome::kRefused;
   if (refusal) judged.round = BeginReadRound(sessions_, hosted);
-  if (IsCertain(hosted, &judged)) {
+  const bool hasty =
+      Planted(Plant::kNewLeaderRefusesAllAttempts) && judged.if_committed.refuses_all_attempts;
+  if (hasty || IsCertain(hosted, &judged)) {
     Tell(hosted, judged, false);
     return;
   }

@@ -127,6 +127,7 @@ class Appends {
   static Judged Duplicate(const HostedReplica& hosted, const ProducerVerdict& verdict);
   static Judged RefusedBy(const HostedReplica& hosted, const ProducerVerdict& verdict);
   static Judged Mismatch(const HostedReplica& hosted, Offset rests_on);
+  static Judged EpochIsOver(const HostedReplica& hosted, const ProducerVerdict& verdict);
 
   // The replica, if it leads and may take the call. Otherwise `done` has got the refusal.
   const HostedReplica* AdmitBinding(PartitionId partition, MonoTime deadline,

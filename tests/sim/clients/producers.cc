@@ -321,7 +321,8 @@ bool Producers::IsRefusedForGood(const Batch& batch, const AppendResult& result)
     // replaced.
     return !batch.unknown || result.committed_end > *batch.conditions.expected_offset;
   }
-  return result.error == raft::RaftError::kFencedLeaderEpoch && !batch.unknown;
+  return result.error == raft::RaftError::kFencedLeaderEpoch &&
+         (!batch.unknown || result.refuses_all_attempts);
 }
 
 void Producers::Drop(Writer& writer, uint64_t payload) {

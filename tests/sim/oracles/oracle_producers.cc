@@ -270,6 +270,7 @@ bool ProducerOracle::IsFarBehind(const Made& made) const {
 void ProducerOracle::CheckRefused(const Attempt& attempt, Made& made,
                                   const shard::AppendResult& result) {
   if (result.error == raft::RaftError::kFencedLeaderEpoch) {
+    made.too_late |= result.refuses_all_attempts;
     return CheckFencedEpoch(attempt, made, result);
   }
   // These refusals say nothing about the log: the node does not lead, for example, or it has no
