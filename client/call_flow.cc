@@ -54,6 +54,7 @@ void CallFlow::LeaveSilent(const std::string& address) {
   if (state_ != State::kSending || address_ != address || cancelled_) return;
   // A change that is cancelled would have an unknown outcome, so it waits for the node.
   if (settings_.kind == CallKind::kChange) return;
+  if (transfers_ && std::exchange(has_left_, true)) return;
   Leave(ClientError(google::rpc::UNAVAILABLE,
                     absl::StrCat("the node at ", address, " is unresponsive; failing over")));
 }
@@ -199,9 +200,6 @@ std::optional<Duration> CallFlow::DelayAfter(const Error& error) {
 Duration CallFlow::AttemptTime() const {
   const Duration time = std::min(core_.options.attempt_timeout, settings_.attempt_time_max);
   if (hurried_) return std::min(time, kHurriedAttempt);
-  // A busy node may need more than the call's own short limit, so that limit grows too.
-  const bool shortened = time < core_.options.attempt_timeout;
-  if (settings_.kind != CallKind::kIdempotent && !shortened) return time;
   return time * (1 << std::min(timeouts_, kDoublingsMax));
 }
 

@@ -33,17 +33,24 @@
 
 namespace quorum::client {
 
+// A larger request is a transfer.
+inline constexpr size_t kTransferBytesMin = 64 << 10;
+// A transfer waits so long for its next message. 4 MiB take about half of that at 0.5 Mbit/s.
+inline constexpr Duration kTransferPatience = std::chrono::seconds(120);
+
 struct CallSettings {
   CallKind kind = CallKind::kRead;
   // The partition whose leader is asked first; empty: any node.
   std::optional<PartitionName> partition;
   CallOptions options;
   // An upper limit, in addition to ClientOptions::attempt_timeout, for the time that one node has
-  // to answer a call that may be repeated. It doubles after each time-out.
+  // to answer a call that may be repeated.
   Duration attempt_time_max = std::chrono::hours(24);
   // Called after a failed attempt. If it returns false, the call ends with that failure even if
   // another attempt could help. Empty: always true.
   std::function<bool()> may_repeat = nullptr;
+  // The request or its response may be large (CallFlow::SetTransfers).
+  bool transfers = false;
 };
 
 class CallFlow : public std::enable_shared_from_this<CallFlow> {
@@ -87,6 +94,13 @@ class CallFlow : public std::enable_shared_from_this<CallFlow> {
   // attempt that is at once. kNever ends the probes.
   void ExpectAnswer(MonoTime due);
 
+  // A *transfer* moves so many bytes that a slow link looks like a frozen node, because probes wait
+  // behind them (docs/client-contract.md, "Slow links"). So it leaves a silent node only once.
+  void SetTransfers(bool transfers) { transfers_ = transfers; }
+  bool transfers() const { return transfers_; }
+  // The transfer is over, so the next one may leave a node again.
+  void EndTransfer() { transfers_ = has_left_ = false; }
+
   // The attempt has worked and may go on for long, as a stream does. The next failure counts as the
   // first one, and the time-out starts again.
   void Progressed();
@@ -100,7 +114,7 @@ class CallFlow : public std::enable_shared_from_this<CallFlow> {
 
   ClientCore& core() { return core_; }
   const CallSettings& settings() const { return settings_; }
-  // How long the next attempt may take, if the call may be repeated. For an append, each attempt
+  // How long the next attempt may take, if the call may be repeated. Each attempt
   // that ran out of time doubles it. Otherwise a loaded cluster would get the same megabytes again
   // and again, and would answer none of them in time.
   Duration AttemptTime() const;
@@ -145,6 +159,9 @@ class CallFlow : public std::enable_shared_from_this<CallFlow> {
   int timeouts_ = 0;
   // The current attempt may be forwarded to a node that has just become silent, so it is short.
   bool hurried_ = false;
+  bool transfers_ = settings_.transfers;
+  // The transfer has left a silent node.
+  bool has_left_ = false;
   // True from the first Progressed on.
   bool worked_ = false;
   // Why the flow has cancelled the current attempt.

@@ -22,6 +22,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <algorithm>
 
 #include "client/call_flow.h"
 #include "client/calls.h"
@@ -78,8 +79,22 @@ class DuplexFlow : public CallFlow {
     core().loop.CancelTimer(watch_);
     watch_ = core().loop.RunAfter(time, [self = SharedAs<DuplexFlow>()] {
       if (self->paused_) return;
+      ++self->expiries_;
       self->Leave(ClientError(google::rpc::UNAVAILABLE, "the node has not answered in time"));
     });
+  }
+
+  // ExpectWithin for a stream of records, whose next message may be large. `behind` says that it is.
+  // Otherwise `time` doubles with each expiry, until the stream has caught up.
+  void ExpectRecordsWithin(Duration time, Duration usual, bool behind) {
+    SetTransfers(behind);
+    const Duration most = std::max(time, kTransferPatience);
+    ExpectWithin(behind || time == most ? most : std::min(most, time * (1 << std::min(expiries_, 7))),
+                 usual);
+  }
+  void NoteCaughtUp() {
+    expiries_ = 0;
+    EndTransfer();
   }
 
   // A paused flow reads no message, and ignores the idle timeout.
@@ -232,6 +247,7 @@ class DuplexFlow : public CallFlow {
   StreamPointer stream_;
   std::deque<StreamPointer> abandoned_streams_;
   EventLoop::TimerId watch_;
+  int expiries_ = 0;
   bool paused_ = false;
   bool stopped_ = false;
 };

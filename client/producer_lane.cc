@@ -243,6 +243,7 @@ void ProducerLane::StartCall(const ProducerBatchPointer& batch) {
   CallSettings settings{CallKind::kIdempotent, partition_, CallOptions()};
   settings.options.timeout = batch->deadline - core_.loop.Now();
   settings.options.on_retry = options_.on_retry;
+  settings.transfers = batch->request.ByteSizeLong() > kTransferBytesMin;
   // The other batches are parked instead. Otherwise a loaded cluster would get all of them again.
   settings.may_repeat = [self = shared_from_this(), batch] {
     return batch == self->outstanding_.front();

@@ -28,6 +28,7 @@ v1::ReadRequest RequestOf(const ReadSpec& spec) {
   if (spec.max_records.has_value()) request.set_max_records(*spec.max_records);
   if (spec.min_offset.has_value()) request.set_min_offset(spec.min_offset->value());
   if (spec.topic_id.has_value()) request.set_topic_id(*spec.topic_id);
+  if (spec.max_bytes.has_value()) request.set_max_bytes(static_cast<int64_t>(*spec.max_bytes));
   request.set_linearizable(spec.linearizable);
   return request;
 }
@@ -38,8 +39,10 @@ Result<v1::ReadResponse> ReadLog(const QuorumClient& client, const ReadSpec& spe
                                  CallOptions options) {
   auto steps = StepsOf<v1::ReadRequest, v1::ReadResponse>();
   steps.set_timeout = &SetTimeout<v1::ReadRequest>;
+  CallSettings settings{CallKind::kRead, spec.partition, std::move(options)};
+  settings.transfers = true;
   auto result = Call<v1::ReadRequest, v1::ReadResponse>(
-      client.core(), CallSettings{CallKind::kRead, spec.partition, std::move(options)},
+      client.core(), std::move(settings),
       RequestOf(spec), std::move(steps));
   if (result.ok() && !result.value().has_next_offset() && result.value().resume_token().empty()) {
     return ClientError(google::rpc::INTERNAL, "malformed read response: no position");

@@ -47,6 +47,8 @@ struct ReadSpec {
   std::string resume_token = "";
   // The epoch that came with `start` or `resume_token`; empty: lost records are not noticed.
   std::optional<Epoch> last_epoch = {};
+  // The most bytes in one answer, unless one batch has more; at least 1. Empty: about 1 MiB.
+  std::optional<uint64_t> max_bytes = {};
 };
 
 // Returns the first part of the range. Errors: UNKNOWN_TOPIC_OR_PARTITION, TOPIC_REPLACED,

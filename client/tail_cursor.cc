@@ -282,6 +282,15 @@ void TailDelivery::Finish(const Error* error) {
   Give(cursor.LastEvent(cursor.failure().has_value() ? &*cursor.failure() : error));
 }
 
+bool IsBehindAfter(const v1::TailResponse& message) {
+  if (!message.has_progress()) {
+    return !message.has_records() || !message.resume_token().empty() ||
+           message.records().next_offset() < message.records().high_watermark();
+  }
+  const v1::TailResponse::Progress& progress = message.progress();
+  return !progress.has_stalled() && progress.next_offset() < progress.high_watermark();
+}
+
 bool RestartsTailTimeout(const Error& status) {
   return IsStall(status) || status.reason == v1::ERROR_REASON_RECORDS_LOST;
 }

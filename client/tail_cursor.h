@@ -158,6 +158,9 @@ class TailDelivery {
   const Deliver deliver_;
 };
 
+// True if the node has more records for the tail after this message, and sends them at once.
+bool IsBehindAfter(const v1::TailResponse& message);
+
 // True if a tail's timeout starts again when its stream ends with this status. A tail outlasts any
 // time without a leader, and the recovery that may end such a time.
 bool RestartsTailTimeout(const Error& status);

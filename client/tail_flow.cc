@@ -25,6 +25,7 @@ TailFlow::Steps TailFlow::StepsOfTail(TailFlow* flow) {
   Steps steps = StepsOfOneRequest("/quorum.v1.LogService/Tail");
   steps.on_open = [flow] {
     flow->Write(flow->tail_.cursor.NextRequest());
+    flow->behind_ = false;
     flow->WatchSilence(Duration(0));
   };
   steps.on_message = [flow](v1::TailResponse& message) { flow->OnMessage(message); };
@@ -34,6 +35,8 @@ TailFlow::Steps TailFlow::StepsOfTail(TailFlow* flow) {
 
 void TailFlow::OnMessage(v1::TailResponse& message) {
   if (tail_.cursor.IsServedBy(message)) MarkHealthy();
+  behind_ = IsBehindAfter(message);
+  if (!behind_) NoteCaughtUp();
   // Runs on the thread that reads the queue.
   const auto on_room = [self = SharedAs<TailFlow>()] {
     self->core().loop.Post([self] {
@@ -54,7 +57,7 @@ void TailFlow::OnEnd(Error status) {
 }
 
 void TailFlow::WatchSilence(Duration usual) {
-  ExpectWithin(std::max(kSilenceMin, kHeartbeatsMissed * progress_interval_), usual);
+  ExpectRecordsWithin(std::max(kSilenceMin, kHeartbeatsMissed * progress_interval_), usual, behind_);
 }
 
 TailDelivery::Deliver DeliverTo(std::shared_ptr<ConsumerQueue> queue,

@@ -35,6 +35,7 @@ class TailFlow : public DuplexFlow<v1::TailRequest, v1::TailResponse> {
 
   const Duration progress_interval_;
   TailDelivery tail_;
+  bool behind_ = false;
 };
 
 // The receiver that puts the events of a tail into a lane of the queue.

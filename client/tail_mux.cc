@@ -54,6 +54,7 @@ void TailMux::Stop() {
 void TailMux::TakeOffStream(MuxedTail* tail) {
   if (tail->id == 0) return;
   unsent_.add_remove(tail->id);
+  behind_.erase(tail->id);
   by_id_.erase(std::exchange(tail->id, 0));
   FlushSoon();
 }
@@ -80,6 +81,7 @@ void TailMux::Flush() {
   for (const TailPointer& tail : std::exchange(due_, {})) {
     tail->id = ++last_id_;
     by_id_[tail->id] = tail;
+    behind_.insert(tail->id);
     v1::TailManyRequest::Add* add = request.add_add();
     add->set_id(tail->id);
     *add->mutable_tail() = tail->cursor.NextRequest();
@@ -111,14 +113,23 @@ void TailMux::OnOpen() {
   opened_ = core_.loop.Now();
   unsent_.Clear();
   by_id_.clear();
+  behind_.clear();
   due_ = tails_;
   Flush();
-  flow_->ExpectWithin(kMuxSilenceMax);
+  flow_->ExpectRecordsWithin(kMuxSilenceMax, Duration(0), /*behind=*/false);
 }
 
 void TailMux::OnMessage(v1::TailManyResponse& message) {
   flow_->MarkHealthy();
-  flow_->ExpectWithin(kMuxSilenceMax, kMuxHeartbeat);
+  for (const v1::TailManyResponse::Entry& entry : message.entries()) {
+    if (by_id_.count(entry.id()) > 0 && entry.has_response() && IsBehindAfter(entry.response())) {
+      behind_.insert(entry.id());
+    } else {
+      behind_.erase(entry.id());
+    }
+  }
+  if (behind_.empty()) flow_->NoteCaughtUp();
+  WatchSilence();
   for (v1::TailManyResponse::Entry& entry : *message.mutable_entries()) {
     const auto found = by_id_.find(entry.id());
     if (found == by_id_.end()) continue;
@@ -130,6 +141,10 @@ void TailMux::OnMessage(v1::TailManyResponse& message) {
       OnTailEnd(tail, entry.end());
     }
   }
+}
+
+void TailMux::WatchSilence() {
+  flow_->ExpectRecordsWithin(kMuxSilenceMax, kMuxHeartbeat, /*behind=*/!behind_.empty());
 }
 
 void TailMux::OnResponse(const TailPointer& tail, v1::TailResponse response) {
@@ -150,7 +165,7 @@ void TailMux::OnResponse(const TailPointer& tail, v1::TailResponse response) {
 void TailMux::NoteRoom(const TailPointer& tail) {
   if (full_.erase(tail) == 0 || !full_.empty() || flow_ == nullptr) return;
   flow_->SetPaused(false);
-  flow_->ExpectWithin(kMuxSilenceMax, kMuxHeartbeat);
+  WatchSilence();
 }
 
 void TailMux::OnTailEnd(const TailPointer& tail, const google::rpc::Status& status) {

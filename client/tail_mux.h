@@ -67,6 +67,7 @@ class TailMux : public std::enable_shared_from_this<TailMux> {
   void OpenStream();
   void OnOpen();
   void OnMessage(v1::TailManyResponse& message);
+  void WatchSilence();
   void OnResponse(const TailPointer& tail, v1::TailResponse response);
   void OnTailEnd(const TailPointer& tail, const google::rpc::Status& status);
   // Delivers the last event. `error` is null if the cursor is done.
@@ -87,6 +88,8 @@ class TailMux : public std::enable_shared_from_this<TailMux> {
   // The tails that are neither over nor suspended. They bound the containers below.
   std::set<TailPointer> tails_;
   std::map<uint64_t, TailPointer> by_id_;
+  // The ids whose next message may be large: they are new, or behind.
+  std::set<uint64_t> behind_;
   std::set<TailPointer> due_;
   // Their receivers are full.
   std::set<TailPointer> full_;

@@ -52,7 +52,9 @@ class UnaryCall : public CallFlow {
     // The reader lies in memory that its context's call owns, so it must be destroyed first.
     reader_.reset();
     context_ = std::make_unique<grpc::ClientContext>();
-    context_->set_deadline(TimeSpan(time_max));
+    // The node's own limit begins when the request has arrived, and ends before the response leaves.
+    const Duration transfer_time = transfers() ? std::min(Left(), kTransferPatience) : Duration(0);
+    context_->set_deadline(TimeSpan(std::max(time_max, transfer_time)));
     if (steps_.set_timeout) {
       // The server gets a little less time than the deadline, so that its own answer still arrives.
       // That answer tells more than a time-out does.

@@ -15,6 +15,7 @@
 #include "client/deadline.h"
 #include "client/quorum_client.h"
 #include "grpcpp/generic/generic_stub.h"
+#include "client/internal/piece_size.h"
 
 namespace quorum::client {
 
@@ -23,19 +24,19 @@ namespace {
 using Request = v1::UploadSnapshotRequest;
 using Response = v1::UploadSnapshotResponse;
 
-constexpr uint64_t kPieceBytes = uint64_t{1} << 20;
+constexpr uint64_t kPieceBytes = PieceSize::kBytesMax;
 // So many answers may bring no progress. Each new leader gives one, because it begins at zero.
 constexpr int kSetbacksMax = 32;
 
-Result<std::string> PieceAt(const UploadSource& source, uint64_t position) {
-  return source.read(position, std::min(kPieceBytes, source.size - position));
+Result<std::string> PieceAt(const UploadSource& source, uint64_t position, uint64_t bytes) {
+  return source.read(position, std::min(bytes, source.size - position));
 }
 
 Result<Digest> DigestOfSource(const UploadSource& source) {
   if (source.digest.has_value()) return *source.digest;
   Sha256 hash;
   for (uint64_t position = 0; position < source.size; position += kPieceBytes) {
-    const Result<std::string> piece = PieceAt(source, position);
+    const Result<std::string> piece = PieceAt(source, position, kPieceBytes);
     if (!piece.ok()) return piece.error();
     hash.Add(piece.value());
   }
@@ -77,8 +78,10 @@ Result<Response> SendPiece(const QuorumClient& client, const UploadSpec& spec,
   steps.set_timeout = [](Request* piece, Duration timeout) {
     SetTimeout(piece->mutable_header(), timeout);
   };
+  CallSettings settings{CallKind::kIdempotent, spec.partition, std::move(options)};
+  settings.transfers = request.data().size() >= kTransferBytesMin;
   return Call<Request, Response>(
-      client.core(), CallSettings{CallKind::kIdempotent, spec.partition, std::move(options)},
+      client.core(), std::move(settings),
       request, std::move(steps));
 }
 
@@ -99,12 +102,16 @@ Result<Digest> UploadSnapshot(const QuorumClient& client, const UploadSpec& spec
   header = HeaderOf(spec, digest.value());
   // An older leader ignores the epoch, so it gets no bytes before it has confirmed the check.
   bool may_send = !header.has_last_epoch();
+  const Clock& clock = client.core()->clock;
+  PieceSize size;
   for (int setbacks = 0; setbacks < kSetbacksMax; may_send = true) {
-    Result<std::string> piece = may_send ? PieceAt(spec.source, header.position()) : std::string();
+    Result<std::string> piece = may_send ? PieceAt(spec.source, header.position(), size.bytes()) : std::string();
     if (!piece.ok()) return piece.error();
     request.set_data(std::move(piece.value()));
+    const MonoTime began = clock.Now();
     const Result<Response> result = SendPiece(client, spec, request, options);
     if (!result.ok()) return result.error();
+    size.Note(request.data().size(), clock.Now() - began);
     const Response& answer = result.value();
     if (answer.adopted()) return digest;
     if (answer.last_epoch() != header.last_epoch()) {

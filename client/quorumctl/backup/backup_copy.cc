@@ -26,6 +26,7 @@
 #include "service/base/format_level.h"
 #include "service/base/log/record_image.h"
 #include "service/base/system_clock.h"
+#include "client/quorumctl/backup/paced_reader.h"
 
 namespace quorum::client::quorumctl {
 
@@ -367,7 +368,7 @@ class BackupRun {
       spec.resume_token = copied.token;
       spec.last_epoch = copied.last_epoch;
       spec.start = copied.next > Offset(0) ? std::optional<Offset>(copied.next) : std::nullopt;
-      const Result<v1::ReadResponse> page = ReadLog(session_.client, spec, session_.Call());
+      const Result<v1::ReadResponse> page = reader_.Read(spec);
       if (!page.ok() && page.error().reason != v1::ERROR_REASON_OFFSET_OUT_OF_RANGE) {
         return page.error();
       }
@@ -398,6 +399,7 @@ class BackupRun {
   const std::optional<BackupBase>& base_;
   BackupManifest& manifest_;
   const Session& session_;
+  PacedReader reader_{session_};
   const SystemClock clock_;
   MonoTime saved_;
   std::optional<Error> omission_;

@@ -14,6 +14,7 @@
 #include "client/read.h"
 #include "client/upload.h"
 #include "service/base/digest.h"
+#include "client/quorumctl/backup/paced_reader.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -100,8 +101,9 @@ Result<SnapshotFacts> Download(const PartitionName& partition, const Session& se
   v1::TailResponse::Reset begin;
   SnapshotFacts facts;
   Sha256 hash;
+  PacedReader reader(session);
   do {
-    const Result<v1::ReadResponse> result = ReadLog(session.client, spec, session.Call());
+    const Result<v1::ReadResponse> result = reader.Read(spec);
     if (!result.ok()) return result.error();
     const v1::ReadResponse& page = result.value();
     if (page.has_snapshot_begin()) {
