@@ -35,11 +35,24 @@ class ProducerIds {
     blocks_.emplace_back(first, first + int64_t{count});
   }
 
+  // Returns true if fewer than `count` ids are left and no other caller is adding more. The caller
+  // must then call EndRefill.
+  bool BeginRefill(int64_t count) {
+    MutexLock lock(&mutex_);
+    for (const auto& [next, end] : blocks_) count -= end - next;
+    return count > 0 && !std::exchange(refilling_, true);
+  }
+  void EndRefill() {
+    MutexLock lock(&mutex_);
+    refilling_ = false;
+  }
+
  private:
   Mutex mutex_;
-  // The next id and the end of each block. Usually there is one block. There are more if several
+  // The next id and the end of each block. There are more than two only if several
   // calls found no id at the same time and each asked for a block.
   std::deque<std::pair<int64_t, int64_t>> blocks_ ABSL_GUARDED_BY(mutex_);
+  bool refilling_ ABSL_GUARDED_BY(mutex_) = false;
 };
 
 }  // namespace quorum::transport

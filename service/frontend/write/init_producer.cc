@@ -3,6 +3,7 @@
 #include <memory>
 #include <optional>
 #include <utility>
+#include <chrono>
 
 #include "absl/strings/str_cat.h"
 #include "service/base/log/control_record.h"
@@ -23,6 +24,8 @@ using InitCall = ClientCall<v1::InitProducerRequest, v1::InitProducerResponse>;
 
 // How many ids a node asks for at once.
 constexpr uint32_t kBlockSize = 1'000;
+// A refill waits so long after a failure, and notices a shutdown within a tenth of that.
+constexpr Duration kRefillPause = std::chrono::seconds(1);
 
 v1::InitProducerResponse Given(int64_t id, int32_t epoch) {
   v1::InitProducerResponse response;
@@ -127,8 +130,37 @@ void Allocate(ClientParts& parts, const v1::AllocateProducerIdsRequest& request,
   ChangeCatalog(parts, request, options, std::move(steps));
 }
 
+// `hold` delays the shutdown, and so keeps `parts` alive.
+void RefillIds(ClientParts& parts, const std::shared_ptr<void>& hold, MonoTime from) {
+  if (parts.shutting_down) return;
+  const auto retry = [&parts, hold](MonoTime at) {
+    parts.scheduler.RunAfter(kRefillPause / 10, [&parts, hold, at] { RefillIds(parts, hold, at); });
+  };
+  if (parts.clock.Now() < from || !parts.catalog.CaughtUp()) return retry(from);
+  v1::AllocateProducerIdsRequest block;
+  block.set_count(kBlockSize);
+  CallOptions own;
+  own.deadline = parts.clock.Now() + 2 * kRefillPause;
+  own.cancelled = [&parts, hold] { return parts.shutting_down.load(); };
+  Allocate(parts, block, own, [&parts, retry](const grpc::Status& status, const auto& given) {
+    if (!status.ok()) return retry(parts.clock.Now() + kRefillPause);
+    parts.producer_ids.Add(given.first_producer_id(), given.count());
+    parts.producer_ids.EndRefill();
+  });
+}
+
+grpc::Status NoProducerIds(const grpc::Status& status) {
+  google::rpc::Status error = RpcStatusOf(status);
+  if (!HasReason(error, v1::ERROR_REASON_LEADER_NOT_AVAILABLE)) return status;
+  error.set_message(
+      "this node has no producer ids left, and the metadata log, which allocates them, has no "
+      "leader: use another node or a named producer");
+  return StatusOf(error);
+}
+
 void InitAnonymous(const InitCall& call) {
   if (const std::optional<int64_t> id = call.parts.producer_ids.Take()) {
+    StockProducerIds(call.parts);
     return call.Reply()(grpc::Status::OK, Given(*id, 0));
   }
   v1::AllocateProducerIdsRequest block;
@@ -138,7 +170,7 @@ void InitAnonymous(const InitCall& call) {
   CallOptions own = call.options;
   own.caller = nullptr;
   Allocate(call.parts, block, own, [call](const grpc::Status& status, const auto& given) {
-    if (!status.ok()) return call.Finish(status);
+    if (!status.ok()) return call.Finish(NoProducerIds(status));
     if (given.count() == 0) {
       return call.Fail(
           CallError(v1::ERROR_REASON_INTERNAL, "the controller has allocated no producer ids"));
@@ -153,6 +185,11 @@ void InitAnonymous(const InitCall& call) {
 void ServeInitProducer(const InitCall& call) {
   if (auto error = CheckRequest(call.request)) return call.Fail(error->Refused());
   call.request.name().empty() ? InitAnonymous(call) : std::make_shared<NamedInit>(call)->Start();
+}
+
+void StockProducerIds(ClientParts& parts) {
+  if (!parts.producer_ids.BeginRefill(kBlockSize / 2)) return;
+  if (const std::shared_ptr<void> hold = parts.peers.Hold()) RefillIds(parts, hold, MonoTime::min());
 }
 
 void ServeAllocateProducerIds(

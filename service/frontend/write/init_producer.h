@@ -19,6 +19,10 @@ namespace quorum::transport {
 
 void ServeInitProducer(const ClientCall<v1::InitProducerRequest, v1::InitProducerResponse>& call);
 
+// Gets a block of ids in the background if few are left, so that new producers do not depend on the
+// controller. It goes on until it succeeds, or until the node shuts down.
+void StockProducerIds(ClientParts& parts);
+
 // Gets a block of ids from the controller. If the outcome of an attempt is unknown, it is repeated,
 // because a block that nobody uses does no harm.
 void ServeAllocateProducerIds(

@@ -24,6 +24,7 @@
 #include "service/server/process/loop_thread.h"
 #include "service/transport/runtime/poller_scheduler.h"
 #include "storage/directory/worker_thread.h"
+#include "service/frontend/write/init_producer.h"
 
 namespace quorum::server {
 namespace {
@@ -191,13 +192,16 @@ std::optional<FatalError> Front::Start(const ServeConfig& config) {
     options.secured.emplace(transport::SecuredPort{transport::Port::kClient, security_->config(),
                                                    security_->client_port()});
   }
-  return Listen(options, &server_);
+  if (auto error = Listen(options, &server_)) return error;
+  transport::StockProducerIds(client_parts_);
+  return std::nullopt;
 }
 
 Front::~Front() { Shutdown(Duration::zero()); }
 
 void Front::Shutdown(Duration grace) {
   if (server_ == nullptr) return;
+  Drain();
   const Clock& clock = client_parts_.clock;
   Waker answered;
   {
