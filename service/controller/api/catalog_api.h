@@ -108,6 +108,9 @@ struct CatalogCounts {
   uint32_t partitions = 0;
   // The partitions that move, with `__metadata`.
   uint32_t moving = 0;
+  // Only on the controller: the partitions, with `__metadata`, whose assignment loses its majority
+  // with one rack, although the cluster's racks allow a better one.
+  uint32_t rack_at_risk = 0;
 };
 
 // A state of this node's copy for which a caller can wait.

@@ -27,6 +27,20 @@ uint64_t Scatter(PartitionId id) {
   return ((id.topic.value() << 20) + id.index) * uint64_t{0x9e3779b97f4a7c15};
 }
 
+// Whether the loss of one rack leaves no majority, although the cluster's racks allow an assignment
+// that survives it. `nodes_by_rack` counts a node without a rack as a rack of its own.
+bool IsRackAtRisk(const Replicas& assignment, const Racks& racks,
+                  const std::vector<int64_t>& nodes_by_rack) {
+  const auto voters = static_cast<int64_t>(assignment.size());
+  const int64_t spare = (voters - 1) / 2;
+  int64_t places = 0;
+  for (const int64_t nodes : nodes_by_rack) places += std::min(nodes, spare);
+  return places >= voters &&
+         std::any_of(assignment.begin(), assignment.end(), [&](const ReplicaKey& key) {
+           return CountRackMates(racks, assignment, key.id) >= spare;
+         });
+}
+
 class Arranger {
  public:
   Arranger(const Catalog& catalog, const Survey& survey, const ControllerConfig& config);
@@ -50,12 +64,15 @@ class Arranger {
   int64_t Urgency(const PartitionPlan& plan) const;
   bool Reduces(NodeId node) const;
   bool MayDrop(const ReplicaKey& key, const Replicas& staying) const;
+  bool MayBalance(const PartitionPlan& plan) const;
   bool Repair(const PartitionPlan& plan);
   void RepairTopics();
   void GrowMetadata();
   std::optional<Swap> BestSwap(const Replicas& assignment);
+  void SpreadMetadata();
   void Balance();
   void Propose(const PartitionPlan& plan, Replicas target, MoveReason reason);
+  void CountRackRisks();
   void ExplainHolds();
 
   const Catalog& catalog_;
@@ -131,6 +148,10 @@ bool Arranger::MayDrop(const ReplicaKey& key, const Replicas& staying) const {
   });
 }
 
+bool Arranger::MayBalance(const PartitionPlan& plan) const {
+  return !plan.pinned && config_.balance_after > Duration::zero() && config_.balance_moves_max > 0;
+}
+
 // False if the assignment stays.
 bool Arranger::Repair(const PartitionPlan& plan) {
   Replicas target = plan.assignment;
@@ -151,7 +172,13 @@ bool Arranger::Repair(const PartitionPlan& plan) {
     const auto place = std::find(target.begin(), target.end(), key);
     Replicas staying = target;
     staying.erase(staying.begin() + (place - target.begin()));
-    if (const auto taker = ChooseTaker(takers_, staying, plan.leaving, load_, racks_)) {
+    std::optional<ReplicaKey> taker = ChooseTaker(takers_, staying, plan.leaving, load_, racks_);
+    // A silent node may return, and nothing would then move this replica back to its rack.
+    if (taker.has_value() && why == MoveReason::kSilentNode && !MayBalance(plan) &&
+        CountRackMates(racks_, staying, taker->id) > CountRackMates(racks_, staying, key.id)) {
+      taker.reset();
+    }
+    if (taker.has_value()) {
       *place = *taker;
     } else if (MayDrop(key, staying)) {
       target = std::move(staying);
@@ -218,6 +245,15 @@ std::optional<Arranger::Swap> Arranger::BestSwap(const Replicas& assignment) {
   return best;
 }
 
+void Arranger::SpreadMetadata() {
+  if (!MayBalance(metadata_) || metadata_.moving() || NeedsRepair(metadata_)) return;
+  const std::optional<Swap> swap = BestSwap(metadata_.assignment);
+  if (!swap.has_value() || swap->gain.first == 0) return;
+  Replicas target = metadata_.assignment;
+  target[swap->place] = swap->taker;
+  Propose(metadata_, std::move(target), MoveReason::kBalance);
+}
+
 void Arranger::Balance() {
   if (!silent_.empty() || !result_.plans.empty() || survey_.steady.empty()) return;
   // A node that has just returned is busy with catching up.
@@ -226,9 +262,10 @@ void Arranger::Balance() {
   }
   const size_t limit = std::min(config_.balance_moves_max, config_.moves_max);
   if (survey_.moves >= limit) return;
+  SpreadMetadata();
   std::vector<std::pair<uint64_t, const PartitionPlan*>> uneven;
   for (const auto& [id, plan] : catalog_.partitions()) {
-    if (!MayChange(plan) || plan.moving() || plan.pinned || NeedsRepair(plan)) continue;
+    if (!MayChange(plan) || plan.moving() || !MayBalance(plan) || NeedsRepair(plan)) continue;
     if (BestSwap(plan.assignment).has_value()) uneven.emplace_back(Scatter(id), &plan);
   }
   std::stable_sort(uneven.begin(), uneven.end(),
@@ -281,12 +318,33 @@ void Arranger::ExplainHolds() {
   }
 }
 
+void Arranger::CountRackRisks() {
+  if (racks_.empty()) return;
+  std::map<std::string, int64_t> named;
+  std::vector<int64_t> nodes_by_rack;
+  for (const auto& [id, broker] : catalog_.brokers()) {
+    if (catalog_.FindDrain(id) != nullptr) continue;
+    if (broker.rack.empty()) {
+      nodes_by_rack.push_back(1);
+    } else {
+      ++named[broker.rack];
+    }
+  }
+  for (const auto& [rack, nodes] : named) nodes_by_rack.push_back(nodes);
+  const auto count = [&](const PartitionPlan& plan) {
+    if (IsRackAtRisk(plan.assignment, racks_, nodes_by_rack)) ++result_.rack_at_risk;
+  };
+  count(metadata_);
+  for (const auto& [id, plan] : catalog_.partitions()) count(plan);
+}
+
 Arrangement Arranger::Run() && {
   if (!Repair(metadata_)) GrowMetadata();
   RepairTopics();
   Balance();
   ExplainHolds();
   result_.silent = std::move(silent_);
+  CountRackRisks();
   return std::move(result_);
 }
 

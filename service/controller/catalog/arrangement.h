@@ -3,7 +3,8 @@
 //
 //   1. replaces replicas that are lost, on a draining node, or on a node that is silent too long;
 //   2. gives `__metadata` more voters while it has too few;
-//   3. moves replicas to racks and nodes that have too few, if nothing else is to do.
+//   3. moves replicas to racks and nodes that have too few, if nothing else is to do. The voters of
+//      `__metadata` move only to another rack.
 //
 // The result depends only on the arguments. So a new controller goes on where the last one stopped,
 // and nobody needs to ask again before an argument has changed.
@@ -52,6 +53,8 @@ struct Arrangement {
   std::map<NodeId, std::string> holds;
   // The nodes that have replicas and are not alive. Two of them stop the moves from silent nodes.
   std::set<NodeId> silent;
+  // See CatalogCounts::rack_at_risk.
+  uint32_t rack_at_risk = 0;
 };
 
 Arrangement Arrange(const Catalog& catalog, const Survey& survey, const ControllerConfig& config);

@@ -134,6 +134,11 @@ void CatalogViews::SetHolds(std::map<NodeId, std::string> holds) {
   holds_ = std::move(holds);
 }
 
+void CatalogViews::SetRackAtRisk(uint32_t partitions) {
+  MutexLock lock(&mutex_);
+  counts_.rack_at_risk = partitions;
+}
+
 void CatalogViews::CountReplicas(const TopicView& topic, int step) {
   for (const PartitionView& partition : topic.partitions) {
     for (const ReplicaKey& key : partition.assignment) replicas_[key.id].assigned += step;

@@ -38,6 +38,7 @@ class CatalogViews : public CatalogView {
   void SetLive(const std::set<NodeId>* live);
   // See NodeView::hold.
   void SetHolds(std::map<NodeId, std::string> holds);
+  void SetRackAtRisk(uint32_t partitions);
   void SetMetadataPolicy(const CleanupPolicy& policy);
   // False also takes the table of the access away. Before true, the caller gives one.
   void SetCaughtUp(bool caught_up);

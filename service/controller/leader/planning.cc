@@ -126,6 +126,7 @@ void Planning::RearrangeIfDue() {
   if (leader_epoch_.idle_at == facts) return;
   Arrangement arrangement = Arrange(catalog_, facts.second, config_);
   loop_.views.SetHolds(std::move(arrangement.holds));
+  loop_.views.SetRackAtRisk(arrangement.rack_at_risk);
   leader_epoch_.silent = std::move(arrangement.silent);
   if (arrangement.plans.empty()) {
     leader_epoch_.idle_at = std::move(facts);
@@ -168,6 +169,7 @@ void Planning::NoteFinished(const std::vector<FinishedPlan>& finished) {
 void Planning::OnLeadEnded() {
   leader_epoch_ = LeaderEpoch();
   loop_.views.SetHolds({});
+  loop_.views.SetRackAtRisk(0);
 }
 
 void Planning::RunPlanning() {
