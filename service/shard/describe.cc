@@ -55,6 +55,7 @@ void Router::Describe(HostedReplica& hosted, const DescribeCall& call) {
   // An estimate covers only batches below the first point, so a trim removes it.
   description.log_bytes_estimated =
       start == nullptr && hosted.log.derived.producers().summary().bytes_estimated;
+  description.compacted = hosted.policy.kind == CleanupPolicy::Kind::kCompact;
   description.log_time_ms = hosted.log.derived.producers().timestamp_ms();
   description.promised_end = replica.election().promised_end;
   description.alarm = agenda_.Alarms(hosted.id);

@@ -104,6 +104,7 @@ void Router::Upkeep() {
       Look(*hosted);
     }
   }
+  cleaner_.PickPacedFold(replicas_, rooms_);
   downloads_.SendRequests();
   scrubber_.Run();
 }

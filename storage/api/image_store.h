@@ -21,6 +21,7 @@
 #include "absl/status/statusor.h"
 #include "service/base/ids.h"
 #include "service/base/log_point.h"
+#include "storage/api/read_turn.h"
 
 namespace quorum::storage {
 
@@ -35,6 +36,13 @@ struct FoldRequest {
   uint32_t version = 0;
   // The image is not expected to be larger than this.
   uint64_t bytes_max = 0;
+};
+
+// The result of a fold.
+struct FoldedImage : ImageId {
+  // No fewer records hold a quarter of the image's keys and values. So three quarters of them stay
+  // live until the log above the image has so many records, whatever these overwrite or delete.
+  uint64_t quarter_records = 0;
 };
 
 struct ImageWriteProgress {
@@ -53,7 +61,7 @@ class ImageStore {
   //   INVALID_ARGUMENT    a record does not parse, or the version is unknown;
   //   RESOURCE_EXHAUSTED  the disk lacks room.
   virtual void Fold(const FoldRequest& request,
-                    std::function<void(absl::StatusOr<ImageId>)> done) = 0;
+                    std::function<void(absl::StatusOr<FoldedImage>)> done) = 0;
 
   // Adds `bytes` to a partial image if `position` is its present end, and ignores them otherwise.
   // So a call without bytes at position 0 begins an image, or asks how far it has come. When all
@@ -66,9 +74,9 @@ class ImageStore {
 
   // Reads min(max_bytes, image.size - position) bytes of a held image, and checks them against
   // stored checksums. NOT_FOUND: the image is missing or damaged. RESOURCE_EXHAUSTED: too many
-  // reads wait.
+  // reads wait, or the caller has given up the wait.
   virtual void ReadImage(PartitionId partition, const ImageId& image, uint64_t position,
-                         size_t max_bytes,
+                         size_t max_bytes, const ReadTurn& turn,
                          std::function<void(absl::StatusOr<std::string>)> done) = 0;
 
   // Deletes an image, held or partial, if it exists. A crash may bring it back.

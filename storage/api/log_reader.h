@@ -13,6 +13,7 @@
 #include "service/base/ids.h"
 #include "service/base/log/log_start.h"
 #include "service/base/log/record_batch.h"
+#include "storage/api/read_turn.h"
 
 namespace quorum::storage {
 
@@ -22,18 +23,20 @@ struct ReadRequest {
   Offset from;
   // No batch that starts at or above this offset is read.
   Offset end;
-  // The largest total size of the batches. The first batch is returned even if it is larger.
+  // The largest total size of the batches. The first batch is returned even if it is larger. A
+  // large read gets less while many others wait.
   size_t max_bytes = 0;
   // True for a scrub or a fold: the batches come from the disk itself and enter no cache.
   bool cold = false;
+  ReadTurn turn = {};
 };
 
 // The batches in order, without a gap. Empty if there is nothing in [from, end); this also happens
 // if the log was truncated after the request.
 //
 // DATA_LOSS: a batch is damaged or missing, and the caller must quarantine the replica.
-// RESOURCE_EXHAUSTED: too many reads are waiting; ask again later. CANCELLED: the store is closing.
-// UNAVAILABLE: the disk could not be read.
+// RESOURCE_EXHAUSTED: too many reads are waiting, or the caller has given up the wait; ask again
+// later. CANCELLED: the store is closing. UNAVAILABLE: the disk could not be read.
 using ReadResult = absl::StatusOr<std::vector<RecordBatch>>;
 using PointResult = absl::StatusOr<SharedPoint>;
 

@@ -18,11 +18,13 @@ ImageThreads::ImageThreads(const std::string& directory, const ImageOptions& opt
                                   },
                                   [this](ImageLane lane, std::function<void()> task) {
                                     lanes_[static_cast<size_t>(lane)].Post(std::move(task));
-                                  }}) {}
+                                  },
+[this](const ReadTurn& turn, std::function<void()> task) { reads_.Post(turn, std::move(task)); }}) {}
 
 void ImageThreads::Stop() {
   keeper_.BeginClose();
   // The lane of changes ends last, because the others pass their results to it.
+  reads_.Stop();
   for (TaskQueue& lane : lanes_) lane.Stop();
   keeper_.EndClose();
 }

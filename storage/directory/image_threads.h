@@ -17,6 +17,8 @@
 #include "storage/images/image_keeper.h"
 #include "storage/images/image_options.h"
 #include "storage/layout/image.h"
+#include "storage/directory/read_queue.h"
+#include "service/base/system_clock.h"
 
 namespace quorum::storage {
 
@@ -36,10 +38,11 @@ class ImageThreads {
  private:
   ImageFolder folder_;
   ImageKeeper keeper_;
-  // In the order of ImageLane. The queues are bounded by ImageKeeper::kReadsMax, and by the calls
-  // that the shards have out.
-  std::array<TaskQueue, 3> lanes_{
-      {TaskQueue("image-folds"), TaskQueue("image-reads"), TaskQueue("image-changes")}};
+  const SystemClock clock_{};
+  // The queues are bounded by ImageKeeper::kReadsMax, and by the calls that the shards have out.
+  ReadQueue reads_{clock_, "image-reads", 1};
+  // In the order of ImageLane.
+  std::array<TaskQueue, 2> lanes_{{TaskQueue("image-folds"), TaskQueue("image-changes")}};
 };
 
 }  // namespace quorum::storage

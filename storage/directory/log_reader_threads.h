@@ -9,19 +9,20 @@
 #include <functional>
 
 #include "storage/api/log_reader.h"
-#include "storage/directory/worker_thread.h"
+#include "storage/directory/read_queue.h"
 #include "storage/layout/image.h"
+#include "service/base/system_clock.h"
 
 namespace quorum::storage {
 
 class LogReaderThreads : public LogReader {
  public:
-  // The most reads that may wait. One more is answered with RESOURCE_EXHAUSTED at once.
+  // The most reads of one rank that may wait. One more is answered with RESOURCE_EXHAUSTED at once.
   static constexpr size_t kQueueMax = 16'384;
 
   // `image` outlives the reader. `threads` >= 1.
   LogReaderThreads(const Image* image, int threads)
-      : image_(*image), reads_("log-reader", threads) {}
+      : image_(*image), reads_(clock_, "log-reader", threads) {}
   // Answers the queued reads with CANCELLED.
   ~LogReaderThreads() override;
 
@@ -31,11 +32,12 @@ class LogReaderThreads : public LogReader {
 
  private:
   template <typename Result>
-  void Post(std::function<Result()> read, std::function<void(Result)> done);
+  void Post(const ReadTurn& turn, std::function<Result()> read, std::function<void(Result)> done);
 
   const Image& image_;
   std::atomic<bool> closing_{false};
-  TaskQueue reads_;
+  const SystemClock clock_{};
+  ReadQueue reads_;
 };
 
 }  // namespace quorum::storage

@@ -22,6 +22,7 @@
 #include <string>
 #include <utility>
 #include <vector>
+#include <array>
 
 #include "absl/container/btree_map.h"
 #include "absl/status/status.h"
@@ -112,6 +113,33 @@ struct Window {
   std::vector<bool> marks;
 };
 
+// Counts records by the power of two above their size.
+class RecordSizes {
+ public:
+  void Add(uint32_t bytes) {
+    size_t width = 0;
+    while (uint64_t{bytes} >> width != 0) ++width;
+    ++counts_.at(width);
+    total_ += bytes;
+  }
+
+  // Takes the largest records first, and each at the upper limit of its size.
+  uint64_t QuarterRecords() const {
+    uint64_t records = 0;
+    uint64_t lacking = total_ / 4;
+    for (size_t width = counts_.size(); width-- > 0 && lacking > 0;) {
+      const uint64_t taken = std::min(counts_.at(width), ((lacking - 1) >> width) + 1);
+      records += taken;
+      lacking -= std::min(lacking, taken << width);
+    }
+    return records;
+  }
+
+ private:
+  std::array<uint64_t, 33> counts_ = {};
+  uint64_t total_ = 0;
+};
+
 class Fold {
  public:
   Fold(const FoldRequest& request, size_t memory, const FoldSeams& seams)
@@ -138,6 +166,8 @@ class Fold {
     }
     return status.ok() ? seams_.write(builder_.Finish()) : status;
   }
+
+  const RecordSizes& sizes() const { return sizes_; }
 
  private:
   uint64_t NumberOf(Offset offset) const {
@@ -176,6 +206,7 @@ class Fold {
   absl::Status Copy(const Window& window) {
     const Visit copy = [this, &window](uint64_t number, const RecordView& record) {
       if (!window.IsMarked(number)) return absl::OkStatus();
+      sizes_.Add(BytesOf(record));
       absl::Status status = builder_.Add(record);
       if (!status.ok() || builder_.ready_bytes() < kPieceBytes) return status;
       return seams_.write(builder_.Take());
@@ -237,11 +268,12 @@ class Fold {
   const FoldSeams& seams_;
   uint64_t base_records_ = 0;
   RecordImageBuilder builder_;
+  RecordSizes sizes_;
 };
 
 }  // namespace
 
-absl::Status RunFold(const FoldRequest& request, size_t memory, const FoldSeams& seams) {
+absl::StatusOr<uint64_t> RunFold(const FoldRequest& request, size_t memory, const FoldSeams& seams) {
   if (request.version != kFoldVersion) {
     return absl::InvalidArgumentError(absl::StrCat("Compaction version ", request.version,
                                                    " is unknown. This program has version ",
@@ -256,7 +288,9 @@ absl::Status RunFold(const FoldRequest& request, size_t memory, const FoldSeams&
                      " do not follow the image, which ends at ", request.base.end.value(), "."));
   }
   if (request.base.IsAwaited()) return absl::NotFoundError("The restored image has not come yet.");
-  return Fold(request, memory, seams).Run();
+  Fold fold(request, memory, seams);
+  ABSL_RETURN_IF_ERROR(fold.Run());
+  return fold.sizes().QuarterRecords();
 }
 
 }  // namespace quorum::storage

@@ -33,7 +33,7 @@ struct FoldSeams {
 };
 
 // Uses about `memory` bytes, and in addition a few buffers of 1 MiB or of one batch. The errors are
-// those of ImageStore::Fold.
-absl::Status RunFold(const FoldRequest& request, size_t memory, const FoldSeams& seams);
+// those of ImageStore::Fold. Returns FoldedImage::quarter_records.
+absl::StatusOr<uint64_t> RunFold(const FoldRequest& request, size_t memory, const FoldSeams& seams);
 
 }  // namespace quorum::storage

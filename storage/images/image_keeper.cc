@@ -22,6 +22,10 @@ namespace {
 
 absl::Status Closing() { return absl::CancelledError("The store is closing."); }
 
+absl::Status ReadsWait() {
+  return absl::ResourceExhaustedError("Too many reads are waiting for the disk.");
+}
+
 }  // namespace
 
 ImageKeeper::ImageKeeper(const ImageOptions& options, ImageSeams seams) : seams_(std::move(seams)) {
@@ -59,7 +63,7 @@ void ImageKeeper::Forget() {
 // --- Folds
 
 void ImageKeeper::Fold(const FoldRequest& request,
-                       std::function<void(absl::StatusOr<ImageId>)> done) {
+                       std::function<void(absl::StatusOr<FoldedImage>)> done) {
   seams_.post(ImageLane::kFolds, [this, request, done = std::move(done)] {
     Piece last_read;
     absl::StatusOr<Folded> built = BuildFold(request, &last_read);
@@ -72,7 +76,7 @@ void ImageKeeper::Fold(const FoldRequest& request,
       if (!folded.ok()) return done(folded.status());
       TakeFold({request.partition, folded->image}, folded->manifest,
                [done, image = folded->image](const absl::StatusOr<ImageWriteProgress>& held) {
-                 done(held.ok() ? absl::StatusOr<ImageId>(image) : held.status());
+                 done(held.ok() ? absl::StatusOr<FoldedImage>(image) : held.status());
                });
     });
   });
@@ -102,9 +106,11 @@ absl::StatusOr<ImageKeeper::Folded> ImageKeeper::BuildFold(const FoldRequest& re
     const absl::Status room = writer.CheckRoom(bytes.size());
     return room.ok() ? of_file(writer.Append(bytes)) : room;
   };
-  absl::Status status = RunFold(request, options_.fold_memory, fold);
+  const absl::StatusOr<uint64_t> quarter_records = RunFold(request, options_.fold_memory, fold);
+  absl::Status status = quarter_records.status();
   if (status.ok()) {
-    const ImageId image{ImageKind::kFold, request.end, writer.size(), hash.Finish()};
+    const FoldedImage image{{ImageKind::kFold, request.end, writer.size(), hash.Finish()},
+                            *quarter_records};
     absl::StatusOr<Manifest> manifest = writer.Finish();
     if (manifest.ok()) return Folded{image, *std::move(manifest)};
     status = of_file(manifest.status());
@@ -225,11 +231,11 @@ void ImageKeeper::Publish(const Key& key, const Manifest& manifest, std::string 
 // --- Reads
 
 void ImageKeeper::ReadImage(PartitionId partition, const ImageId& image, uint64_t position,
-                            size_t max_bytes,
+                            size_t max_bytes, const ReadTurn& turn,
                             std::function<void(absl::StatusOr<std::string>)> done) {
   if (++reads_ > kReadsMax) {
     --reads_;
-    return done(absl::ResourceExhaustedError("Too many reads are waiting for the disk."));
+    return done(ReadsWait());
   }
   const Key key(partition, image);
   const Piece piece{position, max_bytes};
@@ -237,7 +243,8 @@ void ImageKeeper::ReadImage(PartitionId partition, const ImageId& image, uint64_
     --reads_;
     done(std::move(bytes));
   };
-  seams_.post(ImageLane::kReads, [this, key, piece, answer = std::move(answer)] {
+  seams_.post_read(turn, [this, key, piece, turn, answer = std::move(answer)] {
+    if (!turn.Renew()) return answer(ReadsWait());
     absl::StatusOr<std::string> bytes = Read(key, piece);
     if (!absl::IsNotFound(bytes.status())) return answer(std::move(bytes));
     Change([this, key, piece, answer] { answer(ReadAgain(key, piece)); });

@@ -42,7 +42,7 @@
 
 namespace quorum::storage {
 
-enum class ImageLane { kFolds, kReads, kChanges };
+enum class ImageLane { kFolds, kChanges };
 
 // All of these outlive the keeper.
 struct ImageSeams {
@@ -53,6 +53,8 @@ struct ImageSeams {
   std::function<ReadResult(const ReadRequest&)> read_log;
   // Runs the task later. The tasks of one lane run one at a time, in their order.
   std::function<void(ImageLane, std::function<void()>)> post;
+  // The same for the lane of reads, whose order follows their turns.
+  std::function<void(const ReadTurn&, std::function<void()>)> post_read;
 };
 
 class ImageKeeper : public ImageStore {
@@ -74,10 +76,10 @@ class ImageKeeper : public ImageStore {
   // The sizes apply to the images that begin from now on.
   void SetOptions(const ImageOptions& options);
 
-  void Fold(const FoldRequest& request, std::function<void(absl::StatusOr<ImageId>)> done) override;
+  void Fold(const FoldRequest& request, std::function<void(absl::StatusOr<FoldedImage>)> done) override;
   void Write(PartitionId partition, const ImageId& image, uint64_t position, std::string bytes,
              std::function<void(absl::StatusOr<ImageWriteProgress>)> done) override;
-  void ReadImage(PartitionId partition, const ImageId& image, uint64_t position, size_t max_bytes,
+  void ReadImage(PartitionId partition, const ImageId& image, uint64_t position, size_t max_bytes, const ReadTurn& turn,
                  std::function<void(absl::StatusOr<std::string>)> done) override;
   void Delete(PartitionId partition, const ImageId& image) override;
 
@@ -108,7 +110,7 @@ class ImageKeeper : public ImageStore {
     size_t max_bytes = 0;
   };
   struct Folded {
-    ImageId image;
+    FoldedImage image;
     Manifest manifest;
   };
 

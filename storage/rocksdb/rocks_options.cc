@@ -131,6 +131,9 @@ rocksdb::DBOptions MakeDatabaseOptions(const RocksTuning& tuning, const FatalHan
   options.recycle_log_file_num = 0;
   options.track_and_verify_wals_in_manifest = true;
   options.paranoid_checks = true;
+  // The hint also reaches blob files, where it switches off the kernel's readahead. Each batch is a
+  // blob, so a replay of small ones would wait for the disk once for each page.
+  options.advise_random_on_open = false;
   // A compaction that has read fewer keys than its inputs hold must not replace them.
   options.compaction_verify_record_count = true;
   // The content of the WAL is flushed to synced tables before the database is used.

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <chrono>
 #include <cmath>
-#include <limits>
 
 #include "absl/strings/str_cat.h"
 #include "client/quorumctl/cli/node_views.h"
@@ -24,26 +23,37 @@ std::string InMebibytes(double bytes) {
   return absl::StrCat(static_cast<int64_t>(std::ceil(std::max(bytes, 0.0) / kMebibyte)), " MiB");
 }
 
+double RiseOfMark(const Space& space, const NewReplicas& replicas) {
+  return replicas.compacted ? std::max(0.0, replicas.bytes - space.largest_compacted) : 0;
+}
+
+bool Fits(const Space& space, const NewReplicas& replicas) {
+  return replicas.bytes + RiseOfMark(space, replicas) <= space.bytes;
+}
+
 // The nodes among which the controller is assumed to spread the replicas. It avoids full ones.
 std::vector<int32_t> LikelyTakers(const NodeSpace& space, const NewReplicas& replicas) {
   std::vector<int32_t> all;
   std::vector<int32_t> with_space;
-  for (const auto& [node, bytes] : space) {
+  for (const auto& [node, its] : space) {
     if (replicas.not_on.count(node) > 0) continue;
     all.push_back(node);
-    if (bytes >= replicas.bytes) with_space.push_back(node);
+    if (Fits(its, replicas)) with_space.push_back(node);
   }
   return with_space.size() >= replicas.elsewhere ? with_space : all;
 }
 
 }  // namespace
 
-double SpaceOf(const v1::DescribeNodeResponse::Disk& disk) {
-  if (!disk.has_garbage_bytes() || disk.size_bytes() == 0) {
-    return std::numeric_limits<double>::infinity();
+Space SpaceOf(const v1::DescribeNodeResponse::Disk& disk) {
+  Space space;
+  if (!disk.has_garbage_bytes() || disk.size_bytes() == 0) return space;
+  space.bytes = static_cast<double>(disk.free_bytes() + disk.garbage_bytes()) -
+                static_cast<double>(disk.low_water_bytes());
+  if (disk.has_compaction_reserve_bytes()) {
+    space.largest_compacted = static_cast<double>(disk.compaction_reserve_bytes());
   }
-  return static_cast<double>(disk.free_bytes() + disk.garbage_bytes()) -
-         static_cast<double>(disk.low_water_bytes());
+  return space;
 }
 
 double ReplicaBytes(const PartitionQuorum& quorum) {
@@ -56,29 +66,40 @@ std::set<int32_t> AssignedNodes(const PartitionQuorum& quorum) {
   return nodes;
 }
 
+NewReplicas MoreReplicas(size_t count, const PartitionQuorum& quorum) {
+  return {ReplicaBytes(quorum), quorum.compacted(), {}, count, AssignedNodes(quorum)};
+}
+
 NewReplicas ReplicasUpTo(size_t count, const PartitionQuorum& quorum) {
-  const std::set<int32_t> assigned = AssignedNodes(quorum);
-  return {ReplicaBytes(quorum), {}, count - std::min(count, assigned.size()), assigned};
+  return MoreReplicas(count - std::min(count, AssignedNodes(quorum).size()), quorum);
 }
 
 std::string FindLackOfSpace(const NodeSpace& space, const std::vector<NewReplicas>& replicas) {
-  NodeSpace needed;
+  struct Need {
+    double bytes = 0;
+    double rise = 0;
+  };
+  std::map<int32_t, Need> needs;
   for (const NewReplicas& one : replicas) {
-    for (const int32_t node : one.on) needed[node] += one.bytes;
+    const auto add = [&](int32_t node, double share) {
+      if (space.count(node) == 0) return;
+      needs[node].bytes += share * one.bytes;
+      needs[node].rise = std::max(needs[node].rise, share * RiseOfMark(space.at(node), one));
+    };
+    for (const int32_t node : one.on) add(node, 1);
     const std::vector<int32_t> takers = LikelyTakers(space, one);
     // The controller refuses this itself.
-    if (takers.size() < one.elsewhere) continue;
-    for (const int32_t node : takers) {
-      const bool too_large = space.at(node) < one.bytes;
-      const double share = static_cast<double>(one.elsewhere) / static_cast<double>(takers.size());
-      needed[node] += too_large ? one.bytes : one.bytes * share;
-    }
+    if (takers.size() < one.elsewhere || one.elsewhere == 0) continue;
+    const double share = static_cast<double>(one.elsewhere) / static_cast<double>(takers.size());
+    for (const int32_t node : takers) add(node, Fits(space.at(node), one) ? share : 1);
   }
-  for (const auto& [node, bytes] : needed) {
-    const auto known = space.find(node);
-    if (known == space.end() || bytes <= std::max(known->second, 0.0)) continue;
-    return absl::StrCat("node ", node, " would get about ", InMebibytes(bytes), ", but has only ",
-                        InMebibytes(known->second), " above its low-water mark");
+  for (const auto& [node, need] : needs) {
+    const double left = space.at(node).bytes;
+    if (need.bytes + need.rise <= std::max(left, 0.0)) continue;
+    const std::string rise = " and need " + InMebibytes(need.rise) + " more for a compaction";
+    return absl::StrCat("node ", node, " would get about ", InMebibytes(need.bytes),
+                        need.rise > 0 ? rise : "", ", but has only ", InMebibytes(left),
+                        " above its low-water mark");
   }
   return "";
 }
@@ -103,7 +124,7 @@ std::vector<NewReplicas> ReplicasLeaving(const std::set<int32_t>& nodes, const S
   for (const Topic& topic : topics.value()) {
     if (clock.Now() >= deadline) break;
     for (const PartitionQuorum& quorum : SizedPartitions(topic.name(), session)) {
-      NewReplicas replicas{ReplicaBytes(quorum), {}, 0, AssignedNodes(quorum)};
+      NewReplicas replicas = MoreReplicas(0, quorum);
       for (const int32_t node : nodes) {
         if (!replicas.not_on.insert(node).second) ++replicas.elsewhere;
       }
@@ -127,14 +148,14 @@ std::optional<ExitCode> RefuseLackOfSpace(const std::string& what,
   if (!cluster.ok()) return std::nullopt;
   NodeSpace space;
   for (const ClusterDescription::Node& node : cluster.value().nodes()) {
-    if (!node.draining()) space[node.node_id()] = std::numeric_limits<double>::infinity();
+    if (!node.draining()) space[node.node_id()] = Space();
   }
   for (const v1::DescribeNodeResponse& report : ReportsOfNodes(cluster.value(), session)) {
     if (space.count(report.node_id()) > 0) space[report.node_id()] = SpaceOf(report.disk());
   }
   for (const PartitionQuorum& quorum : freed) {
     for (const int32_t node : AssignedNodes(quorum)) {
-      if (space.count(node) > 0) space[node] += ReplicaBytes(quorum);
+      if (space.count(node) > 0) space[node].bytes += ReplicaBytes(quorum);
     }
   }
   const std::string why = FindLackOfSpace(space, replicas);

@@ -14,18 +14,26 @@
 #include <set>
 #include <string>
 #include <vector>
+#include <limits>
 
 #include "client/admin.h"
 #include "client/quorumctl/cli/session.h"
 
 namespace quorum::client::quorumctl {
 
-// The bytes that each node can still take, by node id. Negative below its low-water mark.
-using NodeSpace = std::map<int32_t, double>;
+struct Space {
+  // The bytes that the node can still take. Negative below its low-water mark.
+  double bytes = std::numeric_limits<double>::infinity();
+  // The mark includes this size of its largest compacted partition, so a larger one raises it.
+  double largest_compacted = std::numeric_limits<double>::infinity();
+};
+// By node id.
+using NodeSpace = std::map<int32_t, Space>;
 
 // New replicas of one partition.
 struct NewReplicas {
   double bytes = 0;
+  bool compacted = false;
   // The nodes that get one.
   std::set<int32_t> on = {};
   // The number of further ones, for which the controller chooses nodes that are not in `not_on`.
@@ -34,10 +42,12 @@ struct NewReplicas {
 };
 
 // Unlimited without a report, or for a node that does not report its garbage bytes.
-double SpaceOf(const v1::DescribeNodeResponse::Disk& disk);
+Space SpaceOf(const v1::DescribeNodeResponse::Disk& disk);
 // The size of one replica, and the nodes that are assigned one.
 double ReplicaBytes(const PartitionQuorum& quorum);
 std::set<int32_t> AssignedNodes(const PartitionQuorum& quorum);
+// `count` further replicas, on nodes that have none.
+NewReplicas MoreReplicas(size_t count, const PartitionQuorum& quorum);
 // The replicas that raise the partition's replication factor to `count`.
 NewReplicas ReplicasUpTo(size_t count, const PartitionQuorum& quorum);
 

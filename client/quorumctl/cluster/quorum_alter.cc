@@ -260,7 +260,7 @@ std::optional<ExitCode> RefuseCopies(const std::string& what, const Target& targ
   std::vector<NewReplicas> copies;
   for (const PartitionQuorum& quorum : SizedPartitions(target.topic, session)) {
     if (target.partition.value_or(quorum.partition()) != quorum.partition()) continue;
-    NewReplicas& copy = copies.emplace_back(NewReplicas{ReplicaBytes(quorum)});
+    NewReplicas& copy = copies.emplace_back(MoreReplicas(0, quorum));
     for (const NodeId node : nodes) copy.on.insert(node.value());
     for (const int32_t node : AssignedNodes(quorum)) copy.on.erase(node);
     for (const int32_t node : IdsOf(quorum.current_voters())) copy.on.erase(node);

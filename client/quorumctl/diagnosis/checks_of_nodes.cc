@@ -80,7 +80,7 @@ bool OthersCanTakeOver(const Survey& survey, const SurveyedNode& node) {
   std::vector<NewReplicas> moved;
   for (const StatusRow& row : survey.partitions) {
     if (HasReplicaOn(row, node))
-      moved.push_back({ReplicaBytes(row.quorum), {}, 1, AssignedNodes(row.quorum)});
+      moved.push_back(MoreReplicas(1, row.quorum));
   }
   return !survey.partitions.empty() && absl::c_all_of(survey.partitions, fits) &&
          FindLackOfSpace(space, moved).empty();
@@ -105,8 +105,11 @@ std::string DiskNumbers(const v1::DescribeNodeResponse::Disk& disk) {
   const std::string space = absl::StrCat(size(disk.free_bytes()), " of ", size(disk.size_bytes()),
                                          " are free, and it needs ", RoughSize(BytesNeeded(disk)));
   if (!disk.has_garbage_bytes()) return space;
-  return absl::StrCat(space, "; it holds ", size(disk.live_bytes()), " of live data and ",
-                      size(disk.garbage_bytes()), " of garbage");
+  // Only a compaction can tell how many of its records are live.
+  const uint64_t uncompacted = std::min(disk.uncompacted_bytes(), disk.live_bytes());
+  return absl::StrCat(space, "; it holds ", size(disk.live_bytes() - uncompacted), " of live data, ",
+                      size(uncompacted), " that await compaction and ", size(disk.garbage_bytes()),
+                      " of garbage");
 }
 
 const char* DiskAdvice(const v1::DescribeNodeResponse::Disk& disk) {
@@ -117,8 +120,9 @@ const char* DiskAdvice(const v1::DescribeNodeResponse::Disk& disk) {
   }
   // The advice cannot help logs below the segment size that it names.
   if (disk.uncompacted_bytes() > std::max<uint64_t>(disk.live_bytes() / 2, 1 << 20)) {
-    return "most of the data awaits compaction: set segment.bytes=1MiB for compacted topics; if "
-           "that does not suffice, enlarge the disk, or delete topics";
+    return "most of the data awaits compaction: set segment.bytes=1MiB for compacted topics, or "
+           "max.compaction.lag.ms to compact now; if that does not suffice, enlarge the disk, or "
+           "delete topics";
   }
   return "enlarge the disk, delete topics, or trim those with cleanup.policy=delete";
 }

@@ -41,7 +41,8 @@ std::optional<CallError> KeyScan::Take(absl::string_view message) {
     return CallError(v1::ERROR_REASON_SCAN_LIMIT_EXCEEDED,
                      absl::StrCat("Get scans at most ", bytes_max_,
                                   " bytes (--scan-bytes-max), and the partition has more: keep a "
-                                  "table, or lower segment.bytes if most records are outdated"))
+                                  "table. If most records are outdated, lower segment.bytes, or "
+"set max.compaction.lag.ms"))
         .With("limit", absl::StrCat(bytes_max_));
   }
   wire::Reader reader(message);

@@ -11,6 +11,7 @@
 #include <chrono>
 #include <utility>
 #include <variant>
+#include <type_traits>
 
 #include "service/frontend/read/reading.h"
 #include "service/frontend/routing/partition_lookup.h"
@@ -24,6 +25,7 @@ namespace {
 
 constexpr Duration kFailedReadPause = std::chrono::milliseconds(50);
 // A shard answers no call of a replica whose role is not fsynced, and a read may hang in the disk.
+// The time begins again while a read waits behind others that finish.
 constexpr Duration kShardAnswerMax = std::chrono::milliseconds(3'500);
 
 }  // namespace
@@ -107,10 +109,19 @@ void PartitionTail::Do(const Reader::Action& action) {
 
 template <typename Call, typename Done>
 void PartitionTail::Post(Call call, Done done) {
-  const uint64_t ticket =
-      response_timer_->Expect(parts_.clock.Now() + kShardAnswerMax, [self = shared_from_this()] {
-        if (!self->MustEnd(/*checks_topic=*/false)) self->Step(Reader::Unanswered{});
-      });
+  const std::optional<PageLimits>& page = reader_->plan().start().page;
+  const MonoTime due = parts_.clock.Now() + kShardAnswerMax;
+  const MonoTime latest = page.has_value() && page->deadline > due ? page->deadline : kNever;
+  const uint64_t ticket = response_timer_->Expect(due, [self = shared_from_this(), latest] {
+    if (self->MustEnd(/*checks_topic=*/false)) return;
+    if (self->parts_.clock.Now() < latest) return self->Step(Reader::Unanswered{});
+    self->sink_->End(Throttled("other reads keep this node's disk busy").ToGrpc());
+  });
+  if constexpr (!std::is_same_v<Call, shard::DescribeCall>) {
+    call.renew = [timer = response_timer_, ticket, latest] {
+      return timer->Postpone(ticket, kShardAnswerMax, latest);
+    };
+  }
   call.done = [watch = response_timer_, ticket, done = std::move(done)](auto result) {
     if (watch->Claim(ticket)) done(std::move(result));
   };

@@ -110,8 +110,10 @@ Action Reader::AwaitStart() {
     return IsProgressDue() ? SendProgress() : Action{Action::kWait};
   }
   if (std::exchange(advanced_to_, replica_.exposed) != replica_.exposed) advanced_at_ = now_;
-  // A replica that learns nothing for so long may be cut off, so the leader is asked then.
-  const bool stuck = start().page->may_forward && now_ >= advanced_at_ + kPageWaitMax;
+  // A replica that learns nothing for so long may be cut off, so the leader is asked then. One that
+  // knows that it is stalled does not wait.
+  const bool stuck = start().page->may_forward && (now_ >= advanced_at_ + kPageWaitMax ||
+                                                   replica_.freshness.stall != shard::Stall::kNone);
   if (now_ < start().page->deadline && !stuck) return {Action::kWait};
   return LeaveWith(
       CallError(v1::ERROR_REASON_REPLICA_BEHIND,

@@ -31,6 +31,13 @@ bool ResponseTimer::Claim(uint64_t ticket) {
   return unused != nullptr;
 }
 
+bool ResponseTimer::Postpone(uint64_t ticket, Duration wait, MonoTime latest) {
+  MutexLock lock(&mutex_);
+  if (ticket != ticket_ || on_timeout_ == nullptr) return false;
+  due_ = std::max(due_, std::min(clock_.Now() + wait, latest));
+  return true;
+}
+
 void ResponseTimer::Stop() {
   std::function<void()> unused;
   MutexLock lock(&mutex_);

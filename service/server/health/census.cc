@@ -111,7 +111,7 @@ void CensusCollector::Take(MonoTime now) {
     }
     if (const uint64_t fold = shard.FoldBytes(id); fold > 0) {
       census.largest_snapshot_bytes = std::max(census.largest_snapshot_bytes, fold);
-      census.uncompacted += fold - shard.FindStart(id)->image.size;
+      census.uncompacted += shard.UncompactedBytes(id);
     }
     if (replicas_ <= facts_max_) rows.push_back(FactsOf(id, replica, now));
   });

@@ -52,7 +52,8 @@ MonoTime DiskSpaceMonitor::Round() {
     }
     const uint64_t headroom = after_fold - std::min(after_fold, free_min_ + free_min_ / 8);
     actions_.set_headroom(headroom);
-    const bool early = actions_.uncompacted() > headroom;
+    // If all records are live, the new images need as much again before the logs are freed.
+    const bool early = actions_.uncompacted() > headroom / 2;
     if (std::exchange(compact_early_, early) != early) tell_at_ = now;
   }
   if (now >= tell_at_ && actions_.tell({room_, compact_early_})) {

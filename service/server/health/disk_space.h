@@ -14,7 +14,8 @@
 // node near the limit would hand over, compact a little and take back, again and again.
 //
 // The *headroom* is the free space above that return to plenty. Dead data gives way as it shrinks:
-// the store collects garbage sooner, and leaders compact early once the uncompacted logs exceed it.
+// the store collects garbage sooner, and leaders compact early once the bytes that await compaction
+// exceed half of it.
 //
 // Thread: Round from one thread of its own, because measuring can block if the disk does not
 // answer; space and room from any.
@@ -66,6 +67,7 @@ class DiskSpaceMonitor {
   shard::DiskRoom room() const { return room_; }
   // With fewer free bytes, the room is low.
   uint64_t low_water_mark() const { return free_min_ + largest_fold_; }
+  uint64_t largest_fold() const { return largest_fold_; }
 
  private:
   void Log(shard::DiskRoom room) const;

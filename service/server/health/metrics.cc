@@ -231,6 +231,10 @@ void AddVoters(const NodeStats& stats, Page* page) {
   page->Gauge("quorum_partitions_moving",
               "Partitions of the cluster whose voters are not yet those of their assignment.");
   page->Row(stats.moving_partitions);
+  page->Gauge("quorum_partitions_rack_at_risk",
+              "Partitions that the loss of one rack would stop, although the cluster's racks allow "
+              "a safer assignment. Only the controller counts them.");
+  page->Row(stats.rack_at_risk);
   page->Gauge("quorum_waiting_plans",
               "Partitions led by this node whose next change of the voters waits, by reason.");
   for (size_t i = 0; i < kPlanWaits.size(); ++i) {

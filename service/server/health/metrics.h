@@ -72,6 +72,8 @@ struct NodeStats {
   storage::DiskUse disk_use;
   // See Census.
   uint64_t uncompacted_bytes = 0;
+  // The part of the low-water mark that is kept for a compaction.
+  uint64_t compaction_reserve = 0;
   storage::EngineBacklog backlog;
   // The committed level in this node's copy of the catalog.
   uint32_t format_level = 0;
@@ -91,6 +93,8 @@ struct NodeStats {
   bool draining = false;
   bool drained = false;
   bool stoppable = false;
+  // See controller::CatalogCounts.
+  uint32_t rack_at_risk = 0;
   // False only for a directory that was formatted with --join and has read nothing of a cluster.
   bool has_met_cluster = false;
   // Log lines and connections that were dropped because there was no room for them.

@@ -499,6 +499,7 @@ NodeStats Server::Node::Stats() const {
   stats.disk_space = disk_space->space();
   stats.disk_room = disk_space->room();
   stats.disk_low_water_mark = disk_space->low_water_mark();
+  stats.compaction_reserve = disk_space->largest_fold();
   stats.disk_use = disk_use.Get();
   stats.uncompacted_bytes = shards->census().uncompacted;
   stats.format_level = controller->view().FormatLevel();
@@ -511,6 +512,7 @@ NodeStats Server::Node::Stats() const {
   stats.stoppable = health.stoppable();
   stats.has_met_cluster = HasMetCluster();
   stats.moving_partitions = controller->view().Counts().moving;
+  stats.rack_at_risk = controller->view().Counts().rack_at_risk;
   for (const controller::NodeView& node : controller->view().Nodes()) {
     if (node.key != self()) continue;
     stats.draining = node.draining;

@@ -49,6 +49,7 @@ shard::SnapshotConfig ShareOf(const shard::SnapshotConfig& node, size_t count) {
   part.rate = std::max<uint64_t>(node.rate / count, 1);
   part.memory = std::max<size_t>(node.memory / count, 1);
   part.scrub_rate = std::max<uint64_t>(node.scrub_rate / count, 1);
+  part.paced_fold_rate = std::max<uint64_t>(node.paced_fold_rate / count, 1);
   // A piece takes at most a second of the rate. After longer pauses, the replica that serves the
   // download would take it for abandoned.
   part.piece_bytes_max = std::min<uint64_t>({node.piece_bytes_max, part.memory, part.rate});

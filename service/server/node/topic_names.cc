@@ -56,7 +56,7 @@ TopicNames NamesInImage(const ImageId& image, MonoTime deadline, const Clock& cl
   RecordImageParser parser(image.end);
   for (uint64_t position = 0; position < image.size && parser.status().ok();) {
     const auto bytes = ReadNow<std::string>(deadline, clock, [&](auto done) {
-      images->ReadImage(kMetadataPartition, image, position, kReadBytes, done);
+      images->ReadImage(kMetadataPartition, image, position, kReadBytes, {}, done);
     });
     if (bytes.empty()) break;
     position += bytes.size();

@@ -84,6 +84,8 @@ struct AppendResult {
   // The batch was in the log already, from an earlier attempt.
   bool duplicate = false;
   LeaderHint hint;
+  // With kFencedLeaderEpoch: no attempt of this producer's batch is in the log, or ever will be.
+  bool refuses_all_attempts = false;
 };
 
 // Appends the draft as one batch, after these checks:
@@ -224,6 +226,8 @@ struct ReadCall {
   std::optional<ReplicaStatus> seen = std::nullopt;
   // With `seen`: once this object is destroyed, the shard drops the call without an answer.
   std::weak_ptr<const void> owner = {};
+  // See storage::ReadTurn. It runs only if the records are not cached.
+  std::function<bool()> renew = nullptr;
 };
 
 struct ReadImageResult {
@@ -241,6 +245,8 @@ struct ReadImageCall {
   uint64_t position = 0;
   size_t max_bytes = 0;
   std::function<void(ReadImageResult)> done;
+  // See storage::ReadTurn.
+  std::function<bool()> renew = nullptr;
 };
 
 // --- Moving the start of a log
@@ -357,6 +363,7 @@ struct PartitionDescription : ReplicaStatus {
   std::optional<MonoTime> leads_since = std::nullopt;
   // The latest time that a leader has given a batch of this log; 0 if there is none.
   int64_t log_time_ms = 0;
+  bool compacted = false;
 };
 
 // Describes the replica of this node.
@@ -519,7 +526,7 @@ struct ResignAllCall {};
 // may be none yet.
 struct DiskRoomCall {
   DiskRoom room = DiskRoom::kPlenty;
-  // The uncompacted logs exceed the free space that is left for them. This repeats the call too.
+  // The bytes that await compaction fill the space that is left for them. This repeats the call too.
   bool compact_early = false;
 };
 

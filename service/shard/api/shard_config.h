@@ -51,6 +51,9 @@ struct SnapshotConfig {
   // if they have at least so many bytes. It looks for them once per `retry`.
   uint64_t early_fold_bytes_min = 64 << 10;
   size_t early_folds_max = 64;
+  // The bytes a second that a leader spends on compacting images of which much may be dead, before
+  // their logs are as large. At least 1.
+  uint64_t paced_fold_rate = uint64_t{2} << 20;
   // The shortest time between two points that are due by time.
   Duration point_interval_min = std::chrono::seconds(10);
   // Two clocks agree if they differ by at most this. The reading of another node counts for

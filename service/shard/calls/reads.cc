@@ -10,6 +10,7 @@
 #include "service/base/plant.h"
 #include "service/shard/state/reader_positions.h"
 #include "service/shard/state/steps.h"
+#include "service/shard/state/caller.h"
 
 namespace quorum::shard {
 namespace {
@@ -63,6 +64,15 @@ void RefuseRead(const ReadCall& call, raft::RaftError error) {
   result.error = error;
   result.next = call.from;
   call.done(std::move(result));
+}
+
+// Estimates the size of a read by the average record of the log.
+uint64_t ExpectedBytes(const HostedReplica& hosted, const storage::ReadRequest& request) {
+  const uint64_t bytes = hosted.log.derived.BytesAbove(hosted.points().start().state.get());
+  const int64_t records = hosted.replica.log().end() - hosted.replica.log().start();
+  const uint64_t average = 1 + bytes / static_cast<uint64_t>(records);
+  return std::min<uint64_t>(request.max_bytes,
+                            average * static_cast<uint64_t>(request.end - request.from));
 }
 
 void ReportClosed(const std::weak_ptr<const Subscriber>& subscriber) {
@@ -202,7 +212,9 @@ bool Reads::TryRead(const HostedReplica& hosted, const ReadCall& call) {
 // partition has other records, and must not be quarantined for a read that was not its own.
 void Reads::ReadFromDisk(const HostedReplica& hosted, const ReadCall& call, Offset from) {
   const ReadResult status = StatusOf(hosted, call.from);
-  const storage::ReadRequest request{hosted.id, from, status.exposed, call.max_bytes};
+  storage::ReadRequest request{hosted.id, from, status.exposed, call.max_bytes};
+  request.turn = storage::ReadTurn::OfClient(ExpectedBytes(hosted, request), call.renew);
+  if (CallerOf(hosted.id) == Caller::kPeer) request.turn.rank = storage::ReadTurn::Rank::kOwn;
   ReadLog(context_, request,
           [this, call, status, from, began = context_.now, life = hosted.life](
               const storage::ReadResult& read, Steps& steps) {

@@ -204,8 +204,13 @@ void Fetches::ReadFromDisk(const Waiting& waiting, raft::Token token, Ready read
     HandOver(waiting, token, NoAnswer(waiting.partition));
     return;
   }
-  const storage::ReadRequest request{waiting.partition, ready.range->from, ready.range->end,
-                                     max_bytes};
+  storage::ReadRequest request{waiting.partition, ready.range->from, ready.range->end, max_bytes};
+  if (const auto* loose = std::get_if<InLoose>(&waiting.request)) {
+    const auto fetch = loose_.find(loose->fetch);
+    if (fetch != loose_.end() && fetch->second.caller == Caller::kClient) {
+      request.turn = storage::ReadTurn::OfClient(max_bytes);
+    }
+  }
   ReadLog(context_, request,
           [this, waiting, token, ready](const storage::ReadResult& result, Steps& steps) {
             Ready answer = NoAnswer(waiting.partition);

@@ -25,6 +25,11 @@ using std::chrono::milliseconds;
 constexpr int64_t kPointsInRetentionTime = 16;
 constexpr uint64_t kPointsInRetentionBytes = 4;
 constexpr uint64_t kPointDistanceMin = 64 << 10;
+// A doubtful image waits for this share of SnapshotConfig::linger. So one fold covers a series of
+// deletions, and a restore can repeat its upload after a lost response.
+constexpr int kDoubtShare = 6;
+// Paced folds run so much faster while a disk needs space.
+constexpr uint64_t kUrgentPace = 16;
 
 uint64_t PointDistance(const CleanupPolicy& policy) {
   if (!policy.retention_bytes.has_value()) return policy.segment_bytes;
@@ -51,12 +56,17 @@ int64_t UnfoldedSinceMs(const HostedReplica& hosted) {
   return start != nullptr && start->summary.data_end <= image_end ? start->summary.timestamp_ms : 0;
 }
 
+uint64_t BytesAboveStart(const HostedReplica& hosted) {
+  const Offset start = hosted.points().Newest()->adopted.start;
+  return hosted.log.derived.BytesAbove(hosted.points().Find(start).get());
+}
+
 // A fold writes the image again. It waits for as many new bytes, so that it at most doubles the
 // writes. Returns these bytes if there are also `bytes_min` of them, and otherwise 0.
 uint64_t BytesWorthAFold(const HostedReplica& hosted, uint64_t bytes_min) {
-  const auto& [start, image] = hosted.points().Newest()->adopted;
+  const ImageId& image = hosted.points().Newest()->adopted.image;
   if (DataEnd(hosted) <= image.end) return 0;
-  const uint64_t above = hosted.log.derived.BytesAbove(hosted.points().Find(start).get());
+  const uint64_t above = BytesAboveStart(hosted);
   return above >= std::max(bytes_min, image.size) ? above : 0;
 }
 
@@ -129,6 +139,8 @@ void Cleaner::Forget(PartitionId partition) {
   stuck_.erase(partition);
   unfolded_.erase(partition);
   early_.erase(partition);
+  paced_.erase(partition);
+  Unqueue(partition);
 }
 
 void Cleaner::PickEarlyFolds(const ReplicaTable& replicas, const DiskRooms& rooms) {
@@ -144,8 +156,10 @@ void Cleaner::PickEarlyFolds(const ReplicaTable& replicas, const DiskRooms& room
         newest->offer.has_value() || !hosted.replica.is_ready_leader()) {
       continue;
     }
+    if (!rooms.NeedsSpace(hosted)) continue;
     const uint64_t bytes = BytesWorthAFold(hosted, config.early_fold_bytes_min);
-    if (bytes > 0 && rooms.NeedsSpace(hosted)) logs.emplace_back(bytes, id);
+    if (bytes > 0) logs.emplace_back(bytes, id);
+    QueueIfDoubtful(hosted, config.early_fold_bytes_min);
   }
   std::sort(logs.rbegin(), logs.rend());
   logs.resize(std::min(logs.size(), config.early_folds_max));
@@ -155,11 +169,40 @@ void Cleaner::PickEarlyFolds(const ReplicaTable& replicas, const DiskRooms& room
   }
 }
 
+void Cleaner::QueueIfDoubtful(const HostedReplica& hosted, uint64_t bytes_min) {
+  const uint64_t bytes = shelf_.DoubtfulBytes(hosted);
+  if (bytes == 0 || bytes + BytesAboveStart(hosted) < bytes_min) return;
+  const auto [entry, added] = doubtful_.try_emplace(hosted.id, kNever);
+  const MonoTime from = context_.now + context_.config.snapshots.linger / kDoubtShare;
+  if (added) doubtful_order_.Move(hosted.id, &entry->second, from);
+}
+
+void Cleaner::Unqueue(PartitionId partition) {
+  auto entry = doubtful_.extract(partition);
+  if (!entry.empty()) doubtful_order_.Move(partition, &entry.mapped(), kNever);
+}
+
+void Cleaner::PickPacedFold(const ReplicaTable& replicas, const DiskRooms& rooms) {
+  if (doubtful_.empty()) return;
+  const SnapshotConfig& config = context_.config.snapshots;
+  const PartitionId id = doubtful_order_.first();
+  const uint64_t rate = config.paced_fold_rate * (rooms.NeedsSpace() ? kUrgentPace : 1);
+  const milliseconds pause(paced_bytes_ * 1000 / rate);
+  const MonoTime due = std::max<MonoTime>(doubtful_order_.next(), paced_at_ + pause);
+  if (context_.now < due) return agenda_.LookAt(id, RoundUp(due, context_.config.raft.timer_grid));
+  Unqueue(id);
+  paced_at_ = context_.now;
+  paced_bytes_ = std::max(shelf_.DoubtfulBytes(*replicas.Find(id)), config.request_cost_min);
+  paced_.insert(id);
+  agenda_.LookNow(id);
+}
+
 bool Cleaner::Compact(const HostedReplica& hosted, std::string* dispute, Steps& steps) {
   if (hosted.points().Newest()->offer.has_value()) return ConcludeFold(hosted, dispute, steps);
   const uint64_t bytes_min = early_.erase(hosted.id) > 0 ? 1 : hosted.policy.segment_bytes;
-  const bool due = IsFoldDueByTime(hosted) || IsFoldDueBySize(hosted, bytes_min);
-  if (due) OfferFold(hosted, steps);
+  const bool due =
+      IsFoldDueByTime(hosted) || IsFoldDueBySize(hosted, bytes_min) || paced_.count(hosted.id) > 0;
+  due ? OfferFold(hosted, steps) : QueueIfDoubtful(hosted, hosted.policy.segment_bytes);
   return due;
 }
 
@@ -199,6 +242,8 @@ bool Cleaner::IsFoldDueByTime(const HostedReplica& hosted) {
 void Cleaner::OfferFold(const HostedReplica& hosted, Steps& steps) {
   const Offset end = hosted.replica.log().end() + 1;
   stuck_.erase(hosted.id);
+  paced_.erase(hosted.id);
+  Unqueue(hosted.id);
   unfolded_[hosted.id] = Unfolded{end, context_.now};
   points_.Append(hosted, steps, ImageOffer{ImageId{ImageKind::kFold, end}, kFoldVersion});
 }

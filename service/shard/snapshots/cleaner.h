@@ -26,6 +26,7 @@
 #include "service/shard/state/hosted_replica.h"
 #include "service/shard/state/shard_context.h"
 #include "service/shard/state/steps.h"
+#include "service/shard/state/deadline_set.h"
 
 namespace quorum::shard {
 
@@ -41,6 +42,10 @@ class Cleaner {
   // Call this in each round. While a disk needs space, it puts the largest uncompacted logs on the
   // agenda, and their next look compacts them whatever their segment.bytes.
   void PickEarlyFolds(const ReplicaTable& replicas, const DiskRooms& rooms);
+  // Call this after the looks of each round. Deletions are tiny, so they may never make a log as
+  // large as its image. Images that may be largely dead therefore queue for a fold, the oldest
+  // first. A fixed rate bounds the bytes that these folds write.
+  void PickPacedFold(const ReplicaTable& replicas, const DiskRooms& rooms);
 
  private:
   // The records above the image that ends at `image_end`, as this leader has seen them.
@@ -55,6 +60,8 @@ class Cleaner {
   bool ConcludeFold(const HostedReplica& hosted, std::string* dispute, Steps& steps);
   bool Retain(const HostedReplica& hosted, Steps& steps);
 
+  void QueueIfDoubtful(const HostedReplica& hosted, uint64_t bytes_min);
+  void Unqueue(PartitionId partition);
   // Whether max.compaction.lag.ms demands a fold now. If it will later, this asks for a look then.
   bool IsFoldDueByTime(const HostedReplica& hosted);
   void OfferFold(const HostedReplica& hosted, Steps& steps);
@@ -73,6 +80,14 @@ class Cleaner {
   std::map<PartitionId, Unfolded> unfolded_;
   std::set<PartitionId> early_;
   MonoTime next_pick_;
+  // The queue of PickPacedFold, by the time from which each partition may be picked.
+  std::map<PartitionId, MonoTime> doubtful_;
+  DeadlineSet<PartitionId> doubtful_order_;
+  // The picked partitions, until their next look.
+  std::set<PartitionId> paced_;
+  // The last pick, and the bytes that it has cost.
+  MonoTime paced_at_;
+  uint64_t paced_bytes_ = 0;
 };
 
 }  // namespace quorum::shard

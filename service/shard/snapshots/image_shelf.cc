@@ -101,6 +101,19 @@ MonoTime ImageShelf::LastRead(PartitionId partition, Offset end) const {
   return last;
 }
 
+uint64_t ImageShelf::DoubtfulBytes(const HostedReplica& hosted) const {
+  const PointState* newest = hosted.points().Newest();
+  if (hosted.policy.kind != CleanupPolicy::Kind::kCompact || newest == nullptr) return 0;
+  const ImageId& image = newest->adopted.image;
+  // A restored image has every record that the log had at the time of the backup.
+  if (image.kind == ImageKind::kRestored) return image.size;
+  const Entries& entries = EntriesOf(hosted.id);
+  const auto found = entries.find(image);
+  if (image.kind != ImageKind::kFold || found == entries.end()) return 0;
+  const int64_t above = hosted.log.derived.producers().data_end() - image.end;
+  return above >= static_cast<int64_t>(found->second.quarter_records) ? image.size : 0;
+}
+
 ImageShelf::Entry& ImageShelf::NoteWrite(PartitionId partition, const ImageId& image) {
   Entry& entry = images_[partition][image];
   if (entry.copy == 0) entry.copy = ++copies_;
@@ -122,7 +135,7 @@ void ImageShelf::Fold(const storage::FoldRequest& request, Epoch epoch, Done<Ima
   const PartitionId id = request.partition;
   CHECK(folds_.emplace(id, RunningFold{request.end}).second) << id;
   const auto ended = [this, id, epoch, base = request.base, copy = CopyOf(id, request.base),
-                      done = std::move(done)](absl::StatusOr<ImageId> image, Steps& steps) {
+                      done = std::move(done)](absl::StatusOr<storage::FoldedImage> image, Steps& steps) {
     const bool buried = folds_.extract(id).mapped().buried;
     agenda_.LookNow(id);
     if (absl::IsNotFound(image.status()) && copy != 0 && CopyOf(id, base) == copy) {
@@ -132,6 +145,7 @@ void ImageShelf::Fold(const storage::FoldRequest& request, Epoch epoch, Done<Ima
       Entry& entry = NoteWrite(id, *image);
       entry.held = true;
       entry.folded_in = epoch;
+      entry.quarter_records = std::max<uint64_t>(image->quarter_records, 1);
       context_.seams.observer.OnFolded(id, *image);
     } else if (image.ok() && CopyOf(id, *image) == 0) {
       context_.seams.images.Delete(id, *image);
@@ -158,7 +172,7 @@ void ImageShelf::Write(PartitionId partition, const ImageId& image, uint64_t pos
 }
 
 void ImageShelf::Read(PartitionId partition, const ImageId& image, uint64_t position,
-                      size_t max_bytes, Done<std::string> done) {
+                      size_t max_bytes, const storage::ReadTurn& turn, Done<std::string> done) {
   const auto ended = [this, partition, image, copy = CopyOf(partition, image),
                       done = std::move(done)](absl::StatusOr<std::string> bytes, Steps& steps) {
     // The damaged bytes stay until a download replaces them, because they may be the only copy.
@@ -167,7 +181,7 @@ void ImageShelf::Read(PartitionId partition, const ImageId& image, uint64_t posi
     }
     done(std::move(bytes), steps);
   };
-  context_.seams.images.ReadImage(partition, image, position, max_bytes,
+  context_.seams.images.ReadImage(partition, image, position, max_bytes, turn,
                                   OnShardThread(context_, ended));
 }
 

@@ -45,13 +45,16 @@ class ImageShelf {
   std::optional<Offset> Folding(PartitionId partition) const;
   // When somebody has last read an image that ends below `end`.
   MonoTime LastRead(PartitionId partition, Offset end) const;
+  // The size of the adopted image of a compacted partition if over a quarter of it may be dead, and
+  // otherwise 0. Only a fold can tell, because a tombstone does not name the size of its value.
+  uint64_t DoubtfulBytes(const HostedReplica& hosted) const;
 
   // See storage::ImageStore. A partition has one fold at a time. An image that turns out to be
   // missing or damaged is no longer held. `epoch` is that of the replica.
   void Fold(const storage::FoldRequest& request, Epoch epoch, Done<ImageId> done);
   void Write(PartitionId partition, const ImageId& image, uint64_t position, std::string bytes,
              Done<storage::ImageWriteProgress> done);
-  void Read(PartitionId partition, const ImageId& image, uint64_t position, size_t max_bytes,
+  void Read(PartitionId partition, const ImageId& image, uint64_t position, size_t max_bytes, const storage::ReadTurn& turn,
             Done<std::string> done);
   // Notes that a client or a peer reads the image, so that it stays.
   void NoteReader(PartitionId partition, const ImageId& image);
@@ -78,6 +81,8 @@ class ImageShelf {
     Epoch folded_in = {};
     // When a sweep has first found that the start has a newer image.
     MonoTime replaced_at = kNever;
+    // See storage::FoldedImage. Known only if this process has folded the image.
+    uint64_t quarter_records = 1;
   };
   using Entries = std::map<ImageId, Entry>;
 

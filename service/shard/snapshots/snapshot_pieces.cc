@@ -21,6 +21,11 @@ constexpr size_t kHeadsMax = 8;
 }  // namespace
 
 void SnapshotPieces::OnCall(ReadImageCall call) {
+  const Caller caller = CallerOf(call.partition);
+  Read(std::move(call), caller);
+}
+
+void SnapshotPieces::Read(ReadImageCall call, Caller caller) {
   const HostedReplica* hosted = replicas_.Find(call.partition);
   if (Planted(Plant::kReaderContinuesInAnotherImage) && hosted != nullptr && call.position > 0 &&
       call.partition != kMetadataPartition) {
@@ -38,7 +43,10 @@ void SnapshotPieces::OnCall(ReadImageCall call) {
     call.done(ReadImageResult{});
   } else {
     shelf_.NoteReader(call.partition, call.image);
-    shelf_.Read(call.partition, call.image, call.position, call.max_bytes,
+    auto turn = storage::ReadTurn::OfClient(
+        std::min<uint64_t>(call.max_bytes, call.image.size - call.position), std::move(call.renew));
+    if (caller == Caller::kPeer) turn.rank = storage::ReadTurn::Rank::kOwn;
+    shelf_.Read(call.partition, call.image, call.position, call.max_bytes, turn,
                 [done = std::move(call.done)](absl::StatusOr<std::string> bytes, Steps&) {
                   if (bytes.ok()) {
                     done(ReadImageResult{SnapshotError::kNone, *std::move(bytes)});
@@ -100,13 +108,13 @@ void SnapshotPieces::AddPiece(const SnapshotEntry& entry, size_t max_bytes,
   const size_t bytes = std::min<uint64_t>(max_bytes, image.size - std::min(position, image.size));
   request->bytes += bytes;
   ++request->open;
-  OnCall(ReadImageCall{
+  Read(ReadImageCall{
       entry.partition, image, position, bytes,
       [this, request, index = request->answer.entries.size() - 1](ReadImageResult read) {
         request->answer.entries[index].error = read.error;
         request->answer.entries[index].bytes = std::move(read.bytes);
         Close(request.get());
-      }});
+      }}, request->caller);
 }
 
 void SnapshotPieces::Close(Request* request) {

@@ -50,6 +50,7 @@ class SnapshotPieces {
     size_t open = 1;
   };
 
+  void Read(ReadImageCall call, Caller caller);
   void AddPiece(const SnapshotEntry& entry, size_t max_bytes,
                 const std::shared_ptr<Request>& request);
   void Close(Request* request);

@@ -26,13 +26,18 @@ std::chrono::milliseconds ConnectTime() {
   return std::chrono::seconds(DialsPeersWithTls() ? 3 : 1);
 }
 
-grpc::ChannelArguments Arguments() {
+// The acknowledgement of a ping waits behind the records of all relayed tails, on a link that may
+// be slow. A relay finds a frozen node by its own heartbeats.
+constexpr int kTailsPingTimeoutMs = 20'000;
+
+grpc::ChannelArguments Arguments(ChannelUse use) {
+  const int ping_timeout_ms = use == ChannelUse::kTails ? kTailsPingTimeoutMs : kPeerKeepaliveMs;
   grpc::ChannelArguments arguments;
   arguments.SetMaxReceiveMessageSize(kPeerMessageBytesMax);
   arguments.SetMaxSendMessageSize(kPeerMessageBytesMax);
   arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, kPeerKeepaliveMs);
-  arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, kPeerKeepaliveMs);
-  arguments.SetInt(grpc_version::kPingTimeoutMsArgument, kPeerKeepaliveMs);
+  arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, ping_timeout_ms);
+  arguments.SetInt(grpc_version::kPingTimeoutMsArgument, ping_timeout_ms);
   arguments.SetInt(GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1);
   arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
   // A killed process is back after a moment, and a Kubernetes pod comes back with a new IP address.
@@ -66,8 +71,8 @@ bool WasUnreachable(const grpc::Status& status) {
 
 }  // namespace
 
-std::shared_ptr<grpc::Channel> ConnectAgain(const std::string& target, NodeId callee) {
-  return grpc::CreateCustomChannel(target, PeerCredentials(callee), Arguments());
+std::shared_ptr<grpc::Channel> ConnectAgain(const std::string& target, NodeId callee, ChannelUse use) {
+  return grpc::CreateCustomChannel(target, PeerCredentials(callee), Arguments(use));
 }
 
 std::shared_ptr<PeerRoute> PeerChannels::Find(NodeId node, ChannelUse use) {
@@ -84,7 +89,7 @@ std::shared_ptr<PeerRoute> PeerChannels::RouteTo(NodeId node, ChannelUse use,
   const Key key{node, use};
   // The copies are declared before the lock, so that no channel ends while it is held.
   const Slot seen = SlotOf(key, *address);
-  const std::optional<Slot> next = Renewed(node, seen);
+  const std::optional<Slot> next = Renewed({node, use}, seen);
   if (!next.has_value()) return seen.route;
   MutexLock lock(&mutex_);
   Routes& routes = routes_[key];
@@ -104,7 +109,7 @@ PeerChannels::Slot PeerChannels::SlotOf(const Key& key, const std::string& addre
     const auto found = routes.find(address);
     if (found != routes.end()) return found->second;
   }
-  const Slot made = NewSlot(key.first, address);
+  const Slot made = NewSlot(key, address);
   // Declared before the lock, so that the dropped routes end after it is released.
   Routes dropped;
   MutexLock lock(&mutex_);
@@ -115,17 +120,17 @@ PeerChannels::Slot PeerChannels::SlotOf(const Key& key, const std::string& addre
   return routes.emplace(address, made).first->second;
 }
 
-PeerChannels::Slot PeerChannels::NewSlot(NodeId node, const std::string& address) const {
+PeerChannels::Slot PeerChannels::NewSlot(const Key& key, const std::string& address) const {
   const uint64_t version = PeerTlsFilesVersion();
-  return {std::make_shared<PeerRoute>(address, ConnectAgain(address, node)), nullptr, clock_.Now(),
+  return {std::make_shared<PeerRoute>(address, ConnectAgain(address, key.first, key.second)), nullptr, clock_.Now(),
           version};
 }
 
-std::optional<PeerChannels::Slot> PeerChannels::Renewed(NodeId node, const Slot& slot) const {
+std::optional<PeerChannels::Slot> PeerChannels::Renewed(const Key& key, const Slot& slot) const {
   const PeerRoute& route = *slot.route;
   const grpc_connectivity_state state = route.channel->GetState(/*try_to_connect=*/false);
   if (state == GRPC_CHANNEL_IDLE && slot.files_version != PeerTlsFilesVersion()) {
-    return NewSlot(node, route.address);
+    return NewSlot(key, route.address);
   }
   Duration life = kFailedSuccessorLife;
   if (slot.successor != nullptr) {
@@ -143,7 +148,7 @@ std::optional<PeerChannels::Slot> PeerChannels::Renewed(NodeId node, const Slot&
   if (state != GRPC_CHANNEL_TRANSIENT_FAILURE) return std::nullopt;
   const MonoTime now = clock_.Now();
   if (now < slot.made_at + life) return std::nullopt;
-  Slot next{slot.route, ConnectAgain(route.address, node), now, slot.files_version};
+  Slot next{slot.route, ConnectAgain(route.address, key.first, key.second), now, slot.files_version};
   next.successor->GetState(/*try_to_connect=*/true);
   return next;
 }

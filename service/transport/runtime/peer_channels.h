@@ -60,7 +60,7 @@ inline std::shared_ptr<grpc::Channel> ChannelOf(const std::shared_ptr<PeerRoute>
 
 // Returns a channel that shares no connection with any other, so it resolves `target` again. With
 // TLS, the server must prove that it is `callee`. Node 0 stands for any node.
-std::shared_ptr<grpc::Channel> ConnectAgain(const std::string& target, NodeId callee = NodeId(0));
+std::shared_ptr<grpc::Channel> ConnectAgain(const std::string& target, NodeId callee = NodeId(0), ChannelUse use = ChannelUse::kControl);
 
 class PeerChannels {
  public:
@@ -104,8 +104,8 @@ class PeerChannels {
   Slot SlotOf(const Key& key, const std::string& address);
   // Returns the next state of a slot whose channel may have failed or recovered; nothing if the
   // slot stays as it is.
-  std::optional<Slot> Renewed(NodeId node, const Slot& slot) const;
-  Slot NewSlot(NodeId node, const std::string& address) const;
+  std::optional<Slot> Renewed(const Key& key, const Slot& slot) const;
+  Slot NewSlot(const Key& key, const std::string& address) const;
 
   const SystemClock clock_{};
   AddressBook& addresses_;

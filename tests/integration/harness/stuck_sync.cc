@@ -1,8 +1,9 @@
 // A library that makes the disk of a quorumd slow, or lets it hang. LD_PRELOAD loads it, and its
-// fsync and fdatasync replace those of the C library.
+// fsync, fdatasync and pread replace those of the C library.
 //
 // $QUORUM_TEST_STUCK names a file. While the file exists and holds a number, each sync takes that
 // many milliseconds longer. While it exists and holds no number, no sync returns.
+// $QUORUM_TEST_STUCK_READS does the same to reads.
 //
 // Thread: any thread of quorumd.
 
@@ -25,8 +26,8 @@ int ReadDelay(const char* path) {
   return size > 0 ? std::atoi(text) : 0;
 }
 
-void WaitForDisk() {
-  const char* path = std::getenv("QUORUM_TEST_STUCK");
+void WaitForDisk(const char* variable) {
+  const char* path = std::getenv(variable);
   if (path == nullptr) return;
   int delay_ms = ReadDelay(path);
   if (delay_ms > 0) poll(nullptr, 0, delay_ms);
@@ -41,13 +42,20 @@ void WaitForDisk() {
 extern "C" {
 
 int fsync(int file) {
-  WaitForDisk();
+  WaitForDisk("QUORUM_TEST_STUCK");
   return static_cast<int>(syscall(SYS_fsync, file));
 }
 
 int fdatasync(int file) {
-  WaitForDisk();
+  WaitForDisk("QUORUM_TEST_STUCK");
   return static_cast<int>(syscall(SYS_fdatasync, file));
 }
+
+ssize_t pread(int file, void* to, size_t size, off_t at) {
+  WaitForDisk("QUORUM_TEST_STUCK_READS");
+  return syscall(SYS_pread64, file, to, size, at);
+}
+
+ssize_t pread64(int file, void* to, size_t size, off64_t at) { return pread(file, to, size, at); }
 
 }  // extern "C"

@@ -75,12 +75,12 @@ TEST_F(DiskSpaceMonitorTest, LogsAboveTheHeadroomAreCompactedEarly) {
   largest_fold_ = 100;
   monitor_.Round();
   EXPECT_EQ(headroom_, 5'000 - 100 - kMark * 9 / 8);
-  uncompacted_ = headroom_ + 1;
+  uncompacted_ = headroom_ / 2 + 1;
   Run(std::chrono::seconds(3));
   EXPECT_TRUE(compact_early_);
   EXPECT_GE(told_.size(), 3u);
   EXPECT_EQ(monitor_.room(), DiskRoom::kPlenty);
-  uncompacted_ = headroom_;
+  uncompacted_ = headroom_ / 2;
   monitor_.Round();
   EXPECT_FALSE(compact_early_);
 }

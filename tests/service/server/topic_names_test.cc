@@ -44,11 +44,11 @@ class FakeReader : public storage::LogReader {
 // Holds one image, and returns it in short pieces.
 class FakeImages : public storage::ImageStore {
  public:
-  void Fold(const storage::FoldRequest&, std::function<void(absl::StatusOr<ImageId>)>) override {}
+  void Fold(const storage::FoldRequest&, std::function<void(absl::StatusOr<storage::FoldedImage>)>) override {}
   void Write(PartitionId, const ImageId&, uint64_t, std::string,
              std::function<void(absl::StatusOr<storage::ImageWriteProgress>)>) override {}
   void Delete(PartitionId, const ImageId&) override {}
-  void ReadImage(PartitionId, const ImageId&, uint64_t position, size_t,
+  void ReadImage(PartitionId, const ImageId&, uint64_t position, size_t, const storage::ReadTurn&,
                  std::function<void(absl::StatusOr<std::string>)> done) override {
     done(bytes.substr(position, 7));
   }

@@ -38,9 +38,8 @@ SimulatedImages::SimulatedImages(MemoryImage* database, LogWriter* writer,
       keeper_(ImageOptions(),
               ImageSeams{*database, *writer, *this,
                          [this](const ReadRequest& request) { return ReadLog(request); },
-                         [post = std::move(post)](ImageLane, std::function<void()> task) {
-                           post(std::move(task));
-                         }}) {}
+                         [post](ImageLane, std::function<void()> task) { post(std::move(task)); },
+[post](const ReadTurn&, std::function<void()> task) { post(std::move(task)); }}) {}
 
 ReadResult SimulatedImages::ReadLog(const ReadRequest& request) const {
   ReadResult batches = ReadBatches(database_, request);

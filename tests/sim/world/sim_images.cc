@@ -41,7 +41,7 @@ void SimImages::CheckRoom(const absl::Status& status) {
 }
 
 void SimImages::Fold(const storage::FoldRequest& request,
-                     std::function<void(absl::StatusOr<ImageId>)> done) {
+                     std::function<void(absl::StatusOr<storage::FoldedImage>)> done) {
   storage::FoldRequest asked = request;
   if (skewed_.count(request.partition) > 0) {
     world_.statistics.Add(Counter::kFoldsSkewed);
@@ -49,7 +49,7 @@ void SimImages::Fold(const storage::FoldRequest& request,
     asked.from = std::max(request.from, request.end + -1);
   }
   disk_.images().Fold(asked, [this, partition = request.partition,
-                              done = std::move(done)](absl::StatusOr<ImageId> image) {
+                              done = std::move(done)](absl::StatusOr<storage::FoldedImage> image) {
     CheckRoom(image.status());
     if (image.ok()) NoteHeld(partition, *image);
     done(std::move(image));
@@ -69,8 +69,8 @@ void SimImages::Write(PartitionId partition, const ImageId& image, uint64_t posi
 }
 
 void SimImages::ReadImage(PartitionId partition, const ImageId& image, uint64_t position,
-                          size_t max_bytes, std::function<void(absl::StatusOr<std::string>)> done) {
-  disk_.images().ReadImage(partition, image, position, max_bytes, std::move(done));
+                          size_t max_bytes, const storage::ReadTurn& turn, std::function<void(absl::StatusOr<std::string>)> done) {
+  disk_.images().ReadImage(partition, image, position, max_bytes, turn, std::move(done));
 }
 
 void SimImages::Delete(PartitionId partition, const ImageId& image) {

@@ -306,6 +306,7 @@ shard::SnapshotConfig DrawSnapshotConfig(Prng& prng, const raft::Config& raft) {
   config.point_interval_min = election * prng.Between(3, 8);
   config.early_fold_bytes_min = 256;
   config.early_folds_max = 2;
+  config.paced_fold_rate = config.rate / 16;
   config.clock_age_max = 30 * raft.fetch_timeout;
   config.points_max = 4 + prng.Below(6);
   return config;

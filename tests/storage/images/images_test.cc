@@ -113,7 +113,7 @@ class Images : public testing::Test {
   absl::StatusOr<std::string> Read(const ImageId& image, uint64_t position = 0,
                                    size_t max_bytes = SIZE_MAX) {
     absl::StatusOr<std::string> result;
-    store_.ReadImage(kPartition, image, position, max_bytes,
+    store_.ReadImage(kPartition, image, position, max_bytes, {},
                      [&result](absl::StatusOr<std::string> bytes) { result = std::move(bytes); });
     Settle();
     return result;
@@ -411,7 +411,7 @@ TEST_F(Images, Read_DamagedOrLost_IsNotFoundUntilTheImageIsWrittenAgain) {
 
 TEST_F(Images, Read_TooManyWait_IsRefused) {
   for (size_t i = 0; i < ImageKeeper::kReadsMax; ++i) {
-    store_.ReadImage(kPartition, {}, 0, 1, [](const absl::StatusOr<std::string>&) {});
+    store_.ReadImage(kPartition, {}, 0, 1, {}, [](const absl::StatusOr<std::string>&) {});
   }
   EXPECT_TRUE(absl::IsResourceExhausted(Read({}).status()));
   EXPECT_TRUE(absl::IsNotFound(Read({}).status()));

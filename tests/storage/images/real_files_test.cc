@@ -64,7 +64,7 @@ class RealImages : public testing::Test {
   }
   absl::StatusOr<std::string> Read(const ImageId& image) {
     return Await<std::string>(
-        [&](auto done) { store_->images()->ReadImage(kPartition, image, 0, SIZE_MAX, done); });
+        [&](auto done) { store_->images()->ReadImage(kPartition, image, 0, SIZE_MAX, {}, done); });
   }
   ImageWriteProgress Write(const ImageId& image, uint64_t position, const std::string& bytes) {
     const auto start = [&](auto done) {
@@ -143,7 +143,7 @@ TEST_F(RealImages, Close_WhileCallsWait_AnswersEachOnce) {
   };
   for (int i = 0; i < 100; ++i) {
     store_->images()->Fold(request_, count);
-    store_->images()->ReadImage(kPartition, image, 0, 1000, count);
+    store_->images()->ReadImage(kPartition, image, 0, 1000, {}, count);
     store_->images()->Write(kPartition, {ImageKind::kUpload, Offset(i), 1, DigestOf("x")}, 0, "x",
                             count);
   }
