@@ -39,11 +39,17 @@ struct CleanupPolicy {
   // overwritten. Absent means no deadline. Range [1, kPolicyMsMax].
   std::optional<int64_t> compaction_lag_ms = std::nullopt;
   LeadSettings lead = {};
+  // Only for kCompact, and fixed at creation: each key is in the partition of its hash
+  // (key_hash.h).
+  bool hashes_keys = false;
+  // Only with `hashes_keys`, and fixed too: keys may have a TTL, and only KeyService writes.
+  bool leases_keys = false;
 
   friend bool operator==(const CleanupPolicy& a, const CleanupPolicy& b) {
     return std::tie(a.kind, a.retention_ms, a.retention_bytes, a.segment_bytes, a.compaction_lag_ms,
-                    a.lead) == std::tie(b.kind, b.retention_ms, b.retention_bytes, b.segment_bytes,
-                                        b.compaction_lag_ms, b.lead);
+                    a.lead, a.hashes_keys, a.leases_keys) ==
+           std::tie(b.kind, b.retention_ms, b.retention_bytes, b.segment_bytes, b.compaction_lag_ms,
+                    b.lead, b.hashes_keys, b.leases_keys);
   }
   friend bool operator!=(const CleanupPolicy& a, const CleanupPolicy& b) { return !(a == b); }
 };

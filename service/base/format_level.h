@@ -29,8 +29,10 @@ inline constexpr uint32_t kLevelOfLogBytes = 3;
 inline constexpr uint32_t kLevelOfVoterRowSums = 4;
 inline constexpr uint32_t kLevelOfInheritedEpochs = 4;
 inline constexpr uint32_t kLevelOfBackupDigests = 4;
+// Level 5.
+inline constexpr uint32_t kLevelOfKeys = 5;
 // The highest level that this program supports.
-inline constexpr uint32_t kFormatLevelMax = 4;
+inline constexpr uint32_t kFormatLevelMax = 5;
 
 // Something that the programs of some level cannot read.
 enum class Feature {
@@ -68,6 +70,8 @@ enum class Feature {
   kInheritedEpochs,
   // The digest of the backup that a topic was restored from. Older programs would drop it.
   kBackupDigests,
+  // KeyService, and the topic settings key.*.
+  kKeys,
 };
 
 // The lowest level at which the feature may be written.
@@ -98,6 +102,8 @@ inline constexpr uint32_t LevelOf(Feature feature) {
       return kLevelOfInheritedEpochs;
     case Feature::kBackupDigests:
       return kLevelOfBackupDigests;
+    case Feature::kKeys:
+      return kLevelOfKeys;
   }
   return kFormatLevelMax;
 }

@@ -194,6 +194,28 @@ enum class Plant {
   kSparePollIgnoresBudget,
   // A new leader refuses all attempts of an older epoch's batch before it has committed a record.
   kNewLeaderRefusesAllAttempts,
+  // A table keeps its rows when its log is reset.
+  kTableKeepsRowsAtReset,
+  // A table keeps its rows when its partition is recovered from a lost majority.
+  kTableOutlivesRecovery,
+  // The leader checks the keys that a Txn writes, not those of its conditions.
+  kCheckedKeysAreIgnored,
+  // A condition fails on the word of a table that may be stale.
+  kConditionFailsWithoutReadIndex,
+  // A watch continues after its first page at the end of the log.
+  kWatchSkipsAfterPage,
+  // A token from between `reset` and `synced` resumes a watch.
+  kUnsyncedTokenResumes,
+  // An expiry deletes the key even if it was written meanwhile.
+  kExpiryIsUnconditional,
+  // A lease counts from the timestamp of its record.
+  kLeaseCountsFromTimestamp,
+  // A table that is loaded again restarts its leases.
+  kReloadRestartsLeases,
+  // A Put is marked as a renewal without a condition on its key.
+  kRenewalMarkIsUnchecked,
+  // A Put without a TTL leaves the lease of the key's earlier record.
+  kPermanentPutKeepsLease,
 };
 
 #ifdef QUORUM_PLANTS

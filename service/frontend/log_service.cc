@@ -11,6 +11,7 @@
 #include "absl/strings/string_view.h"
 #include "quorum/v1/log.pb.h"
 #include "service/base/check.h"
+#include "service/frontend/keys/get.h"
 #include "service/frontend/read/handlers.h"
 #include "service/frontend/read/list_offsets.h"
 #include "service/frontend/routing/await_catalog.h"
@@ -215,8 +216,7 @@ class AppendCall final : public Exchange {
 
 LogService::LogService(ClientParts& parts, size_t shards)
     : ClientService("quorum.v1.LogService", parts),
-      read_parts_(std::make_shared<ReadParts>(parts, shards * kTailMessagesPerShard)),
-      scans_(std::make_shared<ScanQueue>(*read_parts_)) {
+      tables_(std::make_shared<KeyTables>(parts, shards * kTailMessagesPerShard)) {
   using Single = AppendCall<v1::AppendRequest, v1::AppendResponse, ServeAppend>;
   using Batch = AppendCall<BatchRequest, BatchResponse, ServeAppendBatch>;
   AddExchanges("Append", *v1::AppendRequest::descriptor(),
@@ -226,16 +226,16 @@ LogService::LogService(ClientParts& parts, size_t shards)
   AddExchanges("AppendStream", *BatchRequest::descriptor(),
                Batch::Method(parts, /*streaming=*/true));
   AddStream<v1::TailRequest>("Tail", [this](const auto& request, const CallOptions& options) {
-    ServeTail(*read_parts_, request, options);
+    ServeTail(tables_->readers(), request, options);
   });
   AddRequestStream<v1::TailManyRequest>("TailMany",
                                         [this](ServerCall& call, const RequestReader& reader) {
-                                          ServeTailMany(*read_parts_, call, reader);
+                                          ServeTailMany(tables_->readers(), call, reader);
                                         });
   AddCall<v1::ReadRequest, v1::ReadResponse>(
-      "Read", [this](const auto& call) { ServeRead(*read_parts_, call); });
-  AddCall<v1::GetRequest, v1::GetResponse>(
-      "Get", [this](const auto& call) { ServeGet(*read_parts_, *scans_, call); });
+      "Read", [this](const auto& call) { ServeRead(tables_->readers(), call); });
+  AddCall<v1::GetRequest, v1::GetResponse>("Get",
+                                           [this](const auto& call) { ServeGet(*tables_, call); });
   Add("ListOffsets", ServeListOffsets);
   Add("InitProducer", ServeInitProducer);
   AddRequestStream<v1::UploadSnapshotRequest>(
@@ -243,5 +243,7 @@ LogService::LogService(ClientParts& parts, size_t shards)
         ServeUpload(parts_, restore_checks_, call, reader);
       });
 }
+
+LogService::~LogService() { tables_->Stop(); }
 
 }  // namespace quorum::transport

@@ -17,18 +17,20 @@
 
 namespace quorum::transport {
 
-struct ReadParts;
-class ScanQueue;
+class KeyTables;
 
 class LogService : public ClientService {
  public:
   // `parts` must outlive the gRPC server. The budget of the Tails grows with the node's `shards`.
   explicit LogService(ClientParts& parts, size_t shards = 1);
+  ~LogService();
+
+  // KeyService shares them, and with them the parts of all readers.
+  const std::shared_ptr<KeyTables>& tables() const { return tables_; }
 
  private:
   RestoreChecks restore_checks_{parts_.limits.memory_max / 8};
-  const std::shared_ptr<ReadParts> read_parts_;
-  const std::shared_ptr<ScanQueue> scans_;
+  const std::shared_ptr<KeyTables> tables_;
 };
 
 }  // namespace quorum::transport

@@ -64,6 +64,7 @@ grpc::StatusCode CodeOf(v1::ErrorReason reason) {
     case v1::ERROR_REASON_REQUEST_TIMED_OUT:
       return grpc::StatusCode::DEADLINE_EXCEEDED;
     case v1::ERROR_REASON_OFFSET_MISMATCH:
+    case v1::ERROR_REASON_CONDITION_FAILED:
     case v1::ERROR_REASON_SNAPSHOT_SUPERSEDED:
     case v1::ERROR_REASON_PLAN_CHANGED:
     case v1::ERROR_REASON_MEMBER_REPLACED:
@@ -203,6 +204,18 @@ std::optional<google::rpc::ErrorInfo> ErrorInfoOf(const google::rpc::Status& sta
     if (detail.UnpackTo(&info) && info.domain() == kErrorDomain) return info;
   }
   return std::nullopt;
+}
+
+grpc::Status WithMetadata(const grpc::Status& status, const std::string& key,
+                          const std::string& value) {
+  google::rpc::Status error = RpcStatusOf(status);
+  for (google::protobuf::Any& detail : *error.mutable_details()) {
+    google::rpc::ErrorInfo info;
+    if (!detail.UnpackTo(&info)) continue;
+    (*info.mutable_metadata())[key] = value;
+    CHECK(detail.PackFrom(info));
+  }
+  return StatusOf(error);
 }
 
 bool HasReason(const google::rpc::Status& status, v1::ErrorReason reason) {

@@ -88,6 +88,10 @@ grpc::Status StatusOf(const google::rpc::Status& status);
 // Returns our ErrorInfo from the details, or nothing if there is none with our domain.
 std::optional<google::rpc::ErrorInfo> ErrorInfoOf(const google::rpc::Status& status);
 
+// Adds a key to the metadata of our ErrorInfo, if the status has one.
+grpc::Status WithMetadata(const grpc::Status& status, const std::string& key,
+                          const std::string& value);
+
 // True if the status has an ErrorInfo of ours with this reason.
 bool HasReason(const google::rpc::Status& status, v1::ErrorReason reason);
 

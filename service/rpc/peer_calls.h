@@ -18,7 +18,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
-#include "absl/strings/strip.h"
 #include "service/base/ids.h"
 #include "service/base/time.h"
 #include "service/rpc/messages.h"
@@ -111,13 +110,17 @@ inline grpc::Status ShuttingDownStatus() {
   return {grpc::StatusCode::CANCELLED, "this node is shutting down"};
 }
 
-// Returns "/package.Service/Method" for a request of quorum.v1. Each schema has one service, and
-// the request of a method is named after it.
+// Returns "/package.Service/Method" for a request of quorum.v1: the first method that takes it.
+// Each schema has one service.
 template <typename Request>
 const std::string& PathOf() {
-  static const auto* const path =
-      new std::string(absl::StrCat("/", Request::descriptor()->file()->service(0)->full_name(), "/",
-                                   absl::StripSuffix(Request::descriptor()->name(), "Request")));
+  static const auto* const path = [] {
+    const auto& service = *Request::descriptor()->file()->service(0);
+    int index = 0;
+    while (service.method(index)->input_type() != Request::descriptor()) ++index;
+    return new std::string(
+        absl::StrCat("/", service.full_name(), "/", service.method(index)->name()));
+  }();
   return *path;
 }
 

@@ -42,9 +42,6 @@ void Router::Describe(HostedReplica& hosted, const DescribeCall& call) {
   description.partition = call.partition;
   description.now = context_.now;
   reads_.FillStatus(hosted, &description);
-  if (const auto* leader = std::get_if<raft::Leader>(&replica.state().role)) {
-    description.leads_since = leader->since;
-  }
   description.hears_leader = replica.HearsLeader();
   description.voters = replica.voters().Latest();
   description.first_voters = replica.voters().First();

@@ -12,10 +12,10 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_format.h"
 #include "client/quorumctl/backup/backup_tar.h"
+#include "service/base/backup/tar_writer.h"
 #include "service/base/check.h"
 #include "tests/fuzz/parser.h"
 #include "tests/service/base/text/string_source.h"
-#include "service/base/backup/tar_writer.h"
 
 namespace quorum::fuzz {
 namespace {

@@ -97,7 +97,8 @@ void CompareFoldWithReplay(absl::string_view image, const Records& records) {
   };
   const Offset end = records.rbegin()->first + 1;
   const ImageId base{ImageKind::kRestored, end, image.size(), DigestOf(image)};
-  const absl::Status status = RunFold({kPartition, base, end, end, kFoldVersion}, 400, seams).status();
+  const absl::Status status =
+      RunFold({kPartition, base, end, end, kFoldVersion}, 400, seams).status();
   // The first byte of an image tells whether it begins with the bytes of an application.
   CHECK_EQ(status.ok(), image.front() == '\x0a') << status;
   if (!status.ok()) return;

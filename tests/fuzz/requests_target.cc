@@ -22,6 +22,7 @@
 #include "grpc/reflection/v1/reflection.pb.h"
 #include "grpc/reflection/v1alpha/reflection.pb.h"
 #include "quorum/v1/admin.pb.h"
+#include "quorum/v1/key.pb.h"
 #include "quorum/v1/lead.pb.h"
 #include "quorum/v1/log.pb.h"
 #include "quorum/v1/node.pb.h"
@@ -29,6 +30,7 @@
 #include "quorum/v1/voter.pb.h"
 #include "service/base/check.h"
 #include "service/base/wire.h"
+#include "service/frontend/keys/key_tokens.h"
 #include "service/frontend/write/append_request.h"
 #include "service/frontend/write/wire_records.h"
 #include "service/rpc/dispatch/methods.h"
@@ -260,6 +262,20 @@ Rewritten CheckPlain(absl::string_view input) {
   return CheckCompressed(compressed).has_value() ? Rewritten(input) : std::nullopt;
 }
 
+// The tokens of List and Watch come back from clients as text.
+template <typename Token>
+Parser TokenParser(const char* name, const Token& seed,
+                   std::optional<Token> (*parse)(absl::string_view, const transport::KeyFilter&)) {
+  const transport::KeyFilter filter{"web/"};
+  const auto check = [parse, filter](absl::string_view input) -> Rewritten {
+    const std::optional<Token> token = parse(input, filter);
+    if (!token.has_value()) return std::nullopt;
+    CHECK(!parse(input, {"other/"}).has_value()) << "a token fits another prefix";
+    return FormatToken(*token, filter);
+  };
+  return {name, check, {FormatToken(seed, filter)}};
+}
+
 // The generated pool has only the schemas that the program refers to.
 void LinkSchemas() {
   (void)grpc::health::v1::HealthCheckRequest::descriptor();
@@ -268,6 +284,7 @@ void LinkSchemas() {
   (void)v1::CreateTopicRequest::descriptor();
   (void)v1::FetchRequest::descriptor();
   (void)v1::LeadRequest::descriptor();
+  (void)v1::PutRequest::descriptor();
   (void)v1::ReportPlansRequest::descriptor();
   (void)v1::VoteRequest::descriptor();
 }
@@ -284,6 +301,12 @@ std::vector<Parser> Parsers() {
                    std::string("\0\x03\0\0\0\0\0\0\0\0\0", 11));
   std::vector<Parser> parsers = {{"compressed", CheckCompressed, {gzip}},
                                  {"plain", CheckPlain, {std::string(kPlainBytesMax, 'x')}}};
+  parsers.push_back(TokenParser("page_token", transport::PageToken{TopicId(7), 2, "web/color"},
+                                transport::ParsePageToken));
+  parsers.push_back(TokenParser(
+      "resume_token",
+      transport::WatchToken{TopicId(7), {{Offset(300), Epoch(2)}, {Offset(1), Epoch(1)}}},
+      transport::ParseWatchToken));
   for (const transport::Method& method : transport::AllMethods()) {
     const std::string name = absl::StrReplaceAll(method.path + 1, {{"/", "."}});
     const pb::MethodDescriptor* declared =

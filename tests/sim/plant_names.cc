@@ -100,6 +100,17 @@ constexpr NamedPlant kPlants[] = {
     {"OldResponseServesNewFetch", Plant::kOldResponseServesNewFetch},
     {"SparePollIgnoresBudget", Plant::kSparePollIgnoresBudget},
     {"NewLeaderRefusesAllAttempts", Plant::kNewLeaderRefusesAllAttempts},
+    {"TableKeepsRowsAtReset", Plant::kTableKeepsRowsAtReset},
+    {"TableOutlivesRecovery", Plant::kTableOutlivesRecovery},
+    {"CheckedKeysAreIgnored", Plant::kCheckedKeysAreIgnored},
+    {"ConditionFailsWithoutReadIndex", Plant::kConditionFailsWithoutReadIndex},
+    {"WatchSkipsAfterPage", Plant::kWatchSkipsAfterPage},
+    {"UnsyncedTokenResumes", Plant::kUnsyncedTokenResumes},
+    {"ExpiryIsUnconditional", Plant::kExpiryIsUnconditional},
+    {"LeaseCountsFromTimestamp", Plant::kLeaseCountsFromTimestamp},
+    {"ReloadRestartsLeases", Plant::kReloadRestartsLeases},
+    {"RenewalMarkIsUnchecked", Plant::kRenewalMarkIsUnchecked},
+    {"PermanentPutKeepsLease", Plant::kPermanentPutKeepsLease},
 };
 
 }  // namespace

@@ -24,6 +24,8 @@ constexpr char kCompactionLagMs[] = "max.compaction.lag.ms";
 constexpr char kLeadTimeoutMs[] = "lead.timeout.ms";
 constexpr char kLeadGraceMs[] = "lead.grace.ms";
 constexpr char kLeadStandbys[] = "lead.standbys";
+constexpr char kPartitioner[] = "key.partitioner";
+constexpr char kLeases[] = "key.leases";
 // Kafka's default, which means no deadline.
 constexpr char kKafkasNoLag[] = "9223372036854775807";
 
@@ -109,6 +111,32 @@ absl::Status SetNumber(const TopicConfig::value_type& setting, uint64_t min, uin
   return absl::OkStatus();
 }
 
+absl::Status SetSwitch(const TopicConfig::value_type& setting, const char* off, const char* on,
+                       bool* into) {
+  const auto& [name, value] = setting;
+  *into = value == on;
+  if (*into || value == off || value.empty()) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      absl::StrCat(name, " must be ", off, " or ", on, ", not ", Quote(value)));
+}
+
+absl::Status CheckCombination(const CleanupPolicy& policy) {
+  if (policy.lead.grace_ms > policy.lead.timeout_ms) {
+    return absl::InvalidArgumentError(
+        absl::StrCat(kLeadGraceMs, " (", policy.lead.grace_ms, ") must not be above ",
+                     kLeadTimeoutMs, " (", policy.lead.timeout_ms, "); change both together"));
+  }
+  if (policy.hashes_keys && policy.kind != Kind::kCompact) {
+    return absl::InvalidArgumentError(
+        absl::StrCat(kPartitioner, " needs cleanup.policy=compact, but the policy is ",
+                     PolicyName(policy.kind)));
+  }
+  if (policy.leases_keys && !policy.hashes_keys) {
+    return absl::InvalidArgumentError(absl::StrCat(kLeases, " needs ", kPartitioner, "=murmur2"));
+  }
+  return absl::OkStatus();
+}
+
 template <typename Number>
 std::string FormatLimit(const std::optional<Number>& limit) {
   return limit.has_value() ? absl::StrCat(*limit) : "-1";
@@ -143,24 +171,30 @@ absl::StatusOr<CleanupPolicy> ParseTopicConfig(const TopicConfig& config, Cleanu
           SetNumber(setting, 0, kLeadTimeoutMsMax, defaults.lead.grace_ms, &base.lead.grace_ms);
     } else if (name == kLeadStandbys) {
       status = SetNumber(setting, 0, kLeadStandbysMax, defaults.lead.standbys, &base.lead.standbys);
+    } else if (name == kPartitioner) {
+      status = SetSwitch(setting, "none", "murmur2", &base.hashes_keys);
+    } else if (name == kLeases) {
+      status = SetSwitch(setting, "false", "true", &base.leases_keys);
     } else {
-      status = absl::InvalidArgumentError(absl::StrCat(
-          "a topic has no setting ", Quote(name), "; the settings are ", kPolicy, ", ",
-          kRetentionMs, ", ", kRetentionBytes, ", ", kCompactionLagMs, ", ", kSegmentBytes, ", ",
-          kLeadTimeoutMs, ", ", kLeadGraceMs, " and ", kLeadStandbys));
+      status = absl::InvalidArgumentError(
+          absl::StrCat("a topic has no setting ", Quote(name), "; the settings are ", kPolicy, ", ",
+                       kRetentionMs, ", ", kRetentionBytes, ", ", kCompactionLagMs, ", ",
+                       kSegmentBytes, ", ", kPartitioner, ", ", kLeases, ", ", kLeadTimeoutMs, ", ",
+                       kLeadGraceMs, " and ", kLeadStandbys));
     }
     if (!status.ok()) return status;
   }
-  if (base.lead.grace_ms > base.lead.timeout_ms) {
-    return absl::InvalidArgumentError(
-        absl::StrCat(kLeadGraceMs, " (", base.lead.grace_ms, ") must not be above ", kLeadTimeoutMs,
-                     " (", base.lead.timeout_ms, "); change both together"));
-  }
+  if (absl::Status status = CheckCombination(base); !status.ok()) return status;
   return base;
 }
 
 // Other logs may hold records without a key, and a compacted log has lost its history.
 absl::Status CheckPolicyChange(const CleanupPolicy& before, const CleanupPolicy& after) {
+  if (before.hashes_keys != after.hashes_keys || before.leases_keys != after.leases_keys) {
+    return absl::InvalidArgumentError(
+        absl::StrCat(kPartitioner, " and ", kLeases, " are fixed when a topic is created; ",
+                     "convert a backup with 'quorumctl rewrite --keys'"));
+  }
   if ((before.kind == Kind::kCompact) == (after.kind == Kind::kCompact)) return absl::OkStatus();
   return absl::InvalidArgumentError(absl::StrCat(
       "cleanup.policy cannot change from ", PolicyName(before.kind), " to ", PolicyName(after.kind),
@@ -178,6 +212,8 @@ TopicConfig FormatTopicConfig(const CleanupPolicy& policy) {
   if (policy.compaction_lag_ms.has_value()) {
     config[kCompactionLagMs] = absl::StrCat(*policy.compaction_lag_ms);
   }
+  if (policy.hashes_keys) config[kPartitioner] = "murmur2";
+  if (policy.leases_keys) config[kLeases] = "true";
   const LeadSettings& lead = policy.lead;
   const LeadSettings usual;
   if (lead.timeout_ms != usual.timeout_ms) config[kLeadTimeoutMs] = absl::StrCat(lead.timeout_ms);
@@ -187,6 +223,7 @@ TopicConfig FormatTopicConfig(const CleanupPolicy& policy) {
 }
 
 Feature FeatureOf(const CleanupPolicy& policy) {
+  if (policy.hashes_keys) return Feature::kKeys;
   if (policy.lead != LeadSettings()) return Feature::kLead;
   return policy.compaction_lag_ms.has_value() ? Feature::kCompactionLag : Feature::kTopicSettings;
 }

@@ -6,6 +6,8 @@
 //   segment.bytes    64 MiB by default
 //   max.compaction.lag.ms  only with compact; -1 (default) means no deadline
 //   lead.timeout.ms, lead.grace.ms, lead.standbys  see lead_settings.h
+//   key.partitioner  only with compact; none (default) or murmur2
+//   key.leases       only with murmur2; false (default) or true
 //
 // Numbers are decimal and have no unit. An empty value stands for the default.
 //
@@ -29,6 +31,14 @@ using TopicConfig = std::map<std::string, std::string>;
 // The lowest segment.bytes that a server accepts.
 inline constexpr uint64_t kSegmentBytesMin = 4 << 10;
 
+// The settings that `quorumctl topic create --keys` implies. Short segments keep the load of a
+// table short.
+inline const TopicConfig& KeyTopicConfig() {
+  static const auto* const config = new TopicConfig{
+      {"cleanup.policy", "compact"}, {"key.partitioner", "murmur2"}, {"segment.bytes", "4194304"}};
+  return *config;
+}
+
 // Returns `base` with the settings of `config`. A change away from `delete` drops the retention of
 // `base`. INVALID_ARGUMENT names the wrong setting and its legal values, for people.
 absl::StatusOr<CleanupPolicy> ParseTopicConfig(const TopicConfig& config, CleanupPolicy base = {},
@@ -38,8 +48,8 @@ absl::StatusOr<CleanupPolicy> ParseTopicConfig(const TopicConfig& config, Cleanu
 absl::Status CheckPolicyChange(const CleanupPolicy& before, const CleanupPolicy& after);
 
 // The settings that apply to the policy, defaults included. Parsing them gives `policy` again.
-// max.compaction.lag.ms and lead.* are named only if they differ from their defaults, so that older
-// clusters can restore the topic.
+// max.compaction.lag.ms, lead.* and key.* are named only if they differ from their defaults, so
+// that older clusters can restore the topic.
 TopicConfig FormatTopicConfig(const CleanupPolicy& policy);
 
 // The feature of the highest format level that the settings need.

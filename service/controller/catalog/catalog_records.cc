@@ -112,6 +112,8 @@ void Fill(const CleanupPolicy& policy, wire::TopicSettings* message) {
   if (policy.compaction_lag_ms.has_value()) {
     message->set_compaction_lag_ms(*policy.compaction_lag_ms);
   }
+  message->set_hashes_keys(policy.hashes_keys);
+  message->set_leases_keys(policy.leases_keys);
   if (policy.lead != LeadSettings()) {
     message->mutable_lead()->set_timeout_ms(policy.lead.timeout_ms);
     message->mutable_lead()->set_grace_ms(policy.lead.grace_ms);
@@ -296,6 +298,8 @@ absl::StatusOr<CleanupPolicy> Read(const wire::TopicSettings& message) {
     }
     policy.compaction_lag_ms = message.compaction_lag_ms();
   }
+  policy.hashes_keys = message.hashes_keys();
+  policy.leases_keys = message.leases_keys();
   if (message.has_lead()) {
     const wire::TopicSettings::Lead& lead = message.lead();
     policy.lead = LeadSettings{lead.timeout_ms(), lead.grace_ms(), lead.standbys()};

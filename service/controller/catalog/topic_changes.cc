@@ -81,6 +81,7 @@ std::optional<Judgement> RefuseSettings(const Facts& facts, const CleanupPolicy&
   const char* what = "topic settings and restores";
   if (feature == Feature::kCompactionLag) what = "topics with max.compaction.lag.ms";
   if (feature == Feature::kLead) what = "topics with lead.* settings";
+  if (feature == Feature::kKeys) what = "topics with key.* settings";
   return RefuseFeature(facts, feature, what);
 }
 
@@ -223,6 +224,11 @@ Judgement AddPartitions(const Facts& facts, Topic topic, uint32_t count) {
   if (count < before) {
     return RefuseField("partitions", absl::StrCat("the topic has ", before,
                                                   " partitions, and none can be removed"));
+  }
+  if (topic.policy.hashes_keys) {
+    return RefuseField("partitions",
+                       "cannot change with key.partitioner, because keys would hash elsewhere; "
+                       "convert a backup with 'quorumctl rewrite --partitions'");
   }
   const TopicCreation as_new{topic.name, count, std::nullopt};
   if (auto refusal = RefuseNumbers(facts, as_new)) return *std::move(refusal);

@@ -1,5 +1,5 @@
-// The handlers of the read RPCs: Get (a key's latest record), Read (one page of a partition), Tail
-// (a streaming read of a partition) and TailMany (many Tails multiplexed on one stream).
+// The handlers of the read RPCs: Read (one page of a partition), Tail (a streaming read of a
+// partition) and TailMany (many Tails multiplexed on one stream).
 //
 // Thread: a poller.
 
@@ -7,7 +7,6 @@
 
 #include "quorum/v1/log.pb.h"
 #include "service/frontend/read/partition_tail.h"
-#include "service/frontend/read/scan_queue.h"
 #include "service/frontend/routing/call_options.h"
 #include "service/frontend/routing/client_service.h"
 #include "service/rpc/dispatch/request_reader.h"
@@ -15,9 +14,6 @@
 
 namespace quorum::transport {
 
-// get.cc
-void ServeGet(ReadParts& shared, ScanQueue& scans,
-              const ClientCall<v1::GetRequest, v1::GetResponse>& call);
 // range_read.cc
 void ServeRead(ReadParts& shared, const ClientCall<v1::ReadRequest, v1::ReadResponse>& served);
 // tail_stream.cc

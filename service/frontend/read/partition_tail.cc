@@ -9,9 +9,9 @@
 
 #include <algorithm>
 #include <chrono>
+#include <type_traits>
 #include <utility>
 #include <variant>
-#include <type_traits>
 
 #include "service/frontend/read/reading.h"
 #include "service/frontend/routing/partition_lookup.h"
@@ -184,7 +184,7 @@ void PartitionTail::Wait() {
   {
     MutexLock lock(&mutex_);
     if (closed_) return;
-    if (number_ == 0) number_ = shared_.feeds->Join(partition_);
+    if (number_ == 0) number_ = shared_.feeds->Join(partition_, sink_->Filters());
     number = number_;
   }
   shard::ReadCall call = reader_->NextWait();

@@ -31,8 +31,8 @@ class ResponseTimer : public std::enable_shared_from_this<ResponseTimer> {
   uint64_t Expect(MonoTime due, std::function<void()> on_timeout);
   // Returns false if the answer is too late, or if the timer was stopped.
   bool Claim(uint64_t ticket);
-  // Moves the timeout to `wait` from now, but not beyond `latest`. Returns false if the answer is no
-  // longer expected.
+  // Moves the timeout to `wait` from now, but not beyond `latest`. Returns false if the answer is
+  // no longer expected.
   bool Postpone(uint64_t ticket, Duration wait, MonoTime latest);
   void Stop();
 

@@ -41,7 +41,7 @@ TailFeeds::TailFeeds(ClientParts& parts, size_t messages_per_second)
       message_cost_(Duration(std::chrono::seconds(1)) / static_cast<int64_t>(messages_per_second)) {
 }
 
-uint64_t TailFeeds::Join(PartitionId partition) {
+uint64_t TailFeeds::Join(PartitionId partition, bool filters) {
   shard::ShardApi* const shard = &parts_.shards.ForPartition(partition);
   const auto is_its = [shard](const ShardProbe& watch) { return watch.shard == shard; };
   MutexLock lock(&mutex_);
@@ -49,7 +49,7 @@ uint64_t TailFeeds::Join(PartitionId partition) {
   if (std::none_of(watches_.begin(), watches_.end(), is_its)) {
     watches_.push_back({shard, std::make_shared<std::atomic<int>>(0)});
   }
-  feeds_[partition].tails[++last_tail_] = {};
+  feeds_[partition].tails[++last_tail_].filters = filters;
   return last_tail_;
 }
 
@@ -60,6 +60,19 @@ void TailFeeds::Leave(PartitionId partition, uint64_t tail) {
   Withdraw(tail, &feed->second);
   feed->second.tails.erase(tail);
   if (feed->second.tails.empty()) feeds_.erase(feed);
+}
+
+void TailFeeds::NoteMessage(PartitionId partition) {
+  MutexLock lock(&mutex_);
+  const auto feed = feeds_.find(partition);
+  if (feed != feeds_.end()) Pay(1, &feed->second);
+}
+
+void TailFeeds::Pay(int64_t messages, Feed* feed) {
+  if (messages == 0 || feed->tails.size() <= kFewTails) return;
+  const MonoTime now = parts_.clock.Now();
+  paid_at_ = std::min(std::max(paid_at_, now) + message_cost_ * messages, now + kBurst + kPauseMax);
+  feed->paused_until = paid_at_ - kBurst;
 }
 
 void TailFeeds::Withdraw(uint64_t tail, Feed* feed) {
@@ -85,7 +98,7 @@ void TailFeeds::Wait(uint64_t tail, uint64_t ticket, const shard::ReadCall& call
     std::shared_ptr<Group>& group = feed.groups[read_key];
     if (group == nullptr) added = group = std::make_shared<Group>(Group{read_key, call});
     if (last.group.lock() != group) Withdraw(tail, &feed);
-    last = {ticket, group};
+    last = {ticket, group, last.filters};
     group->waiters[tail] = std::move(done);
     if (added.expired()) return;
     if (const MonoTime now = parts_.clock.Now(); now < feed.paused_until) {
@@ -120,12 +133,9 @@ void TailFeeds::Answer(const std::weak_ptr<Group>& weak, shard::ReadResult resul
     delivery->waiters.swap(group->waiters);
     Feed& feed = feeds_.at(group->call.partition);
     feed.groups.erase(group->read_key);
-    if (has_batches && feed.tails.size() > kFewTails) {
-      const MonoTime now = parts_.clock.Now();
-      const Duration cost = message_cost_ * static_cast<int64_t>(delivery->waiters.size());
-      paid_at_ = std::min(std::max(paid_at_, now) + cost, now + kBurst + kPauseMax);
-      feed.paused_until = paid_at_ - kBurst;
-    }
+    const auto sends = [&feed](const auto& waiter) { return !feed.tails.at(waiter.first).filters; };
+    if (has_batches)
+      Pay(std::count_if(delivery->waiters.begin(), delivery->waiters.end(), sends), &feed);
   }
   Workers& workers = parts_.workers;
   if (!has_batches) return Deliver(workers, delivery);

@@ -50,8 +50,10 @@ class TailFeeds : public std::enable_shared_from_this<TailFeeds> {
   TailFeeds(ClientParts& parts, size_t messages_per_second);
 
   // A tail joins before its first wait, and leaves when it has ended. Join returns its number.
-  uint64_t Join(PartitionId partition);
+  uint64_t Join(PartitionId partition, bool filters = false);
   void Leave(PartitionId partition, uint64_t tail);
+  // Counts a message of a tail that filters (TailSink::Filters) against the rate limit.
+  void NoteMessage(PartitionId partition);
 
   // Replaces the tail's last wait, unless that has a higher `ticket`. `call.seen` must be set, and
   // `call.done` not. The result is kThrottled if the shard's queue is full, and kRequestTimedOut if
@@ -72,6 +74,7 @@ class TailFeeds : public std::enable_shared_from_this<TailFeeds> {
   struct LastWait {
     uint64_t ticket = 0;
     std::weak_ptr<Group> group;
+    bool filters = false;
   };
   struct Feed {
     std::map<uint64_t, LastWait> tails;
@@ -85,6 +88,7 @@ class TailFeeds : public std::enable_shared_from_this<TailFeeds> {
   };
 
   static void Withdraw(uint64_t tail, Feed* feed);
+  void Pay(int64_t messages, Feed* feed) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Post(const std::weak_ptr<Group>& weak);
   void Answer(const std::weak_ptr<Group>& weak, shard::ReadResult result);
   void ProbeLater() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);

@@ -35,6 +35,10 @@ class TailSink {
   virtual void End(const grpc::Status& status) = 0;
   virtual bool HasEnded() = 0;
 
+  // True if the sink drops most records. It then calls TailFeeds::NoteMessage for what it does
+  // send.
+  virtual bool Filters() const { return false; }
+
   // The tails of one call share its memory, so they reserve it (tail_window.h). A tail that has a
   // call to itself needs no reservation.
 

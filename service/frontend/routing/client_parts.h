@@ -38,6 +38,19 @@ struct ClientLimits {
   size_t scan_bytes_max = size_t{256} << 20;
   // The memory that all calls use together, in bytes.
   size_t memory_max = size_t{1} << 30;
+  // The memory of all tables of keys, in bytes.
+  size_t table_memory = size_t{1} << 30;
+  // The limits below have no flags. Only tests change them.
+
+  // The most entries in a page of List, and in the first page of a Watch.
+  size_t key_page_entries_max = 1'000;
+  // A partition with leases takes no new or larger record once its table has so many bytes.
+  size_t lease_table_bytes_max = size_t{16} << 20;
+  Duration lease_ttl_min = std::chrono::seconds(1);
+  // Each replica with leases is looked at once in this time.
+  Duration lease_sweep = std::chrono::seconds(2);
+  // A new leader expires no key before it has led for so long, or for the key's TTL.
+  Duration lease_grace_max = std::chrono::seconds(10);
 };
 
 // Lives as long as the gRPC server that the services are registered with.

@@ -5,7 +5,9 @@
 #include <memory>
 
 #include "absl/strings/str_cat.h"
+#include "service/base/key_hash.h"
 #include "service/base/plant.h"
+#include "service/base/text/shown.h"
 #include "service/frontend/routing/topic_ids.h"
 #include "service/rpc/call_error.h"
 
@@ -58,6 +60,9 @@ std::variant<FoundPartition, CallError> LookUp(const ClientParts& parts, const C
     return UnknownPartition(topic, partition, options.catalog_current || view->internal);
   }
   FoundPartition found{PartitionId{view->id, partition}, {}, view->policy.kind};
+  if (view->policy.hashes_keys)
+    found.hashed_partitions = static_cast<uint32_t>(view->partitions.size());
+  found.leases_keys = view->policy.leases_keys;
   for (const ReplicaKey& key : view->partitions[partition].assignment) {
     found.replicas.push_back(key.id);
   }
@@ -67,6 +72,17 @@ std::variant<FoundPartition, CallError> LookUp(const ClientParts& parts, const C
     if (!known) found.replicas.push_back(key.id);
   }
   return found;
+}
+
+std::optional<CallError> CheckKeyPlace(const FoundPartition& partition, const char* field,
+                                       absl::string_view key) {
+  if (partition.hashed_partitions <= 1) return std::nullopt;
+  const uint32_t right = PartitionOfHash(KeyHash(key), partition.hashed_partitions);
+  if (right == partition.id.index) return std::nullopt;
+  return InvalidField(field,
+                      absl::StrCat("the topic's key.partitioner puts \"", text::Shown(key),
+                                   "\" into partition ", right, ", not ", partition.id.index))
+      .With("partition", right);
 }
 
 std::variant<FoundPartition, CallError> FindToAppend(const ClientParts& parts,

@@ -11,6 +11,7 @@
 #include <variant>
 #include <vector>
 
+#include "absl/strings/string_view.h"
 #include "service/base/cleanup_policy.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/frontend/routing/client_parts.h"
@@ -26,7 +27,14 @@ struct FoundPartition {
   // the partition, because one of them may still lead it.
   std::vector<NodeId> replicas;
   CleanupPolicy::Kind policy = CleanupPolicy::Kind::kNone;
+  // The partition count of a topic with key.partitioner, and otherwise 0.
+  uint32_t hashed_partitions = 0;
+  bool leases_keys = false;
 };
+
+// Returns an error about `field` if the topic's partitioner puts the key elsewhere.
+std::optional<CallError> CheckKeyPlace(const FoundPartition& partition, const char* field,
+                                       absl::string_view key);
 
 // An error with a short retry delay, for a condition that usually passes by itself.
 CallError RetrySoon(v1::ErrorReason reason, const std::string& message);

@@ -40,8 +40,7 @@ class AppendFlow : public RoutedCall {
   }
 
   void TryHere() override {
-    const bool compacted = partition().policy == CleanupPolicy::Kind::kCompact;
-    auto encoded = EncodeRecords(entry_, compacted, parts_.limits);
+    auto encoded = EncodeRecords(entry_, partition(), parts_.limits);
     if (auto* error = std::get_if<CallError>(&encoded)) return Refuse(*error);
     shard::AppendCall call;
     call.partition = partition().id;

@@ -78,11 +78,18 @@ std::optional<CallError> CheckEntry(const AppendEntry& entry) {
   return std::nullopt;
 }
 
-std::variant<BatchDraft, CallError> EncodeRecords(const AppendEntry& entry, bool compacted,
+std::variant<BatchDraft, CallError> EncodeRecords(const AppendEntry& entry,
+                                                  const FoundPartition& partition,
                                                   const ClientLimits& limits) {
   if (entry.records.size() > limits.batch_records_max) {
     return InvalidField("records", absl::StrCat("at most ", limits.batch_records_max));
   }
+  if (partition.leases_keys) {
+    return InvalidField("topic", absl::StrCat(entry.topic,
+                                              " has key.leases=true, so only KeyService "
+                                              "may write to it, as quorumctl put does"));
+  }
+  const bool compacted = partition.policy == CleanupPolicy::Kind::kCompact;
   RecordsBuilder builder;
   const auto add = [&](const RecordFields& record) -> std::optional<CallError> {
     if (compacted && !record.key.has_value()) {
@@ -91,6 +98,10 @@ std::variant<BatchDraft, CallError> EncodeRecords(const AppendEntry& entry, bool
     }
     if (entry.same_keys && !record.key.has_value()) {
       return InvalidField("records.key", "is required with same_keys");
+    }
+    if (auto error =
+            compacted ? CheckKeyPlace(partition, "records.key", *record.key) : std::nullopt) {
+      return error;
     }
     const size_t before = builder.size_bytes();
     builder.Add(record);

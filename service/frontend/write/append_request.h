@@ -14,6 +14,7 @@
 #include "quorum/v1/log.pb.h"
 #include "service/base/log/record_batch.h"
 #include "service/frontend/routing/client_parts.h"
+#include "service/frontend/routing/partition_lookup.h"
 #include "service/frontend/routing/topic_ids.h"
 #include "service/frontend/write/wire_records.h"
 #include "service/rpc/call_error.h"
@@ -53,9 +54,10 @@ void AddTo(const AppendEntry& entry, v1::AppendBatchRequest::Topic* topic);
 std::optional<CallError> CheckEntry(const AppendEntry& entry);
 
 // Encodes the records as one batch with the producer's stamp. The shard gives it its time. Returns
-// an error if a record is malformed, if a record or the batch is too large, or if a record of a
-// `compacted` topic, or one with `same_keys`, has no key.
-std::variant<BatchDraft, CallError> EncodeRecords(const AppendEntry& entry, bool compacted,
+// an error if a record is malformed, if a record or the batch is too large, or if the topic or
+// `same_keys` does not allow its key.
+std::variant<BatchDraft, CallError> EncodeRecords(const AppendEntry& entry,
+                                                  const FoundPartition& partition,
                                                   const ClientLimits& limits);
 
 }  // namespace quorum::transport

@@ -1,9 +1,9 @@
 #include "service/frontend/write/init_producer.h"
 
+#include <chrono>
 #include <memory>
 #include <optional>
 #include <utility>
-#include <chrono>
 
 #include "absl/strings/str_cat.h"
 #include "service/base/log/control_record.h"
@@ -189,7 +189,8 @@ void ServeInitProducer(const InitCall& call) {
 
 void StockProducerIds(ClientParts& parts) {
   if (!parts.producer_ids.BeginRefill(kBlockSize / 2)) return;
-  if (const std::shared_ptr<void> hold = parts.peers.Hold()) RefillIds(parts, hold, MonoTime::min());
+  if (const std::shared_ptr<void> hold = parts.peers.Hold())
+    RefillIds(parts, hold, MonoTime::min());
 }
 
 void ServeAllocateProducerIds(

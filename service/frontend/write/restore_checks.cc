@@ -19,7 +19,7 @@ std::variant<uint64_t, CallError> RestoreChecks::Add(const FoundPartition& parti
   if (check == nullptr || check->image != image) check = std::make_unique<Check>(image);
   if (position <= check->position && check->position - position < bytes.size()) {
     std::optional<CallError> error =
-        Feed(partition.policy, bytes.substr(check->position - position), check.get());
+        Feed(partition, bytes.substr(check->position - position), check.get());
     if (error.has_value()) return *std::move(error);
   }
   const uint64_t checked = check->position;
@@ -29,19 +29,22 @@ std::variant<uint64_t, CallError> RestoreChecks::Add(const FoundPartition& parti
 
 void RestoreChecks::Forget(PartitionId partition) { Take(partition).reset(); }
 
-std::optional<CallError> RestoreChecks::Feed(CleanupPolicy::Kind policy, absl::string_view bytes,
-                                             Check* check) {
+std::optional<CallError> RestoreChecks::Feed(const FoundPartition& partition,
+                                             absl::string_view bytes, Check* check) {
   check->hash.Add(bytes);
   check->parser.Feed(bytes);
   check->position += bytes.size();
   check->bytes = std::max<size_t>(check->bytes, check->position - check->parser.position());
   while (const ImageEntry* entry = check->parser.Next()) {
-    if (policy != CleanupPolicy::Kind::kCompact) continue;
+    if (partition.policy != CleanupPolicy::Kind::kCompact) continue;
     const auto keyless = [](const RecordView& record) { return !record.key.has_value(); };
     if (entry->application || std::any_of(entry->records.begin(), entry->records.end(), keyless)) {
       return InvalidField("data", absl::StrCat("a topic with cleanup.policy=compact takes only "
                                                "records with keys, but position ",
                                                entry->position, " holds something else"));
+    }
+    for (const RecordView& record : entry->records) {
+      if (auto error = CheckKeyPlace(partition, "data", *record.key)) return error;
     }
   }
   const bool complete = check->position == check->image.size;

@@ -56,7 +56,7 @@ class RestoreChecks {
     uint64_t use = 0;
   };
 
-  static std::optional<CallError> Feed(CleanupPolicy::Kind policy, absl::string_view bytes,
+  static std::optional<CallError> Feed(const FoundPartition& partition, absl::string_view bytes,
                                        Check* check);
   std::unique_ptr<Check> Take(PartitionId partition);
   // Drops the checks that were not used for the longest time if there are too many.

@@ -52,6 +52,14 @@ constexpr Rights kUpload = Needs(Right::kFence)
                                .RaisedBy("header.restore", Right::kManage)
                                .Exempting("header.topic_id")
                                .SentBy("header.forwarded_by");
+constexpr Rights kKeyReading = Needs(Right::kRead).On("topic").Exempting("topic_id");
+constexpr Rights kKeyWriting = Needs(Right::kWrite)
+                                   .On("topic")
+                                   .ReadingBy("if_version if_value if_binary_value if_absent")
+                                   .Exempting("topic_id")
+                                   .Unaudited();
+constexpr Rights kTxn = kKeyWriting.ReadingBy(
+    "conditions.if_version conditions.if_value conditions.if_binary_value conditions.if_absent");
 // A member whose appends use up its quota must not lose its partitions for lack of heartbeats.
 constexpr Rights kLeading =
     Needs(Right::kFence)
@@ -96,12 +104,19 @@ constexpr Method kMethods[] = {
     {"/quorum.v1.LogService/Tail", kReading, kPlain, Repeat::kAlways},
     {"/quorum.v1.LogService/TailMany", kTailMany, kLists, Repeat::kNever},
     {"/quorum.v1.LogService/Read", kReading, kPlain, Repeat::kAlways},
-    {"/quorum.v1.LogService/Get", Needs(Right::kRead).On("topic").Exempting("topic_id"), kPlain,
-     Repeat::kAlways},
+    {"/quorum.v1.LogService/Get", kKeyReading, kPlain, Repeat::kAlways},
     {"/quorum.v1.LogService/ListOffsets", kDescribing.Exempting("topics.topic_id"), kLists,
      Repeat::kAlways},
     {"/quorum.v1.LogService/InitProducer", kInitProducer, kPlain, Repeat::kNever},
     {"/quorum.v1.LogService/UploadSnapshot", kUpload, kPlain, Repeat::kAlways},
+
+    {"/quorum.v1.KeyService/Get", kKeyReading, kPlain, Repeat::kAlways},
+    {"/quorum.v1.KeyService/Put", kKeyWriting, kPlain, Repeat::kNever},
+    {"/quorum.v1.KeyService/Delete", kKeyWriting, kPlain, Repeat::kNever},
+    {"/quorum.v1.KeyService/Txn", kTxn, kPlain, Repeat::kNever},
+    {"/quorum.v1.KeyService/List", kKeyReading.Exempting("topic_id page_token"), kPlain,
+     Repeat::kAlways},
+    {"/quorum.v1.KeyService/Watch", kReading, kPlain, Repeat::kAlways},
 
     {"/quorum.v1.LeadService/Lead", kLeading, kPlain, Repeat::kAlways},
     {"/quorum.v1.LeadService/DescribeOwners", kOwners, kName, Repeat::kAlways},

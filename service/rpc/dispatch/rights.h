@@ -60,6 +60,7 @@ struct Rights {
   constexpr Rights RaisedBy(const char* path, Right to) const {
     return With(&Rights::raised_by, path).With(&Rights::raised, to);
   }
+  constexpr Rights ReadingBy(const char* paths) const { return With(&Rights::read_by, paths); }
   constexpr Rights Exempting(const char* paths) const { return With(&Rights::exempt, paths); }
   constexpr Rights SentBy(const char* path) const { return With(&Rights::sender, path); }
   constexpr Rights Unaudited() const { return With(&Rights::audited, false); }
@@ -76,6 +77,8 @@ struct Rights {
   // or is the id of a named producer.
   const char* raised_by = "";
   Right raised = Right::kNode;
+  // A request needs `read` too if one of these fields is present, because it then reveals values.
+  const char* read_by = "";
   // The fields with `topic`, `name` or `token` in their names that need no check. Only a test reads
   // the list, so that nobody adds such a field without a decision.
   const char* exempt = "";

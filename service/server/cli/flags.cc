@@ -283,8 +283,12 @@ std::vector<Flag> SizeFlags(Flags* flags) {
           "[advanced] Largest size of the records in one Fetch between nodes. 8 MiB fit into "
           "the largest message with room to spare."),
       NumberFlag("scan_bytes_max", &serve.limits.scan_bytes_max, kKiB, kTiB,
-                 "[advanced] Most bytes of a partition that a Get scans before it fails. 256 MiB "
-                 "take about a second. A larger partition needs a table."),
+                 "[advanced] Most bytes that a Get scans if its partition does not fit "
+                 "--table-memory. 256 MiB take about a second."),
+      NumberFlag("table_memory", &serve.limits.table_memory, 0, kTiB,
+                 "[stable] Bytes of memory for the keys and values that Get, List and conditions "
+                 "read; 0: none. If the flag is not given, it is an eighth of the memory of the "
+                 "cgroup or the machine."),
       NumberFlag("record_bytes_max", &serve.limits.record_bytes_max, kKiB, 8 * kMiB,
                  "[stable] Largest size of one record. 1 MiB as in Kafka. It must not exceed "
                  "--batch-bytes-max. A record of about 4 MiB or more needs readers that raise the "
@@ -417,7 +421,7 @@ usage: quorumd dev [--data-dir=DIR] [FLAGS]
        quorumd format --data-dir=DIR --cluster-id=NAME [--node-id=N] --join
        quorumd format --data-dir=DIR --cluster-id=NAME --node-id=N --founder=ID@HOST:PORT [FLAGS]
        quorumd dump (node | quorum-state | log) --data-dir=DIR [--partition=TOPICID:INDEX]
-       quorumd dump backup --data-dir=DIR --topic=NAME --to=DIR
+       quorumd dump backup --data-dir=DIR [--topic=NAME]... --to=DIR
        quorumd verify --data-dir=DIR
        quorumd recover (inspect | apply PLAN --accept-loss=N) --data-dir=DIR
        quorumd recover unfence --data-dir=DIR [--accept-loss=N]

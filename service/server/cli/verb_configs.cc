@@ -292,6 +292,7 @@ ServeConfig ServeConfigOf(const Flags& flags) {
   if (config.shards == 0) config.shards = std::max<size_t>(1, CpuLimit() / 2);
   size_t& memory_max = config.limits.memory_max;
   if (memory_max == 0) memory_max = std::max(kMemoryMaxLeast, MemoryLimit() / 8);
+  if (!flags.IsGiven("table_memory")) config.limits.table_memory = MemoryLimit() / 8;
   if (!flags.IsGiven("disk_free_min_bytes")) {
     config.disk_free_min = std::max(config.disk_free_min, DiskFreeNeeded(config));
   }

@@ -167,6 +167,26 @@ void AddLatencies(const NodeStats& stats, Page* page) {
   }
 }
 
+void AddKeys(const transport::KeyStats& keys, Page* page) {
+  page->Gauge("quorum_key_tables", "Partitions whose keys this node has in memory.");
+  page->Row(keys.tables);
+  page->Gauge("quorum_key_table_bytes", "The memory of these tables.");
+  page->Row(keys.table_bytes);
+  page->Gauge("quorum_key_table_limit_bytes", "The limit of that memory: --table-memory.");
+  page->Row(keys.table_bytes_max);
+  page->Gauge("quorum_key_tables_too_large",
+              "Partitions whose table did not fit within the last minute.");
+  page->Row(keys.too_large);
+  page->Gauge("quorum_leased_keys", "Keys with a TTL in the partitions that this node leads.");
+  page->Row(keys.leased_keys);
+  page->Counter("quorum_key_expiries_total", "Keys that this node has deleted after their TTL.");
+  page->Row(keys.expiries);
+  page->Gauge(
+      "quorum_key_expiry_delay_seconds",
+      "How long the oldest key of the partitions that this node leads has outlived its TTL.");
+  page->Row(std::chrono::duration<double>(keys.overdue).count());
+}
+
 void AddTraffic(const NodeStats& stats, Page* page) {
   page->Gauge("quorum_open_calls", "Calls and streams that are open, by method.");
   uint64_t tails = stats.many_tails;
@@ -473,6 +493,7 @@ std::string MetricsPage(const NodeStats& stats) {
   AddAppends(stats, &page);
   AddLatencies(stats, &page);
   AddTraffic(stats, &page);
+  AddKeys(stats.keys, &page);
   AddDisk(stats, &page);
   AddStarts(stats, &page);
   AddState(stats, &page);

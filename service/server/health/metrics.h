@@ -16,6 +16,7 @@
 #include "service/base/ids.h"
 #include "service/base/time.h"
 #include "service/base/tls/certificate.h"
+#include "service/rpc/key_stats.h"
 #include "service/rpc/lead_stats.h"
 #include "service/server/health/node_meters.h"
 #include "service/server/health/partition_facts.h"
@@ -56,6 +57,7 @@ struct NodeStats {
   // The open tails of all TailMany streams.
   uint64_t many_tails = 0;
   transport::LeadStats lead;
+  transport::KeyStats keys;
   // See HealthWatch::reachable.
   std::map<NodeId, transport::PeerReach> reachable;
   // See HealthWatch::CountUnreached.

@@ -130,6 +130,7 @@ bool NodeHealth::Update(const HealthInputs& inputs) {
   Say("readiness", ready_);
   Say("stoppable", stoppable_);
   Say("quorum.v1.LogService", serves);
+  Say("quorum.v1.KeyService", serves);
   Say("quorum.v1.LeadService", serves);
   Say("quorum.v1.AdminService", serves);
   Say("quorum.v1.VoterService", live_);

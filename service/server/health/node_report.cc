@@ -68,6 +68,9 @@ void ReportWork(const NodeStats& stats, NodeAnswer* report) {
   for (const transport::MethodReading& row : stats.calls) {
     if (row.method == "quorum.v1.LogService/Tail") tails += row.open;
   }
+  report->mutable_key_tables()->set_size_bytes(stats.keys.table_bytes);
+  report->mutable_key_tables()->set_limit_bytes(stats.keys.table_bytes_max);
+  report->mutable_key_tables()->set_too_large_count(stats.keys.too_large);
   report->set_open_tail_count(tails);
 }
 

@@ -12,6 +12,7 @@
 #include "absl/status/statusor.h"
 #include "service/access/jwt.h"
 #include "service/access/key_set.h"
+#include "service/frontend/write/init_producer.h"
 #include "service/rpc/dispatch/methods.h"
 #include "service/rpc/receiver.h"
 #include "service/server/health/metrics.h"
@@ -24,7 +25,6 @@
 #include "service/server/process/loop_thread.h"
 #include "service/transport/runtime/poller_scheduler.h"
 #include "storage/directory/worker_thread.h"
-#include "service/frontend/write/init_producer.h"
 
 namespace quorum::server {
 namespace {
@@ -110,6 +110,7 @@ Front::Front(const ServeConfig& config, const Parts& parts)
       node_service_(parts.node.cluster_id, parts.node.node, parts.margins, parts.controller),
       binding_service_(client_parts_),
       log_service_(client_parts_, config.shards),
+      key_service_(log_service_.tables()),
       ages_(AgesOf(parts)),
       lead_service_(client_parts_, ages_.get()),
       admin_service_(client_parts_),
@@ -132,9 +133,9 @@ Front::Front(const ServeConfig& config, const Parts& parts)
 }
 
 std::vector<transport::Service*> Front::Services() {
-  return {&voter_service_, &observer_service_,  &node_service_,  &binding_service_,
-          &log_service_,   &lead_service_,      &admin_service_, &health_service_,
-          &reflection_v1_, &reflection_v1alpha_};
+  return {&voter_service_,  &observer_service_, &node_service_,      &binding_service_,
+          &log_service_,    &key_service_,      &lead_service_,      &admin_service_,
+          &health_service_, &reflection_v1_,    &reflection_v1alpha_};
 }
 
 std::optional<FatalError> Front::Listen(const transport::GrpcServerOptions& options,
@@ -149,6 +150,7 @@ NodeStats Front::AddStats(NodeStats stats) const {
   stats.errors = errors_.Counts();
   stats.calls = calls_.Read();
   stats.lead = lead_service_.stats();
+  stats.keys = key_service_.stats();
   stats.many_tails = client_parts_.many_tails.load();
   const transport::MemoryBudget& memory = client_parts_.memory;
   for (size_t i = 0; i < transport::kMemoryUses; ++i) {
@@ -194,6 +196,7 @@ std::optional<FatalError> Front::Start(const ServeConfig& config) {
   }
   if (auto error = Listen(options, &server_)) return error;
   transport::StockProducerIds(client_parts_);
+  key_service_.Start();
   return std::nullopt;
 }
 

@@ -115,6 +115,8 @@ struct AppendCall {
   std::optional<Offset> expected_offset;
   // Records whose keys are not in the draft need not break `expected_offset` (key_windows.h).
   bool same_keys = false;
+  // With `same_keys`: if there are any, these keys count instead of those of the draft.
+  std::vector<std::string> checked_keys = {};
 };
 
 // --- InitProducer
@@ -359,8 +361,6 @@ struct PartitionDescription : ReplicaStatus {
   bool released = false;
   // The epoch for the position of a reader that has read `image`.
   Epoch image_epoch = {};
-  // Only from the leader: when its leadership began.
-  std::optional<MonoTime> leads_since = std::nullopt;
   // The latest time that a leader has given a batch of this log; 0 if there is none.
   int64_t log_time_ms = 0;
   bool compacted = false;
@@ -526,7 +526,8 @@ struct ResignAllCall {};
 // may be none yet.
 struct DiskRoomCall {
   DiskRoom room = DiskRoom::kPlenty;
-  // The bytes that await compaction fill the space that is left for them. This repeats the call too.
+  // The bytes that await compaction fill the space that is left for them. This repeats the call
+  // too.
   bool compact_early = false;
 };
 

@@ -74,6 +74,8 @@ struct ReplicaStatus {
   // if nothing has confirmed it yet.
   std::optional<Duration> as_of = std::nullopt;
   Freshness freshness = {};
+  // Only from the leader: when its leadership began.
+  std::optional<MonoTime> leads_since = std::nullopt;
 };
 
 }  // namespace quorum::shard

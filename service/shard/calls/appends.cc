@@ -227,8 +227,9 @@ std::optional<Appends::Judged> Appends::Judge(const HostedReplica& hosted, const
     return RefusedBy(hosted, *verdict);
   }
   if (!call.expected_offset.has_value()) return std::nullopt;
-  if (call.same_keys && key_windows_.Holds(hosted.id, {hosted.replica.log().end(), epoch},
-                                           call.draft, *call.expected_offset, context_.now)) {
+  if (call.same_keys &&
+      key_windows_.Holds(hosted.id, {hosted.replica.log().end(), epoch}, call.draft,
+                         *call.expected_offset, context_.now, call.checked_keys)) {
     return std::nullopt;
   }
   const std::optional<Offset> rests_on = WhyNotExpected(producers, *call.expected_offset);
@@ -293,8 +294,8 @@ Appends::Judged Appends::Mismatch(const HostedReplica& hosted, Offset rests_on) 
 }
 
 // The batch is for an older epoch, and this log lacks it. Another voter may still have it, win the
-// next election and commit it (figure 8 of the Raft paper). That ends once this leader has committed
-// a record of its own epoch.
+// next election and commit it (figure 8 of the Raft paper). That ends once this leader has
+// committed a record of its own epoch.
 Appends::Judged Appends::EpochIsOver(const HostedReplica& hosted, const ProducerVerdict& verdict) {
   Judged judged = Mismatch(hosted, verdict.rests_on);
   judged.if_committed = Refused(raft::RaftError::kFencedLeaderEpoch);

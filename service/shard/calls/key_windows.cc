@@ -29,17 +29,23 @@ std::shared_ptr<KeyWindows::Window> KeyWindows::Find(PartitionId partition, Epoc
 }
 
 bool KeyWindows::Holds(PartitionId partition, const OffsetAndEpoch& end, const BatchDraft& draft,
-                       Offset expected, MonoTime now) {
+                       Offset expected, MonoTime now,
+                       const std::vector<std::string>& checked_keys) {
   std::shared_ptr<Window> window = Find(partition, end.epoch, now);
   if (window == nullptr) {
     window = windows_[partition] = std::make_shared<Window>(Window{end.epoch, end.offset, now, {}});
   }
   window->judged_at = now;
   bool holds = window->floor <= expected && expected <= end.offset;
-  ForEachKey(draft.records, [&](absl::string_view key, absl::string_view /*record*/) {
+  const auto check = [&](absl::string_view key, absl::string_view /*record*/) {
     const auto last = window->last_writes.find(KeyHash(key));
     if (last != window->last_writes.end() && last->second >= expected) holds = false;
-  });
+  };
+  if (checked_keys.empty() || Planted(Plant::kCheckedKeysAreIgnored)) {
+    ForEachKey(draft.records, check);
+  } else {
+    for (const std::string& key : checked_keys) check(key, {});
+  }
   return holds;
 }
 

@@ -16,6 +16,8 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <string>
+#include <vector>
 
 #include "service/base/ids.h"
 #include "service/base/log/record_batch.h"
@@ -29,9 +31,10 @@ class KeyWindows {
   explicit KeyWindows(size_t writes_max) : writes_max_(writes_max) {}
 
   // Call this for each condition on keys. `end` has the leader's log end and its epoch. True if it
-  // is certain that no key of `draft` was written at or above `expected`.
+  // is certain that no key of `draft`, or else of `checked_keys`, was written at or above
+  // `expected`.
   bool Holds(PartitionId partition, const OffsetAndEpoch& end, const BatchDraft& draft,
-             Offset expected, MonoTime now);
+             Offset expected, MonoTime now, const std::vector<std::string>& checked_keys = {});
   // Call this for each batch that the leader appends, before the next condition is checked.
   void NoteAppend(PartitionId partition, const OffsetAndEpoch& base, const BatchDraft& draft,
                   MonoTime now);

@@ -5,12 +5,13 @@
 #include <memory>
 #include <optional>
 #include <utility>
+#include <variant>
 
 #include "absl/status/status.h"
 #include "service/base/plant.h"
+#include "service/shard/state/caller.h"
 #include "service/shard/state/reader_positions.h"
 #include "service/shard/state/steps.h"
-#include "service/shard/state/caller.h"
 
 namespace quorum::shard {
 namespace {
@@ -148,6 +149,9 @@ void Reads::FillStatus(const HostedReplica& hosted, ReplicaStatus* status) const
   status->role = replica.role();
   status->ready_leader = replica.is_ready_leader();
   status->hands_over = replica.hands_over();
+  if (const auto* leader = std::get_if<raft::Leader>(&replica.state().role)) {
+    status->leads_since = leader->since;
+  }
   status->exposed = replica.exposed();
   status->high_watermark = replica.high_watermark();
   status->log_start = replica.log().start();

@@ -1,5 +1,6 @@
 #include "service/transport/authorizer/method_rules.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <utility>
 
@@ -111,11 +112,13 @@ MethodRules::MethodRules(const Method& method)
     : method_(method),
       declared_(DeclarationOf(method)),
       is_for_clients_(absl::StartsWith(name(), "quorum.v1.LogService/") ||
+                      absl::StartsWith(name(), "quorum.v1.KeyService/") ||
                       absl::StartsWith(name(), "quorum.v1.LeadService/") ||
                       absl::StartsWith(name(), "quorum.v1.AdminService/")) {
   const Descriptor& request = *declared_.input_type();
   topics_ = ResolvePaths(request, rights().topics);
   for (Path& path : ResolvePaths(request, rights().raised_by)) raised_by_ = std::move(path);
+  read_by_ = ResolvePaths(request, rights().read_by);
   const char* sender = rights().sender;
   if (request.FindFieldByName("forwarded_by") != nullptr) sender = "forwarded_by";
   if (request.FindFieldByName("envelope") != nullptr) sender = "envelope.from.node_id";
@@ -148,6 +151,10 @@ std::vector<Need> MethodRules::NeedsOf(const Message& request) const {
     });
   }
   if (needs.empty()) needs.push_back({right});
+  const auto is_present = [&request](const Path& path) { return IsRaised(request, path, 0); };
+  if (std::any_of(read_by_.begin(), read_by_.end(), is_present)) {
+    needs.push_back({Right::kRead, needs.front().topic});
+  }
   return needs;
 }
 

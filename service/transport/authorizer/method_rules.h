@@ -54,7 +54,7 @@ class MethodRules {
     return streams_responses() &&
            (!streams_requests() || rights().naming == Rights::Naming::kParts);
   }
-  // The method belongs to LogService, LeadService or AdminService.
+  // The method belongs to LogService, KeyService, LeadService or AdminService.
   bool is_for_clients() const { return is_for_clients_; }
 
   // Returns the nodes that the request names as its sender.
@@ -81,6 +81,7 @@ class MethodRules {
   std::vector<Path> topics_;
   // The field that, if set, requires a stronger right (Rights::raised_by). Empty if there is none.
   Path raised_by_;
+  std::vector<Path> read_by_;
   std::vector<Path> senders_;
 };
 

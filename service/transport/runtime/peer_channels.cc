@@ -71,7 +71,8 @@ bool WasUnreachable(const grpc::Status& status) {
 
 }  // namespace
 
-std::shared_ptr<grpc::Channel> ConnectAgain(const std::string& target, NodeId callee, ChannelUse use) {
+std::shared_ptr<grpc::Channel> ConnectAgain(const std::string& target, NodeId callee,
+                                            ChannelUse use) {
   return grpc::CreateCustomChannel(target, PeerCredentials(callee), Arguments(use));
 }
 
@@ -122,8 +123,8 @@ PeerChannels::Slot PeerChannels::SlotOf(const Key& key, const std::string& addre
 
 PeerChannels::Slot PeerChannels::NewSlot(const Key& key, const std::string& address) const {
   const uint64_t version = PeerTlsFilesVersion();
-  return {std::make_shared<PeerRoute>(address, ConnectAgain(address, key.first, key.second)), nullptr, clock_.Now(),
-          version};
+  return {std::make_shared<PeerRoute>(address, ConnectAgain(address, key.first, key.second)),
+          nullptr, clock_.Now(), version};
 }
 
 std::optional<PeerChannels::Slot> PeerChannels::Renewed(const Key& key, const Slot& slot) const {
@@ -148,7 +149,8 @@ std::optional<PeerChannels::Slot> PeerChannels::Renewed(const Key& key, const Sl
   if (state != GRPC_CHANNEL_TRANSIENT_FAILURE) return std::nullopt;
   const MonoTime now = clock_.Now();
   if (now < slot.made_at + life) return std::nullopt;
-  Slot next{slot.route, ConnectAgain(route.address, key.first, key.second), now, slot.files_version};
+  Slot next{slot.route, ConnectAgain(route.address, key.first, key.second), now,
+            slot.files_version};
   next.successor->GetState(/*try_to_connect=*/true);
   return next;
 }

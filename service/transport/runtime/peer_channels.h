@@ -60,7 +60,8 @@ inline std::shared_ptr<grpc::Channel> ChannelOf(const std::shared_ptr<PeerRoute>
 
 // Returns a channel that shares no connection with any other, so it resolves `target` again. With
 // TLS, the server must prove that it is `callee`. Node 0 stands for any node.
-std::shared_ptr<grpc::Channel> ConnectAgain(const std::string& target, NodeId callee = NodeId(0), ChannelUse use = ChannelUse::kControl);
+std::shared_ptr<grpc::Channel> ConnectAgain(const std::string& target, NodeId callee = NodeId(0),
+                                            ChannelUse use = ChannelUse::kControl);
 
 class PeerChannels {
  public:

@@ -678,6 +678,8 @@ type CreateTopicRequest struct {
 	// With `compact` and format level 2, `max.compaction.lag.ms` is the time within which a deleted
 	// or overwritten value leaves the disks; -1 means no deadline. With format level 2,
 	// `lead.timeout.ms`, `lead.grace.ms` and `lead.standbys` apply to the groups of Lead.
+	// With `compact` and format level 5, `key.partitioner=murmur2` refuses a key outside of the
+	// partition of its hash, and `key.leases=true` allows TTLs (key.proto). Neither can change later.
 	Config map[string]string `protobuf:"bytes,8,rep,name=config,proto3" json:"config,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// For a restore: at most one origin per partition. A partition with an origin refuses appends
 	// with RESTORING until its records are uploaded. A partition without one begins empty.
@@ -4428,7 +4430,9 @@ type DescribeNodeResponse struct {
 	// The voters that have proven that its data directory has forgotten writes, in rising order. The
 	// node does not vote until each of them accepts it, or until `quorumd recover unfence`. Empty
 	// from nodes older than 0.3.0.
-	RefusedBy     []*ReplicaKey `protobuf:"bytes,26,rep,name=refused_by,json=refusedBy,proto3" json:"refused_by,omitempty"`
+	RefusedBy []*ReplicaKey `protobuf:"bytes,26,rep,name=refused_by,json=refusedBy,proto3" json:"refused_by,omitempty"`
+	// Its tables of keys (key.proto). Absent from nodes older than 0.5.0.
+	KeyTables     *DescribeNodeResponse_KeyTables `protobuf:"bytes,27,opt,name=key_tables,json=keyTables,proto3" json:"key_tables,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4641,6 +4645,13 @@ func (x *DescribeNodeResponse) GetRefusedCredentials() []string {
 func (x *DescribeNodeResponse) GetRefusedBy() []*ReplicaKey {
 	if x != nil {
 		return x.RefusedBy
+	}
+	return nil
+}
+
+func (x *DescribeNodeResponse) GetKeyTables() *DescribeNodeResponse_KeyTables {
+	if x != nil {
+		return x.KeyTables
 	}
 	return nil
 }
@@ -5263,8 +5274,10 @@ type DescribeQuorumResponse_Partition struct {
 	// True if `log_bytes` is an estimate, because part of the log was written before format level 3
 	// and its size was not stored.
 	LogBytesEstimated bool `protobuf:"varint,28,opt,name=log_bytes_estimated,json=logBytesEstimated,proto3" json:"log_bytes_estimated,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// True if the topic has `cleanup.policy=compact`. Nodes older than 0.5.0 omit it.
+	Compacted     bool `protobuf:"varint,29,opt,name=compacted,proto3" json:"compacted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DescribeQuorumResponse_Partition) Reset() {
@@ -5489,6 +5502,13 @@ func (x *DescribeQuorumResponse_Partition) GetLogTimeMs() int64 {
 func (x *DescribeQuorumResponse_Partition) GetLogBytesEstimated() bool {
 	if x != nil {
 		return x.LogBytesEstimated
+	}
+	return false
+}
+
+func (x *DescribeQuorumResponse_Partition) GetCompacted() bool {
+	if x != nil {
+		return x.Compacted
 	}
 	return false
 }
@@ -6439,6 +6459,70 @@ func (x *DescribeClusterResponse_Node) GetHoldReason() string {
 	return ""
 }
 
+// The keys that a node has in memory.
+type DescribeNodeResponse_KeyTables struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The memory that they take.
+	SizeBytes uint64 `protobuf:"varint,1,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	// `--table-memory`. Tables of topics with leases may exceed it.
+	LimitBytes uint64 `protobuf:"varint,2,opt,name=limit_bytes,json=limitBytes,proto3" json:"limit_bytes,omitempty"`
+	// The partitions whose table did not fit within the last minute.
+	TooLargeCount uint32 `protobuf:"varint,3,opt,name=too_large_count,json=tooLargeCount,proto3" json:"too_large_count,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeNodeResponse_KeyTables) Reset() {
+	*x = DescribeNodeResponse_KeyTables{}
+	mi := &file_quorum_v1_admin_proto_msgTypes[77]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeNodeResponse_KeyTables) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeNodeResponse_KeyTables) ProtoMessage() {}
+
+func (x *DescribeNodeResponse_KeyTables) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_admin_proto_msgTypes[77]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeNodeResponse_KeyTables.ProtoReflect.Descriptor instead.
+func (*DescribeNodeResponse_KeyTables) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{51, 0}
+}
+
+func (x *DescribeNodeResponse_KeyTables) GetSizeBytes() uint64 {
+	if x != nil {
+		return x.SizeBytes
+	}
+	return 0
+}
+
+func (x *DescribeNodeResponse_KeyTables) GetLimitBytes() uint64 {
+	if x != nil {
+		return x.LimitBytes
+	}
+	return 0
+}
+
+func (x *DescribeNodeResponse_KeyTables) GetTooLargeCount() uint32 {
+	if x != nil {
+		return x.TooLargeCount
+	}
+	return 0
+}
+
 // The data directory of a node.
 type DescribeNodeResponse_Disk struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -6462,15 +6546,19 @@ type DescribeNodeResponse_Disk struct {
 	// The bytes of deleted records whose files still exist. The node frees them by itself as the
 	// disk fills.
 	GarbageBytes *uint64 `protobuf:"varint,9,opt,name=garbage_bytes,json=garbageBytes,proto3,oneof" json:"garbage_bytes,omitempty"`
-	// The part of `live_bytes` in logs of compacted topics that the next compactions replace.
+	// The part of `live_bytes` that the next compactions may free: the logs of compacted topics, and
+	// their snapshots of which over a quarter may be overwritten or deleted.
 	UncompactedBytes *uint64 `protobuf:"varint,10,opt,name=uncompacted_bytes,json=uncompactedBytes,proto3,oneof" json:"uncompacted_bytes,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The part of `low_water_bytes` that is kept for a compaction: the size of the node's largest
+	// compacted partition. Absent from nodes older than 0.5.0.
+	CompactionReserveBytes *uint64 `protobuf:"varint,11,opt,name=compaction_reserve_bytes,json=compactionReserveBytes,proto3,oneof" json:"compaction_reserve_bytes,omitempty"`
+	unknownFields          protoimpl.UnknownFields
+	sizeCache              protoimpl.SizeCache
 }
 
 func (x *DescribeNodeResponse_Disk) Reset() {
 	*x = DescribeNodeResponse_Disk{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[77]
+	mi := &file_quorum_v1_admin_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6482,7 +6570,7 @@ func (x *DescribeNodeResponse_Disk) String() string {
 func (*DescribeNodeResponse_Disk) ProtoMessage() {}
 
 func (x *DescribeNodeResponse_Disk) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[77]
+	mi := &file_quorum_v1_admin_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6495,7 +6583,7 @@ func (x *DescribeNodeResponse_Disk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeNodeResponse_Disk.ProtoReflect.Descriptor instead.
 func (*DescribeNodeResponse_Disk) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{51, 0}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{51, 1}
 }
 
 func (x *DescribeNodeResponse_Disk) GetSizeBytes() uint64 {
@@ -6568,6 +6656,13 @@ func (x *DescribeNodeResponse_Disk) GetUncompactedBytes() uint64 {
 	return 0
 }
 
+func (x *DescribeNodeResponse_Disk) GetCompactionReserveBytes() uint64 {
+	if x != nil && x.CompactionReserveBytes != nil {
+		return *x.CompactionReserveBytes
+	}
+	return 0
+}
+
 // Another node.
 type DescribeNodeResponse_Peer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -6586,7 +6681,7 @@ type DescribeNodeResponse_Peer struct {
 
 func (x *DescribeNodeResponse_Peer) Reset() {
 	*x = DescribeNodeResponse_Peer{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[78]
+	mi := &file_quorum_v1_admin_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6598,7 +6693,7 @@ func (x *DescribeNodeResponse_Peer) String() string {
 func (*DescribeNodeResponse_Peer) ProtoMessage() {}
 
 func (x *DescribeNodeResponse_Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[78]
+	mi := &file_quorum_v1_admin_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6611,7 +6706,7 @@ func (x *DescribeNodeResponse_Peer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeNodeResponse_Peer.ProtoReflect.Descriptor instead.
 func (*DescribeNodeResponse_Peer) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{51, 1}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{51, 2}
 }
 
 func (x *DescribeNodeResponse_Peer) GetNodeId() int32 {
@@ -6657,7 +6752,7 @@ type DescribeNodeResponse_Certificate struct {
 
 func (x *DescribeNodeResponse_Certificate) Reset() {
 	*x = DescribeNodeResponse_Certificate{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[79]
+	mi := &file_quorum_v1_admin_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6669,7 +6764,7 @@ func (x *DescribeNodeResponse_Certificate) String() string {
 func (*DescribeNodeResponse_Certificate) ProtoMessage() {}
 
 func (x *DescribeNodeResponse_Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[79]
+	mi := &file_quorum_v1_admin_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6682,7 +6777,7 @@ func (x *DescribeNodeResponse_Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeNodeResponse_Certificate.ProtoReflect.Descriptor instead.
 func (*DescribeNodeResponse_Certificate) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{51, 2}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{51, 3}
 }
 
 func (x *DescribeNodeResponse_Certificate) GetFile() string {
@@ -6722,7 +6817,7 @@ type DescribeNodeResponse_Details struct {
 
 func (x *DescribeNodeResponse_Details) Reset() {
 	*x = DescribeNodeResponse_Details{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[80]
+	mi := &file_quorum_v1_admin_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6734,7 +6829,7 @@ func (x *DescribeNodeResponse_Details) String() string {
 func (*DescribeNodeResponse_Details) ProtoMessage() {}
 
 func (x *DescribeNodeResponse_Details) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[80]
+	mi := &file_quorum_v1_admin_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6747,7 +6842,7 @@ func (x *DescribeNodeResponse_Details) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeNodeResponse_Details.ProtoReflect.Descriptor instead.
 func (*DescribeNodeResponse_Details) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{51, 3}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{51, 4}
 }
 
 func (x *DescribeNodeResponse_Details) GetFlags() map[string]string {
@@ -6948,7 +7043,7 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\x02 \x03(\rR\n" +
 	"partitionsB\x0f\n" +
-	"\r_forwarded_by\"\xff\x18\n" +
+	"\r_forwarded_by\"\x9d\x19\n" +
 	"\x16DescribeQuorumResponse\x12?\n" +
 	"\x06topics\x18\x01 \x03(\v2'.quorum.v1.DescribeQuorumResponse.TopicR\x06topics\x12.\n" +
 	"\x05nodes\x18\x02 \x03(\v2\x18.quorum.v1.NodeEndpointsR\x05nodes\x12&\n" +
@@ -6961,7 +7056,7 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\x04 \x03(\v2+.quorum.v1.DescribeQuorumResponse.PartitionR\n" +
 	"partitionsB\v\n" +
-	"\t_topic_id\x1a\xd2\v\n" +
+	"\t_topic_id\x1a\xf0\v\n" +
 	"\tPartition\x12!\n" +
 	"\tpartition\x18\x01 \x01(\rH\x00R\tpartition\x88\x01\x01\x12(\n" +
 	"\x05error\x18\x02 \x01(\v2\x12.google.rpc.StatusR\x05error\x12 \n" +
@@ -6993,7 +7088,8 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"moveReason\x12#\n" +
 	"\vlog_time_ms\x18\x1b \x01(\x03H\n" +
 	"R\tlogTimeMs\x88\x01\x01\x12.\n" +
-	"\x13log_bytes_estimated\x18\x1c \x01(\bR\x11logBytesEstimatedB\f\n" +
+	"\x13log_bytes_estimated\x18\x1c \x01(\bR\x11logBytesEstimated\x12\x1c\n" +
+	"\tcompacted\x18\x1d \x01(\bR\tcompactedB\f\n" +
 	"\n" +
 	"_partitionB\f\n" +
 	"\n" +
@@ -7377,7 +7473,7 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\rbound_seconds\x18\x01 \x03(\x01R\fboundSeconds\x12\x16\n" +
 	"\x06counts\x18\x02 \x03(\x04R\x06counts\x12\x1f\n" +
 	"\vsum_seconds\x18\x03 \x01(\x01R\n" +
-	"sumSeconds\"\xa4\x15\n" +
+	"sumSeconds\"\xbf\x17\n" +
 	"\x14DescribeNodeResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x17\n" +
@@ -7408,7 +7504,15 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\x11credential_faults\x18\x18 \x03(\tR\x10credentialFaults\x12/\n" +
 	"\x13refused_credentials\x18\x19 \x03(\tR\x12refusedCredentials\x124\n" +
 	"\n" +
-	"refused_by\x18\x1a \x03(\v2\x15.quorum.v1.ReplicaKeyR\trefusedBy\x1a\xeb\x04\n" +
+	"refused_by\x18\x1a \x03(\v2\x15.quorum.v1.ReplicaKeyR\trefusedBy\x12H\n" +
+	"\n" +
+	"key_tables\x18\x1b \x01(\v2).quorum.v1.DescribeNodeResponse.KeyTablesR\tkeyTables\x1as\n" +
+	"\tKeyTables\x12\x1d\n" +
+	"\n" +
+	"size_bytes\x18\x01 \x01(\x04R\tsizeBytes\x12\x1f\n" +
+	"\vlimit_bytes\x18\x02 \x01(\x04R\n" +
+	"limitBytes\x12&\n" +
+	"\x0ftoo_large_count\x18\x03 \x01(\rR\rtooLargeCount\x1a\xc7\x05\n" +
 	"\x04Disk\x12\"\n" +
 	"\n" +
 	"size_bytes\x18\x01 \x01(\x04H\x00R\tsizeBytes\x88\x01\x01\x12\"\n" +
@@ -7424,13 +7528,15 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"live_bytes\x18\b \x01(\x04H\x03R\tliveBytes\x88\x01\x01\x12(\n" +
 	"\rgarbage_bytes\x18\t \x01(\x04H\x04R\fgarbageBytes\x88\x01\x01\x120\n" +
 	"\x11uncompacted_bytes\x18\n" +
-	" \x01(\x04H\x05R\x10uncompactedBytes\x88\x01\x01B\r\n" +
+	" \x01(\x04H\x05R\x10uncompactedBytes\x88\x01\x01\x12=\n" +
+	"\x18compaction_reserve_bytes\x18\v \x01(\x04H\x06R\x16compactionReserveBytes\x88\x01\x01B\r\n" +
 	"\v_size_bytesB\r\n" +
 	"\v_free_bytesB\x12\n" +
 	"\x10_low_water_bytesB\r\n" +
 	"\v_live_bytesB\x10\n" +
 	"\x0e_garbage_bytesB\x14\n" +
-	"\x12_uncompacted_bytes\x1a\xa6\x01\n" +
+	"\x12_uncompacted_bytesB\x1b\n" +
+	"\x19_compaction_reserve_bytes\x1a\xa6\x01\n" +
 	"\x04Peer\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12\x1d\n" +
 	"\areached\x18\x02 \x01(\bH\x00R\areached\x88\x01\x01\x12.\n" +
@@ -7541,7 +7647,7 @@ func file_quorum_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_quorum_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_quorum_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 82)
+var file_quorum_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 83)
 var file_quorum_v1_admin_proto_goTypes = []any{
 	(PartitionState)(0), // 0: quorum.v1.PartitionState
 	(ReplicaRole)(0),    // 1: quorum.v1.ReplicaRole
@@ -7626,183 +7732,185 @@ var file_quorum_v1_admin_proto_goTypes = []any{
 	(*ElectLeaderResponse_Topic)(nil),              // 80: quorum.v1.ElectLeaderResponse.Topic
 	(*ElectLeaderResponse_Partition)(nil),          // 81: quorum.v1.ElectLeaderResponse.Partition
 	(*DescribeClusterResponse_Node)(nil),           // 82: quorum.v1.DescribeClusterResponse.Node
-	(*DescribeNodeResponse_Disk)(nil),              // 83: quorum.v1.DescribeNodeResponse.Disk
-	(*DescribeNodeResponse_Peer)(nil),              // 84: quorum.v1.DescribeNodeResponse.Peer
-	(*DescribeNodeResponse_Certificate)(nil),       // 85: quorum.v1.DescribeNodeResponse.Certificate
-	(*DescribeNodeResponse_Details)(nil),           // 86: quorum.v1.DescribeNodeResponse.Details
-	nil,                                            // 87: quorum.v1.DescribeNodeResponse.Details.FlagsEntry
-	(*durationpb.Duration)(nil),                    // 88: google.protobuf.Duration
-	(*NodeEndpoints)(nil),                          // 89: quorum.v1.NodeEndpoints
-	(*timestamppb.Timestamp)(nil),                  // 90: google.protobuf.Timestamp
-	(*ReplicaKey)(nil),                             // 91: quorum.v1.ReplicaKey
-	(*status.Status)(nil),                          // 92: google.rpc.Status
-	(*ImageId)(nil),                                // 93: quorum.v1.ImageId
-	(*SnapshotId)(nil),                             // 94: quorum.v1.SnapshotId
-	(Soundness)(0),                                 // 95: quorum.v1.Soundness
-	(*errdetails.ErrorInfo)(nil),                   // 96: google.rpc.ErrorInfo
-	(*Endpoint)(nil),                               // 97: quorum.v1.Endpoint
+	(*DescribeNodeResponse_KeyTables)(nil),         // 83: quorum.v1.DescribeNodeResponse.KeyTables
+	(*DescribeNodeResponse_Disk)(nil),              // 84: quorum.v1.DescribeNodeResponse.Disk
+	(*DescribeNodeResponse_Peer)(nil),              // 85: quorum.v1.DescribeNodeResponse.Peer
+	(*DescribeNodeResponse_Certificate)(nil),       // 86: quorum.v1.DescribeNodeResponse.Certificate
+	(*DescribeNodeResponse_Details)(nil),           // 87: quorum.v1.DescribeNodeResponse.Details
+	nil,                                            // 88: quorum.v1.DescribeNodeResponse.Details.FlagsEntry
+	(*durationpb.Duration)(nil),                    // 89: google.protobuf.Duration
+	(*NodeEndpoints)(nil),                          // 90: quorum.v1.NodeEndpoints
+	(*timestamppb.Timestamp)(nil),                  // 91: google.protobuf.Timestamp
+	(*ReplicaKey)(nil),                             // 92: quorum.v1.ReplicaKey
+	(*status.Status)(nil),                          // 93: google.rpc.Status
+	(*ImageId)(nil),                                // 94: quorum.v1.ImageId
+	(*SnapshotId)(nil),                             // 95: quorum.v1.SnapshotId
+	(Soundness)(0),                                 // 96: quorum.v1.Soundness
+	(*errdetails.ErrorInfo)(nil),                   // 97: google.rpc.ErrorInfo
+	(*Endpoint)(nil),                               // 98: quorum.v1.Endpoint
 }
 var file_quorum_v1_admin_proto_depIdxs = []int32{
 	61,  // 0: quorum.v1.TopicDescription.partitions:type_name -> quorum.v1.TopicDescription.Partition
 	60,  // 1: quorum.v1.TopicDescription.config:type_name -> quorum.v1.TopicDescription.ConfigEntry
 	7,   // 2: quorum.v1.TopicDescription.origins:type_name -> quorum.v1.PartitionOrigin
-	88,  // 3: quorum.v1.CreateTopicRequest.timeout:type_name -> google.protobuf.Duration
+	89,  // 3: quorum.v1.CreateTopicRequest.timeout:type_name -> google.protobuf.Duration
 	62,  // 4: quorum.v1.CreateTopicRequest.config:type_name -> quorum.v1.CreateTopicRequest.ConfigEntry
 	7,   // 5: quorum.v1.CreateTopicRequest.origins:type_name -> quorum.v1.PartitionOrigin
 	8,   // 6: quorum.v1.CreateTopicResponse.topic:type_name -> quorum.v1.TopicDescription
-	88,  // 7: quorum.v1.DeleteTopicRequest.timeout:type_name -> google.protobuf.Duration
+	89,  // 7: quorum.v1.DeleteTopicRequest.timeout:type_name -> google.protobuf.Duration
 	63,  // 8: quorum.v1.AlterTopicRequest.config:type_name -> quorum.v1.AlterTopicRequest.ConfigEntry
-	88,  // 9: quorum.v1.AlterTopicRequest.timeout:type_name -> google.protobuf.Duration
+	89,  // 9: quorum.v1.AlterTopicRequest.timeout:type_name -> google.protobuf.Duration
 	8,   // 10: quorum.v1.AlterTopicResponse.topic:type_name -> quorum.v1.TopicDescription
 	64,  // 11: quorum.v1.TrimTopicRequest.topics:type_name -> quorum.v1.TrimTopicRequest.Topic
-	88,  // 12: quorum.v1.TrimTopicRequest.timeout:type_name -> google.protobuf.Duration
+	89,  // 12: quorum.v1.TrimTopicRequest.timeout:type_name -> google.protobuf.Duration
 	66,  // 13: quorum.v1.TrimTopicResponse.topics:type_name -> quorum.v1.TrimTopicResponse.Topic
 	8,   // 14: quorum.v1.ListTopicsResponse.topics:type_name -> quorum.v1.TopicDescription
 	8,   // 15: quorum.v1.DescribeTopicResponse.topic:type_name -> quorum.v1.TopicDescription
 	68,  // 16: quorum.v1.DescribeQuorumRequest.topics:type_name -> quorum.v1.DescribeQuorumRequest.Topic
 	69,  // 17: quorum.v1.DescribeQuorumResponse.topics:type_name -> quorum.v1.DescribeQuorumResponse.Topic
-	89,  // 18: quorum.v1.DescribeQuorumResponse.nodes:type_name -> quorum.v1.NodeEndpoints
+	90,  // 18: quorum.v1.DescribeQuorumResponse.nodes:type_name -> quorum.v1.NodeEndpoints
 	74,  // 19: quorum.v1.AlterQuorumRequest.topics:type_name -> quorum.v1.AlterQuorumRequest.Topic
-	88,  // 20: quorum.v1.AlterQuorumRequest.timeout:type_name -> google.protobuf.Duration
+	89,  // 20: quorum.v1.AlterQuorumRequest.timeout:type_name -> google.protobuf.Duration
 	76,  // 21: quorum.v1.AlterQuorumResponse.topics:type_name -> quorum.v1.AlterQuorumResponse.Topic
 	6,   // 22: quorum.v1.VoterChange.voter:type_name -> quorum.v1.ReplicaName
 	6,   // 23: quorum.v1.VoterChangeResult.voters:type_name -> quorum.v1.ReplicaName
 	6,   // 24: quorum.v1.AddVoterRequest.voter:type_name -> quorum.v1.ReplicaName
-	88,  // 25: quorum.v1.AddVoterRequest.timeout:type_name -> google.protobuf.Duration
+	89,  // 25: quorum.v1.AddVoterRequest.timeout:type_name -> google.protobuf.Duration
 	25,  // 26: quorum.v1.AddVoterRequest.changes:type_name -> quorum.v1.VoterChange
 	6,   // 27: quorum.v1.AddVoterResponse.voters:type_name -> quorum.v1.ReplicaName
 	26,  // 28: quorum.v1.AddVoterResponse.results:type_name -> quorum.v1.VoterChangeResult
 	6,   // 29: quorum.v1.RemoveVoterRequest.voter:type_name -> quorum.v1.ReplicaName
-	88,  // 30: quorum.v1.RemoveVoterRequest.timeout:type_name -> google.protobuf.Duration
+	89,  // 30: quorum.v1.RemoveVoterRequest.timeout:type_name -> google.protobuf.Duration
 	25,  // 31: quorum.v1.RemoveVoterRequest.changes:type_name -> quorum.v1.VoterChange
 	6,   // 32: quorum.v1.RemoveVoterResponse.voters:type_name -> quorum.v1.ReplicaName
 	26,  // 33: quorum.v1.RemoveVoterResponse.results:type_name -> quorum.v1.VoterChangeResult
-	88,  // 34: quorum.v1.DrainNodeRequest.timeout:type_name -> google.protobuf.Duration
-	88,  // 35: quorum.v1.RemoveNodeRequest.timeout:type_name -> google.protobuf.Duration
+	89,  // 34: quorum.v1.DrainNodeRequest.timeout:type_name -> google.protobuf.Duration
+	89,  // 35: quorum.v1.RemoveNodeRequest.timeout:type_name -> google.protobuf.Duration
 	78,  // 36: quorum.v1.ElectLeaderRequest.topics:type_name -> quorum.v1.ElectLeaderRequest.Topic
-	88,  // 37: quorum.v1.ElectLeaderRequest.timeout:type_name -> google.protobuf.Duration
+	89,  // 37: quorum.v1.ElectLeaderRequest.timeout:type_name -> google.protobuf.Duration
 	80,  // 38: quorum.v1.ElectLeaderResponse.topics:type_name -> quorum.v1.ElectLeaderResponse.Topic
 	82,  // 39: quorum.v1.DescribeClusterResponse.nodes:type_name -> quorum.v1.DescribeClusterResponse.Node
-	88,  // 40: quorum.v1.UpgradeClusterRequest.timeout:type_name -> google.protobuf.Duration
-	88,  // 41: quorum.v1.RefillReplicaRequest.timeout:type_name -> google.protobuf.Duration
-	88,  // 42: quorum.v1.AllocateProducerIdsRequest.timeout:type_name -> google.protobuf.Duration
+	89,  // 40: quorum.v1.UpgradeClusterRequest.timeout:type_name -> google.protobuf.Duration
+	89,  // 41: quorum.v1.RefillReplicaRequest.timeout:type_name -> google.protobuf.Duration
+	89,  // 42: quorum.v1.AllocateProducerIdsRequest.timeout:type_name -> google.protobuf.Duration
 	2,   // 43: quorum.v1.AccessGrant.role:type_name -> quorum.v1.AccessRole
-	90,  // 44: quorum.v1.StaticToken.expire_time:type_name -> google.protobuf.Timestamp
+	91,  // 44: quorum.v1.StaticToken.expire_time:type_name -> google.protobuf.Timestamp
 	45,  // 45: quorum.v1.AlterAccessRequest.put_grants:type_name -> quorum.v1.AccessGrant
 	45,  // 46: quorum.v1.AlterAccessRequest.delete_grants:type_name -> quorum.v1.AccessGrant
 	46,  // 47: quorum.v1.AlterAccessRequest.put_tokens:type_name -> quorum.v1.StaticToken
 	47,  // 48: quorum.v1.AlterAccessRequest.put_quotas:type_name -> quorum.v1.PrincipalQuota
 	48,  // 49: quorum.v1.AlterAccessRequest.put_topic_quotas:type_name -> quorum.v1.TopicQuota
-	88,  // 50: quorum.v1.AlterAccessRequest.timeout:type_name -> google.protobuf.Duration
+	89,  // 50: quorum.v1.AlterAccessRequest.timeout:type_name -> google.protobuf.Duration
 	45,  // 51: quorum.v1.DescribeAccessResponse.grants:type_name -> quorum.v1.AccessGrant
 	46,  // 52: quorum.v1.DescribeAccessResponse.tokens:type_name -> quorum.v1.StaticToken
 	47,  // 53: quorum.v1.DescribeAccessResponse.quotas:type_name -> quorum.v1.PrincipalQuota
 	48,  // 54: quorum.v1.DescribeAccessResponse.topic_quotas:type_name -> quorum.v1.TopicQuota
 	45,  // 55: quorum.v1.DescribeCallerResponse.grants:type_name -> quorum.v1.AccessGrant
 	47,  // 56: quorum.v1.DescribeCallerResponse.quota:type_name -> quorum.v1.PrincipalQuota
-	90,  // 57: quorum.v1.DescribeCallerResponse.token_expire_time:type_name -> google.protobuf.Timestamp
-	90,  // 58: quorum.v1.DescribeCallerResponse.certificate_expire_time:type_name -> google.protobuf.Timestamp
-	90,  // 59: quorum.v1.DescribeCallerResponse.certificate_start_time:type_name -> google.protobuf.Timestamp
-	90,  // 60: quorum.v1.DescribeCallerResponse.due_certificate_expire_time:type_name -> google.protobuf.Timestamp
-	90,  // 61: quorum.v1.DescribeNodeResponse.time:type_name -> google.protobuf.Timestamp
-	90,  // 62: quorum.v1.DescribeNodeResponse.start_time:type_name -> google.protobuf.Timestamp
-	83,  // 63: quorum.v1.DescribeNodeResponse.disk:type_name -> quorum.v1.DescribeNodeResponse.Disk
+	91,  // 57: quorum.v1.DescribeCallerResponse.token_expire_time:type_name -> google.protobuf.Timestamp
+	91,  // 58: quorum.v1.DescribeCallerResponse.certificate_expire_time:type_name -> google.protobuf.Timestamp
+	91,  // 59: quorum.v1.DescribeCallerResponse.certificate_start_time:type_name -> google.protobuf.Timestamp
+	91,  // 60: quorum.v1.DescribeCallerResponse.due_certificate_expire_time:type_name -> google.protobuf.Timestamp
+	91,  // 61: quorum.v1.DescribeNodeResponse.time:type_name -> google.protobuf.Timestamp
+	91,  // 62: quorum.v1.DescribeNodeResponse.start_time:type_name -> google.protobuf.Timestamp
+	84,  // 63: quorum.v1.DescribeNodeResponse.disk:type_name -> quorum.v1.DescribeNodeResponse.Disk
 	56,  // 64: quorum.v1.DescribeNodeResponse.append_times:type_name -> quorum.v1.DurationHistogram
-	84,  // 65: quorum.v1.DescribeNodeResponse.peers:type_name -> quorum.v1.DescribeNodeResponse.Peer
-	85,  // 66: quorum.v1.DescribeNodeResponse.certificates:type_name -> quorum.v1.DescribeNodeResponse.Certificate
-	86,  // 67: quorum.v1.DescribeNodeResponse.details:type_name -> quorum.v1.DescribeNodeResponse.Details
-	91,  // 68: quorum.v1.DescribeNodeResponse.refused_by:type_name -> quorum.v1.ReplicaKey
-	5,   // 69: quorum.v1.SetStopNoticeRequest.stage:type_name -> quorum.v1.SetStopNoticeRequest.Stage
-	0,   // 70: quorum.v1.TopicDescription.Partition.state:type_name -> quorum.v1.PartitionState
-	6,   // 71: quorum.v1.TopicDescription.Partition.replicas:type_name -> quorum.v1.ReplicaName
-	65,  // 72: quorum.v1.TrimTopicRequest.Topic.partitions:type_name -> quorum.v1.TrimTopicRequest.Partition
-	67,  // 73: quorum.v1.TrimTopicResponse.Topic.partitions:type_name -> quorum.v1.TrimTopicResponse.Partition
-	92,  // 74: quorum.v1.TrimTopicResponse.Partition.error:type_name -> google.rpc.Status
-	92,  // 75: quorum.v1.DescribeQuorumResponse.Topic.error:type_name -> google.rpc.Status
-	70,  // 76: quorum.v1.DescribeQuorumResponse.Topic.partitions:type_name -> quorum.v1.DescribeQuorumResponse.Partition
-	92,  // 77: quorum.v1.DescribeQuorumResponse.Partition.error:type_name -> google.rpc.Status
-	72,  // 78: quorum.v1.DescribeQuorumResponse.Partition.current_voters:type_name -> quorum.v1.DescribeQuorumResponse.ReplicaState
-	72,  // 79: quorum.v1.DescribeQuorumResponse.Partition.observers:type_name -> quorum.v1.DescribeQuorumResponse.ReplicaState
-	6,   // 80: quorum.v1.DescribeQuorumResponse.Partition.committed_voters:type_name -> quorum.v1.ReplicaName
-	73,  // 81: quorum.v1.DescribeQuorumResponse.Partition.pending_change:type_name -> quorum.v1.DescribeQuorumResponse.PendingChange
-	6,   // 82: quorum.v1.DescribeQuorumResponse.Partition.target_replicas:type_name -> quorum.v1.ReplicaName
-	93,  // 83: quorum.v1.DescribeQuorumResponse.Partition.image:type_name -> quorum.v1.ImageId
-	71,  // 84: quorum.v1.DescribeQuorumResponse.Partition.plan_wait:type_name -> quorum.v1.DescribeQuorumResponse.PlanWait
-	1,   // 85: quorum.v1.DescribeQuorumResponse.ReplicaState.role:type_name -> quorum.v1.ReplicaRole
-	90,  // 86: quorum.v1.DescribeQuorumResponse.ReplicaState.last_fetch_time:type_name -> google.protobuf.Timestamp
-	90,  // 87: quorum.v1.DescribeQuorumResponse.ReplicaState.last_caught_up_time:type_name -> google.protobuf.Timestamp
-	88,  // 88: quorum.v1.DescribeQuorumResponse.ReplicaState.last_fetch_age:type_name -> google.protobuf.Duration
-	88,  // 89: quorum.v1.DescribeQuorumResponse.ReplicaState.last_caught_up_age:type_name -> google.protobuf.Duration
-	94,  // 90: quorum.v1.DescribeQuorumResponse.ReplicaState.loading_snapshot:type_name -> quorum.v1.SnapshotId
-	95,  // 91: quorum.v1.DescribeQuorumResponse.ReplicaState.soundness:type_name -> quorum.v1.Soundness
-	3,   // 92: quorum.v1.DescribeQuorumResponse.PendingChange.kind:type_name -> quorum.v1.DescribeQuorumResponse.PendingChange.Kind
-	6,   // 93: quorum.v1.DescribeQuorumResponse.PendingChange.replica:type_name -> quorum.v1.ReplicaName
-	88,  // 94: quorum.v1.DescribeQuorumResponse.PendingChange.age:type_name -> google.protobuf.Duration
-	96,  // 95: quorum.v1.DescribeQuorumResponse.PendingChange.blocked:type_name -> google.rpc.ErrorInfo
-	75,  // 96: quorum.v1.AlterQuorumRequest.Topic.partitions:type_name -> quorum.v1.AlterQuorumRequest.Partition
-	6,   // 97: quorum.v1.AlterQuorumRequest.Partition.target_replicas:type_name -> quorum.v1.ReplicaName
-	77,  // 98: quorum.v1.AlterQuorumResponse.Topic.partitions:type_name -> quorum.v1.AlterQuorumResponse.Partition
-	92,  // 99: quorum.v1.AlterQuorumResponse.Partition.error:type_name -> google.rpc.Status
-	79,  // 100: quorum.v1.ElectLeaderRequest.Topic.partitions:type_name -> quorum.v1.ElectLeaderRequest.Partition
-	81,  // 101: quorum.v1.ElectLeaderResponse.Topic.partitions:type_name -> quorum.v1.ElectLeaderResponse.Partition
-	92,  // 102: quorum.v1.ElectLeaderResponse.Partition.error:type_name -> google.rpc.Status
-	97,  // 103: quorum.v1.DescribeClusterResponse.Node.endpoints:type_name -> quorum.v1.Endpoint
-	4,   // 104: quorum.v1.DescribeNodeResponse.Disk.room:type_name -> quorum.v1.DescribeNodeResponse.Room
-	56,  // 105: quorum.v1.DescribeNodeResponse.Disk.sync_times:type_name -> quorum.v1.DurationHistogram
-	56,  // 106: quorum.v1.DescribeNodeResponse.Disk.recent_sync_times:type_name -> quorum.v1.DurationHistogram
-	88,  // 107: quorum.v1.DescribeNodeResponse.Disk.sync_outstanding:type_name -> google.protobuf.Duration
-	90,  // 108: quorum.v1.DescribeNodeResponse.Certificate.expire_time:type_name -> google.protobuf.Timestamp
-	90,  // 109: quorum.v1.DescribeNodeResponse.Certificate.start_time:type_name -> google.protobuf.Timestamp
-	87,  // 110: quorum.v1.DescribeNodeResponse.Details.flags:type_name -> quorum.v1.DescribeNodeResponse.Details.FlagsEntry
-	9,   // 111: quorum.v1.AdminService.CreateTopic:input_type -> quorum.v1.CreateTopicRequest
-	11,  // 112: quorum.v1.AdminService.DeleteTopic:input_type -> quorum.v1.DeleteTopicRequest
-	13,  // 113: quorum.v1.AdminService.AlterTopic:input_type -> quorum.v1.AlterTopicRequest
-	15,  // 114: quorum.v1.AdminService.TrimTopic:input_type -> quorum.v1.TrimTopicRequest
-	17,  // 115: quorum.v1.AdminService.ListTopics:input_type -> quorum.v1.ListTopicsRequest
-	19,  // 116: quorum.v1.AdminService.DescribeTopic:input_type -> quorum.v1.DescribeTopicRequest
-	21,  // 117: quorum.v1.AdminService.DescribeQuorum:input_type -> quorum.v1.DescribeQuorumRequest
-	23,  // 118: quorum.v1.AdminService.AlterQuorum:input_type -> quorum.v1.AlterQuorumRequest
-	27,  // 119: quorum.v1.AdminService.AddVoter:input_type -> quorum.v1.AddVoterRequest
-	29,  // 120: quorum.v1.AdminService.RemoveVoter:input_type -> quorum.v1.RemoveVoterRequest
-	31,  // 121: quorum.v1.AdminService.DrainNode:input_type -> quorum.v1.DrainNodeRequest
-	33,  // 122: quorum.v1.AdminService.RemoveNode:input_type -> quorum.v1.RemoveNodeRequest
-	35,  // 123: quorum.v1.AdminService.ElectLeader:input_type -> quorum.v1.ElectLeaderRequest
-	37,  // 124: quorum.v1.AdminService.DescribeCluster:input_type -> quorum.v1.DescribeClusterRequest
-	39,  // 125: quorum.v1.AdminService.UpgradeCluster:input_type -> quorum.v1.UpgradeClusterRequest
-	41,  // 126: quorum.v1.AdminService.RefillReplica:input_type -> quorum.v1.RefillReplicaRequest
-	43,  // 127: quorum.v1.AdminService.AllocateProducerIds:input_type -> quorum.v1.AllocateProducerIdsRequest
-	49,  // 128: quorum.v1.AdminService.AlterAccess:input_type -> quorum.v1.AlterAccessRequest
-	51,  // 129: quorum.v1.AdminService.DescribeAccess:input_type -> quorum.v1.DescribeAccessRequest
-	53,  // 130: quorum.v1.AdminService.DescribeCaller:input_type -> quorum.v1.DescribeCallerRequest
-	55,  // 131: quorum.v1.AdminService.DescribeNode:input_type -> quorum.v1.DescribeNodeRequest
-	58,  // 132: quorum.v1.AdminService.SetStopNotice:input_type -> quorum.v1.SetStopNoticeRequest
-	10,  // 133: quorum.v1.AdminService.CreateTopic:output_type -> quorum.v1.CreateTopicResponse
-	12,  // 134: quorum.v1.AdminService.DeleteTopic:output_type -> quorum.v1.DeleteTopicResponse
-	14,  // 135: quorum.v1.AdminService.AlterTopic:output_type -> quorum.v1.AlterTopicResponse
-	16,  // 136: quorum.v1.AdminService.TrimTopic:output_type -> quorum.v1.TrimTopicResponse
-	18,  // 137: quorum.v1.AdminService.ListTopics:output_type -> quorum.v1.ListTopicsResponse
-	20,  // 138: quorum.v1.AdminService.DescribeTopic:output_type -> quorum.v1.DescribeTopicResponse
-	22,  // 139: quorum.v1.AdminService.DescribeQuorum:output_type -> quorum.v1.DescribeQuorumResponse
-	24,  // 140: quorum.v1.AdminService.AlterQuorum:output_type -> quorum.v1.AlterQuorumResponse
-	28,  // 141: quorum.v1.AdminService.AddVoter:output_type -> quorum.v1.AddVoterResponse
-	30,  // 142: quorum.v1.AdminService.RemoveVoter:output_type -> quorum.v1.RemoveVoterResponse
-	32,  // 143: quorum.v1.AdminService.DrainNode:output_type -> quorum.v1.DrainNodeResponse
-	34,  // 144: quorum.v1.AdminService.RemoveNode:output_type -> quorum.v1.RemoveNodeResponse
-	36,  // 145: quorum.v1.AdminService.ElectLeader:output_type -> quorum.v1.ElectLeaderResponse
-	38,  // 146: quorum.v1.AdminService.DescribeCluster:output_type -> quorum.v1.DescribeClusterResponse
-	40,  // 147: quorum.v1.AdminService.UpgradeCluster:output_type -> quorum.v1.UpgradeClusterResponse
-	42,  // 148: quorum.v1.AdminService.RefillReplica:output_type -> quorum.v1.RefillReplicaResponse
-	44,  // 149: quorum.v1.AdminService.AllocateProducerIds:output_type -> quorum.v1.AllocateProducerIdsResponse
-	50,  // 150: quorum.v1.AdminService.AlterAccess:output_type -> quorum.v1.AlterAccessResponse
-	52,  // 151: quorum.v1.AdminService.DescribeAccess:output_type -> quorum.v1.DescribeAccessResponse
-	54,  // 152: quorum.v1.AdminService.DescribeCaller:output_type -> quorum.v1.DescribeCallerResponse
-	57,  // 153: quorum.v1.AdminService.DescribeNode:output_type -> quorum.v1.DescribeNodeResponse
-	59,  // 154: quorum.v1.AdminService.SetStopNotice:output_type -> quorum.v1.SetStopNoticeResponse
-	133, // [133:155] is the sub-list for method output_type
-	111, // [111:133] is the sub-list for method input_type
-	111, // [111:111] is the sub-list for extension type_name
-	111, // [111:111] is the sub-list for extension extendee
-	0,   // [0:111] is the sub-list for field type_name
+	85,  // 65: quorum.v1.DescribeNodeResponse.peers:type_name -> quorum.v1.DescribeNodeResponse.Peer
+	86,  // 66: quorum.v1.DescribeNodeResponse.certificates:type_name -> quorum.v1.DescribeNodeResponse.Certificate
+	87,  // 67: quorum.v1.DescribeNodeResponse.details:type_name -> quorum.v1.DescribeNodeResponse.Details
+	92,  // 68: quorum.v1.DescribeNodeResponse.refused_by:type_name -> quorum.v1.ReplicaKey
+	83,  // 69: quorum.v1.DescribeNodeResponse.key_tables:type_name -> quorum.v1.DescribeNodeResponse.KeyTables
+	5,   // 70: quorum.v1.SetStopNoticeRequest.stage:type_name -> quorum.v1.SetStopNoticeRequest.Stage
+	0,   // 71: quorum.v1.TopicDescription.Partition.state:type_name -> quorum.v1.PartitionState
+	6,   // 72: quorum.v1.TopicDescription.Partition.replicas:type_name -> quorum.v1.ReplicaName
+	65,  // 73: quorum.v1.TrimTopicRequest.Topic.partitions:type_name -> quorum.v1.TrimTopicRequest.Partition
+	67,  // 74: quorum.v1.TrimTopicResponse.Topic.partitions:type_name -> quorum.v1.TrimTopicResponse.Partition
+	93,  // 75: quorum.v1.TrimTopicResponse.Partition.error:type_name -> google.rpc.Status
+	93,  // 76: quorum.v1.DescribeQuorumResponse.Topic.error:type_name -> google.rpc.Status
+	70,  // 77: quorum.v1.DescribeQuorumResponse.Topic.partitions:type_name -> quorum.v1.DescribeQuorumResponse.Partition
+	93,  // 78: quorum.v1.DescribeQuorumResponse.Partition.error:type_name -> google.rpc.Status
+	72,  // 79: quorum.v1.DescribeQuorumResponse.Partition.current_voters:type_name -> quorum.v1.DescribeQuorumResponse.ReplicaState
+	72,  // 80: quorum.v1.DescribeQuorumResponse.Partition.observers:type_name -> quorum.v1.DescribeQuorumResponse.ReplicaState
+	6,   // 81: quorum.v1.DescribeQuorumResponse.Partition.committed_voters:type_name -> quorum.v1.ReplicaName
+	73,  // 82: quorum.v1.DescribeQuorumResponse.Partition.pending_change:type_name -> quorum.v1.DescribeQuorumResponse.PendingChange
+	6,   // 83: quorum.v1.DescribeQuorumResponse.Partition.target_replicas:type_name -> quorum.v1.ReplicaName
+	94,  // 84: quorum.v1.DescribeQuorumResponse.Partition.image:type_name -> quorum.v1.ImageId
+	71,  // 85: quorum.v1.DescribeQuorumResponse.Partition.plan_wait:type_name -> quorum.v1.DescribeQuorumResponse.PlanWait
+	1,   // 86: quorum.v1.DescribeQuorumResponse.ReplicaState.role:type_name -> quorum.v1.ReplicaRole
+	91,  // 87: quorum.v1.DescribeQuorumResponse.ReplicaState.last_fetch_time:type_name -> google.protobuf.Timestamp
+	91,  // 88: quorum.v1.DescribeQuorumResponse.ReplicaState.last_caught_up_time:type_name -> google.protobuf.Timestamp
+	89,  // 89: quorum.v1.DescribeQuorumResponse.ReplicaState.last_fetch_age:type_name -> google.protobuf.Duration
+	89,  // 90: quorum.v1.DescribeQuorumResponse.ReplicaState.last_caught_up_age:type_name -> google.protobuf.Duration
+	95,  // 91: quorum.v1.DescribeQuorumResponse.ReplicaState.loading_snapshot:type_name -> quorum.v1.SnapshotId
+	96,  // 92: quorum.v1.DescribeQuorumResponse.ReplicaState.soundness:type_name -> quorum.v1.Soundness
+	3,   // 93: quorum.v1.DescribeQuorumResponse.PendingChange.kind:type_name -> quorum.v1.DescribeQuorumResponse.PendingChange.Kind
+	6,   // 94: quorum.v1.DescribeQuorumResponse.PendingChange.replica:type_name -> quorum.v1.ReplicaName
+	89,  // 95: quorum.v1.DescribeQuorumResponse.PendingChange.age:type_name -> google.protobuf.Duration
+	97,  // 96: quorum.v1.DescribeQuorumResponse.PendingChange.blocked:type_name -> google.rpc.ErrorInfo
+	75,  // 97: quorum.v1.AlterQuorumRequest.Topic.partitions:type_name -> quorum.v1.AlterQuorumRequest.Partition
+	6,   // 98: quorum.v1.AlterQuorumRequest.Partition.target_replicas:type_name -> quorum.v1.ReplicaName
+	77,  // 99: quorum.v1.AlterQuorumResponse.Topic.partitions:type_name -> quorum.v1.AlterQuorumResponse.Partition
+	93,  // 100: quorum.v1.AlterQuorumResponse.Partition.error:type_name -> google.rpc.Status
+	79,  // 101: quorum.v1.ElectLeaderRequest.Topic.partitions:type_name -> quorum.v1.ElectLeaderRequest.Partition
+	81,  // 102: quorum.v1.ElectLeaderResponse.Topic.partitions:type_name -> quorum.v1.ElectLeaderResponse.Partition
+	93,  // 103: quorum.v1.ElectLeaderResponse.Partition.error:type_name -> google.rpc.Status
+	98,  // 104: quorum.v1.DescribeClusterResponse.Node.endpoints:type_name -> quorum.v1.Endpoint
+	4,   // 105: quorum.v1.DescribeNodeResponse.Disk.room:type_name -> quorum.v1.DescribeNodeResponse.Room
+	56,  // 106: quorum.v1.DescribeNodeResponse.Disk.sync_times:type_name -> quorum.v1.DurationHistogram
+	56,  // 107: quorum.v1.DescribeNodeResponse.Disk.recent_sync_times:type_name -> quorum.v1.DurationHistogram
+	89,  // 108: quorum.v1.DescribeNodeResponse.Disk.sync_outstanding:type_name -> google.protobuf.Duration
+	91,  // 109: quorum.v1.DescribeNodeResponse.Certificate.expire_time:type_name -> google.protobuf.Timestamp
+	91,  // 110: quorum.v1.DescribeNodeResponse.Certificate.start_time:type_name -> google.protobuf.Timestamp
+	88,  // 111: quorum.v1.DescribeNodeResponse.Details.flags:type_name -> quorum.v1.DescribeNodeResponse.Details.FlagsEntry
+	9,   // 112: quorum.v1.AdminService.CreateTopic:input_type -> quorum.v1.CreateTopicRequest
+	11,  // 113: quorum.v1.AdminService.DeleteTopic:input_type -> quorum.v1.DeleteTopicRequest
+	13,  // 114: quorum.v1.AdminService.AlterTopic:input_type -> quorum.v1.AlterTopicRequest
+	15,  // 115: quorum.v1.AdminService.TrimTopic:input_type -> quorum.v1.TrimTopicRequest
+	17,  // 116: quorum.v1.AdminService.ListTopics:input_type -> quorum.v1.ListTopicsRequest
+	19,  // 117: quorum.v1.AdminService.DescribeTopic:input_type -> quorum.v1.DescribeTopicRequest
+	21,  // 118: quorum.v1.AdminService.DescribeQuorum:input_type -> quorum.v1.DescribeQuorumRequest
+	23,  // 119: quorum.v1.AdminService.AlterQuorum:input_type -> quorum.v1.AlterQuorumRequest
+	27,  // 120: quorum.v1.AdminService.AddVoter:input_type -> quorum.v1.AddVoterRequest
+	29,  // 121: quorum.v1.AdminService.RemoveVoter:input_type -> quorum.v1.RemoveVoterRequest
+	31,  // 122: quorum.v1.AdminService.DrainNode:input_type -> quorum.v1.DrainNodeRequest
+	33,  // 123: quorum.v1.AdminService.RemoveNode:input_type -> quorum.v1.RemoveNodeRequest
+	35,  // 124: quorum.v1.AdminService.ElectLeader:input_type -> quorum.v1.ElectLeaderRequest
+	37,  // 125: quorum.v1.AdminService.DescribeCluster:input_type -> quorum.v1.DescribeClusterRequest
+	39,  // 126: quorum.v1.AdminService.UpgradeCluster:input_type -> quorum.v1.UpgradeClusterRequest
+	41,  // 127: quorum.v1.AdminService.RefillReplica:input_type -> quorum.v1.RefillReplicaRequest
+	43,  // 128: quorum.v1.AdminService.AllocateProducerIds:input_type -> quorum.v1.AllocateProducerIdsRequest
+	49,  // 129: quorum.v1.AdminService.AlterAccess:input_type -> quorum.v1.AlterAccessRequest
+	51,  // 130: quorum.v1.AdminService.DescribeAccess:input_type -> quorum.v1.DescribeAccessRequest
+	53,  // 131: quorum.v1.AdminService.DescribeCaller:input_type -> quorum.v1.DescribeCallerRequest
+	55,  // 132: quorum.v1.AdminService.DescribeNode:input_type -> quorum.v1.DescribeNodeRequest
+	58,  // 133: quorum.v1.AdminService.SetStopNotice:input_type -> quorum.v1.SetStopNoticeRequest
+	10,  // 134: quorum.v1.AdminService.CreateTopic:output_type -> quorum.v1.CreateTopicResponse
+	12,  // 135: quorum.v1.AdminService.DeleteTopic:output_type -> quorum.v1.DeleteTopicResponse
+	14,  // 136: quorum.v1.AdminService.AlterTopic:output_type -> quorum.v1.AlterTopicResponse
+	16,  // 137: quorum.v1.AdminService.TrimTopic:output_type -> quorum.v1.TrimTopicResponse
+	18,  // 138: quorum.v1.AdminService.ListTopics:output_type -> quorum.v1.ListTopicsResponse
+	20,  // 139: quorum.v1.AdminService.DescribeTopic:output_type -> quorum.v1.DescribeTopicResponse
+	22,  // 140: quorum.v1.AdminService.DescribeQuorum:output_type -> quorum.v1.DescribeQuorumResponse
+	24,  // 141: quorum.v1.AdminService.AlterQuorum:output_type -> quorum.v1.AlterQuorumResponse
+	28,  // 142: quorum.v1.AdminService.AddVoter:output_type -> quorum.v1.AddVoterResponse
+	30,  // 143: quorum.v1.AdminService.RemoveVoter:output_type -> quorum.v1.RemoveVoterResponse
+	32,  // 144: quorum.v1.AdminService.DrainNode:output_type -> quorum.v1.DrainNodeResponse
+	34,  // 145: quorum.v1.AdminService.RemoveNode:output_type -> quorum.v1.RemoveNodeResponse
+	36,  // 146: quorum.v1.AdminService.ElectLeader:output_type -> quorum.v1.ElectLeaderResponse
+	38,  // 147: quorum.v1.AdminService.DescribeCluster:output_type -> quorum.v1.DescribeClusterResponse
+	40,  // 148: quorum.v1.AdminService.UpgradeCluster:output_type -> quorum.v1.UpgradeClusterResponse
+	42,  // 149: quorum.v1.AdminService.RefillReplica:output_type -> quorum.v1.RefillReplicaResponse
+	44,  // 150: quorum.v1.AdminService.AllocateProducerIds:output_type -> quorum.v1.AllocateProducerIdsResponse
+	50,  // 151: quorum.v1.AdminService.AlterAccess:output_type -> quorum.v1.AlterAccessResponse
+	52,  // 152: quorum.v1.AdminService.DescribeAccess:output_type -> quorum.v1.DescribeAccessResponse
+	54,  // 153: quorum.v1.AdminService.DescribeCaller:output_type -> quorum.v1.DescribeCallerResponse
+	57,  // 154: quorum.v1.AdminService.DescribeNode:output_type -> quorum.v1.DescribeNodeResponse
+	59,  // 155: quorum.v1.AdminService.SetStopNotice:output_type -> quorum.v1.SetStopNoticeResponse
+	134, // [134:156] is the sub-list for method output_type
+	112, // [112:134] is the sub-list for method input_type
+	112, // [112:112] is the sub-list for extension type_name
+	112, // [112:112] is the sub-list for extension extendee
+	0,   // [0:112] is the sub-list for field type_name
 }
 
 func init() { file_quorum_v1_admin_proto_init() }
@@ -7855,15 +7963,15 @@ func file_quorum_v1_admin_proto_init() {
 	file_quorum_v1_admin_proto_msgTypes[73].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[75].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[76].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[77].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[78].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[79].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorum_v1_admin_proto_rawDesc), len(file_quorum_v1_admin_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   82,
+			NumMessages:   83,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -222,7 +222,10 @@ const (
 	// nobody, so ask another node.
 	ErrorReason_ERROR_REASON_LEADER_NOT_AVAILABLE ErrorReason = 5
 	// FAILED_PRECONDITION: the leader epoch that the client named is not the current one. Metadata:
-	// leader_id, leader_epoch.
+	// leader_id, leader_epoch, log_end.
+	//
+	// `log_end` (the committed end) is present only for a batch with a producer stamp. It proves that
+	// no earlier attempt of that batch is in the log either, or ever will be.
 	ErrorReason_ERROR_REASON_FENCED_LEADER_EPOCH ErrorReason = 6
 	// OUT_OF_RANGE: a Read asks for records that were deleted, or a trim or an upload names an offset
 	// that is not committed. Metadata: log_start (the earliest offset), log_end (the committed end).
@@ -356,6 +359,9 @@ const (
 	ErrorReason_ERROR_REASON_WRONG_PORT ErrorReason = 45
 	// FAILED_PRECONDITION: the new topic would take its pattern above a quota of partitions.
 	// Metadata: quota (the pattern), limit, size (the partitions with the new topic).
+	//
+	// KeyService: the keys do not fit the node's `--table-memory`, or a partition with leases is full.
+	// Metadata: limit (bytes).
 	ErrorReason_ERROR_REASON_QUOTA_EXCEEDED ErrorReason = 46
 	// ABORTED: another instance has joined the group with the same member id. Do not join again,
 	// because two processes with one id would replace each other in turn. Metadata: member.
@@ -371,6 +377,10 @@ const (
 	// FAILED_PRECONDITION: Get has scanned the most bytes that it may, and has not reached the end of
 	// the partition. A retry does not help. Keep a table, or use more partitions. Metadata: limit.
 	ErrorReason_ERROR_REASON_SCAN_LIMIT_EXCEEDED ErrorReason = 50
+	// ABORTED: a condition of KeyService was false at some moment of the call, so nothing was written.
+	// Metadata: condition (its index in a Txn), version (absent if the key has no value). If the key
+	// has one, the details also have its KeyEntry, without a key or a value above 1 KiB.
+	ErrorReason_ERROR_REASON_CONDITION_FAILED ErrorReason = 51
 )
 
 // Enum value maps for ErrorReason.
@@ -427,6 +437,7 @@ var (
 		48: "ERROR_REASON_MEMBER_EXPIRED",
 		49: "ERROR_REASON_GROUP_LIMIT_REACHED",
 		50: "ERROR_REASON_SCAN_LIMIT_EXCEEDED",
+		51: "ERROR_REASON_CONDITION_FAILED",
 	}
 	ErrorReason_value = map[string]int32{
 		"ERROR_REASON_UNSPECIFIED":                0,
@@ -480,6 +491,7 @@ var (
 		"ERROR_REASON_MEMBER_EXPIRED":             48,
 		"ERROR_REASON_GROUP_LIMIT_REACHED":        49,
 		"ERROR_REASON_SCAN_LIMIT_EXCEEDED":        50,
+		"ERROR_REASON_CONDITION_FAILED":           51,
 	}
 )
 
@@ -545,7 +557,7 @@ const file_quorum_v1_error_proto_rawDesc = "" +
 	"\x1aERROR_CODE_DUPLICATE_VOTER\x10~\x12\x1e\n" +
 	"\x1aERROR_CODE_VOTER_NOT_FOUND\x10\x7f\x12\"\n" +
 	"\x1dERROR_CODE_FENCED_INCARNATION\x10\xe8\a\x12'\n" +
-	"\"ERROR_CODE_INCONSISTENT_LANE_COUNT\x10\xe9\a*\xe8\r\n" +
+	"\"ERROR_CODE_INCONSISTENT_LANE_COUNT\x10\xe9\a*\x8b\x0e\n" +
 	"\vErrorReason\x12\x1c\n" +
 	"\x18ERROR_REASON_UNSPECIFIED\x10\x00\x12 \n" +
 	"\x1cERROR_REASON_INVALID_REQUEST\x10\x01\x12(\n" +
@@ -598,7 +610,8 @@ const file_quorum_v1_error_proto_rawDesc = "" +
 	"\x1cERROR_REASON_MEMBER_REPLACED\x10/\x12\x1f\n" +
 	"\x1bERROR_REASON_MEMBER_EXPIRED\x100\x12$\n" +
 	" ERROR_REASON_GROUP_LIMIT_REACHED\x101\x12$\n" +
-	" ERROR_REASON_SCAN_LIMIT_EXCEEDED\x102B|\n" +
+	" ERROR_REASON_SCAN_LIMIT_EXCEEDED\x102\x12!\n" +
+	"\x1dERROR_REASON_CONDITION_FAILED\x103B|\n" +
 	"\fio.quorum.v1B\n" +
 	"ErrorProtoP\x01Z9github.com/quorum-log/quorum/client/go/quorum/v1;quorumv1\xaa\x02\tQuorum.V1\xca\x02\tQuorum\\V1\xea\x02\n" +
 	"Quorum::V1b\x06proto3"

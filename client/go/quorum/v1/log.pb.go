@@ -2073,7 +2073,9 @@ type GetResponse struct {
 	// The id of the topic. Offsets and producers are valid only together with it.
 	TopicId *uint64 `protobuf:"varint,5,opt,name=topic_id,json=topicId,proto3,oneof" json:"topic_id,omitempty"`
 	// The bytes that were scanned for this result. They count against the caller's read quota.
-	ScannedBytes  uint64 `protobuf:"varint,6,opt,name=scanned_bytes,json=scannedBytes,proto3" json:"scanned_bytes,omitempty"`
+	ScannedBytes uint64 `protobuf:"varint,6,opt,name=scanned_bytes,json=scannedBytes,proto3" json:"scanned_bytes,omitempty"`
+	// The `version` of `record`, for the conditions of KeyService. Empty from nodes older than 0.5.0.
+	Version       string `protobuf:"bytes,7,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2148,6 +2150,13 @@ func (x *GetResponse) GetScannedBytes() uint64 {
 		return x.ScannedBytes
 	}
 	return 0
+}
+
+func (x *GetResponse) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
 }
 
 // Asks for the first offset and the high watermark of partitions.
@@ -4486,7 +4495,7 @@ const file_quorum_v1_log_proto_rawDesc = "" +
 	"\x05placeB\v\n" +
 	"\t_topic_idB\r\n" +
 	"\v_min_offsetB\x0f\n" +
-	"\r_forwarded_by\"\xae\x02\n" +
+	"\r_forwarded_by\"\xc8\x02\n" +
 	"\vGetResponse\x12-\n" +
 	"\x06record\x18\x01 \x01(\v2\x15.quorum.v1.TextRecordR\x06record\x12!\n" +
 	"\tpartition\x18\x02 \x01(\rH\x00R\tpartition\x88\x01\x01\x12$\n" +
@@ -4494,7 +4503,8 @@ const file_quorum_v1_log_proto_rawDesc = "" +
 	"nextOffset\x88\x01\x01\x12&\n" +
 	"\fleader_epoch\x18\x04 \x01(\x03H\x02R\vleaderEpoch\x88\x01\x01\x12\x1e\n" +
 	"\btopic_id\x18\x05 \x01(\x04H\x03R\atopicId\x88\x01\x01\x12#\n" +
-	"\rscanned_bytes\x18\x06 \x01(\x04R\fscannedBytesB\f\n" +
+	"\rscanned_bytes\x18\x06 \x01(\x04R\fscannedBytes\x12\x18\n" +
+	"\aversion\x18\a \x01(\tR\aversionB\f\n" +
 	"\n" +
 	"_partitionB\x0e\n" +
 	"\f_next_offsetB\x0f\n" +

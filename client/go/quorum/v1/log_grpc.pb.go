@@ -123,9 +123,9 @@ type LogServiceClient interface {
 	// Returns the last record of one key of a topic with `cleanup.policy=compact`. The result covers
 	// every append that was acknowledged before the call, unless `stale_ok` is set.
 	//
-	// There is no index: a replica scans the snapshot and the log of the partition, and the scanned
-	// bytes count against the read quota. Gets that wait for the same partition share one scan. A
-	// caller that reads many keys, or one key often, should keep a table instead.
+	// The first Get loads the partition's keys into the memory of a replica. If they do not fit
+	// `--table-memory`, each Get scans the partition instead. The bytes that it reads count against the
+	// read quota.
 	//
 	// Errors: those of Tail, WRONG_CLEANUP_POLICY (also if the log begins with a snapshot that an
 	// application has uploaded), SCAN_LIMIT_EXCEEDED and REQUEST_TIMED_OUT. An older node answers
@@ -378,9 +378,9 @@ type LogServiceServer interface {
 	// Returns the last record of one key of a topic with `cleanup.policy=compact`. The result covers
 	// every append that was acknowledged before the call, unless `stale_ok` is set.
 	//
-	// There is no index: a replica scans the snapshot and the log of the partition, and the scanned
-	// bytes count against the read quota. Gets that wait for the same partition share one scan. A
-	// caller that reads many keys, or one key often, should keep a table instead.
+	// The first Get loads the partition's keys into the memory of a replica. If they do not fit
+	// `--table-memory`, each Get scans the partition instead. The bytes that it reads count against the
+	// read quota.
 	//
 	// Errors: those of Tail, WRONG_CLEANUP_POLICY (also if the log begins with a snapshot that an
 	// application has uploaded), SCAN_LIMIT_EXCEEDED and REQUEST_TIMED_OUT. An older node answers

@@ -353,7 +353,7 @@ class DescribeQuorumResponse(_message.Message):
         partitions: _containers.RepeatedCompositeFieldContainer[DescribeQuorumResponse.Partition]
         def __init__(self, topic: _Optional[str] = ..., topic_id: _Optional[int] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., partitions: _Optional[_Iterable[_Union[DescribeQuorumResponse.Partition, _Mapping]]] = ...) -> None: ...
     class Partition(_message.Message):
-        __slots__ = ("partition", "error", "leader_id", "leader_directory_id", "leader_epoch", "high_watermark", "log_start_offset", "log_end_offset", "current_voters", "observers", "committed_voters", "pending_change", "target_replicas", "plan_version", "epoch_committed", "compaction_horizon", "stale", "image", "image_distance", "log_bytes", "alarm", "restoring", "loading", "moving", "plan_wait", "move_reason", "log_time_ms", "log_bytes_estimated")
+        __slots__ = ("partition", "error", "leader_id", "leader_directory_id", "leader_epoch", "high_watermark", "log_start_offset", "log_end_offset", "current_voters", "observers", "committed_voters", "pending_change", "target_replicas", "plan_version", "epoch_committed", "compaction_horizon", "stale", "image", "image_distance", "log_bytes", "alarm", "restoring", "loading", "moving", "plan_wait", "move_reason", "log_time_ms", "log_bytes_estimated", "compacted")
         PARTITION_FIELD_NUMBER: _ClassVar[int]
         ERROR_FIELD_NUMBER: _ClassVar[int]
         LEADER_ID_FIELD_NUMBER: _ClassVar[int]
@@ -382,6 +382,7 @@ class DescribeQuorumResponse(_message.Message):
         MOVE_REASON_FIELD_NUMBER: _ClassVar[int]
         LOG_TIME_MS_FIELD_NUMBER: _ClassVar[int]
         LOG_BYTES_ESTIMATED_FIELD_NUMBER: _ClassVar[int]
+        COMPACTED_FIELD_NUMBER: _ClassVar[int]
         partition: int
         error: _status_pb2.Status
         leader_id: int
@@ -410,7 +411,8 @@ class DescribeQuorumResponse(_message.Message):
         move_reason: str
         log_time_ms: int
         log_bytes_estimated: bool
-        def __init__(self, partition: _Optional[int] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., leader_id: _Optional[int] = ..., leader_directory_id: _Optional[str] = ..., leader_epoch: _Optional[int] = ..., high_watermark: _Optional[int] = ..., log_start_offset: _Optional[int] = ..., log_end_offset: _Optional[int] = ..., current_voters: _Optional[_Iterable[_Union[DescribeQuorumResponse.ReplicaState, _Mapping]]] = ..., observers: _Optional[_Iterable[_Union[DescribeQuorumResponse.ReplicaState, _Mapping]]] = ..., committed_voters: _Optional[_Iterable[_Union[ReplicaName, _Mapping]]] = ..., pending_change: _Optional[_Union[DescribeQuorumResponse.PendingChange, _Mapping]] = ..., target_replicas: _Optional[_Iterable[_Union[ReplicaName, _Mapping]]] = ..., plan_version: _Optional[int] = ..., epoch_committed: _Optional[bool] = ..., compaction_horizon: _Optional[int] = ..., stale: _Optional[bool] = ..., image: _Optional[_Union[_record_pb2.ImageId, _Mapping]] = ..., image_distance: _Optional[int] = ..., log_bytes: _Optional[int] = ..., alarm: _Optional[str] = ..., restoring: _Optional[bool] = ..., loading: _Optional[bool] = ..., moving: _Optional[bool] = ..., plan_wait: _Optional[_Union[DescribeQuorumResponse.PlanWait, _Mapping]] = ..., move_reason: _Optional[str] = ..., log_time_ms: _Optional[int] = ..., log_bytes_estimated: _Optional[bool] = ...) -> None: ...
+        compacted: bool
+        def __init__(self, partition: _Optional[int] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., leader_id: _Optional[int] = ..., leader_directory_id: _Optional[str] = ..., leader_epoch: _Optional[int] = ..., high_watermark: _Optional[int] = ..., log_start_offset: _Optional[int] = ..., log_end_offset: _Optional[int] = ..., current_voters: _Optional[_Iterable[_Union[DescribeQuorumResponse.ReplicaState, _Mapping]]] = ..., observers: _Optional[_Iterable[_Union[DescribeQuorumResponse.ReplicaState, _Mapping]]] = ..., committed_voters: _Optional[_Iterable[_Union[ReplicaName, _Mapping]]] = ..., pending_change: _Optional[_Union[DescribeQuorumResponse.PendingChange, _Mapping]] = ..., target_replicas: _Optional[_Iterable[_Union[ReplicaName, _Mapping]]] = ..., plan_version: _Optional[int] = ..., epoch_committed: _Optional[bool] = ..., compaction_horizon: _Optional[int] = ..., stale: _Optional[bool] = ..., image: _Optional[_Union[_record_pb2.ImageId, _Mapping]] = ..., image_distance: _Optional[int] = ..., log_bytes: _Optional[int] = ..., alarm: _Optional[str] = ..., restoring: _Optional[bool] = ..., loading: _Optional[bool] = ..., moving: _Optional[bool] = ..., plan_wait: _Optional[_Union[DescribeQuorumResponse.PlanWait, _Mapping]] = ..., move_reason: _Optional[str] = ..., log_time_ms: _Optional[int] = ..., log_bytes_estimated: _Optional[bool] = ..., compacted: _Optional[bool] = ...) -> None: ...
     class PlanWait(_message.Message):
         __slots__ = ("kind", "node_id", "text")
         KIND_FIELD_NUMBER: _ClassVar[int]
@@ -1004,7 +1006,7 @@ class DurationHistogram(_message.Message):
     def __init__(self, bound_seconds: _Optional[_Iterable[float]] = ..., counts: _Optional[_Iterable[int]] = ..., sum_seconds: _Optional[float] = ...) -> None: ...
 
 class DescribeNodeResponse(_message.Message):
-    __slots__ = ("cluster_id", "node_id", "directory_id", "incarnation", "software_version", "rack", "time", "start_time", "not_ready_reasons", "disk", "append_times", "appended_record_count", "appended_bytes", "open_tail_count", "replica_count", "leading_replica_count", "leaderless_replica_count", "quarantined_replica_count", "peers", "certificates", "credentials_stale", "suspected_bug_count", "details", "credential_faults", "refused_credentials", "refused_by")
+    __slots__ = ("cluster_id", "node_id", "directory_id", "incarnation", "software_version", "rack", "time", "start_time", "not_ready_reasons", "disk", "append_times", "appended_record_count", "appended_bytes", "open_tail_count", "replica_count", "leading_replica_count", "leaderless_replica_count", "quarantined_replica_count", "peers", "certificates", "credentials_stale", "suspected_bug_count", "details", "credential_faults", "refused_credentials", "refused_by", "key_tables")
     class Room(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         ROOM_UNSPECIFIED: _ClassVar[DescribeNodeResponse.Room]
@@ -1015,8 +1017,17 @@ class DescribeNodeResponse(_message.Message):
     ROOM_PLENTY: DescribeNodeResponse.Room
     ROOM_LOW: DescribeNodeResponse.Room
     ROOM_NONE: DescribeNodeResponse.Room
+    class KeyTables(_message.Message):
+        __slots__ = ("size_bytes", "limit_bytes", "too_large_count")
+        SIZE_BYTES_FIELD_NUMBER: _ClassVar[int]
+        LIMIT_BYTES_FIELD_NUMBER: _ClassVar[int]
+        TOO_LARGE_COUNT_FIELD_NUMBER: _ClassVar[int]
+        size_bytes: int
+        limit_bytes: int
+        too_large_count: int
+        def __init__(self, size_bytes: _Optional[int] = ..., limit_bytes: _Optional[int] = ..., too_large_count: _Optional[int] = ...) -> None: ...
     class Disk(_message.Message):
-        __slots__ = ("size_bytes", "free_bytes", "low_water_bytes", "room", "sync_times", "recent_sync_times", "sync_outstanding", "live_bytes", "garbage_bytes", "uncompacted_bytes")
+        __slots__ = ("size_bytes", "free_bytes", "low_water_bytes", "room", "sync_times", "recent_sync_times", "sync_outstanding", "live_bytes", "garbage_bytes", "uncompacted_bytes", "compaction_reserve_bytes")
         SIZE_BYTES_FIELD_NUMBER: _ClassVar[int]
         FREE_BYTES_FIELD_NUMBER: _ClassVar[int]
         LOW_WATER_BYTES_FIELD_NUMBER: _ClassVar[int]
@@ -1027,6 +1038,7 @@ class DescribeNodeResponse(_message.Message):
         LIVE_BYTES_FIELD_NUMBER: _ClassVar[int]
         GARBAGE_BYTES_FIELD_NUMBER: _ClassVar[int]
         UNCOMPACTED_BYTES_FIELD_NUMBER: _ClassVar[int]
+        COMPACTION_RESERVE_BYTES_FIELD_NUMBER: _ClassVar[int]
         size_bytes: int
         free_bytes: int
         low_water_bytes: int
@@ -1037,7 +1049,8 @@ class DescribeNodeResponse(_message.Message):
         live_bytes: int
         garbage_bytes: int
         uncompacted_bytes: int
-        def __init__(self, size_bytes: _Optional[int] = ..., free_bytes: _Optional[int] = ..., low_water_bytes: _Optional[int] = ..., room: _Optional[_Union[DescribeNodeResponse.Room, str]] = ..., sync_times: _Optional[_Union[DurationHistogram, _Mapping]] = ..., recent_sync_times: _Optional[_Union[DurationHistogram, _Mapping]] = ..., sync_outstanding: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., live_bytes: _Optional[int] = ..., garbage_bytes: _Optional[int] = ..., uncompacted_bytes: _Optional[int] = ...) -> None: ...
+        compaction_reserve_bytes: int
+        def __init__(self, size_bytes: _Optional[int] = ..., free_bytes: _Optional[int] = ..., low_water_bytes: _Optional[int] = ..., room: _Optional[_Union[DescribeNodeResponse.Room, str]] = ..., sync_times: _Optional[_Union[DurationHistogram, _Mapping]] = ..., recent_sync_times: _Optional[_Union[DurationHistogram, _Mapping]] = ..., sync_outstanding: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., live_bytes: _Optional[int] = ..., garbage_bytes: _Optional[int] = ..., uncompacted_bytes: _Optional[int] = ..., compaction_reserve_bytes: _Optional[int] = ...) -> None: ...
     class Peer(_message.Message):
         __slots__ = ("node_id", "reached", "recent_answer_count", "late_answer_count")
         NODE_ID_FIELD_NUMBER: _ClassVar[int]
@@ -1100,6 +1113,7 @@ class DescribeNodeResponse(_message.Message):
     CREDENTIAL_FAULTS_FIELD_NUMBER: _ClassVar[int]
     REFUSED_CREDENTIALS_FIELD_NUMBER: _ClassVar[int]
     REFUSED_BY_FIELD_NUMBER: _ClassVar[int]
+    KEY_TABLES_FIELD_NUMBER: _ClassVar[int]
     cluster_id: str
     node_id: int
     directory_id: str
@@ -1126,7 +1140,8 @@ class DescribeNodeResponse(_message.Message):
     credential_faults: _containers.RepeatedScalarFieldContainer[str]
     refused_credentials: _containers.RepeatedScalarFieldContainer[str]
     refused_by: _containers.RepeatedCompositeFieldContainer[_common_pb2.ReplicaKey]
-    def __init__(self, cluster_id: _Optional[str] = ..., node_id: _Optional[int] = ..., directory_id: _Optional[str] = ..., incarnation: _Optional[int] = ..., software_version: _Optional[str] = ..., rack: _Optional[str] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., not_ready_reasons: _Optional[_Iterable[str]] = ..., disk: _Optional[_Union[DescribeNodeResponse.Disk, _Mapping]] = ..., append_times: _Optional[_Union[DurationHistogram, _Mapping]] = ..., appended_record_count: _Optional[int] = ..., appended_bytes: _Optional[int] = ..., open_tail_count: _Optional[int] = ..., replica_count: _Optional[int] = ..., leading_replica_count: _Optional[int] = ..., leaderless_replica_count: _Optional[int] = ..., quarantined_replica_count: _Optional[int] = ..., peers: _Optional[_Iterable[_Union[DescribeNodeResponse.Peer, _Mapping]]] = ..., certificates: _Optional[_Iterable[_Union[DescribeNodeResponse.Certificate, _Mapping]]] = ..., credentials_stale: _Optional[bool] = ..., suspected_bug_count: _Optional[int] = ..., details: _Optional[_Union[DescribeNodeResponse.Details, _Mapping]] = ..., credential_faults: _Optional[_Iterable[str]] = ..., refused_credentials: _Optional[_Iterable[str]] = ..., refused_by: _Optional[_Iterable[_Union[_common_pb2.ReplicaKey, _Mapping]]] = ...) -> None: ...
+    key_tables: DescribeNodeResponse.KeyTables
+    def __init__(self, cluster_id: _Optional[str] = ..., node_id: _Optional[int] = ..., directory_id: _Optional[str] = ..., incarnation: _Optional[int] = ..., software_version: _Optional[str] = ..., rack: _Optional[str] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., not_ready_reasons: _Optional[_Iterable[str]] = ..., disk: _Optional[_Union[DescribeNodeResponse.Disk, _Mapping]] = ..., append_times: _Optional[_Union[DurationHistogram, _Mapping]] = ..., appended_record_count: _Optional[int] = ..., appended_bytes: _Optional[int] = ..., open_tail_count: _Optional[int] = ..., replica_count: _Optional[int] = ..., leading_replica_count: _Optional[int] = ..., leaderless_replica_count: _Optional[int] = ..., quarantined_replica_count: _Optional[int] = ..., peers: _Optional[_Iterable[_Union[DescribeNodeResponse.Peer, _Mapping]]] = ..., certificates: _Optional[_Iterable[_Union[DescribeNodeResponse.Certificate, _Mapping]]] = ..., credentials_stale: _Optional[bool] = ..., suspected_bug_count: _Optional[int] = ..., details: _Optional[_Union[DescribeNodeResponse.Details, _Mapping]] = ..., credential_faults: _Optional[_Iterable[str]] = ..., refused_credentials: _Optional[_Iterable[str]] = ..., refused_by: _Optional[_Iterable[_Union[_common_pb2.ReplicaKey, _Mapping]]] = ..., key_tables: _Optional[_Union[DescribeNodeResponse.KeyTables, _Mapping]] = ...) -> None: ...
 
 class SetStopNoticeRequest(_message.Message):
     __slots__ = ("node_id", "stage")

@@ -448,20 +448,22 @@ class GetRequest(_message.Message):
     def __init__(self, topic: _Optional[str] = ..., key: _Optional[str] = ..., binary_key: _Optional[bytes] = ..., partition: _Optional[int] = ..., partition_count: _Optional[int] = ..., topic_id: _Optional[int] = ..., stale_ok: _Optional[bool] = ..., min_offset: _Optional[int] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ...) -> None: ...
 
 class GetResponse(_message.Message):
-    __slots__ = ("record", "partition", "next_offset", "leader_epoch", "topic_id", "scanned_bytes")
+    __slots__ = ("record", "partition", "next_offset", "leader_epoch", "topic_id", "scanned_bytes", "version")
     RECORD_FIELD_NUMBER: _ClassVar[int]
     PARTITION_FIELD_NUMBER: _ClassVar[int]
     NEXT_OFFSET_FIELD_NUMBER: _ClassVar[int]
     LEADER_EPOCH_FIELD_NUMBER: _ClassVar[int]
     TOPIC_ID_FIELD_NUMBER: _ClassVar[int]
     SCANNED_BYTES_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
     record: TextRecord
     partition: int
     next_offset: int
     leader_epoch: int
     topic_id: int
     scanned_bytes: int
-    def __init__(self, record: _Optional[_Union[TextRecord, _Mapping]] = ..., partition: _Optional[int] = ..., next_offset: _Optional[int] = ..., leader_epoch: _Optional[int] = ..., topic_id: _Optional[int] = ..., scanned_bytes: _Optional[int] = ...) -> None: ...
+    version: str
+    def __init__(self, record: _Optional[_Union[TextRecord, _Mapping]] = ..., partition: _Optional[int] = ..., next_offset: _Optional[int] = ..., leader_epoch: _Optional[int] = ..., topic_id: _Optional[int] = ..., scanned_bytes: _Optional[int] = ..., version: _Optional[str] = ...) -> None: ...
 
 class ListOffsetsRequest(_message.Message):
     __slots__ = ("topics", "stale_ok", "no_forward", "forwarded_by", "cluster_id", "linearizable", "timestamp_ms")

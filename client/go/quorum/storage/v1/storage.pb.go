@@ -2371,7 +2371,11 @@ type TopicSettings struct {
 	// level 2.
 	CompactionLagMs *int64 `protobuf:"varint,5,opt,name=compaction_lag_ms,json=compactionLagMs,proto3,oneof" json:"compaction_lag_ms,omitempty"`
 	// Absent while all its settings have their defaults, as always below format level 2.
-	Lead          *TopicSettings_Lead `protobuf:"bytes,6,opt,name=lead,proto3" json:"lead,omitempty"`
+	Lead *TopicSettings_Lead `protobuf:"bytes,6,opt,name=lead,proto3" json:"lead,omitempty"`
+	// `key.partitioner=murmur2`. Needs format level 5 and POLICY_COMPACT.
+	HashesKeys bool `protobuf:"varint,7,opt,name=hashes_keys,json=hashesKeys,proto3" json:"hashes_keys,omitempty"`
+	// `key.leases=true`. Needs `hashes_keys`.
+	LeasesKeys    bool `protobuf:"varint,8,opt,name=leases_keys,json=leasesKeys,proto3" json:"leases_keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2446,6 +2450,20 @@ func (x *TopicSettings) GetLead() *TopicSettings_Lead {
 		return x.Lead
 	}
 	return nil
+}
+
+func (x *TopicSettings) GetHashesKeys() bool {
+	if x != nil {
+		return x.HashesKeys
+	}
+	return false
+}
+
+func (x *TopicSettings) GetLeasesKeys() bool {
+	if x != nil {
+		return x.LeasesKeys
+	}
+	return false
 }
 
 // A partition that exists. This record names the replicas that the partition should have. The
@@ -3475,14 +3493,18 @@ const file_quorum_storage_v1_storage_proto_rawDesc = "" +
 	"\bsettings\x18\x05 \x01(\v2 .quorum.storage.v1.TopicSettingsR\bsettings\x12/\n" +
 	"\x11replaces_topic_id\x18\x06 \x01(\x04H\x00R\x0freplacesTopicId\x88\x01\x01\x12#\n" +
 	"\rbackup_digest\x18\a \x01(\fR\fbackupDigestB\x14\n" +
-	"\x12_replaces_topic_id\"\xae\x04\n" +
+	"\x12_replaces_topic_id\"\xf0\x04\n" +
 	"\rTopicSettings\x12?\n" +
 	"\x06policy\x18\x01 \x01(\x0e2'.quorum.storage.v1.TopicSettings.PolicyR\x06policy\x12&\n" +
 	"\fretention_ms\x18\x02 \x01(\x03H\x00R\vretentionMs\x88\x01\x01\x12,\n" +
 	"\x0fretention_bytes\x18\x03 \x01(\x04H\x01R\x0eretentionBytes\x88\x01\x01\x12#\n" +
 	"\rsegment_bytes\x18\x04 \x01(\x04R\fsegmentBytes\x12/\n" +
 	"\x11compaction_lag_ms\x18\x05 \x01(\x03H\x02R\x0fcompactionLagMs\x88\x01\x01\x129\n" +
-	"\x04lead\x18\x06 \x01(\v2%.quorum.storage.v1.TopicSettings.LeadR\x04lead\x1a\\\n" +
+	"\x04lead\x18\x06 \x01(\v2%.quorum.storage.v1.TopicSettings.LeadR\x04lead\x12\x1f\n" +
+	"\vhashes_keys\x18\a \x01(\bR\n" +
+	"hashesKeys\x12\x1f\n" +
+	"\vleases_keys\x18\b \x01(\bR\n" +
+	"leasesKeys\x1a\\\n" +
 	"\x04Lead\x12\x1d\n" +
 	"\n" +
 	"timeout_ms\x18\x01 \x01(\rR\ttimeoutMs\x12\x19\n" +

@@ -1,4 +1,4 @@
-#include "service/frontend/read/key_scan.h"
+#include "service/frontend/keys/key_scan.h"
 
 #include <map>
 #include <utility>
@@ -6,17 +6,12 @@
 #include "absl/strings/str_cat.h"
 #include "service/base/log/record_check.h"
 #include "service/base/wire.h"
+#include "service/frontend/keys/key_records.h"
 #include "service/frontend/read/reading.h"
 #include "service/frontend/read/text_records.h"
 
 namespace quorum::transport {
 namespace {
-
-CallError UploadedSnapshot() {
-  return CallError(v1::ERROR_REASON_WRONG_CLEANUP_POLICY,
-                   "the log begins with a snapshot of an application, in which no key can be "
-                   "found: use Tail");
-}
 
 // The fields of a serialized batch that TextRecordOf needs.
 v1::RecordBatch PositionOfBatch(absl::string_view batch) {
@@ -38,11 +33,12 @@ v1::RecordBatch PositionOfBatch(absl::string_view batch) {
 std::optional<CallError> KeyScan::Take(absl::string_view message) {
   scanned_bytes_ += message.size();
   if (scanned_bytes_ > bytes_max_) {
-    return CallError(v1::ERROR_REASON_SCAN_LIMIT_EXCEEDED,
-                     absl::StrCat("Get scans at most ", bytes_max_,
-                                  " bytes (--scan-bytes-max), and the partition has more: keep a "
-                                  "table. If most records are outdated, lower segment.bytes, or "
-"set max.compaction.lag.ms"))
+    return CallError(
+               v1::ERROR_REASON_SCAN_LIMIT_EXCEEDED,
+               absl::StrCat("Get scans at most ", bytes_max_,
+                            " bytes (--scan-bytes-max), and the partition has more: raise "
+                            "--table-memory. If most records are outdated, lower segment.bytes, or "
+                            "set max.compaction.lag.ms"))
         .With("limit", absl::StrCat(bytes_max_));
   }
   wire::Reader reader(message);

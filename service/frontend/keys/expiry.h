@@ -1,0 +1,78 @@
+// Expiry deletes the keys whose TTL is over, in the partitions that this node leads.
+//
+// A sweep visits each local replica of a topic with key.leases, and refreshes its table. So
+// followers have their own deadlines (leases.h), and an election prolongs nothing. A leader also
+// visits after a leased Put, and at its next deadline.
+//
+// The tombstones are a compare-and-set at the table's position. They commit only if the expired
+// records are still the last ones of their keys, whoever leads by then. Rows change only through
+// the log, so an unknown outcome needs no handling.
+//
+// Lifecycle: owned by shared_ptr. It ends with its tables. Thread: any.
+
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/base/thread_annotations.h"
+#include "service/base/ids.h"
+#include "service/base/mutex.h"
+#include "service/base/time.h"
+#include "service/frontend/keys/key_tables.h"
+#include "service/rpc/key_stats.h"
+
+namespace quorum::transport {
+
+class Expiry : public std::enable_shared_from_this<Expiry> {
+ public:
+  explicit Expiry(std::shared_ptr<KeyTables> tables)
+      : tables_(std::move(tables)), parts_(tables_->parts()) {}
+
+  void Start() { Sweep(0); }
+  // A Put with a TTL was committed here.
+  void NoteLeasedPut(const std::string& topic, const FoundPartition& partition);
+  void AddStats(KeyStats* stats) const;
+
+ private:
+  static constexpr size_t kBatchKeysMax = 1'000;
+  // Keeps `parts_` alive (KeyTables::Hold).
+  using Hold = std::shared_ptr<void>;
+
+  struct Replica {
+    std::string topic;
+    // A visit runs, with its refresh and at most one append.
+    bool busy = false;
+    // When the next visit is due, besides those of the sweep.
+    MonoTime due = kNever;
+    size_t batch_keys = kBatchKeysMax;
+    // Both are as of the last visit, and only for a leader.
+    size_t leased_keys = 0;
+    MonoTime next_deadline = kNever;
+  };
+
+  void Sweep(size_t step);
+  void ListReplicas();
+  void Visit(PartitionId id, const Hold& hold);
+  void OnRefreshed(PartitionId id, const Hold& hold, const Refreshed& refreshed);
+  void OnAppended(PartitionId id, size_t keys, const shard::AppendResult& result);
+  void EndVisit(PartitionId id, MonoTime next);
+  void VisitAt(PartitionId id, MonoTime at, Replica* replica) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+
+  const std::shared_ptr<KeyTables> tables_;
+  ClientParts& parts_;
+  // Only the sweep uses these two: its partitions, as of this position of the metadata log.
+  std::vector<PartitionId> swept_;
+  std::optional<Offset> listed_at_;
+  mutable Mutex mutex_;
+  std::map<PartitionId, Replica> replicas_ ABSL_GUARDED_BY(mutex_);
+  uint64_t expiries_ ABSL_GUARDED_BY(mutex_) = 0;
+};
+
+}  // namespace quorum::transport

@@ -1,0 +1,143 @@
+#include "service/frontend/keys/key_topic.h"
+
+#include <cstddef>
+#include <numeric>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "service/base/format_level.h"
+#include "service/base/key_hash.h"
+#include "service/frontend/read/list_offsets.h"
+#include "service/frontend/routing/await_catalog.h"
+#include "service/frontend/routing/leader_watermark.h"
+#include "service/frontend/routing/partition_read.h"
+#include "service/frontend/routing/routed_call.h"
+
+namespace quorum::transport {
+namespace {
+
+// Each one costs a watch a tail, and a place in each token.
+constexpr size_t kPrefixPartitionsMax = 256;
+
+bool HasKeyService(const ClientParts& parts) {
+  return LevelAllows(parts.catalog.FormatLevel(), Feature::kKeys);
+}
+
+std::optional<CallError> CheckKeyTopic(const KeyTopic& topic, const AskedTopic& asked) {
+  const ClientParts& parts = topic.parts;
+  // The node that forwards a call has checked the level, with metadata that may be newer.
+  if (!HasKeyService(parts) && !topic.options.forwarded && parts.catalog.CaughtUp()) {
+    return CallError(v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW,
+                     absl::StrCat("KeyService needs format level ", kLevelOfKeys,
+                                  ", and the cluster has level ", parts.catalog.FormatLevel(),
+                                  "; start all nodes with this version, then run 'quorumctl "
+                                  "cluster upgrade'"));
+  }
+  if (!HasKeyService(parts) && !topic.options.forwarded) return CatalogNotRead();
+  if (topic.view == nullptr) return UnknownTopic(parts, asked.name);
+  if (auto error = CheckTopicId(topic.options, *topic.view, asked.id)) return error;
+  if (asked.partition.value_or(0) >= topic.view->partitions.size()) {
+    return UnknownPartition(asked.name, asked.partition.value_or(0),
+                            topic.options.catalog_current || topic.view->internal);
+  }
+  if (topic.view->policy.kind == CleanupPolicy::Kind::kCompact) return std::nullopt;
+  return CallError(
+      v1::ERROR_REASON_WRONG_CLEANUP_POLICY,
+      absl::StrCat("KeyService needs a topic with cleanup.policy=compact, and ", asked.name,
+                   " has none: create one with 'quorumctl topic create "
+                   "NAME --keys'"));
+}
+
+// Whether newer metadata could change the result of the call.
+bool MayBeOutdated(const ClientParts& parts, const AskedTopic& asked) {
+  const auto view = parts.catalog.FindTopic(asked.name);
+  return view == nullptr || !HasKeyService(parts) ||
+         IsAheadOfCatalog(parts, asked.name, asked.partition.value_or(0), asked.id) ||
+         (asked.needs_all && !asked.partition.has_value() && !view->policy.hashes_keys);
+}
+
+}  // namespace
+
+std::variant<FoundPartition, CallError> KeyTopic::PlaceOf(absl::string_view key) const {
+  const auto count = static_cast<uint32_t>(view->partitions.size());
+  if (!partition.has_value() && count > 1 && !view->policy.hashes_keys) {
+    return InvalidField("partition", absl::StrCat("is required, because the topic has ", count,
+                                                  " partitions and no key.partitioner"));
+  }
+  const uint32_t index = partition.value_or(PartitionOfHash(KeyHash(key), count));
+  auto found = LookUp(parts, options, view->name, index, view->id);
+  if (const auto* place = std::get_if<FoundPartition>(&found)) {
+    if (auto error = CheckKeyPlace(*place, "partition", key)) return *std::move(error);
+  }
+  return found;
+}
+
+std::variant<std::vector<uint32_t>, CallError> KeyTopic::Partitions() const {
+  if (partition.has_value()) return std::vector<uint32_t>{*partition};
+  if (view->partitions.size() > kPrefixPartitionsMax) {
+    return InvalidField("partition", absl::StrCat("is required, because the topic has more than ",
+                                                  kPrefixPartitionsMax, " partitions"));
+  }
+  std::vector<uint32_t> all(view->partitions.size());
+  std::iota(all.begin(), all.end(), 0);
+  return all;
+}
+
+void FindKeyTopic(ClientParts& parts, const CallOptions& options, const AskedTopic& asked,
+                  std::function<void(const KeyTopic&)> found,
+                  std::function<void(const CallError&)> failed) {
+  if (asked.name.empty()) return failed(InvalidField("topic", "is required"));
+  const auto check = [&parts, asked, deadline = options.deadline, found = std::move(found),
+                      failed = std::move(failed)](const CallOptions& resolved) {
+    // Checked first, because `parts` may be destroyed soon after a call was cancelled.
+    if (resolved.cancelled()) return failed(RoutedCall::Cancelled());
+    KeyTopic topic{parts, resolved, parts.catalog.FindTopic(asked.name), asked.partition};
+    topic.options.deadline = deadline;
+    const std::optional<CallError> error = CheckKeyTopic(topic, asked);
+    error.has_value() ? failed(*error) : found(topic);
+  };
+  const auto known = [&parts, name = asked.name] {
+    return parts.catalog.FindTopic(name) != nullptr && HasKeyService(parts);
+  };
+  AwaitCatalog(parts, options, known, [&parts, options, asked, check] {
+    if (options.cancelled() || !MayBeOutdated(parts, asked)) return check(options);
+    // The wait is short, because topics must stay readable while the metadata log has no leader.
+    CallOptions brief = options;
+    const MonoTime now = parts.clock.Now();
+    brief.deadline = now + (brief.deadline - now) / 4;
+    AwaitCurrentCatalog(parts, brief, check);
+  });
+}
+
+void AskLeaderWatermarks(ClientParts& parts, const KeyTopic& topic,
+                         const std::vector<uint32_t>& partitions,
+                         std::function<void(const grpc::Status&, std::vector<Offset>)> done) {
+  const controller::TopicView& view = *topic.view;
+  if (partitions.size() == 1) {
+    return AskLeaderWatermark(
+        parts, topic.options, view.name, {view.id, partitions[0]},
+        [done](const grpc::Status& status, Offset watermark) { done(status, {watermark}); });
+  }
+  const auto call = std::make_shared<std::pair<v1::ListOffsetsRequest, v1::ListOffsetsResponse>>();
+  call->first.set_linearizable(true);
+  v1::ListOffsetsRequest::Topic* asked = call->first.add_topics();
+  asked->set_topic(view.name);
+  asked->set_topic_id(view.id.value());
+  asked->mutable_partitions()->Add(partitions.begin(), partitions.end());
+  CallOptions own = topic.options;
+  own.caller = nullptr;
+  own.may_forward = true;
+  own.forwarded = false;
+  ReadPartitions<ListOffsetsTraits>(parts, call->first, own, &call->second, [call, done] {
+    std::vector<Offset> watermarks;
+    const v1::ListOffsetsResponse::Topic& answer = call->second.topics(0);
+    if (answer.has_error()) return done(StatusOf(answer.error()), {});
+    for (const v1::ListOffsetsResponse::Partition& entry : answer.partitions()) {
+      if (entry.has_error()) return done(StatusOf(entry.error()), {});
+      watermarks.emplace_back(entry.latest_offset());
+    }
+    done(grpc::Status::OK, std::move(watermarks));
+  });
+}
+
+}  // namespace quorum::transport

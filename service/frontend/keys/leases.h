@@ -1,0 +1,62 @@
+// Leases: the deadlines of one table's keys that have a TTL, by this node's monotonic clock.
+//
+// A deadline is the time at which this node first applied the record, plus its TTL. The record was
+// sent before that, so no node's deadline is early, whichever of them leads.
+//
+// Thread: a plain value.
+
+#pragma once
+
+#include <cstddef>
+#include <map>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "service/base/ids.h"
+#include "service/base/log/record_image.h"
+#include "service/base/time.h"
+
+namespace quorum::transport {
+
+class Leases {
+ public:
+  // A record that was added before a Reset keeps its deadline. Otherwise a partition that is often
+  // compacted would never expire anything.
+  void Add(const RecordView& record, Duration ttl, MonoTime now);
+  void Remove(Offset offset);
+  // The table is loaded again. EndLoad removes the leases that were not added since.
+  void Reset();
+  void EndLoad();
+
+  // Returns up to `count` keys whose deadlines have passed, the oldest first. Holders could not
+  // renew before `leads_since`. So each lease is extended once, to `grace_max` or its TTL after
+  // that.
+  std::vector<std::string> Overdue(MonoTime now, MonoTime leads_since, Duration grace_max,
+                                   size_t count);
+  // kNever if there is none.
+  MonoTime next_deadline() const { return order_.empty() ? kNever : order_.begin()->first; }
+  size_t size() const { return leases_.size(); }
+  size_t bytes() const { return bytes_; }
+
+ private:
+  struct Lease {
+    std::string key;
+    Epoch epoch;
+    Duration ttl;
+    MonoTime deadline;
+    bool extended = false;
+    bool loaded = true;
+  };
+  // The memory of a lease, without its key.
+  static constexpr size_t kLeaseBytes = 160;
+
+  // By the offset of their records.
+  std::map<Offset, Lease> leases_;
+  std::set<std::pair<MonoTime, Offset>> order_;
+  size_t bytes_ = 0;
+  bool loading_ = false;
+};
+
+}  // namespace quorum::transport

@@ -1,0 +1,134 @@
+#include "service/frontend/keys/table_read.h"
+
+#include "absl/strings/str_cat.h"
+
+namespace quorum::transport {
+namespace {
+
+// In the metadata of an error, so that a node that has forwarded the call can charge the quota.
+constexpr char kScannedBytesKey[] = "scanned_bytes";
+
+// Waits for the end of a tail whose range is empty.
+class EndSink final : public TailSink {
+ public:
+  explicit EndSink(StatusDone done) : done_(std::move(done)) {}
+
+  void Send(std::shared_ptr<const TailMessage> /*message*/) override { tail.lock()->OnSent(); }
+  void End(const grpc::Status& status) override {
+    if (done_ == nullptr) return;
+    tail.lock()->Close();
+    std::exchange(done_, nullptr)(status);
+  }
+  // Nobody announces the cancellation of a unary call, so each step asks for it.
+  bool HasEnded() override {
+    if (done_ != nullptr && cancelled()) End(RoutedCall::Cancelled().ToGrpc());
+    return done_ == nullptr;
+  }
+
+  // It owns the sink.
+  std::weak_ptr<PartitionTail> tail;
+  std::function<bool()> cancelled;
+
+ private:
+  StatusDone done_;
+};
+
+}  // namespace
+
+// A tail of an empty range ends as soon as its replica has `min_offset`.
+void AwaitReplica(ReadParts& shared, const CallOptions& options, const std::string& topic,
+                  PartitionId partition, Offset min_offset, StatusDone done) {
+  v1::TailRequest request;
+  request.set_topic(topic);
+  request.set_no_forward(true);
+  TailStart start;
+  start.partition = partition;
+  start.from = TailStart::From::kOffset;
+  start.end = Offset(0);
+  start.min_offset = min_offset;
+  start.page = PageLimits{SIZE_MAX, options.deadline, options.may_forward};
+  const auto sink = std::make_shared<EndSink>(std::move(done));
+  const auto tail = std::make_shared<PartitionTail>(shared, request, options, sink);
+  sink->tail = tail;
+  sink->cancelled = options.cancelled;
+  tail->Begin(start);
+}
+
+TableRead::TableRead(KeyTables& tables, const CallOptions& options, Target target, StatusDone done)
+    : RoutedCall(tables.parts(), options,
+                 {/*may_wait=*/options.may_forward, /*may_repeat=*/true, /*any_replica=*/true}),
+      tables_(tables),
+      target_(std::move(target)),
+      done_(std::move(done)) {}
+
+std::variant<FoundPartition, CallError> TableRead::Find() const {
+  return LookUp(parts_, options(), target_.topic, target_.partition.index, target_.partition.topic);
+}
+
+void TableRead::TryHere() {
+  AwaitReplica(tables_.readers(), options(), target_.topic, target_.partition, target_.min_offset,
+               Then(&TableRead::OnReplicaReady));
+}
+
+void TableRead::OnReplicaReady(const grpc::Status& status) {
+  if (!status.ok()) return EndAttempt(status, 0);
+  tables_.Read(target_.topic, partition(),
+               {options().deadline, options().cancelled, Then(&TableRead::OnRefreshed),
+                /*heavy=*/!target_.scan_key.has_value(), target_.scan_key});
+}
+
+void TableRead::OnRefreshed(const Refreshed& refreshed) {
+  grpc::Status status = refreshed.status;
+  // The replica may have been rebuilt since it had the offset.
+  if (status.ok() && refreshed.end.offset < target_.min_offset) {
+    status =
+        RetrySoon(v1::ERROR_REASON_REPLICA_BEHIND, "this node's replica is behind: retry").ToGrpc();
+  }
+  if (status.ok() && !Use(refreshed)) status = NoMemoryForReaders().ToGrpc();
+  EndAttempt(status, refreshed.scanned_bytes);
+}
+
+// The response is in memory twice until gRPC has sent it: as a message, and as its bytes.
+bool TableRead::Reserve(size_t bytes) {
+  MemoryBudget::Charge charge = parts_.memory.Take(MemoryUse::kRecords, 2 * bytes);
+  if (!charge) return false;
+  options().context->Keep(Share(std::move(charge)));
+  return true;
+}
+
+uint64_t TableRead::ScannedBytesIn(const grpc::Status& status) {
+  const int64_t bytes = MetadataNumber(RpcStatusOf(status), kScannedBytesKey).value_or(0);
+  return static_cast<uint64_t>(std::max<int64_t>(bytes, 0));
+}
+
+void TableRead::EndAttempt(const grpc::Status& status, uint64_t scanned_bytes) {
+  scanned_bytes_ += scanned_bytes;
+  const google::rpc::Status error = RpcStatusOf(status);
+  // That node has no replica, which says less than the error of another node.
+  if (HasReason(error, v1::ERROR_REASON_NOT_LEADER)) return Ended(AttemptResult::kElsewhere);
+  status_ = status;
+  if (status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED) attempt_time_ *= 2;
+  // The attempt has had less time than the client allows.
+  if (HasReason(error, v1::ERROR_REASON_REQUEST_TIMED_OUT) &&
+      parts_.clock.Now() < options().deadline) {
+    return Ended(AttemptResult::kUnknown);
+  }
+  Ended(status.ok() ? AttemptResult::kDone : ResultOfRepeatable(error));
+}
+
+void TableRead::Answer() {
+  if (const auto& caller = options().context->caller()) caller->NoteScanned(scanned_bytes_);
+  const bool tells_bytes = options().forwarded && !status_.ok() && scanned_bytes_ > 0;
+  done_(tells_bytes ? WithMetadata(status_, kScannedBytesKey, absl::StrCat(scanned_bytes_))
+                    : status_);
+}
+
+// A table needs no leader, so the error of a replica says more than one about the leader.
+void TableRead::Refuse(const CallError& error) {
+  const bool gave_up = error.reason() == v1::ERROR_REASON_NOT_LEADER ||
+                       error.reason() == v1::ERROR_REASON_LEADER_NOT_AVAILABLE;
+  if (!gave_up || status_.ok()) status_ = error.ToGrpc();
+  Answer();
+}
+
+}  // namespace quorum::transport
