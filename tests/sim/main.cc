@@ -35,6 +35,7 @@ constexpr char kHelp[] = R"(Simulates clusters, one per seed, on one thread and 
   --seeds=N       how many seeds; 100 if not given
   --from=S        the first one; 1 if not given
   --members       seeds with members of Lead: adds 10^18 to the first seed
+  --keys          seeds with users of KeyService and leases: adds 2 * 10^18
   --growth        seeds whose topics get more partitions and replicas: adds 5 * 10^17
   --jobs=N        that many processes share the seeds; 1 if not given
   --with=WORD     only seeds whose options contain the word, such as lost-majority or wipe
@@ -55,6 +56,7 @@ struct Flags {
   std::string plant;
   std::string with;
   bool members = false;
+  bool keys = false;
   bool growth = false;
   bool verbose = false;
   bool keep_going = false;
@@ -89,9 +91,11 @@ bool ParseFlag(absl::string_view argument, Flags* flags) {
   if (absl::ConsumePrefix(&argument, "--with=")) {
     flags->with = std::string(argument.data(), argument.size());
     return FindSeed(1, flags->with).has_value() ||
-           FindSeed(kFirstMemberSeed, flags->with).has_value();
+           FindSeed(kFirstMemberSeed, flags->with).has_value() ||
+           FindSeed(kFirstKeySeed, flags->with).has_value();
   }
   if (argument == "--members") return flags->members = true;
+  if (argument == "--keys") return flags->keys = true;
   if (argument == "--growth") return flags->growth = true;
   if (argument == "--verbose") return flags->verbose = true;
   if (argument == "--keep-going") return flags->keep_going = true;
@@ -120,8 +124,9 @@ int RunSeeds(const Flags& flags) {
   });
   std::cout << "seen in " << result.statistics.Get(Counter::kSeeds) << " seeds:\n";
   result.statistics.Print(std::cout);
-  // The expected frequencies of events are those of seeds without growth.
-  if (flags.plant.empty() && flags.with.empty() && !DrawOptions(flags.from).grows()) {
+  // The expected frequencies of events are those of seeds without growth and keys.
+  if (flags.plant.empty() && flags.with.empty() && !DrawOptions(flags.from).grows() &&
+      flags.from < kFirstKeySeed) {
     for (const std::string& name : NotSeen(result)) {
       std::cout << "FAILED: this must happen in so many seeds, but did not: " << name << '\n';
       result.failed = 1;
@@ -153,6 +158,11 @@ int Main(int argc, char** argv) {
     std::cerr << "--hashes needs --jobs=1, because several processes print nothing\n";
     return 2;
   }
+  if (flags.keys && (flags.members || flags.growth)) {
+    std::cerr << "--keys excludes --members and --growth\n";
+    return 2;
+  }
+  if (flags.keys && flags.from < kFirstKeySeed) flags.from += kFirstKeySeed;
   if (flags.members && flags.from < kFirstMemberSeed) flags.from += kFirstMemberSeed;
   if (flags.growth && !DrawOptions(flags.from).grows()) flags.from += kFirstGrowthSeed;
   if (!flags.with.empty() && !FindSeed(flags.from, flags.with).has_value()) {

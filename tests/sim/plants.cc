@@ -123,6 +123,17 @@ constexpr KnownPlant kKnownPlants[] = {
     {"LaggingCatalogDeniesPartition", kFirstGrowthSeed + 2},
     {"TopicGrowsAfterRecovery", kFirstMemberSeed + kFirstGrowthSeed + 92},
     {"GrowthReplacesCoordinator", kFirstMemberSeed + kFirstGrowthSeed + 189},
+    {"TableKeepsRowsAtReset", kFirstKeySeed + 1},
+    {"TableOutlivesRecovery", kFirstKeySeed + 1},
+    {"CheckedKeysAreIgnored", kFirstKeySeed + 1},
+    {"ConditionFailsWithoutReadIndex", kFirstKeySeed + 1},
+    {"WatchSkipsAfterPage", kFirstKeySeed + 1},
+    {"UnsyncedTokenResumes", kFirstKeySeed + 1},
+    {"ExpiryIsUnconditional", kFirstKeySeed + 1},
+    {"LeaseCountsFromTimestamp", kFirstKeySeed + 1},
+    {"ReloadRestartsLeases", kFirstKeySeed + 1},
+    {"RenewalMarkIsUnchecked", kFirstKeySeed + 1},
+    {"PermanentPutKeepsLease", kFirstKeySeed + 1},
 };
 
 }  // namespace
@@ -147,7 +158,7 @@ int FindPlants(uint64_t from, uint64_t seeds, const std::string& only) {
   int missing = 0;
   for (const KnownPlant& plant : KnownPlants()) {
     if (!only.empty() && only != plant.name) continue;
-    // Some bugs need members or growth, so the search stays in the range of the known seed.
+    // Some bugs need members, growth or keys, so the search stays in the range of the known seed.
     const uint64_t range = plant.seed - plant.seed % kFirstGrowthSeed;
     const uint64_t first = from < kFirstGrowthSeed ? from + range : from;
     const std::optional<uint64_t> seed = FindPlant(plant.name, first, seeds);

@@ -85,6 +85,7 @@ TEST(SimCluster, ARunIsAFunctionOfItsSeed) {
   for (uint64_t seed = 1; seed <= 5; ++seed) EXPECT_EQ(HashOf(seed), HashOf(seed)) << seed;
   EXPECT_EQ(HashOf(kFirstMemberSeed + 1), HashOf(kFirstMemberSeed + 1));
   EXPECT_EQ(HashOf(kFirstGrowthSeed + 1), HashOf(kFirstGrowthSeed + 1));
+  EXPECT_EQ(HashOf(kFirstKeySeed + 1), HashOf(kFirstKeySeed + 1));
   EXPECT_NE(HashOf(1), HashOf(2));
 }
 

@@ -15,6 +15,16 @@ using controller::ControllerError;
 using controller::ControllerResult;
 using Kind = CleanupPolicy::Kind;
 
+namespace {
+
+// A recovery may have given up the format level. Before one, the bootstrap sets it in time.
+bool IsAllowed(Feature feature, const World& world) {
+  return world.catalog.catalog().Allows(feature) ||
+         !world.oracle.IsBeforeRecovery(kMetadataPartition, Epoch(1));
+}
+
+}  // namespace
+
 topics::TopicConfig DrawTopicConfig(CleanupPolicy::Kind kind, const World& world, Prng& prng) {
   const SimOptions& options = world.options;
   const int64_t election_ms = options.raft.election_timeout / std::chrono::milliseconds(1);
@@ -31,9 +41,7 @@ topics::TopicConfig DrawTopicConfig(CleanupPolicy::Kind kind, const World& world
     // Only time makes such a topic fold.
     if (prng.Chance(500'000)) policy.segment_bytes = CleanupPolicy().segment_bytes;
   }
-  // A recovery may have given up the format level. Before one, the bootstrap sets it in time.
-  if (options.lead.members > 0 && (world.catalog.catalog().Allows(Feature::kLead) ||
-                                   !world.oracle.IsBeforeRecovery(kMetadataPartition, Epoch(1)))) {
+  if (options.lead.members > 0 && IsAllowed(Feature::kLead, world)) {
     const lead::Settings& settings = options.lead.settings;
     constexpr std::chrono::milliseconds kMs(1);
     policy.lead = {static_cast<uint32_t>(settings.timeout / kMs),
@@ -48,8 +56,9 @@ Topics::Topics(World* world, const std::vector<std::unique_ptr<SimNode>>* nodes,
   int left = world_.options.topics.partitions;
   while (left > 0) {
     const int most = std::min(left, kPartitionsMax);
-    const int partitions =
-        world_.options.lead.members > 0 ? most : static_cast<int>(prng_.Between(1, most));
+    const int partitions = world_.options.lead.members + world_.options.keys.users > 0
+                               ? most
+                               : static_cast<int>(prng_.Between(1, most));
     Topic& topic = Add(static_cast<uint32_t>(partitions));
     // The first topic always exists from the beginning.
     topic.late = topics_.size() > 1 && left <= world_.options.topics.late_partitions;
@@ -218,7 +227,14 @@ void Topics::DrawCleanup(controller::TopicCreation* creation) {
   constexpr Kind kKinds[] = {Kind::kNone,    Kind::kDelete,   Kind::kDelete,
                              Kind::kDelete,  Kind::kCompact,  Kind::kCompact,
                              Kind::kCompact, Kind::kSnapshot, Kind::kSnapshot};
-  creation->config = DrawTopicConfig(kKinds[prng_.Below(std::size(kKinds))], world_, prng_);
+  const Kind drawn = kKinds[prng_.Below(std::size(kKinds))];
+  const KeyOptions& keys = world_.options.keys;
+  creation->config = DrawTopicConfig(keys.users > 0 ? Kind::kCompact : drawn, world_, prng_);
+  if (keys.users > 0 && IsAllowed(Feature::kKeys, world_) &&
+      prng_.Chance(keys.leases ? 900'000 : 500'000)) {
+    creation->config["key.partitioner"] = "murmur2";
+    if (keys.leases) creation->config["key.leases"] = "true";
+  }
   if (!prng_.Chance(world_.options.snapshots.restore_ppm)) return;
   creation->origins.resize(creation->partitions);
   for (auto& origin : creation->origins) {

@@ -36,10 +36,12 @@ SimulatedImages::SimulatedImages(MemoryImage* database, LogWriter* writer,
                                  std::function<void(std::function<void()>)> post)
     : database_(*database),
       keeper_(ImageOptions(),
-              ImageSeams{*database, *writer, *this,
-                         [this](const ReadRequest& request) { return ReadLog(request); },
-                         [post](ImageLane, std::function<void()> task) { post(std::move(task)); },
-[post](const ReadTurn&, std::function<void()> task) { post(std::move(task)); }}) {}
+              ImageSeams{
+                  *database, *writer, *this,
+                  [this](const ReadRequest& request) { return ReadLog(request); },
+                  [post](ImageLane, std::function<void()> task) { post(std::move(task)); },
+                  [post](const ReadTurn&, std::function<void()> task) { post(std::move(task)); }}) {
+}
 
 ReadResult SimulatedImages::ReadLog(const ReadRequest& request) const {
   ReadResult batches = ReadBatches(database_, request);

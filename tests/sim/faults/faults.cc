@@ -300,7 +300,9 @@ void Faults::ChangeClock(SimNode& node) {
     node.clock().JumpWallTime(prng_.Between(-600'000, 600'000));
     return;
   }
-  node.SetClockRate(prng_.Between(500'000, 2'000'000));
+  // Leases need rates that differ by less than 10 %.
+  const bool leases = world_.options.keys.leases;
+  node.SetClockRate(leases ? prng_.Between(955'000, 1'045'000) : prng_.Between(500'000, 2'000'000));
   After(DrawLength(), [&node] { node.SetClockRate(1'000'000); });
 }
 

@@ -14,6 +14,7 @@
 // trimmed a prefix.
 //
 // In a seed with members of Lead, step 3 is that their groups come to rest (lead_workload.h).
+// In one with users of keys, it is that their leases expire and their watchers catch up.
 
 #include <algorithm>
 #include <chrono>
@@ -316,6 +317,14 @@ void SimCluster::DeleteLostTopics(Duration limit) {
            [this] { return topics_->WhatIsMissing(); });
 }
 
+// The other clients go on meanwhile, so that the logs are compacted.
+void SimCluster::AwaitExpiries(Duration limit) {
+  key_users_->AbandonLeases();
+  RunUntil(limit + 2 * key_users_->LifeOf(options_.keys.ttl_max), "leases not expired",
+           [this] { return key_users_->WhatHasNotExpired(); });
+  key_users_->Stop();
+}
+
 void SimCluster::CheckLiveness() {
   tracer_.Note(NodeId(0), "everything is healed");
   faults_->Heal();
@@ -334,6 +343,7 @@ void SimCluster::CheckLiveness() {
   probing_ = false;
   DeleteLostTopics(limit);
   if (options_.voters.kills_leader) CheckElectionsAfterKill();
+  if (key_users_ != nullptr) AwaitExpiries(limit);
   workload_->Stop();
   producers_->Stop();
   tables_->Stop();
@@ -348,6 +358,13 @@ void SimCluster::CheckLiveness() {
     RunUntil(limit + TransferTime() + std::chrono::seconds(15), "tails not at the end",
              [this] { return tailers_->WhatIsMissing(); });
     tailers_->Stop();
+  }
+  if (key_users_ != nullptr) {
+    return RunUntil(limit + TransferTime() + std::chrono::seconds(15), "watchers not at the end",
+                    [this] {
+                      const std::string missing = topics_->WhatIsMissing();
+                      return missing.empty() ? key_users_->WhatIsMissing() : missing;
+                    });
   }
   if (lead_workload_ != nullptr) {
     // The workload has a tighter limit, which begins again whenever a call of a coordinator fails.

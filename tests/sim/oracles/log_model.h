@@ -54,6 +54,7 @@ class LogModel {
 
   // The table that the records in [from, end) make.
   Table Fold(Offset from, Offset end) const;
+  const std::vector<DecodedRecord>& records() const { return records_; }
   // The states at all points. They have no candidates and no digest, whose values are not promised.
   const std::map<Offset, PointState>& points() const { return points_; }
   // The state at the end of the log, without producers.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "service/base/log/record_codec.h"
@@ -225,6 +226,8 @@ void ClientOracle::Account(PartitionId partition, const RecordBatch& batch) {
                     " cannot be read");
     return;
   }
+  // The KeyOracle checks what KeyService writes.
+  if (absl::StrContains(records->front().fields.key.value_or(""), "/")) return;
   const uint64_t id = DecodePayload(records->front().fields.value.value_or(""));
   const auto found = attempts_.find(id);
   if (found == attempts_.end() || found->second.partition != partition) {

@@ -136,6 +136,7 @@ void SimCluster::OnRecovered(const RecoveryPlan& plan) {
   }
   if (tailers_ != nullptr) tailers_->OnRecovered();
   getters_->OnRecovered();
+  if (key_users_ != nullptr) key_users_->OnRecovered();
   for (const auto& node : nodes_) oracle_.OnStopped(node->key(), node->disk().image());
   if (!catalog_lost_from.has_value()) return;
   catalog_.OnRecovered(*catalog_lost_from);
@@ -166,6 +167,7 @@ void SimCluster::CheckEverythingSometimes() {
       node->CheckAll(2 * (workload_->calls_max() + producers_->calls_max() + fetches) + given_up +
                      tables_->pending() + getters_->pending() + movers_->pending() +
                      (growers_ == nullptr ? 0 : growers_->pending()) +
+                     (key_users_ == nullptr ? 0 : key_users_->pending()) +
                      (lead_workload_ == nullptr ? 0 : lead_workload_->pending()));
     }
     faults_->NoteRebuilds();
@@ -201,6 +203,10 @@ void SimCluster::Run() {
   if (options_.lead.members > 0) {
     lead_workload_ =
         std::make_unique<LeadWorkload>(&world_, &nodes_, Prng(options_.seed).Fork("troupe"));
+  }
+  if (options_.keys.users > 0) {
+    key_users_ =
+        std::make_unique<KeyUsers>(&world_, nodes_.size(), Prng(options_.seed).Fork("key users"));
   }
   if (options_.grows()) {
     growers_ = std::make_unique<Growers>(&world_, &nodes_, faults_.get(),

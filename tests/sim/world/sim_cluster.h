@@ -24,6 +24,7 @@
 #include "tests/sim/clients/applicants.h"
 #include "tests/sim/clients/getters.h"
 #include "tests/sim/clients/growers.h"
+#include "tests/sim/clients/key_users.h"
 #include "tests/sim/clients/lead_workload.h"
 #include "tests/sim/clients/producers.h"
 #include "tests/sim/clients/start_movers.h"
@@ -76,6 +77,7 @@ class SimCluster {
   // --- liveness.cc ---
   void CheckLiveness();
   void DeleteLostTopics(Duration limit);
+  void AwaitExpiries(Duration limit);
   // Runs until `missing` returns an empty text. If that takes longer than `limit`, reports the
   // text.
   void RunUntil(Duration limit, const char* what, const std::function<std::string()>& missing);
@@ -161,6 +163,8 @@ class SimCluster {
   std::unique_ptr<Getters> getters_;
   // Null in a seed without members.
   std::unique_ptr<LeadWorkload> lead_workload_;
+  // Null in a seed without users of KeyService.
+  std::unique_ptr<KeyUsers> key_users_;
   // The offset that each partition must commit up to. It is one above the end of the longest log
   // when everything was healed, so that only a partition that takes new appends can reach it.
   std::map<PartitionId, Offset> targets_;

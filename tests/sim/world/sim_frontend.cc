@@ -1,10 +1,12 @@
 #include "tests/sim/world/sim_frontend.h"
 
+#include <chrono>
 #include <map>
 #include <utility>
 #include <vector>
 
 #include "service/base/check.h"
+#include "service/frontend/keys/key_service.h"
 #include "service/frontend/lead/bindings.h"
 #include "service/frontend/lead/lead_service.h"
 #include "service/frontend/log_service.h"
@@ -77,6 +79,11 @@ class FrontendSeams final : public shard::ShardDirectory, public transport::Peer
 transport::ClientLimits FrontendLimits(const SimOptions& options) {
   transport::ClientLimits limits;
   limits.tail_bytes_max = options.fetch_bytes_max;
+  limits.table_memory = options.keys.table_memory;
+  limits.key_page_entries_max = options.keys.page_entries_max;
+  limits.lease_ttl_min = std::chrono::milliseconds(1);
+  limits.lease_sweep = options.keys.sweep;
+  limits.lease_grace_max = options.keys.grace_max;
   return limits;
 }
 
@@ -93,10 +100,12 @@ struct SimFrontend::Services {
   FrontendSeams seams;
   transport::ClientParts parts;
   transport::LogService log_service{parts};
+  transport::KeyService key_service{log_service.tables()};
   transport::BindingService binding_service{parts};
   transport::LeadService lead_service{parts, /*ages=*/nullptr,
                                       [this](const auto& step) { seams.OnLeadStep(step); }};
-  const std::vector<const transport::Service*> all{&log_service, &binding_service, &lead_service};
+  const std::vector<const transport::Service*> all{&log_service, &key_service, &binding_service,
+                                                   &lead_service};
 };
 
 SimFrontend::SimFrontend(World* world, const Parts& parts, Prng prng)
@@ -104,7 +113,9 @@ SimFrontend::SimFrontend(World* world, const Parts& parts, Prng prng)
       id_(parts.self.self.id),
       scheduler_(std::make_shared<SimScheduler>(&world->queue, &parts.clock, &parts.paused_until,
                                                 world->options.round_cost, prng)),
-      services_(std::make_unique<Services>(world, scheduler_.get(), parts)) {}
+      services_(std::make_unique<Services>(world, scheduler_.get(), parts)) {
+  if (world->options.keys.leases) services_->key_service.Start();
+}
 
 SimFrontend::~SimFrontend() = default;
 

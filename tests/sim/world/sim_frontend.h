@@ -1,5 +1,5 @@
 // SimFrontend: the product's services for clients in one simulated process, with simulated timers,
-// workers and connections. A node makes it when the first call arrives.
+// workers and connections. A node makes it when the first call arrives, unless it must expire keys.
 //
 // A real process that is killed frees its memory. Here the handlers must free their own, although
 // nobody outside may see that. So End cancels all calls and runs the work that this causes. Then it

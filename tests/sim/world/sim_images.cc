@@ -69,7 +69,8 @@ void SimImages::Write(PartitionId partition, const ImageId& image, uint64_t posi
 }
 
 void SimImages::ReadImage(PartitionId partition, const ImageId& image, uint64_t position,
-                          size_t max_bytes, const storage::ReadTurn& turn, std::function<void(absl::StatusOr<std::string>)> done) {
+                          size_t max_bytes, const storage::ReadTurn& turn,
+                          std::function<void(absl::StatusOr<std::string>)> done) {
   disk_.images().ReadImage(partition, image, position, max_bytes, turn, std::move(done));
 }
 

@@ -39,7 +39,8 @@ class SimImages : public storage::ImageStore {
             std::function<void(absl::StatusOr<storage::FoldedImage>)> done) override;
   void Write(PartitionId partition, const ImageId& image, uint64_t position, std::string bytes,
              std::function<void(absl::StatusOr<storage::ImageWriteProgress>)> done) override;
-  void ReadImage(PartitionId partition, const ImageId& image, uint64_t position, size_t max_bytes, const storage::ReadTurn& turn,
+  void ReadImage(PartitionId partition, const ImageId& image, uint64_t position, size_t max_bytes,
+                 const storage::ReadTurn& turn,
                  std::function<void(absl::StatusOr<std::string>)> done) override;
   void Delete(PartitionId partition, const ImageId& image) override;
 

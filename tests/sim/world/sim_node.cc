@@ -137,6 +137,7 @@ void SimNode::Start() {
   if (!forgetful_) world_.voters.OnStarted(Identity());
   OpenController(store);
   world_.calls.OnStarted(id_, [this]() -> CallListener& { return Frontend(); });
+  if (world_.options.keys.leases) Frontend();
 }
 
 SimFrontend& SimNode::Frontend() {

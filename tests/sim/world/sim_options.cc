@@ -521,7 +521,11 @@ SimOptions DrawOptions(uint64_t seed) {
   DrawLines(Prng(seed).Fork("thin lines"), &options);
   DrawKeys(Prng(seed).Fork("keys"), &options);
   DrawTails(Prng(seed).Fork("tails 5643571"), &options);
-  if (seed >= kFirstMemberSeed) DrawMembers(Prng(seed).Fork("members"), &options);
+  if (seed >= kFirstKeySeed) {
+    DrawKeyUsers(Prng(seed).Fork("key users"), &options);
+  } else if (seed >= kFirstMemberSeed) {
+    DrawMembers(Prng(seed).Fork("members"), &options);
+  }
   return options;
 }
 
@@ -577,6 +581,11 @@ std::string Describe(const SimOptions& options) {
         lead.settings.standbys ? " standbys" : "", " member_faults=", ms(lead.fault_every),
         lead.liar_ppm > 0 ? " liars" : "", lead.stubborn_ppm > 0 ? " stubborn" : "",
         lead.late_bind_ppm > 0 ? " late-binds" : "");
+  }
+  if (const KeyOptions& keys = options.keys; keys.users > 0) {
+    absl::StrAppend(&text, " users=", keys.users, keys.leases ? " leases" : "",
+                    " ttl<=", ms(keys.ttl_max), " sweep=", ms(keys.sweep),
+                    " tables=", keys.table_memory, " page=", keys.page_entries_max);
   }
   absl::StrAppend(&text, " faults:");
   if (options.beyond_tolerance) absl::StrAppend(&text, " BEYOND-TOLERANCE");

@@ -231,6 +231,23 @@ inline constexpr uint64_t kFirstMemberSeed = 1'000'000'000'000'000'000;
 inline constexpr uint64_t kFirstGrowthSeed = kFirstMemberSeed / 2;
 inline constexpr uint32_t kGrownPartitionsMax = 7;
 
+// The seeds from here on have users of KeyService instead of members. Their topics never grow.
+inline constexpr uint64_t kFirstKeySeed = 2 * kFirstMemberSeed;
+
+struct KeyOptions {
+  // Zero: the run does not use KeyService.
+  int users = 0;
+  Duration think_max = Duration::zero();
+  // Whether most topics have leases, and the longest TTL.
+  bool leases = false;
+  Duration ttl_max = Duration::zero();
+  // See ClientLimits.
+  size_t table_memory = size_t{1} << 30;
+  size_t page_entries_max = 1'000;
+  Duration sweep = Duration::zero();
+  Duration grace_max = Duration::zero();
+};
+
 struct LeadOptions {
   // Zero: the run does not use Lead.
   int members = 0;
@@ -288,6 +305,7 @@ struct SimOptions {
   SnapshotOptions snapshots;
   VoterOptions voters;
   LeadOptions lead;
+  KeyOptions keys;
   // The mean time between two faults of a kind; zero switches the kind off.
   std::array<Duration, kFaultKinds> fault_every{};
   // The longest time that a fault lasts.
@@ -295,7 +313,7 @@ struct SimOptions {
   // The length of the first phase, in which faults happen. Afterwards everything is healed.
   Duration safety_length = Duration::zero();
 
-  bool grows() const { return seed % kFirstMemberSeed >= kFirstGrowthSeed; }
+  bool grows() const { return seed < kFirstKeySeed && seed % kFirstMemberSeed >= kFirstGrowthSeed; }
   bool Has(FaultKind kind) const { return EveryOf(kind) != Duration::zero(); }
   // Whether the simulator may open and close observers of its own. Otherwise the controller could
   // give a node a replica while the simulator closes its observer.
@@ -304,8 +322,9 @@ struct SimOptions {
 };
 
 SimOptions DrawOptions(uint64_t seed);
-// Its last step for a seed with members.
+// Its last step for a seed with members, and for one with users of keys.
 void DrawMembers(Prng prng, SimOptions* options);
+void DrawKeyUsers(Prng prng, SimOptions* options);
 
 // The options in one line, for the report of a failure.
 std::string Describe(const SimOptions& options);

@@ -1,0 +1,242 @@
+#include "tests/sim/clients/key_users.h"
+
+#include <algorithm>
+#include <chrono>
+#include <tuple>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "service/base/key_hash.h"
+#include "service/rpc/call_deadline.h"
+#include "service/rpc/call_error.h"
+#include "service/rpc/peer_calls.h"
+
+namespace quorum::sim {
+namespace {
+
+constexpr size_t kWatchers = 2;
+
+PartitionId PlaceOfKey(const controller::Topic& topic, const std::string& key) {
+  return {topic.id, PartitionOfHash(KeyHash(key), topic.partition_count)};
+}
+
+template <typename Request>
+Request RequestAbout(const controller::Topic& topic, std::optional<PartitionId> partition) {
+  Request request;
+  request.set_topic(topic.name);
+  request.set_topic_id(topic.id.value());
+  if (partition.has_value() && !topic.policy.hashes_keys) request.set_partition(partition->index);
+  return request;
+}
+
+}  // namespace
+
+KeyUsers::KeyUsers(World* world, size_t nodes, Prng prng)
+    : world_(*world), nodes_(nodes), prng_(prng), oracle_(world) {
+  for (size_t i = 0; i < kWatchers; ++i) {
+    watchers_.push_back(std::make_unique<KeyWatcher>(world, &oracle_, nodes,
+                                                     prng_.Fork(absl::StrCat("watcher ", i))));
+  }
+  for (int i = 0; i < world_.options.keys.users; ++i) Think();
+  Poll();
+}
+
+// An early expiry shows only if the log is looked at soon.
+void KeyUsers::Poll() {
+  oracle_.Advance();
+  world_.queue.After(world_.options.raft.election_timeout / 8, [this] { Poll(); });
+}
+
+void KeyUsers::Think() {
+  // Some calls follow at once, so that they meet those of others.
+  const Duration most = world_.options.keys.think_max / (prng_.Chance(500'000) ? 1 : 50);
+  world_.queue.After(prng_.Between(Duration::zero(), most), [this] { Act(); });
+}
+
+void KeyUsers::Act() {
+  if (stopped_) return;
+  Think();
+  const controller::Topic* topic = OldestKeyTopic(world_);
+  if (topic == nullptr || calls_ >= 3 * static_cast<size_t>(world_.options.keys.users)) return;
+  const uint64_t kind = prng_.Below(10);
+  if (kind == 0) return List(*topic);
+  if (kind == 1) return Get(*topic);
+  for (uint64_t left = 1 + prng_.Below(2); left > 0; --left) Write(*topic);
+}
+
+// High numbers are rare, so that their records outlive several folds. After AbandonLeases, no
+// key that may have a lease is written.
+std::string KeyUsers::DrawKey(const controller::Topic& topic, std::optional<uint32_t> partition) {
+  for (uint64_t tries = 0;; ++tries) {
+    const std::string key =
+        absl::StrCat(prng_.Chance(700'000) ? "a/" : "b/", abandons_ ? "late-" : "",
+                     prng_.Below(1 + prng_.Below(4 + tries)));
+    if (PlaceOfKey(topic, key).index == partition.value_or(PlaceOfKey(topic, key).index))
+      return key;
+  }
+}
+
+template <typename Response, typename Request, typename Done>
+void KeyUsers::Call(const Request& request, Done done) {
+  ++calls_;
+  const NodeId node(static_cast<int32_t>(1 + prng_.Below(nodes_)));
+  world_.tracer.Note(node, absl::StrCat(request.GetTypeName(), " ", request.ShortDebugString()));
+  const Duration timeout = 2 * transport::kHopSlack +
+                           prng_.Between(Duration(1), 4 * world_.options.raft.election_timeout);
+  transport::CallUnary<Response>(
+      *world_.calls.Dial(node), "", request, timeout,
+      [this, node, done, recoveries = recoveries_](const grpc::Status& status,
+                                                   const Response& response) {
+        --calls_;
+        world_.tracer.Note(node, absl::StrCat(response.GetTypeName(), " ", status.error_message()));
+        if (status.error_code() == grpc::StatusCode::INVALID_ARGUMENT && recoveries_ == 0) {
+          world_.failure.Report("keys", "a valid request is refused: ", status.error_message());
+        }
+        if (recoveries == recoveries_) done(status, response);
+      });
+}
+
+void KeyUsers::Get(const controller::Topic& topic) {
+  const std::string key = DrawKey(topic, std::nullopt);
+  const PartitionId partition = PlaceOfKey(topic, key);
+  auto request = RequestAbout<v1::GetKeyRequest>(topic, partition);
+  request.set_key(key);
+  request.set_stale_ok(prng_.Chance(250'000));
+  const Offset from = request.stale_ok() ? Offset(0) : oracle_.Acknowledged(partition);
+  Call<v1::GetKeyResponse>(request, [this, partition, key, from](
+                                        const grpc::Status& status,
+                                        const v1::GetKeyResponse& response) {
+    if (status.ok())
+      oracle_.CheckRead(partition, key, from, response.has_entry() ? &response.entry() : nullptr);
+  });
+}
+
+void KeyUsers::List(const controller::Topic& topic) {
+  const auto listing = std::make_shared<Listing>();
+  listing->request = RequestAbout<v1::ListRequest>(topic, std::nullopt);
+  listing->request.set_prefix(prng_.Chance(500'000) ? "" : "a/");
+  for (uint32_t index = 0; index < topic.partition_count; ++index) {
+    listing->from.push_back(oracle_.Acknowledged({topic.id, index}));
+  }
+  ListNext(listing);
+}
+
+void KeyUsers::ListNext(const std::shared_ptr<Listing>& listing) {
+  Call<v1::ListResponse>(
+      listing->request, [this, listing](const grpc::Status& status, const v1::ListResponse& page) {
+        if (!status.ok()) return;
+        const TopicId topic(page.topic_id());
+        const std::string& prefix = listing->request.prefix();
+        for (const v1::KeyEntry& entry : page.entries()) {
+          const auto name = std::make_pair(entry.partition(), entry.key());
+          if (!absl::StartsWith(entry.key(), prefix) ||
+              listing->entries.lower_bound(name) != listing->entries.end()) {
+            world_.failure.Report("list", entry.key(), " is out of place");
+          }
+          listing->entries[name] = entry;
+          oracle_.CheckRead({topic, entry.partition()}, entry.key(),
+                            listing->from.at(entry.partition()), &entry);
+        }
+        listing->request.set_page_token(page.next_page_token());
+        if (!page.next_page_token().empty()) return ListNext(listing);
+        for (uint32_t index = 0; index < listing->from.size(); ++index) {
+          oracle_.CheckListed({topic, index}, prefix, listing->from[index], listing->entries);
+        }
+      });
+}
+
+void KeyUsers::Write(const controller::Topic& topic) {
+  const std::string key = DrawKey(topic, std::nullopt);
+  const PartitionId partition = PlaceOfKey(topic, key);
+  const std::string other = DrawKey(topic, partition.index);
+  KeyOracle::Txn txn{partition, RequestAbout<v1::TxnRequest>(topic, partition),
+                     oracle_.Acknowledged(partition), world_.queue.now()};
+  AddWrite(topic, key, &txn.request);
+  if (prng_.Chance(400'000)) AddCondition(partition, key, &txn.request);
+  if (other != key && prng_.Chance(300'000)) AddWrite(topic, other, &txn.request);
+  if (other != key && prng_.Chance(300'000)) AddCondition(partition, other, &txn.request);
+  oracle_.OnSent(txn);
+  Call<v1::TxnResponse>(txn.request,
+                        [this, txn](const grpc::Status& status, const v1::TxnResponse& response) {
+                          oracle_.OnAnswer(txn, status, response);
+                        });
+}
+
+// Most conditions hold when they are sent.
+void KeyUsers::AddCondition(PartitionId partition, const std::string& key,
+                            v1::TxnRequest* request) {
+  v1::TxnRequest::Condition& condition = *request->add_conditions();
+  condition.set_key(key);
+  const std::optional<v1::KeyEntry> latest = oracle_.Latest(partition, key);
+  if (!latest.has_value() || prng_.Chance(100'000)) return condition.set_if_absent(true);
+  prng_.Chance(500'000) ? condition.set_if_version(latest->version())
+                        : condition.set_if_value(latest->value());
+}
+
+void KeyUsers::AddWrite(const controller::Topic& topic, const std::string& key,
+                        v1::TxnRequest* request) {
+  if (prng_.Chance(200'000)) return request->add_deletes()->set_key(key);
+  v1::TxnRequest::Put& put = *request->add_puts();
+  put.set_key(key);
+  const bool leases = topic.policy.leases_keys && !abandons_ && prng_.Chance(750'000);
+  const bool renews = leases && prng_.Chance(600'000);
+  put.set_value(renews ? "holder" : absl::StrCat("unique ", ++values_));
+  if (!leases) return;
+  const Duration ttl = world_.options.keys.ttl_max / (renews ? 1 : prng_.Between(1, 4));
+  put.mutable_ttl()->set_seconds(ttl / std::chrono::seconds(1));
+  put.mutable_ttl()->set_nanos(static_cast<int32_t>((ttl % std::chrono::seconds(1)).count()));
+}
+
+void KeyUsers::AbandonLeases() {
+  abandons_ = true;
+  for (const auto& watcher : watchers_) watcher->Heal();
+}
+
+// A new leader may load its table only now, and sees the end of the grace at its next sweep.
+Duration KeyUsers::LifeOf(Duration ttl) const {
+  const SimOptions& options = world_.options;
+  return (ttl + options.keys.grace_max + 3 * options.keys.sweep) * 11 / 10 +
+         4 * options.raft.fetch_timeout + 8 * (options.disk.worn_extra + options.disk.slow_max);
+}
+
+std::string KeyUsers::WhatHasNotExpired() {
+  const controller::Topic* topic = OldestKeyTopic(world_);
+  std::string missing;
+  for (uint32_t index = 0;
+       topic != nullptr && topic->policy.leases_keys && index < topic->partition_count; ++index) {
+    const PartitionId partition{topic->id, index};
+    const std::pair now(world_.oracle.Committed(partition).EndPoint().epoch, world_.queue.now());
+    for (const auto& [offset, ttl] : oracle_.Leases(partition)) {
+      auto& [epoch, since] = waiting_since_.try_emplace({partition, offset}, now).first->second;
+      if (epoch != now.first) std::tie(epoch, since) = now;
+      missing = absl::StrCat(ToText(partition), " keeps the lease at ", offset.value());
+      if (now.second > since + LifeOf(ttl)) world_.failure.Report("lease", missing, " too long");
+    }
+  }
+  return missing;
+}
+
+std::string KeyUsers::WhatIsMissing() {
+  oracle_.Advance();
+  if (calls_ > 0) return "a call of KeyService is not answered";
+  for (const auto& watcher : watchers_) {
+    if (std::string missing = watcher->WhatIsMissing(); !missing.empty()) return missing;
+  }
+  return "";
+}
+
+void KeyUsers::OnRecovered() {
+  ++recoveries_;
+  oracle_.OnRecovered();
+  for (const auto& watcher : watchers_) watcher->Reconnect();
+}
+
+size_t KeyUsers::pending() const {
+  // Each partition may have a refresh, an expiry and a call of each user. The reads of a closed
+  // stream wait for their deadlines.
+  size_t each = 2 + 2 * calls_;
+  for (const auto& watcher : watchers_) each += 2 * watcher->streams();
+  return each * world_.catalog.partitions().size();
+}
+
+}  // namespace quorum::sim

@@ -1,0 +1,118 @@
+#include "tests/sim/clients/key_watcher.h"
+
+#include <grpcpp/impl/codegen/proto_utils.h>
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "service/base/check.h"
+#include "service/frontend/keys/key_tokens.h"
+#include "service/rpc/messages.h"
+
+namespace quorum::sim {
+
+const controller::Topic* OldestKeyTopic(const World& world) {
+  for (const auto& [id, topic] : world.catalog.catalog().topics()) {
+    bool usable = topic.policy.kind == CleanupPolicy::Kind::kCompact;
+    for (uint32_t index = 0; index < topic.partition_count; ++index) {
+      usable = usable && world.catalog.partitions().count({topic.id, index}) > 0;
+    }
+    if (usable) return &topic;
+  }
+  return nullptr;
+}
+
+KeyWatcher::KeyWatcher(World* world, KeyOracle* oracle, size_t nodes, Prng prng)
+    : world_(*world), oracle_(*oracle), nodes_(nodes), prng_(prng) {
+  request_.set_prefix(prng_.Chance(500'000) ? "" : "a/");
+  request_.mutable_progress_interval()->set_nanos(500'000'000);
+  Reconnect();
+}
+
+void KeyWatcher::Reconnect() {
+  ++life_;
+  synced_ = false;
+  if (stream_ != nullptr) std::exchange(stream_, nullptr)->Cancel();
+  // After a long pause, the log has been compacted.
+  const Duration most =
+      world_.options.raft.election_timeout * (!healed_ && prng_.Chance(200'000) ? 12 : 2);
+  world_.queue.After(prng_.Between(most / 8, most), [this, life = life_] {
+    if (life == life_) Connect();
+  });
+}
+
+void KeyWatcher::Connect() {
+  const controller::Topic* topic = OldestKeyTopic(world_);
+  if (topic == nullptr) return Reconnect();
+  request_.set_topic(topic->name);
+  request_.set_topic_id(topic->id.value());
+  if (!healed_ && prng_.Chance(300'000)) request_.clear_resume_token();
+  from_.clear();
+  for (uint32_t index = 0; index < topic->partition_count; ++index) {
+    from_.push_back(oracle_.Acknowledged({topic->id, index}));
+  }
+  const NodeId node(static_cast<int32_t>(1 + prng_.Below(nodes_)));
+  world_.tracer.Note(node, absl::StrCat("watch ", request_.ShortDebugString()));
+  stream_ = world_.calls.Dial(node)->NewStream(transport::PathOf<v1::WatchRequest>(), "");
+  CHECK(stream_->Start(
+      {[this, life = life_](grpc::ByteBuffer bytes) {
+         v1::WatchResponse message;
+         CHECK(grpc::SerializationTraits<v1::WatchResponse>::Deserialize(&bytes, &message).ok());
+         if (life == life_) OnMessage(message);
+       },
+       [this, node, life = life_](const grpc::Status& status) {
+         if (life != life_) return;
+         world_.tracer.Note(node, absl::StrCat("watch ends: ", status.error_message()));
+         Reconnect();
+       }}));
+  stream_->Write(transport::Serialized(request_));
+  stream_->CloseWrites();
+  stream_->Read();
+  world_.queue.After(world_.options.raft.election_timeout * prng_.Between(2, 25),
+                     [this, life = life_] {
+                       if (life == life_ && !healed_) Reconnect();
+                     });
+}
+
+void KeyWatcher::OnMessage(const v1::WatchResponse& message) {
+  if (message.reset()) map_.clear();
+  for (const v1::KeyEntry& entry : message.entries()) {
+    map_[{entry.partition(), entry.key()}] = entry;
+    if (entry.deleted()) map_.erase({entry.partition(), entry.key()});
+  }
+  synced_ = message.synced() || (synced_ && !message.reset());
+  request_.set_resume_token(message.resume_token());
+  const std::vector<OffsetAndEpoch> positions = Positions();
+  if (synced_ && positions.size() != from_.size())
+    world_.failure.Report("watch", "a token lacks partitions");
+  for (uint32_t index = 0; synced_ && index < positions.size(); ++index) {
+    const PartitionId partition{TopicId(message.topic_id()), index};
+    if (positions[index].offset < from_.at(index))
+      world_.failure.Report("watch", ToText(partition), " is synced too early");
+    oracle_.CheckWatched(partition, request_.prefix(), positions[index].offset, map_);
+  }
+  !synced_ && !healed_ && prng_.Chance(150'000) ? Reconnect() : stream_->Read();
+}
+
+std::vector<OffsetAndEpoch> KeyWatcher::Positions() const {
+  const auto token = transport::ParseWatchToken(request_.resume_token(), {request_.prefix()});
+  CHECK(token.has_value()) << request_.resume_token();
+  return token->positions;
+}
+
+std::string KeyWatcher::WhatIsMissing() const {
+  const controller::Topic* topic = OldestKeyTopic(world_);
+  if (topic == nullptr) return "";
+  if (!synced_ || request_.topic_id() != topic->id.value()) return "a watcher is not synced";
+  const std::vector<OffsetAndEpoch> positions = Positions();
+  for (uint32_t index = 0; index < positions.size(); ++index) {
+    const ReplicaLog& log = world_.oracle.Committed({topic->id, index});
+    if (log.HasData(positions[index].offset, log.end())) {
+      return absl::StrCat("a watcher stands at ", positions[index].offset.value(), " of partition ",
+                          index);
+    }
+  }
+  return "";
+}
+
+}  // namespace quorum::sim

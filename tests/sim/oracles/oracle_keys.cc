@@ -1,0 +1,249 @@
+#include "tests/sim/oracles/oracle_keys.h"
+
+#include <algorithm>
+#include <chrono>
+
+#include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
+#include "service/frontend/keys/key_records.h"
+#include "service/rpc/call_error.h"
+
+namespace quorum::sim {
+namespace {
+
+std::optional<std::string> HeaderOf(const DecodedRecord* record, const char* name) {
+  for (size_t i = 0; record != nullptr && i < record->fields.headers.size(); ++i) {
+    if (record->fields.headers[i].name == name) return record->fields.headers[i].value.value_or("");
+  }
+  return std::nullopt;
+}
+
+std::optional<Duration> TtlOf(const DecodedRecord* record) {
+  int64_t ms = 0;
+  if (!absl::SimpleAtoi(HeaderOf(record, "quorum.ttl.ms").value_or(""), &ms)) return std::nullopt;
+  return std::chrono::milliseconds(ms);
+}
+
+std::string FirstValueOf(const v1::TxnRequest& request) {
+  return request.puts().empty() ? "" : request.puts(0).value();
+}
+
+}  // namespace
+
+const std::vector<DecodedRecord>& KeyOracle::Records(PartitionId partition) const {
+  return world_.snapshots.Model(partition).records();
+}
+
+Offset KeyOracle::Acknowledged(PartitionId partition) const {
+  const auto own = acknowledged_.find(partition);
+  return std::max(world_.clients.AcknowledgedEnd(partition),
+                  own == acknowledged_.end() ? Offset(0) : own->second);
+}
+
+std::vector<KeyOracle::State> KeyOracle::StatesOf(PartitionId partition, const std::string& key,
+                                                  Offset from) const {
+  std::vector<State> states = {nullptr};
+  for (const DecodedRecord& record : Records(partition)) {
+    if (record.fields.key != key) continue;
+    if (record.offset < from) states.clear();
+    states.push_back(record.fields.value.has_value() ? &record : nullptr);
+  }
+  return states;
+}
+
+std::map<std::string, KeyOracle::State> KeyOracle::Fold(PartitionId partition, Offset end) const {
+  std::map<std::string, State> rows;
+  for (const DecodedRecord& record : Records(partition)) {
+    if (record.offset >= end) break;
+    rows[*record.fields.key] = &record;
+    if (!record.fields.value.has_value()) rows.erase(*record.fields.key);
+  }
+  return rows;
+}
+
+std::string KeyOracle::VersionOf(PartitionId partition, const DecodedRecord& record) const {
+  const ReplicaLog& log = world_.oracle.Committed(partition);
+  const Epoch epoch = log[log.CountBelow(record.offset)].epoch();
+  return transport::VersionOf(partition.topic, {record.offset, epoch, 0, {}, {}, {}});
+}
+
+std::optional<v1::KeyEntry> KeyOracle::Latest(PartitionId partition, const std::string& key) const {
+  const State state = StatesOf(partition, key, kOffsetLimit).back();
+  if (state == nullptr) return std::nullopt;
+  v1::KeyEntry entry;
+  entry.set_value(*state->fields.value);
+  entry.set_version(VersionOf(partition, *state));
+  return entry;
+}
+
+std::map<Offset, Duration> KeyOracle::Leases(PartitionId partition) const {
+  std::map<Offset, Duration> leases;
+  for (const auto& [key, row] : Fold(partition, kOffsetLimit)) {
+    if (const std::optional<Duration> ttl = TtlOf(row)) leases[row->offset] = *ttl;
+  }
+  return leases;
+}
+
+void KeyOracle::CheckRead(PartitionId partition, const std::string& key, Offset from,
+                          const v1::KeyEntry* entry) {
+  world_.statistics.Add(Counter::kKeyReadsChecked);
+  for (const State state : StatesOf(partition, key, from)) {
+    if (state == nullptr && entry == nullptr) return;
+    if (state != nullptr && entry != nullptr && state->offset == Offset(entry->offset()) &&
+        state->fields.value == entry->value() && TtlOf(state).has_value() == entry->has_ttl() &&
+        (!absl::StrContains(key, "/") || VersionOf(partition, *state) == entry->version())) {
+      return;
+    }
+  }
+  world_.failure.Report("keys", ToText(partition), " ", key, " is read as ",
+                        entry == nullptr ? "absent" : entry->ShortDebugString(),
+                        ", which it never was from ", from.value(), " on");
+}
+
+void KeyOracle::CheckListed(PartitionId partition, const std::string& prefix, Offset from,
+                            const Map& listed) {
+  for (const auto& [key, row] : Fold(partition, from)) {
+    if (absl::StartsWith(key, prefix) && listed.count({partition.index, key}) == 0) {
+      CheckRead(partition, key, from, nullptr);
+    }
+  }
+}
+
+void KeyOracle::CheckWatched(PartitionId partition, const std::string& prefix, Offset end,
+                             const Map& watched) {
+  world_.statistics.Add(Counter::kWatchedMapsChecked);
+  const auto report = [&](const std::string& key, const char* why) {
+    world_.failure.Report("watch", ToText(partition), " at ", end.value(), ": ", key, why);
+  };
+  if (end > world_.oracle.Committed(partition).end()) return report("", "is not committed");
+  const std::map<std::string, State> rows = Fold(partition, end);
+  for (const auto& [key, row] : rows) {
+    if (!absl::StartsWith(key, prefix)) continue;
+    const auto own = watched.find({partition.index, key});
+    if (own == watched.end()) return report(key, " is missing");
+    const bool is_same =
+        row->offset == Offset(own->second.offset()) || HeaderOf(row, "quorum.renewal").has_value();
+    if (!is_same || row->fields.value != own->second.value()) return report(key, " is outdated");
+  }
+  for (const auto& [name, entry] : watched) {
+    if (name.first == partition.index && rows.count(name.second) == 0)
+      report(name.second, " has no value");
+  }
+}
+
+bool KeyOracle::Holds(PartitionId partition, const v1::TxnRequest::Condition& condition,
+                      State state) const {
+  if (state == nullptr || condition.if_absent()) return state == nullptr && condition.if_absent();
+  return condition.has_if_value() ? state->fields.value == condition.if_value()
+                                  : VersionOf(partition, *state) == condition.if_version();
+}
+
+void KeyOracle::OnSent(const Txn& txn) {
+  if (absl::StartsWith(FirstValueOf(txn.request), "unique"))
+    unique_.emplace(FirstValueOf(txn.request), txn);
+}
+
+void KeyOracle::OnAnswer(const Txn& txn, const grpc::Status& status,
+                         const v1::TxnResponse& response) {
+  if (status.ok()) {
+    const Offset base(response.entries(0).offset());
+    acknowledged_[txn.partition] =
+        std::max(Acknowledged(txn.partition), base + response.entries_size());
+    return CheckCommitted(txn, base);
+  }
+  const google::rpc::Status error = transport::RpcStatusOf(status);
+  const auto sent = unique_.find(FirstValueOf(txn.request));
+  if (sent != unique_.end() && transport::IsRefused(error)) {
+    sent->second.refused = true;
+    for (const DecodedRecord& record : Records(txn.partition)) {
+      if (record.fields.value == sent->first) CheckRecord(txn.partition, record);
+    }
+  }
+  if (!transport::HasReason(error, v1::ERROR_REASON_CONDITION_FAILED)) return;
+  world_.statistics.Add(Counter::kFailedConditionsChecked);
+  int index = 0;
+  CHECK(absl::SimpleAtoi(transport::ErrorInfoOf(error)->metadata().at("condition"), &index));
+  const v1::TxnRequest::Condition& condition = txn.request.conditions(index);
+  for (const State state : StatesOf(txn.partition, condition.key(), txn.from)) {
+    if (!Holds(txn.partition, condition, state)) return;
+  }
+  world_.failure.Report("txn", ToText(txn.partition), " ", condition.ShortDebugString(),
+                        " has failed, and held from ", txn.from.value(), " on");
+}
+
+void KeyOracle::CheckCommitted(const Txn& txn, Offset base) {
+  world_.statistics.Add(Counter::kTxnsChecked);
+  const auto report = [&](const char* why) {
+    world_.failure.Report("txn", ToText(txn.partition), " at ", base.value(), why,
+                          txn.request.ShortDebugString());
+  };
+  if (base < txn.from) return report(" lies before its call: ");
+  for (const v1::TxnRequest::Condition& condition : txn.request.conditions()) {
+    if (!Holds(txn.partition, condition, StatesOf(txn.partition, condition.key(), base).front())) {
+      return report(" has a false condition: ");
+    }
+  }
+  const Offset end = base + txn.request.puts_size() + txn.request.deletes_size();
+  if (end > world_.oracle.Committed(txn.partition).end()) return report(" is not committed: ");
+  for (const v1::TxnRequest::Put& put : txn.request.puts()) {
+    const State state = StatesOf(txn.partition, put.key(), end).front();
+    if (state == nullptr || state->offset < base || state->fields.value != put.value() ||
+        TtlOf(state).has_value() != put.has_ttl()) {
+      return report(" lacks a put: ");
+    }
+    if (!put.has_ttl()) continue;
+    trusted_until_[{txn.partition, state->offset}] = txn.sent_at + *TtlOf(state) * 9 / 10;
+    CheckExpiry({txn.partition, state->offset});
+  }
+  for (const v1::TxnRequest::Delete& deletion : txn.request.deletes()) {
+    if (StatesOf(txn.partition, deletion.key(), end).front() != nullptr)
+      report(" lacks a deletion: ");
+  }
+}
+
+void KeyOracle::Advance() {
+  for (const auto& [partition, fact] : world_.catalog.partitions()) {
+    if (partition == kMetadataPartition) continue;
+    for (size_t& next = checked_[partition]; next < Records(partition).size(); ++next) {
+      CheckRecord(partition, Records(partition)[next]);
+    }
+  }
+}
+
+void KeyOracle::CheckRecord(PartitionId partition, const DecodedRecord& record) {
+  const auto report = [&](const char* why) {
+    world_.failure.Report("keys", ToText(partition), " the record at ", record.offset.value(), why);
+  };
+  if (const auto sent = unique_.find(record.fields.value.value_or("")); sent != unique_.end()) {
+    if (sent->second.refused) return report(" was refused");
+    CheckCommitted(sent->second, record.offset);
+  }
+  const State before = StatesOf(partition, *record.fields.key, record.offset).front();
+  if (HeaderOf(&record, "quorum.renewal").has_value() &&
+      (before == nullptr || before->fields.value != record.fields.value ||
+       TtlOf(before) != TtlOf(&record))) {
+    return report(" is marked as a renewal, and changes its key");
+  }
+  if (!HeaderOf(&record, "quorum.expired").has_value()) return;
+  if (!TtlOf(before).has_value()) return report(" expires a key that has no lease");
+  expired_by_.try_emplace({partition, before->offset}, world_.queue.now());
+  CheckExpiry({partition, before->offset});
+}
+
+void KeyOracle::CheckExpiry(const Place& lease) {
+  if (trusted_until_.count(lease) == 0 || expired_by_.count(lease) == 0) return;
+  world_.statistics.Add(Counter::kExpiriesChecked);
+  if (expired_by_[lease] >= trusted_until_[lease]) return;
+  world_.failure.Report("lease", ToText(lease.first), " the record at ", lease.second.value(),
+                        " has expired too early");
+}
+
+void KeyOracle::OnRecovered() {
+  acknowledged_.clear();
+  unique_.clear();
+  checked_.clear();
+  trusted_until_.clear();
+  expired_by_.clear();
+}
+
+}  // namespace quorum::sim

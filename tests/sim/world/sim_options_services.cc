@@ -1,0 +1,105 @@
+// The options of the seeds with members of Lead, and of those with users of KeyService.
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+
+#include "service/base/lead_settings.h"
+#include "service/base/prng.h"
+#include "tests/sim/world/sim_options.h"
+
+namespace quorum::sim {
+namespace {
+
+// Members and users need faults of leaders, and few other things of a cluster. So most of their
+// seeds have few nodes and little upkeep. One seed in sixteen keeps its cluster as it was drawn.
+void MakeMostSeedsCheap(Prng prng, SimOptions* options) {
+  if (prng.Below(16) == 0) return;
+  options->voter_nodes = std::min(options->voter_nodes, 3);
+  const bool needs_spare =
+      options->generated_ids || (options->voters.moves() && prng.Chance(500'000));
+  options->observer_nodes =
+      std::min(options->observer_nodes, std::max(3 - options->voter_nodes, needs_spare ? 1 : 0));
+  options->calm_start = true;
+  options->lanes = 1;
+  options->shards_max = 1;
+  options->round_items_max = std::max<size_t>(options->round_items_max, 10);
+  options->fetch_entries_max = 1000;
+  options->topics.partitions = std::min(options->topics.partitions, 3);
+  options->raft.fetch_max_wait = options->raft.fetch_timeout * 19 / 40;
+  options->voters.command_every *= 2;
+  options->snapshots.config.point_interval_min *= 2;
+  options->snapshots.metadata_segment_bytes *= 4;
+  options->snapshots.renewal_period *= 2;
+  options->safety_length =
+      std::min(options->safety_length, options->raft.election_timeout * prng.Between(20, 40));
+}
+
+void ReduceOtherClients(Prng& prng, SimOptions* options) {
+  const Duration election = options->raft.election_timeout;
+  options->topics.late_partitions = 0;
+  // The settings of Lead and of keys need their format levels.
+  options->snapshots.begins_old = false;
+  if (prng.Chance(750'000)) options->topics.life_mean = Duration::zero();
+  options->workload.clients = 1;
+  options->workload.pipeline = 1;
+  options->workload.think_max = 4 * election;
+  options->producers.idempotent = 0;
+  options->producers.named_pairs = 0;
+  options->raft.parked_fetches_max = raft::Config().parked_fetches_max;
+  options->safety_length = std::min(options->safety_length, election * prng.Between(30, 60));
+  options->voters.kills_leader = false;
+}
+
+}  // namespace
+
+void DrawMembers(Prng prng, SimOptions* options) {
+  using std::chrono::milliseconds;
+  const Duration election = options->raft.election_timeout;
+  LeadOptions& lead = options->lead;
+  lead.members = static_cast<int>(prng.Between(2, 4));
+  lead.groups = lead.members == 4 && prng.Chance(400'000) ? 2 : 1;
+  lead.round_trip = 4 * options->network.delay_max + options->disk.sync_max +
+                    2 * options->disk.worn_extra + 8 * options->round_cost;
+  // A topic's settings are whole milliseconds.
+  const auto timeout = std::chrono::ceil<milliseconds>(std::max<Duration>(
+      {election * prng.Between(4, 8), 8 * lead.round_trip, milliseconds(kLeadTimeoutMsMin)}));
+  lead.settings = {timeout, prng.Chance(400'000) ? timeout : timeout * 3 / 100,
+                   prng.Chance(400'000)};
+  if (prng.Chance(700'000)) lead.fault_every = timeout * prng.Between(2, 12) / 10;
+  if (prng.Chance(400'000)) lead.liar_ppm = 500'000;
+  if (prng.Chance(400'000)) lead.stubborn_ppm = 500'000;
+  if (prng.Chance(400'000)) lead.late_bind_ppm = 200'000;
+
+  options->topics.partitions = static_cast<int>(prng.Between(1, 4));
+  ReduceOtherClients(prng, options);
+  MakeMostSeedsCheap(prng.Fork("cheap"), options);
+}
+
+void DrawKeyUsers(Prng prng, SimOptions* options) {
+  const Duration election = options->raft.election_timeout;
+  KeyOptions& keys = options->keys;
+  keys.users = static_cast<int>(prng.Between(2, 4));
+  keys.think_max = election * prng.Between(2, 8) / 2;
+  keys.leases = prng.Chance(600'000);
+  // With rare sweeps, compactions overtake the tables, and a long lease outlives several reloads.
+  const bool reloads = prng.Chance(150'000);
+  keys.sweep = reloads ? 5 * election : election * prng.Between(2, 4) / 2;
+  keys.ttl_max = election * (reloads ? 40 : prng.Between(2, 8));
+  keys.grace_max = election * prng.Between(1, 4);
+  if (prng.Chance(200'000)) keys.table_memory = prng.Below(2) * prng.Below(6'000);
+  if (prng.Chance(600'000)) keys.page_entries_max = 1 + prng.Below(4);
+  if (prng.Chance(300'000)) options->key_writes_max = 1 + prng.Below(40);
+
+  options->topics.partitions = prng.Chance(500'000) ? 1 : static_cast<int>(prng.Between(2, 3));
+  ReduceOtherClients(prng, options);
+  // The real handlers would refuse the plain appends of the workload.
+  options->workload.routed = false;
+  // A reader cannot tell which directory has served it.
+  for (const FaultKind kind : {FaultKind::kForgottenLife, FaultKind::kDiskSetBack}) {
+    options->fault_every[static_cast<size_t>(kind)] = Duration::zero();
+  }
+  MakeMostSeedsCheap(prng.Fork("cheap"), options);
+}
+
+}  // namespace quorum::sim
