@@ -156,7 +156,12 @@ void CallFlow::AttemptFailed(Error error) {
   error.attempts = attempts_;
   error.earlier_unproven = unproven_;
   if (!ProvesRefusal(error)) unproven_ = true;
-  if (error.code == google::rpc::DEADLINE_EXCEEDED && !hurried_) ++timeouts_;
+  const bool timed_out = error.code == google::rpc::DEADLINE_EXCEEDED && !hurried_;
+  if (timed_out) ++timeouts_;
+  // A large response on a slow link makes each node look silent in turn.
+  const bool lost =
+      left_for.has_value() || (timed_out && error.origin == Error::Origin::kTransport);
+  if (lost && settings_.may_transfer && ++lost_attempts_ == 2) transfers_ = has_left_ = true;
   if (state_ == State::kSending) LearnFrom(error);
   const std::optional<Duration> delay = DelayAfter(error);
   const bool may_repeat = !settings_.may_repeat || settings_.may_repeat();

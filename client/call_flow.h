@@ -51,6 +51,8 @@ struct CallSettings {
   std::function<bool()> may_repeat = nullptr;
   // The request or its response may be large (CallFlow::SetTransfers).
   bool transfers = false;
+  // The response is rarely large. The call becomes a transfer when it has lost two attempts.
+  bool may_transfer = false;
 };
 
 class CallFlow : public std::enable_shared_from_this<CallFlow> {
@@ -157,6 +159,8 @@ class CallFlow : public std::enable_shared_from_this<CallFlow> {
   int attempts_ = 0;
   // Attempts that ran out of their full time.
   int timeouts_ = 0;
+  // Attempts that the client has ended, because no answer came.
+  int lost_attempts_ = 0;
   // The current attempt may be forwarded to a node that has just become silent, so it is short.
   bool hurried_ = false;
   bool transfers_ = settings_.transfers;

@@ -24,6 +24,7 @@ KeyState KeyStateOf(const PartitionName& partition, const std::string& key,
   const v1::TextRecord& record = response.record();
   state.value = record.has_value() ? record.value() : record.binary_value();
   state.offset = Offset(record.offset());
+  state.version = response.version();
   return state;
 }
 
@@ -48,10 +49,11 @@ Result<KeyState> GetKey(const QuorumClient& client, const GetSpec& spec,
   const PartitionName partition{spec.topic, request.partition()};
   auto steps = StepsOf<v1::GetRequest, v1::GetResponse>();
   steps.set_timeout = &SetTimeout<v1::GetRequest>;
+  CallSettings settings{
+      CallKind::kRead, partition, {deadline - clock.Now(), options.on_retry}, kFirstGetAttempt};
+  settings.may_transfer = true;
   const Result<v1::GetResponse> result = Call<v1::GetRequest, v1::GetResponse>(
-      client.core(),
-      {CallKind::kRead, partition, {deadline - clock.Now(), options.on_retry}, kFirstGetAttempt},
-      std::move(request), std::move(steps));
+      client.core(), std::move(settings), std::move(request), std::move(steps));
   if (!result.ok()) {
     Error error = result.error();
     if (error.code == google::rpc::UNIMPLEMENTED)

@@ -7,7 +7,7 @@
 //     if (!IsConflict(outcome)) return outcome;
 //   }
 //
-// A node scans the partition for each GetKey. To read many keys, or one often, keep a KeyedTable.
+// Each GetKey is a call. To read many keys, or one often, keep a KeyedTable.
 //
 // Thread: any, but GetKey not in a callback of the client. The client must live until it returns.
 
@@ -50,6 +50,8 @@ struct KeyState {
   // The epoch of the record before `next_offset`; empty if there is none.
   std::optional<Epoch> last_epoch;
   uint64_t topic_id = 0;
+  // For the conditions of KeyService. Empty without a value, and from a node before 0.5.0.
+  std::string version = {};
 };
 
 // Errors: those of ReadLog, WRONG_CLEANUP_POLICY, SCAN_LIMIT_EXCEEDED, and the code UNIMPLEMENTED

@@ -22,6 +22,7 @@
 #include "client/quorumctl/backup/backup_stream.h"
 #include "client/quorumctl/cli/file.h"
 #include "client/quorumctl/cli/verb.h"
+#include "service/base/topics/topic_config.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -35,13 +36,16 @@ constexpr char kRewriteHelp[] = R"(Repartition a topic's backup, or enable compa
 Examples:
   quorumctl rewrite jobs --from=before --to=after --partitions=12 --key-delimiter=/
   quorumctl rewrite users --from=before --to=after --compact
+  quorumctl rewrite users --from=before --to=after --keys
 
 The command writes a new backup for quorumctl restore, and needs no cluster. Stop the topic's
 producers before you take the first backup. Records keep their offsets, and each key its order.
 
 --partitions moves each key to the partition that the murmur2 partitioner chooses. Every key must be
 in that partition under the old count too. Records without a key stay in place, but --compact
-refuses them. A refusal has exit code 5. After an interruption, run the same command again.)";
+refuses them. --keys also refuses a key that is not in the partition of its hash.
+
+A refusal has exit code 5. After an interruption, run the same command again.)";
 
 struct Rewrite : Command {
   std::string name;
@@ -50,6 +54,7 @@ struct Rewrite : Command {
   std::optional<uint32_t> partitions;
   std::optional<std::string> delimiter;
   bool compact = false;
+  bool keys = false;
 
   void Declare(Options& options) override {
     options.Text("NAME", &name, "A topic of the backup").Utf8().Required();
@@ -60,10 +65,14 @@ struct Rewrite : Command {
     options.NonEmpty("--key-delimiter", &delimiter, "Hash each key only up to this text")
         .Needs("--partitions");
     options.Flag("--compact", &compact, "Set cleanup.policy=compact, and remove the retention");
+    options.Flag("--keys", &keys, "The same, with the settings of topic create --keys")
+        .Excludes("--key-delimiter");
   }
 
   std::string Check(const Globals&) override {
-    return partitions.has_value() || compact ? "" : "rewrite needs --partitions or --compact";
+    compact = compact || keys;
+    return partitions.has_value() || compact ? ""
+                                             : "rewrite needs --partitions or --compact or --keys";
   }
   bool NeedsCluster() const override { return false; }
   ExitCode Run(Session& session) override;
@@ -83,7 +92,8 @@ Result<uint32_t> ChildOf(const Rewrite& command, uint32_t parent, const RecordVi
     return RewriteRefusal("the record at offset ", record.offset.value(), " of ", command.name, ":",
                           parent, " has no key, so compaction would drop it");
   }
-  if (!record.key.has_value() || command.count() == command.old_count()) return parent;
+  const bool hashes = command.keys || command.count() != command.old_count();
+  if (!record.key.has_value() || !hashes) return parent;
   absl::string_view key = *record.key;
   if (command.delimiter.has_value()) key = key.substr(0, key.find(*command.delimiter));
   const uint32_t child = PartitionOfKey(key, command.count());
@@ -139,6 +149,9 @@ Result<BackupTopic> WriteRewritten(const Rewrite& command, const Session& sessio
     topic.config.erase("retention.ms");
     topic.config.erase("retention.bytes");
   }
+  if (command.keys) {
+    for (const auto& [setting, value] : topics::KeyTopicConfig()) topic.config[setting] = value;
+  }
   const uint32_t step = command.old_count();
   for (uint32_t parent = 0; parent < step; ++parent) {
     for (uint32_t child = parent; child < command.count();) {
@@ -178,6 +191,9 @@ ExitCode Rewrite::Run(Session& session) {
   if (count() % old_count() != 0 || count() > kRewritePartitionsMax) {
     return refuse(absl::StrCat("--partitions must be a multiple of the current count, ",
                                old_count(), ", and at most ", kRewritePartitionsMax));
+  }
+  if (delimiter.has_value() && old().config.count("key.partitioner") > 0) {
+    return refuse("a topic with key.partitioner hashes whole keys, so leave out --key-delimiter");
   }
   std::error_code failure;
   const bool existed = std::filesystem::exists(folder, failure);

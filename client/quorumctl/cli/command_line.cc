@@ -26,13 +26,15 @@ Examples:
   quorumctl topic create orders --partitions=3 --replicas=3
   quorumctl append orders --key=k1 v1
   seq 1000 | quorumctl append orders:0 --batch=100
+  quorumctl put cfg web/color blue
   quorumctl tail orders:0 --from=earliest --max=10
   quorumctl tail orders:0 --until-end -o raw >values
   quorumctl quorum describe orders:0 -o json | jq .leaderId
   quorumctl status --watch)";
 
 const VerbGroup kProgram("", kProgramHelp,
-                         "topic append tail read get table offsets lead owners snapshot backup "
+                         "topic append tail read get put delete list watch lock table offsets lead "
+                         "owners snapshot backup "
                          "verify restore rewrite recover quorum node cluster replica elect doctor "
                          "console bench certs access token quota context status completion");
 
@@ -44,11 +46,13 @@ Exit codes:
   1  any other failure, such as output that could not be written
   2  usage error
   3  no such topic, partition, replica, node, key or snapshot; nothing was changed
-  4  no node was reachable and nothing was sent, or a read timed out
+  4  no node was reachable and nothing was sent, or a read timed out; for put and delete: any outage
+     that left the key unchanged
   5  refused: the append or change did not take effect, and never will
   6  unknown: the append or change may have taken effect; check before you retry
   7  not authenticated, or denied by the ACL; the append or change did not take effect
      (for an input of several records, 3 to 7 refer to the first one that was not committed)
+  8  for put and delete: the condition is false; nothing was changed
  10  for status: a partition has no leader; for doctor: it found a problem
  11  for doctor: it found no problem, but could not run all checks)";
 

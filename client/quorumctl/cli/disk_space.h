@@ -9,12 +9,12 @@
 #pragma once
 
 #include <cstdint>
+#include <limits>
 #include <map>
 #include <optional>
 #include <set>
 #include <string>
 #include <vector>
-#include <limits>
 
 #include "client/admin.h"
 #include "client/quorumctl/cli/session.h"

@@ -29,6 +29,8 @@ enum class ExitCode : int {
   // The caller is not authenticated, or the ACL denies the call. The append or the change was not
   // done.
   kDenied = 7,
+  // A condition of put or delete was false; nothing was changed.
+  kConditionFailed = 8,
   // For status: a partition has no leader. For doctor: it has found a problem.
   kUnhealthy = 10,
   // For doctor: it has found no problem, but could not make all checks.

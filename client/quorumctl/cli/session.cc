@@ -16,6 +16,8 @@ std::string Verdict(ExitCode code) {
   switch (code) {
     case ExitCode::kRefused:
       return "refused, nothing was changed";
+    case ExitCode::kConditionFailed:
+      return "the condition is false, nothing was changed";
     case ExitCode::kDenied:
       return "denied, nothing was changed";
     case ExitCode::kUnknown:
@@ -65,6 +67,8 @@ std::string Advice(const Error& error, ExitCode code, const std::string& look) {
     case v1::ERROR_REASON_OFFSET_MISMATCH:
       return absl::StrCat("read the new records, then use the new end as --expected-offset: ",
                           look);
+    case v1::ERROR_REASON_CONDITION_FAILED:
+      return absl::StrCat("read the key, and decide again: ", look);
     case v1::ERROR_REASON_SCAN_LIMIT_EXCEEDED:
       return "read the key with quorumctl table TOPIC --key=KEY";
     case v1::ERROR_REASON_PRODUCER_FENCED:
@@ -81,6 +85,7 @@ std::string Advice(const Error& error, ExitCode code, const std::string& look) {
     case v1::ERROR_REASON_NODE_IN_USE:
       return "move its replicas away first: quorumctl node drain NODE --wait";
     case v1::ERROR_REASON_QUOTA_EXCEEDED:
+      if (error.Detail("quota").empty()) return "delete keys, or raise the nodes' --table-memory";
       return "lower --partitions, or raise the quota with quorumctl quota set --topic";
     case v1::ERROR_REASON_INVALID_REQUEST:
       return "correct the request; the verb's --help lists its rules";

@@ -30,6 +30,7 @@ void CheckVersions(const Survey& survey, Findings* found);
 void CheckClocks(const Survey& survey, Findings* found);
 void CheckFsyncs(const Survey& survey, Findings* found);
 void CheckDiskSpace(const Survey& survey, Findings* found);
+void CheckKeyTables(const Survey& survey, Findings* found);
 void CheckCertificates(const Survey& survey, Findings* found);
 // Must follow the other checks, because it skips nodes that already have a finding.
 void CheckReadiness(const Survey& survey, Findings* found);

@@ -79,8 +79,7 @@ bool OthersCanTakeOver(const Survey& survey, const SurveyedNode& node) {
   space.erase(node.entry.node_id());
   std::vector<NewReplicas> moved;
   for (const StatusRow& row : survey.partitions) {
-    if (HasReplicaOn(row, node))
-      moved.push_back(MoreReplicas(1, row.quorum));
+    if (HasReplicaOn(row, node)) moved.push_back(MoreReplicas(1, row.quorum));
   }
   return !survey.partitions.empty() && absl::c_all_of(survey.partitions, fits) &&
          FindLackOfSpace(space, moved).empty();
@@ -107,9 +106,9 @@ std::string DiskNumbers(const v1::DescribeNodeResponse::Disk& disk) {
   if (!disk.has_garbage_bytes()) return space;
   // Only a compaction can tell how many of its records are live.
   const uint64_t uncompacted = std::min(disk.uncompacted_bytes(), disk.live_bytes());
-  return absl::StrCat(space, "; it holds ", size(disk.live_bytes() - uncompacted), " of live data, ",
-                      size(uncompacted), " that await compaction and ", size(disk.garbage_bytes()),
-                      " of garbage");
+  return absl::StrCat(space, "; it holds ", size(disk.live_bytes() - uncompacted),
+                      " of live data, ", size(uncompacted), " that await compaction and ",
+                      size(disk.garbage_bytes()), " of garbage");
 }
 
 const char* DiskAdvice(const v1::DescribeNodeResponse::Disk& disk) {
@@ -304,6 +303,31 @@ NodeSpace SpaceOfNodes(const Survey& survey) {
     space[node.entry.node_id()] = SpaceOf(node.report.value_or(v1::DescribeNodeResponse()).disk());
   }
   return space;
+}
+
+void CheckKeyTables(const Survey& survey, Findings* found) {
+  for (const SurveyedNode& node : survey.nodes) {
+    if (!node.report.has_value()) continue;
+    const v1::DescribeNodeResponse::KeyTables& tables = node.report->key_tables();
+    const auto size = static_cast<double>(tables.size_bytes());
+    const auto limit = static_cast<double>(tables.limit_bytes());
+    if (tables.too_large_count() > 0 && limit > 0) {
+      AddAbout(node, Severity::kWarning, "room",
+               absl::StrCat("the keys of ", Counted(tables.too_large_count(), "partition"),
+                            " do not fit its --table-memory of ", RoughSize(limit),
+                            ", so Get scans, and List and conditions fail"),
+               found);
+    } else if (size > 0.8 * limit) {
+      AddAbout(node, Severity::kWarning, "room",
+               absl::StrCat("its tables of keys take ", RoughSize(size), ", and --table-memory is ",
+                            RoughSize(limit)),
+               found);
+    } else {
+      continue;
+    }
+    found->back().Advise("raise --table-memory, or delete keys", "quorumctl topic list --sizes",
+                         "Keys do not fit the memory");
+  }
 }
 
 void CheckDiskSpace(const Survey& survey, Findings* found) {

@@ -16,7 +16,7 @@ std::vector<Finding> Diagnose(const Survey& survey) {
   Findings found;
   // Causes come before their effects.
   for (const auto check :
-       {CheckReachability, CheckLinks, CheckPacketLoss, CheckDiskSpace, CheckFsyncs,
+       {CheckReachability, CheckLinks, CheckPacketLoss, CheckDiskSpace, CheckKeyTables, CheckFsyncs,
         CheckCertificates, CheckClocks, CheckLogTimes, CheckVersions, CheckPartitions,
         CheckReplication, CheckRacks, CheckReadiness, CheckRestoredDisks}) {
     check(survey, &found);

@@ -3,6 +3,7 @@
 #include "absl/strings/str_format.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/topics/topic_settings.h"
+#include "service/base/topics/topic_config.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -12,13 +13,23 @@ constexpr uint32_t kReplicasWanted = 3;
 
 struct TopicCreate : Command {
   TopicSpec spec;
+  bool keys = false;
+  bool leases = false;
 
   void Declare(Options& options) override {
     options.Text("NAME", &spec.name, "The name of the new topic").Utf8().Required();
     options.Number("--partitions", &spec.partitions, 1, 10000, "The partition count; default 1");
     options.Number("--replicas", &spec.replicas, 1, 1000,
                    "The replication factor; default 3, or the number of nodes if that is smaller");
+    options.Flag("--keys", &keys, "A topic for put, get, list and watch");
+    options.Flag("--leases", &leases, "The same, and its keys may have a TTL");
     DeclareSettings(options, &spec.config);
+  }
+  std::string Check(const Globals&) override {
+    if (keys || leases)
+      spec.config.insert(topics::KeyTopicConfig().begin(), topics::KeyTopicConfig().end());
+    if (leases) spec.config.emplace("key.leases", "true");
+    return "";
   }
   Need Needs() const override { return {v1::ACCESS_ROLE_MANAGE, spec.name}; }
 
@@ -51,6 +62,7 @@ const Verb<TopicCreate> kTopicCreate("topic create", R"(Create a topic and assig
 
 Examples:
   quorumctl topic create orders --partitions=3 --replicas=3
+  quorumctl topic create cfg --keys
   quorumctl topic create owners --config=cleanup.policy=compact
   quorumctl topic create events --config=cleanup.policy=delete --config=retention.ms=7d
 
@@ -63,6 +75,9 @@ Settings:
   max.compaction.lag.ms
                    with compact: a deleted or overwritten value is purged within this time;
                    default -1, no deadline
+  key.partitioner  with compact: murmur2 refuses a key outside the partition of its hash, and fixes
+                   the partition count. --keys sets it, and segment.bytes=4MiB
+  key.leases       with murmur2: true allows TTLs, and refuses append. --leases sets it
   lead.timeout.ms  the session timeout: a silent group member loses its partitions; default 10000
   lead.grace.ms    the time in which a disconnected member may reconnect; default 300
   lead.standbys    1 keeps a warm standby for each partition; default 0

@@ -1,14 +1,15 @@
+#include <fstream>
 #include <optional>
 #include <ostream>
 #include <string>
-#include <fstream>
 
 #include "absl/strings/str_cat.h"
 #include "client/get.h"
+#include "client/quorumctl/cli/file.h"
 #include "client/quorumctl/cli/json.h"
 #include "client/quorumctl/cli/verb.h"
+#include "client/quorumctl/keys/key_command.h"
 #include "service/base/text/shown.h"
-#include "client/quorumctl/cli/file.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -22,34 +23,37 @@ Json JsonOfKey(const KeyState& state, JsonBytes form) {
   json["nextOffset"] = absl::StrCat(state.next_offset.value());
   if (state.last_epoch.has_value()) json["leaderEpoch"] = absl::StrCat(state.last_epoch->value());
   json["topicId"] = absl::StrCat(state.topic_id);
+  if (!state.version.empty()) json["version"] = state.version;
   return json;
 }
 
-struct GetCommand : Command {
-  Target target;
-  std::string key;
+struct GetCommand : KeyOrPrefixCommand {
   bool stale_ok = false;
   std::string value_file;
 
   void Declare(Options& options) override {
-    options.TopicOrPartition(&target, "A partition, or a topic whose partition the key picks")
-        .Required();
-    options.Text("KEY,--key", &key, "The key").Required();
+    KeyOrPrefixCommand::Declare(options);
     options.Flag("--stale-ok", &stale_ok, "Accept a replica that may lack new changes");
-    options.NonEmpty("--value-file", &value_file, "Write just the value there; - is standard output")
-        .PathOrDash();
+    options
+        .NonEmpty("--value-file", &value_file, "Write just the value there; - is standard output")
+        .PathOrDash()
+        .Excludes("--prefix");
+  }
+  std::string Check(const Globals& globals) override {
+    return key.has_value() || by_prefix() ? KeyOrPrefixCommand::Check(globals) : "KEY is required";
   }
   bool HasRawOutput() const override { return true; }
-  Need Needs() const override { return {v1::ACCESS_ROLE_READ, target.topic}; }
 
   ExitCode Run(Session& session) override {
+    if (by_prefix())
+      return PrintEntries(session, target, key.value_or(""), /*keys_only=*/false, stale_ok);
     const std::string what = absl::StrCat("get from ", target.ToString());
     if (session.json && value_file == "-") {
       return session.Abort(ExitCode::kUsage, what, "--value-file=- and JSON share standard output",
                            "name a file, or leave out -o");
     }
     const Result<KeyState> result =
-        GetKey(session.client, {target.topic, key, target.partition, stale_ok}, session.Call());
+        GetKey(session.client, {target.topic, *key, target.partition, stale_ok}, session.Call());
     if (!result.ok()) {
       return session.Fail(CallKind::kRead, what, result.error(),
                           "quorumctl quorum describe " + target.ToString());
@@ -71,7 +75,7 @@ struct GetCommand : Command {
     if (session.json) out << Line(JsonOfKey(state, session.json_bytes));
     if (state.value.has_value()) return ExitCode::kDone;
     session.Explain(absl::StrCat(what, ": not found"),
-                    absl::StrCat("the key ", text::Escaped(key), " has no value in ",
+                    absl::StrCat("the key ", text::Escaped(*key), " has no value in ",
                                  state.partition.ToString()),
                     absl::StrCat("see all keys: quorumctl table ", target.topic));
     return ExitCode::kNotFound;
@@ -82,19 +86,19 @@ const Verb<GetCommand> kGet("get", R"(Show the latest value of one key of a comp
 
 Examples:
   quorumctl get settings color
-  quorumctl get settings:2 color -o raw
+  quorumctl get settings color -o raw
   quorumctl get settings color -o json-text
   quorumctl get settings logo --value-file=logo.png
 
-The value includes every append that was acknowledged before the command. A node scans the partition
-for it. Given a topic, the key picks the partition as in append. So name the partition if the
-producer chose it, or if partitions were added. A key with no value exits with code 3.
+The value includes every write that was acknowledged before the command. Given a topic, the key
+picks the partition as in append. So write settings:2 if the producer chose the partition, or if
+partitions were added. A key with no value exits with code 3. With --prefix, this is quorumctl list.
 
 A newline follows the value, and a terminal gets control characters escaped. --value-file gets
 exactly the stored bytes; it stays untouched if the key has no value.
 
-With -o json the output has nextOffset, leaderEpoch and topicId, also for a key with no value. To
-change the key only if nobody else has, give them to append --same-keys as --expected-offset,
+With -o json the output has the version, for put --if-version. It also has nextOffset, leaderEpoch
+and topicId, even for a key with no value. append --same-keys takes them as --expected-offset,
 --leader-epoch and --topic-id.)");
 
 }  // namespace

@@ -1,0 +1,28 @@
+// NewKeyStub gives a stub of KeyService (key.proto), with the client's addresses and credentials.
+//
+//   const auto stub = NewKeyStub(client);
+//   if (!stub.ok()) return stub.error();
+//   const grpc::Status status = stub.value()->Put(&context, request, &response);
+//
+// The stub is a plain one: it calls one node, and repeats nothing. So give each call a deadline,
+// and ask for a new stub after UNAVAILABLE or DEADLINE_EXCEEDED.
+//
+// Thread: any, but not in a callback of the client.
+
+#pragma once
+
+#include <memory>
+
+#include "client/client_options.h"
+#include "client/error.h"
+#include "quorum/v1/key.grpc.pb.h"
+
+namespace quorum::client {
+
+class QuorumClient;
+
+// Chooses a node that has just answered.
+Result<std::unique_ptr<v1::KeyService::Stub>> NewKeyStub(const QuorumClient& client,
+                                                         const CallOptions& options = {});
+
+}  // namespace quorum::client

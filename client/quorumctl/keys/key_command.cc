@@ -1,0 +1,84 @@
+#include "client/quorumctl/keys/key_command.h"
+
+#include <ostream>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
+#include "client/quorumctl/keys/key_calls.h"
+#include "service/base/text/shown.h"
+
+namespace quorum::client::quorumctl {
+namespace {
+
+// The value of a bare --prefix.
+constexpr char kPrefixIsKey[] = "<KEY>";
+
+void PrintListed(const Session& session, const v1::KeyEntry& entry, bool keys_only) {
+  std::ostream& out = session.streams.out;
+  if (session.json) {
+    out << Line(JsonOfEntry(entry, session.json_bytes));
+  } else if (session.raw) {
+    out << (keys_only ? KeyOf(entry) : ValueOf(entry)) << "\n";
+  } else if (keys_only) {
+    out << text::Escaped(KeyOf(entry)) << "\n";
+  } else {
+    out << absl::StrFormat("%-12s  %s\n", text::Escaped(KeyOf(entry)),
+                           text::Escaped(ValueOf(entry)));
+  }
+}
+
+}  // namespace
+
+void KeyOrPrefixCommand::Declare(Options& options) {
+  options.TopicOrPartition(&target, "A topic, or one of its partitions").Required();
+  options.Text("KEY,--key", &key, "The key");
+  options.Text("--prefix", &prefix_option, "All keys that begin with this text")
+      .Implicit(kPrefixIsKey);
+}
+
+std::string KeyOrPrefixCommand::Check(const Globals&) {
+  if (!by_prefix() || prefix_option == kPrefixIsKey) return "";
+  if (key.has_value()) return "give the prefix once: as KEY, or as the value of --prefix";
+  key = prefix_option;
+  return "";
+}
+
+const std::string& KeyOf(const v1::KeyEntry& entry) {
+  return entry.has_key() ? entry.key() : entry.binary_key();
+}
+
+const std::string& ValueOf(const v1::KeyEntry& entry) {
+  return entry.has_value() ? entry.value() : entry.binary_value();
+}
+
+Json JsonOfEntry(const v1::KeyEntry& entry, JsonBytes form) {
+  Json json;
+  json["partition"] = entry.partition();
+  AddBytes("key", KeyOf(entry), form, &json);
+  if (entry.value_kind_case() != v1::KeyEntry::VALUE_KIND_NOT_SET) {
+    AddBytes("value", ValueOf(entry), form, &json);
+  }
+  json["version"] = entry.version();
+  json["offset"] = absl::StrCat(entry.offset());
+  json["leaderEpoch"] = absl::StrCat(entry.leader_epoch());
+  if (entry.has_ttl()) json["ttl"] = ToJson(entry.ttl());
+  if (entry.deleted()) json["deleted"] = true;
+  if (entry.expired()) json["expired"] = true;
+  return json;
+}
+
+ExitCode PrintEntries(const Session& session, const Target& target, const std::string& prefix,
+                      bool keys_only, bool stale_ok) {
+  auto request = RequestFor<v1::ListRequest>(target);
+  request.set_binary_prefix(prefix);
+  request.set_keys_only(keys_only);
+  request.set_stale_ok(stale_ok);
+  const auto error = ListPages(session, request, [&](const v1::ListResponse& page) {
+    for (const v1::KeyEntry& entry : page.entries()) PrintListed(session, entry, keys_only);
+    return session.streams.out.good();
+  });
+  if (!error.has_value()) return ExitCode::kDone;
+  return FailRead(session, "list " + target.ToString(), *error, target);
+}
+
+}  // namespace quorum::client::quorumctl

@@ -1,0 +1,218 @@
+// `quorumctl put` and `quorumctl delete`. Each sends a Txn.
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "client/quorumctl/cli/messages.h"
+#include "client/quorumctl/keys/key_calls.h"
+#include "client/quorumctl/keys/key_command.h"
+
+namespace quorum::client::quorumctl {
+namespace {
+
+// The limits of a Txn (key.proto).
+constexpr size_t kValueBytesMax = size_t{2} << 20;
+constexpr int kTxnOperationsMax = 128;
+
+struct WriteConditions {
+  std::optional<std::string> version;
+  std::optional<std::string> value;
+  bool absent = false;
+  std::optional<uint64_t> topic_id;
+
+  // An empty condition is probably an unset shell variable.
+  void Declare(Options& options) {
+    options.Value("--if-version", &version, ParsePrintable, "a version",
+                  "Only if the key has this version");
+    options
+        .Value("--if-value", &value, ParseNonEmpty, "a value of at least one byte",
+               "Only if the key has this value")
+        .Excludes("--if-version");
+    options.TopicId("--topic-id", &topic_id);
+  }
+  bool any() const { return version.has_value() || value.has_value() || absent; }
+
+  v1::TxnRequest TxnOn(const Target& target, const std::string& key) const {
+    auto request = RequestFor<v1::TxnRequest>(target);
+    if (topic_id.has_value()) request.set_topic_id(*topic_id);
+    if (!any()) return request;
+    v1::TxnRequest::Condition& condition = *request.add_conditions();
+    condition.set_binary_key(key);
+    if (version.has_value()) condition.set_if_version(*version);
+    if (value.has_value()) condition.set_if_binary_value(*value);
+    if (absent) condition.set_if_absent(true);
+    return request;
+  }
+};
+
+ExitCode WriteKey(const Session& session, const std::string& what, const Target& target,
+                  v1::TxnRequest request) {
+  const auto result = CallTxn(session, std::move(request), CallKind::kChange, session.Call());
+  if (!result.ok()) return FailWrite(session, what, result.error(), target);
+  for (const v1::KeyEntry& entry : result.value().entries()) {
+    session.Tell(Merged(JsonOfEntry(entry, session.json_bytes),
+                        Json{{"topicId", absl::StrCat(result.value().topic_id())}}),
+                 entry.deleted() ? "deleted" : entry.version());
+  }
+  return ExitCode::kDone;
+}
+
+absl::StatusOr<std::string> ReadValue(text::ByteSource& source) {
+  std::string value;
+  while (value.size() <= kValueBytesMax) {
+    const auto got = source.Read(absl::InfiniteDuration(), &value);
+    if (!got.ok()) return got.status();
+    if (*got == text::ByteSource::Got::kEnd) return value;
+  }
+  return BadInput("a value has at most ", kValueBytesMax, " bytes");
+}
+
+struct PutKey : Command {
+  Target target;
+  std::string key;
+  std::optional<std::string> value;
+  std::optional<std::string> value_file;
+  std::optional<Duration> ttl;
+  WriteConditions conditions;
+
+  void Declare(Options& options) override {
+    options.TopicOrPartition(&target, "A topic, or the partition of the key").Required();
+    options.Text("KEY,--key", &key, "The key").Required();
+    options.Text("VALUE,--value", &value, "The value; default: standard input");
+    options.NonEmpty("--value-file", &value_file, "Take the value from there; - is standard input")
+        .PathOrDash()
+        .Excludes("--value");
+    options.Time("--ttl", &ttl, "Let the key expire unless it is written again; at least 1s");
+    conditions.Declare(options);
+    options.Flag("--if-absent", &conditions.absent, "Only if the key has no value")
+        .Excludes("--if-version")
+        .Excludes("--if-value");
+  }
+  bool HasRawOutput() const override { return true; }
+  Need Needs() const override { return {v1::ACCESS_ROLE_WRITE, target.topic}; }
+
+  ExitCode Run(Session& session) override {
+    const std::string what = "put into " + target.ToString();
+    if (!value.has_value()) {
+      if (value_file.value_or("-") == "-" && session.streams.in_is_terminal) {
+        session.Note("quorumctl: type the value, and end it with Ctrl-D");
+      }
+      absl::StatusOr<std::string> input = session.ReadInput(value_file.value_or("-"), ReadValue);
+      if (input.ok() && input->empty() && !value_file.has_value()) {
+        input = BadInput("there is no VALUE, and standard input is empty");
+      }
+      if (!input.ok()) {
+        return session.Abort(ExitCode::kUsage, what + ": nothing was sent",
+                             std::string(input.status().message()),
+                             "give VALUE, which may be '', or a readable --value-file");
+      }
+      value = *std::move(input);
+    }
+    v1::TxnRequest request = conditions.TxnOn(target, key);
+    v1::TxnRequest::Put& put = *request.add_puts();
+    put.set_binary_key(key);
+    put.set_binary_value(*value);
+    if (ttl.has_value()) SetTtl(*ttl, &put);
+    return WriteKey(session, what, target, std::move(request));
+  }
+};
+
+struct DeleteKeys : KeyOrPrefixCommand {
+  bool all = false;
+  WriteConditions conditions;
+
+  void Declare(Options& options) override {
+    KeyOrPrefixCommand::Declare(options);
+    options.Flag("--all", &all, "Delete every key").Excludes("--key").Excludes("--prefix");
+    conditions.Declare(options);
+  }
+  std::string Check(const Globals& globals) override {
+    if (std::string fault = KeyOrPrefixCommand::Check(globals); !fault.empty()) return fault;
+    if (!all && key.value_or("").empty()) {
+      return "name a key or a prefix, or pass --all; for the topic itself use quorumctl topic "
+             "delete";
+    }
+    return conditions.any() && (all || by_prefix()) ? "a condition belongs to one key" : "";
+  }
+  Need Needs() const override { return {v1::ACCESS_ROLE_WRITE, target.topic}; }
+
+  ExitCode Run(Session& session) override {
+    const std::string what = "delete from " + target.ToString();
+    if (all || by_prefix()) return DeleteListed(session, what);
+    v1::TxnRequest request = conditions.TxnOn(target, *key);
+    request.add_deletes()->set_binary_key(*key);
+    return WriteKey(session, what, target, std::move(request));
+  }
+
+  ExitCode DeleteListed(const Session& session, const std::string& what) const {
+    auto list = RequestFor<v1::ListRequest>(target);
+    if (conditions.topic_id.has_value()) list.set_topic_id(*conditions.topic_id);
+    list.set_binary_prefix(key.value_or(""));
+    list.set_keys_only(true);
+    list.set_page_size(kTxnOperationsMax);
+    int64_t deleted = 0;
+    std::optional<Error> write_error;
+    const auto read_error = ListPages(session, list, [&](const v1::ListResponse& page) {
+      std::map<uint32_t, v1::TxnRequest> txns;
+      for (const v1::KeyEntry& entry : page.entries()) {
+        const auto empty = RequestFor<v1::TxnRequest>({target.topic, entry.partition()});
+        txns.try_emplace(entry.partition(), empty)
+            .first->second.add_deletes()
+            ->set_binary_key(KeyOf(entry));
+      }
+      for (auto& [partition, txn] : txns) {
+        txn.set_topic_id(page.topic_id());
+        const auto result = CallTxn(session, txn, CallKind::kChange, session.Call());
+        if (!result.ok()) write_error = result.error();
+        if (!result.ok()) return false;
+        deleted += txn.deletes_size();
+      }
+      return true;
+    });
+    const std::optional<Error>& error = write_error.has_value() ? write_error : read_error;
+    if (!error.has_value()) {
+      return session.Done(Json{{"deleted", absl::StrCat(deleted)}},
+                          absl::StrCat("deleted ", deleted));
+    }
+    if (deleted == 0)
+      return (write_error.has_value() ? FailWrite : FailRead)(session, what, *error, target);
+    session.Explain(absl::StrCat(what, ": stopped after ", deleted, " keys"), *error,
+                    "run the command again");
+    return ExitCode::kUnknown;
+  }
+};
+
+const Verb<PutKey> kPutKey("put", R"(Set the value of a key.
+
+Examples:
+  quorumctl put cfg web/color blue
+  quorumctl put cfg web/logo --value-file=logo.png
+  quorumctl put cfg web/color red --if-value=blue
+  quorumctl put live web/pod-1 pod-1:80 --ttl=15s
+
+The topic is one of topic create --keys, or for --ttl of topic create --leases. A file or standard
+input is stored byte for byte, with its final newline. The output is the new version, for
+--if-version; get -o json shows it too.
+
+The exit code is 8 if the condition is false, and 4 after an outage. In both cases nothing was
+changed. With 6 the outcome is unknown.)");
+
+const Verb<DeleteKeys> kDeleteKeys("delete", R"(Delete a key, or all keys with a prefix.
+
+Examples:
+  quorumctl delete cfg web/color
+  quorumctl delete cfg web/color --if-value=red
+  quorumctl delete cfg --prefix=web/
+
+Without a condition, an absent key is no error. The exit codes are those of put.
+
+--prefix and --all list the keys, and delete 128 at a time. So they are not atomic, and a key that
+is written meanwhile may stay. If only a part was deleted, the exit code is 6.)");
+
+}  // namespace
+}  // namespace quorum::client::quorumctl
