@@ -40,7 +40,8 @@ bool BatchCall::Gather(NodeStubs& node) {
   const std::shared_ptr<Gatherers> gatherers = std::exchange(gatherers_, nullptr);
   // All batches of a request have the same time-out.
   const Duration timeout = core().options.attempt_timeout;
-  if (gatherers == nullptr || transfers() || std::min(Left(), AttemptTime()) < timeout) return false;
+  if (gatherers == nullptr || transfers() || std::min(Left(), AttemptTime()) < timeout)
+    return false;
   std::shared_ptr<AppendGatherer>& gatherer = (*gatherers)[&node];
   if (gatherer == nullptr) gatherer = std::make_shared<AppendGatherer>(core().loop, node, timeout);
   auto append = std::make_shared<GatheredAppend>();

@@ -15,6 +15,7 @@
 #include <grpcpp/support/async_stream.h>
 #include <grpcpp/support/status.h>
 
+#include <algorithm>
 #include <cstddef>
 #include <deque>
 #include <functional>
@@ -22,7 +23,6 @@
 #include <optional>
 #include <string>
 #include <utility>
-#include <algorithm>
 
 #include "client/call_flow.h"
 #include "client/calls.h"
@@ -84,13 +84,14 @@ class DuplexFlow : public CallFlow {
     });
   }
 
-  // ExpectWithin for a stream of records, whose next message may be large. `behind` says that it is.
-  // Otherwise `time` doubles with each expiry, until the stream has caught up.
+  // ExpectWithin for a stream of records, whose next message may be large. `behind` says that it
+  // is. Otherwise `time` doubles with each expiry, until the stream has caught up.
   void ExpectRecordsWithin(Duration time, Duration usual, bool behind) {
     SetTransfers(behind);
     const Duration most = std::max(time, kTransferPatience);
-    ExpectWithin(behind || time == most ? most : std::min(most, time * (1 << std::min(expiries_, 7))),
-                 usual);
+    ExpectWithin(
+        behind || time == most ? most : std::min(most, time * (1 << std::min(expiries_, 7))),
+        usual);
   }
   void NoteCaughtUp() {
     expiries_ = 0;

@@ -41,9 +41,8 @@ Result<v1::ReadResponse> ReadLog(const QuorumClient& client, const ReadSpec& spe
   steps.set_timeout = &SetTimeout<v1::ReadRequest>;
   CallSettings settings{CallKind::kRead, spec.partition, std::move(options)};
   settings.transfers = true;
-  auto result = Call<v1::ReadRequest, v1::ReadResponse>(
-      client.core(), std::move(settings),
-      RequestOf(spec), std::move(steps));
+  auto result = Call<v1::ReadRequest, v1::ReadResponse>(client.core(), std::move(settings),
+                                                        RequestOf(spec), std::move(steps));
   if (result.ok() && !result.value().has_next_offset() && result.value().resume_token().empty()) {
     return ClientError(google::rpc::INTERNAL, "malformed read response: no position");
   }

@@ -57,7 +57,8 @@ void TailFlow::OnEnd(Error status) {
 }
 
 void TailFlow::WatchSilence(Duration usual) {
-  ExpectRecordsWithin(std::max(kSilenceMin, kHeartbeatsMissed * progress_interval_), usual, behind_);
+  ExpectRecordsWithin(std::max(kSilenceMin, kHeartbeatsMissed * progress_interval_), usual,
+                      behind_);
 }
 
 TailDelivery::Deliver DeliverTo(std::shared_ptr<ConsumerQueue> queue,

@@ -52,7 +52,8 @@ class UnaryCall : public CallFlow {
     // The reader lies in memory that its context's call owns, so it must be destroyed first.
     reader_.reset();
     context_ = std::make_unique<grpc::ClientContext>();
-    // The node's own limit begins when the request has arrived, and ends before the response leaves.
+    // The node's own limit begins when the request has arrived, and ends before the response
+    // leaves.
     const Duration transfer_time = transfers() ? std::min(Left(), kTransferPatience) : Duration(0);
     context_->set_deadline(TimeSpan(std::max(time_max, transfer_time)));
     if (steps_.set_timeout) {

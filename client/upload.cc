@@ -13,9 +13,9 @@
 
 #include "client/calls.h"
 #include "client/deadline.h"
+#include "client/internal/piece_size.h"
 #include "client/quorum_client.h"
 #include "grpcpp/generic/generic_stub.h"
-#include "client/internal/piece_size.h"
 
 namespace quorum::client {
 
@@ -80,9 +80,7 @@ Result<Response> SendPiece(const QuorumClient& client, const UploadSpec& spec,
   };
   CallSettings settings{CallKind::kIdempotent, spec.partition, std::move(options)};
   settings.transfers = request.data().size() >= kTransferBytesMin;
-  return Call<Request, Response>(
-      client.core(), std::move(settings),
-      request, std::move(steps));
+  return Call<Request, Response>(client.core(), std::move(settings), request, std::move(steps));
 }
 
 }  // namespace
@@ -105,7 +103,8 @@ Result<Digest> UploadSnapshot(const QuorumClient& client, const UploadSpec& spec
   const Clock& clock = client.core()->clock;
   PieceSize size;
   for (int setbacks = 0; setbacks < kSetbacksMax; may_send = true) {
-    Result<std::string> piece = may_send ? PieceAt(spec.source, header.position(), size.bytes()) : std::string();
+    Result<std::string> piece =
+        may_send ? PieceAt(spec.source, header.position(), size.bytes()) : std::string();
     if (!piece.ok()) return piece.error();
     request.set_data(std::move(piece.value()));
     const MonoTime began = clock.Now();

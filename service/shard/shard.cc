@@ -128,7 +128,8 @@ uint64_t Shard::UncompactedBytes(PartitionId partition) const {
   const uint64_t fold = FoldBytes(partition);
   if (fold == 0) return 0;
   const HostedReplica& hosted = *router_->replicas().Find(partition);
-  return router_->shelf().DoubtfulBytes(hosted) > 0 ? fold : fold - hosted.points().start().image.size;
+  return router_->shelf().DoubtfulBytes(hosted) > 0 ? fold
+                                                    : fold - hosted.points().start().image.size;
 }
 
 }  // namespace quorum::shard

@@ -19,7 +19,9 @@ ImageThreads::ImageThreads(const std::string& directory, const ImageOptions& opt
                                   [this](ImageLane lane, std::function<void()> task) {
                                     lanes_[static_cast<size_t>(lane)].Post(std::move(task));
                                   },
-[this](const ReadTurn& turn, std::function<void()> task) { reads_.Post(turn, std::move(task)); }}) {}
+                                  [this](const ReadTurn& turn, std::function<void()> task) {
+                                    reads_.Post(turn, std::move(task));
+                                  }}) {}
 
 void ImageThreads::Stop() {
   keeper_.BeginClose();

@@ -11,14 +11,14 @@
 #include <array>
 #include <string>
 
+#include "service/base/system_clock.h"
 #include "storage/api/log_writer.h"
 #include "storage/directory/image_folder.h"
+#include "storage/directory/read_queue.h"
 #include "storage/directory/worker_thread.h"
 #include "storage/images/image_keeper.h"
 #include "storage/images/image_options.h"
 #include "storage/layout/image.h"
-#include "storage/directory/read_queue.h"
-#include "service/base/system_clock.h"
 
 namespace quorum::storage {
 

@@ -1,7 +1,7 @@
 #include "storage/directory/log_reader_threads.h"
 
-#include <utility>
 #include <algorithm>
+#include <utility>
 
 #include "absl/status/status.h"
 #include "storage/layout/read_batches.h"

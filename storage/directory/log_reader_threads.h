@@ -8,10 +8,10 @@
 #include <cstddef>
 #include <functional>
 
+#include "service/base/system_clock.h"
 #include "storage/api/log_reader.h"
 #include "storage/directory/read_queue.h"
 #include "storage/layout/image.h"
-#include "service/base/system_clock.h"
 
 namespace quorum::storage {
 

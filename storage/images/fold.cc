@@ -14,6 +14,7 @@
 #include "storage/images/fold.h"
 
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -22,7 +23,6 @@
 #include <string>
 #include <utility>
 #include <vector>
-#include <array>
 
 #include "absl/container/btree_map.h"
 #include "absl/status/status.h"
@@ -273,7 +273,8 @@ class Fold {
 
 }  // namespace
 
-absl::StatusOr<uint64_t> RunFold(const FoldRequest& request, size_t memory, const FoldSeams& seams) {
+absl::StatusOr<uint64_t> RunFold(const FoldRequest& request, size_t memory,
+                                 const FoldSeams& seams) {
   if (request.version != kFoldVersion) {
     return absl::InvalidArgumentError(absl::StrCat("Compaction version ", request.version,
                                                    " is unknown. This program has version ",

@@ -76,10 +76,12 @@ class ImageKeeper : public ImageStore {
   // The sizes apply to the images that begin from now on.
   void SetOptions(const ImageOptions& options);
 
-  void Fold(const FoldRequest& request, std::function<void(absl::StatusOr<FoldedImage>)> done) override;
+  void Fold(const FoldRequest& request,
+            std::function<void(absl::StatusOr<FoldedImage>)> done) override;
   void Write(PartitionId partition, const ImageId& image, uint64_t position, std::string bytes,
              std::function<void(absl::StatusOr<ImageWriteProgress>)> done) override;
-  void ReadImage(PartitionId partition, const ImageId& image, uint64_t position, size_t max_bytes, const ReadTurn& turn,
+  void ReadImage(PartitionId partition, const ImageId& image, uint64_t position, size_t max_bytes,
+                 const ReadTurn& turn,
                  std::function<void(absl::StatusOr<std::string>)> done) override;
   void Delete(PartitionId partition, const ImageId& image) override;
 

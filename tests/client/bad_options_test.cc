@@ -16,6 +16,7 @@
 #include "client/get.h"
 #include "client/keyed_table.h"
 #include "client/lead.h"
+#include "client/option_checks.h"
 #include "client/owners_watch.h"
 #include "client/producer.h"
 #include "client/quorum_client.h"
@@ -72,7 +73,6 @@ void ExpectMemberNames(const QuorumClient& client, const LeadOptions& options,
 TEST(BadOptionsTest, OfAClient) {
   const BadOptions<ClientOptions> cases = {
       {"bootstrap", [](auto& o) { o.bootstrap.clear(); }},
-      {"connect_timeout", [](auto& o) { o.connect_timeout = Duration(0); }},
       {"contact_time_max", [](auto& o) { o.contact_time_max = Duration(-1); }},
       {"attempt_timeout", [](auto& o) { o.attempt_timeout = Duration::min(); }},
   };
@@ -96,7 +96,6 @@ TEST(BadOptionsTest, OfAProducer) {
       {"name", [](auto& o) { o.name = "\xff"; }},
       {"outstanding_max", [](auto& o) { o.outstanding_max = 0; }},
       {"outstanding_max", [](auto& o) { o.outstanding_max = 6; }},
-      {"timeout", [](auto& o) { o.timeout = Duration(0); }},
   };
   const QuorumClient client(OptionsWithoutNode());
   for (const auto& [option, spoil] : cases) {
@@ -117,8 +116,6 @@ TEST(BadOptionsTest, OfAMember) {
       {"name", [](auto& o) { o.name.assign(256, 'n'); }},
       {"address", [](auto& o) { o.address.assign(1025, 'a'); }},
       {"timeout", [](auto& o) { o.timeout = Duration(0); }},
-      {"append_timeout", [](auto& o) { o.append_timeout = Duration(-1); }},
-      {"follow", [](auto& o) { o.follow = true, o.tables = false; }},
   };
   const QuorumClient client(OptionsWithoutNode());
   for (const auto& [option, spoil] : cases) {
@@ -126,6 +123,20 @@ TEST(BadOptionsTest, OfAMember) {
     spoil(options);
     ExpectMemberNames(client, options, option);
   }
+}
+
+TEST(BadOptionsTest, WhatRanWithRelease55b0722IsNoBadOption) {
+  ClientOptions client = OptionsWithoutNode();
+  client.connect_timeout = Duration(0);
+  EXPECT_FALSE(CheckOptions(client).has_value());
+  ProducerOptions producer;
+  producer.timeout = Duration(0);
+  EXPECT_FALSE(CheckOptions(producer).has_value());
+  LeadOptions member;
+  member.append_timeout = Duration(0);
+  member.follow = true;
+  member.tables = false;
+  EXPECT_FALSE(CheckOptions(member).has_value());
 }
 
 TEST(BadOptionsTest, ExtremeValuesOfTheOthersOnlyFailToReachANode) {

@@ -79,6 +79,13 @@ TEST(ProducerVerdictTest, CommittedRecordAboveTheOffset_RefusesTheLostAttemptsTo
   }
 }
 
+TEST(ProducerVerdictTest, CommittedLaterEpoch_RefusesTheLostAttemptsToo) {
+  Error error = Refusal(v1::ERROR_REASON_FENCED_LEADER_EPOCH, /*earlier_unproven=*/true);
+  EXPECT_EQ(JudgeFailure(error, FailedBatch()).fate, BatchFate::kUnknown) << "an older node";
+  error.metadata["log_end"] = "0";
+  EXPECT_EQ(JudgeFailure(error, FailedBatch()).fate, BatchFate::kRefused);
+}
+
 TEST(ProducerVerdictTest, SequenceThatTheLogHasPassed_IsNoRefusal) {
   Error error = Refusal(v1::ERROR_REASON_OUT_OF_ORDER_SEQUENCE);
   FailedBatch batch;

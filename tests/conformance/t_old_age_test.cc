@@ -52,13 +52,13 @@ TEST_F(OldAge, ALeaderCompactsEarlyForAFollowerWithLittleRoom) {
   ExpectInStep(3);
 }
 
-TEST_F(OldAge, ALogBelowTheSizeOfItsImageIsNotCompactedAgain) {
+TEST_F(OldAge, ALogThatCannotHaveKilledAQuarterOfItsImageIsNotCompactedAgain) {
   BeginWithDefaultSegments();
   Fill(60);
   CompactEarly(1);
   ASSERT_TRUE(Until([&] { return Start(1) >= Offset(60); }));
   const Offset start = Start(1);
-  Fill(8);
+  Fill(2);
   Wait(kMinute);
   EXPECT_EQ(Start(1), start);
 }

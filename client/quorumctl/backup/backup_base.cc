@@ -213,7 +213,8 @@ class PartitionReuse {
     const size_t unmerged = CountUnmerged(needed);
     std::vector<BackupPart> earlier;
     for (auto next = needed.begin(); next != needed.end();) {
-      const std::vector<PartFile> sources(next, earlier.size() < unmerged ? next + 1 : needed.end());
+      const std::vector<PartFile> sources(next,
+                                          earlier.size() < unmerged ? next + 1 : needed.end());
       next += static_cast<std::ptrdiff_t>(sources.size());
       const std::string path = EarlierPath(folder_, topic_, index_, earlier.size());
       // An interrupted run may have left a link here, and a write to that would change the base.
@@ -230,7 +231,8 @@ class PartitionReuse {
     return std::nullopt;
   }
 
-  Result<BackupPart> CopyParts(const std::vector<PartFile>& sources, Offset from, const std::string& path) const {
+  Result<BackupPart> CopyParts(const std::vector<PartFile>& sources, Offset from,
+                               const std::string& path) const {
     PartWriter writer(path);
     const auto copy = [&](size_t /*file*/, const ImageEntry& entry) {
       if (entry.application) writer.AddApplication(entry.bytes);

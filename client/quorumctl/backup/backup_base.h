@@ -9,8 +9,8 @@
 //   2. The last record of the base must be in the log, with the same offset, epoch, time and bytes.
 //      Two logs that agree in a record and its epoch agree in all records before it.
 //
-// The base is only read. Its large files are hard-linked into the new folder where that is possible,
-// and its small ones are merged.
+// The base is only read. Its large files are hard-linked into the new folder where that is
+// possible, and its small ones are merged.
 //
 // Thread: the main thread.
 

@@ -17,6 +17,7 @@
 #include "client/quorumctl/backup/backup_base.h"
 #include "client/quorumctl/backup/backup_folder.h"
 #include "client/quorumctl/backup/backup_stream.h"
+#include "client/quorumctl/backup/paced_reader.h"
 #include "client/quorumctl/cli/file.h"
 #include "client/quorumctl/cli/node_views.h"
 #include "client/read.h"
@@ -26,7 +27,6 @@
 #include "service/base/format_level.h"
 #include "service/base/log/record_image.h"
 #include "service/base/system_clock.h"
-#include "client/quorumctl/backup/paced_reader.h"
 
 namespace quorum::client::quorumctl {
 

@@ -19,8 +19,8 @@
 #include "client/quorumctl/backup/backup_series.h"
 #include "client/quorumctl/backup/backup_tar.h"
 #include "client/quorumctl/cli/file.h"
-#include "service/base/system_clock.h"
 #include "service/base/backup/tar_writer.h"
+#include "service/base/system_clock.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -432,7 +432,8 @@ std::optional<ExitCode> RefuseBackupThatCannotFit(const Restore& command,
     double total = 0;
     for (size_t index = 0; index < backup.partitions.size(); ++index) {
       const auto bytes = static_cast<double>(JoinFiles(FilesOf("", backup, index)).size);
-      own.push_back({bytes, IsCompacted(backup.config), {}, command.replicas.value_or(backup.replicas)});
+      own.push_back(
+          {bytes, IsCompacted(backup.config), {}, command.replicas.value_or(backup.replicas)});
       total += bytes;
     }
     if (total < kCheckedTopicBytesMin) continue;

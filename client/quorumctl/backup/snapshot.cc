@@ -9,12 +9,12 @@
 #include "absl/strings/str_cat.h"
 #include "client/producer.h"
 #include "client/quorumctl/backup/backup_folder.h"
+#include "client/quorumctl/backup/paced_reader.h"
 #include "client/quorumctl/cli/file.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/read.h"
 #include "client/upload.h"
 #include "service/base/digest.h"
-#include "client/quorumctl/backup/paced_reader.h"
 
 namespace quorum::client::quorumctl {
 namespace {

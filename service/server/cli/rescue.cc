@@ -137,7 +137,8 @@ class Rescue {
   // Adds to `gaps` a sentence for each thing that the backup lacks.
   std::optional<FatalError> Run(const std::vector<ChosenTopic>& chosen,
                                 std::vector<std::string>* gaps) {
-    if (auto error = streams() ? std::nullopt : ContinueRescue(config_.to, &manifest_)) return error;
+    if (auto error = streams() ? std::nullopt : ContinueRescue(config_.to, &manifest_))
+      return error;
     for (const ChosenTopic& one : chosen) {
       if (!AddTopic(one.topic, &manifest_)) return HoldsOtherFiles(config_.to);
     }
@@ -210,13 +211,14 @@ class Rescue {
     if (file.descriptor < 0) return storage::ErrnoError("Cannot make", path);
     std::optional<FatalError> failure;
     uint64_t position = 0;
-    *saved = EncodeReplica(survivor_, replica, config_.committed_only, [&](absl::string_view bytes) {
-      if (!failure && !storage::WriteAll(file.descriptor, bytes, position)) {
-        failure = storage::ErrnoError("Cannot write", path);
-      }
-      position += bytes.size();
-      return !failure.has_value();
-    });
+    *saved =
+        EncodeReplica(survivor_, replica, config_.committed_only, [&](absl::string_view bytes) {
+          if (!failure && !storage::WriteAll(file.descriptor, bytes, position)) {
+            failure = storage::ErrnoError("Cannot write", path);
+          }
+          position += bytes.size();
+          return !failure.has_value();
+        });
     if (failure.has_value() || fsync(file.descriptor) == 0) return failure;
     return storage::ErrnoError("Cannot fsync", path);
   }
@@ -227,31 +229,32 @@ class Rescue {
     const std::string path = absl::StrCat(config_.to, "/", kUnfinishedRecords);
     SavedReplica saved;
     std::optional<FatalError> error = WriteRecords(replica, path, &saved);
-  // As in an election, the epoch of the last record decides before the length.
-  BackupPartition& listed = topic->partitions[index];
-  const bool replaces =
-      !error.has_value() && saved.partition.digest.has_value() &&
-      (!listed.digest.has_value() ||
-       std::tie(saved.partition.epoch, saved.partition.end) > std::tie(listed.epoch, listed.end));
-  const std::string kept = absl::StrCat(config_.to, "/", RecordsFileName(*topic, index));
-  if (replaces && std::rename(path.c_str(), kept.c_str()) != 0)
-    error = storage::ErrnoError("Cannot write", kept);
-  unlink(path.c_str());
-  if (error.has_value()) return error;
-  if (replaces) listed = saved.partition;
-  const std::string& lack = saved.lack;
-  // The marker holds the highest end that a faulty replica should have had.
-  const std::string marker = absl::StrCat(config_.to, "/", MarkerName(*topic, index));
-  int64_t known_end = 0;
-  std::ifstream(marker) >> known_end;
-  if (lack.empty() && IsListed(listed, saved) && replica.log_end >= Offset(known_end)) unlink(marker.c_str());
-  const Offset due =
-      std::max(replica.log_end, replica.election.promised_end.value_or(OffsetAndEpoch()).offset);
-  if (!lack.empty() && (replaces || listed.end < due)) {
-    WarnOf(*topic, replica) << " may lack records: " << lack << "\n";
-    error = storage::ReplaceFile(config_.to, MarkerName(*topic, index),
-                                 absl::StrCat(std::max(known_end, due.value()), "\n"));
-  }
+    // As in an election, the epoch of the last record decides before the length.
+    BackupPartition& listed = topic->partitions[index];
+    const bool replaces =
+        !error.has_value() && saved.partition.digest.has_value() &&
+        (!listed.digest.has_value() ||
+         std::tie(saved.partition.epoch, saved.partition.end) > std::tie(listed.epoch, listed.end));
+    const std::string kept = absl::StrCat(config_.to, "/", RecordsFileName(*topic, index));
+    if (replaces && std::rename(path.c_str(), kept.c_str()) != 0)
+      error = storage::ErrnoError("Cannot write", kept);
+    unlink(path.c_str());
+    if (error.has_value()) return error;
+    if (replaces) listed = saved.partition;
+    const std::string& lack = saved.lack;
+    // The marker holds the highest end that a faulty replica should have had.
+    const std::string marker = absl::StrCat(config_.to, "/", MarkerName(*topic, index));
+    int64_t known_end = 0;
+    std::ifstream(marker) >> known_end;
+    if (lack.empty() && IsListed(listed, saved) && replica.log_end >= Offset(known_end))
+      unlink(marker.c_str());
+    const Offset due =
+        std::max(replica.log_end, replica.election.promised_end.value_or(OffsetAndEpoch()).offset);
+    if (!lack.empty() && (replaces || listed.end < due)) {
+      WarnOf(*topic, replica) << " may lack records: " << lack << "\n";
+      error = storage::ReplaceFile(config_.to, MarkerName(*topic, index),
+                                   absl::StrCat(std::max(known_end, due.value()), "\n"));
+    }
     Tell(*topic, index, replica, saved, replaces);
     return error;
   }
@@ -270,24 +273,25 @@ class Rescue {
             const SavedReplica& saved, bool replaces) const {
     const BackupPartition& listed = topic.partitions[index];
     const bool is_listed = IsListed(listed, saved);
-  storage::FieldLine line(config_.format);
-  line.AddText("topic", topic.name);
-  line.AddNumber("partition", replica.partition.index);
-  line.AddText("outcome", replaces ? "saved" : listed.digest.has_value() ? "kept" : "unreadable");
-  line.AddNumber("records", static_cast<int64_t>(listed.copied.records));
-  line.AddNumber("committed_end", replica.high_watermark_bound.value());
-  line.AddNumber("end", listed.end.value());
-  if (is_listed) line.AddNumber("maybe_uncommitted", static_cast<int64_t>(saved.uncommitted));
-  (streams() ? std::cerr : std::cout) << line.Finish() << "\n";
-  if (replaces && saved.uncommitted > 0) {
-    WarnOf(topic, replica) << " has " << saved.uncommitted << " records from offset "
-              << replica.high_watermark_bound << " on that may be acknowledged or uncommitted. "
-              << "--committed-only, with a new --to, leaves them out.\n";
-  }
-  if (config_.committed_only && !is_listed && listed.digest.has_value()) {
-    WarnOf(topic, replica)
-              << " keeps the copy of an earlier run, which may have uncommitted records.\n";
-  }
+    storage::FieldLine line(config_.format);
+    line.AddText("topic", topic.name);
+    line.AddNumber("partition", replica.partition.index);
+    line.AddText("outcome", replaces ? "saved" : listed.digest.has_value() ? "kept" : "unreadable");
+    line.AddNumber("records", static_cast<int64_t>(listed.copied.records));
+    line.AddNumber("committed_end", replica.high_watermark_bound.value());
+    line.AddNumber("end", listed.end.value());
+    if (is_listed) line.AddNumber("maybe_uncommitted", static_cast<int64_t>(saved.uncommitted));
+    (streams() ? std::cerr : std::cout) << line.Finish() << "\n";
+    if (replaces && saved.uncommitted > 0) {
+      WarnOf(topic, replica) << " has " << saved.uncommitted << " records from offset "
+                             << replica.high_watermark_bound
+                             << " on that may be acknowledged or uncommitted. "
+                             << "--committed-only, with a new --to, leaves them out.\n";
+    }
+    if (config_.committed_only && !is_listed && listed.digest.has_value()) {
+      WarnOf(topic, replica)
+          << " keeps the copy of an earlier run, which may have uncommitted records.\n";
+    }
   }
 
   void ListGaps(std::vector<std::string>* gaps) {
@@ -304,17 +308,18 @@ class Rescue {
       if (indexes.empty()) continue;
       missing.push_back(absl::StrCat(topic.name, ":", text::Shown(absl::StrJoin(indexes, ","))));
     }
-    const char* const advice = streams()
-                                   ? "Run the command on another node's directory too"
-                                   : "Run the command on another node's directory with the same --to";
+    const char* const advice =
+        streams() ? "Run the command on another node's directory too"
+                  : "Run the command on another node's directory with the same --to";
     if (!missing.empty()) {
-      gaps->push_back(absl::StrCat(
-          "The backup lacks these partitions, so a restore refuses their topics: ",
-          absl::StrJoin(missing, " "), ". ", advice, ", or save each partition alone with --partition."));
+      gaps->push_back(
+          absl::StrCat("The backup lacks these partitions, so a restore refuses their topics: ",
+                       absl::StrJoin(missing, " "), ". ", advice,
+                       ", or save each partition alone with --partition."));
     }
     if (lacking_.empty()) return;
-    gaps->push_back(absl::StrCat("These partitions may lack records: ", absl::StrJoin(lacking_, " "),
-                                 ". ", advice, "."));
+    gaps->push_back(absl::StrCat(
+        "These partitions may lack records: ", absl::StrJoin(lacking_, " "), ". ", advice, "."));
   }
 
   const DumpConfig& config_;
@@ -347,7 +352,8 @@ std::optional<FatalError> RunRescue(const DumpConfig& config) {
   std::vector<ChosenTopic> chosen;
   if (auto error = ChooseTopics(config, survivor, &chosen)) return error;
   for (const ChosenTopic& one : chosen) {
-    if (one.topic.name != UnknownName(TopicId(one.topic.id)) || config.partition.has_value()) continue;
+    if (one.topic.name != UnknownName(TopicId(one.topic.id)) || config.partition.has_value())
+      continue;
     gaps.push_back(absl::StrCat("The metadata log here does not describe ", one.topic.name,
                                 ", so its settings and its partition count are guessed. Check them "
                                 "before a restore."));

@@ -76,8 +76,8 @@ KnownTopics DescribeTopics(const Survivor& survivor, const KnownTopics& held) {
 
 ChosenTopic Choose(const Survivor& survivor, const controller::Topic& topic,
                    std::optional<uint32_t> only) {
-  ChosenTopic chosen{{topic.name, topic.id.value(), topic.replica_count,
-                      topics::FormatTopicConfig(topic.policy)}};
+  ChosenTopic chosen{
+      {topic.name, topic.id.value(), topic.replica_count, topics::FormatTopicConfig(topic.policy)}};
   for (uint32_t index = 0; index < topic.partition_count; ++index) {
     if (index != only.value_or(index)) continue;
     chosen.replicas.push_back(survivor.Find({topic.id, index}));
@@ -141,7 +141,8 @@ std::optional<FatalError> ChooseTopics(const DumpConfig& config, const Survivor&
   };
   if (config.partition.has_value()) {
     const PartitionId asked = storage::ExpandShortForm(survivor.database, *config.partition);
-    if (held.count(asked.topic) == 0 || survivor.Find(asked) == nullptr) return refuse("--partition");
+    if (held.count(asked.topic) == 0 || survivor.Find(asked) == nullptr)
+      return refuse("--partition");
     chosen->push_back(Choose(survivor, topics.at(asked.topic), asked.index));
     return std::nullopt;
   }
@@ -159,7 +160,8 @@ std::optional<FatalError> ChooseTopics(const DumpConfig& config, const Survivor&
 }
 
 SavedReplica EncodeReplica(const Survivor& survivor, const RecoveredReplica& replica,
-                           bool committed_only, const std::function<bool(absl::string_view)>& write) {
+                           bool committed_only,
+                           const std::function<bool(absl::string_view)>& write) {
   SavedReplica saved;
   BackupPartition& partition = saved.partition;
   partition.epoch = std::max(Epoch(1), replica.start.point().epoch);

@@ -56,6 +56,7 @@ struct SavedReplica {
 
 // Gives `write` the bytes of the replica's file in a backup, until it returns false.
 SavedReplica EncodeReplica(const Survivor& survivor, const storage::RecoveredReplica& replica,
-                           bool committed_only, const std::function<bool(absl::string_view)>& write);
+                           bool committed_only,
+                           const std::function<bool(absl::string_view)>& write);
 
 }  // namespace quorum::server

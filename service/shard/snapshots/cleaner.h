@@ -23,10 +23,10 @@
 #include "service/shard/snapshots/image_shelf.h"
 #include "service/shard/snapshots/point_writer.h"
 #include "service/shard/state/agenda.h"
+#include "service/shard/state/deadline_set.h"
 #include "service/shard/state/hosted_replica.h"
 #include "service/shard/state/shard_context.h"
 #include "service/shard/state/steps.h"
-#include "service/shard/state/deadline_set.h"
 
 namespace quorum::shard {
 

@@ -135,7 +135,8 @@ void ImageShelf::Fold(const storage::FoldRequest& request, Epoch epoch, Done<Ima
   const PartitionId id = request.partition;
   CHECK(folds_.emplace(id, RunningFold{request.end}).second) << id;
   const auto ended = [this, id, epoch, base = request.base, copy = CopyOf(id, request.base),
-                      done = std::move(done)](absl::StatusOr<storage::FoldedImage> image, Steps& steps) {
+                      done = std::move(done)](absl::StatusOr<storage::FoldedImage> image,
+                                              Steps& steps) {
     const bool buried = folds_.extract(id).mapped().buried;
     agenda_.LookNow(id);
     if (absl::IsNotFound(image.status()) && copy != 0 && CopyOf(id, base) == copy) {

@@ -54,8 +54,8 @@ class ImageShelf {
   void Fold(const storage::FoldRequest& request, Epoch epoch, Done<ImageId> done);
   void Write(PartitionId partition, const ImageId& image, uint64_t position, std::string bytes,
              Done<storage::ImageWriteProgress> done);
-  void Read(PartitionId partition, const ImageId& image, uint64_t position, size_t max_bytes, const storage::ReadTurn& turn,
-            Done<std::string> done);
+  void Read(PartitionId partition, const ImageId& image, uint64_t position, size_t max_bytes,
+            const storage::ReadTurn& turn, Done<std::string> done);
   // Notes that a client or a peer reads the image, so that it stays.
   void NoteReader(PartitionId partition, const ImageId& image);
   // Notes whether a peer has answered that it lacks an image. Only the answers about the last such

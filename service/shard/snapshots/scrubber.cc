@@ -81,7 +81,8 @@ bool Scrubber::ReadFirst() {
 
   if (range.image.has_value()) {
     if (!shelf_.Holds(range.partition, *range.image)) return false;
-    shelf_.Read(range.partition, *range.image, range.from, kReadBytes, storage::ReadTurn::OfClient(kReadBytes),
+    shelf_.Read(range.partition, *range.image, range.from, kReadBytes,
+                storage::ReadTurn::OfClient(kReadBytes),
                 [this, range](const absl::StatusOr<std::string>& bytes, Steps&) {
                   if (bytes.ok()) {
                     OnRead(range.from + bytes->size(), bytes->size());
@@ -93,8 +94,12 @@ bool Scrubber::ReadFirst() {
                 });
     return true;
   }
-  const storage::ReadRequest request{range.partition, Offset(static_cast<int64_t>(range.from)),
-                                     Offset(static_cast<int64_t>(range.end)), kReadBytes, true, storage::ReadTurn::OfClient(kReadBytes)};
+  const storage::ReadRequest request{range.partition,
+                                     Offset(static_cast<int64_t>(range.from)),
+                                     Offset(static_cast<int64_t>(range.end)),
+                                     kReadBytes,
+                                     true,
+                                     storage::ReadTurn::OfClient(kReadBytes)};
   ReadLog(context_, request,
           [this, request, life = range.life](const storage::ReadResult& read, Steps& steps) {
             const HostedReplica* asked = replicas_.Find(request.partition);

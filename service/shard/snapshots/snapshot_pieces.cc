@@ -108,13 +108,14 @@ void SnapshotPieces::AddPiece(const SnapshotEntry& entry, size_t max_bytes,
   const size_t bytes = std::min<uint64_t>(max_bytes, image.size - std::min(position, image.size));
   request->bytes += bytes;
   ++request->open;
-  Read(ReadImageCall{
-      entry.partition, image, position, bytes,
-      [this, request, index = request->answer.entries.size() - 1](ReadImageResult read) {
-        request->answer.entries[index].error = read.error;
-        request->answer.entries[index].bytes = std::move(read.bytes);
-        Close(request.get());
-      }}, request->caller);
+  Read(ReadImageCall{entry.partition, image, position, bytes,
+                     [this, request,
+                      index = request->answer.entries.size() - 1](ReadImageResult read) {
+                       request->answer.entries[index].error = read.error;
+                       request->answer.entries[index].bytes = std::move(read.bytes);
+                       Close(request.get());
+                     }},
+       request->caller);
 }
 
 void SnapshotPieces::Close(Request* request) {

@@ -294,6 +294,49 @@ TEST_F(ArrangementTest, Balancing_EndsWithEveryPartitionOnAllRacks) {
     EXPECT_NEAR(static_cast<double>(load[NodeId(id)].replicas), 15, 1);
 }
 
+// Two nodes in each of the racks a and b, and node 3 alone in rack c.
+class ZonesTest : public ArrangementTest {
+ protected:
+  ZonesTest() {
+    Found({1, 2, 3}, {});
+    for (int id = 1; id <= 5; ++id) Register(Key(id), std::string(1, "abcab"[id - 1]));
+    survey_.steady = survey_.live;
+  }
+
+  void Return(int id) {
+    survey_.live.insert(NodeId(id));
+    survey_.steady.insert(NodeId(id));
+    survey_.overdue.erase(NodeId(id));
+  }
+};
+
+TEST_F(ZonesTest, AfterALongOutage_EachPartitionGetsItsRacksBack) {
+  Add({1, 2, 3});
+  EXPECT_EQ(Decide().rack_at_risk, 0u);
+  Silence(3);
+  Converge();
+  EXPECT_EQ(Decide().rack_at_risk, 2u) << "the metadata log counts too";
+  Return(3);
+  Converge();
+  EXPECT_THAT(Assigned(kMetadataPartition), testing::Contains(Key(3)));
+  EXPECT_EQ(Decide().rack_at_risk, 0u);
+}
+
+TEST_F(ZonesTest, ReplicaThatNothingWouldMoveBack_StaysInItsRack) {
+  PartitionPlan plan = Add({1, 2, 3});
+  plan.pinned = true;
+  Write(plan);
+  Silence(3);
+  Converge();
+  EXPECT_EQ(Assigned(plan.id), Keys({1, 2, 3}));
+}
+
+TEST_F(ZonesTest, TwoRacks_AreNoRiskThatAMoveCouldEnd) {
+  Register(Key(3), "b");
+  Add({1, 2, 4});
+  EXPECT_EQ(Decide().rack_at_risk, 0u);
+}
+
 TEST(PlaceTest, Replicas_GoToDifferentRacks) {
   const Racks racks = {{NodeId(1), "a"}, {NodeId(2), "a"}, {NodeId(3), "a"}, {NodeId(4), "b"}};
   for (const std::vector<ReplicaKey>& assignment : Place(Keys({1, 2, 3, 4, 5}), 9, 3, {}, racks)) {

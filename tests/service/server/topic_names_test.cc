@@ -44,7 +44,8 @@ class FakeReader : public storage::LogReader {
 // Holds one image, and returns it in short pieces.
 class FakeImages : public storage::ImageStore {
  public:
-  void Fold(const storage::FoldRequest&, std::function<void(absl::StatusOr<storage::FoldedImage>)>) override {}
+  void Fold(const storage::FoldRequest&,
+            std::function<void(absl::StatusOr<storage::FoldedImage>)>) override {}
   void Write(PartitionId, const ImageId&, uint64_t, std::string,
              std::function<void(absl::StatusOr<storage::ImageWriteProgress>)>) override {}
   void Delete(PartitionId, const ImageId&) override {}

@@ -73,6 +73,7 @@ struct ShardCluster::Node : public PeerTransport, public ShardObserver, public C
   }
   void OnQuarantine(PartitionId, const std::string&) override { ++seen.quarantines; }
   void OnDownloaded(size_t bytes) override { seen.downloaded += bytes; }
+  void OnFolded(PartitionId, const ImageId& image) override { seen.folded += image.size; }
   void OnScrubbed(size_t bytes, Duration behind) override {
     seen.scrubbed += bytes;
     seen.scrub_behind = behind;

@@ -57,6 +57,8 @@ class ShardCluster {
     int refills = 0;
     int quarantines = 0;
     size_t downloaded = 0;
+    // The bytes of all images that its folds have written.
+    uint64_t folded = 0;
     size_t scrubbed = 0;
     Duration scrub_behind = {};
     // The alarms that are raised now.
