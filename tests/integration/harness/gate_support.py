@@ -23,13 +23,24 @@ generated_stubs.make(os.path.join(SCRATCH.name, "stubs"))
 
 import health_pb2  # noqa: E402
 from google.rpc import error_details_pb2, status_pb2  # noqa: E402
-from quorum.v1 import admin_pb2, lead_pb2, log_pb2, node_pb2, observer_pb2, voter_pb2  # noqa: E402
+from quorum.v1 import (  # noqa: E402
+    admin_pb2,
+    key_pb2,
+    lead_pb2,
+    log_pb2,
+    node_pb2,
+    observer_pb2,
+    voter_pb2,
+)
 
-# The path and the types of the request and the response, by the short name of the method.
+# The path and the types of the request and the response, by the short name of the method. Those of
+# KeyService begin with "Key.", because other services have a Get and a Watch too.
 METHODS = {
-    method.name: (f"/{service.full_name}/{method.name}", getattr(module, method.input_type.name),
-                  getattr(module, method.output_type.name))
-    for module in (admin_pb2, lead_pb2, log_pb2, node_pb2, observer_pb2, voter_pb2, health_pb2)
+    ("Key." if module is key_pb2 else "") + method.name: (
+        f"/{service.full_name}/{method.name}", getattr(module, method.input_type.name),
+        getattr(module, method.output_type.name))
+    for module in (admin_pb2, key_pb2, lead_pb2, log_pb2, node_pb2, observer_pb2, voter_pb2,
+                   health_pb2)
     for service in module.DESCRIPTOR.services_by_name.values()
     for method in service.methods
 }
@@ -71,6 +82,8 @@ class Outcome:
         self.metadata: dict[str, str] = {}
         self.retry_seconds = 0.0
         self.bad_fields: list[str] = []
+        # The KeyEntry in the details of CONDITION_FAILED.
+        self.entry: Any = None
         if isinstance(status, grpc.RpcError):
             trailers = dict(status.trailing_metadata() or ())
             self.code = self.reason = status.code().name
@@ -86,6 +99,8 @@ class Outcome:
                 self.retry_seconds = retry.retry_delay.ToNanoseconds() / 1e9
             elif detail.Unpack(bad := error_details_pb2.BadRequest()):
                 self.bad_fields = [violation.field for violation in bad.field_violations]
+            elif detail.Unpack(entry := key_pb2.KeyEntry()):
+                self.entry = entry
 
     def __repr__(self) -> str:
         return f"{self.reason}: {self.message} {self.metadata}"
@@ -120,7 +135,8 @@ def end_of(stream: Any) -> Outcome:
 
 def call(channel: grpc.Channel, method: str, headers: Headers = (), **fields: Any) -> Outcome:
     stream = open_stream(channel, method, [fields], headers)
-    return first_of(stream) if method in ("Tail", "Watch", "WatchOwners") else end_of(stream)
+    is_endless = method in ("Tail", "Watch", "WatchOwners", "Key.Watch")
+    return first_of(stream) if is_endless else end_of(stream)
 
 
 def must(channel: grpc.Channel, method: str, **fields: Any) -> Any:

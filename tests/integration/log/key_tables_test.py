@@ -1,0 +1,160 @@
+"""Tests the memory of key tables, and KeyService at the limits of a node.
+
+usage: key_tables_test.py QUORUMD QUORUMCTL
+"""
+
+import os
+
+import case_report
+from gate_support import end_of, must, open_stream
+from key_case import KIB, MIB, KeyCase
+
+
+class TableMemoryTest(KeyCase):
+    node_count = 1
+
+    def fill(self, topic, kib):
+        (keys,) = self.create(topic)
+        keys.fill({f"k{number}": "v" * 10 * KIB for number in range(kib // 10)})
+        return keys
+
+    def limit(self, size):
+        self.restart(f"--table-memory={size}")
+
+    def metric(self, name):
+        return self.cluster.metric(1, name)
+
+    def doctor(self):
+        return self.ctl("doctor", None).stdout
+
+    def assert_works_without_a_table(self, keys):
+        self.assertEqual((keys.get("k1"), keys.get("none")), ("v" * 10 * KIB, None))
+        for outcome in (keys.call("List", page_size=1),
+                        keys.call("Put", key="new", value="v", if_absent=True)):
+            self.assertEqual(outcome.reason, "QUOTA_EXCEEDED", outcome)
+            self.assertIn("--table-memory", outcome.message)
+        self.assert_refused(outcome, "QUOTA_EXCEEDED")
+        watcher = self.watch(keys, key="k2")
+        self.assertEqual(list(watcher.sync()), ["k2"])
+        keys.must("Delete", key="k2")
+        self.assertTrue(watcher.changes()[0].deleted)
+        keys.put("k2", "back")
+        self.assertEqual(keys.get("k2"), "back")
+
+    def test_only_reads_load_a_table_and_later_ones_scan_only_new_records(self):
+        self.limit("1MiB")
+        keys = self.fill("warm", 500)
+        self.assertEqual([self.metric(f"quorum_key_{name}") for name in (
+            "tables", "table_bytes", "table_limit_bytes", "tables_too_large")], [0, 0, MIB, 0])
+        asked = {"topic": "warm", "partition": 0, "key": "none"}
+        self.assertGreater(must(keys.channel, "Get", **asked).scanned_bytes, 500 * KIB)
+        keys.put("k0", "w" * 10 * KIB)
+        self.assertTrue(10 * KIB < must(keys.channel, "Get", **asked).scanned_bytes < 12 * KIB)
+        self.assertLess(keys.must("List", prefix="none").scanned_bytes, KIB)
+        self.await_metric(1, "quorum_key_tables", 1)
+        size = must(keys.channel, "DescribeNode").key_tables.size_bytes
+        self.assertTrue(500 * KIB < size < 600 * KIB, size)
+        self.await_metric(1, "quorum_key_table_bytes", size)
+        self.assertNotIn("--table-memory", self.doctor())
+
+        keys.fill({f"more{number}": "v" * 10 * KIB for number in range(35)})
+        keys.get("k0")
+        self.assertIn("and --table-memory is 1", self.doctor())
+        self.ctl("delete warm --all")
+        keys.get("k0")
+        self.assertLess(must(keys.channel, "DescribeNode").key_tables.size_bytes, 10 * KIB)
+        self.ctl("topic delete warm")
+        self.await_metric(1, "quorum_key_tables", 0)
+
+    def test_a_table_that_does_not_fit_leaves_get_put_and_watch_and_other_topics(self):
+        self.limit("1MiB")
+        small, large = self.fill("small", 100), self.fill("large", 2000)
+        small.get("k0")
+        self.assert_works_without_a_table(large)
+        self.await_metric(1, "quorum_key_tables_too_large", 1)
+        self.assertLessEqual(self.metric("quorum_key_table_bytes"), MIB)
+        self.assertIn("do not fit its --table-memory", self.doctor())
+        self.assertEqual(len(small.map()), 10)
+
+    def test_a_limit_of_zero_disables_tables(self):
+        self.limit("0")
+        self.assert_works_without_a_table(self.fill("disabled", 30))
+        self.assertEqual(self.metric("quorum_key_tables"), 0)
+        self.assertNotIn("--table-memory", self.doctor())
+
+    def test_a_small_table_displaces_a_much_larger_one(self):
+        self.limit("1MiB")
+        first, second = self.fill("first", 900), self.fill("second", 200)
+        self.assertEqual([len(keys.map(keys_only=True)) for keys in (first, second)], [90, 20])
+        self.await_metric(1, "quorum_key_tables", 1)
+        self.assertEqual(first.get("k1"), "v" * 10 * KIB)
+
+    def test_a_small_get_does_not_wait_for_the_loads_of_other_topics(self):
+        """Three loads are more than the node has scan slots."""
+        large = [self.create(f"load{number}")[0] for number in range(3)]
+        for keys in large:
+            for number in range(24):
+                keys.must("Put", key=f"k{number}", binary_value=os.urandom(MIB - KIB))
+        self.fill("tiny", 10)
+
+        def overtakes():
+            self.limit("256MiB")
+            tiny = self.at(1, "tiny")
+            for keys in (tiny, *large):
+                self.cluster.leader(keys.topic, 0)
+            loads = [open_stream(tiny.channel, "Key.Get", [{"topic": keys.topic, "key": "none"}])
+                     for keys in large]
+            while must(tiny.channel, "DescribeNode").key_tables.size_bytes < 4 * MIB:
+                pass
+            self.assertEqual(tiny.get("k0"), "v" * 10 * KIB)
+            loaded = must(tiny.channel, "DescribeNode").key_tables.size_bytes
+            self.assertEqual([end_of(load).reason for load in loads], ["OK"] * 3)
+            # A Get that waits for a slot begins only after two whole loads.
+            return loaded < 46 * MIB
+
+        # On a busy machine, this process may be too slow to see it.
+        self.assertTrue(any(overtakes() for _ in range(10)))
+
+
+class ManyPartitionsTest(KeyCase):
+    node_count = 1
+
+    def test_list_and_watch_span_at_most_256_partitions(self):
+        for count in (256, 257):
+            self.ctl(f"topic create p{count} --keys --partitions={count} --replicas=1 --timeout=1m")
+        spanned, beyond = self.at(1, "p256"), self.at(1, "p257")
+        values = {f"k{number}": "v" for number in range(20)}
+        for key, value in values.items():
+            spanned.put(key, value)
+        watcher = self.watch(spanned)
+        self.assertEqual((spanned.map(), watcher.sync()), (values, values))
+        self.assertEqual((watcher.resume(spanned), watcher.resets), (values, 1))
+        partition = beyond.put("k", "v").partition
+        for method in ("List", "Watch"):
+            self.assert_invalid(beyond.call(method), "partition", "256")
+        self.assertEqual(beyond.map(partition=partition), {"k": "v"})
+        for asked in ({"key": "k"}, {"partition": partition}):
+            self.assertEqual(self.watch(beyond, **asked).sync(), {"k": "v"})
+
+
+class NoMajorityTest(KeyCase):
+    node_count = 2
+
+    def test_a_lone_node_answers_only_stale_reads_and_ends_its_watches(self):
+        home, away = self.create("alone")
+        home.put("k", "v")
+        watcher = self.watch(home)
+        watcher.sync()
+        self.cluster.kill(away.node)
+        brief = {"timeout": {"seconds": 1}}
+        # The condition is false here, but another leader might have deleted the key.
+        write = home.call("Put", key="k", value="w", if_absent=True, **brief)
+        self.assertEqual(write.metadata.get("outcome"), "refused", write)
+        for outcome in (write, home.call("Get", key="k", **brief), home.call("List", **brief)):
+            self.assertIn(outcome.reason, ("LEADER_NOT_AVAILABLE", "REQUEST_TIMED_OUT"))
+        self.assertEqual((home.get("k", stale_ok=True), home.map(stale_ok=True)), ("v", {"k": "v"}))
+        self.assertEqual(end_of(watcher.stream).code, "UNAVAILABLE")
+
+
+if __name__ == "__main__":
+    case_report.main()
