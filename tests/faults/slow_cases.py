@@ -8,6 +8,8 @@ from scene import Scene, case
 # The largest message, of 1 MiB, takes 17 s. That is longer than any wait for a heartbeat.
 SLOW_KBIT = 500
 BATCH_BYTES = 100_000
+# Frames, probes and heartbeats.
+OVERHEAD_BYTES = 64 << 10
 
 
 def _start(
@@ -19,19 +21,22 @@ def _start(
     return group.start(role, role, "direct", *options), link
 
 
-def _check_bytes(scene: Scene, driver: Driver, carried: int, data: int) -> None:
-    scene.assertTrue(data <= carried <= 2 * data, f"{driver.title}: {carried} bytes for {data}")
+def _check_bytes(
+    scene: Scene, driver: Driver, carried: int, data: int, extra: int = OVERHEAD_BYTES
+) -> None:
+    most = 2 * data + extra
+    scene.assertTrue(data <= carried <= most, f"{driver.title}: {carried} bytes for {data}")
 
 
 @case()
 def slow_link(scene: Scene) -> None:
-    batches, pad = 12, 600_000
+    batches, size = 12, 600_000
     group, appended = scene.group(1), scene.group(1)
     for number in range(batches):
         group.put(0, {b"%d" % number: b"x" * BATCH_BYTES})
     group.put(0, {b"a": b"1", b"b": b"2"})
     rows = len(group.log(0))
-    producer, uplink = _start(scene, appended, SLOW_KBIT, "produce", f"pad={pad}")
+    producer, uplink = _start(scene, appended, SLOW_KBIT, "produce", f"pad={size}")
     producer.tell("count")
     tail, tail_link = _start(scene, group, SLOW_KBIT, "tail")
     member, member_link = _start(scene, group, SLOW_KBIT, "member")
@@ -40,8 +45,10 @@ def slow_link(scene: Scene) -> None:
 
     appended.wait("an append has its outcome", lambda: producer.lines)
     producer.kill()
-    scene.assertTrue(producer.said("acked"), producer.lines)
-    _check_bytes(scene, producer, uplink.up.bytes, pad * len(producer.lines))
+    acked = len(producer.said("acked"))
+    scene.assertEqual(acked, len(producer.lines), producer.lines)
+    # The next append has begun too.
+    _check_bytes(scene, producer, uplink.up.bytes, acked * size, extra=size)
     appended.check_producer(producer)
 
     group.wait("the table is open", lambda: table.said("rows") == [["1", "2"]])
