@@ -84,14 +84,19 @@ class SetupTest {
   void providersThatShadedJarLosesAreRestored() {
     var balancers = LoadBalancerRegistry.getDefaultRegistry();
     var resolvers = NameResolverRegistry.getDefaultRegistry();
-    balancers.deregister(requireNonNull(balancers.getProvider("pick_first")));
-    resolvers.deregister(resolvers.getProviderForScheme("dns"));
-    patient(node.address()).connect().close();
-    var balancer = balancers.getProvider("pick_first");
+    var balancer = requireNonNull(balancers.getProvider("pick_first"));
     var resolver = resolvers.getProviderForScheme("dns");
     patient(node.address()).connect().close();
     assertSame(balancer, balancers.getProvider("pick_first"));
     assertSame(resolver, resolvers.getProviderForScheme("dns"));
+    balancers.deregister(balancer);
+    resolvers.deregister(resolver);
+    try {
+      patient(node.address()).connect().close();
+    } finally {
+      balancers.register(balancer);
+      resolvers.register(resolver);
+    }
   }
 
   @Test

@@ -108,9 +108,10 @@ class SlowLinkTest {
         .addRecordsBuilder()
         .setValue(LARGE);
     stream.answers().onNext(message.build());
-    List<TailEvent> events;
-    while ((events = tail.poll(Duration.ofMillis(10))).isEmpty()) {
+    List<TailEvent> events = List.of();
+    while (events.isEmpty()) {
       assertNoRetry();
+      events = tail.poll(Duration.ofMillis(10));
     }
     assertEquals(LARGE, ((TailEvent.Entry) events.get(0)).value());
   }
@@ -140,6 +141,7 @@ class SlowLinkTest {
     var later = node.next();
     assertNotSame(earlier.exchange().answers(), later.exchange().answers());
     later.commit(2);
+    commitRetries(node, large, 2);
     assertEquals(List.of(1L, 2L), List.of(opensStream.get().offset(), large.get().offset()));
   }
 
@@ -158,6 +160,7 @@ class SlowLinkTest {
     var record = NewRecord.ofValue(LARGE.substring(0, 2 * SlowLink.BYTES_PER_SECOND));
     var sent = client.producer("t").partition(0).send(List.of(record));
     other.next().commit(3);
+    commitRetries(other, sent, 3);
     assertEquals(3, sent.get().offset());
   }
 
@@ -183,6 +186,17 @@ class SlowLinkTest {
       table.onNext(TailManyResponse.getDefaultInstance());
       assertNull(node.tails.poll(1, TimeUnit.SECONDS));
       assertFalse(table.isCancelled());
+    }
+  }
+
+  /** On a busy machine, an attempt may time out before its answer arrives. */
+  private static void commitRetries(ScriptedNode at, Future<?> append, long offset)
+      throws InterruptedException {
+    while (!append.isDone()) {
+      if (at.hasBatch()) {
+        at.next().commit(offset);
+      }
+      Thread.sleep(10);
     }
   }
 

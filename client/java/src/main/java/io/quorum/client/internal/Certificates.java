@@ -97,7 +97,7 @@ final class Certificates {
     int head = headSize(element);
     int size = head == 2 ? element.byteAt(1) : 0;
     for (int i = 2; i < head; i++) {
-      size = size << 8 | Byte.toUnsignedInt(element.byteAt(i));
+      size = (size << 8) | Byte.toUnsignedInt(element.byteAt(i));
     }
     return element.substring(head, head + size);
   }

@@ -97,7 +97,7 @@ record Failure(
     String advice =
         cause instanceof IllegalArgumentException
             ? ""
-            : "; check that grpc-netty-shaded is present, and that all jars of gRPC have one version";
+            : "; check that grpc-netty-shaded is present, and that gRPC's jars have one version";
     return new Failure(Status.Code.UNAVAILABLE, "", cause + advice, SETUP, 0, Effect.NOT_SENT);
   }
 

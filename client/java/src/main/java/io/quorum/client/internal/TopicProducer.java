@@ -115,8 +115,8 @@ final class TopicProducer implements Producer, Resource {
       int home = Partitioner.partitionOf(key, read.hashedOver());
       if (home != state.partition()) {
         throw new IllegalArgumentException(
-            ("a key of also belongs to partition %d, but the batch goes to %d, where a get would not"
-                    + " find it; keep such keys in one partition, and name it in each get")
+            ("a key of also belongs to partition %d, but the batch goes to %d, where a get would"
+                    + " not find it; keep such keys in one partition, and name it in each get")
                 .formatted(home, state.partition()));
       }
     }
