@@ -30,7 +30,8 @@ def _check_bytes(
 
 @case()
 def slow_link(scene: Scene) -> None:
-    batches, size = 12, 600_000
+    # The append takes 7 s: more than a normal attempt, and far less than its timeout of 30 s.
+    batches, size = 12, 450_000
     group, appended = scene.group(1), scene.group(1)
     for number in range(batches):
         group.put(0, {b"%d" % number: b"x" * BATCH_BYTES})
