@@ -57,6 +57,8 @@ void KeyUsers::Act() {
   if (stopped_) return;
   Think();
   const controller::Topic* topic = OldestKeyTopic(world_);
+  // Those who wait for expiries only keep the compactions going.
+  if (abandons_ && !prng_.Chance(300'000)) return;
   if (topic == nullptr || calls_ >= 3 * static_cast<size_t>(world_.options.keys.users)) return;
   const uint64_t kind = prng_.Below(10);
   if (kind == 0) return List(*topic);

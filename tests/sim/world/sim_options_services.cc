@@ -80,7 +80,7 @@ void DrawKeyUsers(Prng prng, SimOptions* options) {
   const Duration election = options->raft.election_timeout;
   KeyOptions& keys = options->keys;
   keys.users = static_cast<int>(prng.Between(2, 4));
-  keys.think_max = election * prng.Between(2, 8) / 2;
+  keys.think_max = election * prng.Between(4, 14);
   keys.leases = prng.Chance(600'000);
   // With rare sweeps, compactions overtake the tables, and a long lease outlives several reloads.
   const bool reloads = prng.Chance(150'000);
@@ -100,6 +100,7 @@ void DrawKeyUsers(Prng prng, SimOptions* options) {
     options->fault_every[static_cast<size_t>(kind)] = Duration::zero();
   }
   MakeMostSeedsCheap(prng.Fork("cheap"), options);
+  options->safety_length = options->safety_length * 3 / 4;
 }
 
 }  // namespace quorum::sim
