@@ -43,7 +43,8 @@ The command gets no input, and these variables:
 The command gets SIGTERM if quorumctl is asked to stop, and SIGKILL after --kill-after. It gets
 SIGKILL at once if the lock is lost or quorumctl is killed. None of its child processes outlives it.
 
-The exit code is that of the command. It is 5 after --give-up-after, and 6 if the lock was lost.)";
+The exit code is that of the command. It is 5 after --give-up-after, and 6 if the lock was lost.
+After SIGTERM, SIGINT or SIGHUP, quorumctl releases the lock and then dies of that signal.)";
 
 struct LockCommand : Command {
   Target target;

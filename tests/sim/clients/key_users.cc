@@ -16,6 +16,13 @@ namespace {
 
 constexpr size_t kWatchers = 2;
 
+// Such a cluster may commit more slowly than the users write. A renewal in its backlog then holds
+// back the expiry for any time.
+bool MayLag(const SimOptions& options) {
+  return options.disk.worn_ppm > 0 || options.fetch_bytes_max < 1'000 ||
+         options.network.bytes_per_second > 0;
+}
+
 PartitionId PlaceOfKey(const controller::Topic& topic, const std::string& key) {
   return {topic.id, PartitionOfHash(KeyHash(key), topic.partition_count)};
 }
@@ -58,7 +65,7 @@ void KeyUsers::Act() {
   Think();
   const controller::Topic* topic = OldestKeyTopic(world_);
   // Those who wait for expiries only keep the compactions going.
-  if (abandons_ && !prng_.Chance(300'000)) return;
+  if (abandons_ && (MayLag(world_.options) || !prng_.Chance(300'000))) return;
   if (topic == nullptr || calls_ >= 3 * static_cast<size_t>(world_.options.keys.users)) return;
   const uint64_t kind = prng_.Below(10);
   if (kind == 0) return List(*topic);
@@ -82,7 +89,7 @@ template <typename Response, typename Request, typename Done>
 void KeyUsers::Call(const Request& request, Done done) {
   ++calls_;
   const NodeId node(static_cast<int32_t>(1 + prng_.Below(nodes_)));
-  world_.tracer.Note(node, absl::StrCat(request.GetTypeName(), " ", request.ShortDebugString()));
+  world_.tracer.Note(node, TextOf(request));
   const Duration timeout = 2 * transport::kHopSlack +
                            prng_.Between(Duration(1), 4 * world_.options.raft.election_timeout);
   transport::CallUnary<Response>(
@@ -212,7 +219,8 @@ std::string KeyUsers::WhatHasNotExpired() {
       auto& [epoch, since] = waiting_since_.try_emplace({partition, offset}, now).first->second;
       if (epoch != now.first) std::tie(epoch, since) = now;
       missing = absl::StrCat(ToText(partition), " keeps the lease at ", offset.value());
-      if (now.second > since + LifeOf(ttl)) world_.failure.Report("lease", missing, " too long");
+      if (now.second > since + LifeOf(ttl) && !MayLag(world_.options))
+        world_.failure.Report("lease", missing, " too long");
     }
   }
   return missing;

@@ -1,5 +1,6 @@
 #include "tests/sim/clients/key_watcher.h"
 
+#include <google/protobuf/text_format.h>
 #include <grpcpp/impl/codegen/proto_utils.h>
 
 #include <utility>
@@ -20,6 +21,14 @@ const controller::Topic* OldestKeyTopic(const World& world) {
     if (usable) return &topic;
   }
   return nullptr;
+}
+
+std::string TextOf(const google::protobuf::Message& message) {
+  google::protobuf::TextFormat::Printer printer;
+  printer.SetSingleLineMode(true);
+  std::string text;
+  CHECK(printer.PrintToString(message, &text));
+  return absl::StrCat(message.GetTypeName(), " ", text);
 }
 
 KeyWatcher::KeyWatcher(World* world, KeyOracle* oracle, size_t nodes, Prng prng)
@@ -52,7 +61,7 @@ void KeyWatcher::Connect() {
     from_.push_back(oracle_.Acknowledged({topic->id, index}));
   }
   const NodeId node(static_cast<int32_t>(1 + prng_.Below(nodes_)));
-  world_.tracer.Note(node, absl::StrCat("watch ", request_.ShortDebugString()));
+  world_.tracer.Note(node, TextOf(request_));
   stream_ = world_.calls.Dial(node)->NewStream(transport::PathOf<v1::WatchRequest>(), "");
   CHECK(stream_->Start(
       {[this, life = life_](grpc::ByteBuffer bytes) {

@@ -23,6 +23,9 @@ namespace quorum::sim {
 // The topic that the clients of KeyService use; null if there is none.
 const controller::Topic* OldestKeyTopic(const World& world);
 
+// For the trace. DebugString differs between processes, and would change the hash of a run.
+std::string TextOf(const google::protobuf::Message& message);
+
 class KeyWatcher {
  public:
   // Starts to watch. `oracle` must outlive the watcher.

@@ -1,6 +1,7 @@
 #include "tests/sim/faults/lost_majority.h"
 
 #include <algorithm>
+#include <chrono>
 #include <functional>
 #include <map>
 #include <memory>
@@ -9,11 +10,13 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "quorum/v1/key.pb.h"
 #include "service/base/check.h"
 #include "service/base/generation.h"
 #include "service/base/log/record_codec.h"
 #include "service/base/recovery_plan.h"
 #include "service/controller/catalog/catalog.h"
+#include "service/rpc/peer_calls.h"
 #include "storage/layout/read_batches.h"
 #include "tests/sim/faults/offline_recovery.h"
 #include "tests/sim/world/sim_cluster.h"
@@ -40,6 +43,7 @@ SimOptions OptionsOf(uint64_t seed) {
                         &network.slow_ppm, &options.disk.slow_ppm}) {
     *ppm = std::min<uint64_t>(*ppm, 50'000);
   }
+  options.keys = KeyOptions();
   options.voters = VoterOptions();
   options.voters.metadata_voters = 3;
   options.voters.moves_max = 500;
@@ -72,7 +76,8 @@ class Script {
   std::string Run() {
     // Each step returns false if the run has failed.
     const bool passed = Found() && Diverge() && Recover() && ReturnOldVoters() &&
-                        FindNewerTopic() && ReplaceDisks() && CheckKept() && CheckReaders();
+                        FindNewerTopic() && CheckTable() && ReplaceDisks() && CheckKept() &&
+                        CheckReaders();
     CHECK(passed != cluster_.failed());
     return cluster_.failure();
   }
@@ -89,6 +94,9 @@ class Script {
   bool ReplaceDisks();
   bool CheckKept();
   bool CheckReaders();
+  bool LoadTable();
+  bool CheckTable();
+  bool JoinerIsCurrent();
 
   void Crash(int id) { node(id).Crash(prng_.Chance(500'000)); }
   Inspection ReadDisk(int id) { return Inspect(node(id).disk().image()); }
@@ -103,6 +111,13 @@ class Script {
   std::optional<PartitionId> AddPartition();
   // Repeats an append until a leader of that generation acknowledges it.
   bool Append(PartitionId partition, int64_t generation);
+  // Whether node 4 gets a replica of `old_` while the survivor is down, and keeps its table through
+  // the recovery.
+  bool has_table() const { return world_.options.seed >= kFirstKeySeed; }
+  // Repeats a stale Get on node 4 until it succeeds.
+  std::optional<std::string> GetValue();
+  // Repeats the operator's command until node 4's replica is not quarantined.
+  bool Refill(PartitionId partition);
 
   Statistics statistics_;
   SimCluster cluster_;
@@ -113,6 +128,7 @@ class Script {
   // A partition of the founders, and one on node 4 alone, which the survivor has not heard of.
   PartitionId old_;
   PartitionId newer_;
+  std::string old_name_;
   // In a seed with growth, `newer_` is added to this topic, which the survivor knows.
   std::shared_ptr<const controller::TopicView> growing_;
   // The preferred leader of the partition that was created last.
@@ -195,10 +211,13 @@ std::optional<ControllerResult> Script::Ask(const std::function<Request()>& make
 // Each attempt has another name, because an earlier one may have succeeded without an answer.
 std::optional<PartitionId> Script::Create(uint32_t replicas) {
   const auto created = Ask<controller::TopicCreation>([&] {
-    return controller::TopicCreation{absl::StrCat("topic-", ++names_), 1, replicas};
+    controller::TopicCreation creation{absl::StrCat("topic-", ++names_), 1, replicas};
+    if (has_table()) creation.config["cleanup.policy"] = "compact";
+    return creation;
   });
   if (!created.has_value()) return std::nullopt;
   placed_on_ = created->topic->partitions.front().assignment.front().id;
+  if (replicas == 3) old_name_ = created->topic->name;
   if (world_.options.grows() && growing_ == nullptr) growing_ = created->topic;
   return PartitionId{created->topic->id, 0};
 }
@@ -225,7 +244,8 @@ bool Script::Append(PartitionId partition, int64_t generation) {
     }
     next = world_.queue.now() + world_.options.raft.request_timeout;
     RecordsBuilder builder;
-    builder.Add(RecordFields{std::nullopt, value, {}, std::nullopt});
+    builder.Add(
+        RecordFields{has_table() ? std::optional("key") : std::nullopt, value, {}, std::nullopt});
     shard::AppendCall call;
     call.partition = partition;
     call.draft = builder.Finish(0);
@@ -268,8 +288,13 @@ bool Script::Found() {
 
 bool Script::Diverge() {
   for (int64_t left = prng_.Between(0, 3); left > 0; --left) (void)Append(old_, 0);
+  const auto add_replica = [&] {
+    return controller::TopicAlteration{old_name_, old_.topic, {}, kNever, std::nullopt, kJoiner};
+  };
+  if (has_table() && !Ask<controller::TopicAlteration>(add_replica).has_value()) return false;
   Crash(survivor_);
   for (int64_t left = prng_.Between(1, 4); left > 0; --left) (void)Append(old_, 0);
+  if (has_table() && !LoadTable()) return false;
   const auto is_on_joiner = [&] { return node(kJoiner).Find(newer_) != nullptr; };
   while (!is_on_joiner()) {
     const std::optional<PartitionId> created = world_.options.grows() ? AddPartition() : Create(1);
@@ -296,7 +321,7 @@ bool Script::Recover() {
   const bool needed = std::any_of(held.begin(), held.end(), [&](const auto& replica) {
     return Has(replica.voters, node(kJoiner).key());
   });
-  const uint64_t fate = needed ? 0 : prng_.Below(3);
+  const uint64_t fate = needed ? 0 : has_table() ? 2 : prng_.Below(3);
   if (fate != 2) Crash(kJoiner);
   std::vector<int> inspected = {survivor_};
   if (fate == 0) inspected.push_back(kJoiner);
@@ -347,7 +372,8 @@ bool Script::ReturnOldVoters() {
     }
     node(id).Start();
   }
-  if (returning.size() == 2 && prng_.Chance(500'000) && Append(old_, 0)) kept_.pop_back();
+  const bool has_majority = returning.size() == 2 && !has_table();
+  if (has_majority && prng_.Chance(500'000) && Append(old_, 0)) kept_.pop_back();
   for_links(&SimNetwork::Mend);
   const auto have_ended = [&] {
     return std::none_of(returning.begin(), returning.end(), [&](int id) { return node(id).up(); });
@@ -365,16 +391,70 @@ bool Script::FindNewerTopic() {
   };
   if (!Await("the catalog has the newer topic", is_found)) return false;
   // An inspected node is superseded too if its log was the greater one, and incomplete.
+  return Refill(kMetadataPartition) && Append(newer_, 0);
+}
+
+bool Script::Refill(PartitionId partition) {
+  SimNode& joiner = node(kJoiner);
   WorldTime next = world_.queue.now();
-  const auto is_refilled = [&] {
-    if (!joiner.Find(kMetadataPartition)->quarantine().has_value()) return true;
+  return Await("node 4 has refilled a replica", [&] {
+    const raft::Replica* replica = joiner.Find(partition);
+    if (replica == nullptr || !replica->quarantine().has_value()) return true;
     if (world_.queue.now() < next) return false;
     next = world_.queue.now() + world_.options.raft.request_timeout;
-    (void)joiner.Post(kMetadataPartition,
-                      shard::RefillCall{kMetadataPartition, [](shard::RefillVerdict) {}});
+    (void)joiner.Post(partition, shard::RefillCall{partition, [](shard::RefillVerdict) {}});
+    return false;
+  });
+}
+
+std::optional<std::string> Script::GetValue() {
+  v1::GetKeyRequest request;
+  request.set_topic(old_name_);
+  request.set_key("key");
+  request.set_stale_ok(true);
+  request.set_no_forward(true);
+  const auto value = std::make_shared<std::optional<std::string>>();
+  const Duration timeout = std::chrono::seconds(1);
+  WorldTime next = world_.queue.now();
+  const auto answered = [&] {
+    if (value->has_value() || world_.queue.now() < next) return value->has_value();
+    next = world_.queue.now() + timeout;
+    transport::CallUnary<v1::GetKeyResponse>(
+        *world_.calls.Dial(NodeId(kJoiner)), "", request, timeout,
+        [value](const grpc::Status& status, const v1::GetKeyResponse& response) {
+          if (status.ok()) *value = response.entry().value();
+        });
     return false;
   };
-  return Await("node 4 has refilled its catalog", is_refilled) && Append(newer_, 0);
+  return Await("a Get is answered", answered) ? *value : std::nullopt;
+}
+
+// The table's position lies beyond all that the recovered log will have.
+bool Script::LoadTable() {
+  for (int left = 20; left > 0; --left) (void)Append(old_, 0);
+  return Await("node 4 has the records", [&] { return JoinerIsCurrent(); }) &&
+         GetValue().has_value();
+}
+
+bool Script::JoinerIsCurrent() {
+  const raft::Replica* replica = node(kJoiner).Find(old_);
+  return replica != nullptr && replica->exposed() > kept_.back().offset;
+}
+
+bool Script::CheckTable() {
+  if (!has_table()) return true;
+  const auto has_heard = [&] {
+    const raft::Replica* replica = node(kJoiner).Find(old_);
+    return replica != nullptr && GenerationOf(replica->election().epoch) == 1;
+  };
+  if (!Await("node 4 hears of the recovery", has_heard) || !Refill(old_) || !Append(old_, 1) ||
+      !Await("node 4 has the new records", [&] { return JoinerIsCurrent(); })) {
+    return false;
+  }
+  const std::optional<std::string> value = GetValue();
+  if (value.has_value() && value != kept_.back().value)
+    world_.failure.Report("told", "a table shows a lost record");
+  return !cluster_.failed();
 }
 
 bool Script::ReplaceDisks() {

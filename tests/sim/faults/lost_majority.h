@@ -10,6 +10,7 @@
 //   kept      the records below the planned end, all later acknowledged ones, and those of a topic
 //             that the recovered catalog never knew, stay at their offsets;
 //   ids       no id of a topic or a producer is given twice;
+//   told      a reader learns that its records are lost, and a table of keys forgets them;
 //   liveness  each step ends within a limit.
 //
 // The seed decides the timeouts, the faults of network and disks, the survivor, and the order.

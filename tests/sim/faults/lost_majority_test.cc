@@ -81,6 +81,17 @@ TEST(LostMajority, LostPositionIsServed_IsFound) {
   EXPECT_EQ(FindWith(Plant::kLostPositionIsServed), "told: a reader of lost records goes on");
 }
 
+TEST(LostMajority, EachSeedWithATablePasses) {
+  for (uint64_t seed = 1; seed <= Setting("QUORUM_SEEDS", 20); ++seed) {
+    EXPECT_EQ(RunLostMajority(kFirstKeySeed + seed, nullptr), "") << kFirstKeySeed + seed;
+  }
+}
+
+TEST(LostMajority, TableOutlivesRecovery_IsFound) {
+  EXPECT_EQ(FindWith(Plant::kTableOutlivesRecovery, kFirstKeySeed),
+            "told: a table shows a lost record");
+}
+
 TEST(LostMajority, RecoveredCatalogBuries_IsFound) {
   EXPECT_EQ(FindWith(Plant::kRecoveredCatalogBuries), "kept: a newer topic is deleted");
 }

@@ -320,8 +320,9 @@ void SimCluster::DeleteLostTopics(Duration limit) {
 // The other clients go on meanwhile, so that the logs are compacted.
 void SimCluster::AwaitExpiries(Duration limit) {
   key_users_->AbandonLeases();
-  RunUntil(limit + 2 * key_users_->LifeOf(options_.keys.ttl_max), "leases not expired",
-           [this] { return key_users_->WhatHasNotExpired(); });
+  NoteTargets();
+  RunUntil(limit + TransferTime() + 2 * key_users_->LifeOf(options_.keys.ttl_max),
+           "leases not expired", [this] { return key_users_->WhatHasNotExpired(); });
   key_users_->Stop();
 }
 

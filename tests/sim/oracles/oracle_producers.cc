@@ -356,6 +356,12 @@ void ProducerOracle::CheckFencedEpoch(const Attempt& attempt, const Made& made,
     failure_.Report("condition", ToText(made.partition), " a batch is refused in epoch ",
                     result.hint.epoch.value(), " as if it were for an older one");
   }
+  // A wrong refusal rarely shows in the log, so its proof is checked.
+  if (result.refuses_all_attempts &&
+      oracle_.Committed(made.partition).EndPoint().epoch <= *made.conditions.leader_epoch) {
+    failure_.Report("condition", ToText(made.partition),
+                    " all attempts of a batch are refused before a later epoch has committed");
+  }
   if (!attempt.found || IsDeposed(made.partition, result) || IsFarBehind(made)) return;
   // Once the producer has a newer epoch, a leader may forget the batches of the older ones.
   const auto known = model.producers.find(made.stamp.id);
