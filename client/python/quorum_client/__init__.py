@@ -21,11 +21,13 @@ from ._errors import (
     RefusedError,
     UnknownOutcomeError,
 )
+from ._key_stub import KeyStub
 from ._partitioner import partition_of_key
 from ._plain import Client, Table, Tail, TailMany, connect
 from ._plain_lead import Shard
 from ._plain_producer import Producer
 from ._rows import TableView
+from ._v1 import key_pb2
 from ._values import (
     Committed,
     Event,
@@ -50,6 +52,7 @@ __all__ = [
     "Event",
     "FencedError",
     "KeyState",
+    "KeyStub",
     "MemberReplacedError",
     "NewRecord",
     "Owner",
@@ -75,5 +78,6 @@ __all__ = [
     "__version__",
     "aio",
     "connect",
+    "key_pb2",
     "partition_of_key",
 ]

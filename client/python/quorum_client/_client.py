@@ -9,6 +9,7 @@ from ._attempts import Attempts, Kind
 from ._credentials import Credentials
 from ._cursor import Cursor
 from ._errors import QuorumError, RefusedError, UnknownOutcomeError, closed
+from ._key_stub import AioKeyStub
 from ._keys import get
 from ._link import ALTER_TOPIC, CREATE_TOPIC, DELETE_TOPIC, DESCRIBE_TOPIC, LIST_TOPICS
 from ._links import parse_bootstrap
@@ -204,6 +205,9 @@ class ClientCore:
         for producer in list(self._producers):
             producer.warn_if_grown(state)
         return state
+
+    def keys(self) -> AioKeyStub:
+        return AioKeyStub(self._nodes, self.timeout)
 
     def producer(
         self,

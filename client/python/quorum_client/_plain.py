@@ -12,6 +12,7 @@ from typing import Self
 
 from ._client import ClientCore, is_interrupt
 from ._credentials import Credentials, Path, Tls, Token
+from ._key_stub import KeyStub
 from ._member import LeadOptions
 from ._plain_lead import Shard, lead
 from ._plain_producer import Producer
@@ -135,14 +136,18 @@ class Client:
     ) -> KeyState:
         """Reads one key of a topic with cleanup.policy=compact.
 
-        The result covers every append that was acknowledged before the call. A node scans the
-        partition for it, so keep a `table` if you read often.
+        The result covers every append that was acknowledged before the call. A `table` saves
+        the round trip if you read often.
 
         Args:
             partition: None: where a new producer would put the key, which takes one more call.
             stale_ok: A replica may answer without asking the leader.
         """
         return self._thread.run(self._core.get(topic, key, partition, stale_ok))
+
+    def keys(self) -> KeyStub:
+        """Returns the stub of KeyService, with this client's nodes and credentials."""
+        return KeyStub(self._core.keys(), self._thread)
 
     def producer(
         self,

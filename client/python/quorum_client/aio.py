@@ -28,6 +28,7 @@ from typing import Any, Self
 
 from ._client import ClientCore, is_interrupt
 from ._credentials import Credentials, Path, Tls, Token
+from ._key_stub import AioKeyStub as KeyStub
 from ._member import LeadOptions
 from ._producer import BATCH_BYTES, BUFFER_BYTES, ProducerCore
 from ._reader import Reader, TailBase
@@ -52,7 +53,7 @@ from ._values import (
     check_timeout,
 )
 
-__all__ = ["Client", "Producer", "Shard", "Table", "Tail", "TailMany", "connect"]
+__all__ = ["Client", "KeyStub", "Producer", "Shard", "Table", "Tail", "TailMany", "connect"]
 
 
 def connect(
@@ -141,6 +142,10 @@ class Client(_Opens):
     ) -> KeyState:
         """Reads one key of a compacted topic, linearizably unless `stale_ok` is set."""
         return await self._core.get(topic, key, partition, stale_ok)
+
+    def keys(self) -> KeyStub:
+        """Returns the stub of KeyService, with this client's nodes and credentials."""
+        return self._core.keys()
 
     def producer(
         self,

@@ -53,7 +53,7 @@ class InstallTest(unittest.TestCase):
             run("rm -rf venv/lib/*/site-packages/quorum_client*", self.folder)
             run(install, self.folder, clone=str(clone))
             place = run(f"venv/bin/python -c '{check}' {node.address}", self.folder).strip()
-            for name in ("py.typed", "_v1/log_pb2.pyi"):
+            for name in ("py.typed", "_v1/log_pb2.pyi", "_v1/key_pb2.pyi"):
                 self.assertTrue(pathlib.Path(place, name).is_relative_to(self.folder / "venv"))
                 self.assertTrue(pathlib.Path(place, name).exists(), f"{install}: {name}")
             (info,) = pathlib.Path(place).parent.glob("quorum_client-*.dist-info")

@@ -1,0 +1,97 @@
+"""The stubs of KeyService, for both interfaces. They use the client's nodes and credentials."""
+
+import contextlib
+import copy
+from collections.abc import AsyncGenerator, Iterator
+
+from google.protobuf.message import Message
+
+from ._attempts import ENDLESS_SECONDS, Attempts, Kind
+from ._duplex import Duplex
+from ._errors import Failure, refused
+from ._link import Answer, Method
+from ._nodes import Nodes
+from ._thread import LoopThread
+from ._v1 import key_pb2
+
+_KEYS = "/quorum.v1.KeyService/"
+_WATCH = Method(_KEYS + "Watch", key_pb2.WatchResponse)
+# The default of `progress_interval`. A later message only causes a probe of the node.
+_PROGRESS_SECONDS = 5
+
+
+class AioKeyStub:
+    """The calls of key.proto for asyncio. See `quorum_client.KeyStub`."""
+
+    def __init__(self, nodes: Nodes, timeout: float) -> None:
+        self._nodes = nodes
+        self._timeout = timeout
+
+    async def Get(self, request: key_pb2.GetKeyRequest) -> key_pb2.GetKeyResponse:
+        return await self._call("Get", request, key_pb2.GetKeyResponse, writes=False)
+
+    async def List(self, request: key_pb2.ListRequest) -> key_pb2.ListResponse:
+        return await self._call("List", request, key_pb2.ListResponse, writes=False)
+
+    async def Put(self, request: key_pb2.PutRequest) -> key_pb2.PutResponse:
+        return await self._call("Put", request, key_pb2.PutResponse, writes=True)
+
+    async def Delete(self, request: key_pb2.DeleteRequest) -> key_pb2.DeleteResponse:
+        return await self._call("Delete", request, key_pb2.DeleteResponse, writes=True)
+
+    async def Txn(self, request: key_pb2.TxnRequest) -> key_pb2.TxnResponse:
+        return await self._call("Txn", request, key_pb2.TxnResponse, writes=True)
+
+    async def Watch(
+        self, request: key_pb2.WatchRequest
+    ) -> AsyncGenerator[key_pb2.WatchResponse, None]:
+        request = copy.copy(request)
+        try:
+            with self._nodes.using(await self._nodes.acquire(self._timeout)) as link:
+                self._nodes.complete(request, self._timeout)
+                with contextlib.closing(Duplex(link, _WATCH, request)) as stream:
+                    while message := await stream.receive(ENDLESS_SECONDS, _PROGRESS_SECONDS):
+                        yield message
+        except Failure as failure:
+            raise refused(failure) from None
+
+    async def _call(
+        self, name: str, request: Message, answer: type[Answer], writes: bool
+    ) -> Answer:
+        # As for an append, only `outcome` = refused proves that a write has changed nothing.
+        attempts = Attempts(Kind.IDEMPOTENT if writes else Kind.READ, self._timeout)
+        attempts.may_repeat = not writes
+        method = Method(_KEYS + name, answer)
+        return await self._nodes.call(method, copy.copy(request), attempts, lambda one: one)
+
+
+class KeyStub:
+    """The calls of key.proto, with the messages of `quorum_client.key_pb2`.
+
+    The client chooses the node, and sets each request's `timeout` and `cluster_id`. It retries
+    reads, and writes that were certainly refused. Errors are `QuorumError`s, such as a
+    `RefusedError` with the reason "CONDITION_FAILED". Watch is one stream: after an error, call it
+    again with the last `resume_token`.
+    """
+
+    def __init__(self, stub: AioKeyStub, thread: LoopThread) -> None:
+        self._stub = stub
+        self._thread = thread
+
+    def Get(self, request: key_pb2.GetKeyRequest) -> key_pb2.GetKeyResponse:
+        return self._thread.run(self._stub.Get(request))
+
+    def List(self, request: key_pb2.ListRequest) -> key_pb2.ListResponse:
+        return self._thread.run(self._stub.List(request))
+
+    def Put(self, request: key_pb2.PutRequest) -> key_pb2.PutResponse:
+        return self._thread.run(self._stub.Put(request))
+
+    def Delete(self, request: key_pb2.DeleteRequest) -> key_pb2.DeleteResponse:
+        return self._thread.run(self._stub.Delete(request))
+
+    def Txn(self, request: key_pb2.TxnRequest) -> key_pb2.TxnResponse:
+        return self._thread.run(self._stub.Txn(request))
+
+    def Watch(self, request: key_pb2.WatchRequest) -> Iterator[key_pb2.WatchResponse]:
+        return self._thread.iterate(self._stub.Watch(request))

@@ -1,0 +1,301 @@
+# Written by generate.py. Do not edit.
+# mypy: disable-error-code="type-arg, no-untyped-def"
+import datetime
+
+from google.protobuf import duration_pb2 as _duration_pb2
+from google.protobuf.internal import containers as _containers
+from google.protobuf import descriptor as _descriptor
+from google.protobuf import message as _message
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
+
+DESCRIPTOR: _descriptor.FileDescriptor
+
+class KeyEntry(_message.Message):
+    __slots__ = ("key", "binary_key", "value", "binary_value", "deleted", "version", "partition", "offset", "leader_epoch", "ttl", "expired")
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    BINARY_KEY_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    BINARY_VALUE_FIELD_NUMBER: _ClassVar[int]
+    DELETED_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    PARTITION_FIELD_NUMBER: _ClassVar[int]
+    OFFSET_FIELD_NUMBER: _ClassVar[int]
+    LEADER_EPOCH_FIELD_NUMBER: _ClassVar[int]
+    TTL_FIELD_NUMBER: _ClassVar[int]
+    EXPIRED_FIELD_NUMBER: _ClassVar[int]
+    key: str
+    binary_key: bytes
+    value: str
+    binary_value: bytes
+    deleted: bool
+    version: str
+    partition: int
+    offset: int
+    leader_epoch: int
+    ttl: _duration_pb2.Duration
+    expired: bool
+    def __init__(self, key: _Optional[str] = ..., binary_key: _Optional[bytes] = ..., value: _Optional[str] = ..., binary_value: _Optional[bytes] = ..., deleted: _Optional[bool] = ..., version: _Optional[str] = ..., partition: _Optional[int] = ..., offset: _Optional[int] = ..., leader_epoch: _Optional[int] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., expired: _Optional[bool] = ...) -> None: ...
+
+class GetKeyRequest(_message.Message):
+    __slots__ = ("topic", "key", "binary_key", "stale_ok", "partition", "topic_id", "timeout", "no_forward", "forwarded_by", "cluster_id")
+    TOPIC_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    BINARY_KEY_FIELD_NUMBER: _ClassVar[int]
+    STALE_OK_FIELD_NUMBER: _ClassVar[int]
+    PARTITION_FIELD_NUMBER: _ClassVar[int]
+    TOPIC_ID_FIELD_NUMBER: _ClassVar[int]
+    TIMEOUT_FIELD_NUMBER: _ClassVar[int]
+    NO_FORWARD_FIELD_NUMBER: _ClassVar[int]
+    FORWARDED_BY_FIELD_NUMBER: _ClassVar[int]
+    CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    topic: str
+    key: str
+    binary_key: bytes
+    stale_ok: bool
+    partition: int
+    topic_id: int
+    timeout: _duration_pb2.Duration
+    no_forward: bool
+    forwarded_by: int
+    cluster_id: str
+    def __init__(self, topic: _Optional[str] = ..., key: _Optional[str] = ..., binary_key: _Optional[bytes] = ..., stale_ok: _Optional[bool] = ..., partition: _Optional[int] = ..., topic_id: _Optional[int] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ...) -> None: ...
+
+class GetKeyResponse(_message.Message):
+    __slots__ = ("entry", "topic_id")
+    ENTRY_FIELD_NUMBER: _ClassVar[int]
+    TOPIC_ID_FIELD_NUMBER: _ClassVar[int]
+    entry: KeyEntry
+    topic_id: int
+    def __init__(self, entry: _Optional[_Union[KeyEntry, _Mapping]] = ..., topic_id: _Optional[int] = ...) -> None: ...
+
+class PutRequest(_message.Message):
+    __slots__ = ("topic", "key", "binary_key", "value", "binary_value", "if_version", "if_value", "if_binary_value", "if_absent", "ttl", "partition", "topic_id", "timeout", "no_forward", "forwarded_by", "cluster_id")
+    TOPIC_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    BINARY_KEY_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    BINARY_VALUE_FIELD_NUMBER: _ClassVar[int]
+    IF_VERSION_FIELD_NUMBER: _ClassVar[int]
+    IF_VALUE_FIELD_NUMBER: _ClassVar[int]
+    IF_BINARY_VALUE_FIELD_NUMBER: _ClassVar[int]
+    IF_ABSENT_FIELD_NUMBER: _ClassVar[int]
+    TTL_FIELD_NUMBER: _ClassVar[int]
+    PARTITION_FIELD_NUMBER: _ClassVar[int]
+    TOPIC_ID_FIELD_NUMBER: _ClassVar[int]
+    TIMEOUT_FIELD_NUMBER: _ClassVar[int]
+    NO_FORWARD_FIELD_NUMBER: _ClassVar[int]
+    FORWARDED_BY_FIELD_NUMBER: _ClassVar[int]
+    CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    topic: str
+    key: str
+    binary_key: bytes
+    value: str
+    binary_value: bytes
+    if_version: str
+    if_value: str
+    if_binary_value: bytes
+    if_absent: bool
+    ttl: _duration_pb2.Duration
+    partition: int
+    topic_id: int
+    timeout: _duration_pb2.Duration
+    no_forward: bool
+    forwarded_by: int
+    cluster_id: str
+    def __init__(self, topic: _Optional[str] = ..., key: _Optional[str] = ..., binary_key: _Optional[bytes] = ..., value: _Optional[str] = ..., binary_value: _Optional[bytes] = ..., if_version: _Optional[str] = ..., if_value: _Optional[str] = ..., if_binary_value: _Optional[bytes] = ..., if_absent: _Optional[bool] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., partition: _Optional[int] = ..., topic_id: _Optional[int] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ...) -> None: ...
+
+class PutResponse(_message.Message):
+    __slots__ = ("entry", "topic_id")
+    ENTRY_FIELD_NUMBER: _ClassVar[int]
+    TOPIC_ID_FIELD_NUMBER: _ClassVar[int]
+    entry: KeyEntry
+    topic_id: int
+    def __init__(self, entry: _Optional[_Union[KeyEntry, _Mapping]] = ..., topic_id: _Optional[int] = ...) -> None: ...
+
+class DeleteRequest(_message.Message):
+    __slots__ = ("topic", "key", "binary_key", "if_version", "if_value", "if_binary_value", "if_absent", "partition", "topic_id", "timeout", "no_forward", "forwarded_by", "cluster_id")
+    TOPIC_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    BINARY_KEY_FIELD_NUMBER: _ClassVar[int]
+    IF_VERSION_FIELD_NUMBER: _ClassVar[int]
+    IF_VALUE_FIELD_NUMBER: _ClassVar[int]
+    IF_BINARY_VALUE_FIELD_NUMBER: _ClassVar[int]
+    IF_ABSENT_FIELD_NUMBER: _ClassVar[int]
+    PARTITION_FIELD_NUMBER: _ClassVar[int]
+    TOPIC_ID_FIELD_NUMBER: _ClassVar[int]
+    TIMEOUT_FIELD_NUMBER: _ClassVar[int]
+    NO_FORWARD_FIELD_NUMBER: _ClassVar[int]
+    FORWARDED_BY_FIELD_NUMBER: _ClassVar[int]
+    CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    topic: str
+    key: str
+    binary_key: bytes
+    if_version: str
+    if_value: str
+    if_binary_value: bytes
+    if_absent: bool
+    partition: int
+    topic_id: int
+    timeout: _duration_pb2.Duration
+    no_forward: bool
+    forwarded_by: int
+    cluster_id: str
+    def __init__(self, topic: _Optional[str] = ..., key: _Optional[str] = ..., binary_key: _Optional[bytes] = ..., if_version: _Optional[str] = ..., if_value: _Optional[str] = ..., if_binary_value: _Optional[bytes] = ..., if_absent: _Optional[bool] = ..., partition: _Optional[int] = ..., topic_id: _Optional[int] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ...) -> None: ...
+
+class DeleteResponse(_message.Message):
+    __slots__ = ("entry", "topic_id")
+    ENTRY_FIELD_NUMBER: _ClassVar[int]
+    TOPIC_ID_FIELD_NUMBER: _ClassVar[int]
+    entry: KeyEntry
+    topic_id: int
+    def __init__(self, entry: _Optional[_Union[KeyEntry, _Mapping]] = ..., topic_id: _Optional[int] = ...) -> None: ...
+
+class TxnRequest(_message.Message):
+    __slots__ = ("topic", "conditions", "puts", "deletes", "partition", "topic_id", "timeout", "no_forward", "forwarded_by", "cluster_id")
+    class Condition(_message.Message):
+        __slots__ = ("key", "binary_key", "if_version", "if_value", "if_binary_value", "if_absent")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        BINARY_KEY_FIELD_NUMBER: _ClassVar[int]
+        IF_VERSION_FIELD_NUMBER: _ClassVar[int]
+        IF_VALUE_FIELD_NUMBER: _ClassVar[int]
+        IF_BINARY_VALUE_FIELD_NUMBER: _ClassVar[int]
+        IF_ABSENT_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        binary_key: bytes
+        if_version: str
+        if_value: str
+        if_binary_value: bytes
+        if_absent: bool
+        def __init__(self, key: _Optional[str] = ..., binary_key: _Optional[bytes] = ..., if_version: _Optional[str] = ..., if_value: _Optional[str] = ..., if_binary_value: _Optional[bytes] = ..., if_absent: _Optional[bool] = ...) -> None: ...
+    class Put(_message.Message):
+        __slots__ = ("key", "binary_key", "value", "binary_value", "ttl")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        BINARY_KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        BINARY_VALUE_FIELD_NUMBER: _ClassVar[int]
+        TTL_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        binary_key: bytes
+        value: str
+        binary_value: bytes
+        ttl: _duration_pb2.Duration
+        def __init__(self, key: _Optional[str] = ..., binary_key: _Optional[bytes] = ..., value: _Optional[str] = ..., binary_value: _Optional[bytes] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
+    class Delete(_message.Message):
+        __slots__ = ("key", "binary_key")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        BINARY_KEY_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        binary_key: bytes
+        def __init__(self, key: _Optional[str] = ..., binary_key: _Optional[bytes] = ...) -> None: ...
+    TOPIC_FIELD_NUMBER: _ClassVar[int]
+    CONDITIONS_FIELD_NUMBER: _ClassVar[int]
+    PUTS_FIELD_NUMBER: _ClassVar[int]
+    DELETES_FIELD_NUMBER: _ClassVar[int]
+    PARTITION_FIELD_NUMBER: _ClassVar[int]
+    TOPIC_ID_FIELD_NUMBER: _ClassVar[int]
+    TIMEOUT_FIELD_NUMBER: _ClassVar[int]
+    NO_FORWARD_FIELD_NUMBER: _ClassVar[int]
+    FORWARDED_BY_FIELD_NUMBER: _ClassVar[int]
+    CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    topic: str
+    conditions: _containers.RepeatedCompositeFieldContainer[TxnRequest.Condition]
+    puts: _containers.RepeatedCompositeFieldContainer[TxnRequest.Put]
+    deletes: _containers.RepeatedCompositeFieldContainer[TxnRequest.Delete]
+    partition: int
+    topic_id: int
+    timeout: _duration_pb2.Duration
+    no_forward: bool
+    forwarded_by: int
+    cluster_id: str
+    def __init__(self, topic: _Optional[str] = ..., conditions: _Optional[_Iterable[_Union[TxnRequest.Condition, _Mapping]]] = ..., puts: _Optional[_Iterable[_Union[TxnRequest.Put, _Mapping]]] = ..., deletes: _Optional[_Iterable[_Union[TxnRequest.Delete, _Mapping]]] = ..., partition: _Optional[int] = ..., topic_id: _Optional[int] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ...) -> None: ...
+
+class TxnResponse(_message.Message):
+    __slots__ = ("entries", "topic_id")
+    ENTRIES_FIELD_NUMBER: _ClassVar[int]
+    TOPIC_ID_FIELD_NUMBER: _ClassVar[int]
+    entries: _containers.RepeatedCompositeFieldContainer[KeyEntry]
+    topic_id: int
+    def __init__(self, entries: _Optional[_Iterable[_Union[KeyEntry, _Mapping]]] = ..., topic_id: _Optional[int] = ...) -> None: ...
+
+class ListRequest(_message.Message):
+    __slots__ = ("topic", "prefix", "binary_prefix", "keys_only", "stale_ok", "page_size", "page_token", "min_offset", "partition", "topic_id", "timeout", "no_forward", "forwarded_by", "cluster_id")
+    TOPIC_FIELD_NUMBER: _ClassVar[int]
+    PREFIX_FIELD_NUMBER: _ClassVar[int]
+    BINARY_PREFIX_FIELD_NUMBER: _ClassVar[int]
+    KEYS_ONLY_FIELD_NUMBER: _ClassVar[int]
+    STALE_OK_FIELD_NUMBER: _ClassVar[int]
+    PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
+    PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    MIN_OFFSET_FIELD_NUMBER: _ClassVar[int]
+    PARTITION_FIELD_NUMBER: _ClassVar[int]
+    TOPIC_ID_FIELD_NUMBER: _ClassVar[int]
+    TIMEOUT_FIELD_NUMBER: _ClassVar[int]
+    NO_FORWARD_FIELD_NUMBER: _ClassVar[int]
+    FORWARDED_BY_FIELD_NUMBER: _ClassVar[int]
+    CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    topic: str
+    prefix: str
+    binary_prefix: bytes
+    keys_only: bool
+    stale_ok: bool
+    page_size: int
+    page_token: str
+    min_offset: int
+    partition: int
+    topic_id: int
+    timeout: _duration_pb2.Duration
+    no_forward: bool
+    forwarded_by: int
+    cluster_id: str
+    def __init__(self, topic: _Optional[str] = ..., prefix: _Optional[str] = ..., binary_prefix: _Optional[bytes] = ..., keys_only: _Optional[bool] = ..., stale_ok: _Optional[bool] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., min_offset: _Optional[int] = ..., partition: _Optional[int] = ..., topic_id: _Optional[int] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ...) -> None: ...
+
+class ListResponse(_message.Message):
+    __slots__ = ("entries", "topic_id", "next_page_token", "scanned_bytes")
+    ENTRIES_FIELD_NUMBER: _ClassVar[int]
+    TOPIC_ID_FIELD_NUMBER: _ClassVar[int]
+    NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    SCANNED_BYTES_FIELD_NUMBER: _ClassVar[int]
+    entries: _containers.RepeatedCompositeFieldContainer[KeyEntry]
+    topic_id: int
+    next_page_token: str
+    scanned_bytes: int
+    def __init__(self, entries: _Optional[_Iterable[_Union[KeyEntry, _Mapping]]] = ..., topic_id: _Optional[int] = ..., next_page_token: _Optional[str] = ..., scanned_bytes: _Optional[int] = ...) -> None: ...
+
+class WatchRequest(_message.Message):
+    __slots__ = ("topic", "prefix", "binary_prefix", "key", "binary_key", "resume_token", "progress_interval", "partition", "topic_id", "cluster_id")
+    TOPIC_FIELD_NUMBER: _ClassVar[int]
+    PREFIX_FIELD_NUMBER: _ClassVar[int]
+    BINARY_PREFIX_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    BINARY_KEY_FIELD_NUMBER: _ClassVar[int]
+    RESUME_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    PROGRESS_INTERVAL_FIELD_NUMBER: _ClassVar[int]
+    PARTITION_FIELD_NUMBER: _ClassVar[int]
+    TOPIC_ID_FIELD_NUMBER: _ClassVar[int]
+    CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    topic: str
+    prefix: str
+    binary_prefix: bytes
+    key: str
+    binary_key: bytes
+    resume_token: str
+    progress_interval: _duration_pb2.Duration
+    partition: int
+    topic_id: int
+    cluster_id: str
+    def __init__(self, topic: _Optional[str] = ..., prefix: _Optional[str] = ..., binary_prefix: _Optional[bytes] = ..., key: _Optional[str] = ..., binary_key: _Optional[bytes] = ..., resume_token: _Optional[str] = ..., progress_interval: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., partition: _Optional[int] = ..., topic_id: _Optional[int] = ..., cluster_id: _Optional[str] = ...) -> None: ...
+
+class WatchResponse(_message.Message):
+    __slots__ = ("reset", "entries", "synced", "resume_token", "topic_id")
+    RESET_FIELD_NUMBER: _ClassVar[int]
+    ENTRIES_FIELD_NUMBER: _ClassVar[int]
+    SYNCED_FIELD_NUMBER: _ClassVar[int]
+    RESUME_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    TOPIC_ID_FIELD_NUMBER: _ClassVar[int]
+    reset: bool
+    entries: _containers.RepeatedCompositeFieldContainer[KeyEntry]
+    synced: bool
+    resume_token: str
+    topic_id: int
+    def __init__(self, reset: _Optional[bool] = ..., entries: _Optional[_Iterable[_Union[KeyEntry, _Mapping]]] = ..., synced: _Optional[bool] = ..., resume_token: _Optional[str] = ..., topic_id: _Optional[int] = ...) -> None: ...
