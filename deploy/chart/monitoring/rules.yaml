@@ -250,6 +250,29 @@ groups:
           runbook: docs/operations/troubleshooting.md, "A partition has no owner"
   - name: quorum-security
     rules:
+      - alert: QuorumKeyMemoryLow
+        expr: quorum_key_table_bytes{job=~".*quorum.*"} / (quorum_key_table_limit_bytes{job=~".*quorum.*"} > 0) > 0.8
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Keys take {{ $value | humanizePercentage }} of --table-memory on {{ $labels.instance }}."
+          runbook: docs/operations/troubleshooting.md, "Keys do not fit the memory"
+      - alert: QuorumKeysDoNotFit
+        expr: |-
+          max_over_time(quorum_key_tables_too_large{job=~".*quorum.*"}[5m]) > 0
+          and on (job, instance) quorum_key_table_limit_bytes{job=~".*quorum.*"} > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The keys of {{ $value }} partitions do not fit --table-memory on {{ $labels.instance }}, so List and conditions fail."
+          runbook: docs/operations/troubleshooting.md, "Keys do not fit the memory"
+      - alert: QuorumKeyExpiryLate
+        expr: quorum_key_expiry_delay_seconds{job=~".*quorum.*"} > 60
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A key on {{ $labels.instance }} has outlived its TTL by {{ $value | humanizeDuration }}."
+          runbook: docs/operations/troubleshooting.md, "Leased keys do not expire"
       - alert: QuorumCertificateEndsSoon
         # The second half is for nodes of 0.2.0, which do not say when a renewal is due.
         expr: |-

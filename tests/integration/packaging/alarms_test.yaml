@@ -262,6 +262,38 @@ tests:
     promql_expr_test:
       - {eval_time: 14m, expr: &WithoutOwner 'count by (job, instance) (ALERTS{alertname="QuorumPartitionsWithoutOwner",alertstate="firing"})'}
       - {eval_time: 15m, expr: *WithoutOwner, exp_samples: [{labels: '{job="quorum",instance="bad"}', value: 1}]}
+  - name: QuorumKeyMemoryLow
+    interval: 1m
+    input_series:
+      - {series: 'quorum_key_table_bytes{job="quorum",instance="bad"}', values: 81+0x40}
+      - {series: 'quorum_key_table_limit_bytes{job="quorum",instance="bad"}', values: 100+0x40}
+      - {series: 'quorum_key_table_bytes{job="quorum",instance="good"}', values: 80+0x40}
+      - {series: 'quorum_key_table_limit_bytes{job="quorum",instance="good"}', values: 100+0x40}
+      - {series: 'quorum_key_table_bytes{job="quorum",instance="off"}', values: 1+0x40}
+      - {series: 'quorum_key_table_limit_bytes{job="quorum",instance="off"}', values: 0+0x40}
+    promql_expr_test:
+      - {eval_time: 14m, expr: &KeyMemoryLow 'count by (job, instance) (ALERTS{alertname="QuorumKeyMemoryLow",alertstate="firing"})'}
+      - {eval_time: 15m, expr: *KeyMemoryLow, exp_samples: [{labels: '{job="quorum",instance="bad"}', value: 1}]}
+  - name: QuorumKeysDoNotFit
+    interval: 1m
+    input_series:
+      - {series: 'quorum_key_tables_too_large{job="quorum",instance="bad"}', values: 1 0+0x40}
+      - {series: 'quorum_key_table_limit_bytes{job="quorum",instance="bad"}', values: 100+0x40}
+      - {series: 'quorum_key_tables_too_large{job="quorum",instance="good"}', values: 0+0x40}
+      - {series: 'quorum_key_table_limit_bytes{job="quorum",instance="good"}', values: 100+0x40}
+      - {series: 'quorum_key_tables_too_large{job="quorum",instance="off"}', values: 1+0x40}
+      - {series: 'quorum_key_table_limit_bytes{job="quorum",instance="off"}', values: 0+0x40}
+    promql_expr_test:
+      - {eval_time: 0m, expr: &KeysDoNotFit 'count by (job, instance) (ALERTS{alertname="QuorumKeysDoNotFit",alertstate="firing"})'}
+      - {eval_time: 1m, expr: *KeysDoNotFit, exp_samples: [{labels: '{job="quorum",instance="bad"}', value: 1}]}
+  - name: QuorumKeyExpiryLate
+    interval: 1m
+    input_series:
+      - {series: 'quorum_key_expiry_delay_seconds{job="quorum",instance="bad"}', values: 61+60x40}
+      - {series: 'quorum_key_expiry_delay_seconds{job="quorum",instance="good"}', values: 60+0x40}
+    promql_expr_test:
+      - {eval_time: 0m, expr: &KeyExpiryLate 'count by (job, instance) (ALERTS{alertname="QuorumKeyExpiryLate",alertstate="firing"})'}
+      - {eval_time: 1m, expr: *KeyExpiryLate, exp_samples: [{labels: '{job="quorum",instance="bad"}', value: 1}]}
   - name: QuorumCertificateEndsSoon
     interval: 1m
     input_series:
