@@ -15,7 +15,7 @@ import subprocess
 import sys
 
 LIMIT_SECONDS = 30
-SERVICES = ["quorum.v1.LogService", "quorum.v1.LeadService", "quorum.v1.AdminService"]
+SERVICES = [f"quorum.v1.{name}Service" for name in ("Log", "Key", "Lead", "Admin")]
 # Fields whose numbers must be exactly those of the document, because they are the same in every
 # run.
 EXACT = {"partition", "partitionCount", "replicaCount", "offsetDelta", "recordCount", "code"}

@@ -149,7 +149,7 @@ class QualifyTest(TreeCase):
         self.assertEqual(self.qualify("soak"), (0, ["soak"]))
         self.assertEqual(self.qualify("--status"), (1, []))
         self.assertEqual(self.qualify(), (0, ["pages"]))
-        for name, again in [("docs/a page.md", ["pages"]), ("service/a.cc", ["pages", "soak"])]:
+        for name, again in [("docs/a README.md", ["pages"]), ("service/a.cc", ["pages", "soak"])]:
             self.write(name, "new")
             self.assertEqual(self.qualify("--status"), (0, []))
             self.assertIn("uncommitted", self.output)
