@@ -14,6 +14,7 @@ _GATE = [
     "cluster/two_foundings_test",
     "log/backup_test",
     "log/get_test",
+    "log/key_service_test",
     "log/lost_records_test",
     "log/restored_lead_test",
     "log/rewrite_test",

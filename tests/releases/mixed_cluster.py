@@ -146,6 +146,11 @@ class Programs:
         """True from 0.4.0 on, which has Get, format level 4, `dump backup` and a Java package."""
         return "get" in self.verbs()
 
+    @property
+    def has_key_service(self) -> bool:
+        """True from 0.5.0 on, which has format level 5."""
+        return "put" in self.verbs()
+
     def take_grant(self, topic: str) -> dict[str, int]:
         """Becomes the owner of a topic with one partition for a moment, and returns the grant."""
         names = ["epoch", "token", "producer_id", "producer_epoch"]

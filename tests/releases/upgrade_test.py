@@ -175,6 +175,36 @@ class UpgradeTest(unittest.TestCase):
     def level(self):
         return self.describe().get("formatLevel")
 
+    def check_keys_are_refused(self, all_new):
+        """Below their format level, no node may store what an older one would misread."""
+        if self.old.has_key_service:
+            return
+        commands = ["put table key value", "delete table 0", "list table", "watch table",
+                    "topic create keys --keys", "topic create leases --leases"]
+        for node, command in zip(NODES * 2, commands, strict=True):
+            refused = self.new.run(f"quorumctl {command} --bootstrap={address(node)}")
+            is_read = command.startswith(("list", "watch"))
+            self.assertEqual(refused.returncode, 1 if is_read else 5, refused.stderr)
+            if all_new or not command.startswith("topic"):
+                self.assertIn("FORMAT_LEVEL_TOO_LOW", refused.stderr)
+
+    def start_keys(self):
+        self.new.insist("quorumctl topic create live --leases --partitions=2 --replicas=3")
+        self.new.insist("quorumctl put live abandoned value --ttl=1s")
+        self.new.output("quorumctl put live held value --ttl=1h --if-absent")
+
+    def check_keys(self):
+        """Tables also load the images and records that the old programs have written."""
+        listing = "quorumctl list live --keys-only"
+        wait_until("a key expires", lambda: self.new.insist(listing) == "held\n", pause=0.5)
+        if self.old.has_keys:
+            self.assertEqual(self.old.output("quorumctl get live held"), "value\n")
+        if self.rolls:
+            last = {value for _, value in self.table.records[-TABLE_KEYS:]}
+            for node in NODES:
+                listed = self.new.output(f"quorumctl list table -o raw --bootstrap={address(node)}")
+                self.assertEqual(set(listed.encode().split()), last)
+
     def check_records(self):
         from quorum.v1 import log_pb2
 
@@ -209,6 +239,7 @@ class UpgradeTest(unittest.TestCase):
             if self.rolls:
                 level = self.level()
                 self.roll(self.new, "forward", NODES[:1])
+                self.check_keys_are_refused(all_new=False)
                 self.replace_disk(self.old, 3)
                 self.roll(self.new, "forward", NODES[1:])
                 self.roll(self.old, "back", NODES[:1])
@@ -216,6 +247,7 @@ class UpgradeTest(unittest.TestCase):
                 self.roll(self.old, "back", NODES[1:], killed=2)
                 self.roll(self.new, "forward again", NODES[::-1], killed=1)
                 self.assertEqual(self.level(), level, "only cluster upgrade raises the level")
+                self.check_keys_are_refused(all_new=True)
             else:
                 level = None
                 self.cluster.kill([1])
@@ -224,6 +256,7 @@ class UpgradeTest(unittest.TestCase):
                 self.work("all nodes forward")
             self.new.insist("quorumctl cluster upgrade")
             self.work("cluster upgrade")
+            self.start_keys()
             self.roll(self.new, "restarted", NODES[:1], killed=1)
             for client in self.clients:
                 if isinstance(client, Writer):
@@ -231,6 +264,7 @@ class UpgradeTest(unittest.TestCase):
                     client.join()
                     client.await_count(1)
             self.check_records()
+            self.check_keys()
             highest = {node["formatLevelMax"] for node in self.describe()["nodes"]}
             self.assertEqual({self.level()}, highest)
             raised = self.level() != level

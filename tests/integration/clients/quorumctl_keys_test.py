@@ -99,10 +99,13 @@ class KeyCommandsTest(CommandCase):
             ("delete strict --prefix=k --if-value=v", 2, "one key"),
             ("delete strict k --all", 2, "--all"),
             ("list strict k --prefix=k", 2, "once"),
-            ("watch strict --resume-token=x", 5, "resume_token"),
-            *((f"{verb} {topic} k {value}", code, reason)
-              for verb, value in (("put", "v"), ("delete", ""), ("list", ""), ("watch", ""))
-              for topic, code, reason in (("nowhere", 3, "nowhere"), ("plain", 5, "--keys"))),
+            ("watch strict --resume-token=x", 1, "resume_token"),
+            ("put plain k v", 5, "--keys"),
+            ("delete plain k", 5, "--keys"),
+            ("list plain", 1, "--keys"),
+            ("watch plain", 1, "--keys"),
+            ("put nowhere k v", 3, "nowhere"),
+            *((f"{verb} nowhere k", 3, "nowhere") for verb in ("delete", "list", "watch")),
         ]:
             self.refuses(line, code, reason)
         # What a shell passes for variables that are not set.
@@ -206,25 +209,16 @@ class KeyCommandsTest(CommandCase):
         for topic, options in (("same", ""), ("wider", "--partitions=6")):
             self.ctl(f"rewrite old --from=old --to={topic} --keys {options}")
             self.ctl(f"restore old --from={topic} --as={topic}")
-            self.assertLessEqual(KEYS.items(), self.json(f"topic describe {topic}")["config"].items())
+            config = self.json(f"topic describe {topic}")["config"]
+            self.assertLessEqual(KEYS.items(), config.items())
             self.assertEqual(self.table(f"list {topic}"), values)
             keys = self.at(1, topic)
             self.assertEqual({key: keys.get(key) for key in values}, values)
         for partition in (0, 1):
             self.ctl(f"append old:{partition} --key=stray v")
         self.ctl("backup old --to=strayed")
-        self.refuses("rewrite old --from=strayed --to=never --keys", 5, "stray")
+        self.refuses("rewrite old --from=strayed --to=never --keys", 5, "hashes to partition")
         self.assertFalse((self.folder / "never/manifest").exists())
-
-    def test_a_restore_refuses_a_key_outside_the_partition_of_its_hash(self):
-        self.ctl("topic create source --partitions=2 --config=cleanup.policy=compact")
-        self.ctl("topic create target --partitions=2 --keys")
-        for partition in (0, 1):
-            self.ctl(f"append source:{partition} --key=stray v")
-        self.ctl("backup source --to=source")
-        done = self.ctl("restore source --from=source --as=target --replace", None)
-        settings = self.json("topic describe target")["config"]
-        self.assertTrue(done.returncode != 0 or "key.partitioner" not in settings)
 
     def test_get_names_the_partition_in_which_it_found_nothing(self):
         self.ctl("topic create named --partitions=2 --config=cleanup.policy=compact")

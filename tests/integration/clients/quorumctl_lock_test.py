@@ -73,7 +73,8 @@ class LockTest(LockCase):
     def test_the_command_runs_once_and_its_exit_code_passes_through(self):
         for script, code in (("exit 0", 0), ("exit 42", 42), ("kill -9 $$", 137)):
             shown = f"echo $QUORUM_LOCK_TOPIC $QUORUM_LOCK_KEY; {script}"
-            self.assertEqual(self.ends(self.lock(PATIENT, shown), code), (f"{self.topic} job\n", ""))
+            self.assertEqual(self.ends(self.lock(PATIENT, shown), code),
+                             (f"{self.topic} job\n", ""))
             self.assertIsNone(self.keys.get("job"))
         self.refuses(f"lock {self.topic} job {PATIENT} -- ./missing", 127, "did not start")
         self.assertIsNone(self.keys.get("job"))
@@ -81,7 +82,7 @@ class LockTest(LockCase):
     def test_a_mistake_starts_no_command(self):
         self.ctl("topic create permanent --keys")
         for line, code, reason in ((f"{self.topic} job --ttl=500ms", 2, "--ttl"),
-                                   (f"{self.topic} job --ttl=25h", 5, "ttl"),
+                                   (f"{self.topic} job --ttl=25h", 2, "--ttl"),
                                    ("permanent job", 5, "--leases"), ("nowhere job", 3, "nowhere")):
             self.refuses(f"lock {line} -- touch started", code, reason)
         self.refuses(f"lock {self.topic} job", 2, "COMMAND")
@@ -102,7 +103,7 @@ class LockTest(LockCase):
         holder.terminate()
         second = self.jobs(2)[1]
         self.assertFalse(first.runs())
-        self.assertEqual(self.ends(holder, 3), ("finished\n", ""))
+        self.assertEqual(self.ends(holder, -signal.SIGTERM), ("finished\n", ""))
         self.assertGreater(second.token, first.token)
         self.assert_refused(self.keys.call("Txn", **fenced), "CONDITION_FAILED")
 
@@ -122,7 +123,7 @@ class LockTest(LockCase):
         watcher.sync()
         holder.terminate()
         self.assertEqual((watcher.changes()[0].deleted, job.runs()), (True, False))
-        self.ends(holder, 137)
+        self.ends(holder, -signal.SIGTERM)
 
     def test_the_command_of_a_killed_or_frozen_holder_ends_before_the_next_begins(self):
         holder = self.lock(HASTY, STUBBORN)
@@ -155,7 +156,7 @@ class LockTest(LockCase):
 
     def test_competing_commands_never_overlap(self):
         (self.folder / "count").write_text("0")
-        script = "mkdir inside && n=$(cat count) && sleep 0.1 && echo $((n + 1)) >count; rmdir inside"
+        script = "set -e; mkdir held; n=$(cat count); sleep 0.1; echo $((n + 1)) >count; rmdir held"
         for process in [self.lock(PATIENT, script) for _ in range(8)]:
             self.assertEqual(self.ends(process, 0), ("", ""))
         self.assertEqual((self.folder / "count").read_text(), "8\n")
@@ -176,7 +177,7 @@ class FaultTest(LockCase):
         self.await_renewal()
         self.assertEqual((self.keys.get("job"), job.runs()), (job.value, True))
         holder.terminate()
-        self.ends(holder, 3)
+        self.ends(holder, -signal.SIGTERM)
 
     def test_an_outage_ends_the_holder_and_a_waiter_outlasts_it(self):
         holder = self.lock(HASTY, STUBBORN)

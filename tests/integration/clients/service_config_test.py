@@ -27,14 +27,19 @@ generated_stubs.make(os.path.join(SCRATCH.name, "stubs"))
 # pylint: disable=wrong-import-position
 from google.protobuf import json_format, struct_pb2
 from quorum.v1 import admin_pb2, admin_pb2_grpc, lead_pb2, lead_pb2_grpc, log_pb2, log_pb2_grpc
-from quorum.v1 import observer_pb2, observer_pb2_grpc, record_pb2
+from quorum.v1 import key_pb2, key_pb2_grpc, observer_pb2, observer_pb2_grpc, record_pb2
 
 TOPIC = "orders"
 COMPACTED = "settings"
 ATTEMPTS = 5
 READS = {"Tail", "ListOffsets", "ListTopics", "DescribeTopic", "DescribeQuorum", "DescribeCluster"}
 READS |= {"Metadata", "Read", "DescribeAccess", "DescribeCaller", "DescribeNode"}
-READS |= {"DescribeOwners", "WatchOwners", "Get"}
+READS |= {"DescribeOwners", "WatchOwners", "Get", "Key.Get", "Key.List", "Key.Watch"}
+
+
+def short_name(service, method):
+    """Two services have a Get."""
+    return f"Key.{method}" if service.endswith("KeyService") else method
 
 
 def channel_to(target):
@@ -57,6 +62,7 @@ def read_calls(channel):
     admin = admin_pb2_grpc.AdminServiceStub(channel)
     lead = lead_pb2_grpc.LeadServiceStub(channel)
     observer = observer_pb2_grpc.ObserverServiceStub(channel)
+    keys = key_pb2_grpc.KeyServiceStub(channel)
     tail = log_pb2.TailRequest(topic=TOPIC, partition=0, earliest=True, until_high_watermark=True)
     offsets = log_pb2.ListOffsetsRequest(topics=[log_pb2.ListOffsetsRequest.Topic(topic=TOPIC)])
     quorum = admin_pb2.DescribeQuorumRequest(
@@ -66,6 +72,9 @@ def read_calls(channel):
         "Tail": lambda: list(log.Tail(tail)),
         "Read": lambda: log.Read(log_pb2.ReadRequest(topic=TOPIC, partition=0, earliest=True)),
         "Get": lambda: log.Get(log_pb2.GetRequest(topic=COMPACTED, partition=0, key="k")),
+        "Key.Get": lambda: keys.Get(key_pb2.GetKeyRequest(topic=COMPACTED, key="k")),
+        "Key.List": lambda: keys.List(key_pb2.ListRequest(topic=COMPACTED)),
+        "Key.Watch": lambda: next(keys.Watch(key_pb2.WatchRequest(topic=COMPACTED))),
         "ListOffsets": lambda: log.ListOffsets(offsets),
         "DescribeOwners": lambda: lead.DescribeOwners(lead_pb2.DescribeOwnersRequest(topic=TOPIC)),
         "WatchOwners": lambda: next(lead.WatchOwners(lead_pb2.WatchOwnersRequest(topic=TOPIC))),
@@ -84,7 +93,11 @@ def write_calls(channel):
     log = log_pb2_grpc.LogServiceStub(channel)
     admin = admin_pb2_grpc.AdminServiceStub(channel)
     lead = lead_pb2_grpc.LeadServiceStub(channel)
+    keys = key_pb2_grpc.KeyServiceStub(channel)
     return {
+        "Key.Put": lambda: keys.Put(key_pb2.PutRequest()),
+        "Key.Delete": lambda: keys.Delete(key_pb2.DeleteRequest()),
+        "Key.Txn": lambda: keys.Txn(key_pb2.TxnRequest()),
         "Append": lambda: log.Append(append_request(b"once")),
         "AppendBatch": lambda: log.AppendBatch(log_pb2.AppendBatchRequest()),
         "InitProducer": lambda: log.InitProducer(log_pb2.InitProducerRequest()),
@@ -124,7 +137,7 @@ class Unavailable(grpc.GenericRpcHandler):
         self._server.start()
 
     def service(self, handler_call_details):
-        name = handler_call_details.method.rsplit("/", 1)[1]
+        name = short_name(*handler_call_details.method.rsplit("/", 1))
         if "Health" in handler_call_details.method:
             return None
         with self._lock:
@@ -176,12 +189,14 @@ class CountedTest(unittest.TestCase):
         )
         services = [log_pb2.DESCRIPTOR.services_by_name["LogService"]]
         services += [lead_pb2.DESCRIPTOR.services_by_name["LeadService"]]
+        services += [key_pb2.DESCRIPTOR.services_by_name["KeyService"]]
         services += [admin_pb2.DESCRIPTOR.services_by_name["AdminService"]]
         there = {(service.full_name, method.name) for service in services for method in
                  service.methods}
         there.add(("quorum.v1.ObserverService", "Metadata"))
         self.assertEqual(named, collections.Counter(there))
-        self.assertEqual({method for _, method in there}, READS | set(write_calls(self.channel)))
+        self.assertEqual({short_name(*name) for name in there},
+                         READS | set(write_calls(self.channel)))
 
 
 class ClusterTest(unittest.TestCase):

@@ -1,5 +1,5 @@
-"""The base of the tests of KeyService. All cases of a class share one cluster, and each case creates
-its own topics."""
+"""The base of the tests of KeyService. All cases of a class share one cluster, and each case
+creates its own topics."""
 
 import signal
 import urllib.request

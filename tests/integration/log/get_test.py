@@ -18,14 +18,25 @@ from quorumctl_case import QUORUMD, QuorumctlCase
 
 MIB = 1 << 20
 SMALL_SEGMENTS = COMPACT | {"segment.bytes": "4096"}
+NO_TABLES = "--table-memory=0"
 KEYS = [f"key-{number}" for number in range(30)]
 
 
+class FlaggedCluster(LocalCluster):
+    flags = ()
+
+    def serve_flags(self, node):
+        return [*super().serve_flags(node), *self.flags]
+
+
 class GetTest(QuorumctlCase):
+    flags = ()
+
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
-        cls.cluster = cls.enterClassContext(LocalCluster(QUORUMD, str(cls.folder)))
+        cls.cluster = cls.enterClassContext(FlaggedCluster(QUORUMD, str(cls.folder)))
+        cls.cluster.flags = cls.flags
         cls.cluster.start()
         cls.environment["QUORUM_BOOTSTRAP"] = cls.cluster.addresses[1]
         cls.nodes = {node: cls.enterClassContext(cls.cluster.channel(node)) for node in (1, 2, 3)}
@@ -232,6 +243,12 @@ class GetTest(QuorumctlCase):
             self.assertEqual(list(pool.map(write_and_read, range(9))), [None] * 9)
 
 
+class ScanningGetTest(GetTest):
+    """A partition that does not fit the memory for tables must give the same results."""
+
+    flags = (NO_TABLES,)
+
+
 class NoMajorityTest(unittest.TestCase):
     def test_only_stale_ok_answers_without_a_majority(self):
         cluster = self.enterContext(LocalCluster(QUORUMD, new_folder(), nodes=2))
@@ -246,20 +263,16 @@ class NoMajorityTest(unittest.TestCase):
         self.assertEqual(value_of(get(channel, "alone", "k", stale_ok=True)), "v")
 
 
-class FlaggedCluster(LocalCluster):
-    flags = ()
-
-    def serve_flags(self, node):
-        return [*super().serve_flags(node), "--memory-max=64MiB", "--cache-bytes=1MiB", *self.flags]
-
-
 class LargePartitionTest(unittest.TestCase):
     SIZE = 100_000_000
+    SMALL_MEMORY = ("--memory-max=64MiB", "--cache-bytes=1MiB")
+    ROOM = "--table-memory=128MiB"
     ASKED = {"topic": "large", "partition": 0, "key": "k"}
 
     @classmethod
     def setUpClass(cls):
         cls.cluster = cls.enterClassContext(FlaggedCluster(QUORUMD, new_folder(), nodes=1))
+        cls.cluster.flags = cls.SMALL_MEMORY
         cls.cluster.start()
         cls.cluster.create_topic("large", 2, 1, COMPACT | {"segment.bytes": str(1024 * MIB)})
         with cls.cluster.channel(1) as channel:
@@ -271,7 +284,7 @@ class LargePartitionTest(unittest.TestCase):
     def restart(self, *flags):
         """Also moves the records from memory to files, so that /proc counts their reads."""
         self.cluster.terminate(1)
-        self.cluster.flags = flags
+        self.cluster.flags = self.SMALL_MEMORY + flags
         self.cluster.start()
         self.channel = self.enterContext(self.cluster.channel(1))
         self.process = Path(f"/proc/{self.cluster.processes[1].pid}")
@@ -289,7 +302,7 @@ class LargePartitionTest(unittest.TestCase):
         return self.bytes_read() - before
 
     def test_concurrent_gets_share_scans_within_bounded_memory(self):
-        self.restart()
+        self.restart(NO_TABLES)
         # Sets the peak of the process back to its present size.
         (self.process / "clear_refs").write_text("5")
         kib = self.figure("status", "VmRSS")
@@ -305,7 +318,7 @@ class LargePartitionTest(unittest.TestCase):
         self.assertLess(self.figure("status", "VmHWM") - kib, 64 * 1024)
 
     def test_a_scan_stops_when_its_get_is_cancelled(self):
-        self.restart()
+        self.restart(NO_TABLES)
         scan = self.bytes_of_a_scan()
 
         def stopped():
@@ -321,12 +334,39 @@ class LargePartitionTest(unittest.TestCase):
         wait_until("a cancelled scan stops early", stopped)
 
     def test_a_scan_stops_at_its_limit(self):
-        self.restart("--scan-bytes-max=8MiB")
+        self.restart(NO_TABLES, "--scan-bytes-max=8MiB")
         outcome = call(self.channel, "Get", **self.ASKED)
         self.assertEqual((outcome.code, outcome.reason, outcome.metadata.get("limit")),
                          ("FAILED_PRECONDITION", "SCAN_LIMIT_EXCEEDED", str(8 * MIB)))
         self.assertIn("keep a table", outcome.message)
         get(self.channel, "large", "k", partition=1)
+
+    def test_concurrent_gets_share_one_load_which_the_limit_of_scans_does_not_stop(self):
+        self.restart(self.ROOM, "--scan-bytes-max=8MiB")
+        before, kib = self.bytes_read(), self.figure("status", "VmRSS")
+        (self.process / "clear_refs").write_text("5")
+        streams = [open_stream(self.channel, "Get", [self.ASKED]) for _ in range(16)]
+        self.assertEqual({value_of(end_of(stream).response) for stream in streams}, {"v"})
+        self.assertLess(must(self.channel, "Get", **self.ASKED).scanned_bytes, 1024)
+        self.assertLess(self.bytes_read() - before, 1.5 * self.SIZE)
+        self.assertLess(self.figure("status", "VmHWM") - kib, (128 + 64) * 1024)
+
+    def test_a_load_outlives_its_get(self):
+        self.restart(self.ROOM)
+        before = self.bytes_read()
+        stream = open_stream(self.channel, "Get", [self.ASKED])
+        wait_until("the load runs", lambda: self.bytes_read() > before + 2 * MIB, pause=0.001)
+        stream.cancel()
+        wait_until("the table is whole", lambda: must(
+            self.channel, "DescribeNode").key_tables.size_bytes > self.SIZE)
+
+    def test_a_load_that_does_not_fit_stays_within_its_memory_and_is_not_repeated_at_once(self):
+        self.restart("--table-memory=16MiB")
+        (self.process / "clear_refs").write_text("5")
+        kib = self.figure("status", "VmRSS")
+        first, second = self.bytes_of_a_scan(), self.bytes_of_a_scan()
+        self.assertGreater(first - second, 8 * MIB)
+        self.assertLess(self.figure("status", "VmHWM") - kib, (16 + 64) * 1024)
 
 
 if __name__ == "__main__":

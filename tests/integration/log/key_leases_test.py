@@ -7,11 +7,12 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import case_report
-from gate_support import batch, call, must
+from gate_support import call, must
 from key_case import KIB, LEASES, MIB, KeyCase
 from local_cluster import wait_until
 
 SECOND, HOUR = {"seconds": 1}, {"seconds": 3600}
+MARKS = [{"name": "quorum.ttl.ms", "value": "1000"}, {"name": "quorum.renewal", "value": ""}]
 
 
 class LeaseCase(KeyCase):
@@ -140,13 +141,13 @@ class LeaseTest(LeaseCase):
 
     def test_only_key_service_writes_to_a_topic_with_leases(self):
         for keys in self.create("closed"):
-            forged = {"key": "k", "value": "v", "headers": [{"name": "quorum.ttl.ms", "value": "1"}]}
+            forged = {"key": "k", "value": "v", "headers": MARKS}
             self.assert_refused(call(keys.channel, "Append", topic="closed", partition=0,
                                      text_records=[forged]), "INVALID_REQUEST", "key.leases")
-            asked = batch("closed")
-            asked["topics"][0]["partitions"] = [{"partition": 0, "text_records": [forged]}]
+            topics = [{"topic": "closed",
+                       "partitions": [{"partition": 0, "text_records": [forged]}]}]
             for method in ("AppendBatch", "AppendStream"):
-                entry = must(keys.channel, method, **asked).topics[0].partitions[0]
+                entry = must(keys.channel, method, topics=topics).topics[0].partitions[0]
                 self.assertIn("key.leases", entry.refused.message)
             self.assertEqual(keys.map(), {})
 
@@ -154,9 +155,8 @@ class LeaseTest(LeaseCase):
         keys = self.create("ordinary", config={"cleanup.policy": "compact"})[1]
         watcher = self.watch(keys)
         watcher.sync()
-        headers = [{"name": "quorum.ttl.ms", "value": "1000"}, {"name": "quorum.renewal", "value": ""}]
         must(keys.channel, "Append", topic="ordinary", partition=0,
-             text_records=[{"key": "k", "value": "v", "headers": headers}])
+             text_records=[{"key": "k", "value": "v", "headers": MARKS}])
         self.assertFalse(watcher.changes()[0].HasField("ttl"))
         self.assert_invalid(keys.call("Put", key="k", value="v", ttl=HOUR), "ttl", "key.leases")
 
@@ -174,20 +174,18 @@ class LeaseTest(LeaseCase):
     def test_a_restored_key_expires_one_ttl_later(self):
         home, away, _ = self.create("restored")
         home.put("permanent", "v")
-
-        def is_saved():
-            home.put("leased", "v", ttl={"seconds": 3})
-            folder = f"backup-{time.monotonic_ns()}"
-            self.ctl(f"backup restored --to={folder}")
-            return folder if home.get("leased") else None
-
-        folder = wait_until("a backup has the key", is_saved)
+        # On a slow machine the key may expire before the backup, so its TTL grows.
+        for seconds in (2, 8, 32):
+            home.put("leased", "v", ttl={"seconds": seconds})
+            self.ctl(f"backup restored --to=backup-{seconds}")
+            if home.get("leased"):
+                break
         self.await_absence(home, "leased")
         began = time.monotonic()
-        self.ctl(f"restore restored --from={folder} --as=copy")
+        self.ctl(f"restore restored --from=backup-{seconds} --as=copy")
         copy = self.at(away.node, "copy")
         self.await_absence(copy, "leased")
-        self.assertGreater(time.monotonic() - began, 3)
+        self.assertGreater(time.monotonic() - began, seconds)
         self.assertEqual(copy.map(), {"permanent": "v"})
         self.refuses("append copy --key=k v", 5, "key.leases")
 

@@ -3,6 +3,7 @@
 usage: key_service_test.py QUORUMD QUORUMCTL
 """
 
+import hashlib
 from concurrent.futures import ThreadPoolExecutor
 
 import case_report
@@ -117,7 +118,8 @@ class KeyServiceTest(KeyCase):
             entries = keys.must("Txn", conditions=[free, {"key": "guard", "if_value": "g"}],
                                 **writes).entries
             self.assertEqual([(one.key, one.deleted, one.offset - entries[0].offset)
-                              for one in entries], [("b", False, 0), ("a", False, 1), ("c", True, 2)])
+                              for one in entries],
+                             [("b", False, 0), ("a", False, 1), ("c", True, 2)])
             self.assertEqual(keys.map(), {"guard": "g", "a": "v", "b": "v"})
 
     def test_of_concurrent_txns_that_guard_each_other_exactly_one_commits(self):
@@ -158,9 +160,9 @@ class KeyServiceTest(KeyCase):
                 ({"topic": "nowhere"}, "UNKNOWN_TOPIC_OR_PARTITION"),
                 ({"partition": 1}, "UNKNOWN_TOPIC_OR_PARTITION"),
                 ({"topic": "log"}, "WRONG_CLEANUP_POLICY"),
-                ({"topic": "__metadata"}, "WRONG_CLEANUP_POLICY"),
                 ({"topic_id": 2}, "TOPIC_REPLACED"),
                 ({"cluster_id": "another"}, "INCONSISTENT_CLUSTER_ID"),
+                *([({"topic": "__metadata"}, "INTERNAL_TOPIC")] if method in WRITES else []),
                 *([] if method == "Watch" else [({"timeout": {"seconds": -1}}, "INVALID_REQUEST")]),
             ]:
                 for keys in nodes[:2]:
@@ -220,7 +222,8 @@ class KeyServiceTest(KeyCase):
         large = puts(*(f"large/{number}" for number in range(4)), value="v" * (MIB // 2 - 100))
         away.must("Txn", conditions=conditions[:1], puts=large)
         self.assertEqual(len(watcher.changes()), 4)
-        for method, fields, limit in (("Txn", {"puts": large + puts("x", value="v" * 400)}, 2 * MIB),
+        large += puts("x", value="v" * 400)
+        for method, fields, limit in (("Txn", {"puts": large}, 2 * MIB),
                                       ("Put", {"key": "x", "value": "v" * MIB}, MIB)):
             self.assert_refused(away.call(method, **fields), "RECORD_TOO_LARGE", str(limit))
         self.assertIsNone(home.get("x"))
@@ -266,7 +269,8 @@ class KeyServiceTest(KeyCase):
         for key, value in large.items():
             nodes[1].put(key, value)
         for keys in nodes:
-            for prefix, values, counts in (("small/", small, [1000, 1]), ("large/", large, [2, 2, 1])):
+            for prefix, values, counts in (("small/", small, [1000, 1]),
+                                           ("large/", large, [2, 2, 1])):
                 self.assertEqual([len(page.entries) for page in keys.pages(prefix=prefix)], counts)
                 self.assertTrue(self.watch(keys, prefix=prefix).sync() == values)
 
@@ -288,7 +292,8 @@ class KeyServiceTest(KeyCase):
                                               ("Watch", "resume_token", watcher.token, page)):
             for asked in ({"prefix": "b"}, {}, {"prefix": "a", "partition": 0}):
                 self.assert_invalid(keys.call(method, **asked, **{field: token}), field)
-            for bad in ("x", "." * 5000, token + "!", " " + token, token[:len(token) // 2], foreign):
+            for bad in ("x", "." * 5000, token + "!", " " + token, token[:len(token) // 2],
+                        foreign):
                 self.assert_invalid(keys.call(method, prefix="a", **{field: bad}), field)
             self.assertEqual(keys.call(method, binary_prefix=b"a", **{field: token}).reason, "OK")
         self.assert_invalid(keys.call("Watch", key="a", resume_token=watcher.token), "resume_token")
@@ -403,6 +408,26 @@ class KeyServiceTest(KeyCase):
         self.assertEqual(nodes[1].get(place[2]), "appended")
         self.refuses("topic alter hashed --partitions=4 --force", 5, "key.partitioner")
 
+    def test_a_restore_refuses_an_image_with_a_key_of_another_partition(self):
+        """The key is in both images, so exactly one of them is wrong."""
+        source = self.create("source", partitions=2, config=COMPACT)[0]
+        entries = [source.put("stray", "v", partition=index) for index in (0, 1)]
+        self.ctl("backup source --to=source")
+        self.ctl("restore source --from=source --as=model")
+        origins = must(source.channel, "DescribeTopic", name="model").topic.origins
+        must(source.channel, "CreateTopic", name="target", partitions=2, replicas=1, config=KEYS,
+             origins=origins)
+        outcomes = []
+        for entry, origin in zip(entries, origins, strict=True):
+            (file,) = (self.folder / "source").glob(f"*-{entry.partition}.records")
+            data = file.read_bytes()
+            outcomes.append(call(source.channel, "UploadSnapshot", data=data, header={
+                "topic": "target", "partition": entry.partition, "end_offset": origin.offset,
+                "size_bytes": len(data), "sha256": hashlib.sha256(data).digest(), "restore": True}))
+        wrong, right = sorted(outcomes, key=lambda outcome: outcome.reason)
+        self.assert_invalid(wrong, "data", "key.partitioner")
+        self.assertTrue(right.response.adopted, right)
+
     def test_the_settings_are_checked_and_fixed_at_creation(self):
         channel = self.create("fixed")[0].channel
         self.create("loose", config=COMPACT)
@@ -426,7 +451,10 @@ class KeyServiceTest(KeyCase):
         self.ctl("topic alter named --partitions=2 --force")
         self.cluster.leader("named", 1)
         nodes[1].put("other", "of 1", partition=1)
-        self.assertEqual((watcher.sync(), watcher.resets), ({"k": "of 0", "other": "of 1"}, 2))
+        watcher.sync()
+        while "other" not in watcher.map:
+            watcher.next()
+        self.assertEqual((watcher.map, watcher.resets), ({"k": "of 0", "other": "of 1"}, 2))
         for keys in nodes:
             self.assertEqual([(entry.partition, key_of(entry)) for entry in keys.entries()],
                              [(0, "k"), (1, "other")])

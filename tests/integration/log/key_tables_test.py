@@ -8,6 +8,7 @@ import os
 import case_report
 from gate_support import end_of, must, open_stream
 from key_case import KIB, MIB, KeyCase
+from local_cluster import wait_until
 
 
 class TableMemoryTest(KeyCase):
@@ -94,7 +95,9 @@ class TableMemoryTest(KeyCase):
         large = [self.create(f"load{number}")[0] for number in range(3)]
         for keys in large:
             for number in range(24):
-                keys.must("Put", key=f"k{number}", binary_value=os.urandom(MIB - KIB))
+                put = {"key": f"k{number}", "binary_value": os.urandom(MIB - KIB)}
+                # A leader resigns if its disk is slow.
+                wait_until("a Put commits", lambda: keys.call("Put", **put).reason == "OK")
         self.fill("tiny", 10)
 
         def overtakes():

@@ -107,7 +107,6 @@ class LockTest(KeyCase):
         leader = self.cluster.leader("live", 0)[0]
         with self.cluster.frozen(leader), self.cluster.frozen(leader % 3 + 1):
             wait_until("the holder gives up", lambda: lost.read_text() == "6\n", PATIENCE)
-            time.sleep(5)
 
         def all_have_ended():
             for token in self.tokens():

@@ -50,9 +50,32 @@ class AuditTest(SecuredCase):
             must(channel, "Append", topic="t", **entry)
             must(channel, "AppendBatch",
                  topics=[{"topic": topic, "partitions": [entry]} for topic in ("t", "none")])
+            self.cluster.create_topic("keys", replicas=1, config={"cleanup.policy": "compact"})
+            hidden = {"key": "hidden", "value": "hidden"}
+            must(channel, "Key.Put", topic="keys", **hidden)
+            must(channel, "Key.Txn", topic="keys", puts=[hidden],
+                 conditions=[{"key": "hidden", "if_value": "hidden"}])
+            call(channel, "Key.Delete", topic="keys", key="hidden", if_value="not hidden")
+            must(channel, "Key.List", topic="keys", prefix="hidden")
+        self.assertEqual([self.line(method)["outcome"] for method in ("Put", "Txn", "Delete")],
+                         ["OK", "OK", "CONDITION_FAILED"])
         self.assertEqual(self.line("Append")["outcome"], "OK")
         self.assertEqual(self.line("AppendBatch")["failed"],
                          ["topic none partition 0 refused=UNKNOWN_TOPIC_OR_PARTITION"])
+        self.assertNotIn("hidden", Path(self.cluster.log(1)).read_text(encoding="utf-8"))
+
+    def test_a_denied_call_of_keys_has_a_line_without_its_value(self) -> None:
+        self.make().start()
+        self.ctl("topic create cfg --keys")
+        self.ctl("access grant token:app write cfg")
+        app = self.bearing(self.ctl("token create app").stdout)
+        self.ctl(f"put cfg k hidden {app}")
+        for line in ("put cfg k hidden --if-value=hidden", "list cfg", "watch cfg",
+                     "lock cfg k -- true"):
+            self.refuses(line.replace("cfg", f"cfg {app}"), 7, "role read")
+        for method in ("Txn", "List", "Watch"):
+            line = self.line(method)
+            self.assertEqual((line["principal"], line["outcome"]), ("token:app", "ACCESS_DENIED"))
         self.assertNotIn("hidden", Path(self.cluster.log(1)).read_text(encoding="utf-8"))
 
 

@@ -3,6 +3,7 @@
 usage: gate_test.py QUORUMD
 """
 
+import itertools
 import os
 import sys
 import time
@@ -113,22 +114,62 @@ class EnforcingTest(ClusterTest):
         self.assertEqual(offsets, [first, first + 1])
         stream.cancel()
 
+    def create_keys(self, topic: str) -> None:
+        self.cluster.create_topic(topic, replicas=1, config={"cleanup.policy": "compact"})
+
+    def limited(self, subject: str, node: int, **rates: int) -> grpc.Channel:
+        alter_access(self.cluster, put_quotas=[{"principal": f"jwt:{subject}", **rates}])
+        return self.channel(subject, node)
+
     def test_a_get_is_charged_for_the_bytes_that_it_scans(self) -> None:
         """The response is tiny, so only the scan can exhaust the quota."""
-        self.cluster.create_topic("keyed", replicas=1, config={"cleanup.policy": "compact"})
+        self.create_keys("keyed")
         place = {"topic": "keyed", "partition": 0}
-        must(self.channel("app-filler"), "Append", **place,
-             records=[{"key": b"large", "value": bytes(900 * KIB)}, {"key": b"k", "value": b"v"}])
+        reads = {"Get": {"key": "k"}, "Key.Get": {"key": "k"}, "Key.List": {"prefix": "k"}}
         # One of the two nodes has no replica.
-        for node in (1, 2):
-            alter_access(self.cluster, put_quotas=[
-                {"principal": f"jwt:app-get{node}", "read_bytes_per_second": 8 * KIB}])
-            channel = self.channel(f"app-get{node}", node)
-            self.assertEqual(must(channel, "Get", **place, key="k").record.value, "v")
-            outcome = call(channel, "Get", **place, key="k")
-            self.assertEqual(outcome.reason, "THROTTLED", node)
+        for node, (method, asked) in itertools.product((1, 2), reads.items()):
+            # The table has to read these records.
+            must(self.channel("app-filler"), "Append", **place, records=[
+                {"key": b"large", "value": bytes(900 * KIB)}, {"key": b"k", "value": b"found"}])
+            channel = self.limited(f"app-{method}{node}", node, read_bytes_per_second=8 * KIB)
+            self.assertIn('value: "found"', str(must(channel, method, **place, **asked)))
+            outcome = call(channel, method, **place, **asked)
+            self.assertEqual(outcome.reason, "THROTTLED", (node, method))
             self.assertGreater(outcome.retry_seconds, 1)
-            must(self.channel("app-filler", node), "Get", **place, key="k")
+            must(self.channel("app-filler", node), method, **place, **asked)
+            warm = self.limited(f"app-warm-{method}{node}", node, read_bytes_per_second=8 * KIB)
+            for _ in range(2):
+                must(warm, method, **place, **asked)
+
+    def test_a_write_of_keys_pays_only_the_write_quota(self) -> None:
+        self.create_keys("written")
+        for node in (1, 2):
+            put = {"topic": "written", "key": f"k{node}", "value": "v" * 900 * KIB}
+            must(self.channel("app-filler"), "Key.Put", **put | {"key": "large"})
+            channel = self.limited(f"app-put{node}", node, read_bytes_per_second=8 * KIB,
+                                   write_bytes_per_second=8 * KIB)
+            must(channel, "Key.Put", **put, if_absent=True)
+            for method, fields in (("Key.Put", put), ("Key.Delete", {"key": "k"}),
+                                   ("Key.Txn", {"deletes": [{"key": "k"}]})):
+                outcome = call(channel, method, **{"topic": "written"} | fields)
+                self.assertEqual((outcome.reason, outcome.metadata["outcome"]),
+                                 ("THROTTLED", "refused"))
+            must(channel, "ListOffsets", topics=[{"topic": "written"}])
+            must(channel, "Read", topic="written", partition=0, latest=True)
+
+    def test_a_watch_is_charged_for_the_records_that_it_leaves_out(self) -> None:
+        self.create_keys("watched")
+        for node in (1, 2):
+            channel = self.limited(f"app-watch{node}", node, read_bytes_per_second=8 * KIB)
+            must(self.channel("app-filler"), "Key.Get", topic="watched", key="k")
+            watch = open_stream(channel, "Key.Watch", [{"topic": "watched", "key": "k"}])
+            self.addCleanup(watch.cancel)
+            self.assertTrue(any(message.synced for message in watch))
+            must(self.channel("app-filler"), "Key.Put", topic="watched", key="other",
+                 value="v" * 900 * KIB)
+            wait_until("the quota is used up", lambda channel=channel: call(
+                channel, "Read", topic="orders", partition=0, latest=True).reason == "THROTTLED",
+                pause=0.5)
 
     def test_a_slowed_tail_ends_with_its_grant(self) -> None:
         """Cases 13 and 17."""

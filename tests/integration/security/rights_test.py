@@ -48,10 +48,16 @@ MANAGERS = {"manage", "admin"}
 FENCERS = {"fence", *MANAGERS}
 WRITERS = {"write", *FENCERS}
 OPERATORS = {"operate", "admin"}
+READERS = {"read", *MANAGERS}
 
 PLACE = {"topic": "orders", "partition": 0}
 LISTED = {"topics": [{"topic": "orders"}]}
 STAMP = {"producer_id": NAMED_ID + 999, "producer_epoch": 0, "base_sequence": 0}
+KEY = {"topic": "orders", "key": "k"}
+PUTS = {"topic": "orders", "puts": [{"key": "k", "value": "v"}]}
+# Each one reveals a value, so it needs the right to read too.
+CONDITIONS = [{"if_version": "1.1.1"}, {"if_value": "v"}, {"if_binary_value": b"v"},
+              {"if_absent": True}]
 VOTER = {**PLACE, "voter": {"node_id": 99}, "validate_only": True}
 # A method, a request that changes only the log, and the holders who may send it.
 CALLS: list[tuple[str, dict[str, Any], set[str]]] = [
@@ -72,6 +78,16 @@ CALLS: list[tuple[str, dict[str, Any], set[str]]] = [
     ("Get", {"topic": "__metadata", "partition": 0, "key": "k"}, {"admin"}),
     ("Tail", {"topic": "__metadata", "partition": 0, "earliest": True}, {"admin"}),
     ("Read", {"topic": "__metadata", "partition": 0, "earliest": True}, {"admin"}),
+    ("Key.Get", KEY, READERS),
+    *((name, {"topic": "orders"}, READERS) for name in ("Key.List", "Key.Watch")),
+    *((name, {"topic": "__metadata"}, {"admin"}) for name in ("Key.Get", "Key.List", "Key.Watch")),
+    ("Key.Put", {**KEY, "value": "v"}, WRITERS),
+    ("Key.Delete", KEY, WRITERS),
+    ("Key.Txn", PUTS, WRITERS),
+    *(row for condition in CONDITIONS for row in (
+        ("Key.Put", {**KEY, "value": "v", **condition}, READERS & WRITERS),
+        ("Key.Delete", {**KEY, **condition}, READERS & WRITERS),
+        ("Key.Txn", {**PUTS, "conditions": [{"key": "k", **condition}]}, READERS & WRITERS))),
     ("Append", record("orders"), WRITERS),
     ("AppendBatch", batch("orders"), WRITERS),
     ("AppendStream", batch("orders"), WRITERS),
@@ -143,7 +159,8 @@ def token_of(cluster: SecureCluster, subject: str) -> str:
 
 def entry_errors(response: Any) -> Iterator[Outcome]:
     """The errors in the entries of a batch."""
-    yield from (Outcome(entry.end) for entry in getattr(response, "entries", ()) if entry.end.code)
+    tails = [entry for entry in getattr(response, "entries", ()) if hasattr(entry, "end")]
+    yield from (Outcome(entry.end) for entry in tails if entry.end.code)
     for topic in getattr(response, "topics", ()):
         for entry in (topic, *getattr(topic, "partitions", ())):
             for field, value in entry.ListFields():
@@ -361,7 +378,8 @@ class RightsTest(unittest.TestCase):
                     *((name, {**place, "resume_token": read.resume_token})
                       for name in ("Read", "Tail")),
                     ("Read", {**place, **by_id, "earliest": True}),
-                    ("Get", {**place, **by_id, "key": "k"}),
+                    *((name, {**place, **by_id, "key": "k"})
+                      for name in ("Get", "Key.Get", "Key.Delete", "Key.Watch")),
                     ("Append", record(topic, **by_id)),
                     ("AppendBatch", {"topics": [{**batch(topic)["topics"][0], **by_id}]}),
                     ("ListOffsets", {"topics": [{"topic": topic, **by_id}]}),
@@ -471,6 +489,48 @@ class RightsTest(unittest.TestCase):
         must(self.admin(), "Append", **record("other"))
         self.assertTrue(any(message.HasField("records") for message in kept))
         kept.cancel()
+
+    def create_keys(self, topic: str) -> list[int]:
+        """Returns the node with the only replica, and another one."""
+        self.cluster.create_topic(topic, replicas=1, config={"cleanup.policy": "compact"})
+        self.addCleanup(must, self.admin(), "DeleteTopic", name=topic)
+        home = self.cluster.leader(topic, 0)[0]
+        return [home, home % 3 + 1]
+
+    def test_a_condition_needs_both_grants_and_a_watch_ends_with_its_own(self) -> None:
+        nodes = self.create_keys("keys")
+        writing, reading = (grant("jwt:keys", role, "keys") for role in ("write", "read"))
+        alter_access(self.cluster, put_grants=[writing, reading,
+                                               grant("jwt:keys", "read", "other")])
+        channels = [self.channel("keys", node) for node in nodes]
+        put = {"topic": "keys", "key": "k", "value": "hidden"}
+        watches = [open_stream(channel, "Key.Watch", [{"topic": "keys"}]) for channel in channels]
+        for channel, watch in zip(channels, watches, strict=True):
+            must(channel, "Key.Put", **put)
+            self.assertEqual(call(channel, "Key.Put", **put, if_absent=True).entry.value, "hidden")
+            self.assertTrue(any(message.entries for message in watch))
+        alter_access(self.cluster, delete_grants=[reading])
+        for channel, watch in zip(channels, watches, strict=True):
+            must(channel, "Key.Put", **put)
+            for outcome in (end_of(watch), call(channel, "Key.Put", **put, if_absent=True)):
+                self.assertEqual((outcome.reason, outcome.metadata["role"], outcome.entry),
+                                 ("ACCESS_DENIED", "read", None))
+
+    def test_no_token_of_keys_selects_a_hidden_topic(self) -> None:
+        self.create_keys("shown")
+        self.create_keys("hidden")
+        alter_access(self.cluster, put_grants=[grant("jwt:tokens", "read", "shown")])
+        must(self.admin(), "Key.Txn", topic="hidden",
+             puts=[{"key": key, "value": "v"} for key in "ab"])
+        page = must(self.admin(), "Key.List", topic="hidden", page_size=1).next_page_token
+        watch = open_stream(self.admin(), "Key.Watch", [{"topic": "hidden"}])
+        resumed = next(message for message in watch if message.synced).resume_token
+        must(self.admin(), "Key.Put", topic="hidden", key="c", value="v")
+        channel = self.channel("tokens")
+        self.assertEqual(call(channel, "Key.List", topic="shown", page_token=page).reason,
+                         "TOPIC_REPLACED")
+        first = must(channel, "Key.Watch", topic="shown", resume_token=resumed)
+        self.assertEqual((first.reset, list(first.entries)), (True, []))
 
     def test_streams_end_with_their_static_token(self) -> None:
         """Case 13."""
