@@ -162,6 +162,10 @@ func clientAddresses(cluster *pb.DescribeClusterResponse) (addresses []string) {
 // Conn returns the connection, for the stubs of the package quorum/v1. They have all other calls.
 func (c *Client) Conn() *grpc.ClientConn { return c.connection }
 
+// Keys returns the stub of KeyService on [Client.Conn], so with the client's nodes and credentials.
+// It is the generated stub: the caller handles unknown outcomes, and resumes a broken Watch.
+func (c *Client) Keys() pb.KeyServiceClient { return pb.NewKeyServiceClient(c.connection) }
+
 // Close ends all producers, tails and tables of the client with [ErrClosed], and waits for their
 // goroutines. Appends that were not sent are refused, and those on their way become unknown. So
 // close or flush the producers first.

@@ -111,7 +111,8 @@ func mayArriveTwice(request any) bool {
 			}
 		}
 		return true
-	case *quorumv1.InitProducerRequest, *quorumv1.ReadRequest, *quorumv1.GetRequest:
+	case *quorumv1.InitProducerRequest, *quorumv1.ReadRequest, *quorumv1.GetRequest,
+		*quorumv1.GetKeyRequest:
 		return true
 	case proto.Message:
 		name := string(proto.MessageName(request).Name())
