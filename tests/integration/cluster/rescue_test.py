@@ -1,9 +1,10 @@
-"""`quorumd dump backup` saves a topic from a stopped node, and `dump log` tells what it omits.
+"""`quorumd dump backup` saves the topics of a stopped node, and `dump log` tells what it omits.
 
 usage: rescue_test.py QUORUMD QUORUMCTL
 """
 
 import json
+import os
 import random
 import signal
 import subprocess
@@ -13,7 +14,7 @@ from typing import Any
 import case_report
 from local_cluster import LocalCluster, wait_until
 from operator_case import PATIENCE, OperatorCase, SmallCluster
-from quorumctl_case import QUORUMD
+from quorumctl_case import QUORUMCTL, QUORUMD
 
 
 class RescueCase(OperatorCase):
@@ -27,6 +28,21 @@ class RescueCase(OperatorCase):
         """Returns the line of each partition."""
         printed = self.dump(f"backup {options} --format=json", code, node).stdout
         return [json.loads(line) for line in printed.splitlines()]
+
+    def stream(self, options: str, code: int = 0, node: int = 1) -> str:
+        """Saves the stream as `stream.tar`, and returns the messages. As in the chart's recovery
+        pod, no temporary file can be written."""
+        with (self.folder / "stream.tar").open("wb") as stream:
+            done = subprocess.run(
+                [QUORUMD, "dump", "backup", "--to=-", *options.split(), f"--data-dir=data{node}"],
+                cwd=self.folder, env=os.environ | {"TMPDIR": str(self.folder / "absent")},
+                stdout=stream, stderr=subprocess.PIPE, text=True, check=False)
+        self.assertEqual(done.returncode, code, f"{options}: {done.stderr}")
+        return done.stderr
+
+    def topics_in(self, backup: str) -> list[str]:
+        lines = self.ctl(f"verify {backup} -o json").stdout.splitlines()
+        return sorted(json.loads(line)["topic"] for line in lines)
 
 
 class KilledNodeTest(RescueCase):
@@ -108,6 +124,43 @@ class KilledNodeTest(RescueCase):
                 config = self.json(f"topic describe {topic}")["config"]
                 self.assertEqual(config["cleanup.policy"], "compact")
 
+    def test_each_named_topic_is_saved(self) -> None:
+        lines = self.rescue(f"--topic=plain --topic={self.ids['small']} --topic=plain --to=named")
+        self.assertEqual(self.topics_in("named"), ["plain", "small"])
+        self.assertCountEqual([line["topic"] for line in lines], ["plain"] * 3 + ["small"])
+
+    def test_without_a_selector_every_topic_is_saved(self) -> None:
+        printed = self.dump("backup --to=whole").stdout
+        self.assertEqual(self.topics_in("whole"), sorted(self.ids))
+        for topic in self.ids:
+            self.assertIn(f"topic={topic} ", printed)
+
+    def test_a_stream_restores_every_topic(self) -> None:
+        said = self.stream("")
+        for topic in self.ids:
+            self.assertIn(f"topic={topic} ", said)
+            self.addCleanup(self.ctl, f"topic delete {topic}")
+        self.shell(f"{QUORUMCTL} restore --from=- --replace <stream.tar >/dev/null "
+                   f"--bootstrap={self.environment['QUORUM_BOOTSTRAP']}")
+        for topic, records in self.logs.items():
+            self.assertEqual(self.records(topic), records)
+        for topic, table in self.tables.items():
+            self.assertEqual(self.ctl(f"table {topic}").stdout, table)
+        self.stream("--topic=sums")
+        self.assertEqual(self.topics_in("stream.tar"), ["sums"])
+
+    def test_a_stream_that_cannot_be_written_is_no_success(self) -> None:
+        near, terminal = os.openpty()
+        full = os.open("/dev/full", os.O_WRONLY)
+        for descriptor in (near, terminal, full):
+            self.addCleanup(os.close, descriptor)
+        for output, reason in ((terminal, "terminal"), (full, "No space left")):
+            done = subprocess.run([QUORUMD, "dump", "backup", "--data-dir=data1", "--to=-"],
+                                  cwd=self.folder, stdout=output, stderr=subprocess.PIPE, text=True,
+                                  timeout=PATIENCE, check=False)
+            self.assertNotEqual(done.returncode, 0)
+            self.assertIn(reason, done.stderr)
+
     def test_one_partition_becomes_a_topic_of_its_own(self) -> None:
         self.rescue(f"--partition={self.ids['plain']}:2 --to=one")
         self.ctl("restore --from=one")
@@ -115,12 +168,14 @@ class KilledNodeTest(RescueCase):
 
     def test_bad_input_changes_nothing(self) -> None:
         self.assertIn("plain", self.dump("backup --topic=absent --to=none", 2).stderr)
-        for options in (f"--partition={self.ids['plain']}:3 --to=none", "--to=none",
-                        "--topic=plain", "--topic=plain --to=-", "--topic=plain --to=s3://a/b",
+        for options in (f"--partition={self.ids['plain']}:3 --to=none",
+                        f"--partition={self.ids['plain']}:0 --topic=plain --to=none",
+                        "--topic=absent --topic=plain --to=none", "--topic=absent --to=-",
+                        "--topic=plain", "--topic=plain --to=s3://a/b",
                         "--topic=trimmed --to=untrimmed", "--topic=plain --to=data1",
                         "--topic=plain --to=other/../data1/new"):
             with self.subTest(options):
-                self.dump(f"backup {options}", 2)
+                self.assertEqual(self.dump(f"backup {options}", 2).stdout, "")
         self.assertFalse((self.folder / "none").exists())
         self.ctl("verify untrimmed --complete")
 
@@ -134,6 +189,14 @@ class KilledNodeTest(RescueCase):
         self.ctl("verify corrupt", 1)
         self.rescue("--topic=large --to=corrupt")
         self.ctl("verify corrupt")
+
+        for backup, said in (("rest", self.dump("backup --to=rest", 4, node=2).stderr),
+                             ("stream.tar", self.stream("", 4, node=2))):
+            self.assertRegex(said, r"INCOMPLETE.*\blarge\b")
+            self.ctl(f"restore large --from={backup} --as=never", 1)
+            self.ctl(f"restore plain --from={backup} --as=intact")
+            self.assertEqual(len(self.records("intact")), len(self.logs["plain"]))
+            self.ctl("topic delete intact")
 
     def test_a_rerun_replaces_a_lost_or_corrupt_file(self) -> None:
         self.rescue("--topic=plain --to=again")
@@ -178,6 +241,9 @@ class ThreeNodesTest(RescueCase):
         for partition in range(3):
             cls.ctl(f"quorum alter jobs:{partition} --nodes={partition + 1} --wait")
             cls.ctl(f"append jobs:{partition} job-{partition}")
+        cls.ctl("topic create local --replicas=1")
+        cls.ctl("quorum alter local --nodes=2 --wait")
+        cls.ctl("append local:0 on-node-2")
         cls.leader, _ = cls.cluster.leader("orders", 0)
         cls.followers = sorted({1, 2, 3} - {cls.leader})
         for node in cls.followers:
@@ -217,6 +283,14 @@ class ThreeNodesTest(RescueCase):
         self.assertNotIn("jobs", self.topic_ids())
         self.rescue("--topic=jobs --to=jobs", node=3)
         self.assertCountEqual(self.restored("jobs", "jobs"), ["job-0", "job-1", "job-2"])
+
+    def test_several_directories_complete_a_cluster(self) -> None:
+        for node in (1, 2):
+            said = self.dump("backup --to=cluster", 4, node).stderr
+            self.assertRegex(said, r"INCOMPLETE.*\bjobs\b")
+        self.rescue("--to=cluster", node=3)
+        self.assertEqual(self.topics_in("cluster"), ["jobs", "local", "orders"])
+        self.assertEqual(self.restored("local", "cluster"), ["on-node-2"])
 
 
 if __name__ == "__main__":
