@@ -18,7 +18,7 @@ import grpc
 from local_cluster import WAIT_SECONDS, LocalCluster, wait_until
 from proxied_cluster import ProxiedCluster
 from quorumctl_case import QUORUMCTL, QUORUMD, QuorumctlCase
-from tcp_proxy import Proxy
+from tcp_proxy import Proxy, SlowLink
 
 # Keepalive ends a dead connection within 40 s. With gRPC's default ping timeout it takes over 60 s.
 PATIENCE = 55
@@ -61,6 +61,11 @@ class NodeCase(QuorumctlCase):
         return str(cls.folder / name)
 
 
+class SlowCluster(ProxiedCluster):
+    def _proxy_of(self, node):
+        return SlowLink(lambda _: self.addresses[node])
+
+
 class KeepaliveTest(NodeCase):
     """The kernel of a proxy or of a frozen process acknowledges all packets, so only pings help.
 
@@ -70,11 +75,12 @@ class KeepaliveTest(NodeCase):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
-        pool = cls.enterClassContext(ThreadPoolExecutor(4))
+        pool = cls.enterClassContext(ThreadPoolExecutor(5))
         cls.peers = pool.submit(cls.mute_the_peers)
         cls.frozen_client = pool.submit(cls.ignore_pings)
         cls.frozen_node = pool.submit(cls.mute_a_tail)
         cls.slow_link = pool.submit(cls.read_slowly)
+        cls.slow_relay = pool.submit(cls.relay_slowly)
 
     @classmethod
     def mute_the_peers(cls):
@@ -129,6 +135,25 @@ class KeepaliveTest(NodeCase):
         tail = f"tail large:0 --until-end -o raw --direct --bootstrap={link.address}"
         return cls.ctl(tail).stdout.count("\n")
 
+    @classmethod
+    def relay_slowly(cls):
+        """The same between two nodes, for a stub that never resumes."""
+        from quorum.v1 import log_pb2, log_pb2_grpc
+
+        with SlowCluster(QUORUMD, cls.subfolder("relay")) as cluster:
+            cluster.start()
+            cluster.create_topic("large", replicas=1)
+            leader, _ = cluster.leader("large", 0)
+            for _ in range(LARGE_RECORDS):
+                cls.ctl(f"append large:0 --direct --bootstrap={cluster.addresses[leader]}",
+                        stdin="x" * 1_000_000)
+            cluster.proxies[leader].bytes_per_second = 1e6 / 8
+            request = log_pb2.TailRequest(topic="large", partition=0, earliest=True,
+                                          max_records=LARGE_RECORDS)
+            with cluster.channel(leader % 3 + 1) as channel:
+                messages = log_pb2_grpc.LogServiceStub(channel).Tail(request, timeout=2 * PATIENCE)
+                return sum(len(message.records.batches) for message in messages)
+
     def test_nodes_ping_idle_peer_connections_and_replace_dead_ones(self):
         self.peers.result()
 
@@ -140,6 +165,9 @@ class KeepaliveTest(NodeCase):
 
     def test_a_tail_on_a_slow_link_is_not_taken_for_dead(self):
         self.assertEqual(self.slow_link.result(), LARGE_RECORDS)
+
+    def test_a_relayed_tail_on_a_slow_link_is_not_taken_for_dead(self):
+        self.assertEqual(self.slow_relay.result(), LARGE_RECORDS)
 
 
 class LimitsTest(NodeCase):

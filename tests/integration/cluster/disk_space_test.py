@@ -164,6 +164,34 @@ class NewReplicasTest(SpaceCase):
         self.check_records("clicks")
 
 
+class CompactedCopyTest(SpaceCase):
+    """A compacted replica raises the low-water mark by its own size."""
+
+    nodes = 2
+
+    def test_a_copy_needs_space_for_its_compaction_too(self) -> None:
+        lines = "".join(f"{number}={FILLER}\n" for number in range(48))
+        for topic, policy, node in (("users", "compact", 1), ("clicks", "none", 1),
+                                    ("probe", "none", 2)):
+            self.ctl(f"topic create {topic} --replicas=1 --config=cleanup.policy={policy}")
+            self.ctl(f"quorum alter {topic} --nodes={node} --wait")
+        for topic in ("users", "clicks"):
+            self.ctl(f"append {topic} -K=", stdin=lines)
+        self.ctl("backup users --to=users")
+        # One and a half times the size of each topic.
+        self.await_margin(2, 18)
+        for command in ("restore users --from=users --as=copy --replicas=2",
+                        "topic alter users --replicas=2", "quorum alter users --nodes=1,2",
+                        "quorum add-voter users:0 --node=2"):
+            self.refuses(f"{command} --timeout=10s", 5, "--force")
+        self.assertNotIn("copy", self.topic_ids())
+        self.ctl("quorum alter clicks --nodes=1,2 --wait")
+
+        self.await_margin(2, 64)
+        self.ctl("restore users --from=users --as=copy --replicas=2")
+        self.assertEqual(self.probe(), "")
+
+
 class FullSeriesTest(OperatorCase):
     """Each backup has 1 MiB of its own, because the topic is new each time."""
 

@@ -2,7 +2,7 @@
 
 usage: outage_test.py QUORUMD QUORUMCTL
 
-The cases share one cluster, and run in the order of their numbers.
+The cases of a class share one cluster, and run in the order of their numbers.
 """
 
 import json
@@ -12,6 +12,7 @@ import time
 from contextlib import suppress
 
 import case_report
+from gate_support import must
 from local_cluster import wait_until
 from operator_case import PATIENCE, OperatorCase
 from tcp_proxy import Proxy
@@ -93,6 +94,51 @@ class OutageTest(OperatorCase):
         self.ctl("backup copy --to=survivor --stale-ok")
         self.ctl("verify survivor")
         self.refuses("verify survivor --complete", 1, "may lack")
+
+
+class NoControllerTest(OperatorCase):
+    """The only replica of `orders` is on node 1, so it keeps its leader without the others."""
+
+    nodes = 3
+    # The size of the blocks in which a node gets producer ids.
+    BLOCK = 1000
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        super().setUpClass()
+        cls.ctl("topic create orders --replicas=1")
+        cls.ctl("quorum alter orders --nodes=1 --wait")
+        cls.environment["QUORUM_BOOTSTRAP"] = cls.cluster.addresses[1]
+
+    def setUp(self) -> None:
+        self.cluster.kill(1)
+        self.cluster.start()
+
+    def lose_the_controller(self) -> None:
+        # A node asks for ids in the background. These changes pass the controller after that.
+        self.ctl("topic create later --replicas=1")
+        self.ctl("topic delete later")
+        self.cluster.kill(2)
+        self.cluster.kill(3)
+
+    def test_1_the_first_producer_of_a_node_appends(self) -> None:
+        self.lose_the_controller()
+        self.ctl("append orders:0 first")
+
+    def test_2_a_producer_appends_after_a_whole_block_of_ids_is_used(self) -> None:
+        with self.cluster.channel(1) as channel:
+            ids = {must(channel, "InitProducer").producer_id for _ in range(self.BLOCK)}
+            self.lose_the_controller()
+            self.ctl("append orders:0 second")
+            ids.add(must(channel, "InitProducer").producer_id)
+        self.assertEqual(len(ids), self.BLOCK + 1)
+
+    def test_3_a_node_without_ids_blames_the_metadata_log(self) -> None:
+        self.lose_the_controller()
+        self.cluster.kill(1)
+        self.cluster.start_node(1)
+        self.ctl("append orders:0 named --producer=named")
+        self.refuses("append orders:0 third --timeout=5s", 5, "metadata log")
 
 
 if __name__ == "__main__":

@@ -45,11 +45,14 @@ class Proxy:
     def _serve(self, near: socket.socket, port: int) -> None:
         with near, socket.socket() as far, suppress(OSError):
             if target := self.choose(port):
-                far.connect(("127.0.0.1", int(target.split(":")[1])))
+                self._connect(far, int(target.split(":")[1]))
                 back = threading.Thread(target=self._copy, args=(far, near, None), daemon=True)
                 back.start()
                 self._copy(near, far, port)
                 back.join()
+
+    def _connect(self, far: socket.socket, port: int) -> None:
+        far.connect(("127.0.0.1", port))
 
     def _copy(self, source: socket.socket, sink: socket.socket, caller: int | None) -> None:
         """`caller` is the port of the source, or None for responses."""
@@ -71,3 +74,23 @@ class Proxy:
         with self._link:
             time.sleep(size / self.bytes_per_second)
             self.returned += size
+
+
+class SlowLink(Proxy):
+    """Limits requests to `bytes_per_second` too, and buffers as little as a real link does. On
+    loopback, the kernel would otherwise queue megabytes before each acknowledgement of a ping."""
+
+    def __init__(self, choose: Callable[[int], str | None]) -> None:
+        super().__init__(choose)
+        self.watch = lambda port, data: time.sleep(len(data) / self.bytes_per_second)
+        _shrink_buffers(self.listener)
+
+    def _connect(self, far: socket.socket, port: int) -> None:
+        _shrink_buffers(far)
+        super()._connect(far, port)
+
+
+def _shrink_buffers(end: socket.socket) -> None:
+    end.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16 << 10)
+    # The other end derives the size of its send buffer from this.
+    end.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1400)

@@ -100,6 +100,23 @@ class AgingTest(NodeCase):
             self.await_append(appends)
         self.assertEqual(len(self.cluster.ctl("table orders:15 -o json").splitlines()), 4)
 
+    def test_early_compaction_of_live_keys_leaves_room_for_appends(self):
+        # The images are as large as the logs, whose space returns only later. So the compaction
+        # must begin well before the logs have taken half of the headroom.
+        self.create("items", 32, "cleanup.policy=compact")
+        self.leave_room(FREE_MIN // 8 + 96 * MIB)
+        distinct = (request("items", 32, 32 << 10, b"%d" % key) for key in itertools.count())
+        for appends in itertools.islice(distinct, 40):
+            self.writer.append(appends)
+
+        def is_compacted():
+            self.writer.append(request("items", 32, 1))
+            return "image fold" in self.cluster.ctl("quorum describe items:0")
+
+        wait_until("an early compaction", is_compacted, seconds=120, pause=0.5)
+        for appends in itertools.islice(distinct, 16):
+            self.writer.append(appends)
+
     def test_deleting_a_topic_frees_a_full_disk(self):
         self.fill_with_four_topics()
         self.cluster.ctl("topic delete largest")
