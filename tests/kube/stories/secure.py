@@ -107,6 +107,7 @@ def recover(story: Story) -> None:
     directories = nodes.directories()
     nodes.lose_volumes(2, 3)
     space.follow("Recover from a lost majority", 0)
+    space.follow("Rescue the topics of a volume")
     space.follow("Recover from a lost majority", 1,
                  lost=f"--lost={directories[2]} --lost={directories[3]}")
     space.follow("Recover from a lost majority", 2)
