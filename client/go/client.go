@@ -39,6 +39,8 @@ type Client struct {
 	newTopics newTopics
 	// The set of open producers that have placed a key by its hash.
 	hashingProducers sync.Map
+	// By topic: see notePlacement.
+	hashedOver sync.Map
 	// The node that has taken the last change of a topic.
 	changedAt atomic.Int32
 

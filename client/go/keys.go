@@ -22,9 +22,6 @@ type KeyState struct {
 	Value []byte
 	// Next is the position of the read: the value is the result of all records below it.
 	Next Position
-	// PartitionCount is the number of partitions over which the get has hashed the key. It is 0 if
-	// the caller has named the partition.
-	PartitionCount uint32
 }
 
 // GetOptions are the options of [Client.Get].
@@ -39,7 +36,7 @@ type GetOptions struct {
 // Get reads one key of a topic with cleanup.policy=compact. The result covers every append that was
 // acknowledged before the call, unless it may be stale. The options may be nil.
 //
-// A node scans the partition for each call. To read often, keep a [Table].
+// Each call goes to a node. To read often, keep a [Table].
 func (c *Client) Get(
 	ctx context.Context, topic, key string, options *GetOptions,
 ) (KeyState, error) {
@@ -65,13 +62,22 @@ func (c *Client) Get(
 	if failure != nil {
 		return KeyState{}, failure.during(action)
 	}
-	state := KeyState{Topic: topic, Partition: place.Partition, Key: key, PartitionCount: count,
+	c.notePlacement(topic, count)
+	state := KeyState{Topic: topic, Partition: place.Partition, Key: key,
 		Next: Position{answer.GetTopicId(), answer.GetNextOffset(), answer.GetLeaderEpoch()}}
 	if record := answer.Record; record != nil {
 		// A record has only one of the two.
 		state.Value = append([]byte(record.GetValue()), record.GetBinaryValue()...)
 	}
 	return state, nil
+}
+
+// notePlacement notes the partition count over which a get has hashed its key, or 0 if the caller
+// has named the partition. Such a caller places keys itself, so 0 stays.
+func (c *Client) notePlacement(topic string, count uint32) {
+	if before, known := c.hashedOver.LoadOrStore(topic, count); known && before != uint32(0) {
+		c.hashedOver.Store(topic, count)
+	}
 }
 
 // warnOfOutgrownProducers warns once for each producer. A producer keeps its count, because the
@@ -111,8 +117,8 @@ func (c *Client) scan(ctx context.Context, request *pb.GetRequest) (*pb.GetRespo
 
 // CompareAndSet sets the key of a state, unless the key was written after the state was read. Nil
 // counts as an empty value. Further records go into the same batch in the state's partition, and
-// their keys must be unchanged since that read too. If the get has hashed its key, a record whose
-// key hashes to another partition is refused, because no such get would find it.
+// their keys must be unchanged since that read too. If all gets of this client in the topic have
+// hashed their keys, a record that hashes to another partition is refused: none would find it.
 //
 // After [ErrConflict], nothing was written: get the key, and decide again. After [ErrUnknown], the
 // update may still commit, so deciding again could apply it twice.
@@ -150,8 +156,11 @@ func (p *Producer) checkUpdate(state KeyState, records []Record) *Error {
 	case slices.ContainsFunc(records, func(r Record) bool { return r.Key == nil }):
 		return invalid("each record needs a key")
 	}
+	noted, _ := p.client.hashedOver.Load(p.topic)
+	count, _ := noted.(uint32)
+	hashed := count > 0 && PartitionOfKey([]byte(state.Key), count) == state.Partition
 	for i, r := range records[1:] {
-		if state.PartitionCount > 0 && PartitionOfKey(r.Key, state.PartitionCount) != state.Partition {
+		if hashed && PartitionOfKey(r.Key, count) != state.Partition {
 			return invalid(fmt.Sprintf("the key of also[%d] hashes to another partition than %d; "+
 				"to place keys yourself, set GetOptions.Partition", i, state.Partition))
 		}

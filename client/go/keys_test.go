@@ -40,7 +40,7 @@ func TestGetAsksThePartitionOfTheKeyAndReturnsItsState(t *testing.T) {
 			return &pb.GetResponse{Record: records[string(r.GetBinaryKey())], TopicId: new(uint64(7)),
 				NextOffset: new(int64(5)), LeaderEpoch: new(int64(3))}, nil
 		}})
-		want := KeyState{"t", 40, "21", []byte("text"), Position{7, 5, 3}, 100}
+		want := KeyState{"t", 40, "21", []byte("text"), Position{7, 5, 3}}
 		if got := must(client.Get(patience(t), "t", "21", nil)); !reflect.DeepEqual(got, want) {
 			t.Errorf("got %v", got)
 		}
@@ -163,7 +163,6 @@ func TestAFurtherRecordMustHashToThePartitionOfAHashedKey(t *testing.T) {
 		log.get = func(*pb.GetRequest) (*pb.GetResponse, error) { return &pb.GetResponse{}, nil }
 		ctx, client := patience(t), scripted(t, log)
 		p, hashed := must(client.Producer(ctx, "t", nil)), must(client.Get(ctx, "t", "21", nil))
-		named := must(client.Get(ctx, "t", "21", &GetOptions{Partition: &hashed.Partition}))
 		neighbour := 22
 		for PartitionOfKey(fmt.Append(nil, neighbour), 100) != hashed.Partition {
 			neighbour++
@@ -173,6 +172,7 @@ func TestAFurtherRecordMustHashToThePartitionOfAHashedKey(t *testing.T) {
 		expectError(t, errorIn(p.CompareAndSet(ctx, hashed, nil, near, far)), ErrRefused, invalid)
 		expectError(t, errorIn(p.CompareAndDelete(ctx, hashed, far)), ErrRefused, invalid)
 		must(p.CompareAndDelete(ctx, hashed, near))
+		named := must(client.Get(ctx, "t", "21", &GetOptions{Partition: &hashed.Partition}))
 		must(p.CompareAndDelete(ctx, named, far))
 		batches.expect(t, "1/0/0 n", "1/0/2 f")
 	})

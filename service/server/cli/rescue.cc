@@ -101,6 +101,13 @@ std::optional<FatalError> ContinueRescue(const std::string& folder, BackupManife
   return std::nullopt;
 }
 
+// A run with --partition saves one partition as a topic NAME-INDEX, with the id of its topic.
+bool MayBeOnePartition(const BackupTopic& topic) {
+  const size_t digits = topic.name.find_last_not_of("0123456789") + 1;
+  return topic.partitions.size() == 1 && topic.name != UnknownName(TopicId(topic.id)) &&
+         digits > 0 && digits < topic.name.size() && topic.name[digits - 1] == '-';
+}
+
 // Returns false if the manifest has another topic of that name or id.
 bool AddTopic(BackupTopic topic, BackupManifest* manifest) {
   const std::string unknown = UnknownName(TopicId(topic.id));
@@ -113,7 +120,9 @@ bool AddTopic(BackupTopic topic, BackupManifest* manifest) {
     manifest->topics.push_back(std::move(topic));
     return true;
   }
-  if (same->name != topic.name && same->name != unknown && topic.name != unknown) return false;
+  const bool learns_name = (same->name == unknown || topic.name == unknown) &&
+                           !MayBeOnePartition(*same) && !MayBeOnePartition(topic);
+  if (same->name != topic.name && !learns_name) return false;
   std::vector<BackupPartition> saved = std::move(same->partitions);
   saved.resize(std::max(saved.size(), topic.partitions.size()), {Offset(1), Epoch(1)});
   if (topic.name != unknown) *same = std::move(topic);
@@ -312,10 +321,10 @@ class Rescue {
         streams() ? "Run the command on another node's directory too"
                   : "Run the command on another node's directory with the same --to";
     if (!missing.empty()) {
-      gaps->push_back(
-          absl::StrCat("The backup lacks these partitions, so a restore refuses their topics: ",
-                       absl::StrJoin(missing, " "), ". ", advice,
-                       ", or save each partition alone with --partition."));
+      gaps->push_back(absl::StrCat(
+          "The backup lacks these partitions, so a restore must name only the other topics: ",
+          absl::StrJoin(missing, " "), ". ", advice,
+          ", or save each partition alone with --partition."));
     }
     if (lacking_.empty()) return;
     gaps->push_back(absl::StrCat(

@@ -219,7 +219,12 @@ std::optional<Appends::Judged> Appends::Judge(const HostedReplica& hosted, const
   }
   const Epoch epoch = hosted.replica.election().epoch;
   if (call.leader_epoch.value_or(epoch) != epoch) {
-    const bool absent = verdict.has_value() && IsAbsent(*verdict, *call.draft.producer);
+    // A full table may have evicted the producer, together with the batch.
+    const bool may_be_evicted = verdict.has_value() &&
+                                producers.Find(call.draft.producer->id) == nullptr &&
+                                producers.size() >= context_.config.producers.producers_max;
+    const bool absent =
+        verdict.has_value() && !may_be_evicted && IsAbsent(*verdict, *call.draft.producer);
     if (*call.leader_epoch > epoch || !absent) return std::nullopt;
     return EpochIsOver(hosted, *verdict);
   }

@@ -72,8 +72,9 @@ uint64_t ExpectedBytes(const HostedReplica& hosted, const storage::ReadRequest& 
   const uint64_t bytes = hosted.log.derived.BytesAbove(hosted.points().start().state.get());
   const int64_t records = hosted.replica.log().end() - hosted.replica.log().start();
   const uint64_t average = 1 + bytes / static_cast<uint64_t>(records);
-  return std::min<uint64_t>(request.max_bytes,
-                            average * static_cast<uint64_t>(request.end - request.from));
+  const uint64_t backlog = average * static_cast<uint64_t>(request.end - request.from);
+  // A new tail first asks for one byte. After a fleet's restart, those would crowd out small reads.
+  return request.max_bytes == 1 ? backlog : std::min<uint64_t>(request.max_bytes, backlog);
 }
 
 void ReportClosed(const std::weak_ptr<const Subscriber>& subscriber) {
