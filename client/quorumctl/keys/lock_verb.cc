@@ -87,9 +87,14 @@ class LockRun {
     const ExitCode code = signals_.came() ? ExitCode::kFailed : RunCommand();
     v1::TxnRequest request = TxnIf(/*held=*/true);
     request.add_deletes()->set_binary_key(command_.key);
-    // If this fails, the key expires.
-    Send(std::move(request), CallKind::kIdempotent).ok();
-    return code;
+    // After any other failure, the key expires.
+    const auto released = Send(std::move(request), CallKind::kIdempotent);
+    const bool was_lost = !released.ok() && !released.error().earlier_unproven &&
+                          released.error().reason == v1::ERROR_REASON_CONDITION_FAILED;
+    // A lease that has ended since the command did is no loss.
+    if (!was_lost || code == ExitCode::kUnknown || clock_.Now() >= lease_end()) return code;
+    return session_.Abort(ExitCode::kUnknown, what() + ": the lock was lost while the command ran",
+                          WhyLine(released.error()), "check what the command has done");
   }
 
  private:
@@ -102,11 +107,17 @@ class LockRun {
     bool in_doubt = false;
     while (!signals_.came()) {
       if (!in_doubt) {
+        granted_.Clear();
         std::random_device random;
         value_ = absl::StrFormat("%08x%08x%08x%08x", random(), random(), random(), random());
       }
       const std::optional<Error> error = Put(/*held=*/in_doubt);
-      if (!error.has_value()) return std::nullopt;
+      if (!error.has_value() && clock_.Now() < lease_end()) return std::nullopt;
+      // This process was paused since the Put.
+      if (!error.has_value()) {
+        in_doubt = true;
+        continue;
+      }
       if (error->reason == v1::ERROR_REASON_CONDITION_FAILED) {
         if (!std::exchange(in_doubt, false) && !AwaitAbsence(give_up_at)) return ExitCode::kRefused;
         answered_at = clock_.Now();

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <chrono>
+#include <memory>
+#include <utility>
 
 #include "absl/strings/match.h"
 #include "service/base/log/record_check.h"
@@ -48,7 +50,7 @@ void KeyTable::Apply(const RecordView& record, const Clock& clock) {
 }
 
 void KeyTable::Reset() {
-  rows_.clear();
+  if (!rows_.empty()) discard_(std::make_shared<Rows>(std::exchange(rows_, {})));
   bytes_ = 0;
   leases_.Reset();
   position.reset();

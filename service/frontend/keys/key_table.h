@@ -9,8 +9,10 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "absl/strings/string_view.h"
 #include "service/base/ids.h"
@@ -23,7 +25,11 @@ namespace quorum::transport {
 
 class KeyTable {
  public:
-  explicit KeyTable(bool leases_keys) : leases_keys_(leases_keys) {}
+  // Gets the rows that a reset has taken out, because a million rows take long to free.
+  using Discard = std::function<void(std::shared_ptr<void>)>;
+
+  KeyTable(bool leases_keys, Discard discard)
+      : leases_keys_(leases_keys), discard_(std::move(discard)) {}
 
   // Applies a serialized v1::TailResponse. After an error the table is useless.
   std::optional<CallError> Apply(absl::string_view message, const Clock& clock);
@@ -62,6 +68,7 @@ class KeyTable {
   void Apply(const RecordView& record, const Clock& clock);
 
   const bool leases_keys_;
+  const Discard discard_;
   Rows rows_;
   size_t bytes_ = 0;
   Leases leases_;

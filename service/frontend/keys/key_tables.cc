@@ -16,6 +16,7 @@ namespace quorum::transport {
 namespace {
 
 constexpr size_t kSlotsMax = 2;
+constexpr size_t kLightBytesMax = 16 << 10;
 constexpr uint64_t kBytesWithoutSlot = uint64_t{1} << 20;
 // A table that is idle for so long gives way to another one, and goes anyway after the second time.
 constexpr Duration kEvictableAfter = std::chrono::minutes(1);
@@ -30,6 +31,17 @@ void MoveRequests(std::vector<TableRequest>* from, std::vector<TableRequest>* to
                                            [&](const auto& request) { return !leaves(request); });
   std::move(first, from->end(), std::back_inserter(*to));
   from->erase(first, from->end());
+}
+
+// Whether the responses take too long to make for the thread of a shard.
+bool IsHeavy(const std::vector<TableRequest>& requests, const Refreshed& result) {
+  size_t bytes = 0;
+  for (const TableRequest& request : requests) {
+    if (request.heavy || result.scan != nullptr) return true;
+    if (!result.status.ok() || !request.scan_key.has_value()) continue;
+    if (const auto row = result.table->Find(*request.scan_key)) bytes += row->bytes.size();
+  }
+  return bytes > kLightBytesMax;
 }
 
 CallError TableTimedOut() {
@@ -99,6 +111,7 @@ class KeyTables::Refresh final : public TailSink, public std::enable_shared_from
       start.last_epoch = table_->position->epoch;
     }
     tail->Begin(start);
+    has_begun_ = true;
   }
 
   void Send(std::shared_ptr<const TailMessage> message) override {
@@ -137,7 +150,8 @@ class KeyTables::Refresh final : public TailSink, public std::enable_shared_from
   bool HasEnded() override {
     if (ended_) return true;
     const MonoTime now = parts_.clock.Now();
-    if (now < deadline_) return false;
+    // Before that, the tail has no reader that Finish could ask.
+    if (now < deadline_ || !has_begun_) return false;
     tables_->EndAbandoned(partition_, scanned_bytes_);
     if (scan_.has_value() || now >= sent_at_ + parts_.limits.wait_max)
       End(TableTimedOut().ToGrpc());
@@ -185,6 +199,7 @@ class KeyTables::Refresh final : public TailSink, public std::enable_shared_from
   // The latest one of the requests.
   MonoTime deadline_ = MonoTime::min();
   bool has_asked_for_slot_ = false;
+  std::atomic<bool> has_begun_ = false;
   std::atomic<bool> ended_ = false;
 };
 
@@ -222,8 +237,10 @@ void KeyTables::Start(PartitionId partition) {
     });
     entry.running = !entry.serving.empty();
     if (entry.running) {
-      if (fits && entry.table == nullptr)
-        entry.table = std::make_shared<KeyTable>(entry.leases_keys);
+      if (fits && entry.table == nullptr) {
+        entry.table = std::make_shared<KeyTable>(
+            entry.leases_keys, [this](std::shared_ptr<void> rows) { FreeLater(std::move(rows)); });
+      }
       refresh = std::make_shared<Refresh>(*this, partition, entry.table, entry.serving, hold);
       topic = entry.topic;
     }
@@ -245,15 +262,14 @@ void KeyTables::Conclude(PartitionId partition, Fate fate, const Refreshed& resu
                  [](const auto&) { return true; });
     if (fate == Fate::kTooLarge) entry.too_large_until = parts_.clock.Now() + kReloadPause;
     if (fate != Fate::kStays) Drop(&entry);
-    if (entry.table != nullptr) SetBytes(&entry, entry.table->bytes());
+    if (entry.table != nullptr && !entry.evicted) SetBytes(&entry, entry.table->bytes());
     if (slots_.erase(partition) > 0 && !parked_.empty()) {
       slots_.insert(parked_.front().first);
       parts_.workers.Post(std::move(parked_.front().second));
       parked_.pop_front();
     }
   }
-  const bool heavy = std::any_of(served.begin(), served.end(), [](auto& one) { return one.heavy; });
-  const size_t work = heavy ? SIZE_MAX : served.size();
+  const size_t work = IsHeavy(served, result) ? SIZE_MAX : served.size();
   parts_.workers.Run(work, [this, partition, result, refresh, served = std::move(served)] {
     for (const TableRequest& request : served) request.done(result);
     StartNext(partition);
@@ -263,6 +279,7 @@ void KeyTables::Conclude(PartitionId partition, Fate fate, const Refreshed& resu
 void KeyTables::StartNext(PartitionId partition) {
   MutexLock lock(&mutex_);
   Entry& entry = entries_.at(partition);
+  if (entry.evicted) Drop(&entry);
   entry.running = !entry.waiting.empty();
   // A refresh may end inside of Start, so a direct call could recurse without a limit.
   if (entry.running)
@@ -312,12 +329,14 @@ bool KeyTables::EndAbandoned(PartitionId partition, uint64_t scanned_bytes) {
 bool KeyTables::Resize(PartitionId partition, size_t bytes) {
   MutexLock lock(&mutex_);
   Entry& entry = entries_.at(partition);
+  if (entry.evicted) return false;
   const bool grows = bytes > entry.bytes;
   SetBytes(&entry, bytes);
   while (grows && bytes_ > parts_.limits.table_memory) {
     Entry* const victim = ChooseVictim(entry);
     if (victim == nullptr) return entry.leases_keys;
-    Drop(victim);
+    victim->evicted = true;
+    victim->running ? SetBytes(victim, 0) : Drop(victim);
   }
   return true;
 }
@@ -327,7 +346,7 @@ KeyTables::Entry* KeyTables::ChooseVictim(const Entry& growing) {
   Entry* idlest = nullptr;
   Entry* largest = nullptr;
   for (auto& [id, entry] : entries_) {
-    if (entry.running || entry.leases_keys || entry.table == nullptr) continue;
+    if (&entry == &growing || entry.leases_keys || entry.bytes == 0) continue;
     if (idlest == nullptr || entry.used_at < idlest->used_at) idlest = &entry;
     if (largest == nullptr || entry.bytes > largest->bytes) largest = &entry;
   }
@@ -341,10 +360,15 @@ void KeyTables::SetBytes(Entry* entry, size_t bytes) {
   entry->bytes = bytes;
 }
 
-// A million rows take long to free.
 void KeyTables::Drop(Entry* entry) {
   SetBytes(entry, 0);
-  if (entry->table != nullptr) parts_.workers.Post([freed = std::move(entry->table)] {});
+  entry->evicted = false;
+  if (entry->table != nullptr) FreeLater(std::move(entry->table));
+}
+
+// A million rows take too long to free for the thread of a shard.
+void KeyTables::FreeLater(std::shared_ptr<void> rows) {
+  parts_.workers.Post([freed = std::move(rows)] {});
 }
 
 void KeyTables::SweepLater() {

@@ -100,6 +100,8 @@ class KeyTables : public std::enable_shared_from_this<KeyTables> {
     MonoTime used_at = {};
     MonoTime too_large_until = MonoTime::min();
     bool running = false;
+    // Another table has taken its bytes while it was running. It goes when its refresh is over.
+    bool evicted = false;
     // The requests of the running refresh, and those of the next one.
     Requests serving = {};
     Requests waiting = {};
@@ -124,6 +126,7 @@ class KeyTables : public std::enable_shared_from_this<KeyTables> {
   Entry* ChooseVictim(const Entry& growing) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void SetBytes(Entry* entry, size_t bytes) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Drop(Entry* entry) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void FreeLater(std::shared_ptr<void> rows);
   void SweepLater() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Sweep();
 

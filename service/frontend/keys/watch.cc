@@ -24,6 +24,7 @@
 #include "service/frontend/read/reading.h"
 #include "service/frontend/read/response_timer.h"
 #include "service/frontend/read/tail_codec.h"
+#include "service/frontend/read/tail_window.h"
 #include "service/rpc/call_deadline.h"
 
 namespace quorum::transport {
@@ -86,6 +87,8 @@ class WatchStream final : public Reactor, public std::enable_shared_from_this<Wa
     std::shared_ptr<const controller::TopicView> topic;
     std::optional<WatchPlan> plan;
     std::vector<std::shared_ptr<PartitionTail>> tails;
+    // Bounds what the lanes read for a slow client.
+    TailWindow window;
     MemoryBudget::Charge charge;
   };
   using RoundPointer = std::shared_ptr<Round>;
@@ -101,6 +104,17 @@ class WatchStream final : public Reactor, public std::enable_shared_from_this<Wa
     void End(const grpc::Status& status) override { stream_->Fail(round_, status); }
     bool HasEnded() override { return round_->over; }
     bool Filters() const override { return true; }
+    void AwaitReservation(const std::function<void()>& read) override {
+      stream_->UseWindow(round_,
+                         [&](TailWindow& window) { window.Ask(lane_, kKeyPageBytes, read); });
+    }
+    void GiveUpReservation() override {
+      stream_->UseWindow(round_, [&](TailWindow& window) { window.GiveUp(lane_); });
+    }
+    bool TakesRecords() override {
+      MutexLock lock(&stream_->mutex_);
+      return round_->window.TakesRecordsOf(lane_);
+    }
 
     std::weak_ptr<PartitionTail> tail;
 
@@ -149,8 +163,12 @@ class WatchStream final : public Reactor, public std::enable_shared_from_this<Wa
     const std::optional<WatchToken>& token = spec_.token;
     resumes = resumes && token.has_value() && token->topic == topic.view->id &&
               token->positions.size() == partitions.size();
-    const auto plan = [self = shared_from_this(), round, view = topic.view, partitions, resumes](
-                          const grpc::Status& status, const std::vector<Offset>& read_indexes) {
+    // The questions to the leaders go on for a moment after the stream has ended.
+    const std::shared_ptr<void> hold = tables_.Hold();
+    if (hold == nullptr) return End(NodeShuttingDown().ToGrpc());
+    const auto plan = [self = shared_from_this(), hold, round, view = topic.view, partitions,
+                       resumes](const grpc::Status& status,
+                                const std::vector<Offset>& read_indexes) {
       if (!status.ok()) return self->Fail(round, status);
       std::vector<WatchPlan::Lane> lanes;
       for (size_t i = 0; i < partitions.size(); ++i) {
@@ -262,11 +280,33 @@ class WatchStream final : public Reactor, public std::enable_shared_from_this<Wa
       }
       if (caller_ != nullptr && message.size() > added.bytes) {
         caller_->NoteScanned(message.size() - added.bytes);
+        filtered_bytes_ += message.size() - added.bytes;
       }
+      round->window.GiveUp(lane);
       added.restarts |= HasGrown(*round->topic);
     }
     if (added.error.has_value()) return End(added.error->ToGrpc());
     added.restarts ? Restart(round) : Write(/*heartbeat=*/false);
+  }
+
+  template <typename Change>
+  void UseWindow(const RoundPointer& round, Change change) {
+    std::vector<TailWindow::Work> reads;
+    {
+      MutexLock lock(&mutex_);
+      if (round->over) return;
+      change(round->window);
+      reads = GiveReservations(round.get());
+    }
+    for (const TailWindow::Work& read : reads) read();
+  }
+
+  std::vector<TailWindow::Work> GiveReservations(Round* round)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+    round->window.Dequeue(round->window.queued());
+    round->window.Queue(round->plan->bytes());
+    round->window.ExpireReservations(parts_.clock.Now());
+    return round->window.Give(parts_.clock.Now());
   }
 
   bool HasGrown(const controller::TopicView& topic) const {
@@ -281,15 +321,19 @@ class WatchStream final : public Reactor, public std::enable_shared_from_this<Wa
       MutexLock lock(&mutex_);
       if (round_ == nullptr || !round_->plan.has_value()) return;
       WatchPlan& plan = *round_->plan;
-      const auto message = writing_.has_value() ? std::nullopt : plan.Next(heartbeat, &used);
+      const auto message = writing_.has_value()
+                               ? std::nullopt
+                               : plan.Next(heartbeat || filtered_bytes_ >= kKeyPageBytes, &used);
       round_->charge.Resize(plan.lanes().size() * kLaneBytes + plan.bytes());
       if (message.has_value()) {
         writing_ = parts_.memory.Hold(MemoryUse::kRecords, message->size());
         grpc::Slice bytes(*message);
         grpc::ByteBuffer buffer(&bytes, 1);
         server_call().Write(&buffer);
+        filtered_bytes_ = 0;
       }
       if (message.has_value() || heartbeat) ExpectHeartbeat();
+      for (TailWindow::Work& read : GiveReservations(round_.get())) used.push_back(std::move(read));
     }
     for (const WatchPlan::Then& then : used) then();
   }
@@ -333,6 +377,7 @@ class WatchStream final : public Reactor, public std::enable_shared_from_this<Wa
     round->over = true;
     for (const auto& tail : std::exchange(round->tails, {})) tail->Close();
     round->plan.reset();
+    round->window = TailWindow();
     round->charge.Release();
   }
 
@@ -348,6 +393,8 @@ class WatchStream final : public Reactor, public std::enable_shared_from_this<Wa
 
   Mutex mutex_;
   bool ended_ ABSL_GUARDED_BY(mutex_) = false;
+  // Since the last message. A quota slows a stream only at its messages, so many force a heartbeat.
+  size_t filtered_bytes_ ABSL_GUARDED_BY(mutex_) = 0;
   // Null during the pause of a restart, and after the end.
   RoundPointer round_ ABSL_GUARDED_BY(mutex_);
   // The memory of the message that is being written.
