@@ -156,7 +156,7 @@ func (p *Producer) checkUpdate(state KeyState, records []Record) *Error {
 	case slices.ContainsFunc(records, func(r Record) bool { return r.Key == nil }):
 		return invalid("each record needs a key")
 	}
-	noted, _ := p.client.hashedOver.Load(p.topic)
+	noted, _ := p.buffer.client.hashedOver.Load(p.topic)
 	count, _ := noted.(uint32)
 	hashed := count > 0 && PartitionOfKey([]byte(state.Key), count) == state.Partition
 	for i, r := range records[1:] {
