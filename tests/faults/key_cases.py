@@ -94,7 +94,7 @@ def _planted(calls: list[Call]) -> Iterator[tuple[Call, Call]]:
     yield get, get._replace(value=update.expected)
 
 
-def _check(calls: list[Call], folder: str) -> None:
+def check_history(calls: list[Call], folder: str) -> None:
     judge = pathlib.Path(folder, "judge")
     subprocess.run(["go", "build", "-buildvcs=false", "-o", judge],
                    cwd=pathlib.Path(__file__).with_name("judge"), check=True)
@@ -143,7 +143,7 @@ def linearizable_keys(scene: Scene) -> None:
         caller.driver.leave()
     calls = sorted((call for caller in callers for call in caller.calls), key=lambda c: c.began)
     scene.assertIn("conflict", {call.outcome for call in calls})
-    _check(calls, cluster.folder)
+    check_history(calls, cluster.folder)
 
 
 @case(together=True)

@@ -27,7 +27,8 @@ CASES: dict[str, Case] = {}
 
 
 def case(languages: Sequence[str] = LANGUAGES, together: bool = False):
-    """A case that leaves out a language needs a reason in docs/client-contract.md."""
+    """A case that leaves out a language needs a reason in docs/client-contract.md. One on bare
+    stubs has no languages, and runs `together`."""
 
     def register(body):
         CASES[body.__name__] = Case(body, languages, together)

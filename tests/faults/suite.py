@@ -17,12 +17,14 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "integration/h
 import builds  # noqa: E402
 import generated_stubs  # noqa: E402
 import key_cases  # noqa: E402, F401
+import key_service_cases  # noqa: E402, F401
 import machine_cases  # noqa: E402, F401
 import member_cases  # noqa: E402, F401
 import node_cases  # noqa: E402, F401
 import reader_cases  # noqa: E402, F401
 import slow_cases  # noqa: E402, F401
 import storm  # noqa: E402
+import watch_cases  # noqa: E402, F401
 from network import Cluster  # noqa: E402
 from scene import CASES, LANGUAGES, Scene  # noqa: E402
 
