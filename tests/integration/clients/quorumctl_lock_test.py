@@ -147,6 +147,11 @@ class LockTest(LockCase):
         self.assertIn("the lock is lost", self.ends(holder, 6)[1])
         self.assertEqual((self.keys.get("job"), job.runs()), ("thief", False))
 
+    def test_a_command_that_succeeds_after_its_lock_was_lost_is_no_success(self):
+        script = f"{QUORUMCTL} put {self.topic} job thief"
+        self.assertIn("lost", self.ends(self.lock(PATIENT, script), 6)[1])
+        self.assertEqual(self.keys.get("job"), "thief")
+
     def test_a_recreated_topic_ends_the_holder(self):
         holder = self.lock(HASTY)
         self.jobs(1)

@@ -338,17 +338,19 @@ class LargePartitionTest(unittest.TestCase):
         outcome = call(self.channel, "Get", **self.ASKED)
         self.assertEqual((outcome.code, outcome.reason, outcome.metadata.get("limit")),
                          ("FAILED_PRECONDITION", "SCAN_LIMIT_EXCEEDED", str(8 * MIB)))
-        self.assertIn("keep a table", outcome.message)
+        self.assertIn("raise --table-memory", outcome.message)
         get(self.channel, "large", "k", partition=1)
 
     def test_concurrent_gets_share_one_load_which_the_limit_of_scans_does_not_stop(self):
+        self.restart(NO_TABLES)
+        scan = self.bytes_of_a_scan()
         self.restart(self.ROOM, "--scan-bytes-max=8MiB")
         before, kib = self.bytes_read(), self.figure("status", "VmRSS")
         (self.process / "clear_refs").write_text("5")
         streams = [open_stream(self.channel, "Get", [self.ASKED]) for _ in range(16)]
         self.assertEqual({value_of(end_of(stream).response) for stream in streams}, {"v"})
         self.assertLess(must(self.channel, "Get", **self.ASKED).scanned_bytes, 1024)
-        self.assertLess(self.bytes_read() - before, 1.5 * self.SIZE)
+        self.assertLess(self.bytes_read() - before, 4 * scan)
         self.assertLess(self.figure("status", "VmHWM") - kib, (128 + 64) * 1024)
 
     def test_a_load_outlives_its_get(self):

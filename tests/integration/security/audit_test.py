@@ -56,7 +56,7 @@ class AuditTest(SecuredCase):
             must(channel, "Key.Txn", topic="keys", puts=[hidden],
                  conditions=[{"key": "hidden", "if_value": "hidden"}])
             call(channel, "Key.Delete", topic="keys", key="hidden", if_value="not hidden")
-            must(channel, "Key.List", topic="keys", prefix="hidden")
+            must(channel, "Key.List", topic="keys")
         self.assertEqual([self.line(method)["outcome"] for method in ("Put", "Txn", "Delete")],
                          ["OK", "OK", "CONDITION_FAILED"])
         self.assertEqual(self.line("Append")["outcome"], "OK")

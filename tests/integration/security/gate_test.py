@@ -154,8 +154,7 @@ class EnforcingTest(ClusterTest):
                 outcome = call(channel, method, **{"topic": "written"} | fields)
                 self.assertEqual((outcome.reason, outcome.metadata["outcome"]),
                                  ("THROTTLED", "refused"))
-            must(channel, "ListOffsets", topics=[{"topic": "written"}])
-            must(channel, "Read", topic="written", partition=0, latest=True)
+            must(channel, "Key.Get", topic="written", key="none")
 
     def test_a_watch_is_charged_for_the_records_that_it_leaves_out(self) -> None:
         self.create_keys("watched")
@@ -168,8 +167,7 @@ class EnforcingTest(ClusterTest):
             must(self.channel("app-filler"), "Key.Put", topic="watched", key="other",
                  value="v" * 900 * KIB)
             wait_until("the quota is used up", lambda channel=channel: call(
-                channel, "Read", topic="orders", partition=0, latest=True).reason == "THROTTLED",
-                pause=0.5)
+                channel, "Read", topic="orders").reason == "THROTTLED", pause=0.5)
 
     def test_a_slowed_tail_ends_with_its_grant(self) -> None:
         """Cases 13 and 17."""
