@@ -1,37 +1,104 @@
-"""The run `keys`: Get and conditions on keys, beside the linearizable Range of etcd."""
+"""The run `keys`: KeyService beside etcd, and LogService beside the programs of --against."""
 
-import lead
-from clusters import Quorum
-from processes import Run
+import contextlib
+import http.client
+import re
+import time
+
+from clusters import NODES, Cluster
+from key_cluster import KeyCluster, build_client, started, systems
+from processes import Failure, rss_bytes
 from session import Session
 
-# The phases of tests/bench/keys_load.go that read, with their numbers of keys.
-GETS = {"get_few": 1000, "get_many": 100_000}
-# A round has eight phases, and a longer one would show nothing new.
-PHASE_SECONDS_MAX = 3
+CALLERS = 16
+WATCHERS = (100, 1000)
+VALUE_BYTES = 256
+# Lists and scans have one key for so many of --keys. A scan refuses a million.
+FEWER_KEYS = 10
+# With one partition, a node would not need the hash.
+HASHED_PARTITIONS = 4
 
 
-def _quorum(session: Session, seconds: float) -> Run:
-    with Quorum(session.sides[0], session.place) as cluster:
-        command = [session.place.folder / "keys_load", cluster.addresses(0), seconds]
-        return cluster.follow(cluster.spawn("keys", command, True))
+def _small(one: KeyCluster) -> None:
+    listed = one.session.options.keys // FEWER_KEYS
+    for topic in ("listed", "updated", "watched"):
+        one.create(topic, "--keys")
+    for _ in one.session.turns([one]):
+        one.measure("update", "updated", "update", 1, one.seconds)
+        one.measure("updates", "updated", "update", CALLERS, one.seconds)
+        one.measure("contend", "updated", "contend", CALLERS, one.seconds)
+        for count in WATCHERS:
+            one.measure(f"watch_{count}", "watched", "watch", count)
+    one.call("listed", "fill", listed)
+    for _ in one.session.turns([one]):
+        one.measure("list", "listed", "list", listed, one.seconds, keys=listed)
 
 
-def _etcd(session: Session, seconds: float) -> Run:
-    with session.peer("etcd") as etcd:
-        command = [etcd.tools / "client", "etcd-get", etcd.addresses(0)]
-        return {phase: etcd.follow(etcd.spawn("get", [*command, count, seconds], True))
-                for phase, count in GETS.items()}
+def _table_bytes(cluster: Cluster, node: int) -> float:
+    address = cluster.address(cluster.page_ports + node)
+    with contextlib.closing(http.client.HTTPConnection(address, timeout=30)) as connection:
+        connection.request("GET", "/metrics")
+        page = connection.getresponse().read().decode()
+    if not (found := re.search(r"(?m)^quorum_key_table_bytes\S* (\S+)", page)):
+        raise Failure(f"node {node} has no metric quorum_key_table_bytes")
+    return float(found[1])
+
+
+def _large(one: KeyCluster) -> None:
+    count, nodes = one.session.options.keys, one.cluster.nodes
+    one.create("many", "--keys")
+    empty = {node: rss_bytes(nodes[node].pid) for node in NODES}
+    one.call("many", "fill", count)
+    leader = one.leader("many")
+    for _ in one.session.turns([one]):
+        run = one.call("many", "get", count, one.seconds) | {"keys": count}
+        run["rss_per_key"] = (rss_bytes(nodes[leader].pid) - empty[leader]) / count
+        if one.is_quorum:
+            run["table_per_key"] = _table_bytes(one.cluster, leader) / count
+        one.note("get", run)
+    # The nodes that have served no read since their start, and so have no table.
+    cold = set(NODES) - {leader}
+    for _ in one.session.turns([one]):
+        leader = one.leader("many")
+        reader = min(cold - {leader})
+        one.note("failover", one.call("many", "failover", nodes[leader].pid, reader)
+                 | {"keys": count})
+        cold = cold - {reader} | {leader}
+        if one.session.round < one.session.options.rounds:
+            one.restart(leader)
+
+
+def _log(one: KeyCluster) -> None:
+    """What the tables and the partitioner change for callers of LogService."""
+    compact = "--config=cleanup.policy=compact"
+    topics = {"plain": compact}
+    if one.cluster.name == "quorum":
+        topics["hashed"] = f"{compact} --config=key.partitioner=murmur2"
+    for topic, flags in topics.items():
+        one.create(topic, f"{flags} --partitions={HASHED_PARTITIONS}")
+    # A new process is slower, so the topics take turns at coming first.
+    for topic in sorted(topics, reverse=one.session.round % 2 == 0):
+        one.measure(f"append_{topic}", topic, "append", CALLERS, VALUE_BYTES, HASHED_PARTITIONS,
+                    one.seconds)
+    count = one.session.options.keys // FEWER_KEYS
+    one.create("scanned", compact)
+    one.call("scanned", "log-fill", count)
+    follower = min(set(NODES) - {one.leader("scanned")})
+    one.restart(follower)
+    # The first Get must not include the replica's search for its leader.
+    time.sleep(1)
+    one.measure("first_get", "scanned", "first-get", count, follower, one.seconds, keys=count)
 
 
 def keys(session: Session) -> None:
-    seconds = min(PHASE_SECONDS_MAX, session.options.seconds)
-    players = {"etcd": _etcd} if "etcd" in session.peers else {}
-    if "quorum" in session.options.systems:
-        lead.build_go("tests/bench/keys_load.go", session.place.folder / "keys_load")
-        players["quorum"] = _quorum
-    for name in session.turns(list(players)):
-        with session.attempt(f"keys, {name}"):
-            run: Run = players[name](session, seconds) | {"run": "keys", "seconds": seconds}
-            session.note(f"keys of {name}", name, run,
-                         f": p50 of a read {run['get_few']['p50_ms']:.2f} ms")
+    build_client(session)
+    for part in (_small, _large):
+        for system in systems(session):
+            with (session.attempt(f"keys, {system}"),
+                  started(session, "keys", system, "--table-memory=1GiB") as one):
+                part(one)
+    if "quorum" in systems(session):
+        for side in session.turns(session.sides):
+            with (session.attempt(f"keys, LogService, {side.name}"),
+                  started(session, "keys", side.name) as one):
+                _log(one)

@@ -20,6 +20,7 @@ import instructions
 import java
 import keys
 import lead
+import leases
 import options as flags
 import replays
 import report
@@ -49,12 +50,12 @@ RUNS = {
     "relayed": scenarios.relayed, "lead": lead.lead, "clients": clients.clients,
     "tables": lead.idle_tables, "overload": runs.overload, "stubs": stubs.stubs,
     "java": java.java, "far": far.far, "keys": keys.keys, "replays": replays.replays,
-    "backups": backups.backups,
+    "backups": backups.backups, "leases": leases.leases,
 }
 # The runs that measure peers, with these peers.
 PEERS_OF = {"load": PEERS, "open": PEERS, "syncs": PEERS, "kills": ("etcd",), "lead": ("etcd",),
             "clients": ("etcd", "nats"), "writers": PEERS, "far": ("etcd", "nats"),
-            "keys": ("etcd",)}
+            "keys": ("etcd",), "leases": ("etcd",)}
 
 
 def _output(*command: object) -> str:
@@ -82,12 +83,13 @@ def _sides(options: argparse.Namespace) -> list[Programs]:
                 "//client/quorumctl")
     # These runs have clients of their own.
     unused = set(options.runs) <= {"lead", "clients", "tables", "stubs", "java", "keys", "replays",
-                                   "backups"}
+                                   "backups", "leases"}
     generator = options.generator or (Path(GENERATOR) if unused else
                                       _program(GENERATOR, options.bin, Path("bazel-bin")))
     quorumd = _program("service/server/quorumd", options.bin)
     _output("tools/release/flavour.py", str(quorumd))
-    if {"secure", "clients", "stubs", "java", "far", "replays", "backups"} & set(options.runs):
+    if set(options.runs) & {"secure", "clients", "stubs", "java", "far", "replays", "backups",
+                            "keys", "leases"}:
         options.quorumctl = _program("client/quorumctl/quorumctl", options.bin)
         _output("tools/release/flavour.py", str(options.quorumctl))
     sides = [Programs("quorum", quorumd, generator.resolve(), options.quorumd)]

@@ -12,17 +12,17 @@ from far_cases import FAR_CASES
 from processes import Run
 
 SYSTEMS = ("quorum", "etcd", "nats", "kafka", "floors")
-DEFAULT_RUNS = ("writers", "kills", "many", "relayed", "tables", "overload", "keys")
+DEFAULT_RUNS = ("writers", "kills", "many", "relayed", "tables", "overload")
 OTHER_RUNS = ("load", "open", "spread", "tails", "catchup", "syncs", "secure", "instructions",
               "idle", "busy", "compact", "space", "install", "catalog", "voters", "lead", "clients",
-              "stubs", "java", "far", "replays", "backups")
+              "stubs", "java", "far", "replays", "backups", "keys", "leases")
 CLIENTS = ("append", "producer", "batch", "idempotent")
 # Each saved figure is the median of at least so many rounds.
 SAVED_ROUNDS_MIN = 3
 # The value of each flag without and with --quick.
 DEFAULTS = {"seconds": (10, 1), "kafka_warmup": (60, 5), "kills": (0, 2),
             "lag": (500_000, 100_000), "many": (10_000, 1000), "starts": (20, 2), "settle": (10, 2),
-            "backups": (1000, 100)}
+            "backups": (1000, 100), "keys": (1_000_000, 20_000)}
 EXAMPLES = """\
   ./dev bench --save                      the default runs, saved in docs/benchmarks.md
   ./dev bench --quick                     short runs, whose figures are only rough
@@ -131,7 +131,10 @@ def _add_runs(add: Callable[..., object]) -> None:
     add("--cases", type=_names(FAR_CASES), default=FAR_CASES, metavar="LIST",
         help=f"rows of far (default {','.join(FAR_CASES)})")
     add("--partitions", type=_whole(1, 9999), default=1000, metavar="N",
-        help="partitions of spread, idle, install and the cold start of replays (default 1000)")
+        help="partitions of spread, idle, install, the cold start of replays, and the idle case of "
+        "leases (default 1000)")
+    add("--keys", type=_whole(1000, 2_000_000), metavar="N",
+        help="keys of the Gets in keys; its lists and scans have a tenth (default 1000000)")
     add("--tails", type=_whole(1, 10_000), default=1000, metavar="N",
         help="readers of tails and replays (default 1000)")
     add("--backups", type=_whole(100, 10**6), metavar="N",
@@ -142,8 +145,8 @@ def _add_runs(add: Callable[..., object]) -> None:
         help="kills and freezes of a leader (default 5, and three times as many kills of Quorum's; "
              "8 in idle, 100 in busy), or kills of a member (default 5)")
     add("--many", type=_whole(1, 10_000), metavar="N",
-        help="partitions of many, idle shards of tables, and topics of catalog; relayed has four "
-        "fifths as many tails (default 10000)")
+        help="partitions of many, idle shards of tables, topics of catalog, and keys that expire "
+        "at once in leases; relayed has four fifths as many tails (default 10000)")
     add("--settle", type=_seconds, metavar="S",
         help="scale of the pauses and of the idle times (default 10)")
     add("--starts", type=_whole(1, 999), metavar="N",
@@ -164,7 +167,7 @@ def parse(arguments: Sequence[str]) -> argparse.Namespace:
         help="quorum_bench (default: that of --bin, or else of bazel-bin)")
     add("--against", metavar="COMMIT|DIR",
         help="another quorumd for writers, kills, many, overload, spread, tails, catchup, "
-        "instructions, far, replays and --load")
+        "instructions, far, keys, replays and --load")
     add("--against-generator", type=Path, metavar="FILE",
         help="another quorum_bench for that side, to compare two clients")
     add("--quorumd", type=str.split, default=[], metavar="FLAGS",

@@ -103,18 +103,43 @@ class PageTest(unittest.TestCase):
         self.assertEqual([row[1:] for row in rows_of(runs, "summary")], [
             ["1,000 (Go)", "-", "-", "2,000", "3,000"], ["-", "1,100", "-", "-", "-"]])
 
-    def test_keys_show_reads_beside_etcd_and_the_ratios_of_quorum(self):
-        def phase(ms):
-            return {"calls": 1000, "p50_ms": ms, "p99_ms": 2 * ms}
 
-        runs = [{"run": "keys", "system": "etcd", "get_few": phase(0.5), "get_many": phase(0.6)},
-                {"run": "keys", "get_few": phase(3), "get_many": phase(40), "append": phase(2),
-                 "updates": {"attempts": 200, "won": 199}, "without_gets": phase(1),
-                 "with_gets": phase(4)}]
-        rows = [row[1:] for row in rows_of(runs, "keys")]
-        self.assertEqual(rows[:2], [["3.00", "0.50"], ["40.00", "0.60"]])
-        self.assertEqual(rows[4:], [["99.5 % of 200"], ["3.00 / 2.00 ms = 1.5"],
-                                    ["8.00 / 2.00 ms = 4.0"]])
+class KeysTest(unittest.TestCase):
+    def cells(self, name, *runs):
+        return [row[1:] for row in rows_of([{"row": name} | run for run in runs], name)]
+
+    def test_a_ratio_to_etcd_is_bold_if_it_misses_its_aim(self):
+        runs = [{"run": case, "system": system, "keys": 9, "p50_ms": ms}
+                for case, ours in (("list", 3), ("update", 2.2))
+                for system, ms in (("quorum", ours), ("etcd", 2))]
+        self.assertEqual(self.cells("keys", *runs),
+                         [["3.00", "2.00", "1.50", "1.5"], ["2.20", "2.00", "**1.10**", "1"]])
+
+    def test_many_clients_are_compared_by_their_time_per_update(self):
+        self.assertEqual(self.cells("keys", load("quorum", 4000, "updates"),
+                                    load("etcd", 1000, "updates")),
+                         [["0.250", "1.000", "0.25", "0.7"]])
+
+    def test_a_ratio_needs_both_systems_and_a_p99_its_samples(self):
+        runs = [{"run": "watch_100", "system": system, "calls": calls, "p99_ms": 4}
+                for system, calls in (("quorum", 1000), ("etcd", 999))]
+        for some in (runs, runs[:1]):
+            self.assertEqual(self.cells("keys", *some), [["4.0", "-", "-", "1.5"]])
+
+    def test_the_first_get_and_the_partitioner_are_compared_with_the_usual_cost_before(self):
+        runs = [{"run": "first_get", "system": side, "keys": 9, "first_ms": first, "p50_ms": later}
+                for side, first, later in (("quorum", 60, 1), ("against", 40, 20))]
+        runs += [load("against", 1000, "append_plain"), load("quorum", 1500, "append_plain"),
+                 load("quorum", 750, "append_hashed")]
+        self.assertEqual([row[2] for row in self.cells("keys", *runs)],
+                         ["0.05", "3.00", "0.67", "**1.33**"])
+
+    def test_the_worst_round_of_holders_and_of_abandoned_keys_counts(self):
+        runs = [{"run": "frozen", "lost": lost} for lost in (0, 7, 0)]
+        runs += [{"run": "abandoned", "system": system, "life": life}
+                 for system, life in (("quorum", 60), ("quorum", 66), ("etcd", 61), ("etcd", 0))]
+        self.assertEqual(self.cells("leases", *runs),
+                         [["**7**", "-", "0"], ["1.10", "did not expire", "1.2"]])
 
 
 class ClientsTest(unittest.TestCase):

@@ -2,7 +2,6 @@
 //
 //	client far (etcd | nats) HOST:PORT,... VALUE_BYTES
 //	client etcd-election HOST:PORT,... TOPIC SHARDS TTL_SECONDS NAME
-//	client etcd-get HOST:PORT,... KEYS SECONDS
 //	client (etcd | nats) HOST:PORT,...
 //
 // In the last form, each line of its input is one load:
@@ -36,10 +35,6 @@ var (
 
 func main() {
 	rand.Read(value)
-	if words := os.Args[1:]; len(words) == 4 && words[0] == "etcd-get" {
-		measureGets(strings.Split(words[1], ","), words[2], words[3])
-		return
-	}
 	if words := os.Args[1:]; len(words) == 6 && words[0] == "etcd-election" {
 		campaign(strings.Split(words[1], ","), words[2], words[5], words[3], words[4])
 	}

@@ -1,0 +1,234 @@
+// The client in the runs `keys` and `leases` of ./dev bench, for both systems.
+//
+//	keys_load (quorum | etcd) HOST:PORT,... TOPIC VERB NUMBER...
+//
+// The addresses are those of the nodes 1, 2 and 3. All keys begin with the name of the topic. Calls
+// go to the leader, unless a verb says otherwise. The last line of the output is JSON. A verb that
+// repeats a call also prints "begin" and "end" around the measured part.
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log"
+	"os"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"quorum/bench/loop"
+)
+
+// A store makes the calls of one system at one node. All its reads are linearizable.
+type store interface {
+	leads(ctx context.Context) (bool, error)
+	// transfer asks this leader to hand over to another node.
+	transfer(ctx context.Context, to store) error
+
+	// put writes the keys in one transaction.
+	put(ctx context.Context, keys ...string) error
+	// get returns an empty version for an absent key.
+	get(ctx context.Context, key string) (version string, err error)
+	// putIf returns the new version, or errCondition.
+	putIf(ctx context.Context, key, version string) (string, error)
+	list(ctx context.Context, prefix string) (count int, err error)
+	// watch returns when every later change is sure to be reported.
+	watch(ctx context.Context, prefix string, changed func(key string, deleted bool))
+
+	// acquire writes a new key that expires.
+	acquire(ctx context.Context, key string, ttl time.Duration) (lease, error)
+	// renew returns errCondition if the lease has expired.
+	renew(ctx context.Context, held lease) error
+	// renewer returns the cheapest way to renew one lease repeatedly.
+	renewer(ctx context.Context, held lease) func() error
+	// locker returns a function that takes and releases a lock.
+	locker(ctx context.Context, key string) func() error
+}
+
+type lease struct {
+	key string
+	id  int64
+	ttl time.Duration
+}
+
+// owner is the value of a leased key.
+func (l lease) owner() string { return fmt.Sprintf("%016x", l.id) }
+
+var errCondition = errors.New("the condition is false")
+
+const (
+	// No verb takes so long, so a hung system fails the run.
+	timeMax = 5 * time.Minute
+	warmup  = 300 * time.Millisecond
+	// The length of each open loop gives the 1,000 samples that a p99 needs.
+	openRate, openLength = 250, 4 * time.Second
+)
+
+// The size of the value is that of workload.h.
+var value = make([]byte, 256)
+
+type figures map[string]any
+
+type bench struct {
+	ctx    context.Context
+	topic  string
+	nodes  []store
+	leader store
+}
+
+func must[T any](value T, err error) T {
+	check(err)
+	return value
+}
+
+func check(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+func seconds(number float64) time.Duration { return time.Duration(number * float64(time.Second)) }
+
+func (b bench) key(number int) string { return fmt.Sprintf("%s/%07d", b.topic, number) }
+
+// newPrefix returns a prefix that no earlier round has used.
+func (b bench) newPrefix() string { return b.topic + "/" + rand.Text()[:6] + "/" }
+
+// retry gives each attempt one second.
+func (b bench) retry(attempt func(context.Context) error) {
+	for {
+		ctx, cancel := context.WithTimeout(b.ctx, time.Second)
+		err := attempt(ctx)
+		cancel()
+		if err == nil || b.ctx.Err() != nil {
+			check(err)
+			return
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+}
+
+// findLeader returns an index of b.nodes.
+func (b bench) findLeader() int {
+	index := -1
+	b.retry(func(ctx context.Context) error {
+		index = (index + 1) % len(b.nodes)
+		if leads, err := b.nodes[index].leads(ctx); leads || err != nil {
+			return err
+		}
+		return errors.New("no node leads")
+	})
+	return index
+}
+
+// each calls a function with the numbers below count, from so many goroutines.
+func each(count, callers int, call func(number int)) {
+	var next atomic.Int64
+	var running sync.WaitGroup
+	for range callers {
+		running.Go(func() {
+			for number := int(next.Add(1)); number <= count; number = int(next.Add(1)) {
+				call(number - 1)
+			}
+		})
+	}
+	running.Wait()
+}
+
+func measure(load loop.Load, call func() error) loop.Result {
+	load.Records, load.Warmup = 1, warmup
+	result := loop.Run(loop.SystemClock{}, load, func() error {
+		check(call())
+		return nil
+	}, func(event string) { fmt.Println(event) })
+	if result.Calls == 0 {
+		log.Fatalf("no call has ended within %v", load.Length)
+	}
+	return result
+}
+
+func closedLoop(callers int, length float64, call func() error) loop.Result {
+	return measure(loop.Load{Outstanding: callers, Length: seconds(length)}, call)
+}
+
+// untilEvent runs an open loop. Each call starts a write, and lasts until a watcher passes its key
+// to the function that `watch` was given. The write's own answer may come later.
+func (b bench) untilEvent(watch func(seen func(key string)), key func(number int) string,
+	write func(key string) error) loop.Result {
+	var waiting sync.Map
+	watch(func(key string) {
+		if event, found := waiting.LoadAndDelete(key); found {
+			close(event.(chan struct{}))
+		}
+	})
+	var next atomic.Int64
+	var writes sync.WaitGroup
+	defer writes.Wait()
+	return measure(loop.Load{Outstanding: 10_000, Rate: openRate, Length: openLength}, func() error {
+		key, event := key(int(next.Add(1))), make(chan struct{})
+		waiting.Store(key, event)
+		writes.Go(func() { check(write(key)) })
+		select {
+		case <-event:
+			return nil
+		case <-b.ctx.Done():
+			return fmt.Errorf("no watcher has reported %s", key)
+		}
+	})
+}
+
+// Each verb has the names of its numbers.
+var verbs = map[string]struct {
+	numbers string
+	run     func(b bench, n []float64) any
+}{
+	"leader":    {"", func(b bench, _ []float64) any { return figures{"node": b.findLeader() + 1} }},
+	"fill":      {"KEYS", bench.fill},
+	"get":       {"KEYS SECONDS", bench.gets},
+	"list":      {"KEYS SECONDS", bench.lists},
+	"update":    {"CALLERS SECONDS", bench.updates},
+	"contend":   {"CALLERS SECONDS", bench.contend},
+	"watch":     {"WATCHERS", bench.watches},
+	"failover":  {"LEADER_PID READER_NODE", bench.failover},
+	"lock":      {"SECONDS", bench.locks},
+	"renew":     {"SECONDS", bench.renewals},
+	"expire":    {"TTL", bench.expiries},
+	"mass":      {"KEYS SECONDS_AHEAD", bench.massExpiry},
+	"hold":      {"HOLDERS TTL LEADER_PID SIGNAL", bench.holders},
+	"abandon":   {"KEYS TTL", bench.abandon},
+	"append":    {"CALLERS VALUE_BYTES PARTITIONS SECONDS", bench.appends},
+	"log-fill":  {"KEYS", bench.logFill},
+	"first-get": {"KEYS NODE SECONDS", bench.firstGet},
+}
+
+func main() {
+	connectors := map[string]func(address, topic string, node int32) store{
+		"quorum": connectQuorum, "etcd": connectEtcd}
+	if len(os.Args) < 5 || connectors[os.Args[1]] == nil || verbs[os.Args[4]].run == nil {
+		log.Fatal("usage: keys_load (quorum | etcd) HOST:PORT,... TOPIC VERB NUMBER...")
+	}
+	verb := verbs[os.Args[4]]
+	var numbers []float64
+	for _, word := range os.Args[5:] {
+		numbers = append(numbers, must(strconv.ParseFloat(word, 64)))
+	}
+	if len(numbers) != len(strings.Fields(verb.numbers)) {
+		log.Fatalf("usage: keys_load SYSTEM HOST:PORT,... TOPIC %s %s", os.Args[4], verb.numbers)
+	}
+	rand.Read(value)
+	ctx, cancel := context.WithTimeout(context.Background(), timeMax)
+	defer cancel()
+	b := bench{ctx: ctx, topic: os.Args[3]}
+	for i, address := range strings.Split(os.Args[2], ",") {
+		b.nodes = append(b.nodes, connectors[os.Args[1]](address, b.topic, int32(i+1)))
+	}
+	b.leader = b.nodes[b.findLeader()]
+	check(json.NewEncoder(os.Stdout).Encode(verb.run(b, numbers)))
+	// A return would cancel the context, which the open watches report as a failure.
+	os.Exit(0)
+}
