@@ -1,0 +1,127 @@
+"""A series of frequent backups lasts: its newest backup does not grow with the number of runs.
+
+usage: backup_series_test.py QUORUMD QUORUMCTL [OLD_QUORUMCTL]
+
+With OLD_QUORUMCTL, of an earlier release, that program begins a series, and QUORUMCTL continues it.
+"""
+
+import contextlib
+import os
+import subprocess
+import sys
+
+import case_report
+from backup_case import BackupCase
+
+OLD_QUORUMCTL = [os.path.abspath(path) for path in sys.argv[3:]]
+RUNS = 24
+PARTITIONS = 2
+# Of one partition. Without merging, each run adds one.
+FILES_MAX = 8
+# Files below 64 KiB are always merged. With this size, each backup links some and merges others.
+FILLER = "x" * 24_000
+
+
+class SeriesCase(BackupCase):
+    def setUp(self):
+        super().setUp()
+        self.ctl(f"topic create events --partitions={PARTITIONS} --config=cleanup.policy=delete")
+        self.series = self.folder / "series"
+        self.series.mkdir()
+        self.turns = 0
+        # The records of the topic, by the name of the backup that must have them.
+        self.saved = {}
+
+    def records(self, topic):
+        printed = self.ctl(f"tail {topic} --until-end --linearizable -o json-text")
+        return sorted(printed.replace(f'"{topic}"', '""').replace(FILLER, "...").splitlines())
+
+    def write(self):
+        """Partition 0 keeps all records. Partition 1 is trimmed, also inside of merged files."""
+        self.turns += 1
+        lines = "".join(f'{{"partition": {partition}, "valueText": "{self.turns}{FILLER}"}}\n'
+                        for partition in range(PARTITIONS))
+        self.ctl("append events --input=json --keep-partitions", lines.encode())
+        if self.turns % 10 == 0:
+            self.ctl(f"topic trim events:1 --before={self.turns // 3}")
+
+    def names(self):
+        return sorted(name for name in os.listdir(self.series) if not name.endswith(".partial"))
+
+    def note_new_backups(self):
+        for name in set(self.names()) - set(self.saved):
+            self.saved[name] = self.records("events")
+
+    def back_up(self, options=""):
+        printed = self.ctl(f"backup --all --into=series {options}")
+        self.note_new_backups()
+        return printed
+
+    def check_newest_is_small(self):
+        newest = self.series / self.names()[-1]
+        self.assertLessEqual(len(os.listdir(newest)), 1 + PARTITIONS * FILES_MAX)
+        self.assertLessEqual((newest / "manifest").stat().st_size, 150 * PARTITIONS * FILES_MAX)
+
+    def check_all_restore(self):
+        for name in self.names():
+            self.ctl(f"verify series/{name} --complete")
+            self.ctl(f"restore events --from=series/{name} --as=copy")
+            self.assertEqual(self.records("copy"), self.saved[name], name)
+            self.ctl("topic delete copy")
+
+
+class SeriesTest(SeriesCase):
+    def test_merging_changes_no_older_backup(self):
+        for run in range(RUNS):
+            self.write()
+            self.assertEqual("from the base" in self.back_up(), run > 0)
+            self.check_newest_is_small()
+        self.assertEqual(len(self.names()), RUNS)
+        self.check_all_restore()
+
+    def kill_a_run(self, files):
+        """Kills a run once its directory has so many files. False if it had finished by then."""
+        before = set(self.series.glob("*.partial"))
+        process = self.spawn("backup --all --into=series --keep=2", stdout=subprocess.DEVNULL)
+        while process.poll() is None:
+            with contextlib.suppress(FileNotFoundError):
+                if any(len(os.listdir(folder)) >= files
+                       for folder in set(self.series.glob("*.partial")) - before):
+                    process.kill()
+                    process.wait()
+        self.note_new_backups()
+        return any(self.series.glob("*.partial"))
+
+    def test_a_pruned_series_stays_small_and_survives_killed_runs(self):
+        kills = 0
+        for run in range(RUNS):
+            self.write()
+            if run > 0:
+                kills += self.kill_a_run(files=run % 6)
+                self.ctl("verify series --complete")
+            self.back_up("--keep=2")
+            self.assertEqual(sorted(os.listdir(self.series)), sorted(self.saved)[-2:])
+            self.check_newest_is_small()
+            if run % 8 == 7:
+                self.check_all_restore()
+        self.assertGreater(kills, 0)
+
+
+if OLD_QUORUMCTL:
+
+    class SeriesOfOldReleaseTest(SeriesCase):
+        def test_its_many_files_are_merged(self):
+            for _ in range(2 * FILES_MAX):
+                self.write()
+                subprocess.run([*OLD_QUORUMCTL, "backup", "--all", f"--into={self.series}",
+                                "--keep=1", f"--bootstrap={self.cluster.addresses[1]}"],
+                               check=True, stdout=subprocess.DEVNULL)
+            self.note_new_backups()
+            self.write()
+            self.assertIn("from the base", self.back_up("--keep=2"))
+            self.check_newest_is_small()
+            self.check_all_restore()
+
+
+if __name__ == "__main__":
+    case_report.main()
