@@ -185,8 +185,11 @@ class UpgradeTest(unittest.TestCase):
             refused = self.new.run(f"quorumctl {command} --bootstrap={address(node)}")
             is_read = command.startswith(("list", "watch"))
             self.assertEqual(refused.returncode, 1 if is_read else 5, refused.stderr)
-            if all_new or not command.startswith("topic"):
+            # An old node knows neither the service nor the settings.
+            if all_new:
                 self.assertIn("FORMAT_LEVEL_TOO_LOW", refused.stderr)
+            if not command.startswith("topic"):
+                self.assertIn("quorumctl cluster upgrade", refused.stderr)
 
     def start_keys(self):
         self.new.insist("quorumctl topic create live --leases --partitions=2 --replicas=3")
