@@ -11,7 +11,7 @@ import grpc from '@grpc/grpc-js';
 import { loadSync } from '@grpc/proto-loader';
 
 const path = (name) => fileURLToPath(new URL(name, import.meta.url));
-const schemas = loadSync(['quorum/v1/log.proto', 'quorum/v1/lead.proto'], {
+const schemas = loadSync(['quorum/v1/log.proto', 'quorum/v1/lead.proto', 'quorum/v1/key.proto'], {
   // A copy of this folder has the schemas in `proto`.
   includeDirs: [path('proto'), path('../../../proto')],
   enums: String,

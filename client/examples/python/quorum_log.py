@@ -68,11 +68,13 @@ class SilentNodeError(grpc.RpcError):
 
 
 class Nodes:
-    """A stub of LogService. It calls one node until that fails, and then the next. Round robin
+    """A stub of one service. It calls one node until that fails, and then the next. Round robin
     would keep returning to a node that is frozen, or cut off from its peers."""
 
-    def __init__(self, channels: list[grpc.Channel]) -> None:
-        self._stubs = [log_pb2_grpc.LogServiceStub(channel) for channel in channels]
+    def __init__(
+        self, channels: list[grpc.Channel], stub: type = log_pb2_grpc.LogServiceStub
+    ) -> None:
+        self._stubs = [stub(channel) for channel in channels]
         self._current = 0
         self._patience: dict[tuple[str, int], int] = {}
 
@@ -156,7 +158,7 @@ def credentials(folder: pathlib.Path, token_file: str | None) -> grpc.ChannelCre
     return grpc.composite_channel_credentials(tls, grpc.metadata_call_credentials(add_token))
 
 
-def connect(nodes: str) -> Nodes:
+def connect(nodes: str, stub: type = log_pb2_grpc.LogServiceStub) -> Nodes:
     """Returns a stub for all nodes, which begins with the first of "HOST:PORT,HOST:PORT".
     QUORUM_TLS_DIR, QUORUM_TLS_SERVER_NAME and QUORUM_TOKEN_FILE reach a secured cluster."""
     options: list[tuple[str, int | str]] = [
@@ -183,10 +185,11 @@ def connect(nodes: str) -> Nodes:
         name = os.getenv("QUORUM_TLS_SERVER_NAME") or "quorum"
         options.append(("grpc.ssl_target_name_override", name))
         secured = credentials(pathlib.Path(folder), token_file)
-        return Nodes([grpc.secure_channel(address, secured, options) for address in addresses])
+        channels = [grpc.secure_channel(address, secured, options) for address in addresses]
+        return Nodes(channels, stub)
     if token_file:
         raise ValueError("a token must not travel without TLS; set QUORUM_TLS_DIR")
-    return Nodes([grpc.insecure_channel(address, options) for address in addresses])
+    return Nodes([grpc.insecure_channel(address, options) for address in addresses], stub)
 
 
 def lacks_producer(request: Any) -> bool:

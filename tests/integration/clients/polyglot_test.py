@@ -23,6 +23,7 @@ import api_examples
 import case_report
 import generated_stubs
 import go_client_cases
+import key_example_cases
 import python_client_cases
 import scripted_log
 import stub_helper_cases
@@ -352,6 +353,13 @@ class StubHelpersTest(stub_helper_cases.Cases):
     def built(self, language):
         BUILDS[language].result()
         return commands(language)
+
+
+class KeyExamplesTest(key_example_cases.Cases):
+    cluster, quorumctl = CLUSTER, QUORUMCTL
+
+    def build(self, language):
+        BUILDS[language].result()
 
 
 class StubsTest(unittest.TestCase):
