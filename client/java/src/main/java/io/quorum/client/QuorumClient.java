@@ -11,6 +11,7 @@ import io.quorum.client.internal.Credentials;
 import io.quorum.client.internal.Partitioner;
 import io.quorum.client.internal.TlsFiles;
 import io.quorum.client.internal.TokenSource;
+import io.quorum.v1.KeyServiceGrpc;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -64,8 +65,8 @@ public interface QuorumClient extends AutoCloseable {
 
   /**
    * Reads one key of a topic with {@code cleanup.policy=compact}. The result covers every append
-   * that was acknowledged before the call, unless it may be stale. A node scans the partition for
-   * each call, so keep a {@link #table} if you read often.
+   * that was acknowledged before the call, unless it may be stale. A {@link #table} saves the round
+   * trip if you read often.
    */
   KeyState get(String topic, ByteString key, GetOptions options);
 
@@ -112,6 +113,14 @@ public interface QuorumClient extends AutoCloseable {
    * call blocks while the client looks for a node.
    */
   Channel channel();
+
+  /**
+   * Returns the stub of KeyService on {@link #channel}. Give each call a deadline, and handle
+   * unknown outcomes and the end of a watch yourself.
+   */
+  default KeyServiceGrpc.KeyServiceBlockingStub keys() {
+    return KeyServiceGrpc.newBlockingStub(channel());
+  }
 
   /**
    * Closes all members, producers, tails, tables and watches, and then the connections.

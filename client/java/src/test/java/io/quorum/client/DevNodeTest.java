@@ -12,6 +12,8 @@ import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
 import io.quorum.v1.AdminServiceGrpc;
 import io.quorum.v1.DescribeTopicRequest;
+import io.quorum.v1.GetKeyRequest;
+import io.quorum.v1.PutRequest;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
@@ -264,6 +266,18 @@ class DevNodeTest {
         assertThrows(ShardFailedException.class, member::await)
             .toString()
             .contains("threadFactory"));
+  }
+
+  @Test
+  void theKeyStubWritesWhereTheLibraryReads() {
+    client.createTopic(topic, 3, Map.of("cleanup.policy", "compact", "key.partitioner", "murmur2"));
+    var put = PutRequest.newBuilder().setTopic(topic).setKey("k").setValue("v").setIfAbsent(true);
+    String version = client.keys().put(put.build()).getEntry().getVersion();
+    var get = GetKeyRequest.newBuilder().setTopic(topic).setKey("k").build();
+    assertEquals(version, client.keys().get(get).getEntry().getVersion());
+    assertEquals("v", client.get(topic, "k").value().orElseThrow().toStringUtf8());
+    var error = assertThrows(StatusRuntimeException.class, () -> client.keys().put(put.build()));
+    assertEquals(Status.Code.ABORTED, error.getStatus().getCode());
   }
 
   @Test
