@@ -8,7 +8,8 @@ source "$(dirname "${BASH_SOURCE[0]}")/../dev/common.bash"
 use python
 example=client/examples/patroni
 # Clones may have different adapters, so they do not share the folder.
-key="$({ pwd && command -v python3 && cat "${example}/requirements.txt"; } | sha256sum | cut -c1-16)"
+key="$({ pwd && command -v python3 && cat "${example}/requirements.txt"; } | sha256sum)"
+key="${key:0:16}"
 venv="${QUORUM_TOOLS}/patroni-${key}"
 (
   flock 9

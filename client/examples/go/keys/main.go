@@ -18,7 +18,9 @@ import (
 )
 
 // watch follows one stream. It leaves the token for the next one in the request.
-func watch(ctx context.Context, keys pb.KeyServiceClient, request *pb.WatchRequest, rows map[string]string) error {
+func watch(
+	ctx context.Context, keys pb.KeyServiceClient, request *pb.WatchRequest, rows map[string]string,
+) error {
 	stream, err := keys.Watch(ctx, request)
 	if err != nil {
 		return err
