@@ -371,5 +371,29 @@ class LargePartitionTest(unittest.TestCase):
         self.assertLess(self.figure("status", "VmHWM") - kib, (16 + 64) * 1024)
 
 
+class FullFollowerTest(unittest.TestCase):
+    def test_reads_are_forwarded_without_a_wait_for_records(self):
+        cluster = self.enterContext(FlaggedCluster(QUORUMD, new_folder()))
+        cluster.start()
+        cluster.create_topic("settings", 1, 3, COMPACT)
+        cluster.terminate(1)
+        cluster.flags = [f"--disk-free-min-bytes={1 << 50}"]
+        cluster.start_node(1)
+        full, other = (self.enterContext(cluster.channel(node)) for node in (1, 2))
+        # The deadline is shorter than a follower's wait for records that it lacks.
+        asked = {"topic": "settings", "partition": 0, "timeout": {"seconds": 1}}
+        wait_until("an append", lambda: call(
+            other, "Append", text_records=[{"key": "k", "value": "v"}], **asked).reason == "OK")
+        wait_until("node 1 serves its own copy", lambda: call(
+            full, "Get", key="k", stale_ok=True, **asked).reason == "OK")
+        self.assertIsNone(value_of(get(full, "settings", "k", stale_ok=True)))
+
+        got = wait_until("a Get", lambda: call(full, "Get", key="k", **asked).response)
+        self.assertEqual(value_of(got), "v")
+        page = wait_until("a Read", lambda: call(
+            full, "Read", earliest=True, linearizable=True, as_text=True, **asked).response)
+        self.assertEqual(page.text_records[-1].value, "v")
+
+
 if __name__ == "__main__":
     case_report.main()
