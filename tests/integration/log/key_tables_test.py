@@ -11,7 +11,7 @@ from key_case import KIB, MIB, KeyCase
 from local_cluster import wait_until
 
 
-class TableMemoryTest(KeyCase):
+class TableCase(KeyCase):
     node_count = 1
 
     def fill(self, topic, kib):
@@ -22,6 +22,8 @@ class TableMemoryTest(KeyCase):
     def limit(self, size):
         self.restart(f"--table-memory={size}")
 
+
+class TableMemoryTest(TableCase):
     def metric(self, name):
         return self.cluster.metric(1, name)
 
@@ -90,8 +92,12 @@ class TableMemoryTest(KeyCase):
         self.await_metric(1, "quorum_key_tables", 1)
         self.assertEqual(first.get("k1"), "v" * 10 * KIB)
 
+
+class LoadTest(TableCase):
     def test_a_small_get_does_not_wait_for_the_loads_of_other_topics(self):
         """Three loads are more than the node has scan slots."""
+        # A restart replays all these records.
+        self.cluster.wait_seconds *= 4
         large = [self.create(f"load{number}")[0] for number in range(3)]
         for keys in large:
             for number in range(24):
