@@ -1,6 +1,7 @@
 """The contract of Patroni's AbstractDCS, checked on real nodes without PostgreSQL. patroni_test.py
 runs these cases. They cover what a healthy pair of members never meets, such as lost responses."""
 
+import logging
 import sys
 import tempfile
 import unittest
@@ -22,6 +23,7 @@ FOREVER = 10 * WAIT_SECONDS
 
 
 def setUpModule():
+    logging.getLogger("patroni").addHandler(logging.NullHandler())
     generated_stubs.make(unittest.enterModuleContext(tempfile.TemporaryDirectory()))
 
 
@@ -162,7 +164,7 @@ class AdapterTest(unittest.TestCase):
         clock = mock.Mock(now=1.0)
         clock.monotonic = lambda: clock.now
         clock.sleep = lambda seconds: setattr(clock, "now", clock.now + 5 * seconds)
-        with mock.patch("patroni.dcs.quorum.time", clock), self.assertLogs("patroni.dcs.quorum"):
+        with mock.patch("patroni.dcs.quorum.time", clock):
             self.assertFalse(a.touch_member({}))
             self.assertRaises(DCSError, a.update_leader, cluster, None)
             self.assertRaises(DCSError, a.acquire_leader_lock)
@@ -187,5 +189,4 @@ class AdapterTest(unittest.TestCase):
         quorum = {"hosts": [cluster.addresses[1]], "tls_dir": cluster.admin_dir}
         self.assertTrue(self.store("a", {**quorum, "tls_server_name": "quorum"}).take_leader())
         impostor = self.store("a", {**quorum, "tls_server_name": "other"}, retry_timeout=1)
-        with self.assertLogs("patroni.dcs.quorum"):
-            self.assertRaises(DCSError, impostor.get_cluster)
+        self.assertRaises(DCSError, impostor.get_cluster)

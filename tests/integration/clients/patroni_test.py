@@ -47,8 +47,11 @@ class Member:
         self.proxies = {node: Proxy(lambda port, to=address: self.connected.wait() and to)
                         for node, address in addresses.items()}
         config = yaml.safe_load(EXAMPLE) | {"name": name}
+        config["bootstrap"]["initdb"] = ["no-sync"]
         config["quorum"]["hosts"] = [proxy.address for proxy in self.proxies.values()]
-        config["restapi"]["listen"] = f"127.0.0.1:{free_port()}"
+        api = f"127.0.0.1:{free_port()}"
+        api_proxy = Proxy(lambda port: self.connected.is_set() and api)
+        config["restapi"] = {"listen": api, "connect_address": api_proxy.address}
         config["postgresql"] |= {"listen": f"127.0.0.1:{self.port}", "data_dir": f"{folder}/{name}",
                                  "pgpass": f"{folder}/{name}.pgpass"}
         config["postgresql"]["parameters"]["dynamic_shared_memory_type"] = "sysv"
@@ -67,7 +70,10 @@ class Member:
             self.process = None
 
     def cut_off(self):
-        """Drops all traffic to the nodes silently, so that each call waits for its timeout."""
+        """Drops all traffic to the nodes silently, so that each call waits for its timeout.
+
+        The REST API is cut too. A replica is not promoted while a primary answers there, which
+        would hide a key that expires too early."""
         self.connected.clear()
         for proxy in self.proxies.values():
             proxy.mute()
@@ -229,7 +235,8 @@ class PatroniTest(unittest.TestCase):
                        lambda: self.primary.query("SELECT pg_is_in_recovery()") == [True])
         print(f"no primary for {new.sent[0] - old.acknowledged[-1]:.1f} s", end=" ... ")
         self.assertLess(old.acknowledged[-1], new.sent[0])
-        self.assertLessEqual(set(old.ids), set(self.replica.query("SELECT id FROM writes")))
+        lost = set(old.ids) - set(self.replica.query("SELECT id FROM writes"))
+        self.assertEqual(len(lost), 0)
         self.primary.connected.set()
         self.await_pair(self.replica, self.primary)
 
