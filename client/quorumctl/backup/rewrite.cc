@@ -98,11 +98,13 @@ Result<uint32_t> ChildOf(const Rewrite& command, uint32_t parent, const RecordVi
   if (command.delimiter.has_value()) key = key.substr(0, key.find(*command.delimiter));
   const uint32_t child = PartitionOfKey(key, command.count());
   if (child % command.old_count() == parent) return child;
-  return RewriteRefusal("the key at offset ", record.offset.value(), " of ", command.name, ":",
-                        parent, " hashes to partition ", child % command.old_count(),
-                        "; if the producers hash only a prefix, name its end with --key-delimiter; "
-                        "if they use another partitioner, such as CRC-32, export the topic with "
-                        "tail and append it without --keep-partitions");
+  return RewriteRefusal(
+      "the key at offset ", record.offset.value(), " of ", command.name, ":", parent,
+      " hashes to partition ", child % command.old_count(),
+      command.keys ? ""
+                   : "; if the producers hash only a prefix, name its end with --key-delimiter",
+      "; if they use another partitioner, such as CRC-32, export the topic with "
+      "tail and append it without --keep-partitions");
 }
 
 // Reads the parent once, and completes the files of these children.

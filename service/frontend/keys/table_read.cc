@@ -118,6 +118,12 @@ void TableRead::EndAttempt(const grpc::Status& status, uint64_t scanned_bytes) {
 
 void TableRead::Answer() {
   if (const auto& caller = options().context->caller()) caller->NoteScanned(scanned_bytes_);
+  // The deadline of a forwarded call has passed before the other node's answer came.
+  if (status_.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED &&
+      !ErrorInfoOf(RpcStatusOf(status_)).has_value()) {
+    status_ = CallError(v1::ERROR_REASON_REQUEST_TIMED_OUT, "the replica has not answered in time")
+                  .ToGrpc();
+  }
   const bool tells_bytes = options().forwarded && !status_.ok() && scanned_bytes_ > 0;
   done_(tells_bytes ? WithMetadata(status_, kScannedBytesKey, absl::StrCat(scanned_bytes_))
                     : status_);
