@@ -98,8 +98,9 @@ bool Trimmer::HoldsBack(const HostedReplica& hosted, const Adoption& adopted) {
   // An image that is being read has no other limit in time, or a long download would never end.
   MonoTime read = shelf_.LastRead(hosted.id, adopted.image.end);
   // An upload or a fold ends near the end of the log, where a reader that reconnects, or a table
-  // of keys, still needs records.
-  if (adopted.image.kind != ImageKind::kEmpty) read = std::max(read, hold.since);
+  // of keys, still needs records. A topic with a deadline for its deleted values does not wait.
+  if (adopted.image.kind != ImageKind::kEmpty && !shares.has_value())
+    read = std::max(read, hold.since);
   const bool needed = read + config.linger / kReaderShare > context_.now ||
                       (std::max(hold.since, read) + config.patience > context_.now &&
                        FollowerNeeds(hosted, adopted.start));
