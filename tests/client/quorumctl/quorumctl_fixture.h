@@ -35,6 +35,7 @@ class QuorumctlTest : public ::testing::Test {
     std::ostringstream out;
     std::ostringstream err;
     Streams streams{input, out, err, err_is_terminal_};
+    streams.out_is_terminal = out_is_terminal_;
     streams.out_has_colour = has_colour_;
     streams.err_has_colour = has_colour_;
     streams.typed = typed_;
@@ -51,6 +52,7 @@ class QuorumctlTest : public ::testing::Test {
   // True: use colours, as on a terminal.
   bool has_colour_ = false;
   bool err_is_terminal_ = false;
+  bool out_is_terminal_ = false;
   bool typed_ = false;
 };
 

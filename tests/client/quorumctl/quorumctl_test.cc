@@ -243,6 +243,8 @@ TEST_F(QuorumctlTest, Get_ShowsTheValueOrOnlyTheCondition) {
   answer.mutable_record()->set_binary_value("\xff\n");
   SetAnswer(node_.get, answer);
   EXPECT_EQ(Run({"get", "orders:1", "k", "-o", "raw"}).out, "\xff\n\n");
+  EXPECT_EQ(Run({"get", "orders:1", "k"}).out, "\xff\n\n");
+  out_is_terminal_ = true;
   EXPECT_EQ(Run({"get", "orders:1", "k", "--stale-ok"}).out, "\\xff\\n\n");
   EXPECT_TRUE(node_.get.requests().back().stale_ok());
 }
@@ -251,7 +253,7 @@ TEST_F(QuorumctlTest, Get_NamesTheReleaseThatAnOldNodeLacks) {
   node_.get.Always([](auto...) { return grpc::Status(grpc::StatusCode::UNIMPLEMENTED, ""); });
   const Output output = Run({"get", "orders:1", "k"});
   EXPECT_EQ(output.code, ExitCode::kFailed);
-  EXPECT_THAT(output.err, HasSubstr("0.5.0"));
+  EXPECT_THAT(output.err, HasSubstr("0.4.0"));
 }
 
 TEST_F(QuorumctlTest, Offsets_UnknownTopicAndEmptyAnswer) {

@@ -234,7 +234,8 @@ TEST_F(LibraryTest, Upload_ContinuesWhereTheLeaderSays) {
             DigestOf(bytes));
   std::vector<size_t> sizes;
   for (const auto& request : node_.upload.requests()) sizes.push_back(request.data().size());
-  EXPECT_THAT(sizes, ElementsAre(1 << 20, 3, 3, 1 << 20));
+  // The first piece is small, because the link may be slow. The later ones follow its speed.
+  EXPECT_THAT(sizes, ElementsAre(64 << 10, 3, 3, testing::Ge(64u << 10)));
 }
 
 TEST_F(LibraryTest, Upload_SendsNoBytesToALeaderThatIgnoresTheEpoch) {

@@ -185,6 +185,8 @@ TEST_F(SnapshotClusterTest, C174_APausedTailEndsWithoutTheDeletedKey) {
   const Reader paused = CatchUp(1, {});
   ASSERT_EQ(paused.table.count("goes"), 1u);
   AwaitImages(Put("goes", std::nullopt));
+  // A trim waits for returning readers, but only until the log has grown by a segment.
+  for (int more = 0; more < 2; ++more) AwaitImages(Put("stays", "1"));
   for (size_t node = 0; node < 3; ++node) {
     Reader reader = CatchUp(node, paused);
     EXPECT_TRUE(reader.was_reset);
