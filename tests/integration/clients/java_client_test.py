@@ -234,7 +234,7 @@ class RotationTest(Case):
         }
         for topic, contents in layouts.items():
             (self.folder / topic).mkdir()
-            for name, content in zip(PEM_FILES, contents):
+            for name, content in zip(PEM_FILES, contents, strict=True):
                 (self.folder / topic / name).write_bytes(content)
             member = self.member(topic, self.folder / topic)
             self.progress([member])
