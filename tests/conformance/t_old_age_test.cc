@@ -44,6 +44,13 @@ TEST_F(OldAge, ALeaderCompactsEarlyWhenItsLogsExceedTheHeadroom) {
   for (const int32_t node : {2, 3}) ExpectInStep(node);
 }
 
+TEST_F(OldAge, AnEarlyCompactionKeepsNoLogForReaders) {
+  BeginWithDefaultSegments();
+  Fill(60);
+  CompactEarly(1);
+  EXPECT_TRUE(Until([&] { return Start(1) >= Offset(60); }, 5 * kSecond));
+}
+
 TEST_F(OldAge, ALeaderCompactsEarlyForAFollowerWithLittleRoom) {
   BeginWithDefaultSegments();
   Fill(60);

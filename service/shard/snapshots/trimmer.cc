@@ -98,9 +98,11 @@ bool Trimmer::HoldsBack(const HostedReplica& hosted, const Adoption& adopted) {
   // An image that is being read has no other limit in time, or a long download would never end.
   MonoTime read = shelf_.LastRead(hosted.id, adopted.image.end);
   // An upload or a fold ends near the end of the log, where a reader that reconnects, or a table
-  // of keys, still needs records. A topic with a deadline for its deleted values does not wait.
-  if (adopted.image.kind != ImageKind::kEmpty && !shares.has_value())
+  // of keys, still needs records. A fold for a deadline, or for the sake of space, does not wait.
+  const bool hurries = shares.has_value() || rooms_.NeedsSpace(hosted);
+  if (adopted.image.kind == ImageKind::kUpload || (adopted.image.IsStored() && !hurries)) {
     read = std::max(read, hold.since);
+  }
   const bool needed = read + config.linger / kReaderShare > context_.now ||
                       (std::max(hold.since, read) + config.patience > context_.now &&
                        FollowerNeeds(hosted, adopted.start));
