@@ -315,7 +315,9 @@ class CallsTest(WithCluster):
 
         def is_compacted() -> bool:
             producer.append(self.topic, bytes(50_000), key="filler")
-            event = next(self.client.tail(self.topic, 0).events())
+            # The old records stay for a while after a compaction, so ask for them.
+            tail = self.client.tail(self.topic, 0, saved.position, follow=False)
+            event = next(tail.events())
             return isinstance(event, quorum.Reset) and event.offset > saved.position.offset + 1
 
         until("the log is compacted", is_compacted)
