@@ -3,12 +3,14 @@
 // it had come alone.
 
 #include <map>
+#include <type_traits>
 #include <utility>
 #include <variant>
 
 #include "service/base/overloaded.h"
 #include "service/raft/on_hand_over.h"
 #include "service/shard/peers/fetch_entries.h"
+#include "service/shard/peers/stranded_replicas.h"
 #include "service/shard/router.h"
 #include "service/shard/state/caller.h"
 #include "service/shard/state/incarnations.h"
@@ -158,6 +160,12 @@ void Router::OnBatch(const Envelope& envelope, const Batch& batch, PeerReply rep
     if (hosted == nullptr) {
       answers_.Refuse(request, id, raft::RaftError::kUnknownTopicOrPartition);
       continue;
+    }
+    // A voter that has missed its removal sends pre-votes instead of Fetches, and may not know the
+    // leader. Only the metadata log itself can tell it of that removal.
+    if (std::is_same_v<Batch, VoteBatch> && id == kMetadataPartition) {
+      VouchForSender(context_, *hosted, envelope.from.key, entry.epoch, steps_);
+      RunSteps();
     }
     const raft::Token token = answers_.Await(request, id, CandidacyOf(envelope, entry));
     Step(*hosted, MakeEvent(envelope, entry, token));

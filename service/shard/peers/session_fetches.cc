@@ -4,10 +4,10 @@
 #include <chrono>
 #include <utility>
 
-#include "service/raft/claims.h"
 #include "service/shard/peers/fetch_entries.h"
 #include "service/shard/peers/fetches.h"
 #include "service/shard/peers/liveness.h"
+#include "service/shard/peers/stranded_replicas.h"
 #include "service/shard/state/incarnations.h"
 
 namespace quorum::shard {
@@ -23,20 +23,6 @@ constexpr Duration kSessionSilenceMax = std::chrono::minutes(5);
 bool IsForThisStart(const ShardConfig& config, const Envelope& envelope) {
   if (envelope.to.key != config.self) return false;
   return envelope.to.incarnation.value_or(config.incarnation) == config.incarnation;
-}
-
-// A leader makes way for an observer in a higher epoch only if it knows that observer, because a
-// stranger must not end a leadership. The plan forgets a replica that was removed, and never names
-// most observers of `__metadata`. So a directory that has registered is made known here.
-void VouchForSender(const ShardContext& context, const HostedReplica& hosted,
-                    const PeerIdentity& from, const FetchEntry& entry, Steps& steps) {
-  const raft::Replica& replica = hosted.replica;
-  if (!Leads(replica) || entry.current_leader_epoch <= replica.election().epoch) return;
-  if (raft::IsKnown(replica.state(), from.key)) return;
-  if (!context.seams.starts.Find(from.key.directory).registered.has_value()) return;
-  raft::DiscoveryPeers known{replica.state().discovery_peers};
-  known.peers.push_back(from.key);
-  steps.Add({hosted.id, std::move(known)});
 }
 
 // The lanes of a new session. The stride may date from before a restart with another shard count.
@@ -148,7 +134,10 @@ bool Fetches::ExecuteEntry(const SessionRequest& request, const FetchEntry& entr
   }
   const SessionKey key{request.envelope.from.key, request.envelope.lane};
   waiting_.emplace(token, Waiting{id, InSession{key, session.session_id()}});
-  VouchForSender(context_, *replicas_.Find(id), request.envelope.from, entry, steps);
+  const HostedReplica& hosted = *replicas_.Find(id);
+  if (Leads(hosted.replica)) {
+    VouchForSender(context_, hosted, key.follower, entry.current_leader_epoch, steps);
+  }
   steps.Add(
       {id, raft::FetchRequested{token, MakeFetchRequest(request.envelope, entry, false, true)}});
   return true;
