@@ -2,6 +2,7 @@
 //
 //	client far (etcd | nats) HOST:PORT,... VALUE_BYTES
 //	client etcd-election HOST:PORT,... TOPIC SHARDS TTL_SECONDS NAME
+//	client nats HOST:PORT,... failover
 //	client (etcd | nats) HOST:PORT,...
 //
 // In the last form, each line of its input is one load:
@@ -40,6 +41,10 @@ func main() {
 	}
 	if words := os.Args[1:]; len(words) == 4 && words[0] == "far" {
 		serveFar(words[1], strings.Split(words[2], ","), words[3])
+		return
+	}
+	if words := os.Args[1:]; len(words) == 3 && words[0] == "nats" && words[2] == "failover" {
+		natsFailover(strings.Split(words[1], ","))
 		return
 	}
 	if len(os.Args) != 3 || os.Args[1] != "etcd" && os.Args[1] != "nats" {

@@ -1,5 +1,9 @@
 import java.io.BufferedReader;
+import java.io.DataInputStream;
+import java.io.IOException;
 import java.io.InputStreamReader;
+import java.net.Socket;
+import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -22,12 +26,23 @@ import org.apache.kafka.clients.producer.Callback;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.clients.producer.RecordMetadata;
+import org.apache.kafka.common.Node;
+import org.apache.kafka.common.TopicPartitionInfo;
+import org.apache.kafka.common.compress.Compression;
 import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.errors.RetriableException;
+import org.apache.kafka.common.message.ProduceRequestData;
+import org.apache.kafka.common.protocol.ApiKeys;
+import org.apache.kafka.common.protocol.Errors;
+import org.apache.kafka.common.record.internal.MemoryRecords;
+import org.apache.kafka.common.record.internal.SimpleRecord;
+import org.apache.kafka.common.requests.AbstractResponse;
+import org.apache.kafka.common.requests.ProduceRequest;
+import org.apache.kafka.common.requests.RequestHeader;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
 /**
- * Puts load on Kafka through its own producer: Client HOST:PORT,...
+ * Puts load on Kafka through its own producer: Client HOST:PORT,... [failover]
  *
  * <p>Each line of the input is one load: "OUTSTANDING RECORDS RATE WARMUP_SECONDS SECONDS
  * PARTITIONS FLUSH_MESSAGES REPLICA_FETCHERS PRODUCERS", and then settings of the producers as
@@ -40,6 +55,12 @@ final class Client {
   private static final byte[] VALUE = new byte[256];
   private static final AtomicInteger NUMBER = new AtomicInteger();
   private static final String FETCHERS = "num.replica.fetchers";
+  private static final String FAILOVER_TOPIC = "killed";
+  private static final int HEARTBEAT_MS = 2000;
+  private static final int PROBE_INTERVAL_MS = 10;
+  private static final int PROBE_TIMEOUT_MS = 5000;
+  // The last version of Produce that takes a topic's name.
+  private static final short PRODUCE_VERSION = 12;
 
   private final Map<String, Object> cluster;
   private final Admin admin;
@@ -63,9 +84,79 @@ final class Client {
       Thread.sleep(100);
     }
     var input = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.US_ASCII));
+    if (arguments.length > 1) {
+      client.failover(input);
+      return;
+    }
     for (String line; (line = input.readLine()) != null; ) {
       System.out.println(client.measure(line.split(" ")));
     }
+  }
+
+  /** The client's part of Peer.failover in tests/bench/driver/clusters.py. */
+  private void failover(BufferedReader input) throws Exception {
+    TopicPartitionInfo partition = awaitReplicas();
+    admin.close();
+    List<Socket> followers = new ArrayList<>();
+    for (Node node : partition.replicas()) {
+      if (node.id() != partition.leader().id()) {
+        followers.add(new Socket(node.host(), node.port()));
+      }
+    }
+    // This loads the followers' code for Produce, which they refuse.
+    for (Socket follower : followers) {
+      probe(follower);
+    }
+    Thread.sleep(new Random().nextInt(HEARTBEAT_MS));
+    System.out.println(partition.leader().id());
+    input.readLine();
+    for (int i = 0; !probe(followers.get(i % followers.size())); i++) {
+      Thread.sleep(PROBE_INTERVAL_MS);
+    }
+    System.out.println("committed");
+  }
+
+  /** Waits until the leader commits with three replicas in sync. */
+  private TopicPartitionInfo awaitReplicas() throws Exception {
+    // Only the first failover's call succeeds.
+    admin.createTopics(List.of(new NewTopic(FAILOVER_TOPIC, 1, (short) 3)));
+    for (; ; Thread.sleep(100)) {
+      try {
+        var partition = admin.describeTopics(List.of(FAILOVER_TOPIC)).allTopicNames().get()
+            .get(FAILOVER_TOPIC).partitions().get(0);
+        if (partition.isr().size() == 3) {
+          try (var leader = new Socket(partition.leader().host(), partition.leader().port())) {
+            if (probe(leader)) {
+              return partition;
+            }
+          }
+        }
+      } catch (ExecutionException error) {
+        if (!(error.getCause() instanceof RetriableException)) {
+          throw error;
+        }
+      }
+    }
+  }
+
+  /**
+   * Sends one Produce with acks=all, and says whether it has committed. A KafkaProducer would add
+   * its backoffs, and wait for a silent leader until request.timeout.ms.
+   */
+  private static boolean probe(Socket broker) throws IOException {
+    var records = MemoryRecords.withRecords(
+        Compression.NONE, new SimpleRecord(System.currentTimeMillis(), KEYS[0], VALUE));
+    var data = new ProduceRequestData().setAcks((short) -1).setTimeoutMs(PROBE_TIMEOUT_MS);
+    data.topicData().add(new ProduceRequestData.TopicProduceData().setName(FAILOVER_TOPIC)
+        .setPartitionData(
+            List.of(new ProduceRequestData.PartitionProduceData().setRecords(records))));
+    var header = new RequestHeader(ApiKeys.PRODUCE, PRODUCE_VERSION, "probe", 0);
+    ByteBuffer request = new ProduceRequest(data, PRODUCE_VERSION).serializeWithHeader(header);
+    broker.getOutputStream().write(ByteBuffer.allocate(Integer.BYTES + request.remaining())
+        .putInt(request.remaining()).put(request).array());
+    var answers = new DataInputStream(broker.getInputStream());
+    var response = ByteBuffer.wrap(answers.readNBytes(answers.readInt()));
+    return AbstractResponse.parseResponse(response, header).errorCounts().containsKey(Errors.NONE);
   }
 
   /** Only one topic exists at a time, because idle partitions slow down each fetch of a replica. */
