@@ -2,8 +2,8 @@
 //
 //	far_load HOST:PORT VALUE_BYTES
 //
-// All calls go to that node. The client of a load is "append" for unary calls, "go-producer" or
-// "go-shard".
+// All calls go to that node. The client of a load is "append" for unary calls, "go-producer",
+// "go-shard", or "read" for linearizable reads of one record.
 package main
 
 import (
@@ -36,6 +36,16 @@ func appender(client *quorum.Client, topic string, partition uint32) putter {
 		_, err := stub.Append(ctx, &quorumv1.AppendRequest{Topic: topic, Partition: &partition,
 			Records: []*quorumv1.Record{{Key: []byte(key), Value: value}}})
 		return quorum.Committed{}, err
+	}
+}
+
+func reader(client *quorum.Client, topic string) loop.Write {
+	stub := quorumv1.NewLogServiceClient(client.Conn())
+	request := &quorumv1.ReadRequest{Topic: topic, Partition: new(uint32), Linearizable: true,
+		Start: &quorumv1.ReadRequest_Earliest{Earliest: true}, MaxRecords: new(int64(1))}
+	return func() error {
+		_, err := stub.Read(context.Background(), request)
+		return err
 	}
 }
 
@@ -79,6 +89,9 @@ func main() {
 	rand.Read(value)
 	var number atomic.Int64
 	must(0, loop.Serve(os.Stdin, os.Stdout, func(target loop.Target) (writes []loop.Write) {
+		if target.Client == "read" {
+			return []loop.Write{reader(client, target.Topic)}
+		}
 		for _, put := range open(ctx, client, target) {
 			writes = append(writes, func() error {
 				// The keys are those of tests/bench/workload.h.
