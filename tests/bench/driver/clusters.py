@@ -2,7 +2,9 @@
 
 import contextlib
 import http.client
+import os
 import shutil
+import signal
 import socket
 import tempfile
 import time
@@ -17,6 +19,7 @@ NODES = (1, 2, 3)
 PORTS = 60
 # An open loop has at most so many calls open.
 OPEN_CALLS_MAX = 1000
+FAILOVER_SECONDS_MAX = 180
 
 
 @dataclass(frozen=True)
@@ -119,6 +122,17 @@ class Cluster:
             return not self.ready_page or connection.getresponse().status == 200
         except (OSError, http.client.HTTPException):
             return False
+        finally:
+            connection.close()
+
+    def page(self, node: int, path: str) -> str:
+        """Returns an empty text if the node does not answer."""
+        connection = http.client.HTTPConnection(self.address(self.page_ports + node), timeout=5)
+        try:
+            connection.request("GET", path)
+            return connection.getresponse().read().decode()
+        except (OSError, http.client.HTTPException):
+            return ""
         finally:
             connection.close()
 
@@ -262,6 +276,9 @@ class Echo(Cluster):
 class Peer(Cluster):
     """Another system. `tools` is the folder that tools/install/peer.sh has made."""
 
+    # The default of the timeout after which a silent leader is replaced.
+    timeout_ms: int
+
     def __init__(self, name: str, tools: Path, place: Place) -> None:
         super().__init__(name, place)
         self.tools = tools
@@ -284,10 +301,24 @@ class Peer(Cluster):
             raise Failure(f"{self.name}: too many failed calls: {result['first_error']}")
         return result
 
+    def failover(self, frozen: bool) -> Run:
+        """The client prints the leader's number when all replicas are in sync. After an empty
+        line, it probes the other nodes, and prints a line at the first commit."""
+        command = [*self.client_command(), self.addresses(self.client_ports), "failover"]
+        with self.spawn("failover", command, True) as client:
+            victim = int(client.hear(FAILOVER_SECONDS_MAX))
+            began = time.monotonic()
+            self.nodes[victim].popen.send_signal(signal.SIGSTOP if frozen else signal.SIGKILL)
+            # A leader that still runs for a moment could commit the first probe.
+            os.waitid(os.P_PID, self.nodes[victim].pid, os.WEXITED | os.WSTOPPED | os.WNOWAIT)
+            client.say("")
+            client.hear(FAILOVER_SECONDS_MAX)
+            return {"run": "gap", "victim": victim,
+                    "next_commit_ms": 1000 * (time.monotonic() - began)}
+
 
 class Etcd(Peer):
     ready_page = "/health"
-    # The default of etcd.
     timeout_ms = 1000
 
     def command(self, node: int) -> Sequence[object]:
@@ -306,6 +337,8 @@ class Etcd(Peer):
 
 class Nats(Peer):
     ready_page = "/healthz"
+    # The shortest election timeout, which has no setting.
+    timeout_ms = 4000
 
     def command(self, node: int) -> Sequence[object]:
         routes = ", ".join(f'"nats://{self.link(n)}"' for n in NODES)
@@ -345,6 +378,8 @@ class Kafka(Peer):
     # The client of the loads that leave the fsyncs to the kernel, which is Kafka's default.
     NO_FSYNC = "kafka-no-fsync"
     tuning = KafkaTuning()
+    # broker.session.timeout.ms
+    timeout_ms = 9000
 
     def _java(self) -> list[object]:
         # The collector's settings and the heap are those of Kafka's own start script.

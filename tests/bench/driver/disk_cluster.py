@@ -1,4 +1,4 @@
-"""The cluster of the runs `replays` and `backups`, whose clients are tests/bench/disk_load.go."""
+"""The cluster of the runs `replays`, `backups` and `disks`, with tests/bench/disk_load.go."""
 
 import contextlib
 import os

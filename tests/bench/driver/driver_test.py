@@ -11,7 +11,7 @@ from pathlib import Path
 import options
 import results
 import writers
-from clusters import Cluster, Kafka, KafkaTuning, Load, Place
+from clusters import Cluster, Kafka, KafkaTuning, Load, Peer, Place
 from processes import Failure, cpu_seconds
 from session import Session
 
@@ -97,6 +97,16 @@ class ClusterTest(FolderTest):
         self.assertEqual((run["calls"], len(run["cpu_share_by_node"])), (7, 2))
         self.assertEqual([node.popen.poll() for node in cluster.nodes.values()], [-9, -9])
         self.assertEqual(list(self.folder.iterdir()), [])
+
+    def test_a_failover_hits_the_node_that_the_client_names_and_lasts_until_its_commit(self):
+        class Model(Sleepers, Peer):
+            def client_command(self):
+                return ["sh", "-c", "echo 1; read line; sleep 0.05; echo committed"]
+
+        for frozen, status in ((False, -9), (True, None)):
+            with Model("test", Path(), Place(self.folder, 0)) as peer:
+                self.assertGreaterEqual(peer.failover(frozen)["next_commit_ms"], 50)
+                self.assertEqual(peer.nodes[1].popen.poll(), status)
 
     def test_a_failed_client_is_quoted_and_the_benchmark_goes_on(self):
         session = Session(argparse.Namespace(), Place(self.folder, 0), [], {})

@@ -5,25 +5,30 @@ clusters needs a minute of warm-up.
 """
 
 import contextlib
+import math
 import socket
 import statistics
 import subprocess
 import time
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import asdict
+from dataclasses import asdict, replace
+from pathlib import Path
 
 import lead
 from clusters import NODES, OPEN_CALLS_MAX, Cluster, Load
-from far_cases import BULK_RATE, BULK_VALUE_BYTES, COMMITS, Case
-from far_clusters import PARTITIONS, Delays, Far, far_clusters
+from far_cases import BULK_RATE, BULK_VALUE_BYTES, COMMITS, RATES, Case
+from far_clusters import PARTITIONS, Delays, Far, NarrowQuorum, far_clusters
 from processes import Failure, Run
 from session import Session
 
 VALUE_BYTES = 256
-# Below this round-trip time, a load gets enough calls in half the time.
+# Below this round-trip time, a load gets enough calls in half the time. The cases about
+# bandwidth are left out there, because the round trip does not limit them.
 NEAR_MS = 10
 LAG_RECORDS = 160
+# The lag then takes 4 s at this bandwidth.
+NARROW_VALUE_BYTES, NARROW_BYTES_PER_SECOND = 3125, 1e6 / 8
 # A tenth of the lag, so that a leader reads from its disk.
 CATCH_UP_FLAGS = ("--cache-bytes=4MiB",)
 
@@ -83,10 +88,10 @@ def checked(run: Run, delays: Delays) -> Run:
     return run
 
 
-def _write_bulk(cluster: Far, records: int) -> None:
+def _write_bulk(cluster: Far, records: int, value_bytes: int = BULK_VALUE_BYTES) -> None:
     """Writes so many large records as fast as it can."""
     load = Load(outstanding=12, rate=1000)
-    client = cluster.order(BULK_VALUE_BYTES, "bulk", load, 0, records / load.rate)
+    client = cluster.order(value_bytes, "bulk", load, 0, records / load.rate)
     checked(cluster.follow(client), cluster.delays)
 
 
@@ -95,16 +100,20 @@ def _commit(cluster: Far, case: Case, warmup: float, seconds: float) -> Run:
     if case.beside_bulk:
         load = Load(outstanding=OPEN_CALLS_MAX, rate=BULK_RATE)
         bulk = cluster.order(BULK_VALUE_BYTES, "bulk", load, warmup, seconds)
-    client = cluster.order(VALUE_BYTES, case.topic, case.load, warmup, seconds, case.pause_seconds)
+    value_bytes = BULK_VALUE_BYTES if case.topic == "bulk" else VALUE_BYTES
+    client = cluster.order(value_bytes, case.topic, case.load, warmup, seconds, case.pause_seconds)
     run = cluster.follow(client)
+    run["mb_per_second"] = run["calls"] * value_bytes / run["seconds"] / 1e6
     if bulk:
         beside = checked(cluster.follow(bulk), cluster.delays)
         run["bulk_mb_per_second"] = beside["calls"] * BULK_VALUE_BYTES / beside["seconds"] / 1e6
-    return checked(run, cluster.delays)
+    is_read = case.load.client == "read"
+    return checked(run, replace(cluster.delays, fsync_ms=0) if is_read else cluster.delays)
 
 
 def _takes(cluster: Far, case: Case) -> bool:
-    return case.load.client == "append" or cluster.name in ("quorum", "against")
+    clients = {"etcd": ("append", "read"), "nats": ("append",)}.get(cluster.name)
+    return not clients or case.load.client in clients
 
 
 @contextlib.contextmanager
@@ -118,7 +127,8 @@ def _started(session: Session, clusters: Sequence[Far], cases: Sequence[Case],
             cluster.create(topic)
         # A load without a length only opens its partitions.
         for case in filter(lambda one: _takes(cluster, one), cases):
-            cluster.follow(cluster.order(VALUE_BYTES, case.topic, case.load, 0, 0))
+            load = replace(case.load, outstanding=case.load.partitions)
+            cluster.follow(cluster.order(VALUE_BYTES, case.topic, load, 0, 0))
         if has_bulk:
             _write_bulk(cluster, 1)
 
@@ -136,7 +146,8 @@ def _started(session: Session, clusters: Sequence[Far], cases: Sequence[Case],
 
 def _commits(session: Session, delays: Delays) -> None:
     options = session.options
-    cases = {name: case for name, case in COMMITS.items() if name in options.cases}
+    known = COMMITS if delays.rtt_ms < NEAR_MS else COMMITS | RATES
+    cases = {name: case for name, case in known.items() if name in options.cases}
     seconds = options.seconds / (2 if delays.rtt_ms < NEAR_MS else 1)
     warmup = max(options.warmup, 4 * delays.rtt_ms / 1000)
     if not cases:
@@ -148,20 +159,20 @@ def _commits(session: Session, delays: Delays) -> None:
         for name, case in cases.items():
             for cluster in session.turns([one for one in clusters if _takes(one, case)]):
                 with session.attempt(f"far, {delays.rtt_ms} ms, {name}, {cluster.name}"):
-                    run = _commit(cluster, case, warmup, seconds)
+                    # Queues and windows need time to grow under a saturating load.
+                    run = _commit(cluster, case, warmup + (name in RATES) * 0.7, seconds)
                     run |= {"run": "far", "load": asdict(case.load)}
                     _note(session, delays, name, cluster.name, run, f"p50 {run['p50_ms']:.1f} ms")
 
 
-def _catch_up_seconds(cluster: Far) -> float:
-    """The time begins when the restarted follower was last seen without new records."""
-    away = cluster.follower()
+def _leave_behind(cluster: Far, away: int, value_bytes: int) -> float:
+    """Kills a follower, and writes the lag. Returns the position before it."""
     others = [node for node in NODES if node != away]
     cluster.nodes[away].kill()
     before = max(map(cluster.position, others))
     running = cluster.nodes.pop(away)
     try:
-        _write_bulk(cluster, LAG_RECORDS)
+        _write_bulk(cluster, LAG_RECORDS, value_bytes)
     finally:
         cluster.nodes[away] = running
     # A leader applies a record, or updates its metrics, a moment after the commit.
@@ -170,6 +181,12 @@ def _catch_up_seconds(cluster: Far) -> float:
         if time.monotonic() > deadline:
             raise Failure("the leader's status page does not show the new records")
         time.sleep(0.02)
+    return before
+
+
+def _catch_up_seconds(cluster: Far, away: int, before: float) -> float:
+    """The time begins when the restarted follower was last seen without new records."""
+    deadline = time.monotonic() + lead.WAIT_SECONDS
     cluster.start(away)
     began = asked = time.monotonic()
     copying = False
@@ -182,9 +199,7 @@ def _catch_up_seconds(cluster: Far) -> float:
             raise cluster.nodes[away].failure("has not caught up")
         time.sleep(0.02)
         asked = time.monotonic()
-    seconds = time.monotonic() - began
-    cluster.await_ready(away)
-    return seconds
+    return time.monotonic() - began
 
 
 def _catch_ups(session: Session, delays: Delays) -> None:
@@ -192,20 +207,48 @@ def _catch_ups(session: Session, delays: Delays) -> None:
     with _started(session, far_clusters(session, delays, CATCH_UP_FLAGS), [], True) as clusters:
         for cluster in session.turns(clusters):
             with session.attempt(f"far, {delays.rtt_ms} ms, catchup, {cluster.name}"):
-                rate = megabytes / _catch_up_seconds(cluster)
+                away = cluster.follower()
+                before = _leave_behind(cluster, away, BULK_VALUE_BYTES)
+                rate = megabytes / _catch_up_seconds(cluster, away, before)
+                cluster.await_ready(away)
                 _note(session, delays, "catchup", cluster.name,
                       {"run": "far_catchup", "mb_per_second": rate}, f"{rate:.0f} MB/s")
 
 
-def far(session: Session) -> None:
-    options, tools = session.options, session.place.folder
+def _narrow_catch_ups(session: Session, delays: Delays) -> None:
+    """The time includes the follower's start, because one response may hold much of the lag."""
+    sides = [cluster for cluster in far_clusters(session, delays, quorum=NarrowQuorum)
+             if isinstance(cluster, NarrowQuorum)]
+    with _started(session, sides, [], True) as started:
+        for cluster in session.turns([side for side in sides if side in started]):
+            with session.attempt(f"far, {delays.rtt_ms} ms, narrow, {cluster.name}"):
+                away = cluster.follower()
+                cluster.proxy.bytes_per_second = math.inf
+                before = _leave_behind(cluster, away, NARROW_VALUE_BYTES)
+                cluster.proxy.bytes_per_second = NARROW_BYTES_PER_SECOND
+                began = time.monotonic()
+                _catch_up_seconds(cluster, away, before)
+                rate = LAG_RECORDS * NARROW_VALUE_BYTES / 1e3 / (time.monotonic() - began)
+                cluster.await_ready(away)
+                _note(session, delays, "narrow", cluster.name,
+                      {"run": "far_catchup", "kb_per_second": rate}, f"{rate:.0f} kB/s")
+
+
+def build_tools(tools: Path) -> None:
     lead.build_go("tests/integration/harness/slow_link.go", tools / "slow_link")
     lead.build_go("tests/bench/slow_sync.go", tools / "slow_sync")
     words = ["go", "build", "-C", "tests/bench/far_load", "-buildvcs=false", "-o", f"{tools}/"]
     if subprocess.run(words, check=False).returncode:
         raise Failure("tests/bench/far_load could not be built (above)")
+
+
+def far(session: Session) -> None:
+    options, tools = session.options, session.place.folder
+    build_tools(tools)
     for rtt_ms in options.rtt_ms:
         delays = Delays(rtt_ms, options.fsync_ms, tools)
         _commits(session, delays)
         if "catchup" in options.cases:
             _catch_ups(session, delays)
+        if "narrow" in options.cases and rtt_ms >= NEAR_MS:
+            _narrow_catch_ups(session, delays)

@@ -13,7 +13,7 @@ BULK_MB_PER_SECOND = BULK_VALUE_BYTES * BULK_RATE // 10**6
 @dataclass(frozen=True)
 class Case:
     title: str
-    # The peers get only the loads of the client `append`.
+    # The peers get only the loads of the client `append`, and etcd also those of `read`.
     load: Load
     topic: str = "small"
     pause_seconds: float = 0
@@ -24,6 +24,7 @@ class Case:
 COMMITS = {
     "pauses": Case("one writer that pauses 20 ms", Load(), pause_seconds=0.02),
     "hot": Case("open loop on one partition", replace(OPEN, partitions=1)),
+    "read": Case("open loop of linearizable reads", replace(OPEN, client="read", partitions=1)),
     "open": Case("open loop on 100 partitions", OPEN),
     "16": Case("16 writers on 16 partitions", Load(outstanding=16, partitions=16)),
     "shards": Case("16 `Shard.Put` loops", Load("go-shard", 16, partitions=16), "shards"),
@@ -32,4 +33,9 @@ COMMITS = {
     # A closed loop would fall into step with the fetches of the bulk load, and hide their cost.
     "bulk": Case(f"open loop on 100, beside {BULK_MB_PER_SECOND} MB/s", OPEN, beside_bulk=True),
 }
-FAR_CASES = (*COMMITS, "catchup")
+# These loads saturate a system, so their figure is the rate.
+RATES = {
+    "crowd": Case("1,000 writers on 100, records/s", Load("go-producer", 1000, partitions=100)),
+    "flood": Case("64 bulk writers on one, MB/s", Load(outstanding=64), "bulk"),
+}
+FAR_CASES = (*COMMITS, *RATES, "catchup", "narrow")

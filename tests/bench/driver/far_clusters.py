@@ -3,9 +3,9 @@
 A node advertises a port of the slow link. Clients use its real port, so they sit beside it.
 """
 
-import http.client
 import json
 import re
+import runpy
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -15,8 +15,6 @@ from clusters import NODES, Cluster, Etcd, Load, Nats, Place, Programs, Quorum
 from processes import Failure, Process, Usage
 from session import Session
 
-# What docs/operations/sizing.md advises for regions.
-REGIONS_FLAGS = ("--watermark-delay-ms=250",)
 # The ports of one cluster. All systems run side by side.
 PORTS_EACH = 15
 PARTITIONS = {"small": 100, "shards": 16, "bulk": 1}
@@ -48,9 +46,12 @@ class Far(Cluster):
 
     def set_up(self) -> None:
         self._link = self.delays.start_link(
-            self, [f"{self.link(node)}={self.address(self.peer_ports + node)}" for node in NODES])
+            self, [f"{self.link(node)}={self.link_target(node)}" for node in NODES])
         self._clients: dict[int, Process] = {}
         super().set_up()
+
+    def link_target(self, node: int) -> str:
+        return self.address(self.peer_ports + node)
 
     def command(self, node: int) -> Sequence[object]:
         return self.delays.with_slow_syncs(super().command(node))
@@ -78,14 +79,7 @@ class Far(Cluster):
         return self._clients[value_bytes]
 
     def _status(self, node: int) -> str:
-        connection = http.client.HTTPConnection(self.address(self.page_ports + node), timeout=5)
-        try:
-            connection.request("GET", self.status_page)
-            return connection.getresponse().read().decode()
-        except (OSError, http.client.HTTPException):
-            return ""
-        finally:
-            connection.close()
+        return self.page(node, self.status_page)
 
     def position(self, node: int) -> float:
         """Returns 0 while the node starts."""
@@ -125,6 +119,18 @@ class FarQuorum(Far, Quorum):
         self._control(self, f"elect {topic}")
 
 
+class NarrowQuorum(FarQuorum):
+    """The link to the leader also passes a proxy whose bandwidth can be limited."""
+
+    def set_up(self) -> None:
+        proxies = runpy.run_path("tests/integration/harness/tcp_proxy.py")
+        self.proxy = proxies["SlowLink"](lambda _: self.address(1))
+        super().set_up()
+
+    def link_target(self, node: int) -> str:
+        return self.proxy.address if node == 1 else super().link_target(node)
+
+
 class FarEtcd(Far, Etcd):
     peer_ports, link_shift = 6, 3
     position_pattern = r"(?m)^etcd_debugging_mvcc_current_revision (\S+)"
@@ -143,15 +149,15 @@ class FarNats(Far, Nats):
         return [self.tools / "client", "far", self.name, self.addresses(self.client_ports)]
 
 
-def far_clusters(session: Session, delays: Delays, flags: Sequence[str] = ()) -> list[Far]:
+def far_clusters(session: Session, delays: Delays, flags: Sequence[str] = (),
+                 quorum: type[FarQuorum] = FarQuorum) -> list[Far]:
     """Returns a cluster of each system, not yet started. Both sides of Quorum get the flags."""
     places = (replace(session.place, base_port=session.place.base_port + PORTS_EACH * number)
               for number in range(4))
     clusters: list[Far] = []
     for side in session.sides if "quorum" in session.options.systems else ():
-        advised = REGIONS_FLAGS if side.name == "quorum" else ()
-        programs = replace(side, flags=[*advised, *flags, *side.flags])
-        clusters.append(FarQuorum(session, programs, next(places)))
+        programs = replace(side, flags=[*flags, *side.flags])
+        clusters.append(quorum(session, programs, next(places)))
     for name, kind in (("etcd", FarEtcd), ("nats", FarNats)):
         if name in session.peers:
             clusters.append(kind(name, session.peers[name], next(places)))

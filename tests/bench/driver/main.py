@@ -14,6 +14,7 @@ from pathlib import Path
 import backups
 import chart
 import clients
+import disks
 import far
 import far_chart
 import instructions
@@ -50,10 +51,10 @@ RUNS = {
     "relayed": scenarios.relayed, "lead": lead.lead, "clients": clients.clients,
     "tables": lead.idle_tables, "overload": runs.overload, "stubs": stubs.stubs,
     "java": java.java, "far": far.far, "keys": keys.keys, "replays": replays.replays,
-    "backups": backups.backups, "leases": leases.leases,
+    "backups": backups.backups, "leases": leases.leases, "disks": disks.disks,
 }
 # The runs that measure peers, with these peers.
-PEERS_OF = {"load": PEERS, "open": PEERS, "syncs": PEERS, "kills": ("etcd",), "lead": ("etcd",),
+PEERS_OF = {"load": PEERS, "open": PEERS, "syncs": PEERS, "kills": PEERS, "lead": ("etcd",),
             "clients": ("etcd", "nats"), "writers": PEERS, "far": ("etcd", "nats"),
             "keys": ("etcd",), "leases": ("etcd",)}
 
@@ -83,13 +84,13 @@ def _sides(options: argparse.Namespace) -> list[Programs]:
                 "//client/quorumctl")
     # These runs have clients of their own.
     unused = set(options.runs) <= {"lead", "clients", "tables", "stubs", "java", "keys", "replays",
-                                   "backups", "leases"}
+                                   "backups", "leases", "disks"}
     generator = options.generator or (Path(GENERATOR) if unused else
                                       _program(GENERATOR, options.bin, Path("bazel-bin")))
     quorumd = _program("service/server/quorumd", options.bin)
     _output("tools/release/flavour.py", str(quorumd))
     if set(options.runs) & {"secure", "clients", "stubs", "java", "far", "replays", "backups",
-                            "keys", "leases"}:
+                            "keys", "leases", "disks"}:
         options.quorumctl = _program("client/quorumctl/quorumctl", options.bin)
         _output("tools/release/flavour.py", str(options.quorumctl))
     sides = [Programs("quorum", quorumd, generator.resolve(), options.quorumd)]
@@ -192,7 +193,7 @@ def main() -> int:
         measured = results.read(options.results)
         print(report.render(report.sections(measured)), end="")
         if options.save:
-            _save([run for run in measured if run["system"] != "against"])
+            _save(report.published(measured))
         if failures:
             failures.append(f"measure the missing rows with --results={options.results}")
     except (Failure, OSError) as failure:

@@ -15,7 +15,7 @@ SYSTEMS = ("quorum", "etcd", "nats", "kafka", "floors")
 DEFAULT_RUNS = ("writers", "kills", "many", "relayed", "tables", "overload")
 OTHER_RUNS = ("load", "open", "spread", "tails", "catchup", "syncs", "secure", "instructions",
               "idle", "busy", "compact", "space", "install", "catalog", "voters", "lead", "clients",
-              "stubs", "java", "far", "replays", "backups", "keys", "leases")
+              "stubs", "java", "far", "replays", "backups", "keys", "leases", "disks")
 CLIENTS = ("append", "producer", "batch", "idempotent")
 # Each saved figure is the median of at least so many rounds.
 SAVED_ROUNDS_MIN = 3
@@ -167,7 +167,7 @@ def parse(arguments: Sequence[str]) -> argparse.Namespace:
         help="quorum_bench (default: that of --bin, or else of bazel-bin)")
     add("--against", metavar="COMMIT|DIR",
         help="another quorumd for writers, kills, many, overload, spread, tails, catchup, "
-        "instructions, far, keys, replays and --load")
+        "instructions, far, disks, keys, replays and --load")
     add("--against-generator", type=Path, metavar="FILE",
         help="another quorum_bench for that side, to compare two clients")
     add("--quorumd", type=str.split, default=[], metavar="FLAGS",

@@ -148,6 +148,7 @@ SECTIONS: list[tuple[str, str, str, Callable[[Sequence[Run]], Iterable[str]]]] =
     ("costs", "Idle cost and overload", "many tables relayed overload", report_page.costs),
     ("keys", "Keys", "keys", report_keys.keys),
     ("leases", "Leases", "leases", report_keys.leases),
+    ("disks", "Slow and full disks", "disks", report_disk.disks),
     ("replays", "Replays from disk", "replays", report_disk.replays),
     ("backups", "Frequent backups", "backups", report_disk.backups),
     ("summary", "Summary", "writers kills", report_summary.lines),
@@ -215,6 +216,12 @@ def sections(runs: Sequence[Run]) -> list[Section]:
 
 def render(measured: Sequence[Section]) -> str:
     return "".join(f"\n## {one.title}\n\n{one.text}\n" for one in measured if one.title)
+
+
+def published(runs: Sequence[Run]) -> list[Run]:
+    """A page shows the programs of --against only in the sections that discuss them."""
+    return [run for run in runs if run["system"] != "against"
+            or run["row"].split()[0] in ("far", "disks", "keys", "replays")]
 
 
 def too_few_rounds(page: str, runs: Sequence[Run], rounds_min: int) -> list[str]:

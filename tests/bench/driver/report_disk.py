@@ -1,18 +1,17 @@
-"""The sections of the report for the runs `replays` and `backups`."""
+"""The sections of the report for the runs `replays`, `backups` and `disks`."""
 
 from collections.abc import Sequence
 
 from processes import Run
-from tables import by_player, cell, median, number, of_kind, spread, table
+from tables import by_player, median, number, of_kind, spread, table
 
 
 def _row(label: str, groups: Sequence[Sequence[Run]], name: str, digits: int) -> list[str]:
     """The figure of each group. Two groups also get the ratio of the second to the first."""
-    cells = ["-" if cell(group, name, digits) == "-" else spread(group, name, digits)
-             for group in groups]
+    cells = [spread(group, name, digits) for group in groups]
     if len(groups) == 2:
         first, second = (median(group, name) for group in groups)
-        cells.append(number(None if "-" in cells or not first else second / first, 2))
+        cells.append(number(second / first if first else None, 2))
     return [label, *cells]
 
 
@@ -33,7 +32,8 @@ def _readers(runs: Sequence[Run]) -> list[str]:
     header = _header([f"{count:,} readers" for count in counts])
     rows = [_row("total rate, MB/s", groups, "mb_per_second", 1),
             _row("p50 of appends that need a lagging follower, ms", groups, "p50_ms", 1),
-            _row("their p99, ms", groups, "p99_ms", 1)]
+            _row("their p99, ms", groups, "p99_ms", 1),
+            _row("such appends in a round", groups, "calls", 0)]
     for label, name in (("failed replays", "reader_errors"), ("failed appends", "errors")):
         sums = [f"{sum(run[name] for run in group):,}" for group in groups]
         rows.append([label, *sums, ""][:len(header)])
@@ -58,6 +58,18 @@ def _cold(runs: Sequence[Run]) -> list[str]:
 
 def replays(runs: Sequence[Run]) -> list[str]:
     return [*_readers(of_kind(runs, "readers")), "", *_cold(runs)]
+
+
+def disks(runs: Sequence[Run]) -> list[str]:
+    """A median would hide a stall or an election of one round, so the worst round counts."""
+    worst = [("stall_seconds", "stalls, s", 1), ("elections", "elections", 0),
+             ("errors", "failed appends", 0), ("peak_mib", "peak RSS, MiB", 0),
+             ("wal_mib", "peak WAL, MiB", 0)]
+    return table(["disk", "system", "MB/s", "p99 ms", *(header for _, header, _ in worst)], (
+        [disk, who, spread(group, "mb_per_second", 1), number(median(group, "p99_ms"), 0),
+         *(number(max(run[name] for run in group), digits) for name, _, digits in worst)]
+        for disk in dict.fromkeys(run["disk"] for run in runs)
+        for who, group in by_player(of_kind(runs, "disks", disk=disk)).items()))
 
 
 def backups(runs: Sequence[Run]) -> list[str]:

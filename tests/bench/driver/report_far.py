@@ -2,13 +2,21 @@
 
 from collections.abc import Iterator, Sequence
 
-from far_cases import BULK_MB_PER_SECOND, COMMITS
+from far_cases import BULK_MB_PER_SECOND, COMMITS, RATES
 from processes import Run
 from tables import NAMES, P99_SAMPLES_MIN, median, number, of_kind, table
 
 CHART = "latency.svg"
 # A system that carries less than this share of the bulk load has an easier case.
 BULK_SHARE_MIN = 0.8
+# The title, the case and the figure of each row below the latencies.
+FIGURES = [("CPU µs, open loop on one", "hot", "cpu_us"),
+           ("CPU µs, open loop on 100", "open", "cpu_us"),
+           (RATES["crowd"].title, "crowd", "records_per_second"),
+           (RATES["flood"].title, "flood", "mb_per_second"),
+           ("catch-up, MB/s", "catchup", "mb_per_second"),
+           ("catch-up over 1 Mbit/s, kB/s", "narrow", "kb_per_second")]
+RATIOS = [("quorum", "etcd"), ("against", "etcd"), ("quorum", "against")]
 
 
 def floors(runs: Sequence[Run]) -> dict[int, tuple[float, float]]:
@@ -26,36 +34,52 @@ def systems(runs: Sequence[Run]) -> dict[str, str]:
     return {one: names[one] for one in ("quorum", "against", "etcd", "nats") if one in names}
 
 
+def _has_p99(group: Sequence[Run]) -> bool:
+    return sum(int(run["calls"]) for run in group) >= P99_SAMPLES_MIN
+
+
 def _commit_cell(group: Sequence[Run], floor_ms: float) -> str:
     if not group:
         return "-"
-    has_p99 = sum(run["calls"] for run in group) >= P99_SAMPLES_MIN
     text = number(median(group, "p50_ms") / floor_ms, 2)
-    text += f" / {median(group, 'p99_ms') / floor_ms:.1f}" if has_p99 else ""
+    text += f" / {median(group, 'p99_ms') / floor_ms:.1f}" if _has_p99(group) else ""
     if "bulk_mb_per_second" in group[0]:
         bulk = median(group, "bulk_mb_per_second")
         text += f" (beside {bulk:.0f} MB/s)" if bulk < BULK_SHARE_MIN * BULK_MB_PER_SECOND else ""
     return text
 
 
-def _rows(runs: Sequence[Run], rtt: int) -> Iterator[list[str]]:
-    own, floor = [run for run in runs if run["rtt_ms"] == rtt], floors(runs).get(rtt)
-    for name, case in COMMITS.items():
-        groups = [of_kind(own, "far", case=name, system=system) for system in systems(runs)]
-        if floor and any(groups):
-            yield [case.title, *(_commit_cell(group, sum(floor)) for group in groups)]
-    groups = [of_kind(own, "far_catchup", system=system) for system in systems(runs)]
-    if any(groups):
-        yield ["catch-up, MB/s",
-               *(number(median(group, "mb_per_second") if group else None, 0) for group in groups)]
+def _ratio(ours: Sequence[Run], theirs: Sequence[Run], name: str) -> str:
+    if not ours or not theirs:
+        return "-"
+    text = number(median(ours, name) / median(theirs, name), 2)
+    if name == "p50_ms" and _has_p99(ours) and _has_p99(theirs):
+        text += f" / {_ratio(ours, theirs, 'p99_ms')}"
+    return text
+
+
+def _rows(runs: Sequence[Run], rtt: int, pairs: Sequence[tuple[str, str]]) -> Iterator[list[str]]:
+    floor_ms = sum(floors(runs).get(rtt, ()))
+    latencies = [(one.title, case, "p50_ms") for case, one in COMMITS.items() if floor_ms]
+    for title, case, name in latencies + FIGURES:
+        groups = {system: [run for kind in ("far", "far_catchup")
+                           for run in of_kind(runs, kind, rtt_ms=rtt, case=case, system=system)]
+                  for system in systems(runs)}
+        if any(groups.values()):
+            cells = [_commit_cell(group, floor_ms) if name == "p50_ms" else
+                     number(median(group, name) if group else None, 0) for group in groups.values()]
+            yield [title, *cells, *(_ratio(groups[a], groups[b], name) for a, b in pairs)]
 
 
 def lines(runs: Sequence[Run]) -> Iterator[str]:
+    names = systems(runs)
+    pairs = [(a, b) for a, b in RATIOS if a in names and b in names]
+    columns = [*names.values(), *(f"{names[a]} / {names[b]}" for a, b in pairs)]
     if of_kind(runs, "far"):
         yield from (f"![Commit latency of each system, as a multiple of the floor]({CHART})", "")
     for rtt in sorted({run["rtt_ms"] for run in runs}):
         header = f"{rtt} ms"
         if floor := floors(runs).get(rtt):
             header += f"; floor {floor[0]:.1f} + {floor[1]:.1f} ms"
-        yield from table([header, *systems(runs).values()], _rows(runs, rtt))
+        yield from table([header, *columns], _rows(runs, rtt, pairs))
         yield ""

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from clusters import PEERS
 from processes import Run
+from report_summary import DEFAULT_TIMEOUTS_MS
 from tables import best, by_load, by_player, cell, median, number, of_kind, spread, table
 
 RATE = "records_per_second"
@@ -67,10 +68,11 @@ def ratios(runs: Sequence[Run]) -> list[str]:
             other = of_kind(loads, "writers", system="against", client=group[0]["load"]["client"])
             other = other if group[0]["system"] == "quorum" else []
             rows.append([label, who, *(ratio(group, one) for one in [*peers, other]),
-                         ratio(group, other, "p99_ms")])
+                         ratio(group, other, "p99_ms"), ratio(group, peers[-1], "p99_ms"),
+                         number(median(group, "p99_ms") / median(group, "p50_ms"), 2)])
             label = ""
     return table(["load", "system", "rate / etcd", "/ JetStream", "/ Kafka", "/ --against",
-                  "p99 / --against"], rows)
+                  "p99 / --against", "/ Kafka", "/ own p50"], rows)
 
 
 def kills(runs: Sequence[Run]) -> list[str]:
@@ -79,7 +81,8 @@ def kills(runs: Sequence[Run]) -> list[str]:
         for timeout in sorted({run["timeout_ms"] for run in group}):
             faults = [of_kind(group, "gap", timeout_ms=timeout, frozen=one)
                       for one in (False, True)]
-            rows.append([who, f"{timeout:,}", *(
+            is_default = timeout == DEFAULT_TIMEOUTS_MS.get(group[0]["system"])
+            rows.append([who, f"{timeout:,}{' (default)' * is_default}", *(
                 f"{spread(gaps, 'next_commit_ms')}, n={len(gaps)}" if gaps else "-"
                 for gaps in faults)])
     return table(["system", "timeout ms", "killed process, ms", "silent machine, ms"], rows)

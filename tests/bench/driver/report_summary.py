@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 
-from clusters import Etcd
+from clusters import Etcd, Kafka, Nats
 from processes import Run
 from runs import FETCH_TIMEOUT_MS
 from tables import NAMES, by_load, cell, of_kind, table
@@ -12,7 +12,8 @@ SYSTEMS = ("quorum", "etcd", "nats", "kafka", "kafka-no-fsync")
 PRODUCERS = {"producer": "C++", "go-producer": "Go"}
 # Latency and memory are those under this load.
 FULL_LOAD = {"outstanding": 1000, "partitions": 1}
-DEFAULT_TIMEOUTS_MS = {"quorum": FETCH_TIMEOUT_MS, "etcd": Etcd.timeout_ms}
+DEFAULT_TIMEOUTS_MS = {"quorum": FETCH_TIMEOUT_MS, "etcd": Etcd.timeout_ms, "nats": Nats.timeout_ms,
+                       "kafka": Kafka.timeout_ms}
 
 
 def _writers(runs: Sequence[Run], system: str, name: str, digits: int = 0) -> str:
@@ -25,9 +26,9 @@ def _writers(runs: Sequence[Run], system: str, name: str, digits: int = 0) -> st
     return "-"
 
 
-def _failover(runs: Sequence[Run], system: str, frozen: bool) -> str:
+def _failover(runs: Sequence[Run], system: str, frozen: bool, timeout_ms: int = 0) -> str:
     gaps = of_kind(runs, "gap", system=system, frozen=frozen,
-                   timeout_ms=DEFAULT_TIMEOUTS_MS.get(system))
+                   timeout_ms=timeout_ms or DEFAULT_TIMEOUTS_MS.get(system))
     return cell(gaps, "next_commit_ms", 0) if gaps else "-"
 
 
@@ -42,6 +43,9 @@ def _rows(runs: Sequence[Run]) -> Iterator[list[str]]:
         if of_kind(runs, "gap", frozen=frozen):
             yield [f"failover in ms, if the {what} dies",
                    *(_failover(runs, system, frozen) for system in SYSTEMS)]
+    if of_kind(runs, "gap", system="etcd", frozen=True, timeout_ms=FETCH_TIMEOUT_MS):
+        yield [f"the same with equal timeouts of {FETCH_TIMEOUT_MS / 1000:g} s",
+               *(_failover(runs, system, True, FETCH_TIMEOUT_MS) for system in SYSTEMS)]
 
 
 def lines(runs: Sequence[Run]) -> list[str]:

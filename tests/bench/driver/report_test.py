@@ -54,14 +54,16 @@ class PageTest(unittest.TestCase):
         runs = [load("quorum", 3000, "writers"), load("against", 2000, "writers", p99_ms=8),
                 load("etcd", 1000, "writers"), load("nats", 9, "writers", {"partitions": 16})]
         self.assertEqual([row[2:] for row in rows_of(runs, "ratios")],
-                         [["3.00", "-", "-", "1.50", "0.50"], ["2.00", "-", "-", "-", "-"]])
+                         [["3.00", "-", "-", "1.50", "0.50", "-", "2.00"],
+                          ["2.00", "-", "-", "-", "-", "-", "4.00"]])
 
     def test_failovers_are_grouped_by_timeout_and_fault(self):
         gaps = [(1000, False, 10), (1000, False, 30), (1000, True, 900), (2000, True, 2100)]
         runs = [{"run": "gap", "timeout_ms": timeout, "frozen": frozen, "next_commit_ms": ms}
                 for timeout, frozen, ms in gaps]
         self.assertEqual([row[1:] for row in rows_of(runs, "kills")],
-                         [["1,000", "20 (10-30), n=2", "900, n=1"], ["2,000", "-", "2,100, n=1"]])
+                         [["1,000", "20 (10-30), n=2", "900, n=1"],
+                          ["2,000 (default)", "-", "2,100, n=1"]])
 
     def test_idle_memory_excludes_that_of_an_empty_node(self):
         run = {"run": "many", "partitions": 1024, "created_and_led_ms": 1,
@@ -94,14 +96,16 @@ class PageTest(unittest.TestCase):
         self.assertEqual([row[1:] for row in rows_of(runs, "method")],
                          [["Kafka", "4", "1", "2", "5"]])
 
-    def test_the_summary_has_a_column_for_each_system_and_etcd_at_its_default(self):
+    def test_the_summary_has_a_column_for_each_system_and_default_and_equal_timeouts(self):
         runs = [load("quorum", 1000, "writers", {"client": "go-producer"}),
                 load("quorum", 5000, "writers"), load("kafka", 2000, "writers"),
                 load("kafka-no-fsync", 3000, "writers")]
-        runs += [{"run": "gap", "system": "etcd", "timeout_ms": timeout, "frozen": True,
-                  "next_commit_ms": timeout + 100} for timeout in (1000, 2000)]
+        runs += [{"run": "gap", "system": system, "timeout_ms": timeout, "frozen": True,
+                  "next_commit_ms": timeout + 100} for system, timeout in (
+                      ("etcd", 1000), ("etcd", 2000), ("nats", 4000), ("kafka", 9000))]
         self.assertEqual([row[1:] for row in rows_of(runs, "summary")], [
-            ["1,000 (Go)", "-", "-", "2,000", "3,000"], ["-", "1,100", "-", "-", "-"]])
+            ["1,000 (Go)", "-", "-", "2,000", "3,000"], ["-", "1,100", "4,100", "9,100", "-"],
+            ["-", "2,100", "-", "-", "-"]])
 
 
 class KeysTest(unittest.TestCase):
@@ -178,7 +182,8 @@ class DiskTest(unittest.TestCase):
         runs = [readers(1000, 30, 5, 999), readers(8, 60), readers(1000, 30), readers(1000, 90)]
         self.assertEqual([row[1:] for row in rows_of(runs, "replays")], [
             ["60.0", "30.0 (30.0-90.0)", "0.50"], ["2.0", "2.0 (2.0-2.0)", "1.00"],
-            ["4.0", "-", "-"], ["0", "5", ""], ["0", "0", ""]])
+            ["4.0", "4.0 (4.0-4.0)", "1.00"], ["1,000", "1,000 (999-1,000)", "1.00"],
+            ["0", "5", ""], ["0", "0", ""]])
         self.assertIn("The first failure: hung", text_of(runs))
 
     def test_cold_reads_have_a_ratio_only_with_other_programs(self):
@@ -189,6 +194,11 @@ class DiskTest(unittest.TestCase):
         self.assertEqual([row[3] for row in rows_of(runs, "replays")],
                          ["4.00", "1.00", "0.25", "4.00"])
         self.assertEqual(rows_of(runs[:2], "replays")[0][1:], ["4.0"])
+
+    def test_a_stall_or_an_election_of_one_round_is_shown(self):
+        runs = [load("quorum", 500, "disks", disk="slow", mb_per_second=9, stall_seconds=n,
+                     elections=n, peak_mib=100 + n, wal_mib=30 + n) for n in (0, 2, 0)]
+        self.assertEqual(rows_of(runs, "disks")[0][3:], ["4", "2.0", "2", "0", "102", "32"])
 
     def test_the_late_backups_are_compared_with_the_early_ones(self):
         runs = [{"run": "backup", "row": "backups", "mark": mark, "files": mark, "ms": ms, "mb": 1}
@@ -240,6 +250,10 @@ class SaveTest(unittest.TestCase):
         page = "<!-- measured: kills -->"
         self.assertEqual(report.too_few_rounds(page, runs, 3), [])
         self.assertEqual(report.too_few_rounds(page, runs[1:], 3), ["kills"])
+
+    def test_the_other_programs_are_saved_only_where_the_page_compares_them(self):
+        runs = [{"system": "against", "row": row} for row in ("writers 1", "replays cold", "keys")]
+        self.assertEqual(report.published(runs), runs[1:])
 
     def test_only_the_measured_sections_change(self):
         def page(*texts):

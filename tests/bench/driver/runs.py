@@ -8,7 +8,7 @@ import time
 from collections.abc import Iterator
 from dataclasses import replace
 
-from clusters import NODES, OPEN_CALLS_MAX, Cluster, Echo, Etcd, Kafka, Load, Quorum
+from clusters import NODES, OPEN_CALLS_MAX, Cluster, Echo, Kafka, Load, Nats, Quorum
 from processes import Failure
 from session import Session
 
@@ -131,7 +131,10 @@ def catchup(session: Session) -> None:
 def kill_leader(session: Session, cluster: Cluster, row: str, timeout_ms: int = FETCH_TIMEOUT_MS,
                 frozen: bool = False, **flags: object) -> None:
     """Kills or freezes the leader, and starts it again."""
-    run = cluster.generate(session.sides[0].generator, "gap", (), freeze=frozen, **flags)
+    if isinstance(cluster, Nats | Kafka):
+        run = cluster.failover(frozen)
+    else:
+        run = cluster.generate(session.sides[0].generator, "gap", (), freeze=frozen, **flags)
     session.note(row, cluster.name, run | {"timeout_ms": timeout_ms, "frozen": frozen},
                  f"{', frozen' * frozen}: {run['next_commit_ms']:.0f} ms")
     cluster.start(run["victim"])
@@ -163,12 +166,14 @@ def kills(session: Session) -> None:
             fail(cluster, "kills", 3 * count, False, topic="killed")
             if cluster.name == "quorum":
                 fail(cluster, "kills", count, True, topic="killed")
-    for timeout_ms in (Etcd.timeout_ms, FETCH_TIMEOUT_MS) if "etcd" in session.peers else ():
-        etcd = Etcd("etcd", session.peers["etcd"], session.place)
-        etcd.timeout_ms = timeout_ms
-        with session.attempt("kills of etcd"), etcd:
+    peers = [session.peer(name) for name in session.peers]
+    if "etcd" in session.peers:
+        peers.insert(0, session.peer("etcd"))
+        peers[0].timeout_ms = FETCH_TIMEOUT_MS
+    for peer in peers:
+        with session.attempt(row := f"kills of {peer.name}"), peer:
             for frozen in (False, True):
-                fail(etcd, "kills of etcd", count, frozen, timeout_ms, system="etcd")
+                fail(peer, row, count, frozen, peer.timeout_ms, system=peer.name)
 
 
 def overload(session: Session) -> None:

@@ -22,8 +22,6 @@ PLAYERS = {
     SPREAD[100]: ("nats", "go-producer", "etcd", "go-shard"),
     SPREAD[1000]: ("producer", "etcd"),
 }
-# The programs of --against get these loads of the C++ Producer, and all loads of the Go client.
-AGAINST = (BATCHES, SPREAD[1000])
 WARMUP_SECONDS = 0.7
 # A cell whose client is silent for so much longer than its load has failed.
 GRACE_SECONDS = 60
@@ -37,7 +35,7 @@ def _clusters(session: Session, load: Load) -> list[Cluster]:
         return [session.peer(load.client)] if load.client in session.peers else []
     if "quorum" not in session.options.systems:
         return []
-    both = load.client.startswith("go-") or replace(load, client=ONE.client) in AGAINST
+    both = load.client != "append"
     return [Quorum(side, session.place) for side in session.sides[:2 if both else 1]]
 
 
