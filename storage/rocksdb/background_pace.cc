@@ -6,29 +6,49 @@ namespace quorum::storage {
 
 void BackgroundPace::NoteWrite(size_t bytes) {
   MutexLock lock(&mutex_);
-  MoveWindow();
-  bytes_ += bytes;
+  write_began_ = MoveWindow();
+  load_.bytes += bytes;
 }
 
-void BackgroundPace::Request(int64_t bytes, rocksdb::Env::IOPriority priority) {
-  // RocksDB gives a job this priority when writes wait for it.
-  if (priority == rocksdb::Env::IO_USER || !LoadIsLight()) return;
-  clock_->SleepForMicroseconds(static_cast<int>(bytes * 1'000'000 / kBytesPerSecond));
-}
-
-bool BackgroundPace::LoadIsLight() {
+void BackgroundPace::NoteSynced() {
   MutexLock lock(&mutex_);
-  MoveWindow();
-  const uint64_t load = std::max(bytes_, bytes_before_);
-  return load > 0 && load < kHeavyBytes;
+  if (MoveWindow() - write_began_ < kSlowSyncMicros) load_.has_fast_sync = true;
 }
 
-void BackgroundPace::MoveWindow() {
-  const uint64_t window = clock_->NowNanos() / 1'000 / kWindowMicros;
-  if (window == window_) return;
-  bytes_before_ = window == window_ + 1 ? bytes_ : 0;
-  bytes_ = 0;
+void BackgroundPace::NoteFreeSpace(uint64_t bytes) {
+  MutexLock lock(&mutex_);
+  has_room_ = bytes >= kRoomBytesMin;
+}
+
+// RocksDB gives flushes IO_HIGH, compactions IO_LOW, and either IO_USER when writes wait for it.
+void BackgroundPace::Request(int64_t bytes, rocksdb::Env::IOPriority priority) {
+  if (priority == rocksdb::Env::IO_USER) return;
+  const uint64_t pause =
+      PauseMicros(static_cast<uint64_t>(bytes), priority == rocksdb::Env::IO_HIGH);
+  if (pause > 0) clock_->SleepForMicroseconds(static_cast<int>(pause));
+}
+
+uint64_t BackgroundPace::PauseMicros(uint64_t bytes, bool flush) {
+  MutexLock lock(&mutex_);
+  const uint64_t now = MoveWindow();
+  const uint64_t load = std::max(load_.bytes, load_before_.bytes);
+  if (load == 0) return 0;
+  if (load < kHeavyBytes) return bytes * 1'000'000 / kBytesPerSecond;
+  if (!flush || !has_room_ || !(load_.has_fast_sync || load_before_.has_fast_sync)) return 0;
+  // The time that the last piece took counts toward the pause.
+  const uint64_t start = std::max(now, next_piece_at_);
+  next_piece_at_ = start + bytes * kWindowMicros / (2 * load);
+  return start - now;
+}
+
+uint64_t BackgroundPace::MoveWindow() {
+  const uint64_t now = clock_->NowNanos() / 1'000;
+  const uint64_t window = now / kWindowMicros;
+  if (window == window_) return now;
+  load_before_ = window == window_ + 1 ? load_ : Load();
+  load_ = Load();
   window_ = window;
+  return now;
 }
 
 }  // namespace quorum::storage

@@ -1,11 +1,13 @@
-// BackgroundPace: slows down flushes and compactions while they would delay a few small writes.
+// BackgroundPace: slows down flushes and compactions while they would delay the WAL's fsyncs.
 //
 // A sync waits for all that the disk has taken before it. RocksDB writes a table as fast as it can,
 // so each sync of the log in that time takes 10 ms and more instead of a fraction of one. With
 // pauses between small pieces, a sync waits for one piece at most.
 //
-// A fixed limit would be wrong in two cases. Under a heavy load, flushes must keep up. Without any
-// load, nobody is delayed, and space should return soon. So the pace holds only between the two.
+// A fixed limit suits only a light load. Without any load, nobody is delayed, and space should
+// return soon. Under a heavy load, flushes must keep up, so their pace is twice the WAL's rate.
+// Compactions run free then, because they return space. So do flushes on a slow or nearly full
+// disk: this class sees neither memtables nor a flush's own fsyncs, and must not stop the writes.
 //
 // Thread: any.
 
@@ -34,11 +36,16 @@ class BackgroundPace : public rocksdb::RateLimiter {
   static constexpr uint64_t kWindowMicros = 250'000;
   // So many bytes in one window are a heavy load. It is half of the pace.
   static constexpr uint64_t kHeavyBytes = 2 << 20;
+  // A disk is slow if no synced write of these windows was faster, and nearly full below that room.
+  static constexpr uint64_t kSlowSyncMicros = 10'000;
+  static constexpr uint64_t kRoomBytesMin = 1 << 30;
 
   explicit BackgroundPace(std::shared_ptr<rocksdb::SystemClock> clock) : clock_(std::move(clock)) {}
 
-  // Counts a synced write.
+  // A synced write begins, and ends. There is one at a time.
   void NoteWrite(size_t bytes);
+  void NoteSynced();
+  void NoteFreeSpace(uint64_t bytes);
 
   // RocksDB calls this before it writes a piece.
   using rocksdb::RateLimiter::Request;
@@ -52,15 +59,25 @@ class BackgroundPace : public rocksdb::RateLimiter {
   int64_t GetTotalRequests(rocksdb::Env::IOPriority) const override { return 0; }
 
  private:
-  bool LoadIsLight() ABSL_LOCKS_EXCLUDED(mutex_);
-  void MoveWindow() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  struct Load {
+    uint64_t bytes = 0;
+    bool has_fast_sync = false;
+  };
+
+  uint64_t PauseMicros(uint64_t bytes, bool flush) ABSL_LOCKS_EXCLUDED(mutex_);
+  // Returns the time in microseconds.
+  uint64_t MoveWindow() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   const std::shared_ptr<rocksdb::SystemClock> clock_;
   Mutex mutex_;
-  // The number of the current window, the bytes written in it, and those of the window before.
+  // The number of the current window, its load, and that of the window before.
   uint64_t window_ ABSL_GUARDED_BY(mutex_) = 0;
-  uint64_t bytes_ ABSL_GUARDED_BY(mutex_) = 0;
-  uint64_t bytes_before_ ABSL_GUARDED_BY(mutex_) = 0;
+  Load load_ ABSL_GUARDED_BY(mutex_);
+  Load load_before_ ABSL_GUARDED_BY(mutex_);
+  bool has_room_ ABSL_GUARDED_BY(mutex_) = false;
+  uint64_t write_began_ ABSL_GUARDED_BY(mutex_) = 0;
+  // When a flush under heavy load may write its next piece.
+  uint64_t next_piece_at_ ABSL_GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace quorum::storage

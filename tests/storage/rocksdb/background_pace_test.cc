@@ -1,4 +1,4 @@
-// Background writes pause under a light load only.
+// Background writes pause under a light load, and flushes also under a heavy one.
 
 #include "storage/rocksdb/background_pace.h"
 
@@ -34,6 +34,14 @@ class BackgroundPaceTest : public testing::Test {
     pace_.Request(BackgroundPace::kPieceBytes, priority);
     return (clock_->NowNanos() - before) / 1'000;
   }
+  // Writes 32 MiB/s, and lets a flush begin.
+  void LoadHeavily(int sync_micros, uint64_t free = BackgroundPace::kRoomBytesMin) {
+    pace_.NoteFreeSpace(free);
+    pace_.NoteWrite(8 << 20);
+    clock_->SleepForMicroseconds(sync_micros);
+    pace_.NoteSynced();
+    EXPECT_EQ(Pause(rocksdb::Env::IO_HIGH), 0u);
+  }
   void NextWindow() { clock_->SleepForMicroseconds(BackgroundPace::kWindowMicros); }
 
   std::shared_ptr<PausingClock> clock_ = std::make_shared<PausingClock>();
@@ -50,7 +58,7 @@ TEST_F(BackgroundPaceTest, PiecesPauseUntilTheSmallWritesEnd) {
   EXPECT_EQ(Pause(), 0u);
 }
 
-TEST_F(BackgroundPaceTest, AHeavyLoadEndsThePausesAtOnce) {
+TEST_F(BackgroundPaceTest, AHeavyLoadEndsThePausesOfCompactionsAtOnce) {
   pace_.NoteWrite(BackgroundPace::kHeavyBytes - 1);
   EXPECT_GT(Pause(), 0u);
   pace_.NoteWrite(1);
@@ -60,6 +68,28 @@ TEST_F(BackgroundPaceTest, AHeavyLoadEndsThePausesAtOnce) {
   EXPECT_EQ(Pause(), 0u);
   NextWindow();
   EXPECT_GT(Pause(), 0u);
+}
+
+TEST_F(BackgroundPaceTest, UnderAHeavyLoadAFlushRunsAtTwiceItsRate) {
+  LoadHeavily(1'000);
+  EXPECT_EQ(Pause(rocksdb::Env::IO_HIGH), 1'953u);
+  clock_->SleepForMicroseconds(1'500);
+  EXPECT_EQ(Pause(rocksdb::Env::IO_HIGH), 453u) << "the time of the write counts";
+  EXPECT_EQ(Pause(rocksdb::Env::IO_LOW), 0u);
+  EXPECT_EQ(Pause(rocksdb::Env::IO_USER), 0u);
+}
+
+TEST_F(BackgroundPaceTest, AFlushRunsFreeOnceTheDiskIsSlow) {
+  LoadHeavily(1'000);
+  NextWindow();
+  NextWindow();
+  LoadHeavily(BackgroundPace::kSlowSyncMicros);
+  EXPECT_EQ(Pause(rocksdb::Env::IO_HIGH), 0u);
+}
+
+TEST_F(BackgroundPaceTest, AFlushRunsFreeOnANearlyFullDisk) {
+  LoadHeavily(1'000, BackgroundPace::kRoomBytesMin - 1);
+  EXPECT_EQ(Pause(rocksdb::Env::IO_HIGH), 0u);
 }
 
 TEST_F(BackgroundPaceTest, AJobThatWritesWaitForDoesNotPause) {
