@@ -61,8 +61,9 @@ void PeerWindows::End(const Rules& rules, const Budget& budget,
   if (arrival.has_value()) {
     link.arrived += arrival->bytes;
     link.fastest = std::min(link.fastest, took);
-    if (arrival->bytes > 0 && 2 * arrival->bytes >= budget.bytes) {
-      link.demands[budget.flow] = Demand{arrival->bytes, arrival->of_catalog, now};
+    const size_t used = arrival->bytes + arrival->sent_ahead;
+    if (arrival->bytes > 0 && 2 * used >= budget.bytes) {
+      link.demands[budget.flow] = Demand{used, arrival->of_catalog, now};
     } else {
       const auto own = link.demands.find(budget.flow);
       if (own != link.demands.end() && own->second.bytes == 0) link.demands.erase(own);

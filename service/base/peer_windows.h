@@ -71,12 +71,15 @@ class PeerWindows {
     bool may_have_waited = false;
     // The response has a chunk of a batch that exceeded an earlier budget.
     bool has_chunk = false;
+    // The credit that the responses of a standing Fetch have used since the request, apart from
+    // `bytes`. Many small ones exhaust a budget as one large one does.
+    size_t sent_ahead = 0;
   };
 
   // The budget has at most `bytes_max`. `lanes` is the number of lanes in the fetch session.
   Budget Ask(const Rules& rules, const ReplicaKey& peer, const Flow& flow, size_t bytes_max,
              MonoTime now, size_t lanes = 1);
-  // Call this once for each budget. `arrival` is absent if the request has failed.
+  // Call this for each response. `arrival` is absent if the request has failed.
   void End(const Rules& rules, const Budget& budget, const std::optional<Arrival>& arrival,
            MonoTime now);
   // The shortest time that a request to the peer has taken; Duration::max() before the first.

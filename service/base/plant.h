@@ -184,14 +184,28 @@ enum class Plant {
   kEvictionKeepsKeyFloor,
   // A leader remembers only the keys of appends that have a condition on keys.
   kPlainAppendSkipsKeyWindow,
-  // A spare poll that waits at the leader counts as proof for a later read.
-  kParkedPollProvesARead,
+  // A standing request that is still open counts as proof for a later read.
+  kOpenRequestProvesARead,
   // An early request proves a read while the request before it, with a withdrawal, is missing.
   kPollOvertakesWithdrawal,
   // A follower takes a response for that of its newest request, whichever the leader had executed.
   kOldResponseServesNewFetch,
-  // Each spare poll gets the whole byte budget of its session.
-  kSparePollIgnoresBudget,
+  // A leader sends ahead as if all its responses were echoed.
+  kSendingAheadIgnoresCredit,
+  // A leader counts the records that it has sent ahead as acknowledged.
+  kSentCountsAsDurable,
+  // A leader counts a Fetch that it has parked again as a sign of life.
+  kSentCountsAsHeartbeat,
+  // A follower takes an entry that continues another position than its log end.
+  kEntrySkipsPositionCheck,
+  // A follower continues after an entry whose last batches were damaged.
+  kPartialEntryContinues,
+  // A follower dates an entry by its newest acknowledgement, although the entry may be older.
+  kOldEntryLooksFresh,
+  // An acknowledgement that has waited for its fsync replaces a newer Fetch.
+  kAcknowledgementErasesFetch,
+  // A follower grants credit however much waits for its disk.
+  kCreditIgnoresDisk,
   // A new leader refuses all attempts of an older epoch's batch before it has committed a record.
   kNewLeaderRefusesAllAttempts,
   // A table keeps its rows when its log is reset.

@@ -34,6 +34,12 @@ using BeginQuorumEpochRequested = Requested<BeginQuorumEpochRequest>;
 using EndQuorumEpochRequested = Requested<EndQuorumEpochRequest>;
 using FetchRequested = Requested<FetchRequest>;
 
+// A Fetch that only acknowledges, because the leader has sent ahead of it. It gets no response.
+// Ignored unless MayStand (on_fetch.h).
+struct FetchAcknowledged {
+  FetchRequest request;
+};
+
 // Names the request of this replica that an answer belongs to. Both numbers come from the Send
 // effect. The replica drops an answer to a request of an earlier role, and a second answer to the
 // same request.
@@ -186,6 +192,6 @@ using Event =
                  PeerFailed, AppendRequested, WriteDurable, TimerFired, FetchWaitOver,
                  FetchCancelled, DiscoveryPeers, LeaderHint, ResignRequested, ShutdownRequested,
                  Damaged, StartMoved, SnapshotLoaded, RefillWanted, RecoveryKnown,
-                 VoterChangeRequested, HandOverRequested>;
+                 VoterChangeRequested, HandOverRequested, FetchAcknowledged>;
 
 }  // namespace quorum::raft

@@ -148,6 +148,11 @@ struct FetchRequest {
   std::optional<OffsetAndEpoch> loading = std::nullopt;
   Refill refill = Refill::kNone;
   ReplicaReport report = {};
+  // The fetcher has taken the last response whole, so the leader may go on after what it has sent.
+  bool continues = false;
+  // No request has arrived: the leader repeats a standing Fetch at the position that it has sent.
+  // That is neither an acknowledgement nor a sign of life.
+  bool parked_again = false;
 };
 
 // The header of a batch, which is all that the protocol needs of it.
@@ -177,6 +182,12 @@ struct FetchedSnapshot {
   OffsetAndEpoch start;
 };
 
+// The part of the leader's log that a response to a standing Fetch covers. It may be empty.
+struct FetchSpan {
+  OffsetAndEpoch from;
+  Offset to;
+};
+
 struct FetchResponse {
   ResponseHeader header;
   // Absent until the leader has committed a record of its epoch.
@@ -188,6 +199,8 @@ struct FetchResponse {
   // Only for a fetcher that refills or asks to: the leader's log end. Everything that the fetcher
   // has ever acknowledged lies below it.
   std::optional<OffsetAndEpoch> leader_end = std::nullopt;
+  // Absent if the response begins at the offset of its Fetch.
+  std::optional<FetchSpan> span = std::nullopt;
 };
 
 using PeerMessage =

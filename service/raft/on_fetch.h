@@ -13,6 +13,10 @@ namespace quorum::raft {
 
 // The leader's side.
 void OnFetchRequest(State& state, const FetchRequested& event, StepContext& context);
+// Whether the fetcher follows this log without an error, a divergence, a snapshot or a rebuild.
+// Only then may the leader send ahead (docs/internals/protocol.md, "Standing Fetch").
+bool MayStand(const State& state, const FetchRequest& request);
+void OnFetchAcknowledged(State& state, const FetchAcknowledged& event, StepContext& context);
 // A parked Fetch has waited long enough: answers it without records. Ignored if the Fetch is not
 // parked any more.
 void OnFetchWaitOver(State& state, Token token, StepContext& context);

@@ -119,6 +119,12 @@ void NoteProgress(State& state, const FetchRequest& request, StepContext& contex
   if (!request.replica.has_value()) return;
   Leader& leader = std::get<Leader>(state.role);
   auto found = leader.progress.find(*request.replica);
+  if (request.parked_again && !Planted(Plant::kSentCountsAsDurable)) {
+    if (Planted(Plant::kSentCountsAsHeartbeat) && found != leader.progress.end()) {
+      found->second.last_fetch = context.now;
+    }
+    return;
+  }
   if (found == leader.progress.end()) {
     const bool voter = state.voters.Latest().Contains(*request.replica);
     if (!voter && !HasRoomForObserver(state, leader, context.now)) return;
@@ -134,7 +140,7 @@ void NoteProgress(State& state, const FetchRequest& request, StepContext& contex
     return;
   }
   if (!progress.OnFetch(request.fetch_offset, request.replica_incarnation,
-                        state.ServedEnd(request.replica), context.now)) {
+                        state.ServedEnd(request.replica), context.now, request.continues)) {
     return;
   }
   progress.report = request.report;
@@ -275,6 +281,16 @@ void OnFetchRequest(State& state, const FetchRequested& event, StepContext& cont
     return;
   }
   Park(state, leader, fetch, context);
+}
+
+bool MayStand(const State& state, const FetchRequest& request) {
+  return !state.quarantine.has_value() && JudgeFetch(state, request) == RaftError::kNone &&
+         request.refill == Refill::kNone && !request.loading.has_value() &&
+         !NeedsSnapshot(state, request) && !FindDivergence(state, request).has_value();
+}
+
+void OnFetchAcknowledged(State& state, const FetchAcknowledged& event, StepContext& context) {
+  if (MayStand(state, event.request)) NoteProgress(state, event.request, context);
 }
 
 void OnFetchWaitOver(State& state, Token token, StepContext& context) {

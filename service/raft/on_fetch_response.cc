@@ -6,6 +6,10 @@
 // one Fetch is out at a time, also if another replica is asked, because two answers could bring the
 // same offsets twice.
 //
+// On a far link the leader sends ahead, and each response names the position that it continues. If
+// the log ends there, the response counts for the newest Fetch, even one behind the gate. This is
+// Raft's log matching. The earlier Fetches still leave after their fsyncs, as acknowledgements.
+//
 // A follower also has to notice that its leader is gone. A leader that does not answer may be dead,
 // slow or cut off. So the follower asks it again at once, then asks other replicas by turns, and
 // asks for an election after the fetch timeout. There is one shortcut: if the leader's machine
@@ -198,6 +202,23 @@ void TakePayload(State& state, const FetchResponse& response, StepContext& conte
   UpdateExposed(state, context);
 }
 
+// In a chain, a response without a span may answer any of its offsets. So a truncation or a
+// snapshot answers only a plain Fetch. That has passed the log gate, so no write is in flight.
+bool BeginsAtLogEnd(const State& state, const FetchResponse& response, bool in_chain) {
+  if (!response.span.has_value()) return !in_chain;
+  if (std::holds_alternative<FetchedDivergence>(response.payload) ||
+      std::holds_alternative<FetchedSnapshot>(response.payload)) {
+    return false;
+  }
+  return response.span->from == state.log.EndPoint() || Planted(Plant::kEntrySkipsPositionCheck);
+}
+
+// The transport drops damaged batches, which the leader believes to have sent.
+bool HasTakenWhole(const State& state, const FetchResponse& response) {
+  if (!response.span.has_value() || state.fetch.failures > 0) return false;
+  return response.span->to == state.log.end() || Planted(Plant::kPartialEntryContinues);
+}
+
 bool Fetches(const State& state) {
   return std::holds_alternative<Follower>(state.role) ||
          std::holds_alternative<Unattached>(state.role);
@@ -254,6 +275,7 @@ void NameDurableEnd(const State& state, FetchRequest& request) {
 FetchRequest MakeFetch(const State& state) {
   FetchRequest request;
   request.replica = state.self;
+  request.continues = state.fetch.chain_start != 0;
   request.current_leader_epoch = state.election.epoch;
   request.fetch_offset = state.log.end();
   request.last_fetched_epoch = state.log.epochs().LastEpoch();
@@ -282,6 +304,9 @@ Offset TruncationPoint(const State& state, const OffsetAndEpoch& diverging) {
 }
 
 void OnFetchResponse(State& state, const FetchResponded& event, StepContext& context) {
+  const bool in_chain = state.fetch.chain_start != 0;
+  const uint64_t chain_start = in_chain ? state.fetch.chain_start : state.fetch.outstanding;
+  const uint64_t incarnation = state.incarnation;
   if (!TakeOutstanding(state, event.correlation)) return;
   const FetchResponse& response = event.response;
   switch (HandleHeader(state, event.correlation.peer, response.header, context)) {
@@ -300,7 +325,11 @@ void OnFetchResponse(State& state, const FetchResponded& event, StepContext& con
     BackOff(state, context);
     return;
   }
+  if (!BeginsAtLogEnd(state, response, in_chain)) return FetchOn(state, context);
   TakePayload(state, response, context);
+  if (state.incarnation == incarnation && HasTakenWhole(state, response)) {
+    state.fetch.chain_start = chain_start;
+  }
 }
 
 void OnFetchFailed(State& state, const PeerFailed& event, StepContext& context) {

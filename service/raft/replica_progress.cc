@@ -4,23 +4,27 @@
 
 namespace quorum::raft {
 
-bool ReplicaProgress::OnFetch(Offset offset, Incarnation from, Offset leader_end, MonoTime now) {
+bool ReplicaProgress::OnFetch(Offset offset, Incarnation from, Offset leader_end, MonoTime now,
+                              bool pipelined) {
   if (from < incarnation) return false;
   const bool lower = durable_end.has_value() && offset < *durable_end;
   if (lower && from == incarnation) return false;
   if (lower) rolled_back = true;
   incarnation = from;
   loading.reset();
+  const bool reached = fetched_at.has_value() && offset >= leader_end_at_last_fetch;
   if (refilling) {
     last_caught_up.reset();
   } else if (offset >= leader_end) {
     last_caught_up = now;
-  } else if (fetched_at.has_value() && offset >= leader_end_at_last_fetch) {
+  } else if (reached) {
     last_caught_up = std::max(last_caught_up.value_or(*fetched_at), *fetched_at);
   }
   last_fetch = now;
-  fetched_at = now;
-  leader_end_at_last_fetch = leader_end;
+  if (reached || offset >= leader_end || !pipelined || !fetched_at.has_value()) {
+    fetched_at = now;
+    leader_end_at_last_fetch = leader_end;
+  }
   if (durable_end != offset) advanced_at = now;
   durable_end = offset;
   return true;

@@ -47,7 +47,10 @@ struct ReplicaProgress {
 
   // Notes an accepted Fetch at `offset`. Returns false if it is an old Fetch that arrives late: its
   // offset is below the one that the same start of the replica has acknowledged already.
-  bool OnFetch(Offset offset, Incarnation from, Offset leader_end, MonoTime now);
+  // A `pipelined` Fetch keeps `fetched_at` and its log end until that end is reached. Such Fetches
+  // trail the log by a round trip, so they would never reach the end at the Fetch before.
+  bool OnFetch(Offset offset, Incarnation from, Offset leader_end, MonoTime now,
+               bool pipelined = false);
 
   // Notes that the replica was alive at `at`, and that its log has not changed since its last
   // Fetch. `at` may be in the past. Ignored before the first Fetch.

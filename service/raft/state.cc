@@ -57,10 +57,18 @@ uint64_t SendTo(State& state, const ReplicaKey& peer, Gate gate, PeerMessage mes
   return number;
 }
 
+bool IsOutstanding(const State& state, const Correlation& correlation) {
+  const FetchState& fetch = state.fetch;
+  if (correlation.incarnation != state.incarnation || fetch.outstanding == 0) return false;
+  if (correlation.number == fetch.outstanding) return true;
+  return fetch.chain_start != 0 && correlation.peer == fetch.destination &&
+         correlation.number >= fetch.chain_start && correlation.number < fetch.outstanding;
+}
+
 bool TakeOutstanding(State& state, const Correlation& correlation) {
-  if (correlation.incarnation != state.incarnation) return false;
-  if (state.fetch.outstanding == 0 || state.fetch.outstanding != correlation.number) return false;
+  if (!IsOutstanding(state, correlation)) return false;
   state.fetch.outstanding = 0;
+  state.fetch.chain_start = 0;
   return true;
 }
 

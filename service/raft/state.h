@@ -52,6 +52,9 @@ struct StepContext {
 struct FetchState {
   // The number of the Fetch that has no answer yet; 0 if there is none.
   uint64_t outstanding = 0;
+  // The number of the plain Fetch that the newest one continues; 0 if the newest is plain. All
+  // Fetches since then form a *chain*, and a response to any of them counts for the newest.
+  uint64_t chain_start = 0;
   ReplicaKey destination;
   MonoTime send_at;
   // A follower sometimes asks another replica than its leader. That replica may hang, and the
@@ -173,8 +176,10 @@ Duration RetryBackoff(const Config& config, int failures);
 uint64_t SendTo(State& state, const ReplicaKey& peer, Gate gate, PeerMessage message,
                 StepContext& context);
 
-// Notes that the outstanding Fetch has its answer. Returns false if `correlation` belongs to
-// another request.
+// Whether `correlation` names the outstanding Fetch, or an earlier one of its chain.
+bool IsOutstanding(const State& state, const Correlation& correlation);
+// Notes that the outstanding Fetch has its answer, which ends its chain. Returns false if
+// `correlation` belongs to another request.
 bool TakeOutstanding(State& state, const Correlation& correlation);
 
 // All replicas that may know the leader, except this one and `except`.

@@ -7,6 +7,7 @@
 #include <utility>
 #include <variant>
 
+#include "service/base/generation.h"
 #include "service/base/overloaded.h"
 #include "service/raft/on_hand_over.h"
 #include "service/shard/peers/fetch_entries.h"
@@ -163,7 +164,9 @@ void Router::OnBatch(const Envelope& envelope, const Batch& batch, PeerReply rep
     }
     // A voter that has missed its removal sends pre-votes instead of Fetches, and may not know the
     // leader. Only the metadata log itself can tell it of that removal.
-    if (std::is_same_v<Batch, VoteBatch> && id == kMetadataPartition) {
+    if (std::is_same_v<Batch, VoteBatch> && id == kMetadataPartition &&
+        envelope.to.key == context_.config.self &&
+        !IsLaterGeneration(hosted->replica.election().epoch, entry.epoch)) {
       VouchForSender(context_, *hosted, envelope.from.key, entry.epoch, steps_);
       RunSteps();
     }

@@ -54,8 +54,11 @@ void Router::FinishRound() {
 
 void Router::FinishFetches() {
   fetches_.EndBrokenSessions(steps_);
-  RunSteps();
-  fetches_.FlushSessions();
+  fetches_.ParkAgain(steps_);
+  do {
+    RunSteps();
+    fetches_.FlushSessions();
+  } while (fetches_.ParkAgain(steps_));
   for (const uint64_t fetch : fetches_.Loose()) {
     fetches_.EndWait(fetch, steps_);
     RunSteps();

@@ -2,10 +2,12 @@
 
 #include <chrono>
 #include <cstdint>
+#include <list>
 #include <string>
 #include <utility>
 
 #include "absl/base/thread_annotations.h"
+#include "service/base/check.h"
 #include "service/base/mutex.h"
 #include "service/rpc/wire_limits.h"
 
@@ -91,6 +93,18 @@ class ExchangeLoop final : public Reactor,
     if (const auto unread = reader_.Take(&wire_, &flat_)) return Fail(*unread);
     if (budget_ == nullptr || flat_.bytes().size() <= kPollerBytesMax) return Serve();
     budget_->workers.Post([this] { Serve(); });
+  }
+
+  // After a failed write the others fail too, and the next read ends the call.
+  void OnWriteDone(bool /*ok*/) override {
+    std::optional<grpc::Status> status;
+    {
+      MutexLock lock(&mutex_);
+      interim_.pop_front();
+      if (!interim_.empty()) return server_call().Write(&interim_.front());
+      status.swap(status_after_interim_);
+    }
+    if (status.has_value()) Finish(*status);
   }
 
   void OnCancel() override {
@@ -193,7 +207,21 @@ class ExchangeLoop final : public Reactor,
     return static_cast<bool>(charge_);
   }
 
+  void SendInterim() override {
+    CHECK(method_.streaming && budget_ == nullptr);
+    MutexLock lock(&mutex_);
+    interim_.push_back(exchange_->TakeResponse(reader_));
+    if (interim_.size() == 1) server_call().Write(&interim_.front());
+  }
+
   void Finish(const grpc::Status& status) override {
+    {
+      MutexLock lock(&mutex_);
+      if (!interim_.empty()) {
+        status_after_interim_ = status;
+        return;
+      }
+    }
     if (!status.ok()) return End(status);
     grpc::ByteBuffer response = exchange_->TakeResponse(reader_);
     if (!method_.streaming) return Close(&response, status);
@@ -309,6 +337,9 @@ class ExchangeLoop final : public Reactor,
 
   Mutex mutex_;
   State state_ ABSL_GUARDED_BY(mutex_) = State::kAwaitsMemory;
+  // The first one is being written. Finish waits for the last.
+  std::list<grpc::ByteBuffer> interim_ ABSL_GUARDED_BY(mutex_);
+  std::optional<grpc::Status> status_after_interim_ ABSL_GUARDED_BY(mutex_);
   MonoTime since_ ABSL_GUARDED_BY(mutex_);
   // The number under which the budget may end the call.
   uint64_t lingering_ ABSL_GUARDED_BY(mutex_) = 0;

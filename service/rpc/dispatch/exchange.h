@@ -44,6 +44,9 @@ class UnaryResponder {
   // Sends the response if the status is OK, and ends the call with the status otherwise. Must be
   // called once. The request, the response and this object may be gone when it returns.
   virtual void Finish(const grpc::Status& status) = 0;
+  // Sends the response, and keeps the request open for another one. Only on a request stream
+  // without a memory budget, so the handler must bound the responses that the caller has not read.
+  virtual void SendInterim() = 0;
 };
 
 class Exchange {

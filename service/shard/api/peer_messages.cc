@@ -27,14 +27,15 @@ size_t CarriedBytes(const LaneResponse& response, std::optional<PartitionId> onl
   return carried;
 }
 
+bool HasMore(const LaneResponse& response) {
+  const auto* fetched = std::get_if<FetchAnswer>(&response.body);
+  return fetched != nullptr && fetched->session.has_value() && fetched->session->more;
+}
+
 std::optional<PeerWindows::Arrival> ArrivalOf(const std::optional<LaneResponse>& response,
                                               bool may_have_waited) {
   if (!response.has_value()) return std::nullopt;
   const auto* fetched = std::get_if<FetchAnswer>(&response->body);
-  // A spare poll has waited while newer requests came and went.
-  if (fetched != nullptr && fetched->session.has_value()) {
-    may_have_waited |= fetched->session->executed() != fetched->session->request_number;
-  }
   return PeerWindows::Arrival{CarriedBytes(*response),
                               CarriedBytes(*response, kMetadataPartition) > 0, may_have_waited,
                               fetched != nullptr && fetched->piece.has_value()};

@@ -99,14 +99,13 @@ struct FetchEntry {
   std::optional<OffsetAndEpoch> loading = std::nullopt;
   raft::Refill refill = raft::Refill::kNone;
   raft::ReplicaReport report = {};
+  bool continues = false;
 };
 
-// The most requests of one fetch session that wait at the leader.
-inline constexpr uint32_t kParkedPollsMax = 8;
-// The most that are in flight, before and after the session has had a spare poll.
-constexpr uint32_t RequestsOutMax(bool spare_polls) {
-  return spare_polls ? 2 * kParkedPollsMax : 2;
-}
+// The most requests of a fetch session in flight, before and after its first response with `more`.
+constexpr uint32_t RequestsOutMax(bool has_stood) { return has_stood ? 64 : 2; }
+// The least credit that a response with `more` costs, or envelopes could fill a slow link.
+inline constexpr size_t kResponseCostMin = 256;
 
 // The place of a request in its fetch session (follower_session.h).
 struct SessionRequestPlace {
@@ -130,8 +129,8 @@ struct SessionRequestPlace {
   size_t piece_bytes = 0;
   // The session also carries every lane_stride-th lane above that of the envelope. 0: no others.
   uint32_t lane_stride = 0;
-  // How many requests may wait at the leader. 0 until the session has its first spare poll.
-  uint32_t parked_max = 0;
+  // FetchBatch::max_bytes is also a credit for sending ahead (send_credit.h).
+  bool standing = false;
 };
 
 // The replica that the envelope names. Its Fetch acknowledges records.
@@ -219,6 +218,8 @@ struct FetchAnswerEntry {
   std::optional<OffsetAndEpoch> leader_end = std::nullopt;
   // Set if the follower has reported another digest than the leader and a majority: their digest.
   std::optional<raft::PointDigest> majority_digest = std::nullopt;
+  // See raft::FetchResponse.
+  std::optional<raft::FetchSpan> span = std::nullopt;
 };
 
 enum class SessionError {
@@ -239,10 +240,8 @@ struct SessionAnswerPlace {
   bool incomplete = false;
   // The leader's ShardConfig::shard_count.
   uint32_t shard_count = 0;
-  // The newest request that the leader had executed; 0 from a leader that parks only one.
-  uint64_t executed_request = 0;
-
-  uint64_t executed() const { return executed_request == 0 ? request_number : executed_request; }
+  // The standing request stays open, and gets another response.
+  bool more = false;
 };
 
 // No node accepts a batch of this size, so no piece may announce one.
@@ -322,6 +321,8 @@ struct LaneResponse {
 // The bytes of records and snapshots in an answer; with `only`, those of that partition.
 size_t CarriedBytes(const FetchAnswer& answer, std::optional<PartitionId> only = std::nullopt);
 size_t CarriedBytes(const LaneResponse& response, std::optional<PartitionId> only = std::nullopt);
+// Whether another response to the same request follows.
+bool HasMore(const LaneResponse& response);
 // The outcome of a request, for PeerWindows::End.
 std::optional<PeerWindows::Arrival> ArrivalOf(const std::optional<LaneResponse>& response,
                                               bool may_have_waited);

@@ -1,8 +1,8 @@
 // PeerTransport: sends the requests of a shard to other nodes. In production it uses gRPC. In
 // tests/sim it is a simulated network.
 //
-// Thread: any shard thread may call Send, which never blocks. `done` runs exactly once, on any
-// thread, and must only post to the shard's mailbox.
+// Thread: any shard thread may call Send, which never blocks. `done` runs on any thread, and must
+// only post to the shard's mailbox. It runs in order for each response with `more`, and then once.
 
 #pragma once
 
@@ -33,8 +33,8 @@ class PeerTransport {
  public:
   virtual ~PeerTransport() = default;
 
-  // Sends `request` to the node that its envelope names. If there is no answer after `timeout`, the
-  // request fails.
+  // Sends `request` to the node that its envelope names. If there is no final answer after
+  // `timeout`, the request fails.
   virtual void Send(LaneRequest request, Duration timeout, PeerDone done) = 0;
 
   // Asks `voter` to open a new connection to the address that this node announces. `done` gets true

@@ -14,8 +14,8 @@
 
 namespace quorum::shard {
 
-// Takes the answer to a peer request. The shard calls it exactly once, on its own thread, so it
-// must return at once.
+// Takes the answer to a peer request. The shard calls it for each response with `more`, and then
+// once. It does so on its own thread, so the function must return at once.
 using PeerReply = std::function<void(LaneResponse)>;
 
 class ShardApi {

@@ -8,6 +8,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "service/base/cluster/known_starts.h"
@@ -117,14 +118,11 @@ struct ShardConfig {
   // The most bytes of records that one Fetch asks for or brings.
   size_t fetch_bytes_max = 8 << 20;
   // After a session has received records, its next Fetch waits this long for their fsync, so that
-  // one request both acknowledges and polls. The limit bounds the delay of other partitions, so it
-  // counts once for each poll that is still parked.
+  // one request both acknowledges and polls. The limit bounds the delay of other partitions.
   Duration fetch_linger = std::chrono::milliseconds(3);
-  // A busy session keeps one poll at the leader for each `poll_spacing` of the round trip, and at
-  // most `polls_max`. With 1, this node also offers its followers no spare polls, like an older
-  // one.
-  uint32_t polls_max = 8;
-  Duration poll_spacing = std::chrono::milliseconds(5);
+  // From this round-trip time on, a follower lets its leader send ahead. Near links batch better
+  // without that. If absent, the node knows no standing Fetch at either end, like an older one.
+  std::optional<Duration> standing_round_trip = std::chrono::milliseconds(5);
   // The most partitions that one Fetch names.
   size_t fetch_entries_max = 20'000;
   // How many followers of one lane may have a fetch session. A follower counts until it has been

@@ -4,12 +4,12 @@
 
 namespace quorum::shard {
 
-raft::FetchRequest MakeFetchRequest(const Envelope& envelope, const FetchEntry& entry,
+raft::FetchRequest MakeFetchRequest(const PeerIdentity& from, const FetchEntry& entry,
                                     bool anonymous, bool may_wait) {
   raft::FetchRequest request;
   if (!anonymous) {
-    request.replica = envelope.from.key;
-    request.replica_incarnation = envelope.from.incarnation.value_or(Incarnation(0));
+    request.replica = from.key;
+    request.replica_incarnation = from.incarnation.value_or(Incarnation(0));
   }
   request.current_leader_epoch = entry.current_leader_epoch;
   request.fetch_offset = entry.fetch_offset;
@@ -21,6 +21,7 @@ raft::FetchRequest MakeFetchRequest(const Envelope& envelope, const FetchEntry& 
   request.loading = entry.loading;
   request.refill = entry.refill;
   request.report = entry.report;
+  request.continues = entry.continues;
   return request;
 }
 

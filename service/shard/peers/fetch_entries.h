@@ -15,7 +15,7 @@ namespace quorum::shard {
 
 // `anonymous` means that the reader is not a replica. `may_wait` means that the replica may hold
 // the Fetch until there is news.
-raft::FetchRequest MakeFetchRequest(const Envelope& envelope, const FetchEntry& entry,
+raft::FetchRequest MakeFetchRequest(const PeerIdentity& from, const FetchEntry& entry,
                                     bool anonymous, bool may_wait);
 
 // The answer of the replica, without records.

@@ -100,6 +100,8 @@ class Fetches {
 
   // The end of a round, in this order; the router runs the steps after each call.
   void EndBrokenSessions(Steps& steps);
+  // Returns false if no standing Fetch had to be parked again. FlushSessions may cause more.
+  bool ParkAgain(Steps& steps);
   void FlushSessions();
   // The loose requests that are open.
   std::vector<uint64_t> Loose() const;

@@ -9,6 +9,7 @@
 #include "service/base/check.h"
 #include "service/base/log/record_check.h"
 #include "service/base/plant.h"
+#include "service/shard/peers/send_credit.h"
 
 namespace quorum::shard {
 namespace {
@@ -38,10 +39,16 @@ FollowerSession::FollowerSession(uint64_t* next_session_id, uint32_t lane_count,
       linger_(linger) {}
 
 void FollowerSession::Name(const FetchEntry& position, const raft::Correlation& correlation) {
-  Entry entry;
+  Entry& entry = entries_[position.partition];
+  if (position.continues && entry.correlation.incarnation == correlation.incarnation &&
+      entry.correlation.number > correlation.number) {
+    QUORUM_BUG("an acknowledgement of " << position.partition << " replaces a newer Fetch");
+  }
+  if (!position.continues || !entry.standing) entry = Entry();
   entry.correlation = correlation;
   entry.position = position;
-  entries_.insert_or_assign(position.partition, std::move(entry));
+  entry.waiting = entry.vouched = true;
+  entry.named_in = 0;
   to_name_.insert(position.partition);
 }
 
@@ -84,17 +91,19 @@ std::vector<std::pair<FetchEntry, raft::Correlation>> FollowerSession::Pending()
   return pending;
 }
 
-bool FollowerSession::HasWork(MonoTime now) const {
-  if (in_flight_ >= RequestsOutMax(spare_polls_)) return false;
-  if (!to_name_.empty() || !to_withdraw_.empty() || asks_) return true;
-  if ((in_flight_ >= parked_max_ && !owes_echo_) || now < lingers_until_) return false;
+MonoTime FollowerSession::NextRequestTime() const {
+  if (in_flight_ >= RequestsOutMax(has_stood_)) return kNever;
+  const MonoTime earliest = has_stood_ ? requested_at_ + spacing_ : MonoTime::min();
+  if (!to_name_.empty() || !to_withdraw_.empty() || asks_) return earliest;
   // The leader can answer only an open request. So one is sent while any Fetch still waits.
-  return std::any_of(entries_.begin(), entries_.end(),
-                     [](const auto& entry) { return entry.second.waiting; });
+  const auto waits = [](const auto& entry) { return entry.second.waiting; };
+  const bool due = (owes_echo_ && !entries_.empty()) ||
+                   (in_flight_ == 0 && std::any_of(entries_.begin(), entries_.end(), waits));
+  return due ? std::max(earliest, lingers_until_) : kNever;
 }
 
 std::optional<FetchBatch> FollowerSession::NextRequest(MonoTime now) {
-  if (!HasWork(now)) return std::nullopt;
+  if (now < NextRequestTime()) return std::nullopt;
   if (session_id_ == 0) {
     if (to_name_.empty()) return std::nullopt;
     session_id_ = (*next_session_id_)++;
@@ -105,10 +114,10 @@ std::optional<FetchBatch> FollowerSession::NextRequest(MonoTime now) {
     Entry& entry = entries_.at(*to_name_.begin());
     // If the partition is only named again at its old position (HurryWatermark), the answer to the
     // first naming counts too.
-    if (entry.named_in == 0) {
-      entry.named_in = last_request_;
-      entry.named_at = now;
-    }
+    if (entry.named_in == 0) entry.named_in = last_request_;
+    entry.position.continues = entry.started_in != 0;
+    if (entry.started_in == 0 || Planted(Plant::kOldEntryLooksFresh)) entry.answered_after = now;
+    if (entry.started_in == 0) entry.started_in = last_request_;
     batch.entries.push_back(entry.position);
     // The new position replaces the old claim, so no withdrawal is needed.
     to_withdraw_.erase(*to_name_.begin());
@@ -123,11 +132,7 @@ std::optional<FetchBatch> FollowerSession::NextRequest(MonoTime now) {
     batch.entries.push_back(withdrawal);
   }
   to_withdraw_.clear();
-  // A question needs an answer, which the leader gives at once only if it has no room for the poll.
-  if (asks_ || (busy_answers_ > 0 && now - records_at_ > quiet_)) busy_answers_ = 0;
-  parked_max_ = std::max<size_t>(1, std::min({1 + busy_answers_, entries_.size(), polls_max_}));
-  spare_polls_ = spare_polls_ || parked_max_ > 1;
-  if (spare_polls_) batch.session->parked_max = static_cast<uint32_t>(parked_max_);
+  requested_at_ = now;
   asks_ = false;
   owes_echo_ = false;
   lingers_until_ = MonoTime::min();
@@ -145,9 +150,8 @@ bool FollowerSession::TakesAnswer(const SessionRequestPlace& place, const LaneRe
   // The request number decides which claims an answer confirms, so a wrong one must not be
   // believed.
   if (answered.request_number != place.request_number) return false;
-  if (answered.executed() < place.request_number || answered.executed() > last_request_) {
-    return false;
-  }
+  if (answered.more && !place.standing) return false;
+  if (early_answers_.size() > SendCredit::kUnechoedMax + RequestsOutMax(true)) return false;
   if (answered.answer_number <= last_answer_ || early_answers_.count(answered.answer_number) > 0) {
     return false;
   }
@@ -164,9 +168,9 @@ std::vector<FollowerSession::Delivery> FollowerSession::OnAnswer(
   // The session of this answer has ended.
   if (place.session_id != session_id_) return {};
   CHECK_GT(in_flight_, 0u);
-  --in_flight_;
   FetchAnswer answer;
   if (!response.has_value() || !TakesAnswer(place, *response, &answer)) return End();
+  if (!answer.session->more) --in_flight_;
   leader_incarnation_ = response->responder.incarnation;
   const uint64_t number = answer.session->answer_number;
   early_answers_.emplace(number, std::move(answer));
@@ -188,24 +192,20 @@ std::vector<FollowerSession::Delivery> FollowerSession::OnAnswer(
 void FollowerSession::Deliver(const FetchAnswer& answer, MonoTime now,
                               std::vector<Delivery>* deliveries) {
   const uint64_t request_number =
-      Planted(Plant::kOldResponseServesNewFetch) ? last_request_ : answer.session->executed();
+      Planted(Plant::kOldResponseServesNewFetch) ? last_request_ : answer.session->request_number;
   answered_request_ = std::max(answered_request_, request_number);
   answered_at_ = now;
   if (answer.piece.has_value()) AddPiece(*answer.piece, request_number);
-  // A read may wait for the echo of this answer.
-  lingers_until_ = std::min(lingers_until_, now + linger_);
   for (const FetchAnswerEntry& entry : answer.entries) {
     DeliverEntry(entry, request_number, deliveries);
-    // The more polls are left, the longer the next one can wait for the fsync.
-    if (!entry.batches.empty()) {
-      lingers_until_ =
-          now + linger_ * static_cast<int64_t>(std::clamp<size_t>(in_flight_, 1, parked_max_));
-    }
+    // Later records must not delay an echo again, because a read may wait for it.
+    if (!entry.batches.empty() && !owes_echo_) lingers_until_ = now + linger_;
   }
-  if (answer.session->executed_request != 0 && CarriedBytes(answer) > 0) {
-    ++busy_answers_;
-    records_at_ = now;
-    owes_echo_ = spare_polls_;
+  has_stood_ = has_stood_ || answer.session->more;
+  if (has_stood_) {
+    const size_t cost = CreditCost(answer, CarriedBytes(answer));
+    credit_used_ += cost;
+    owes_echo_ = owes_echo_ || cost > 0;
   }
   sent_at_.erase(sent_at_.begin(), sent_at_.lower_bound(answered_request_));
   const auto sent = sent_at_.find(request_number);
@@ -219,8 +219,8 @@ FollowerSession::Entry* FollowerSession::FindAwaited(PartitionId partition,
   const auto found = entries_.find(partition);
   if (found == entries_.end()) return nullptr;
   Entry& entry = found->second;
-  return entry.waiting && entry.named_in != 0 && entry.named_in <= request_number ? &entry
-                                                                                  : nullptr;
+  const bool started = entry.started_in != 0 && entry.started_in <= request_number;
+  return started && (entry.waiting || entry.standing) ? &entry : nullptr;
 }
 
 void FollowerSession::AddPiece(const BatchPiece& piece, uint64_t request_number) {
@@ -242,10 +242,14 @@ void FollowerSession::DeliverEntry(const FetchAnswerEntry& answered, uint64_t re
   const bool complete = std::exchange(entry->has_all_pieces, false);
   if (IsWithdrawal(answered)) return;
   entry->waiting = false;
+  entry->standing = answered.span.has_value();
   if (answered.has_epoch) {
     deliveries->push_back(Delivery{answered.partition, entry->correlation, answered,
-                                   std::max(entry->named_at, complete_at_)});
+                                   std::max(entry->answered_after, complete_at_)});
     if (complete) JoinPieces(pieces, &*deliveries->back().answer);
+    // The leader parks the Fetch again only after it has sent this answer.
+    const auto sent = sent_at_.find(request_number);
+    if (sent != sent_at_.end()) entry->answered_after = sent->second;
   } else {
     deliveries->push_back(Delivery{answered.partition, entry->correlation, std::nullopt});
   }
@@ -269,9 +273,7 @@ std::vector<FollowerSession::Delivery> FollowerSession::End() {
   answered_request_ = 0;
   in_flight_ = 0;
   asks_ = false;
-  parked_max_ = 1;
-  spare_polls_ = false;
-  busy_answers_ = 0;
+  has_stood_ = false;
   owes_echo_ = false;
   leader_incarnation_.reset();
   return failures;

@@ -16,17 +16,16 @@
 //   4. any error, timeout or gap, and a restart of the leader, ends the session. All Fetches that
 //      wait fail, and the next request opens a new session, which knows no partitions yet.
 //
-// The session keeps `parked_max` requests at the leader. When one more arrives, the leader answers
-// an earlier one. So a follower with news never has to wait for the end of a long poll.
-// `parked_max` is 1 unless the link is far and the session is busy. There each answer would leave
-// the leader without a request for a round trip, so the session adds *spare polls*: one for each
-// answer with records, and no more than it has partitions.
+// The session keeps one request at the leader. When the next arrives, the leader ends the earlier
+// one. So a follower with news never has to wait for the end of a long poll. On a far link, each
+// answer would leave the leader without a request for a round trip. There the requests *stand*:
+// they get several answers, and so does the Fetch of a partition. The session echoes those answers,
+// which returns their credit (send_credit.h).
 //
 // Thread: the shard thread of the lane.
 
 #pragma once
 
-#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -62,7 +61,7 @@ class FollowerSession {
                   Duration linger = {});
 
   // Names the Fetch of a replica in the next request that has room. It replaces the earlier claim
-  // about the partition.
+  // about the partition. One that `continues` still takes the answers to the earlier ones.
   void Name(const FetchEntry& entry, const raft::Correlation& correlation);
 
   // Takes back the claim about the partition. Does nothing if there is none.
@@ -76,11 +75,9 @@ class FollowerSession {
   void Report(PartitionId partition, const raft::ReplicaReport& report);
 
   // A leader without news may be silent for long. Ask makes the session send one more request, even
-  // if nothing has changed. That ends the spare polls. The leader then answers those that
-  // wait, which shows that it is alive.
-  bool CanAsk() const {
-    return open() && in_flight_ > 0 && in_flight_ <= parked_max_ && !entries_.empty();
-  }
+  // if nothing has changed. The leader then answers the one that waits, which shows that it is
+  // alive.
+  bool CanAsk() const { return open() && in_flight_ == 1 && !entries_.empty(); }
   void Ask() { asks_ = true; }
 
   // Ends the session as if a request had failed. Returns the Fetches that fail with it.
@@ -88,17 +85,15 @@ class FollowerSession {
   // The Fetches that have no answer yet.
   std::vector<std::pair<FetchEntry, raft::Correlation>> Pending() const;
 
-  // Lets the following requests keep up to `polls_max` at the leader. The spare ones end after
-  // `quiet` without records.
-  void AllowPolls(size_t polls_max, Duration quiet) {
-    polls_max_ = std::min<size_t>(polls_max, kParkedPollsMax);
-    quiet_ = quiet;
-  }
+  // Once the leader sends ahead, requests leave this far apart, so that they last for a round trip.
+  void SetSpacing(Duration spacing) { spacing_ = spacing; }
   // Returns the next request, if one is due and not too many are outstanding. The caller must send
-  // it, and must pass the result to OnAnswer with the request's place in the session.
+  // it, and must pass each result to OnAnswer with the request's place in the session.
   std::optional<FetchBatch> NextRequest(MonoTime now = {});
-  // No empty request is due before this time.
-  MonoTime lingers_until() const { return lingers_until_; }
+  // When NextRequest has a request, unless something else happens first; may be kNever.
+  MonoTime NextRequestTime() const;
+  // The credit that all answers have used, since the leader sends ahead.
+  uint64_t credit_used() const { return credit_used_; }
 
   // Takes the answer to the request at `place`. `response` is absent if the request has failed.
   std::vector<Delivery> OnAnswer(const SessionRequestPlace& place,
@@ -131,13 +126,17 @@ class FollowerSession {
     bool vouched = true;
     // The number of the request that has named this entry first; 0 if none has yet.
     uint64_t named_in = 0;
-    MonoTime named_at = {};
+    // The same for the plain Fetch that it continues. Answers to earlier requests do not count.
+    uint64_t started_in = 0;
+    // The leader makes its next answer for the partition after this time.
+    MonoTime answered_after = {};
+    // The last answer had a span, so more may follow without another Fetch.
+    bool standing = false;
     // The pieces of a large batch so far, and whether they are complete.
     std::string pieces = {};
     bool has_all_pieces = false;
   };
 
-  bool HasWork(MonoTime now) const;
   bool TakesAnswer(const SessionRequestPlace& place, const LaneResponse& response,
                    FetchAnswer* answer) const;
   void Deliver(const FetchAnswer& answer, MonoTime now, std::vector<Delivery>* deliveries);
@@ -158,17 +157,12 @@ class FollowerSession {
   uint64_t last_request_ = 0;
   size_t in_flight_ = 0;
   bool asks_ = false;
-  size_t polls_max_ = 1;
-  Duration quiet_ = {};
-  // As in the newest request.
-  size_t parked_max_ = 1;
-  // Stays set when parked_max_ falls, or news would wait until the released polls have returned.
-  bool spare_polls_ = false;
-  // The answers with records since the session was last quiet, and the time of the newest. They do
-  // not count if the leader parks only one request.
-  size_t busy_answers_ = 0;
-  MonoTime records_at_;
-  // The leader may send no more records until a request names the newest answer.
+  // An answer had `more`. Stays set without credit, because earlier requests are still in flight.
+  bool has_stood_ = false;
+  Duration spacing_ = {};
+  MonoTime requested_at_;
+  uint64_t credit_used_ = 0;
+  // The leader waits for a request that names the newest answer.
   bool owes_echo_ = false;
   MonoTime lingers_until_ = MonoTime::min();
   std::map<PartitionId, Entry> entries_;

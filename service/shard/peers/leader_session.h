@@ -31,10 +31,9 @@
 //      answer which was never sent ends the session;
 //   7. while records wait for room, small ranges come first, and take up to half of an answer. So
 //      a commit does not wait for the backlogs of other partitions. One backlog gets the rest;
-//   8. up to `parked_max` requests wait here. An answer speaks of all executed requests, whichever
-//      of them carries it. They share the byte budget of the newest: no records leave while those
-//      that the follower has not echoed exceed half of it. So spare polls carry small appends, and
-//      a backlog gets one answer per round trip.
+//   8. while the follower grants credit (send_credit.h), an answer uses up neither the request nor
+//      the Fetch of a partition. The request stays open until the next one comes, and the Fetch is
+//      parked again at the position sent.
 //
 // The session decides nothing about a partition. The shard steps the replicas and brings their
 // answers here.
@@ -60,6 +59,7 @@
 #include "service/raft/event.h"
 #include "service/shard/api/peer_messages.h"
 #include "service/shard/api/shard_api.h"
+#include "service/shard/peers/send_credit.h"
 
 namespace quorum::shard {
 
@@ -91,6 +91,8 @@ class LeaderSession {
     uint64_t incarnation = 0;
     // The bytes of its only batch that have left in pieces.
     size_t sent = 0;
+    // The range is known to be larger than this, which spares a look at the cache in each round.
+    size_t exceeds = 0;
   };
 
   // Returns the batches of a range, if the cache holds its start: at most `max_bytes`, but always
@@ -117,20 +119,30 @@ class LeaderSession {
   // Returns the held request when its turn has come.
   std::optional<std::pair<FetchBatch, PeerReply>> TakeHeld();
 
-  // Executes the next request: from now on it waits here and carries the next answer. If too many
-  // wait then, an earlier one is answered, and the caller must send this answer. So a follower with
-  // news never has to wait for the end of a long poll.
+  // Executes the next request: from now on it waits here and carries the next answer. An earlier
+  // one gets its final answer, which the caller must send. So a follower with news never has to
+  // wait for the end of a long poll. A standing request stays open for `grace` after its deadline.
   struct Released {
     PeerReply reply;
     FetchAnswer answer;
   };
   std::optional<Released> Execute(const FetchBatch& batch, PeerReply reply, MonoTime now,
-                                  MonoTime deadline, const ReadCache& read_cache);
+                                  MonoTime deadline, const ReadCache& read_cache,
+                                  Duration grace = {});
 
   // Notes that the follower waits for an answer about the partition, which the replica gives under
   // `token`. If the follower has waited under an earlier token, that token is returned, and the
   // caller must cancel it.
   std::optional<raft::Token> Await(PartitionId partition, Epoch epoch, raft::Token token);
+  // Lets the awaited Fetch stand whenever there is credit. Only if raft::MayStand.
+  void LetStand(const FetchEntry& fetch);
+  // Takes an entry with `continues`, which leaves waiting records as they are. Returns false if
+  // nothing was sent ahead. The entry is a plain Fetch then.
+  [[nodiscard]] bool Continue(const FetchEntry& fetch);
+  // The standing Fetches that must be parked again, each at the position sent. The caller gives
+  // them to their replicas, after AwaitAgain. That is as Await, but keeps the position.
+  std::vector<FetchEntry> TakeStanding();
+  std::optional<raft::Token> AwaitAgain(PartitionId partition, raft::Token token);
   // Removes the partition, because the follower has withdrawn it. If the follower has waited, its
   // token is returned, and the caller must cancel it.
   std::optional<raft::Token> Remove(PartitionId partition);
@@ -148,8 +160,8 @@ class LeaderSession {
   // room would otherwise wait for them, and never get the snapshot that frees its disk.
   void NoteTrim(PartitionId partition, Offset start);
 
-  // Answers a waiting request, if an answer of a replica is ready, if the request has waited long
-  // enough, or if too many wait. Repeat the call until it returns nothing, then call TakeUncached.
+  // Answers the waiting request, if an answer of a replica is ready, or if the request has waited
+  // long enough. Repeat the call until it returns nothing, then call TakeUncached.
   std::optional<Released> Flush(MonoTime now, const ReadCache& read_cache);
   // True if a request before a held one has not come in time. It is lost then, and the caller
   // must end the session.
@@ -172,7 +184,7 @@ class LeaderSession {
   // True if the follower still followed the partition in this epoch after it had received an answer
   // with a higher number than `answer`.
   bool HasFollowedSince(PartitionId partition, Epoch epoch, uint64_t answer) const;
-  // Makes Flush answer all waiting requests, even without news. If none waits, the next request is
+  // Makes Flush end the waiting request, even without news. If none waits, the next request is
   // answered in this way.
   void Hurry();
   // Brings about a request that names a later answer than `answer`, with as few empty answers as
@@ -202,6 +214,15 @@ class LeaderSession {
   size_t entry_count() const { return entries_.size(); }
 
  private:
+  // What the follower will have once all answers have reached it.
+  struct Position {
+    OffsetAndEpoch end;
+    Offset high_watermark;
+    raft::KnownHighWatermark known_high_watermark = raft::KnownHighWatermark::kNotAsked;
+    bool watermark_may_wait = false;
+    // An answer has named its span, so all later ones must.
+    bool sent_ahead = false;
+  };
   // The follower's claim to follow a partition.
   struct Entry {
     Epoch epoch;
@@ -210,12 +231,16 @@ class LeaderSession {
     bool waiting = true;
     // The session no longer vouches for the partition.
     bool withdrawn = false;
+    // Absent if the Fetch cannot stand.
+    std::optional<Position> position = std::nullopt;
   };
   // A request that waits here until it can carry an answer.
   struct Parked {
     uint64_t request_number = 0;
     MonoTime deadline;
     PeerReply reply;
+    // Zero once it has extended the deadline.
+    Duration grace;
   };
 
   // A request that has come too early.
@@ -233,6 +258,10 @@ class LeaderSession {
     // Records from the disk are cut to this size; 0 if they are not.
     size_t cut_bytes = 0;
     bool has_records = false;
+    // The bytes that leave on credit.
+    size_t ahead_bytes = 0;
+    // The answer leaves out a standing Fetch that its replica does not hold.
+    bool unparked = false;
     // The last partition waits until the records of other reads have left. It must not take the
     // next turn from them.
     bool lacks_read_budget = false;
@@ -253,12 +282,11 @@ class LeaderSession {
   bool GatherPiece(PartitionId partition, Ready* ready, Gathering* gathering) const;
   // Has the records of a ready answer read from the disk. Returns false if too many reads are open.
   bool ReadLater(PartitionId partition, const Ready& ready, Gathering* gathering);
+  // `end` is that of the last batch that leaves with the entry, if any does.
+  void NoteSent(FetchAnswerEntry* sent, const std::optional<OffsetAndEpoch>& end);
   size_t AllowedReadSlots() const;
   size_t UnusedReadBytes(size_t slots) const;
-  bool MaySendRecords() const;
-  // The index of the parked request whose deadline comes first.
-  size_t FirstDue() const;
-  Released AnswerParked(size_t index, Gathering gathered);
+  Released AnswerParked(Gathering gathered, bool more);
 
   const PeerIdentity follower_;
   const uint64_t session_id_;
@@ -291,12 +319,10 @@ class LeaderSession {
   // The limits of the newest executed request.
   size_t max_bytes_ = 0;
   size_t piece_bytes_ = 0;
-  size_t parked_max_ = 1;
-  bool spare_polls_ = false;
-  // The bytes of records in each answer above newest_answer_seen_ that had any.
-  std::map<uint64_t, size_t> unechoed_;
-  // The newest is last.
-  std::vector<Parked> parked_;
+  SendCredit credit_;
+  // See TakeStanding.
+  std::set<PartitionId> to_park_;
+  std::optional<Parked> parked_;
   // By request number.
   std::map<uint64_t, Held> held_;
 };

@@ -56,8 +56,8 @@ void Fetches::ExecuteLooseEntry(uint64_t fetch, const Envelope& envelope, const 
   loose_.at(fetch).waiting[entry.partition] = token;
   const bool may_wait = batch.max_wait > Duration::zero();
   steps.Add({entry.partition,
-             raft::FetchRequested{
-                 token, MakeFetchRequest(envelope, entry, !IsReplica(batch.fetcher), may_wait)}});
+             raft::FetchRequested{token, MakeFetchRequest(envelope.from, entry,
+                                                          !IsReplica(batch.fetcher), may_wait)}});
 }
 
 raft::RaftError Fetches::JudgeEntry(const std::set<Lane>& lanes, const FetchEntry& entry,

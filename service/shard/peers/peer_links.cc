@@ -3,12 +3,14 @@
 #include <algorithm>
 #include <chrono>
 #include <iterator>
+#include <memory>
 #include <numeric>
 #include <utility>
 #include <variant>
 
 #include "absl/strings/str_cat.h"
 #include "service/base/overloaded.h"
+#include "service/base/plant.h"
 #include "service/raft/on_fetch.h"
 #include "service/shard/peers/liveness.h"
 #include "service/shard/peers/peer_responses.h"
@@ -18,6 +20,12 @@ namespace quorum::shard {
 namespace {
 
 constexpr Duration kFarRoundTrip = std::chrono::milliseconds(5);
+
+// Half of a session's requests last for a round trip, and the others cover a queue.
+Duration RequestSpacing(Duration round_trip) {
+  return std::clamp<Duration>(round_trip / (RequestsOutMax(true) / 2), std::chrono::milliseconds(1),
+                              std::chrono::milliseconds(10));
+}
 
 // Whether the leader of this replica says that a majority holds another log below a point.
 bool IsOutvoted(const HostedReplica& hosted, const FollowerSession::Delivery& delivery) {
@@ -44,6 +52,7 @@ FetchEntry MakeFetchEntry(const HostedReplica& hosted, const raft::FetchRequest&
   entry.loading = request.loading;
   entry.refill = request.refill;
   entry.report = hosted.report;
+  entry.continues = request.continues;
   return entry;
 }
 
@@ -62,6 +71,11 @@ void PeerLinks::Send(const HostedReplica& hosted, const raft::Send& send, bool h
   std::visit(
       Overloaded{
           [&](const raft::FetchRequest& request) {
+            // Its chain has ended behind the gate, and a plain Fetch may have left already.
+            if (request.continues && !raft::IsOutstanding(hosted.replica.state(), correlation) &&
+                !Planted(Plant::kAcknowledgementErasesFetch)) {
+              return;
+            }
             const auto peer = fetch_peers_.find(hosted.id);
             // The replica now follows another peer, so the session with the earlier one must
             // withdraw it.
@@ -150,7 +164,7 @@ void PeerLinks::SendRequests(DiskRoom disk_room, bool may_vote) {
     while (std::optional<FetchBatch> batch = session.NextRequest(context_.now)) {
       SendFetch(link->first, session, *std::move(batch), disk_room);
     }
-    const MonoTime due = session.lingers_until();
+    const MonoTime due = session.NextRequestTime();
     if (due > context_.now) send_at_ = std::min(send_at_, due);
     // The session is removed if this node follows nothing there any longer.
     link = session.idle() ? sessions.erase(link) : std::next(link);
@@ -172,6 +186,14 @@ size_t PeerLinks::RoomForFetched() const {
   return max - std::min(writer_.fetched_unsynced(), max);
 }
 
+// Echoes do not wait for an fsync, so only this stops the flow to a hung disk.
+bool PeerLinks::GrantsCredit(const ReplicaKey& leader) const {
+  const std::optional<Duration>& far = context_.config.standing_round_trip;
+  const Duration round_trip = context_.seams.windows.RoundTrip(leader);
+  if (!far.has_value() || round_trip < *far || round_trip == Duration::max()) return false;
+  return (RoomForFetched() > 0 && !writer_.IsBusy()) || Planted(Plant::kCreditIgnoresDisk);
+}
+
 void PeerLinks::SendFetch(const LinkKey& link, FollowerSession& session, FetchBatch batch,
                           DiskRoom disk_room) {
   const raft::Config& config = context_.config.raft;
@@ -186,20 +208,25 @@ void PeerLinks::SendFetch(const LinkKey& link, FollowerSession& session, FetchBa
   batch.max_wait = idle ? IdleFetchWait(config) : config.fetch_max_wait;
   ask_leaders_at_ =
       std::min(ask_leaders_at_, RoundUp(context_.now + config.fetch_max_wait, config.timer_grid));
-  const Duration timeout = batch.max_wait + config.request_timeout;
+  batch.session->standing = GrantsCredit(link.peer);
+  const Duration grace = batch.session->standing ? config.fetch_max_wait : Duration::zero();
+  const Duration timeout = batch.max_wait + grace + config.request_timeout;
   batch.max_bytes = std::min({grant.bytes, context_.config.fetch_bytes_max, RoomForFetched()});
   batch.session->piece_bytes = grant.bytes;
   batch.session->lane_stride = stride;
   batch.session->disk_room = disk_room;
   batch.session->wall_time_ms = context_.seams.clock.WallTimeMs();
-  const SentFetch sent{link, *batch.session, grant, idle};
+  const auto sent = std::make_shared<SentFetch>(
+      SentFetch{link, *batch.session, grant, idle, session.credit_used()});
   LaneRequest request{MakeEnvelope(link.peer, link.lane, session.leader_incarnation()),
                       std::move(batch)};
   context_.seams.transport.Send(
       std::move(request), timeout, [this, &mailbox = context_.mailbox, sent](PeerResult result) {
         PostCompletion(mailbox,
                        Completion([this, sent, result = std::move(result)](Steps& steps) mutable {
-                         OnFetchResult(sent, Judge(sent.link.peer, std::move(result)), steps);
+                         const PeerResult judged = Judge(sent->link.peer, std::move(result));
+                         MeasureLink(sent.get(), judged);
+                         OnFetchResult(*sent, judged, steps);
                        }));
       });
 }
@@ -229,18 +256,23 @@ PeerResult PeerLinks::Judge(const ReplicaKey& asked, PeerResult result) const {
   return result;
 }
 
+// The result tells how much the link carries, even if its session has ended.
+void PeerLinks::MeasureLink(SentFetch* sent, const PeerResult& result) {
+  auto arrival = ArrivalOf(result.response, std::exchange(sent->may_wait, true));
+  const FollowerSession* session = sessions_.Find(sent->link);
+  if (arrival.has_value() && session != nullptr && session->credit_used() > sent->credit_used) {
+    arrival->sent_ahead = session->credit_used() - sent->credit_used;
+  }
+  context_.seams.windows.End(context_.config.WindowRules(), sent->grant, arrival, context_.now);
+}
+
 void PeerLinks::OnFetchResult(const SentFetch& sent, const PeerResult& result, Steps& steps) {
-  // The result tells how much the link carries, even if its session has ended.
-  context_.seams.windows.End(context_.config.WindowRules(), sent.grant,
-                             ArrivalOf(result.response, sent.idle), context_.now);
   FollowerSession* session = sessions_.Find(sent.link);
   if (session == nullptr) return;
   const MonoTime heard = HeardAt(context_, sent.link.peer, *session);
   const ShardConfig& config = context_.config;
   const Duration round_trip = context_.seams.windows.RoundTrip(sent.link.peer);
-  session->AllowPolls(
-      static_cast<size_t>(std::min<int64_t>(round_trip / config.poll_spacing, config.polls_max)),
-      config.raft.fetch_timeout);
+  session->SetSpacing(RequestSpacing(round_trip));
   std::optional<uint32_t> stride;
   if (result.response.has_value()) {
     const PeerIdentity& responder = result.response->responder;

@@ -80,14 +80,16 @@ class PeerLinks {
   const VoteClocks& vote_clocks() const { return vote_clocks_; }
 
  private:
-  // A Fetch that has no answer yet.
+  // A Fetch that has no final answer yet.
   struct SentFetch {
     LinkKey link;
     SessionRequestPlace place;
     PeerWindows::Budget grant;
-    // The leader may hold the request for long, so the time to its answer says nothing about the
-    // link.
-    bool idle = false;
+    // The leader may hold the request for long, or has answered it before. So the time to its next
+    // answer says nothing about the link.
+    bool may_wait = false;
+    // FollowerSession::credit_used when it was sent.
+    uint64_t credit_used = 0;
   };
 
   void SendFetch(const LinkKey& link, FollowerSession& session, FetchBatch batch,
@@ -96,8 +98,10 @@ class PeerLinks {
   Envelope MakeEnvelope(const ReplicaKey& to, Lane lane,
                         std::optional<Incarnation> to_incarnation) const;
   size_t RoomForFetched() const;
+  bool GrantsCredit(const ReplicaKey& leader) const;
 
   PeerResult Judge(const ReplicaKey& asked, PeerResult result) const;
+  void MeasureLink(SentFetch* sent, const PeerResult& result);
   void OnFetchResult(const SentFetch& sent, const PeerResult& result, Steps& steps);
   void DeliverAll(const std::vector<FollowerSession::Delivery>& deliveries, MonoTime heard,
                   raft::PeerFailure failure, Steps& steps);
@@ -120,7 +124,7 @@ class PeerLinks {
   absl::flat_hash_map<PartitionId, ReplicaKey> fetch_peers_;
   // When FindSilentLeaders must look for silent leaders next.
   MonoTime ask_leaders_at_ = kNever;
-  // When the first session stops lingering.
+  // When the first session sends a request that it has delayed.
   MonoTime send_at_ = kNever;
   // One for each node that was asked for a vote, so the size of the cluster bounds it.
   VoteClocks vote_clocks_;

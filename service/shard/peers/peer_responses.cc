@@ -54,6 +54,7 @@ raft::FetchResponse MakeFetchResponse(const FetchAnswerEntry& answer) {
   response.high_watermark = answer.high_watermark;
   response.committed = answer.committed;
   response.leader_end = answer.leader_end;
+  response.span = answer.span;
   if (answer.snapshot.has_value()) {
     response.payload = raft::FetchedSnapshot{*answer.snapshot};
     return response;

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "service/raft/on_fetch.h"
 #include "service/shard/peers/fetch_entries.h"
 #include "service/shard/peers/fetches.h"
 #include "service/shard/peers/liveness.h"
@@ -61,7 +62,10 @@ std::optional<Fetches::SessionRequest> Fetches::Admit(const Envelope& envelope, 
 }
 
 void Fetches::Begin(SessionRequest* request) {
-  const FetchBatch& batch = request->batch;
+  FetchBatch& batch = request->batch;
+  if (context_.shutting_down || !context_.config.standing_round_trip.has_value()) {
+    batch.session->standing = false;
+  }
   const PeerIdentity& follower = request->envelope.from;
   const raft::Config& config = context_.config.raft;
   sessions_.CountRequest();
@@ -72,9 +76,10 @@ void Fetches::Begin(SessionRequest* request) {
   const Duration wait = std::min(batch.max_wait, wait_max);
   const SessionKey key{follower.key, request->envelope.lane};
   EndTiming(key, batch);
-  std::optional<LeaderSession::Released> released = request->session->Execute(
-      batch, std::move(request->reply), context_.now,
-      RoundUp(context_.now + wait, config.timer_grid), CacheReader(*request->session));
+  std::optional<LeaderSession::Released> released =
+      request->session->Execute(batch, std::move(request->reply), context_.now,
+                                RoundUp(context_.now + wait, config.timer_grid),
+                                CacheReader(*request->session), config.fetch_max_wait);
   if (released.has_value()) {
     BeginTiming(key, released->answer);
     Send(*std::move(released));
@@ -124,6 +129,14 @@ bool Fetches::ExecuteEntry(const SessionRequest& request, const FetchEntry& entr
     if (withdrawn.has_value()) Cancel(id, *withdrawn, steps);
     return false;
   }
+  raft::FetchRequest fetch = MakeFetchRequest(request.envelope.from, entry, false, true);
+  const HostedReplica* hosted = replicas_.Find(id);
+  const bool stands =
+      error == raft::RaftError::kNone && raft::MayStand(hosted->replica.state(), fetch);
+  if (stands && entry.continues && session.Continue(entry)) {
+    steps.Add({id, raft::FetchAcknowledged{std::move(fetch)}});
+    return true;
+  }
   const raft::Token token = context_.tokens.Next();
   const std::optional<raft::Token> replaced = session.Await(id, entry.current_leader_epoch, token);
   if (replaced.has_value()) Cancel(id, *replaced, steps);
@@ -134,12 +147,11 @@ bool Fetches::ExecuteEntry(const SessionRequest& request, const FetchEntry& entr
   }
   const SessionKey key{request.envelope.from.key, request.envelope.lane};
   waiting_.emplace(token, Waiting{id, InSession{key, session.session_id()}});
-  const HostedReplica& hosted = *replicas_.Find(id);
-  if (Leads(hosted.replica)) {
-    VouchForSender(context_, hosted, key.follower, entry.current_leader_epoch, steps);
+  if (stands) session.LetStand(entry);
+  if (Leads(hosted->replica)) {
+    VouchForSender(context_, *hosted, key.follower, entry.current_leader_epoch, steps);
   }
-  steps.Add(
-      {id, raft::FetchRequested{token, MakeFetchRequest(request.envelope, entry, false, true)}});
+  steps.Add({id, raft::FetchRequested{token, std::move(fetch)}});
   return true;
 }
 
@@ -258,7 +270,6 @@ LeaderSession::ReadCache Fetches::CacheReader(const LeaderSession& session) cons
 void Fetches::Send(LeaderSession::Released released) const {
   SessionAnswerPlace& place = *released.answer.session;
   if (place.error == SessionError::kNone) place.shard_count = context_.config.shard_count;
-  if (context_.config.polls_max == 1) place.executed_request = 0;
   released.reply(Respond(context_, std::move(released.answer)));
 }
 
@@ -279,6 +290,23 @@ void Fetches::EndBrokenSessions(Steps& steps) {
     if (session.HasGap(context_.now)) broken.push_back(key);
   }
   for (const SessionKey& key : broken) EndSession(key, SessionError::kInvalidSessionEpoch, steps);
+}
+
+bool Fetches::ParkAgain(Steps& steps) {
+  bool any = false;
+  for (auto& [key, session] : sessions_.all()) {
+    for (const FetchEntry& sent : session.TakeStanding()) {
+      const PartitionId id = sent.partition;
+      const raft::Token token = context_.tokens.Next();
+      if (const auto replaced = session.AwaitAgain(id, token)) Cancel(id, *replaced, steps);
+      waiting_.emplace(token, Waiting{id, InSession{key, session.session_id()}});
+      raft::FetchRequest fetch = MakeFetchRequest(session.follower(), sent, false, true);
+      fetch.parked_again = true;
+      steps.Add({id, raft::FetchRequested{token, std::move(fetch)}});
+      any = true;
+    }
+  }
+  return any;
 }
 
 void Fetches::FlushSessions() {

@@ -1,5 +1,6 @@
 #include "service/shard/peers/stranded_replicas.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "service/raft/claims.h"
@@ -12,6 +13,8 @@ void VouchForSender(const ShardContext& context, const HostedReplica& hosted,
   if (epoch <= replica.election().epoch || raft::IsKnown(replica.state(), sender)) return;
   if (!context.seams.starts.Find(sender.directory).registered.has_value()) return;
   raft::DiscoveryPeers known{replica.state().discovery_peers};
+  const auto same = [&](const ReplicaKey& key) { return key.directory == sender.directory; };
+  if (std::any_of(known.peers.begin(), known.peers.end(), same)) return;
   known.peers.push_back(sender);
   steps.Add({hosted.id, std::move(known)});
 }

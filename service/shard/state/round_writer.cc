@@ -76,8 +76,7 @@ absl::btree_set<PartitionId> RoundWriter::OnDurable(uint64_t number) {
   return touched;
 }
 
-bool RoundWriter::IsBehind(Caller caller) const {
-  const size_t share = caller == Caller::kClient ? 2 : 1;
+bool RoundWriter::HasUsed(size_t share) const {
   return gated_ >= context_.config.gated_max / share ||
          in_flight_.size() >= context_.config.writes_in_flight_max / share;
 }

@@ -82,7 +82,9 @@ class RoundWriter {
 
   // True if so much waits for the disk that further requests of this caller must be refused.
   // Clients may use only half of the room, so that peers always find some.
-  bool IsBehind(Caller caller) const;
+  bool IsBehind(Caller caller) const { return HasUsed(caller == Caller::kClient ? 2 : 1); }
+  // True at a quarter of the room. Leaders must then stop sending ahead.
+  bool IsBusy() const { return HasUsed(4); }
   // The longest time that a write has lately taken.
   Duration sync_time() const { return sync_time_; }
   // Bytes of records whose sync is still out.
@@ -100,6 +102,9 @@ class RoundWriter {
     size_t fetched_bytes = 0;
     uint64_t measured = 0;
   };
+
+  // Whether the room divided by `share` is in use.
+  bool HasUsed(size_t share) const;
 
   const ShardContext& context_;
   storage::WriteSet writes_;

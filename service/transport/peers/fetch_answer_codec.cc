@@ -58,6 +58,10 @@ v1::FetchResponse::Partition HeadOf(const FetchAnswerEntry& entry) {
   if (entry.majority_digest.has_value()) {
     EncodeDigest(*entry.majority_digest, head.mutable_majority_digest());
   }
+  if (entry.span.has_value()) {
+    EncodePlace(entry.span->from, head.mutable_from_position());
+    head.set_to_offset(entry.span->to.value());
+  }
   return head;
 }
 
@@ -156,6 +160,17 @@ absl::Status DecodeStartFields(const v1::FetchResponse::Partition& head, bool ha
   return absl::OkStatus();
 }
 
+absl::Status DecodeSpan(const v1::FetchResponse::Partition& head, FetchAnswerEntry* entry) {
+  if (!head.has_from_position() && !head.has_to_offset()) return absl::OkStatus();
+  const std::optional<OffsetAndEpoch> from = DecodePlace(head.from_position());
+  const Offset to(head.to_offset());
+  if (!from.has_value() || !head.has_to_offset() || to < from->offset || to > kOffsetLimit) {
+    return absl::InvalidArgumentError("from_position or to_offset is missing or out of range");
+  }
+  entry->span = raft::FetchSpan{*from, to};
+  return absl::OkStatus();
+}
+
 absl::StatusOr<FetchAnswerEntry> DecodeEntry(TopicId topic, absl::string_view bytes) {
   std::vector<absl::string_view> batches;
   v1::FetchResponse::Partition head;
@@ -167,6 +182,7 @@ absl::StatusOr<FetchAnswerEntry> DecodeEntry(TopicId topic, absl::string_view by
   entry.header = {ToRaftError(head.error()), Epoch(head.leader_epoch()), leader};
   entry.has_epoch = head.has_leader_epoch();
   ABSL_RETURN_IF_ERROR(DecodePositions(head, &entry));
+  ABSL_RETURN_IF_ERROR(DecodeSpan(head, &entry));
   ABSL_RETURN_IF_ERROR(DecodeStartFields(head, !batches.empty(), &entry));
   for (absl::string_view batch_bytes : batches) {
     absl::StatusOr<RecordBatch> batch = RecordBatch::Parse(entry.partition, batch_bytes);
@@ -205,7 +221,7 @@ grpc::ByteBuffer EncodeFetchAnswer(const shard::PeerIdentity& responder, const F
     session->set_request_number(answer.session->request_number);
     session->set_error(ToErrorCode(answer.session->error));
     session->set_shard_count(answer.session->shard_count);
-    session->set_executed_request(answer.session->executed_request);
+    head.set_more(answer.session->more);
     // The wire says "complete", because the answer of an older leader must not confirm anything.
     session->set_complete(!answer.session->incomplete);
   }
@@ -246,7 +262,7 @@ absl::StatusOr<LaneResponse> DecodeFetchAnswer(absl::string_view bytes) {
         shard::SessionAnswerPlace{session.session_id(),     session.answer_number(),
                                   session.request_number(), ToSessionError(session.error()),
                                   !session.complete(),      session.shard_count()};
-    answer.session->executed_request = session.executed_request();
+    answer.session->more = head.more();
   }
   if (head.has_piece()) {
     v1::FetchResponse::BatchPiece& piece = *head.mutable_piece();
@@ -265,6 +281,19 @@ absl::StatusOr<LaneResponse> DecodeFetchAnswer(const grpc::ByteBuffer& buffer) {
   }
   return DecodeFetchAnswer(
       absl::string_view(reinterpret_cast<const char*>(slice.begin()), slice.size()));
+}
+
+bool FetchAnswerHasMore(const grpc::ByteBuffer& buffer) {
+  grpc::Slice slice;
+  if (!buffer.Valid() || !buffer.DumpToSingleSlice(&slice).ok()) return false;
+  wire::Reader reader({reinterpret_cast<const char*>(slice.begin()), slice.size()});
+  bool more = false;
+  for (wire::Field field; reader.Next(&field);) {
+    if (field.number == v1::FetchResponse::kMoreFieldNumber && field.type == wire::Type::kVarint) {
+      more = field.value != 0;
+    }
+  }
+  return more;
 }
 
 }  // namespace quorum::transport

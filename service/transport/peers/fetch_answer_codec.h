@@ -31,4 +31,7 @@ grpc::ByteBuffer EncodeFetchAnswer(const shard::PeerIdentity& responder,
 absl::StatusOr<shard::LaneResponse> DecodeFetchAnswer(const grpc::ByteBuffer& buffer);
 absl::StatusOr<shard::LaneResponse> DecodeFetchAnswer(absl::string_view bytes);
 
+// Reads only the field `more`.
+bool FetchAnswerHasMore(const grpc::ByteBuffer& buffer);
+
 }  // namespace quorum::transport

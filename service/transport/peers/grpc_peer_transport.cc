@@ -93,8 +93,8 @@ void GrpcPeerTransport::Note(const ReplicaKey& asked, const PeerRoute& route,
   for (const KnownAddress& known : answer.addresses) channels_.addresses().Learn(known);
 }
 
-void GrpcPeerTransport::Fetch(const Asked& asked, const grpc::ByteBuffer& request, Duration timeout,
-                              shard::PeerDone done) {
+void GrpcPeerTransport::Fetch(const Asked& asked, const grpc::ByteBuffer& request, bool standing,
+                              Duration timeout, shard::PeerDone done) {
   const bool is_retry = asked.route != nullptr && asked.route->failures > 0;
   auto then = [this, asked, is_retry, done = std::move(done)](const grpc::Status& status,
                                                               const grpc::ByteBuffer& answer,
@@ -102,7 +102,8 @@ void GrpcPeerTransport::Fetch(const Asked& asked, const grpc::ByteBuffer& reques
     Explain(asked.key.id, peer, is_retry, ResultOf(asked, status, answer), done);
   };
   if (asked.route == nullptr) return then(NoAddressStatus(), {}, "");
-  asked.route->fetches.Call(calls_, request, timeout, std::move(then));
+  asked.route->fetches.Call(calls_, request, timeout, std::move(then),
+                            standing ? &FetchAnswerHasMore : nullptr);
 }
 
 void GrpcPeerTransport::Explain(NodeId node, const std::string& peer, bool is_retry,
@@ -167,29 +168,29 @@ void GrpcPeerTransport::Send(shard::LaneRequest request, Duration timeout, shard
           done(ResultOf(asked, status, answer));
         });
   };
-  std::visit(Overloaded{
-                 [&](const shard::VoteBatch& batch) {
-                   send(EncodeVote(envelope, batch), v1::VoteResponse());
-                 },
-                 [&](const shard::StartQuestion&) {
-                   send(EncodeStartQuestion(envelope), v1::VoteResponse());
-                 },
-                 [&](const shard::BeginBatch& batch) {
-                   send(EncodeBegin(envelope, batch, own_address()),
-                        v1::BeginQuorumEpochResponse());
-                 },
-                 [&](const shard::EndBatch& batch) {
-                   send(EncodeEnd(envelope, batch, own_address()), v1::EndQuorumEpochResponse());
-                 },
-                 [&](const shard::FetchBatch& batch) {
-                   Fetch(asked, Serialized(Signed(EncodeFetch(envelope, batch))), timeout,
-                         std::move(done));
-                 },
-                 [&](const shard::SnapshotBatch& batch) {
-                   send(EncodeFetchSnapshot(envelope, batch), v1::FetchSnapshotResponse());
-                 },
-             },
-             request.body);
+  std::visit(
+      Overloaded{
+          [&](const shard::VoteBatch& batch) {
+            send(EncodeVote(envelope, batch), v1::VoteResponse());
+          },
+          [&](const shard::StartQuestion&) {
+            send(EncodeStartQuestion(envelope), v1::VoteResponse());
+          },
+          [&](const shard::BeginBatch& batch) {
+            send(EncodeBegin(envelope, batch, own_address()), v1::BeginQuorumEpochResponse());
+          },
+          [&](const shard::EndBatch& batch) {
+            send(EncodeEnd(envelope, batch, own_address()), v1::EndQuorumEpochResponse());
+          },
+          [&](const shard::FetchBatch& batch) {
+            Fetch(asked, Serialized(Signed(EncodeFetch(envelope, batch))),
+                  batch.session.has_value() && batch.session->standing, timeout, std::move(done));
+          },
+          [&](const shard::SnapshotBatch& batch) {
+            send(EncodeFetchSnapshot(envelope, batch), v1::FetchSnapshotResponse());
+          },
+      },
+      request.body);
 }
 
 }  // namespace quorum::transport

@@ -67,7 +67,7 @@ class GrpcPeerTransport : public shard::PeerTransport {
     uint64_t answers_before;
   };
 
-  void Fetch(const Asked& asked, const grpc::ByteBuffer& request, Duration timeout,
+  void Fetch(const Asked& asked, const grpc::ByteBuffer& request, bool standing, Duration timeout,
              shard::PeerDone done);
   // Returns the answer or the kind of failure, for the shard.
   template <typename Response>

@@ -19,6 +19,7 @@
 #include "service/transport/peers/discover_brokers.h"
 #include "service/transport/peers/fetch_answer_codec.h"
 #include "service/transport/peers/leader_addresses.h"
+#include "service/transport/peers/ordered_work.h"
 #include "service/transport/peers/peer_refusal.h"
 #include "service/transport/peers/request_codec.h"
 
@@ -125,25 +126,30 @@ ObserverService::ObserverService(Receiver self, Incarnation incarnation, const P
       self_(std::move(self)),
       incarnation_(incarnation),
       parts_(parts) {
-  AddUnary("Fetch", this, &ObserverService::Fetch);
-  AddRequestResponseStream("FetchStream", this, &ObserverService::Fetch);
+  AddUnary("Fetch", this, &ObserverService::Fetch<false>);
+  AddRequestResponseStream("FetchStream", this, &ObserverService::Fetch<true>);
   AddUnary("FetchSnapshot", this, &ObserverService::FetchSnapshot);
   AddUnary("Metadata", this, &ObserverService::Metadata);
   AddUnary("DiscoverBrokers", this, &ObserverService::DiscoverBrokers);
   AddUnary("RegisterBroker", this, &ObserverService::RegisterBroker);
 }
 
+template <bool kOnStream>
 void ObserverService::Fetch(const ServedCall<v1::FetchRequest, grpc::ByteBuffer>& call) {
   absl::StatusOr<shard::LaneRequest> decoded = Decode(call.request, self_);
   if (!decoded.ok()) return call.Finish(RefusalOf(decoded.status(), self_));
-  PostToLane(parts_.shards, *std::move(decoded), self_, call.answer, [this, call](auto answer) {
-    workers_->Run(CountEntries(*answer), [this, call, answer] {
-      *call.response =
-          EncodeFetchAnswer(answer->responder, std::get<shard::FetchAnswer>(answer->body),
-                            LeaderAddresses(parts_.addresses, *answer));
-      call.Finish(grpc::Status::OK);
-    });
-  });
+  auto& session = std::get<shard::FetchBatch>(decoded->body).session;
+  if (!kOnStream && session.has_value()) session->standing = false;
+  const auto order = std::make_shared<OrderedWork>();
+  PostToLane(
+      parts_.shards, *std::move(decoded), self_, call.answer, [this, call, order](auto answer) {
+        order->Run(*workers_, CountEntries(*answer), [this, call, answer] {
+          *call.response =
+              EncodeFetchAnswer(answer->responder, std::get<shard::FetchAnswer>(answer->body),
+                                LeaderAddresses(parts_.addresses, *answer));
+          shard::HasMore(*answer) ? call.answer->SendInterim() : call.Finish(grpc::Status::OK);
+        });
+      });
 }
 
 void ObserverService::FetchSnapshot(

@@ -42,6 +42,8 @@ class ObserverService : public Service {
                   size_t memory_max = kMemoryMaxDefault);
 
  private:
+  // Only a stream can carry several responses to one request.
+  template <bool kOnStream>
   void Fetch(const ServedCall<v1::FetchRequest, grpc::ByteBuffer>& call);
   void FetchSnapshot(const ServedCall<v1::FetchSnapshotRequest, v1::FetchSnapshotResponse>& call);
   void Metadata(const ServedCall<v1::MetadataRequest, v1::MetadataResponse>& call);

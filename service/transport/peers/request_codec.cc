@@ -127,6 +127,7 @@ void EncodeFetchEntry(const shard::FetchEntry& entry, v1::FetchRequest::Partitio
   partition->set_last_fetched_epoch(entry.last_fetched_epoch.value());
   EncodeStartFields(entry, partition);
   EncodeVoterFields(entry.report, partition);
+  partition->set_continues(entry.continues);
   switch (entry.known_high_watermark) {
     case KnownHighWatermark::kNotAsked:
       return;
@@ -151,6 +152,7 @@ absl::StatusOr<shard::FetchEntry> DecodeFetchEntry(PartitionId id,
   entry.last_fetched_epoch = Epoch(partition.last_fetched_epoch());
   ABSL_RETURN_IF_ERROR(DecodeRequestedStart(partition, &entry));
   ABSL_RETURN_IF_ERROR(DecodeVoterFields(partition, &entry.report));
+  entry.continues = partition.continues();
   if (partition.has_high_watermark()) {
     entry.known_high_watermark = KnownHighWatermark::kKnown;
     entry.high_watermark = Offset(partition.high_watermark());
@@ -179,7 +181,7 @@ std::optional<shard::SessionRequestPlace> DecodeSession(const v1::FetchRequest& 
                                    session.newest_answer_seen(), session.lane_count(), room};
   place.piece_bytes = session.piece_bytes();
   place.lane_stride = session.lane_stride();
-  place.parked_max = session.parked_max();
+  place.standing = session.standing();
   // A wrong clock must not stop replication, so a time out of range is only left out.
   const int64_t time_ms = session.wall_time_ms();
   if (session.has_wall_time_ms() && time_ms >= 0 && time_ms < int64_t{1} << 62) {
@@ -292,7 +294,7 @@ v1::FetchRequest EncodeFetch(const shard::Envelope& envelope, const shard::Fetch
     session->set_newest_answer_seen(batch.session->newest_answer_seen);
     session->set_piece_bytes(batch.session->piece_bytes);
     session->set_lane_stride(batch.session->lane_stride);
-    session->set_parked_max(batch.session->parked_max);
+    session->set_standing(batch.session->standing);
     session->set_lane_count(batch.session->lane_count);
     session->set_disk_room(ToWire(kDiskRooms, batch.session->disk_room).value());
     if (batch.session->wall_time_ms.has_value()) {

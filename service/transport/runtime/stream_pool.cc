@@ -19,6 +19,9 @@ namespace {
 // A stream that carries one call after the other. A time-out ends it.
 class PooledStream : public std::enable_shared_from_this<PooledStream> {
  public:
+  using Done = std::function<void(const grpc::Status& status, const grpc::ByteBuffer& answer,
+                                  const std::string& peer, bool more)>;
+
   explicit PooledStream(std::shared_ptr<GrpcStream> stream) : stream_(std::move(stream)) {}
 
   GrpcStream& stream() { return *stream_; }
@@ -26,16 +29,18 @@ class PooledStream : public std::enable_shared_from_this<PooledStream> {
   bool Start() {
     const auto self = shared_from_this();
     return stream_->Start(
-        {[self](const grpc::ByteBuffer& answer) { self->End(grpc::Status::OK, answer); },
+        {[self](const grpc::ByteBuffer& answer) { self->Deliver(grpc::Status::OK, answer); },
          [self](const grpc::Status& status) { self->OnEnd(status); }});
   }
 
   // No other call may be outstanding. Returns false, and does nothing, if the stream has ended.
-  bool Call(const grpc::ByteBuffer& request, Duration timeout, StreamPool::Done done) {
+  bool Call(const grpc::ByteBuffer& request, Duration timeout, StreamPool::HasMore has_more,
+            Done done) {
     {
       MutexLock lock(&mutex_);
       if (ended_) return false;
       done_ = std::move(done);
+      has_more_ = has_more;
       deadline_ = Steady::now() + timeout;
       Watch();
     }
@@ -46,16 +51,23 @@ class PooledStream : public std::enable_shared_from_this<PooledStream> {
  private:
   using Steady = std::chrono::steady_clock;
 
-  StreamPool::Done TakeDone() {
+  Done TakeDone() {
     MutexLock lock(&mutex_);
     return std::exchange(done_, nullptr);
   }
 
-  void End(const grpc::Status& status, const grpc::ByteBuffer& answer) {
-    const StreamPool::Done done = TakeDone();
+  void Deliver(const grpc::Status& status, const grpc::ByteBuffer& answer) {
+    Done done;
+    bool more = false;
+    {
+      MutexLock lock(&mutex_);
+      more = status.ok() && has_more_ != nullptr && has_more_(answer);
+      done = more ? done_ : std::exchange(done_, nullptr);
+    }
     if (done == nullptr) return;
     if (peer_.empty()) peer_ = stream_->context().peer();
-    done(status, answer, peer_);
+    done(status, answer, peer_, more);
+    if (more) stream_->Read();
   }
 
   void OnEnd(grpc::Status status) {
@@ -65,7 +77,7 @@ class PooledStream : public std::enable_shared_from_this<PooledStream> {
     }
     if (timed_out_) status = {grpc::StatusCode::DEADLINE_EXCEEDED, "Deadline Exceeded"};
     if (status.ok()) status = {grpc::StatusCode::INTERNAL, "the stream gave no answer"};
-    End(status, grpc::ByteBuffer());
+    Deliver(status, grpc::ByteBuffer());
   }
 
   // One timer serves many calls, because setting one has a price.
@@ -95,7 +107,8 @@ class PooledStream : public std::enable_shared_from_this<PooledStream> {
   Mutex mutex_;
   bool ended_ ABSL_GUARDED_BY(mutex_) = false;
   // Empty while no call is outstanding.
-  StreamPool::Done done_ ABSL_GUARDED_BY(mutex_);
+  Done done_ ABSL_GUARDED_BY(mutex_);
+  StreamPool::HasMore has_more_ ABSL_GUARDED_BY(mutex_) = nullptr;
   Steady::time_point deadline_ ABSL_GUARDED_BY(mutex_);
   // The time of the next timer.
   std::optional<Steady::time_point> timer_ ABSL_GUARDED_BY(mutex_);
@@ -110,6 +123,7 @@ class StreamPool::Pool : public std::enable_shared_from_this<Pool> {
     grpc::ByteBuffer request;
     Duration timeout;
     Done done;
+    HasMore has_more;
   };
 
   Pool(std::shared_ptr<grpc::Channel> channel, std::string path)
@@ -142,20 +156,21 @@ class StreamPool::Pool : public std::enable_shared_from_this<Pool> {
 
  private:
   bool StartOn(const std::shared_ptr<PooledStream>& stream, const std::shared_ptr<Call>& call) {
-    return stream->Call(
-        call->request, call->timeout,
-        [self = shared_from_this(), stream, call](
-            const grpc::Status& status, const grpc::ByteBuffer& answer, const std::string& peer) {
-          if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED) {
-            self->lacks_streams_ = true;
-            return self->StartAlone(call);
-          }
-          if (status.ok()) self->PutIdle(stream);
-          // The idle streams of a broken connection may not know it yet. A call on one of them
-          // would look like a second broken connection.
-          if (status.error_code() == grpc::StatusCode::UNAVAILABLE) self->EndIdle(false);
-          call->done(status, answer, peer);
-        });
+    return stream->Call(call->request, call->timeout, call->has_more,
+                        [self = shared_from_this(), stream, call](
+                            const grpc::Status& status, const grpc::ByteBuffer& answer,
+                            const std::string& peer, bool more) {
+                          if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED) {
+                            self->lacks_streams_ = true;
+                            return self->StartAlone(call);
+                          }
+                          if (status.ok() && !more) self->PutIdle(stream);
+                          // The idle streams of a broken connection may not know it yet. A call on
+                          // one of them would look like a second broken connection.
+                          if (status.error_code() == grpc::StatusCode::UNAVAILABLE)
+                            self->EndIdle(false);
+                          call->done(status, answer, peer);
+                        });
   }
 
   void StartAlone(const std::shared_ptr<Call>& call) {
@@ -200,8 +215,9 @@ StreamPool::StreamPool(std::shared_ptr<grpc::Channel> channel, std::string path)
 StreamPool::~StreamPool() { pool_->EndIdle(/*for_good=*/true); }
 
 void StreamPool::Call(OutstandingCalls& calls, const grpc::ByteBuffer& request, Duration timeout,
-                      Done done) {
-  pool_->Start(std::make_shared<Pool::Call>(Pool::Call{calls, request, timeout, std::move(done)}));
+                      Done done, HasMore has_more) {
+  pool_->Start(
+      std::make_shared<Pool::Call>(Pool::Call{calls, request, timeout, std::move(done), has_more}));
 }
 
 }  // namespace quorum::transport

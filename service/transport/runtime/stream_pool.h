@@ -24,6 +24,8 @@ class StreamPool {
   // `peer` is as grpc::ClientContext::peer().
   using Done = std::function<void(const grpc::Status& status, const grpc::ByteBuffer& answer,
                                   const std::string& peer)>;
+  // Whether another response to the same request follows.
+  using HasMore = bool (*)(const grpc::ByteBuffer& answer);
 
   // `path` is that of the unary method. The streaming method has the suffix "Stream".
   StreamPool(std::shared_ptr<grpc::Channel> channel, std::string path);
@@ -32,8 +34,10 @@ class StreamPool {
   StreamPool(const StreamPool&) = delete;
   StreamPool& operator=(const StreamPool&) = delete;
 
-  // `calls` must outlive the stream, which counts as an outstanding call while it is open.
-  void Call(OutstandingCalls& calls, const grpc::ByteBuffer& request, Duration timeout, Done done);
+  // `calls` must outlive the stream, which counts as an outstanding call while it is open. `done`
+  // gets each response in order, and `timeout` holds for the last.
+  void Call(OutstandingCalls& calls, const grpc::ByteBuffer& request, Duration timeout, Done done,
+            HasMore has_more = nullptr);
 
  private:
   class Pool;

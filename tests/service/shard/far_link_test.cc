@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "service/base/check.h"
@@ -24,8 +25,7 @@ class FarLinkTest : public testing::Test {
  protected:
   void Start(Duration round_trip, uint32_t partitions, size_t cache_bytes = 64 << 20) {
     ShardConfig config;
-    config.polls_max = polls_max_;
-    config.raft.watermark_delay = watermark_delay_;
+    if (!stands_) config.standing_round_trip.reset();
     config.shard_count = 1;
     config.cache_bytes_max = cache_bytes;
     cluster_.emplace(ShardCluster::kNodes, config);
@@ -78,8 +78,21 @@ class FarLinkTest : public testing::Test {
     return times[times.size() * 9 / 10];
   }
 
-  Duration watermark_delay_ = raft::Config().watermark_delay;
-  uint32_t polls_max_ = ShardConfig().polls_max;
+  // Appends to partition 0 every `pause`, and returns the longest commit of the second half.
+  int64_t LongestHotCommitMs(Duration pause) {
+    std::vector<std::shared_ptr<std::optional<Duration>>> commits;
+    for (int i = 0; i < 400; ++i) {
+      auto took = Send(0, 256);
+      if (i >= 200) commits.push_back(std::move(took));
+      cluster_->Advance(pause);
+    }
+    cluster_->Advance(Ms(1'000));
+    int64_t longest = 0;
+    for (const auto& took : commits) longest = std::max(longest, took->value() / Ms(1));
+    return longest;
+  }
+
+  bool stands_ = true;
   std::optional<ShardCluster> cluster_;
 };
 
@@ -93,19 +106,62 @@ TEST_F(FarLinkTest, ACommitDoesNotWaitForTheFetchOfAnotherLane) {
 }
 
 TEST_F(FarLinkTest, ACommitDoesNotWaitForTheFetchOfAnotherPartitionOfItsLane) {
-  watermark_delay_ = Ms(250);
   Start(Ms(60), 100);
   EXPECT_LE(P90CommitMs(100), 66);
 }
 
-TEST_F(FarLinkTest, ALeaderWithoutSparePollsStillServesItsFollowers) {
-  watermark_delay_ = Ms(250);
-  polls_max_ = 1;
+TEST_F(FarLinkTest, AHotPartitionCommitsInOneRoundTrip) {
+  Start(Ms(60), 1);
+  for (const int pause : {1, 5, 85, 530}) EXPECT_LE(LongestHotCommitMs(Ms(pause)), 66) << pause;
+}
+
+TEST_F(FarLinkTest, SmallAppendsKeepUpOnAFarLinkOfOneMegabit) {
+  Start(Ms(60), 1);
+  for (const int32_t node : {2, 3}) cluster_->LimitLine(node, 125'000);
+  const Epoch epoch = cluster_->Replica(1, Part(0)).election().epoch;
+  EXPECT_LE(LongestHotCommitMs(Ms(50)), 75);
+  // A response for each of these would exceed the link.
+  for (int i = 0; i < 5; ++i) EXPECT_LE(LongestHotCommitMs(Ms(5)), 500);
+  EXPECT_EQ(cluster_->Replica(1, Part(0)).election().epoch, epoch);
+}
+
+TEST_F(FarLinkTest, TheFollowersOfAHotPartitionCountAsCaughtUp) {
+  Start(Ms(60), 1);
+  for (int i = 0; i < 400; ++i) {
+    (void)Send(0, 100);
+    cluster_->Advance(Ms(5));
+  }
+  for (const auto& row : cluster_->Replica(1, Part(0)).Describe(cluster_->now())) {
+    EXPECT_GE(row.last_caught_up, cluster_->now() - Ms(150));
+  }
+}
+
+TEST_F(FarLinkTest, AnIdleReplicaConvergesAfterAPartlyDamagedEntry) {
+  Start(Ms(60), 1);
+  cluster_->Kill(2);
+  bool damaged = false;
+  cluster_->SetTap([&](const LaneRequest& request, LaneResponse* response) {
+    auto* answer = std::get_if<FetchAnswer>(&response->body);
+    if (answer == nullptr || request.envelope.from.key != Key(3)) return true;
+    for (FetchAnswerEntry& entry : answer->entries) {
+      if (entry.batches.size() < 2 || !entry.span.has_value() || damaged) continue;
+      entry.batches.pop_back();
+      damaged = entry.damaged = true;
+    }
+    return true;
+  });
+  for (int i = 0; i < 3; ++i) (void)Send(0, 10);
+  EXPECT_LE(CommitMs(0, 10), 130);
+  EXPECT_TRUE(damaged);
+}
+
+TEST_F(FarLinkTest, WithoutStandingFetchACommitWaitsForTheNextRequest) {
+  stands_ = false;
   Start(Ms(60), 100);
   EXPECT_GT(P90CommitMs(100), 90);
 }
 
-TEST_F(FarLinkTest, SparePollsEndAfterTheLoad) {
+TEST_F(FarLinkTest, SessionsAreQuietAgainAfterTheLoad) {
   Start(Ms(60), 100);
   const auto idle_fetches = [this] {
     cluster_->Advance(Ms(10'000));

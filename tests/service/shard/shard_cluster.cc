@@ -224,8 +224,8 @@ void ShardCluster::EndSoon(uint64_t call, PeerResult result, Duration wait) {
 void ShardCluster::End(uint64_t call, const PeerResult& result) {
   const auto found = calls_.find(call);
   if (found == calls_.end()) return;
-  const Call ended = std::move(found->second);
-  calls_.erase(found);
+  const Call ended = found->second;
+  if (!result.response.has_value() || !HasMore(*result.response)) calls_.erase(found);
   if (Find(ended.from) != nullptr) ended.done(result);
 }
 

@@ -215,7 +215,9 @@ void LabNode::Send(shard::LaneRequest request, Duration timeout, shard::PeerDone
       const size_t bytes = shard::CarriedBytes(response, kMetadataPartition);
       peer.catalog_bytes_ += bytes;
       catalog_bytes_ += bytes;
-      reply([shared, answer = std::move(response)]() mutable { (*shared)(std::move(answer)); });
+      const bool more = shard::HasMore(response);
+      reply([shared, answer = std::move(response)]() mutable { (*shared)(std::move(answer)); },
+            more);
     };
     CHECK(peer.shard_->Post(std::move(request), answered));
   };

@@ -74,12 +74,14 @@ void TcpNetwork::Send(Call call) {
     return;
   }
   if (!connection.open) Open(connection);
-  Reply reply = [this, &connection, number](std::function<void()> answered) {
+  Reply reply{[this, &connection, number](std::function<void()> answered, bool more) {
     if (connection.waiting.count(number) == 0) return;
-    Carry(connection, kBack, [&connection, number, answered = std::move(answered)] {
-      if (connection.waiting.erase(number) > 0) answered();
+    Carry(connection, kBack, [&connection, number, more, answered = std::move(answered)] {
+      if (connection.waiting.count(number) == 0) return;
+      if (!more) connection.waiting.erase(number);
+      answered();
     });
-  };
+  }};
   Carry(connection, kThere,
         [this, to = call.to, serve = std::move(call.serve), reply = std::move(reply)] {
           if (machines_[to] == Machine::kServes) serve(reply);

@@ -38,7 +38,13 @@ enum class Line { kControl, kFetch, kSnapshot };
 class TcpNetwork {
  public:
   // Sends the answer. Its argument runs at the caller, unless the call has ended before.
-  using Reply = std::function<void(std::function<void()>)>;
+  // With `more`, the call stays open.
+  struct Reply {
+    void operator()(std::function<void()> answered, bool more = false) const {
+      send(std::move(answered), more);
+    }
+    std::function<void(std::function<void()>, bool)> send;
+  };
   struct Call {
     NodeId from;
     NodeId to;

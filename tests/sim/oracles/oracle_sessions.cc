@@ -16,6 +16,12 @@ void SessionOracle::Name(const Link& link, Session& session, const shard::FetchE
   } else {
     withdrawals_.erase({session.follower, session.leader, entry.partition});
   }
+  if (!entry.continues) {
+    ends_.emplace(link.follower, entry.partition, entry.fetch_offset);
+  } else if (ends_.count({link.follower, entry.partition, entry.fetch_offset}) == 0) {
+    failure_.Report("session", ToText(entry.partition), " node ", link.follower.value(),
+                    " continues at ", entry.fetch_offset.value(), ", where no entry has ended");
+  }
   // A replica that asks for a refill claims nothing, and always gets an error as its answer.
   if (entry.withdraw || entry.refill == raft::Refill::kAsking ||
       entry.refill == raft::Refill::kDemanding) {
@@ -72,10 +78,6 @@ void SessionOracle::OnRequestLeaves(const shard::LaneRequest& request) {
     }
     Name(link, session, entry, fetch->session->request_number);
   }
-  if (fetch->session->parked_max > 0) {
-    session.budgets[fetch->session->request_number] = {fetch->session->newest_answer_seen,
-                                                       fetch->max_bytes};
-  }
   CheckFollower(link, session, fetch->session->request_number);
   for (const shard::FetchEntry& entry : fetch->entries) {
     if (!entry.withdraw) CheckOneSession(link, entry.partition);
@@ -102,13 +104,13 @@ void SessionOracle::CheckLeader(const Link& link, Session& session,
   for (const shard::FetchAnswerEntry& entry : answer.entries) {
     const auto found = session.claims.find(entry.partition);
     if (found == session.claims.end()) continue;
-    if (found->second.request_number <= answer.session->executed()) {
+    if (found->second.request_number <= answer.session->request_number) {
       found->second.settled = true;
     }
   }
   for (const auto& [partition, claim] : session.claims) {
     if (claim.settled || !claim.follows) continue;
-    if (claim.request_number > answer.session->executed()) continue;
+    if (claim.request_number > answer.session->request_number) continue;
     const raft::Replica* replica = find_replica_(link.leader, partition);
     const bool leads = replica != nullptr && !replica->quarantine().has_value() &&
                        replica->role() == raft::RoleKind::kLeader &&
@@ -120,24 +122,19 @@ void SessionOracle::CheckLeader(const Link& link, Session& session,
   }
 }
 
-void SessionOracle::CheckBudget(const Link& link, Session& session,
+void SessionOracle::CheckCredit(const Link& link, Session& session,
+                                const shard::FetchBatch& request,
                                 const shard::FetchAnswer& answer) {
-  const size_t bytes = shard::CarriedBytes(answer);
-  if (bytes == 0) return;
-  const shard::SessionAnswerPlace& place = *answer.session;
-  if (place.executed() != place.request_number) statistics_.Add(Counter::kSparePollsUsed);
-  session.carried[place.answer_number] = bytes;
-  const auto budget = session.budgets.find(place.executed());
-  if (budget == session.budgets.end()) return;
-  const auto [echoed, max_bytes] = budget->second;
-  size_t in_flight = 0;
-  for (auto it = session.carried.upper_bound(echoed); it->first < place.answer_number; ++it) {
-    in_flight += it->second;
-  }
-  if (in_flight <= max_bytes / 2) return;
-  failure_.Report("budget", "node ", link.leader.value(), " sends records to node ",
-                  link.follower.value(), " beside ", in_flight,
-                  " bytes in flight, with a budget of ", max_bytes);
+  if (!answer.session->more) return;
+  std::set<uint64_t>& unechoed = session.unechoed;
+  unechoed.erase(unechoed.begin(), unechoed.upper_bound(request.session->newest_answer_seen));
+  const size_t used = unechoed.size() * shard::kResponseCostMin;
+  unechoed.insert(answer.session->answer_number);
+  if (used > 0 && shard::CarriedBytes(answer) > 0) statistics_.Add(Counter::kResponsesSentAhead);
+  const size_t credit = request.session->standing ? request.max_bytes : 0;
+  if (used < credit) return;
+  failure_.Report("credit", "node ", link.leader.value(), " sends ahead to node ",
+                  link.follower.value(), " after ", used, " bytes, with a credit of ", credit);
 }
 
 void SessionOracle::OnAnswerLeaves(const shard::LaneRequest& request,
@@ -150,6 +147,7 @@ void SessionOracle::OnAnswerLeaves(const shard::LaneRequest& request,
   }
   const Link link = LinkOf(request);
   for (const shard::FetchAnswerEntry& entry : answer->entries) {
+    if (entry.span.has_value()) ends_.emplace(link.follower, entry.partition, entry.span->to);
     if (!entry.snapshot.has_value()) continue;
     offers_.emplace(link.follower, entry.partition, entry.header.epoch, entry.snapshot->offset);
   }
@@ -159,7 +157,7 @@ void SessionOracle::OnAnswerLeaves(const shard::LaneRequest& request,
   if (found->second.follower != follower.key || found->second.nonce != follower.nonce) return;
   if (found->second.leader != response.responder.key) return;
   CheckLeader(link, found->second, *answer);
-  CheckBudget(link, found->second, *answer);
+  CheckCredit(link, found->second, std::get<shard::FetchBatch>(request.body), *answer);
 }
 
 // Without its own offer, the leader may have an older start and serve the replica from its log.

@@ -17,7 +17,8 @@
 // (service/shard/peers/read_rounds.h). A wrong proof gives a stale answer only if the leader was
 // replaced at that moment, which is rare. So the oracle checks the proof itself.
 //
-// Spare polls must stay within the byte budget of their session.
+// A leader must stay within the credit of a standing Fetch, and a follower may continue only where
+// an entry has ended.
 //
 // Thread: the simulator's only one.
 
@@ -89,10 +90,8 @@ class SessionOracle : public NetworkObserver {
     uint64_t nonce = 0;
     ReplicaKey leader;
     std::map<PartitionId, Claim> claims = {};
-    // The requests that allow spare polls, by number: their echo and their budget.
-    std::map<uint64_t, std::pair<uint64_t, size_t>> budgets = {};
-    // The bytes of records in each answer, by number.
-    std::map<uint64_t, size_t> carried = {};
+    // The answers with `more` that are not echoed yet.
+    std::set<uint64_t> unechoed = {};
   };
 
   static Link LinkOf(const shard::LaneRequest& request);
@@ -102,7 +101,8 @@ class SessionOracle : public NetworkObserver {
   void CheckFollower(const Link& link, const Session& session, uint64_t request_number);
   void CheckLeader(const Link& link, Session& session, const shard::FetchAnswer& answer);
   void CheckOneSession(const Link& link, PartitionId partition);
-  void CheckBudget(const Link& link, Session& session, const shard::FetchAnswer& answer);
+  void CheckCredit(const Link& link, Session& session, const shard::FetchBatch& request,
+                   const shard::FetchAnswer& answer);
 
   Failure& failure_;
   Statistics& statistics_;
@@ -113,6 +113,8 @@ class SessionOracle : public NetworkObserver {
   std::map<Link, uint64_t> last_requests_;
   // Its value when a follower withdrew a partition from a leader, unless it has named it again.
   std::map<std::tuple<ReplicaKey, ReplicaKey, PartitionId>, uint64_t> withdrawals_;
+  // By follower: the offsets at which a plain Fetch or an entry with a span has ended.
+  std::set<std::tuple<NodeId, PartitionId, Offset>> ends_;
   // The starts that leaders have offered: to which node, and in which epoch.
   std::set<std::tuple<NodeId, PartitionId, Epoch, Offset>> offers_;
 };

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "service/transport/peers/leader_addresses.h"
@@ -13,6 +14,12 @@ namespace {
 // Numbers the methods that carry requests. A StartQuestion travels in a Vote, which has number 0.
 size_t MethodOf(const shard::LaneRequestBody& body) {
   return std::holds_alternative<shard::StartQuestion>(body) ? 0 : body.index();
+}
+
+template <typename Answer>
+bool KeepsCallOpen(const Answer& answer) {
+  const auto* response = std::get_if<shard::LaneResponse>(&answer);
+  return response != nullptr && shard::HasMore(*response);
 }
 
 }  // namespace
@@ -56,6 +63,7 @@ void SimNetwork::Heal() {
   options_.request_loss_ppm = 0;
   options_.answer_loss_ppm = 0;
   options_.duplicate_ppm = 0;
+  options_.garble_ppm = 0;
   options_.misroute_ppm = 0;
   options_.reset_every = Duration::zero();
   options_.bytes_per_second = 0;
@@ -252,6 +260,9 @@ bool SimNetwork::DeliverTo(NetworkHost& host, const MessagePointer& message,
           response.addresses = transport::LeaderAddresses(*host.Addresses(), response);
         }
         observer_.OnAnswerLeaves(std::get<shard::LaneRequest>(message->request), response);
+        if (auto* fetched = std::get_if<shard::FetchAnswer>(&response.body)) {
+          for (shard::FetchAnswerEntry& entry : fetched->entries) Garble(&entry);
+        }
         Return(message, std::move(response));
       });
   if (taken) return true;
@@ -304,12 +315,32 @@ bool SimNetwork::DeliverTo(NetworkHost& host, const MessagePointer& message,
   return true;
 }
 
+void SimNetwork::Garble(shard::FetchAnswerEntry* entry) {
+  if (options_.garble_ppm == 0 || !lies_.Chance(options_.garble_ppm)) return;
+  std::vector<RecordBatch>& batches = entry->batches;
+  if (const auto point = std::exchange(entry->diverging, std::nullopt)) {
+    // The leader would send this watermark to a follower whose log ends at that point.
+    entry->span = raft::FetchSpan{*point, point->offset};
+  } else if (entry->span.has_value() && !batches.empty()) {
+    batches.erase(batches.begin() + static_cast<ptrdiff_t>(lies_.Below(batches.size())),
+                  batches.end());
+    entry->damaged = true;
+  }
+}
+
 void SimNetwork::Return(const MessagePointer& message, Answer answer) {
-  if (IsCut(DestinationOf(*message), message->from) || prng_.Chance(options_.answer_loss_ppm)) {
+  Waiting ended;
+  const auto found = waiting_.find(message->call);
+  Waiting& waiting = found == waiting_.end() ? ended : found->second;
+  if (waiting.stream_lost || IsCut(DestinationOf(*message), message->from) ||
+      prng_.Chance(options_.answer_loss_ppm)) {
+    waiting.stream_lost = waiting.stream_lost || KeepsCallOpen(answer);
     statistics_.Add(Counter::kAnswersLost);
     return;
   }
-  const Duration delay = DrawDelay() + Carry(message->from, answer);
+  const Duration delay =
+      std::max(DrawDelay() + Carry(message->from, answer), waiting.last_arrival - queue_.now());
+  if (KeepsCallOpen(answer)) waiting.last_arrival = queue_.now() + delay;
   queue_.After(delay, [this, call = message->call, answer = std::move(answer)] {
     Complete(call, Outcome{answer});
   });
@@ -318,9 +349,10 @@ void SimNetwork::Return(const MessagePointer& message, Answer answer) {
 void SimNetwork::Complete(uint64_t call, Outcome outcome) {
   const auto found = waiting_.find(call);
   if (found == waiting_.end()) return;
-  const auto done = std::move(found->second.done);
+  const bool more = outcome.answer.has_value() && KeepsCallOpen(*outcome.answer);
+  const auto done = more ? found->second.done : std::move(found->second.done);
   if (options_.addresses) NoteRoute(*found->second.message, outcome.answer);
-  waiting_.erase(found);
+  if (!more) waiting_.erase(found);
   tracer_.Mix(call << 1 | (outcome.answer.has_value() ? 1 : 0));
   done(std::move(outcome));
 }

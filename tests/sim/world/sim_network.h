@@ -163,6 +163,10 @@ class SimNetwork {
     NodeId from;
     MessagePointer message;
     std::function<void(Outcome)> done;
+    // The responses to a standing Fetch share a stream. So they arrive in order, and none arrives
+    // after a lost one.
+    WorldTime last_arrival = {};
+    bool stream_lost = false;
   };
 
   Duration DrawDelay();
@@ -191,6 +195,7 @@ class SimNetwork {
   bool DeliverTo(NetworkHost& host, const MessagePointer& message, const Reporting& reporting);
   bool DeliverTo(NetworkHost& host, const MessagePointer& message, const Dialing& dialing);
   void Return(const MessagePointer& message, Answer answer);
+  void Garble(shard::FetchAnswerEntry* entry);
   // Ends a call as a machine does on which no process listens.
   void Refuse(uint64_t call, Duration delay);
   void Complete(uint64_t call, Outcome outcome);

@@ -54,9 +54,9 @@ shard::ShardConfig SimNode::MakeConfig(const storage::RecoveredStore& store) {
   config.lane_count = world_.options.lanes;
   // Some starts share no fetch sessions, like a node that was rolled back to an older release.
   if (config.incarnation.value() % 4 != 3) config.shard_count = static_cast<uint32_t>(shard_count_);
-  // They know no spare polls either.
-  config.polls_max = config.incarnation.value() % 4 == 3 ? 1 : world_.options.polls_max;
-  config.poll_spacing = Duration(1);
+  // They know no standing Fetch either.
+  config.standing_round_trip = Duration::zero();
+  if (config.shard_count == 0 || !world_.options.standing) config.standing_round_trip.reset();
   config.seed = prng_.Next();
   config.mailbox_max = world_.options.mailbox_max;
   config.round_items_max = world_.options.round_items_max;
@@ -67,7 +67,7 @@ shard::ShardConfig SimNode::MakeConfig(const storage::RecoveredStore& store) {
   config.key_writes_max = world_.options.key_writes_max;
   config.unsynced_bytes_max = world_.options.unsynced_bytes_max;
   config.gated_max = kGatedMax;
-  config.fetched_unsynced_bytes_max = world_.options.unsynced_bytes_max;
+  config.fetched_unsynced_bytes_max = world_.options.fetched_unsynced_bytes_max();
   config.producers.expiry = world_.options.producers.expiry;
   config.disk_room = disk_room_;
   return config;

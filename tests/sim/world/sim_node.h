@@ -256,6 +256,8 @@ class SimNode : public NetworkHost,
 
   // Does the same as DiskSpaceMonitor in service/server.
   void WatchDisk();
+  void CheckCredit(Lane lane);
+  void CheckSignsOfLife(const shard::PeerIdentity& follower, const shard::LaneResponse& response);
   void CountRecords(const storage::WriteSet& set);
   bool MayFetchWithoutRoom(PartitionId partition, uint64_t bytes);
   Duration DrawDiskTime();

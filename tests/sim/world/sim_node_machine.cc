@@ -109,10 +109,45 @@ void SimNode::Submit(storage::WriteSet set, std::function<void()> on_durable) {
   if (after_next_submit_) std::exchange(after_next_submit_, nullptr)();
 }
 
+// A node shard grants no credit while the records that it has fetched fill its buffer.
+void SimNode::CheckCredit(Lane lane) {
+  size_t unsynced = 0;
+  for (const PartitionId& partition : slots_[SlotOf(lane)]->Partitions()) {
+    const raft::Replica& replica = *Find(partition);
+    const raft::LogShape& log = replica.log();
+    if (replica.role() != raft::RoleKind::kFollower || log.durable_end() == log.end()) continue;
+    const auto& replicas = world_.oracle.partitions().at(partition).replicas;
+    if (replicas.count(key_) == 0) continue;
+    const ReplicaLog& written = replicas.at(key_).submitted;
+    for (size_t i = written.CountBelow(log.durable_end()); i < written.size(); ++i) {
+      if (written[i].epoch() == replica.election().epoch) unsynced += written[i].size();
+    }
+  }
+  if (unsynced < world_.options.fetched_unsynced_bytes_max()) return;
+  world_.failure.Report("credit", "node ", id_.value(), " grants credit while ", unsynced,
+                        " fetched bytes wait for its disk");
+}
+
+// Check-quorum may count a follower only for a time at which a message of it has arrived.
+void SimNode::CheckSignsOfLife(const shard::PeerIdentity& follower,
+                               const shard::LaneResponse& response) {
+  if (!shard::HasMore(response)) return;
+  const MonoTime heard = pulse_->HeardAt(follower.key, *follower.incarnation);
+  for (const shard::FetchAnswerEntry& entry : std::get<shard::FetchAnswer>(response.body).entries) {
+    if (!entry.span.has_value() || heard == MonoTime()) continue;
+    for (const raft::ReplicaDescription& row : Find(entry.partition)->Describe(clock_.Now())) {
+      if (row.key != follower.key || row.last_fetch <= heard) continue;
+      world_.failure.Report("check-quorum", ToText(entry.partition), " node ", id_.value(),
+                            " counts ", ToText(follower.key), " as alive after its last message");
+    }
+  }
+}
+
 void SimNode::Send(shard::LaneRequest request, Duration timeout, shard::PeerDone done) {
   const auto* fetch = std::get_if<shard::FetchBatch>(&request.body);
   if (fetch != nullptr && !forgetful_) {
     world_.oracle.OnFetchLeaves(process(), *fetch);
+    if (fetch->session.has_value() && fetch->session->standing) CheckCredit(request.envelope.lane);
     world_.snapshots.OnClock(id_, clock_.WallTimeMs());
   }
   world_.network.Call(id_, std::move(request), timeout,
@@ -133,7 +168,12 @@ std::function<void(const shard::LaneResponse&)> SimNode::Watch(const shard::Lane
   if (forgetful_) return nullptr;
   auto start = world_.voters.Watch(process(), request);
   const auto* votes = std::get_if<shard::VoteBatch>(&request.body);
-  if (votes == nullptr) return start;
+  if (votes == nullptr) {
+    return [this, start, from = request.envelope.from](const shard::LaneResponse& response) {
+      if (start) start(response);
+      CheckSignsOfLife(from, response);
+    };
+  }
   return [start, vote = world_.oracle.WatchVotes(process(), *votes)](const auto& response) {
     if (start) start(response);
     vote(response);

@@ -110,11 +110,13 @@ NetworkOptions DrawNetwork(Prng& prng, Duration election) {
   return network;
 }
 
-void DrawSparePolls(Prng prng, SimOptions* options) {
+void DrawStandingFetch(Prng prng, SimOptions* options) {
   if (!prng.Chance(400'000)) return;
-  options->polls_max = static_cast<uint32_t>(prng.Between(2, 8));
+  options->standing = true;
+  options->little_credit = prng.Fork("credit").Chance(150'000);
+  if (prng.Chance(500'000)) options->network.garble_ppm = 100'000;
   if (prng.Chance(300'000)) return;
-  // A spare poll is used only if the partitions of one session get records within a round trip.
+  // A leader sends ahead only if one session gets several appends within a round trip.
   options->lanes = 1;
   Duration& delay_max = options->network.delay_max;
   delay_max = std::max(delay_max, options->raft.election_timeout / 25);
@@ -481,7 +483,7 @@ SimOptions DrawOptions(uint64_t seed) {
   options.round_cost = election / prng.Between(1000, 10'000);
   DrawBounds(prng, &options);
   options.network = DrawNetwork(prng, election);
-  DrawSparePolls(Prng(seed).Fork("spare polls"), &options);
+  DrawStandingFetch(Prng(seed).Fork("spare polls"), &options);
   options.disk = DrawDisk(prng, election);
   DrawWornDisks(Prng(seed).Fork("worn disks"), options.raft, &options.disk);
   options.workload = DrawWorkload(prng, election);

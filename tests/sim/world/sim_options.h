@@ -80,6 +80,8 @@ struct NetworkOptions {
   uint64_t request_loss_ppm = 0;
   uint64_t answer_loss_ppm = 0;
   uint64_t duplicate_ppm = 0;
+  // How often the entry of a standing Fetch loses its last batches, or is one for another position.
+  uint64_t garble_ppm = 0;
   // How often a request to a dead process is refused at once. Otherwise it times out.
   uint64_t refuse_ppm = 0;
   // How often a request reaches a random node, which may be its own sender.
@@ -293,10 +295,13 @@ struct SimOptions {
   WindowLimits windows;
   size_t fetch_entries_max = 1000;
   size_t key_writes_max = 65'536;
-  // Above 1, busy sessions keep spare polls, however short the round trip is.
-  uint32_t polls_max = 1;
+  // Followers grant credit, however short the round trip is.
+  bool standing = false;
   size_t mailbox_max = 100'000;
   size_t unsynced_bytes_max = 1 << 20;
+  // With a small limit, credit comes and goes all the time.
+  bool little_credit = false;
+  size_t fetched_unsynced_bytes_max() const { return little_credit ? 600 : unsynced_bytes_max; }
 
   NetworkOptions network;
   DiskOptions disk;

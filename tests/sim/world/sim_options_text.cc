@@ -32,7 +32,7 @@ std::string Describe(const SimOptions& options) {
       " worn_sync=", ms(options.disk.worn_extra), " items=", options.round_items_max,
       " cache=", options.cache_bytes_max, " fetch_bytes=", options.fetch_bytes_max,
       " mailbox=", options.mailbox_max, " parked_fetches=", options.raft.parked_fetches_max,
-      " polls<=", options.polls_max, " clients=", options.workload.clients, "x",
+      options.standing ? " standing" : "", " clients=", options.workload.clients, "x",
       options.workload.pipeline, options.workload.routed ? " routed" : "",
       " producers=", options.producers.idempotent, "+", options.producers.named_pairs, "x",
       options.producers.window, " conditional_ppm=", options.producers.conditional_ppm, "/",

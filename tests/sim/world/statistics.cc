@@ -80,7 +80,7 @@ constexpr CounterName kNames[] = {
     {"connections refused"},
     {"leaders whose process was found to have ended"},
     {"fetch sessions ended"},
-    {"spare polls that carried records"},
+    {"responses with records that were sent ahead"},
     {"stuck disks"},
     {"write sets in flight on one disk, at most", kSeedsThatSeeMost, true},
     {"quarantines"},

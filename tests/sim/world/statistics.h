@@ -53,7 +53,7 @@ enum class Counter : size_t {
   kConnectionsRefused,
   kLeadersFoundGone,
   kSessionsEnded,
-  kSparePollsUsed,
+  kResponsesSentAhead,
   kStuckDisks,
   kSyncsInFlightMax,
   kQuarantines,

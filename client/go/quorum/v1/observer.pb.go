@@ -310,7 +310,11 @@ type FetchResponse struct {
 	// The addresses of the leaders that the entries name.
 	NodeEndpoints []*NodeEndpoints `protobuf:"bytes,4,rep,name=node_endpoints,json=nodeEndpoints,proto3" json:"node_endpoints,omitempty"`
 	// Only in a session whose request has set piece_bytes.
-	Piece         *FetchResponse_BatchPiece `protobuf:"bytes,5,opt,name=piece,proto3" json:"piece,omitempty"`
+	Piece *FetchResponse_BatchPiece `protobuf:"bytes,5,opt,name=piece,proto3" json:"piece,omitempty"`
+	// True: the standing request stays open, and another response to it follows on its stream. The
+	// next request of the session ends it. Without one, it ends up to the server's limit for
+	// `max_wait_ms` later than another request would.
+	More          bool `protobuf:"varint,6,opt,name=more,proto3" json:"more,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -378,6 +382,13 @@ func (x *FetchResponse) GetPiece() *FetchResponse_BatchPiece {
 		return x.Piece
 	}
 	return nil
+}
+
+func (x *FetchResponse) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
 }
 
 // Asks for pieces of snapshots.
@@ -1295,7 +1306,8 @@ type FetchRequest_Session struct {
 	SessionId uint64 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
 	// 1 in the request that opens the session, then one more in each request. The leader executes
 	// requests in this order. It holds an early request until the missing ones arrive: one, or up to
-	// 15 if it has `parked_max`. Any other gap or repeat fails with INVALID_FETCH_SESSION_EPOCH.
+	// 63 after a response with `more`. Any other gap or repeat fails with
+	// INVALID_FETCH_SESSION_EPOCH.
 	RequestNumber uint64 `protobuf:"varint,2,opt,name=request_number,json=requestNumber,proto3" json:"request_number,omitempty"`
 	// The highest `answer_number` of this session that the sender has received; 0 for none. A
 	// request that names an answer was sent after that answer. So the leader knows that the sender
@@ -1319,12 +1331,13 @@ type FetchRequest_Session struct {
 	// `shard_count`, the session carries the lane of the envelope and every `lane_stride`-th lane
 	// above it, and ends the sender's earlier sessions on those lanes. Otherwise it has one lane.
 	LaneStride uint32 `protobuf:"varint,8,opt,name=lane_stride,json=laneStride,proto3" json:"lane_stride,omitempty"`
-	// How many requests of the session may wait at the leader, so that new records need not wait a
-	// round trip for the next one. Values above 8 count as 8. With 0, one waits and two may be in
-	// flight. Set it only after a response of this session had `executed_request`, and then in all
-	// later requests. The sender must keep this many requests in flight, may have 16, and must
-	// follow each response that has records with a request.
-	ParkedMax     uint32 `protobuf:"varint,9,opt,name=parked_max,json=parkedMax,proto3" json:"parked_max,omitempty"`
+	// Ignored. It may be set only after a response with `executed_request`.
+	ParkedMax uint32 `protobuf:"varint,9,opt,name=parked_max,json=parkedMax,proto3" json:"parked_max,omitempty"`
+	// True: `max_bytes` is also a credit. The leader may send that many bytes ahead of the sender's
+	// echo (`newest_answer_seen`), in responses with `more` (docs/internals/protocol.md, "Standing
+	// Fetch"). After the first of these, the sender may have 64 requests in flight, and must echo
+	// each response that has `more` or records. Ignored except on FetchStream.
+	Standing      bool `protobuf:"varint,10,opt,name=standing,proto3" json:"standing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1420,6 +1433,13 @@ func (x *FetchRequest_Session) GetParkedMax() uint32 {
 		return x.ParkedMax
 	}
 	return 0
+}
+
+func (x *FetchRequest_Session) GetStanding() bool {
+	if x != nil {
+		return x.Standing
+	}
+	return false
 }
 
 // The partitions of one topic.
@@ -1524,8 +1544,12 @@ type FetchRequest_Partition struct {
 	ReachedBy []int32 `protobuf:"varint,14,rep,packed,name=reached_by,json=reachedBy,proto3" json:"reached_by,omitempty"`
 	// True: the partition was restored from a backup, and the sender holds the restored image.
 	HoldsRestoredImage bool `protobuf:"varint,15,opt,name=holds_restored_image,json=holdsRestoredImage,proto3" json:"holds_restored_image,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// True: the sender has taken all entries with `from_position` that have reached it. The leader
+	// counts `fetch_offset` as ever, but goes on after the last entry that it has sent. If it
+	// remembers none, it goes on at `fetch_offset`.
+	Continues     bool `protobuf:"varint,16,opt,name=continues,proto3" json:"continues,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FetchRequest_Partition) Reset() {
@@ -1674,6 +1698,13 @@ func (x *FetchRequest_Partition) GetHoldsRestoredImage() bool {
 	return false
 }
 
+func (x *FetchRequest_Partition) GetContinues() bool {
+	if x != nil {
+		return x.Continues
+	}
+	return false
+}
+
 type isFetchRequest_Partition_KnownHighWatermark interface {
 	isFetchRequest_Partition_KnownHighWatermark()
 }
@@ -1796,9 +1827,7 @@ type FetchResponse_Session struct {
 	// Lanes that are equal modulo this number have the same thread at the responder, so they can
 	// share a session (`lane_stride`). 0 with an error, and from a node that cannot share sessions.
 	ShardCount uint32 `protobuf:"varint,6,opt,name=shard_count,json=shardCount,proto3" json:"shard_count,omitempty"`
-	// The newest request that the leader had executed when it made this response. The response
-	// speaks of the positions up to that request, and keeps its byte limits. 0 with an error, and
-	// from a node that ignores `parked_max`; it then equals `request_number`.
+	// Never set, which tells the sender that `parked_max` is ignored.
 	ExecutedRequest uint64 `protobuf:"varint,7,opt,name=executed_request,json=executedRequest,proto3" json:"executed_request,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -1977,8 +2006,15 @@ type FetchResponse_Partition struct {
 	// Set when the replica has reported another digest than the leader and a majority of the
 	// voters: their digest.
 	MajorityDigest *PointDigest `protobuf:"bytes,13,opt,name=majority_digest,json=majorityDigest,proto3" json:"majority_digest,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The log end and last epoch that this entry continues. The replica takes the entry only if its
+	// log ends there, even if that end is not fsynced yet. Absent: the entry answers `fetch_offset`.
+	// Set only in a session that has had `standing`, and never with an error, a divergence or a
+	// snapshot.
+	FromPosition *EpochEndOffset `protobuf:"bytes,14,opt,name=from_position,json=fromPosition,proto3" json:"from_position,omitempty"`
+	// Present with `from_position`: the log end after this entry.
+	ToOffset      *int64 `protobuf:"varint,15,opt,name=to_offset,json=toOffset,proto3,oneof" json:"to_offset,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FetchResponse_Partition) Reset() {
@@ -2100,6 +2136,20 @@ func (x *FetchResponse_Partition) GetMajorityDigest() *PointDigest {
 		return x.MajorityDigest
 	}
 	return nil
+}
+
+func (x *FetchResponse_Partition) GetFromPosition() *EpochEndOffset {
+	if x != nil {
+		return x.FromPosition
+	}
+	return nil
+}
+
+func (x *FetchResponse_Partition) GetToOffset() int64 {
+	if x != nil && x.ToOffset != nil {
+		return *x.ToOffset
+	}
+	return 0
 }
 
 // The partitions of one topic.
@@ -3152,14 +3202,14 @@ const file_quorum_v1_observer_proto_rawDesc = "" +
 	"\x18quorum/v1/observer.proto\x12\tquorum.v1\x1a\x16quorum/v1/common.proto\x1a\x15quorum/v1/error.proto\x1a\x16quorum/v1/record.proto\"=\n" +
 	"\vPointDigest\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x03R\x06offset\x12\x16\n" +
-	"\x06digest\x18\x02 \x01(\x06R\x06digest\"\xc9\r\n" +
+	"\x06digest\x18\x02 \x01(\x06R\x06digest\"\x83\x0e\n" +
 	"\fFetchRequest\x12/\n" +
 	"\benvelope\x18\x01 \x01(\v2\x13.quorum.v1.EnvelopeR\benvelope\x12\x1e\n" +
 	"\vmax_wait_ms\x18\x02 \x01(\x05R\tmaxWaitMs\x12\x1b\n" +
 	"\tmax_bytes\x18\x03 \x01(\x05R\bmaxBytes\x129\n" +
 	"\asession\x18\x04 \x01(\v2\x1f.quorum.v1.FetchRequest.SessionR\asession\x125\n" +
 	"\x06topics\x18\x05 \x03(\v2\x1d.quorum.v1.FetchRequest.TopicR\x06topics\x128\n" +
-	"\freading_node\x18\x06 \x01(\v2\x15.quorum.v1.ReplicaKeyR\vreadingNode\x1a\xca\x03\n" +
+	"\freading_node\x18\x06 \x01(\v2\x15.quorum.v1.ReplicaKeyR\vreadingNode\x1a\xe6\x03\n" +
 	"\aSession\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12%\n" +
@@ -3175,7 +3225,9 @@ const file_quorum_v1_observer_proto_rawDesc = "" +
 	"\vlane_stride\x18\b \x01(\rR\n" +
 	"laneStride\x12\x1d\n" +
 	"\n" +
-	"parked_max\x18\t \x01(\rR\tparkedMax\"L\n" +
+	"parked_max\x18\t \x01(\rR\tparkedMax\x12\x1a\n" +
+	"\bstanding\x18\n" +
+	" \x01(\bR\bstanding\"L\n" +
 	"\bDiskRoom\x12\x19\n" +
 	"\x15DISK_ROOM_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rDISK_ROOM_LOW\x10\x01\x12\x12\n" +
@@ -3185,7 +3237,7 @@ const file_quorum_v1_observer_proto_rawDesc = "" +
 	"\btopic_id\x18\x01 \x01(\x04R\atopicId\x12A\n" +
 	"\n" +
 	"partitions\x18\x02 \x03(\v2!.quorum.v1.FetchRequest.PartitionR\n" +
-	"partitions\x1a\xea\x06\n" +
+	"partitions\x1a\x88\a\n" +
 	"\tPartition\x12!\n" +
 	"\tpartition\x18\x01 \x01(\rH\x01R\tpartition\x88\x01\x01\x120\n" +
 	"\x14current_leader_epoch\x18\x02 \x01(\x03R\x12currentLeaderEpoch\x12!\n" +
@@ -3205,7 +3257,8 @@ const file_quorum_v1_observer_proto_rawDesc = "" +
 	"held_image\x18\r \x01(\v2\x12.quorum.v1.ImageIdR\theldImage\x12\x1d\n" +
 	"\n" +
 	"reached_by\x18\x0e \x03(\x05R\treachedBy\x120\n" +
-	"\x14holds_restored_image\x18\x0f \x01(\bR\x12holdsRestoredImage\"_\n" +
+	"\x14holds_restored_image\x18\x0f \x01(\bR\x12holdsRestoredImage\x12\x1c\n" +
+	"\tcontinues\x18\x10 \x01(\bR\tcontinues\"_\n" +
 	"\x06Refill\x12\x16\n" +
 	"\x12REFILL_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rREFILL_ASKING\x10\x01\x12\x14\n" +
@@ -3214,13 +3267,14 @@ const file_quorum_v1_observer_proto_rawDesc = "" +
 	"\x14known_high_watermarkB\f\n" +
 	"\n" +
 	"_partitionB\x11\n" +
-	"\x0f_applied_offset\"\xc9\f\n" +
+	"\x0f_applied_offset\"\xcd\r\n" +
 	"\rFetchResponse\x125\n" +
 	"\tresponder\x18\x01 \x01(\v2\x17.quorum.v1.PeerIdentityR\tresponder\x12:\n" +
 	"\asession\x18\x02 \x01(\v2 .quorum.v1.FetchResponse.SessionR\asession\x126\n" +
 	"\x06topics\x18\x03 \x03(\v2\x1e.quorum.v1.FetchResponse.TopicR\x06topics\x12?\n" +
 	"\x0enode_endpoints\x18\x04 \x03(\v2\x18.quorum.v1.NodeEndpointsR\rnodeEndpoints\x129\n" +
-	"\x05piece\x18\x05 \x01(\v2#.quorum.v1.FetchResponse.BatchPieceR\x05piece\x1a\x8b\x01\n" +
+	"\x05piece\x18\x05 \x01(\v2#.quorum.v1.FetchResponse.BatchPieceR\x05piece\x12\x12\n" +
+	"\x04more\x18\x06 \x01(\bR\x04more\x1a\x8b\x01\n" +
 	"\n" +
 	"BatchPiece\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\x04R\atopicId\x12\x1c\n" +
@@ -3242,7 +3296,7 @@ const file_quorum_v1_observer_proto_rawDesc = "" +
 	"\btopic_id\x18\x01 \x01(\x04R\atopicId\x12B\n" +
 	"\n" +
 	"partitions\x18\x02 \x03(\v2\".quorum.v1.FetchResponse.PartitionR\n" +
-	"partitions\x1a\x8f\x06\n" +
+	"partitions\x1a\xff\x06\n" +
 	"\tPartition\x12!\n" +
 	"\tpartition\x18\x01 \x01(\rH\x00R\tpartition\x88\x01\x01\x12*\n" +
 	"\x05error\x18\x02 \x01(\x0e2\x14.quorum.v1.ErrorCodeR\x05error\x12 \n" +
@@ -3259,7 +3313,9 @@ const file_quorum_v1_observer_proto_rawDesc = "" +
 	"\x10committed_offset\x18\v \x01(\x03H\x06R\x0fcommittedOffset\x88\x01\x01\x128\n" +
 	"\n" +
 	"leader_end\x18\f \x01(\v2\x19.quorum.v1.EpochEndOffsetR\tleaderEnd\x12?\n" +
-	"\x0fmajority_digest\x18\r \x01(\v2\x16.quorum.v1.PointDigestR\x0emajorityDigestB\f\n" +
+	"\x0fmajority_digest\x18\r \x01(\v2\x16.quorum.v1.PointDigestR\x0emajorityDigest\x12>\n" +
+	"\rfrom_position\x18\x0e \x01(\v2\x19.quorum.v1.EpochEndOffsetR\ffromPosition\x12 \n" +
+	"\tto_offset\x18\x0f \x01(\x03H\aR\btoOffset\x88\x01\x01B\f\n" +
 	"\n" +
 	"_partitionB\f\n" +
 	"\n" +
@@ -3268,7 +3324,9 @@ const file_quorum_v1_observer_proto_rawDesc = "" +
 	"\r_leader_epochB\x11\n" +
 	"\x0f_high_watermarkB\x13\n" +
 	"\x11_log_start_offsetB\x13\n" +
-	"\x11_committed_offset\"\xbb\x04\n" +
+	"\x11_committed_offsetB\f\n" +
+	"\n" +
+	"_to_offset\"\xbb\x04\n" +
 	"\x14FetchSnapshotRequest\x12/\n" +
 	"\benvelope\x18\x01 \x01(\v2\x13.quorum.v1.EnvelopeR\benvelope\x12\x1b\n" +
 	"\tmax_bytes\x18\x02 \x01(\x05R\bmaxBytes\x12=\n" +
@@ -3585,39 +3643,40 @@ var file_quorum_v1_observer_proto_depIdxs = []int32{
 	45, // 52: quorum.v1.FetchResponse.Partition.records:type_name -> quorum.v1.RecordBatch
 	44, // 53: quorum.v1.FetchResponse.Partition.leader_end:type_name -> quorum.v1.EpochEndOffset
 	2,  // 54: quorum.v1.FetchResponse.Partition.majority_digest:type_name -> quorum.v1.PointDigest
-	23, // 55: quorum.v1.FetchSnapshotRequest.Topic.partitions:type_name -> quorum.v1.FetchSnapshotRequest.Partition
-	42, // 56: quorum.v1.FetchSnapshotRequest.Partition.snapshot_id:type_name -> quorum.v1.SnapshotId
-	43, // 57: quorum.v1.FetchSnapshotRequest.Partition.image:type_name -> quorum.v1.ImageId
-	25, // 58: quorum.v1.FetchSnapshotResponse.Topic.partitions:type_name -> quorum.v1.FetchSnapshotResponse.Partition
-	41, // 59: quorum.v1.FetchSnapshotResponse.Partition.error:type_name -> quorum.v1.ErrorCode
-	42, // 60: quorum.v1.FetchSnapshotResponse.Partition.snapshot_id:type_name -> quorum.v1.SnapshotId
-	38, // 61: quorum.v1.MetadataResponse.Broker.identity:type_name -> quorum.v1.PeerIdentity
-	40, // 62: quorum.v1.MetadataResponse.Broker.endpoints:type_name -> quorum.v1.Endpoint
-	41, // 63: quorum.v1.MetadataResponse.Topic.error:type_name -> quorum.v1.ErrorCode
-	29, // 64: quorum.v1.MetadataResponse.Topic.partitions:type_name -> quorum.v1.MetadataResponse.Partition
-	41, // 65: quorum.v1.MetadataResponse.Partition.error:type_name -> quorum.v1.ErrorCode
-	37, // 66: quorum.v1.MetadataResponse.Partition.replicas:type_name -> quorum.v1.ReplicaKey
-	32, // 67: quorum.v1.DiscoverBrokersResponse.Topic.partitions:type_name -> quorum.v1.DiscoverBrokersResponse.Partition
-	41, // 68: quorum.v1.DiscoverBrokersResponse.Partition.error:type_name -> quorum.v1.ErrorCode
-	40, // 69: quorum.v1.RegisterBrokerRequest.Registration.endpoints:type_name -> quorum.v1.Endpoint
-	37, // 70: quorum.v1.RecoveryReport.Partition.voters:type_name -> quorum.v1.ReplicaKey
-	3,  // 71: quorum.v1.ObserverService.Fetch:input_type -> quorum.v1.FetchRequest
-	3,  // 72: quorum.v1.ObserverService.FetchStream:input_type -> quorum.v1.FetchRequest
-	5,  // 73: quorum.v1.ObserverService.FetchSnapshot:input_type -> quorum.v1.FetchSnapshotRequest
-	7,  // 74: quorum.v1.ObserverService.Metadata:input_type -> quorum.v1.MetadataRequest
-	9,  // 75: quorum.v1.ObserverService.DiscoverBrokers:input_type -> quorum.v1.DiscoverBrokersRequest
-	12, // 76: quorum.v1.ObserverService.RegisterBroker:input_type -> quorum.v1.RegisterBrokerRequest
-	4,  // 77: quorum.v1.ObserverService.Fetch:output_type -> quorum.v1.FetchResponse
-	4,  // 78: quorum.v1.ObserverService.FetchStream:output_type -> quorum.v1.FetchResponse
-	6,  // 79: quorum.v1.ObserverService.FetchSnapshot:output_type -> quorum.v1.FetchSnapshotResponse
-	8,  // 80: quorum.v1.ObserverService.Metadata:output_type -> quorum.v1.MetadataResponse
-	11, // 81: quorum.v1.ObserverService.DiscoverBrokers:output_type -> quorum.v1.DiscoverBrokersResponse
-	14, // 82: quorum.v1.ObserverService.RegisterBroker:output_type -> quorum.v1.RegisterBrokerResponse
-	77, // [77:83] is the sub-list for method output_type
-	71, // [71:77] is the sub-list for method input_type
-	71, // [71:71] is the sub-list for extension type_name
-	71, // [71:71] is the sub-list for extension extendee
-	0,  // [0:71] is the sub-list for field type_name
+	44, // 55: quorum.v1.FetchResponse.Partition.from_position:type_name -> quorum.v1.EpochEndOffset
+	23, // 56: quorum.v1.FetchSnapshotRequest.Topic.partitions:type_name -> quorum.v1.FetchSnapshotRequest.Partition
+	42, // 57: quorum.v1.FetchSnapshotRequest.Partition.snapshot_id:type_name -> quorum.v1.SnapshotId
+	43, // 58: quorum.v1.FetchSnapshotRequest.Partition.image:type_name -> quorum.v1.ImageId
+	25, // 59: quorum.v1.FetchSnapshotResponse.Topic.partitions:type_name -> quorum.v1.FetchSnapshotResponse.Partition
+	41, // 60: quorum.v1.FetchSnapshotResponse.Partition.error:type_name -> quorum.v1.ErrorCode
+	42, // 61: quorum.v1.FetchSnapshotResponse.Partition.snapshot_id:type_name -> quorum.v1.SnapshotId
+	38, // 62: quorum.v1.MetadataResponse.Broker.identity:type_name -> quorum.v1.PeerIdentity
+	40, // 63: quorum.v1.MetadataResponse.Broker.endpoints:type_name -> quorum.v1.Endpoint
+	41, // 64: quorum.v1.MetadataResponse.Topic.error:type_name -> quorum.v1.ErrorCode
+	29, // 65: quorum.v1.MetadataResponse.Topic.partitions:type_name -> quorum.v1.MetadataResponse.Partition
+	41, // 66: quorum.v1.MetadataResponse.Partition.error:type_name -> quorum.v1.ErrorCode
+	37, // 67: quorum.v1.MetadataResponse.Partition.replicas:type_name -> quorum.v1.ReplicaKey
+	32, // 68: quorum.v1.DiscoverBrokersResponse.Topic.partitions:type_name -> quorum.v1.DiscoverBrokersResponse.Partition
+	41, // 69: quorum.v1.DiscoverBrokersResponse.Partition.error:type_name -> quorum.v1.ErrorCode
+	40, // 70: quorum.v1.RegisterBrokerRequest.Registration.endpoints:type_name -> quorum.v1.Endpoint
+	37, // 71: quorum.v1.RecoveryReport.Partition.voters:type_name -> quorum.v1.ReplicaKey
+	3,  // 72: quorum.v1.ObserverService.Fetch:input_type -> quorum.v1.FetchRequest
+	3,  // 73: quorum.v1.ObserverService.FetchStream:input_type -> quorum.v1.FetchRequest
+	5,  // 74: quorum.v1.ObserverService.FetchSnapshot:input_type -> quorum.v1.FetchSnapshotRequest
+	7,  // 75: quorum.v1.ObserverService.Metadata:input_type -> quorum.v1.MetadataRequest
+	9,  // 76: quorum.v1.ObserverService.DiscoverBrokers:input_type -> quorum.v1.DiscoverBrokersRequest
+	12, // 77: quorum.v1.ObserverService.RegisterBroker:input_type -> quorum.v1.RegisterBrokerRequest
+	4,  // 78: quorum.v1.ObserverService.Fetch:output_type -> quorum.v1.FetchResponse
+	4,  // 79: quorum.v1.ObserverService.FetchStream:output_type -> quorum.v1.FetchResponse
+	6,  // 80: quorum.v1.ObserverService.FetchSnapshot:output_type -> quorum.v1.FetchSnapshotResponse
+	8,  // 81: quorum.v1.ObserverService.Metadata:output_type -> quorum.v1.MetadataResponse
+	11, // 82: quorum.v1.ObserverService.DiscoverBrokers:output_type -> quorum.v1.DiscoverBrokersResponse
+	14, // 83: quorum.v1.ObserverService.RegisterBroker:output_type -> quorum.v1.RegisterBrokerResponse
+	78, // [78:84] is the sub-list for method output_type
+	72, // [72:78] is the sub-list for method input_type
+	72, // [72:72] is the sub-list for extension type_name
+	72, // [72:72] is the sub-list for extension extendee
+	0,  // [0:72] is the sub-list for field type_name
 }
 
 func init() { file_quorum_v1_observer_proto_init() }

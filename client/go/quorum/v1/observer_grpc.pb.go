@@ -49,12 +49,13 @@ type ObserverServiceClient interface {
 	// changed. A partition that it leaves out has the same epoch and durable offset as before, and
 	// its replica still follows the leader. A partition that an answer leaves out still has the same
 	// leader in the same epoch, and nothing new. Two requests may be outstanding: the later one takes
-	// over the entries of the earlier one, which is then answered. `Session.parked_max` allows more.
+	// over the entries of the earlier one, which is then answered. `Session.standing` allows more.
 	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
 	Fetch(ctx context.Context, in *FetchRequest, opts ...grpc.CallOption) (*FetchResponse, error)
 	// Carries one Fetch after the other, which costs less than a call for each. The node answers a
-	// request before it reads the next one. A status that ends the stream is the outcome of the
-	// request without an answer. An older node answers UNIMPLEMENTED: use Fetch there.
+	// request before it reads the next one, and only a standing request more than once. A status that
+	// ends the stream is the outcome of the request without a final response. An older node answers
+	// UNIMPLEMENTED: use Fetch there.
 	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
 	// buf:lint:ignore RPC_REQUEST_STANDARD_NAME
 	// buf:lint:ignore RPC_RESPONSE_STANDARD_NAME
@@ -170,12 +171,13 @@ type ObserverServiceServer interface {
 	// changed. A partition that it leaves out has the same epoch and durable offset as before, and
 	// its replica still follows the leader. A partition that an answer leaves out still has the same
 	// leader in the same epoch, and nothing new. Two requests may be outstanding: the later one takes
-	// over the entries of the earlier one, which is then answered. `Session.parked_max` allows more.
+	// over the entries of the earlier one, which is then answered. `Session.standing` allows more.
 	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
 	Fetch(context.Context, *FetchRequest) (*FetchResponse, error)
 	// Carries one Fetch after the other, which costs less than a call for each. The node answers a
-	// request before it reads the next one. A status that ends the stream is the outcome of the
-	// request without an answer. An older node answers UNIMPLEMENTED: use Fetch there.
+	// request before it reads the next one, and only a standing request more than once. A status that
+	// ends the stream is the outcome of the request without a final response. An older node answers
+	// UNIMPLEMENTED: use Fetch there.
 	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
 	// buf:lint:ignore RPC_REQUEST_STANDARD_NAME
 	// buf:lint:ignore RPC_RESPONSE_STANDARD_NAME

@@ -72,7 +72,7 @@ class Model {
   uint64_t vouched() const { return vouched_; }
   uint64_t renewed() const { return renewed_; }
   uint64_t proven() const { return proven_; }
-  uint64_t spares() const { return spares_; }
+  uint64_t interim() const { return interim_; }
 
  private:
   struct Request {
@@ -124,11 +124,12 @@ class Model {
   }
 
   void SendRequests() {
-    if (prng_.Chance(20'000)) follower_.AllowPolls(prng_.Below(kParkedPollsMax) + 1, Ms(300));
+    if (prng_.Chance(20'000)) grants_credit_ = !grants_credit_;
     if (prng_.Chance(5'000) && follower_.CanAsk()) follower_.Ask();
     while (auto batch = follower_.NextRequest(now_)) {
       Request request{*std::move(batch), follower_.leader_incarnation(), {}, ++moment_};
-      request.batch.max_bytes = 1;
+      request.batch.max_bytes = grants_credit_ ? 4 * kResponseCostMin : 1;
+      request.batch.session->standing = grants_credit_;
       session_of_follower_ = request.batch.session->session_id;
       for (const auto& [id, replica] : followers_) {
         if (replica.name != 0) request.truth[id] = replica.epoch;
@@ -139,8 +140,11 @@ class Model {
   }
 
   void TakeResponse(Response response) {
-    // Each request has exactly one result. A second one is dropped.
-    if (out_.erase({response.place.session_id, response.place.request_number}) == 0) return;
+    // Each request has exactly one final result. Later ones are dropped.
+    const auto out = out_.find({response.place.session_id, response.place.request_number});
+    if (out == out_.end()) return;
+    response.place.standing = true;
+    if (!response.response.has_value() || !HasMore(*response.response)) out_.erase(out);
     now_ += Ms(1);
     if (response.response.has_value()) NoteArrival(*response.response);
     for (const auto& delivery : follower_.OnAnswer(response.place, response.response, now_)) {
@@ -205,7 +209,7 @@ class Model {
 
   void SendReleased(LeaderSession::Released released) {
     const auto& place = *released.answer.session;
-    if (place.executed() != place.request_number) ++spares_;
+    if (place.more) ++interim_;
     ReplyTo(SessionRequestPlace{place.session_id, place.request_number, 0, 1},
             std::move(released.answer));
   }
@@ -410,6 +414,17 @@ class Model {
   void CarryResponse() {
     auto response = TakeAny(&responses_);
     if (!response.has_value()) return;
+    // The responses to one request share a stream, so the earliest comes first.
+    const auto number = [](const Response& of) {
+      return of.response ? std::get<FetchAnswer>(of.response->body).session->answer_number : 0;
+    };
+    for (Response& other : responses_) {
+      if (other.place.session_id == response->place.session_id &&
+          other.place.request_number == response->place.request_number &&
+          number(other) < number(*response)) {
+        std::swap(other, *response);
+      }
+    }
     if (faulty_ && prng_.Chance(20'000)) response->response.reset();
     TakeResponse(*std::move(response));
   }
@@ -452,6 +467,7 @@ class Model {
     now_ += Ms(1);
     FlushLeader();
     CarryResponse();
+    CarryResponse();
   }
 
   Prng prng_;
@@ -489,7 +505,8 @@ class Model {
   uint64_t vouched_ = 0;
   uint64_t renewed_ = 0;
   uint64_t proven_ = 0;
-  uint64_t spares_ = 0;
+  uint64_t interim_ = 0;
+  bool grants_credit_ = false;
   std::map<PartitionId, int> answered_when_well_;
 };
 
@@ -498,7 +515,7 @@ TEST(FetchSessionModelTest, NeitherEndMakesAFalseClaim) {
   uint64_t vouched = 0;
   uint64_t renewed = 0;
   uint64_t proven = 0;
-  uint64_t spares = 0;
+  uint64_t interim = 0;
   for (uint64_t seed = 1; seed <= 400; ++seed) {
     SCOPED_TRACE(testing::Message() << "seed " << seed);
     Model model(seed);
@@ -508,14 +525,14 @@ TEST(FetchSessionModelTest, NeitherEndMakesAFalseClaim) {
     vouched += model.vouched();
     renewed += model.renewed();
     proven += model.proven();
-    spares += model.spares();
+    interim += model.interim();
   }
   // Otherwise the checks above were hardly reached.
   EXPECT_GT(deliveries, 100'000u);
   EXPECT_GT(vouched, 100'000u);
   EXPECT_GT(renewed, 100'000u);
   EXPECT_GT(proven, 100'000u);
-  EXPECT_GT(spares, 10'000u);
+  EXPECT_GT(interim, 10'000u);
 }
 
 }  // namespace

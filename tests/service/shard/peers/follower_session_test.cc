@@ -453,58 +453,70 @@ TEST_F(FollowerSessionTest, SessionsOfOneShardNeverShareAnId) {
   EXPECT_EQ(Next().session->session_id, 3u);
 }
 
-class SparePollsTest : public FollowerSessionTest {
+class StandingFollowerTest : public FollowerSessionTest {
  protected:
-  // Opens a session of three partitions, whose first answer has records for kA.
-  void Open(uint64_t executed_request) {
-    session_.AllowPolls(8, Ms(2'000));
-    for (const PartitionId& partition : {kA, kB, kC}) Name(partition, 1);
-    const FetchBatch first = Next();
-    (void)Answer(first, Records(first, 1, kA, executed_request), MonoTime{});
+  StandingFollowerTest() {
+    Name(kA, 1);
+    first_ = Next();
+    first_.session->standing = true;
   }
-  static LaneResponse Records(const FetchBatch& request, uint64_t number, PartitionId partition,
-                              uint64_t executed_request) {
-    FetchAnswerEntry entry = Nothing(partition);
-    entry.batches = {BatchAt(partition, 0)};
-    LaneResponse response = AnswerTo(request, number, {entry});
-    std::get<FetchAnswer>(response.body).session->executed_request = executed_request;
-    return response;
+  // The next response to the first request.
+  std::vector<std::string> More() {
+    FetchAnswerEntry entry = Nothing(kA);
+    entry.span = raft::FetchSpan{};
+    LaneResponse response = AnswerTo(first_, ++answers_, {entry});
+    std::get<FetchAnswer>(response.body).session->more = true;
+    return Answer(first_, response, MonoTime{});
   }
+  void Acknowledge(uint64_t number) {
+    FetchEntry entry;
+    entry.partition = kA;
+    entry.continues = true;
+    session_.Name(entry, raft::Correlation{Key(2), kStint, number});
+  }
+
+  FetchBatch first_;
+  uint64_t answers_ = 0;
 };
 
-TEST_F(SparePollsTest, AnOlderLeaderGetsNone) {
-  Open(/*executed_request=*/0);
-  EXPECT_EQ(Next().session->parked_max, 0u);
-  EXPECT_FALSE(session_.NextRequest().has_value());
+TEST_F(StandingFollowerTest, EntriesCountUntilThePartitionHasAPlainFetch) {
+  EXPECT_THAT(More(), ElementsAre("1@1"));
+  EXPECT_THAT(More(), ElementsAre("1@1"));
+  Acknowledge(2);
+  EXPECT_TRUE(Next().entries.at(0).continues);
+  EXPECT_THAT(More(), ElementsAre("1@2"));
+  Name(kA, 3);
+  EXPECT_FALSE(Next().entries.at(0).continues);
+  EXPECT_THAT(More(), IsEmpty());
 }
 
-TEST_F(SparePollsTest, AnAnswerCountsForTheFetchesThatTheLeaderHadExecuted) {
-  Open(1);
-  const FetchBatch spare = Next();
-  EXPECT_EQ(spare.session->parked_max, 2u);
-  Name(kA, 2);
-  const FetchBatch naming = Next();
-  Name(kB, 2);
-  (void)Next();
-  EXPECT_THAT(Answer(naming, Records(naming, 2, kB, 3)), IsEmpty()) << "kB's earlier Fetch";
-  EXPECT_THAT(Answer(spare, Records(spare, 3, kA, 3)), ElementsAre("1@2"));
+TEST_F(StandingFollowerTest, EchoesWithAtMost64RequestsInFlight) {
+  for (int i = 0; i < 63; ++i) {
+    (void)More();
+    EXPECT_EQ(Next().session->newest_answer_seen, answers_);
+    EXPECT_FALSE(session_.NextRequest().has_value());
+  }
+  (void)More();
+  EXPECT_EQ(session_.NextRequestTime(), kNever);
 }
 
-TEST_F(SparePollsTest, AnAnswerThatNamesAnUnsentRequestEndsTheSession) {
-  Open(1);
-  const FetchBatch spare = Next();
-  EXPECT_THAT(Answer(spare, Records(spare, 2, kB, 3)), ElementsAre("2@1!", "3@1!"));
+TEST_F(StandingFollowerTest, RequestsKeepTheirSpacing) {
+  session_.SetSpacing(Ms(2));
+  (void)More();
+  Acknowledge(2);
+  EXPECT_EQ(session_.NextRequestTime(), MonoTime{} + Ms(2));
 }
 
-TEST_F(SparePollsTest, AQuestionGivesThemUp) {
-  Open(1);
-  (void)Next();
-  (void)Next();
-  ASSERT_TRUE(session_.CanAsk());
-  session_.Ask();
-  EXPECT_EQ(Next().session->parked_max, 1u);
-  session_.Withdraw(kB);
-  EXPECT_THAT(Says(Next()), ElementsAre("-2")) << "news does not wait for the released polls";
+TEST_F(StandingFollowerTest, ANewSessionHasNothingToContinue) {
+  (void)More();
+  (void)session_.GiveUp();
+  Acknowledge(2);
+  EXPECT_FALSE(Next().entries.at(0).continues);
+}
+
+TEST_F(StandingFollowerTest, MoreWithoutCreditEndsTheSession) {
+  first_.session->standing = false;
+  EXPECT_THAT(More(), ElementsAre("1@1!"));
 }
 
 }  // namespace

@@ -81,6 +81,7 @@ shard::FetchEntry RandomFetchEntry(Prng* prng, PartitionId partition) {
   for (int32_t node = 1; node <= 3; ++node) {
     if (prng->Chance(200'000)) entry.report.reached_by.push_back(NodeId(node));
   }
+  entry.continues = prng->Chance(300'000);
   entry.report.restored = prng->Chance(300'000);
   entry.known_high_watermark = static_cast<KnownHighWatermark>(prng->Below(3));
   if (entry.known_high_watermark == KnownHighWatermark::kKnown) {
@@ -99,7 +100,7 @@ shard::FetchBatch RandomFetch(Prng* prng) {
     if (prng->Chance(500'000)) batch.session->wall_time_ms = RandomPosition(prng);
     batch.session->piece_bytes = prng->Below(10'000'000);
     batch.session->lane_stride = static_cast<uint32_t>(prng->Next());
-    batch.session->parked_max = static_cast<uint32_t>(prng->Next());
+    batch.session->standing = prng->Chance(500'000);
   }
   batch.max_wait = std::chrono::milliseconds(prng->Below(10'000));
   batch.max_bytes = prng->Below(10'000'000);
@@ -166,7 +167,7 @@ void PrintFetch(const shard::FetchBatch& batch, std::ostream& out) {
         << batch.session->newest_answer_seen << " " << batch.session->lane_count << " "
         << static_cast<int>(batch.session->disk_room) << " "
         << batch.session->wall_time_ms.value_or(-1) << " " << batch.session->piece_bytes << " "
-        << batch.session->lane_stride << " " << batch.session->parked_max;
+        << batch.session->lane_stride << " " << batch.session->standing;
   }
   for (const shard::FetchEntry& entry : batch.entries) {
     out << "\n"
@@ -178,6 +179,7 @@ void PrintFetch(const shard::FetchBatch& batch, std::ostream& out) {
     if (entry.report.log.has_value()) out << " digest " << *entry.report.log;
     if (entry.report.image.has_value()) out << PrintImage(*entry.report.image);
     for (const NodeId node : entry.report.reached_by) out << " reached by " << node;
+    if (entry.continues) out << " continues";
     if (entry.report.restored) out << " restored";
   }
 }
@@ -187,7 +189,7 @@ void PrintFetchAnswer(const shard::FetchAnswer& answer, std::ostream& out) {
     out << "session " << answer.session->session_id << " " << answer.session->answer_number << " "
         << answer.session->request_number << " " << static_cast<int>(answer.session->error) << " "
         << answer.session->incomplete << " " << answer.session->shard_count << " "
-        << answer.session->executed_request;
+        << answer.session->more;
   }
   if (answer.piece.has_value()) {
     out << " piece " << answer.piece->partition << " " << answer.piece->position << " "
@@ -201,6 +203,7 @@ void PrintFetchAnswer(const shard::FetchAnswer& answer, std::ostream& out) {
     if (entry.committed.has_value()) out << " committed " << *entry.committed;
     if (entry.diverging.has_value()) out << " diverging " << *entry.diverging;
     if (entry.snapshot.has_value()) out << " snapshot " << *entry.snapshot;
+    if (entry.span.has_value()) out << " span " << entry.span->from << " " << entry.span->to;
     if (entry.leader_end.has_value()) out << " leader_end " << *entry.leader_end;
     if (entry.majority_digest.has_value()) out << " majority_digest " << *entry.majority_digest;
     for (const RecordBatch& batch : entry.batches) {
@@ -281,7 +284,7 @@ shard::FetchAnswer RandomFetchAnswer(Prng* prng) {
         prng->Next(),          prng->Next(),
         prng->Next(),          static_cast<shard::SessionError>(prng->Below(5)),
         prng->Chance(500'000), static_cast<uint32_t>(prng->Next()),
-        prng->Next()};
+        prng->Chance(500'000)};
   }
   if (prng->Chance(200'000)) {
     answer.piece = shard::BatchPiece{RandomPartition(prng), prng->Next(), prng->Next(),
@@ -310,6 +313,10 @@ shard::FetchAnswer RandomFetchAnswer(Prng* prng) {
     }
     if (prng->Chance(200'000)) entry.leader_end = RandomPlace(prng);
     if (prng->Chance(200'000)) entry.majority_digest = RandomDigest(prng);
+    if (prng->Chance(300'000)) {
+      const OffsetAndEpoch from = RandomPlace(prng);
+      entry.span = raft::FetchSpan{from, from.offset + static_cast<int64_t>(prng->Below(2))};
+    }
     answer.entries.push_back(entry);
   }
   return answer;

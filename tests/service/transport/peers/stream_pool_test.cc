@@ -13,6 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "quorum/v1/observer.grpc.pb.h"
 #include "service/rpc/messages.h"
+#include "service/transport/peers/fetch_answer_codec.h"
 #include "service/transport/runtime/peer_channels.h"
 #include "tests/service/transport/common/fakes.h"
 
@@ -37,6 +38,9 @@ class ScriptedNode : public v1::ObserverService::Service {
       const std::string& order = request.envelope().cluster_id();
       if (order == "refuse") return Refusal();
       if (order == "end") break;
+      v1::FetchResponse interim;
+      interim.set_more(true);
+      for (int i = 0; i < request.max_bytes(); ++i) stream->Write(interim);
       if (order != "ignore") stream->Write(v1::FetchResponse());
     }
     return grpc::Status::OK;
@@ -64,17 +68,23 @@ class StreamPoolTest : public testing::Test {
   grpc::StatusCode Call(const std::string& order, Duration timeout = std::chrono::seconds(60)) {
     v1::FetchRequest request;
     request.mutable_envelope()->set_cluster_id(order);
+    request.set_max_bytes(interim_wanted_);
     const auto ended = std::make_shared<Latch>();
     const auto code = std::make_shared<grpc::StatusCode>();
-    route_->fetches.Call(calls_, Serialized(request), timeout,
-                         [ended, code](const grpc::Status& status, const auto&, const auto&) {
-                           *code = status.error_code();
-                           ended->Set();
-                         });
+    route_->fetches.Call(
+        calls_, Serialized(request), timeout,
+        [this, ended, code](const grpc::Status& status, const auto& answer, const auto&) {
+          if (FetchAnswerHasMore(answer)) return void(++interim_seen_);
+          *code = status.error_code();
+          ended->Set();
+        },
+        &FetchAnswerHasMore);
     EXPECT_TRUE(ended->Wait());
     return *code;
   }
 
+  int interim_wanted_ = 0;
+  std::atomic<int> interim_seen_{0};
   ScriptedNode node_;
   std::unique_ptr<grpc::Server> server_;
   std::unique_ptr<PeerRoute> route_;
@@ -85,6 +95,14 @@ TEST_F(StreamPoolTest, OneStreamCarriesOneCallAfterTheOther) {
   for (int i = 0; i < 20; ++i) EXPECT_EQ(Call("answer"), grpc::StatusCode::OK);
   EXPECT_EQ(node_.streams, 1);
   EXPECT_EQ(node_.unary_calls, 0);
+}
+
+TEST_F(StreamPoolTest, AStandingCallKeepsItsStreamAndItsTimeOutUntilItsLastResponse) {
+  interim_wanted_ = 50;
+  for (int i = 0; i < 2; ++i) EXPECT_EQ(Call("answer"), grpc::StatusCode::OK);
+  EXPECT_EQ(interim_seen_, 100);
+  EXPECT_EQ(node_.streams, 1);
+  EXPECT_EQ(Call("ignore", std::chrono::milliseconds(100)), grpc::StatusCode::DEADLINE_EXCEEDED);
 }
 
 TEST_F(StreamPoolTest, TheStatusOfAStreamIsTheOutcomeOfOneCall) {
