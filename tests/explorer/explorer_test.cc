@@ -3,11 +3,14 @@
 #include <gtest/gtest.h>
 
 #include <cstddef>
+#include <variant>
+#include <vector>
 
 #include "service/base/plant_testing.h"
 #include "tests/explorer/history.h"
 #include "tests/explorer/local_steps.h"
 #include "tests/explorer/machine.h"
+#include "tests/explorer/model.h"
 #include "tests/explorer/search.h"
 #include "tests/explorer/world.h"
 #include "tests/explorer/worlds.h"
@@ -25,7 +28,7 @@ TEST(Explorer, NoStateOfTheQuickWorldsBreaksARule) {
   }
 }
 
-TEST(Explorer, FindsEachPlantedBugOfVoterChanges) {
+TEST(Explorer, FindsEachPlantedBug) {
   for (const PlantedBug& bug : PlantedBugs()) {
     const Result result = SearchWith(bug);
     EXPECT_EQ(result.violation, bug.violation) << bug.name << "\n" << result.run;
@@ -82,6 +85,49 @@ TEST(Explorer, LateMessagesReachMoreStates) {
   world.late_answers = true;
   EXPECT_GT(with_requests, prompt);
   EXPECT_GT(Search(world).states, with_requests);
+}
+
+// A leads with two records that B lacks, at offsets 2 and 3.
+class SendingAhead : public testing::Test {
+ protected:
+  SendingAhead() {
+    leader_.Append();
+    leader_.Append();
+  }
+
+  const raft::FetchRequest& LastFetch() const {
+    return std::get<raft::FetchRequest>(follower_.CallTo(0)->message);
+  }
+
+  Model model_{*FindWorld("three-unsynced")};
+  const WorldState first_ = model_.First();
+  Machine leader_ = model_.steps().machine(first_.locals[0]);
+  Machine follower_ = model_.steps().machine(first_.locals[1]);
+};
+
+TEST_F(SendingAhead, CrashBetweenTwoGatedFetchesKeepsOnlyTheAcknowledgedRecord) {
+  follower_.Take(0, leader_.SendAhead(1, 2).front());
+  follower_.Take(0, leader_.SendAhead(1, 3).front());
+  ASSERT_EQ(follower_.pending().size(), 2u);
+  EXPECT_EQ(LastFetch().fetch_offset, Offset(2));
+  follower_.SyncNext();
+  EXPECT_TRUE(LastFetch().continues);
+  leader_.Sync();
+  leader_.Acknowledge(LastFetch());
+  EXPECT_EQ(leader_.replica().committed(), Offset(3));
+  follower_.Crash();
+  EXPECT_EQ(follower_.log().size(), 3u);
+}
+
+TEST_F(SendingAhead, PartlyDamagedEntryCausesAPlainFetch) {
+  // The intact batches: 1 and 0 of one, then 2, 1 and 0 of two.
+  const std::vector<Answer> entries = leader_.SendAhead(1, 2);
+  ASSERT_EQ(entries.size(), 5u);
+  follower_.Take(0, entries[3]);
+  EXPECT_EQ(follower_.CallTo(0), nullptr);
+  follower_.SyncNext();
+  EXPECT_EQ(LastFetch().fetch_offset, Offset(3));
+  EXPECT_FALSE(LastFetch().continues);
 }
 
 }  // namespace

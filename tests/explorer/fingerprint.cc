@@ -44,6 +44,7 @@ class Writer {
   void Put(const ReplicaKey& key) { Put(NodeOf(key)); }
   void Put(const VoterSet& set) { Put(NodesOf(set)); }
   void Put(const OffsetAndEpoch& end) { Add(end.offset, end.epoch); }
+  void Put(const raft::FetchSpan& span) { Add(span.from, span.to); }
   void Put(const raft::ResponseHeader& header) { Add(header.error, header.epoch, header.leader); }
 
   std::string bytes_;
@@ -107,6 +108,10 @@ std::string Fingerprint(const Machine& machine) {
     const raft::Send* call = machine.CallTo(peer);
     out.Add(call == nullptr ? std::string() : Fingerprint(call->message));
   }
+  for (const Machine::PendingWrite& write : machine.pending()) {
+    out.Add(write.log_end,
+            write.fetch.has_value() ? Fingerprint(write.fetch->message) : std::string());
+  }
   return out.Take();
 }
 
@@ -119,7 +124,8 @@ std::string Fingerprint(const Request& request) {
                  },
                  [&](const raft::FetchRequest& fetch) {
                    out.Add(fetch.replica, fetch.replica_incarnation, fetch.current_leader_epoch,
-                           fetch.fetch_offset, fetch.last_fetched_epoch, fetch.refill);
+                           fetch.fetch_offset, fetch.last_fetched_epoch, fetch.refill,
+                           fetch.continues);
                  },
                  [&](const auto& notice) { out.Add(notice.leader, notice.voter, notice.epoch); },
              },
@@ -134,7 +140,7 @@ std::string Fingerprint(const Answer& answer) {
   if (const auto* vote = std::get_if<raft::VoteResponse>(&answer)) {
     out.Add(vote->granted);
   } else if (const auto* fetch = std::get_if<raft::FetchResponse>(&answer)) {
-    out.Add(fetch->high_watermark, fetch->committed, fetch->leader_end);
+    out.Add(fetch->high_watermark, fetch->committed, fetch->leader_end, fetch->span);
     AddPayload(*fetch, out);
   }
   return out.Take();

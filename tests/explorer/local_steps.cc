@@ -133,13 +133,18 @@ std::vector<Answer> LocalSteps::Run(const Input& input, Machine& machine) const 
       machine.ChangeVoters(input.value);
       break;
     case Input::Kind::kSync:
-      machine.Sync();
+      machine.SyncNext();
       break;
     case Input::Kind::kCrash:
       machine.Crash();
       break;
     case Input::Kind::kBury:
       machine.BuryAndReturn();
+      break;
+    case Input::Kind::kSendAhead:
+      return machine.SendAhead(input.peer, input.value);
+    case Input::Kind::kAcknowledge:
+      machine.Acknowledge(requests_[input.value]);
       break;
   }
   return {};

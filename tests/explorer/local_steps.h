@@ -43,11 +43,23 @@ class Numbering {
 
 // One thing that can happen to a machine.
 struct Input {
-  enum class Kind : uint8_t { kServe, kTake, kExpire, kAppend, kChange, kSync, kCrash, kBury };
+  enum class Kind : uint8_t {
+    kServe,
+    kTake,
+    kExpire,
+    kAppend,
+    kChange,
+    kSync,
+    kCrash,
+    kBury,
+    kSendAhead,
+    kAcknowledge
+  };
   Kind kind = Kind::kExpire;
-  // For kTake: the node that answers.
+  // For kTake: the node that answers. For kSendAhead: the follower.
   uint8_t peer = 0;
-  // A RequestId for kServe, an AnswerId for kTake, and the new voters for kChange.
+  // A RequestId for kServe and kAcknowledge, an AnswerId for kTake, the new voters for kChange,
+  // and the position for kSendAhead.
   uint32_t value = 0;
 };
 
@@ -75,7 +87,7 @@ class LocalSteps {
  public:
   struct Outcome {
     LocalId next = 0;
-    // For kServe: the possible answers are AnswerAt(first_answer) and those after it.
+    // For kServe and kSendAhead: the possible answers begin with AnswerAt(first_answer).
     uint32_t first_answer = 0;
     uint32_t answers = 0;
   };

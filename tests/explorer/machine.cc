@@ -9,6 +9,8 @@
 #include "service/base/cluster/voter_set.h"
 #include "service/base/overloaded.h"
 #include "service/raft/config.h"
+#include "service/raft/on_fetch.h"
+#include "service/raft/state.h"
 
 namespace quorum::explorer {
 namespace {
@@ -65,6 +67,7 @@ void Machine::Start(const ElectionState& election) {
     if (record.voters != 0) stored.voters.Append(OffsetOf(index), SetOf(record.voters));
   }
   calls_ = {};
+  pending_.clear();
   replica_.emplace(KeyOf(node_), MakeConfig(), std::move(stored));
   Run(nullptr);
   raft::DiscoveryPeers assigned;
@@ -82,11 +85,19 @@ std::vector<raft::Effect> Machine::Run(const raft::Event* event) {
   }
   for (const raft::Effect& effect : effects) Carry(effect, event);
   CHECK_EQ(replica_->log().end(), OffsetOf(log_.size()));
-  for (std::optional<raft::Send>& call : calls_) {
-    if (call.has_value() && !Awaits(*call)) call.reset();
-  }
+  DropEndedCalls();
   if (replica_->role() == raft::RoleKind::kLeader) OfferAnnouncements();
   return effects;
+}
+
+void Machine::DropEndedCalls() {
+  for (size_t peer = 0; peer < world_->nodes(); ++peer) {
+    if (calls_[peer].has_value() && !Awaits(*calls_[peer], peer)) calls_[peer].reset();
+  }
+  for (PendingWrite& write : pending_) {
+    std::optional<raft::Send>& fetch = write.fetch;
+    if (fetch.has_value() && !Awaits(*fetch, NodeOf(fetch->to))) fetch.reset();
+  }
 }
 
 // A leader announces itself to each voter that has been silent for a while. The search has no such
@@ -121,14 +132,17 @@ void Machine::Carry(const raft::Effect& effect, const raft::Event* event) {
     AddBatch(control->epoch, static_cast<int64_t>(control->records.size()),
              control->voters.has_value() ? NodesOf(control->voters->second) : 0);
   } else if (const auto* fetched = std::get_if<raft::AppendFetchedBatches>(&effect)) {
-    const auto& payload = std::get<raft::FetchResponded>(*event).response.payload;
+    const raft::FetchResponse& response = std::get<raft::FetchResponded>(*event).response;
+    const auto& payload = response.payload;
     for (size_t index = 0; index < fetched->count; ++index) {
       const raft::BatchSummary& batch = std::get<raft::FetchedBatches>(payload).batches[index];
       AddBatch(batch.epoch, batch.next_offset() - batch.base_offset,
                batch.voters.has_value() ? NodesOf(*batch.voters) : 0);
     }
-    must_sync_ = true;
+    pending_.push_back(PendingWrite{write_, log_.size(), std::nullopt});
+    if (!response.span.has_value()) must_sync_ = true;
   } else if (const auto* cut = std::get_if<raft::TruncateTo>(&effect)) {
+    CHECK(pending_.empty()) << "a truncation meets no write in flight";
     log_.resize(IndexOf(cut->end));
     must_sync_ = true;
   } else if (const auto* send = std::get_if<raft::Send>(&effect)) {
@@ -145,10 +159,14 @@ void Machine::AddBatch(Epoch epoch, int64_t records, Nodes voters) {
 
 void Machine::NoteCall(raft::Send send) {
   auto* fetch = std::get_if<raft::FetchRequest>(&send.message);
-  if (fetch != nullptr || std::holds_alternative<raft::VoteRequest>(send.message)) {
-    CHECK(send.gate == raft::Gate::kLog) << "a request that names the log end waits for the sync";
+  const bool gated = send.gate == raft::Gate::kLog;
+  // Where followers can be unsynced, the search finds the harm of an early Fetch.
+  if ((fetch != nullptr && !world_->sends_ahead) ||
+      std::holds_alternative<raft::VoteRequest>(send.message)) {
+    CHECK(gated) << "a request that names the log end waits for the sync";
   }
   if (fetch == nullptr) {
+    if (!pending_.empty()) must_sync_ = true;
     calls_[NodeOf(send.to)] = send;
     return;
   }
@@ -158,18 +176,32 @@ void Machine::NoteCall(raft::Send send) {
   fetch->known_high_watermark = raft::KnownHighWatermark::kNotAsked;
   fetch->high_watermark = Offset(0);
   fetch->replica_incarnation = life_;
+  if (gated && !pending_.empty()) {
+    pending_.back().fetch = std::move(send);
+  } else {
+    ReleaseFetch(send);
+  }
+}
+
+void Machine::ReleaseFetch(const raft::Send& send) {
+  if (std::get<raft::FetchRequest>(send.message).continues) {
+    calls_[NodeOf(send.to)] = send;
+    return;
+  }
   for (size_t peer = 0; peer < world_->nodes(); ++peer) {
     if (peer != node_) calls_[peer] = send;
   }
 }
 
-bool Machine::Awaits(const raft::Send& send) const {
+bool Machine::Awaits(const raft::Send& send, size_t peer) const {
   const raft::State& state = replica_->state();
   if (send.incarnation != state.incarnation) return false;
   return std::visit(
       Overloaded{
           [&](const raft::Unattached&) { return state.fetch.outstanding == send.number; },
-          [&](const raft::Follower&) { return state.fetch.outstanding == send.number; },
+          [&](const raft::Follower&) {
+            return raft::IsOutstanding(state, {KeyOf(peer), send.incarnation, send.number});
+          },
           [&](const raft::Prospective& role) { return HasOpenBallot(role.election, send); },
           [&](const raft::Candidate& role) { return HasOpenBallot(role.election, send); },
           // A leader repeats its announcement, and a former leader its resignation.
@@ -234,6 +266,40 @@ std::vector<Answer> Machine::AnswersOf(const raft::ReplyFetch& reply) const {
   return answers;
 }
 
+std::vector<Answer> Machine::SendAhead(size_t peer, size_t position) {
+  const Record last = position == 0 ? Record{} : Decode(log_[position - 1]);
+  const OffsetAndEpoch from{OffsetOf(position), Epoch(last.epoch)};
+  if (last.continued || from.offset > replica_->state().ServedEnd(KeyOf(peer))) return {};
+  raft::FetchRequest fetch;
+  fetch.replica = KeyOf(peer);
+  fetch.replica_incarnation = Incarnation(1);
+  fetch.current_leader_epoch = replica_->election().epoch;
+  fetch.fetch_offset = from.offset;
+  fetch.last_fetched_epoch = from.epoch;
+  fetch.known_high_watermark = raft::KnownHighWatermark::kNotAsked;
+  fetch.may_wait = false;
+  fetch.parked_again = true;
+  CHECK(raft::MayStand(replica_->state(), fetch));
+  std::vector<Answer> entries;
+  for (Answer& answer : Serve(fetch)) {
+    auto& entry = std::get<raft::FetchResponse>(answer);
+    auto* fetched = std::get_if<raft::FetchedBatches>(&entry.payload);
+    const Offset to = fetched == nullptr ? from.offset : fetched->batches.back().next_offset();
+    entry.span = raft::FetchSpan{from, to};
+    entries.push_back(answer);
+    // The codec drops a damaged batch and those after it, but keeps the span.
+    while (fetched != nullptr && !fetched->batches.empty()) {
+      fetched->batches.pop_back();
+      entries.push_back(answer);
+    }
+  }
+  return entries;
+}
+
+void Machine::Acknowledge(const Request& request) {
+  Step(raft::FetchAcknowledged{std::get<raft::FetchRequest>(request)});
+}
+
 void Machine::Take(size_t peer, const Answer& answer) {
   const raft::Correlation call{KeyOf(peer), calls_[peer]->incarnation, calls_[peer]->number};
   Step(std::visit(
@@ -270,9 +336,21 @@ void Machine::Sync() {
   do {
     must_sync_ = false;
     synced_ = log_.size();
+    for (const PendingWrite& write : std::exchange(pending_, {})) {
+      if (write.fetch.has_value()) ReleaseFetch(*write.fetch);
+    }
     const raft::Event durable = raft::WriteDurable{write_};
     Run(&durable);
   } while (must_sync_);
+}
+
+void Machine::SyncNext() {
+  if (pending_.size() <= 1) return Sync();
+  const PendingWrite write = std::move(pending_.front());
+  pending_.erase(pending_.begin());
+  synced_ = write.log_end;
+  if (write.fetch.has_value()) ReleaseFetch(*write.fetch);
+  Step(raft::WriteDurable{write.number});
 }
 
 void Machine::Crash() {

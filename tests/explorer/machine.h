@@ -5,9 +5,9 @@
 // back-off after a failure. Expire moves it by an hour, which passes every deadline. So the search
 // decides when a timeout happens, and the values of the deadlines have no meaning.
 //
-// Only a leader's records can be unsynced. Each other write holds back all messages that tell of
-// it, so a crash before its sync is equal to a crash before the step. The machine checks that the
-// core asks for these gates.
+// Only a leader's records, and those that it has sent ahead, can be unsynced. Each other write
+// holds back all messages that tell of it, so a crash before its sync is equal to a crash before
+// the step. The machine checks that the core asks for these gates.
 //
 // Thread: a plain value.
 
@@ -38,15 +38,30 @@ using Answer = std::variant<raft::VoteResponse, raft::BeginQuorumEpochResponse,
 
 class Machine {
  public:
+  // A follower's unsynced write of records that were sent ahead.
+  struct PendingWrite {
+    uint64_t number = 0;
+    size_t log_end = 0;
+    // The newest Fetch that waits for this write; absent once its chain has ended.
+    std::optional<raft::Send> fetch;
+  };
+
   // Starts the replica of a new partition. `world` must outlive the machine.
   Machine(const World& world, size_t node);
 
   // The request for which this replica would accept an answer of `peer`; null if there is none. A
-  // Fetch may go to any peer, although Send::to names one.
+  // plain Fetch may go to any peer, although Send::to names one. Of a chain, this is the newest
+  // Fetch that has passed the log gate.
   const raft::Send* CallTo(size_t peer) const;
   // Handles a request, and returns the possible answers. A Fetch that finds records has one for
   // each number of batches, and the last one has all of them.
   std::vector<Answer> Serve(const Request& request);
+  // Parks a Fetch of `peer` again at `position`, and returns the possible entries: one for each
+  // number of batches sent, and each number of them that arrives intact. Returns none if this
+  // leader cannot have sent up to `position`.
+  std::vector<Answer> SendAhead(size_t peer, size_t position);
+  // Handles a Fetch with `continues` whose position the session remembers.
+  void Acknowledge(const Request& request);
   // Ends the call to `peer`, which must exist.
   void Take(size_t peer, const Answer& answer);
   void Fail(size_t peer);
@@ -58,6 +73,8 @@ class Machine {
   void Append();
   void ChangeVoters(Nodes voters);
   void Sync();
+  // Syncs the oldest pending write, or everything if there is none.
+  void SyncNext();
   // Loses the unsynced records and the watermark, and starts again.
   void Crash();
   // Keeps the election state with a promised end, deletes the rest, and starts again.
@@ -68,6 +85,8 @@ class Machine {
   const raft::Replica& replica() const { return *replica_; }
   const Log& log() const { return log_; }
   size_t synced() const { return synced_; }
+  // Oldest first.
+  const std::vector<PendingWrite>& pending() const { return pending_; }
   // The start of the process. It rises only if the world has late messages, which it tells apart.
   Incarnation life() const { return life_; }
   // False for a replica that was opened without a voter set.
@@ -82,8 +101,10 @@ class Machine {
   void Carry(const raft::Effect& effect, const raft::Event* event);
   void AddBatch(Epoch epoch, int64_t records, Nodes voters);
   void NoteCall(raft::Send send);
+  void ReleaseFetch(const raft::Send& send);
+  void DropEndedCalls();
   void OfferAnnouncements();
-  bool Awaits(const raft::Send& send) const;
+  bool Awaits(const raft::Send& send, size_t peer) const;
   std::vector<Answer> AnswersOf(const raft::ReplyFetch& reply) const;
 
   const World* world_;
@@ -96,7 +117,8 @@ class Machine {
   Log log_;
   size_t synced_ = 0;
   uint64_t write_ = 0;
-  // A write that is not a leader's append waits for its sync.
+  std::vector<PendingWrite> pending_;
+  // The present step must end with a sync.
   bool must_sync_ = false;
   std::array<std::optional<raft::Send>, kNodesMax> calls_;
 };

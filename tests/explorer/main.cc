@@ -33,7 +33,7 @@ constexpr char kHelp[] = R"(Visits every state of small worlds of the protocol's
   --appends=N, --additions=N, --removals=N, --crashes=N, --burials=N
                                 0 to 9; a state takes about 50 bytes, and each step up
                                 multiplies the states by 3 to 100
-  --late-answers, --polls, --from-birth
+  --late-answers, --polls, --from-birth, --sends-ahead
                                 see tests/explorer/world.h
 )";
 
@@ -61,6 +61,7 @@ bool ParseBound(absl::string_view flag, World* world) {
   if (flag == "--late-answers") return world->late_answers = true;
   if (flag == "--polls") return world->polls = true;
   if (flag == "--from-birth") return world->from_birth = true;
+  if (flag == "--sends-ahead") return world->sends_ahead = true;
   if (!absl::ConsumePrefix(&flag, "--plant=")) return false;
   plants::SetPlant(plants::ParsePlant(flag));
   return plants::ParsePlant(flag) != Plant::kNone;

@@ -49,6 +49,17 @@ std::string DescribeRequest(const Request& request) {
   return absl::StrCat(text, " in epoch ", EpochOf(request));
 }
 
+std::string DescribeArrival(const Answer& answer) {
+  const auto& entry = std::get<raft::FetchResponse>(answer);
+  const raft::FetchSpan& span = entry.span.value();
+  const auto* fetched = std::get_if<raft::FetchedBatches>(&entry.payload);
+  const bool empty = fetched == nullptr || fetched->batches.empty();
+  const Offset intact = empty ? span.from.offset : fetched->batches.back().next_offset();
+  std::string text = absl::StrCat(" to ", span.to.value(), ", and it arrives");
+  if (intact < span.to) absl::StrAppend(&text, " damaged from offset ", intact.value());
+  return text;
+}
+
 void ElectFirstLeader(std::vector<Machine>& machines) {
   machines[0].Expire();
   for (int sweep = 0; sweep < kFirstSweeps; ++sweep) {
@@ -85,7 +96,7 @@ WorldState Model::First() {
 
 bool Model::Put(size_t node, LocalId local, WorldState* state) {
   // A write can be lost only by a crash. Without one, a late sync only delays the watermark.
-  if (steps_.facts(local).unsynced && history(*state).left.crashes == 0) {
+  while (steps_.facts(local).unsynced && history(*state).left.crashes == 0) {
     local = steps_.Apply(local, Input{Kind::kSync}).next;
   }
   const Facts& facts = steps_.facts(local);
@@ -111,6 +122,7 @@ void Model::AddExchanges(size_t from, size_t to) {
   const RequestId request = steps_.facts(sender).calls[to];
   if (request == 0) return;
   const Input serve{Kind::kServe, 0, request};
+  AddAcknowledgement(present_, Move{to, serve});
   const LocalSteps::Outcome served = steps_.Apply(present_.locals[to], serve);
   WorldState arrived = present_;
   if (served.next != present_.locals[to]) {
@@ -131,15 +143,55 @@ void Model::AddExchanges(size_t from, size_t to) {
   }
 }
 
+void Model::AddAcknowledgement(WorldState next, Move move) {
+  if (!world_.sends_ahead) return;
+  const auto* fetch = std::get_if<raft::FetchRequest>(&steps_.request(move.input.value));
+  if (fetch == nullptr || !fetch->continues) return;
+  move.input.kind = Kind::kAcknowledge;
+  const LocalId local = steps_.Apply(next.locals[move.node], move.input).next;
+  if (local != next.locals[move.node] && Put(move.node, local, &next)) Add(next, move);
+}
+
+bool Model::Fetches(size_t from, size_t to) const {
+  const RequestId call = steps_.facts(present_.locals[from]).calls[to];
+  return call != 0 && std::holds_alternative<raft::FetchRequest>(steps_.request(call));
+}
+
+void Model::AddEntries(size_t leader, size_t follower, size_t position) {
+  const Input send{Kind::kSendAhead, static_cast<uint8_t>(follower),
+                   static_cast<uint32_t>(position)};
+  const LocalSteps::Outcome outcome = steps_.Apply(present_.locals[leader], send);
+  WorldState sent = present_;
+  if (outcome.next != present_.locals[leader]) {
+    if (!Put(leader, outcome.next, &sent)) return;
+    Add(sent, Move{leader, send});
+  }
+  const LocalId receiver = present_.locals[follower];
+  for (uint32_t index = 0; index < outcome.answers; ++index) {
+    const AnswerId entry = steps_.AnswerAt(outcome.first_answer + index);
+    WorldState held = sent;
+    if (world_.late_answers && Hold(Late{follower, leader, 0, entry}, &held)) {
+      Add(held, Move{leader, send});
+    }
+    if (!Fetches(follower, leader)) continue;
+    const LocalId next =
+        steps_.Apply(receiver, Input{Kind::kTake, static_cast<uint8_t>(leader), entry}).next;
+    WorldState taken = sent;
+    if (next != receiver && Put(follower, next, &taken)) Add(taken, Move{leader, send, entry});
+  }
+}
+
 void Model::AddLateArrival(size_t slot) {
   if (present_.late[slot] == 0) return;
   const Late late = lates_[present_.late[slot]];
+  if (late.request == 0 && !Fetches(late.from, late.to)) return;
   Move move{late.to, Input{Kind::kServe, 0, late.request}, 0, true};
   if (late.answer != 0) {
     move = Move{late.from, Input{Kind::kTake, static_cast<uint8_t>(late.to), late.answer}, 0, true};
   }
   WorldState next = present_;
   next.late[slot] = 0;
+  if (late.answer == 0) AddAcknowledgement(next, move);
   const LocalId local = steps_.Apply(present_.locals[move.node], move.input).next;
   if (Put(move.node, local, &next)) Add(next, move);
 }
@@ -156,6 +208,15 @@ void Model::AddOwnMoves(size_t node) {
   if (!facts.Leads()) return;
   if (left.appends > 0) AddOwnMove(node, Input{Kind::kAppend}, Budget{1, 0, 0, 0, 0});
   AddVoterChanges(node);
+  if (!world_.sends_ahead) return;
+  for (size_t peer = 0; peer < world_.nodes(); ++peer) {
+    const Facts& follower = steps_.facts(present_.locals[peer]);
+    // The Fetch of another epoch, or of a rebuild, never stands.
+    if (peer == node || follower.epoch != facts.epoch || follower.promised) continue;
+    for (size_t position = 0; position <= facts.log.size(); ++position) {
+      AddEntries(node, peer, position);
+    }
+  }
 }
 
 // Asks for each set that the budget allows, at any time. The core must refuse the unsafe ones.
@@ -214,9 +275,9 @@ void Model::AddWithLate(const WorldState& next, const Move& move, size_t first_l
 }
 
 bool Model::Hold(const Late& late, WorldState* state) {
-  if (state->late[world_.late - 1] != 0) return false;
-  const std::array<uint32_t, 3> numbers = {static_cast<uint32_t>(late.to), late.request,
-                                           late.answer};
+  if (world_.late == 0 || state->late[world_.late - 1] != 0) return false;
+  const std::array<uint32_t, 4> numbers = {
+      static_cast<uint32_t>(late.from), static_cast<uint32_t>(late.to), late.request, late.answer};
   const LateId id =
       late_ids_.Of(std::string(reinterpret_cast<const char*>(numbers.data()), sizeof(numbers)));
   if (id == lates_.size()) lates_.push_back(late);
@@ -227,6 +288,10 @@ bool Model::Hold(const Late& late, WorldState* state) {
 
 // False if the message can never change its receiver again. The network then forgets it.
 bool Model::MayHaveEffect(const Late& late, const WorldState& state) const {
+  if (late.request == 0) {
+    const auto& entry = std::get<raft::FetchResponse>(steps_.answer(late.answer));
+    return entry.header.epoch == Epoch(steps_.facts(state.locals[late.from]).epoch);
+  }
   if (late.answer != 0) return steps_.facts(state.locals[late.from]).calls[late.to] == late.request;
   const Request& request = steps_.request(late.request);
   const Facts& receiver = steps_.facts(state.locals[late.to]);
@@ -260,6 +325,13 @@ std::string Model::Describe(const Move& move) const {
       return name + " crashes and starts again";
     case Kind::kBury:
       return name + " is buried and returns";
+    case Kind::kSendAhead:
+      return absl::StrCat(name, " sends ", NamesOf(Only(move.input.peer)), " an entry from offset ",
+                          move.input.value,
+                          move.answer != 0 ? DescribeArrival(steps_.answer(move.answer)) : "");
+    case Kind::kAcknowledge:
+      return absl::StrCat(name, " gets ", DescribeRequest(steps_.request(move.input.value)),
+                          " as an acknowledgement", move.late ? ", late" : "");
   }
   return "";
 }

@@ -5,6 +5,9 @@
 // delivers the answer, loses it, or holds it back. When a sender stops waiting for a request, the
 // network may hold that request back. A message that is held back may arrive after any later move.
 //
+// No fetch session remembers what was sent ahead. Instead a leader may send the entry for any
+// position of its log, which covers each loss, repetition and reordering of entries.
+//
 // Thread: the search's.
 
 #pragma once
@@ -36,7 +39,7 @@ struct Move {
   // The machine that gets `input`.
   size_t node = 0;
   Input input;
-  // For a request: the answer, if it arrives in the same move.
+  // For a request or kSendAhead: the answer, if it arrives in the same move.
   AnswerId answer = 0;
   // The input is a message that was held back.
   bool late = false;
@@ -67,6 +70,7 @@ class Model {
   struct Late {
     size_t from = 0;
     size_t to = 0;
+    // 0 if `answer` is an entry that `to` has sent ahead.
     RequestId request = 0;
     // Not 0 if the request has arrived, and its answer is held back.
     AnswerId answer = 0;
@@ -75,6 +79,10 @@ class Model {
   // Changes one machine. Returns false if the world has no room for its new epoch.
   bool Put(size_t node, LocalId local, WorldState* state);
   void AddExchanges(size_t from, size_t to);
+  // Adds nothing unless the request of `move` is a Fetch with `continues`.
+  void AddAcknowledgement(WorldState next, Move move);
+  void AddEntries(size_t leader, size_t follower, size_t position);
+  bool Fetches(size_t from, size_t to) const;
   void AddLateArrival(size_t slot);
   void AddOwnMoves(size_t node);
   void AddVoterChanges(size_t node);

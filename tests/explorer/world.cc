@@ -10,8 +10,9 @@
 namespace quorum::explorer {
 
 std::string Describe(const World& world) {
-  std::string text = absl::StrCat(world.voters, " voters and one joining, epochs ",
-                                  world.from_birth ? 0 : 1, " to ", world.epochs);
+  std::string text =
+      absl::StrCat(world.voters, " voters", world.has_joiner ? " and one joining" : "", ", epochs ",
+                   world.from_birth ? 0 : 1, " to ", world.epochs);
   const auto add = [&text](int count, const char* what) {
     const char* plural = absl::EndsWith(what, "sh") ? "es" : "s";
     if (count > 0) absl::StrAppend(&text, ", ", count, " ", what, count > 1 ? plural : "");
@@ -23,6 +24,7 @@ std::string Describe(const World& world) {
   add(world.budget.burials, "burial");
   add(static_cast<int>(world.late), world.late_answers ? "late message" : "late request");
   if (world.polls) text += ", real polls";
+  if (world.sends_ahead) text += ", standing Fetch";
   return text;
 }
 

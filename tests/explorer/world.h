@@ -29,7 +29,7 @@ struct Budget {
 
 struct World {
   std::string name;
-  // The first voters. One more replica joins with an empty log.
+  // The first voters.
   size_t voters = 3;
   // No replica enters a higher epoch.
   int epochs = 3;
@@ -46,8 +46,12 @@ struct World {
   bool from_birth = false;
   // The test of the explorer searches this world too.
   bool quick = false;
+  // If true, leaders also send ahead (docs/internals/protocol.md, "Standing Fetch").
+  bool sends_ahead = false;
+  // If true, one more replica joins with an empty log.
+  bool has_joiner = true;
 
-  size_t nodes() const { return voters + 1; }
+  size_t nodes() const { return voters + (has_joiner ? 1 : 0); }
 };
 
 // The bounds in words.

@@ -11,7 +11,13 @@ namespace quorum::explorer {
 
 namespace {
 
-enum Option : unsigned { kLateAnswers = 1, kPolls = 2, kFromBirth = 4, kQuick = 8 };
+enum Option : unsigned {
+  kLateAnswers = 1,
+  kPolls = 2,
+  kFromBirth = 4,
+  kQuick = 8,
+  kSendsAhead = 16
+};
 
 World Make(const char* name, size_t voters, int epochs, Budget budget, size_t late,
            unsigned options) {
@@ -20,13 +26,15 @@ World Make(const char* name, size_t voters, int epochs, Budget budget, size_t la
   world.polls = (options & kPolls) != 0;
   world.from_birth = (options & kFromBirth) != 0;
   world.quick = (options & kQuick) != 0;
+  world.sends_ahead = (options & kSendsAhead) != 0;
+  world.has_joiner = budget.additions > 0;
   return world;
 }
 
 }  // namespace
 
 // One world with all of these bounds would have far too many states. So each world has an addition
-// and a removal, and as much else as fits.
+// and a removal, or standing Fetch, and as much else as fits.
 const std::vector<World>& Worlds() {
   // Voters, epochs, {appends, additions, removals, crashes, burials}, late messages.
   static const auto& worlds = *new std::vector<World>{
@@ -41,6 +49,9 @@ const std::vector<World>& Worlds() {
       Make("two-late", 2, 2, {0, 1, 1, 1, 1}, 2, kLateAnswers | kQuick),
       Make("two-polls", 2, 2, {0, 1, 1, 1, 1}, 0, kPolls | kQuick),
       Make("two-changes", 2, 2, {0, 2, 2, 0, 1}, 0, 0),
+      Make("three-standing", 3, 2, {1, 0, 0, 0, 0}, 1, kSendsAhead | kLateAnswers | kQuick),
+      Make("three-unsynced", 3, 2, {2, 0, 0, 1, 0}, 0, kSendsAhead | kQuick),
+      Make("two-standing", 2, 2, {0, 1, 1, 1, 0}, 0, kSendsAhead | kQuick),
   };
   return worlds;
 }
@@ -63,6 +74,9 @@ const std::vector<PlantedBug>& PlantedBugs() {
       {"ObserverGetsUncommittedRecords", "three", kOwnRemoval},
       {"ObserverGetsUncommittedRecords", "three", kNoLeader, kWithoutI26},
       {"ReturningReplicaForgetsPromise", "three", kLeaderLacksRecords, kSafetyOnly},
+      {"EntrySkipsPositionCheck", "three-standing", kCommittedRecordChanges, kSafetyOnly},
+      {"SentCountsAsDurable", "three-standing", kLeaderLacksRecords, kSafetyOnly},
+      {"FetchLeavesBeforeSync", "three-unsynced", kLeaderLacksRecords, kSafetyOnly},
   };
   return bugs;
 }
