@@ -15,7 +15,7 @@ void BackgroundPace::NoteSynced() {
   if (MoveWindow() - write_began_ < kSlowSyncMicros) load_.has_fast_sync = true;
 }
 
-void BackgroundPace::NoteFreeSpace(uint64_t bytes) {
+void BackgroundPace::SetHeadroom(uint64_t bytes) {
   MutexLock lock(&mutex_);
   has_room_ = bytes >= kRoomBytesMin;
 }

@@ -36,16 +36,18 @@ class BackgroundPace : public rocksdb::RateLimiter {
   static constexpr uint64_t kWindowMicros = 250'000;
   // So many bytes in one window are a heavy load. It is half of the pace.
   static constexpr uint64_t kHeavyBytes = 2 << 20;
-  // A disk is slow if no synced write of these windows was faster, and nearly full below that room.
+  // A disk is slow if no synced write of these windows was faster.
   static constexpr uint64_t kSlowSyncMicros = 10'000;
-  static constexpr uint64_t kRoomBytesMin = 1 << 30;
+  // It is nearly full if its headroom cannot hold the WALs that a slower flush keeps.
+  static constexpr uint64_t kRoomBytesMin = 128 << 20;
 
   explicit BackgroundPace(std::shared_ptr<rocksdb::SystemClock> clock) : clock_(std::move(clock)) {}
 
   // A synced write begins, and ends. There is one at a time.
   void NoteWrite(size_t bytes);
   void NoteSynced();
-  void NoteFreeSpace(uint64_t bytes);
+  // As GarbageCollector::SetHeadroom.
+  void SetHeadroom(uint64_t bytes);
 
   // RocksDB calls this before it writes a piece.
   using rocksdb::RateLimiter::Request;

@@ -145,7 +145,6 @@ std::optional<DiskSpace> RocksStore::WatchDisk() {
   DiskSpace space;
   if (ReadDiskSpace(directory_, &space).has_value()) return std::nullopt;
   database_->LimitCompactions(space.free / 2);
-  database_->pace().NoteFreeSpace(space.free);
   return space;
 }
 

@@ -35,8 +35,8 @@ class BackgroundPaceTest : public testing::Test {
     return (clock_->NowNanos() - before) / 1'000;
   }
   // Writes 32 MiB/s, and lets a flush begin.
-  void LoadHeavily(int sync_micros, uint64_t free = BackgroundPace::kRoomBytesMin) {
-    pace_.NoteFreeSpace(free);
+  void LoadHeavily(int sync_micros, uint64_t room = BackgroundPace::kRoomBytesMin) {
+    pace_.SetHeadroom(room);
     pace_.NoteWrite(8 << 20);
     clock_->SleepForMicroseconds(sync_micros);
     pace_.NoteSynced();
