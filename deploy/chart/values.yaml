@@ -11,7 +11,7 @@ profile: production
 # zones: 600 ms, for the zones of one region. Failover is faster, but a stall of that length causes
 #   elections.
 # halved: 1 s. A running cluster goes to and from zones through this, one upgrade each.
-# regions: the default timeouts, faster commits over long round trips, and one rack per region.
+# regions: the default timeouts, fewer messages for many active partitions, and one rack per region.
 tuning: default
 
 # auto: pod 1 bootstraps a new cluster only if its volume is empty, no peer has ever joined one,
