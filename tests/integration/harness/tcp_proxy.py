@@ -1,5 +1,6 @@
 """A TCP proxy on loopback, with which a test diverts, delays or cuts connections."""
 
+import queue
 import socket
 import threading
 import time
@@ -88,6 +89,32 @@ class SlowLink(Proxy):
     def _connect(self, far: socket.socket, port: int) -> None:
         _shrink_buffers(far)
         super()._connect(far, port)
+
+
+class FarLink(Proxy):
+    """Only adds a round-trip time, like slow_link.go, for tests that have no Go."""
+
+    def __init__(self, choose: Callable[[int], str | None], round_trip_ms: int) -> None:
+        self._delay = round_trip_ms / 2000
+        super().__init__(choose)
+
+    def _copy(self, source: socket.socket, sink: socket.socket, caller: int | None) -> None:
+        pieces: queue.SimpleQueue[tuple[float, bytes] | None] = queue.SimpleQueue()
+
+        def receive() -> None:
+            with suppress(OSError):
+                while data := source.recv(65536):
+                    pieces.put((time.monotonic() + self._delay, data))
+            pieces.put(None)
+
+        threading.Thread(target=receive, daemon=True).start()
+        with suppress(OSError):
+            sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            for due, data in iter(pieces.get, None):
+                time.sleep(max(0, due - time.monotonic()))
+                sink.sendall(data)
+        with suppress(OSError):
+            sink.shutdown(socket.SHUT_RDWR)
 
 
 def _shrink_buffers(end: socket.socket) -> None:
