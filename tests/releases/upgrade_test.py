@@ -28,6 +28,8 @@ PATHS = [pathlib.Path(path).resolve() for path in sys.argv[1:5]]
 ROUND_TRIP_MS = int(sys.argv[5]) if sys.argv[5:] else 0
 PARTITIONS = 3
 TABLE_KEYS = 20
+# Further writers of load:0. Their appends overlap, so a far leader sends ahead of acknowledgements.
+HOT_WRITERS = 3
 
 
 def records_of(message):
@@ -70,7 +72,7 @@ class Writer(Client):
 
     def step(self):
         number = self.stamp.base_sequence
-        value = f"{number:0200}".encode()
+        value = f"{self.stamp.producer_id:020}{number:0180}".encode()
         answer = self.stamp.append(self.log, value, b"%d" % (number % TABLE_KEYS))
         self.records.append((answer.base_offset, value))
         self.stamp = self.stamp.next()
@@ -110,6 +112,7 @@ class UpgradeTest(unittest.TestCase):
         self.fenced = Stamp.first(self.connect(), "load", 0, "owner")
         self.writers = [Writer("load", 0, self.connect(), "owner")]
         self.writers += [Writer("load", index, self.connect()) for index in range(1, PARTITIONS)]
+        self.writers += [Writer("load", 0, self.connect()) for _ in range(HOT_WRITERS)]
         self.readers = [Reader("load", index, self.connect(reader=True))
                         for index in range(PARTITIONS)]
         self.clients = self.writers + self.readers
@@ -211,18 +214,22 @@ class UpgradeTest(unittest.TestCase):
     def check_records(self):
         from quorum.v1 import log_pb2
 
-        for writer, reader in zip(self.writers, self.readers, strict=True):
-            reader.await_count(len(writer.records))
-            self.assertEqual(reader.records, writer.records)
+        for writer in self.writers:
+            self.assertEqual(writer.records, sorted(writer.records))
+        for reader in self.readers:
+            written = sorted(record for writer in self.writers for record in writer.records
+                             if writer.partition == reader.partition)
+            reader.await_count(len(written))
+            self.assertEqual(reader.records, written)
             request = log_pb2.TailRequest(
-                topic="load", partition=writer.partition, earliest=True, no_forward=True,
-                min_offset=writer.records[-1][0] + 1, until_high_watermark=True,
+                topic="load", partition=reader.partition, earliest=True, no_forward=True,
+                min_offset=written[-1][0] + 1, until_high_watermark=True,
             )
             for node in NODES:
                 log = self.connect(address(node), reader=True)
                 messages = log.Tail(request, timeout=WAIT_SECONDS)
                 stored = [record for message in messages for record in records_of(message)]
-                self.assertEqual(stored, writer.records, f"node {node}")
+                self.assertEqual(stored, written, f"node {node}")
         for topic, step in self.topics.items():
             for partition in range(2 if self.grows else 1):
                 command = f"quorumctl read {topic}:{partition} --linearizable -o raw"

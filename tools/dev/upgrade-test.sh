@@ -13,7 +13,8 @@ usage: ./dev upgrade-test (COMMIT | --old=DIR) [--new=DIR] [--rtt-ms=MS | --secu
 
 Rolls a loaded cluster from the programs of COMMIT to those of this tree, back, forward again, and
 through quorumctl cluster upgrade. Then checks every acknowledged record on every node. From
-format level 0 the upgrade stops all nodes, and there is no rollback.
+format level 0 the upgrade stops all nodes, and there is no rollback. If COMMIT has TLS, a second
+cluster then takes the same way with mTLS and ACLs, also with --rtt-ms.
 
 COMMIT is built once, into ~/.cache/quorum-programs, with its own ./dev release if it has one. Up to
 0.2.0 that needs root and Debian.
