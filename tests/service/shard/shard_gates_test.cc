@@ -180,6 +180,18 @@ TEST(ShardGatesTest, AnObserverInAHigherEpochIsAnsweredOnlyAfterThatEpochIsSynce
   EXPECT_EQ(FetchedOf(**next, kA)->header.epoch, Epoch(5));
 }
 
+// Node 4 has missed its removal, so it still believes to be a voter, and sends no Fetch.
+TEST(ShardGatesTest, TheMetadataLogFollowsThePreVoteOfARegisteredNodeIntoItsEpoch) {
+  ShardHarness shard;
+  shard.Lead(kMetadataPartition, VotersOf(3));
+  const VoteBatch pre_vote{{VoteFor(kMetadataPartition, 5, 0, 0, /*pre_vote=*/true)}};
+  (void)shard.Request(4, pre_vote);
+  EXPECT_TRUE(shard.Replica(kMetadataPartition).is_ready_leader()) << "a stranger has deposed it";
+  shard.recovered().starts->Learn(Key(4).directory, StartChain{{}, {Incarnation(1), 0}}, {});
+  (void)shard.Request(4, pre_vote);
+  EXPECT_EQ(shard.Replica(kMetadataPartition).election().epoch, Epoch(5));
+}
+
 TEST(ShardGatesTest, OnlyAWithdrawalLeavesTheFollowerBeforeTheSync) {
   ShardHarness shard;
   shard.Follow({kA, kB});
