@@ -58,6 +58,17 @@ ProducerBatchPointer TakeBatch(size_t bytes_max, std::deque<PendingAppendPointer
   return batch;
 }
 
+size_t LoneBatchBytesMax(size_t bytes_max, const std::deque<PendingAppendPointer>& queue) {
+  // Smaller halves cost more in calls and fsyncs than they gain.
+  constexpr size_t kSplitBytesMin = 256 << 10;
+  size_t bytes = 0;
+  for (const PendingAppendPointer& append : queue) {
+    bytes += append->bytes;
+    if (bytes > bytes_max) return bytes_max;
+  }
+  return bytes > kSplitBytesMin ? bytes / 2 : bytes_max;
+}
+
 void PutBack(const std::deque<ProducerBatchPointer>& batches,
              std::deque<PendingAppendPointer>* queue) {
   for (auto batch = batches.rbegin(); batch != batches.rend(); ++batch) {

@@ -81,6 +81,11 @@ using ProducerBatchPointer = std::shared_ptr<ProducerBatch>;
 // decided. Null if no append is left. The caller has to set the batch's stamp.
 ProducerBatchPointer TakeBatch(size_t bytes_max, std::deque<PendingAppendPointer>* queue);
 
+// The limit for a batch that would be the only one in flight. A large queue that fits into one is
+// halved. Otherwise all writers end up in that batch, and client, leader and followers work in
+// turn.
+size_t LoneBatchBytesMax(size_t bytes_max, const std::deque<PendingAppendPointer>& queue);
+
 // Moves the batches' records back to their appends, and the undecided appends to the front of the
 // queue.
 void PutBack(const std::deque<ProducerBatchPointer>& batches,

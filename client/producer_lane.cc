@@ -160,7 +160,12 @@ void ProducerLane::Pump() {
   while (MaySend()) {
     // A call can fail before StartCall returns.
     if (failed_ticket_.has_value()) RefuseBehindFailure();
-    const ProducerBatchPointer batch = TakeBatch(options_.batch_bytes_max, &queue_);
+    size_t bytes_max = options_.batch_bytes_max;
+    if (outstanding_.empty() && options_.outstanding_max > 1 && !queue_.empty() &&
+        !queue_.front()->alone) {
+      bytes_max = LoneBatchBytesMax(bytes_max, queue_);
+    }
+    const ProducerBatchPointer batch = TakeBatch(bytes_max, &queue_);
     if (batch == nullptr) return;
     v1::ProducerStamp* stamp = batch->request.mutable_producer();
     stamp->set_producer_id(identity_.producer_id);
