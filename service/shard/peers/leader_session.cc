@@ -219,8 +219,9 @@ void LeaderSession::NoteTrim(PartitionId partition, Offset start) {
 std::optional<LeaderSession::Released> LeaderSession::Flush(MonoTime now,
                                                             const ReadCache& read_cache) {
   if (!parked_.has_value()) return std::nullopt;
-  bool more = credit_.Unused() > 0;
   Gathering gathered = GatherReady(read_cache);
+  // A link that needs chunks has no room for the envelope of a second response to each request.
+  bool more = credit_.Unused() > 0 && !gathered.piece.has_value();
   if (now >= parked_->deadline) {
     // The request stays open until its successor can be here, or records would wait a round trip.
     more = more && parked_->grace > Duration::zero();
