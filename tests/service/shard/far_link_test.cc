@@ -112,6 +112,8 @@ TEST_F(FarLinkTest, ACommitDoesNotWaitForTheFetchOfAnotherPartitionOfItsLane) {
 
 TEST_F(FarLinkTest, AHotPartitionCommitsInOneRoundTrip) {
   Start(Ms(60), 1);
+  // The credit begins small, and doubles in each round trip.
+  (void)LongestHotCommitMs(Ms(1));
   for (const int pause : {1, 5, 85, 530}) EXPECT_LE(LongestHotCommitMs(Ms(pause)), 66) << pause;
 }
 
@@ -120,8 +122,9 @@ TEST_F(FarLinkTest, SmallAppendsKeepUpOnAFarLinkOfOneMegabit) {
   for (const int32_t node : {2, 3}) cluster_->LimitLine(node, 125'000);
   const Epoch epoch = cluster_->Replica(1, Part(0)).election().epoch;
   EXPECT_LE(LongestHotCommitMs(Ms(50)), 75);
-  // A response for each of these would exceed the link.
-  for (int i = 0; i < 5; ++i) EXPECT_LE(LongestHotCommitMs(Ms(5)), 500);
+  // A response for each of these would exceed the link. The credit then bounds the queue, below
+  // half a fetch timeout.
+  for (int i = 0; i < 5; ++i) EXPECT_LE(LongestHotCommitMs(Ms(5)), 1'000);
   EXPECT_EQ(cluster_->Replica(1, Part(0)).election().epoch, epoch);
 }
 

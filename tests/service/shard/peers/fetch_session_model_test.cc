@@ -267,6 +267,8 @@ class Model {
     now_ += Ms(1);
     auto released = session_->Execute(
         batch, [](LaneResponse) {}, now_, now_ + Ms(50), reader_);
+    for (LeaderSession::Uncached& read : session_->TakeUncached())
+      reads_.push_back(std::move(read));
     if (released.has_value()) SendReleased(*std::move(released));
     for (const FetchEntry& entry : batch.entries) {
       if (entry.withdraw) {
@@ -338,10 +340,9 @@ class Model {
     for (LeaderSession::Uncached& read : reads) {
       if (prng_.Chance(300'000)) {
         read.ready.range.reset();
-        read.ready.entry.batches = {BatchAt(read.partition, 0)};
-        // A replica that no longer leads must not send the records.
-        const LeaderReplica& leader = leaders_[read.partition];
-        if (!leader.leads) read.ready.entry.header.error = raft::RaftError::kBrokerNotAvailable;
+        if (read.ready.entry.header.error == raft::RaftError::kNone) {
+          read.ready.entry.batches = {BatchAt(read.partition, 0)};
+        }
         if (session_.has_value()) {
           session_->Answer(read.partition, read.token, std::move(read.ready));
         }
@@ -369,6 +370,11 @@ class Model {
   // Does at the leader's end what the shard does when a replica changes its role.
   void Moved(PartitionId id) {
     if (session_.has_value()) session_->Withdraw(id);
+    // As Fetches::StandsBy: records that were offered in the earlier role must not leave.
+    for (LeaderSession::Uncached& read : reads_) {
+      if (read.partition == id)
+        read.ready.entry.header.error = raft::RaftError::kBrokerNotAvailable;
+    }
     for (auto& [token, pending] : pending_) {
       if (pending.partition == id) pending.error = raft::RaftError::kNotLeaderOrFollower;
     }

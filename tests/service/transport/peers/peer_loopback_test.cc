@@ -115,7 +115,9 @@ TEST_F(PeerLoopbackTest, EachKindReachesTheShardAndItsAnswerComesBack) {
   for (int round = 0; round < 40; ++round) {
     const shard::LaneRequest request = RequestToNode2(&prng);
     if (std::holds_alternative<shard::FetchBatch>(request.body)) {
-      answer.body = RandomFetchAnswer(&prng);
+      shard::FetchAnswer last = RandomFetchAnswer(&prng);
+      if (last.session.has_value()) last.session->more = false;
+      answer.body = last;
     } else {
       answer.body =
           RandomHeaderAnswer(&prng, std::holds_alternative<shard::VoteBatch>(request.body));
