@@ -22,8 +22,6 @@ namespace quorum::storage {
 // Collects the operations of one write.
 class AtomicWrite : public OperationSink {
  public:
-  // Makes room for operations of about this size. Only before the first one.
-  virtual void Reserve(size_t bytes) = 0;
   // The size of what was collected, in bytes.
   virtual size_t size() const = 0;
 

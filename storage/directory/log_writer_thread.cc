@@ -19,14 +19,6 @@ namespace {
 // The writer whose write this thread is committing.
 thread_local LogWriterThread* committing = nullptr;
 
-size_t BatchBytes(const WriteSet& set) {
-  size_t bytes = 0;
-  for (const Write& write : set.writes) {
-    if (const auto* append = std::get_if<AppendBatch>(&write)) bytes += append->batch.size();
-  }
-  return bytes;
-}
-
 }  // namespace
 
 void DieOf(const FatalError& error) {
@@ -130,20 +122,16 @@ bool LogWriterThread::WaitForGroup(std::vector<Queued>* group) {
 void LogWriterThread::TakeGroup(std::vector<Queued>* group) {
   size_t bytes = 0;
   while (!queue_.empty() && bytes < options_.group_bytes_max) {
-    bytes += BatchBytes(queue_.front().set);
+    for (const Write& write : queue_.front().set.writes) {
+      const auto* append = std::get_if<AppendBatch>(&write);
+      if (append != nullptr) bytes += append->batch.size();
+    }
     group->push_back(std::move(queue_.front()));
     queue_.pop_front();
   }
 }
 
 void LogWriterThread::Commit(const std::vector<Queued>& group, AtomicWrite* write) {
-  // Otherwise the small rows that follow a large batch make the buffer grow, which copies the
-  // batch.
-  constexpr size_t kRowBytes = 256;
-  size_t bytes = 4 * kRowBytes;
-  for (const Queued& queued : group)
-    bytes += BatchBytes(queued.set) + kRowBytes * queued.set.writes.size();
-  write->Reserve(bytes);
   bool exact_floor = false;
   for (const Queued& queued : group) {
     EncodeWriteSet(queued.set, write);

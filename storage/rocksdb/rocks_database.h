@@ -36,7 +36,6 @@ class RocksSink : public AtomicWrite {
   void Delete(ColumnFamily family, absl::string_view key) override;
   void DeleteRange(ColumnFamily family, absl::string_view begin, absl::string_view end) override;
 
-  void Reserve(size_t bytes) override { batch_ = rocksdb::WriteBatch(bytes); }
   size_t size() const override { return batch_.GetDataSize(); }
   [[nodiscard]] absl::Status Commit() override;
 
