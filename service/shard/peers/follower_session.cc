@@ -243,6 +243,8 @@ void FollowerSession::DeliverEntry(const FetchAnswerEntry& answered, uint64_t re
   if (IsWithdrawal(answered)) return;
   entry->waiting = false;
   entry->standing = answered.span.has_value();
+  // This answer may truncate the log, so a repetition of the Fetch must not leave after it.
+  if (!entry->standing) to_name_.erase(answered.partition);
   if (answered.has_epoch) {
     deliveries->push_back(Delivery{answered.partition, entry->correlation, answered,
                                    std::max(entry->answered_after, complete_at_)});
@@ -289,6 +291,11 @@ std::optional<MonoTime> FollowerSession::LastSeen(PartitionId partition,
   }
   if (entry.named_in == 0 || entry.named_in > answered_request_) return std::nullopt;
   return answered_at_;
+}
+
+bool FollowerSession::HasFetch(PartitionId partition, uint64_t number) const {
+  const auto found = entries_.find(partition);
+  return found != entries_.end() && found->second.correlation.number == number;
 }
 
 std::optional<MonoTime> FollowerSession::ConfirmedAt(PartitionId partition,

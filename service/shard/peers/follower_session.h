@@ -105,6 +105,8 @@ class FollowerSession {
   // incarnation of the replica waits, or if its request was not answered yet.
   std::optional<MonoTime> LastSeen(PartitionId partition, uint64_t incarnation) const;
 
+  // Whether the Fetch with this number is the newest that the session has of the partition.
+  bool HasFetch(PartitionId partition, uint64_t number) const;
   // When the newest request was sent whose answer has shown that the leader has no news for the
   // partition. Absent if there is none.
   std::optional<MonoTime> ConfirmedAt(PartitionId partition, uint64_t incarnation) const;

@@ -152,7 +152,9 @@ std::optional<Duration> FollowerSessions::AsOf(const HostedReplica& hosted) cons
   // silent towards an observer, although an earlier leader may have committed more than it knows.
   const bool current = replica.exposed() == replica.log().end() &&
                        replica.log().EndPoint().epoch == replica.election().epoch;
-  if (session != nullptr && !IsLoading(hosted) && current) {
+  // After an older Fetch, the replica may have dropped records that the leader counts as sent.
+  if (session != nullptr && !IsLoading(hosted) && current &&
+      session->HasFetch(hosted.id, replica.state().fetch.outstanding)) {
     at = std::max(at, session->ConfirmedAt(hosted.id, replica.incarnation()));
   }
   if (!at.has_value()) return std::nullopt;

@@ -514,6 +514,14 @@ TEST_F(StandingFollowerTest, ANewSessionHasNothingToContinue) {
   EXPECT_FALSE(Next().entries.at(0).continues);
 }
 
+TEST_F(StandingFollowerTest, ARepeatedFetchDoesNotLeaveAfterATruncation) {
+  session_.Report(kA, {});
+  FetchAnswerEntry entry = Nothing(kA);
+  entry.diverging = OffsetAndEpoch{};
+  EXPECT_THAT(Answer(first_, AnswerTo(first_, 1, {entry})), ElementsAre("1@1"));
+  EXPECT_FALSE(session_.NextRequest().has_value());
+}
+
 TEST_F(StandingFollowerTest, MoreWithoutCreditEndsTheSession) {
   first_.session->standing = false;
   EXPECT_THAT(More(), ElementsAre("1@1!"));
