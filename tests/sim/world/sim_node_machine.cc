@@ -8,6 +8,19 @@
 #include "tests/sim/world/sim_node.h"
 
 namespace quorum::sim {
+namespace {
+
+// In some seeds, a node pauses after an entry that has lost all its batches. Its backoff and an
+// earlier fsync then end in one round, so that a plain Fetch overtakes a gated acknowledgement.
+bool PausesAfter(const shard::PeerResult& result, uint64_t seed) {
+  if (!result.response.has_value()) return false;
+  const auto* answer = std::get_if<shard::FetchAnswer>(&result.response->body);
+  const auto lost = [](const auto& entry) { return entry.damaged && entry.batches.empty(); };
+  return answer != nullptr && std::any_of(answer->entries.begin(), answer->entries.end(), lost) &&
+         Prng(seed).Fork("pause after damage").Chance(300'000);
+}
+
+}  // namespace
 
 Duration SimNode::DrawDiskTime() {
   const DiskOptions& disk = world_.options.disk;
@@ -155,6 +168,13 @@ void SimNode::Send(shard::LaneRequest request, Duration timeout, shard::PeerDone
                         if (result.response.has_value()) {
                           world_.voters.OnHeard(id_, result.response->responder.key);
                           addresses_->NoteHeard(result.response->responder.key.id);
+                        }
+                        if (!healed_ && PausesAfter(result, world_.options.seed)) {
+                          const Duration pause =
+                              2 * world_.options.raft.retry_backoff + world_.options.disk.sync_max;
+                          world_.queue.After(2 * world_.options.round_cost, [this, pause] {
+                            paused_until_ = std::max(paused_until_, world_.queue.now() + pause);
+                          });
                         }
                         done(std::move(result));
                       });
