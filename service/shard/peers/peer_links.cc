@@ -21,8 +21,15 @@ namespace {
 
 constexpr Duration kFarRoundTrip = std::chrono::milliseconds(5);
 
-// Half of a session's requests last for a round trip, and the others cover a queue.
-Duration RequestSpacing(Duration round_trip) {
+bool MayStand(const ShardConfig& config, Duration round_trip) {
+  return config.standing_round_trip.has_value() && round_trip >= *config.standing_round_trip &&
+         round_trip != Duration::max();
+}
+
+// Half of a session's requests last for a round trip, and the others cover a queue. A near link
+// may have looked far at first, and must not stay slow for that.
+Duration RequestSpacing(const ShardConfig& config, Duration round_trip) {
+  if (!MayStand(config, round_trip)) return Duration::zero();
   return std::clamp<Duration>(round_trip / (RequestsOutMax(true) / 2), std::chrono::milliseconds(1),
                               std::chrono::milliseconds(10));
 }
@@ -188,9 +195,7 @@ size_t PeerLinks::RoomForFetched() const {
 
 // Echoes do not wait for an fsync, so only this stops the flow to a hung disk.
 bool PeerLinks::GrantsCredit(const ReplicaKey& leader) const {
-  const std::optional<Duration>& far = context_.config.standing_round_trip;
-  const Duration round_trip = context_.seams.windows.RoundTrip(leader);
-  if (!far.has_value() || round_trip < *far || round_trip == Duration::max()) return false;
+  if (!MayStand(context_.config, context_.seams.windows.RoundTrip(leader))) return false;
   return (RoomForFetched() > 0 && !writer_.IsBusy()) || Planted(Plant::kCreditIgnoresDisk);
 }
 
@@ -272,7 +277,7 @@ void PeerLinks::OnFetchResult(const SentFetch& sent, const PeerResult& result, S
   const MonoTime heard = HeardAt(context_, sent.link.peer, *session);
   const ShardConfig& config = context_.config;
   const Duration round_trip = context_.seams.windows.RoundTrip(sent.link.peer);
-  session->SetSpacing(RequestSpacing(round_trip));
+  session->SetSpacing(RequestSpacing(config, round_trip));
   std::optional<uint32_t> stride;
   if (result.response.has_value()) {
     const PeerIdentity& responder = result.response->responder;

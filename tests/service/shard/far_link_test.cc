@@ -26,7 +26,7 @@ class FarLinkTest : public testing::Test {
   void Start(Duration round_trip, uint32_t partitions, size_t cache_bytes = 64 << 20) {
     ShardConfig config;
     if (!stands_) config.standing_round_trip.reset();
-    config.shard_count = 1;
+    config.shard_count = shard_count_;
     config.cache_bytes_max = cache_bytes;
     cluster_.emplace(ShardCluster::kNodes, config);
     cluster_->SetLatency(round_trip / 2);
@@ -93,6 +93,7 @@ class FarLinkTest : public testing::Test {
   }
 
   bool stands_ = true;
+  uint32_t shard_count_ = 1;
   std::optional<ShardCluster> cluster_;
 };
 
@@ -183,6 +184,20 @@ TEST_F(FarLinkTest, NearNodesShareOneSession) {
   for (uint32_t index = 0; index < 64; ++index) (void)Send(index, 100);
   cluster_->Advance(Ms(100));
   EXPECT_LT(cluster_->TakeTraffic().fetches, 16u);
+}
+
+TEST_F(FarLinkTest, ALinkThatOnlyLookedFarDoesNotDelayAcknowledgements) {
+  // With a shard for each lane, the sessions stay when the link turns out to be near.
+  shard_count_ = ShardConfig().lane_count;
+  Start(Ms(10), 1);
+  (void)LongestHotCommitMs(Ms(1));
+  cluster_->SetLatency(Ms(0));
+  (void)LongestHotCommitMs(Ms(1));
+  for (int i = 0; i < 3; ++i) {
+    const auto took = Send(0, 100);
+    for (int round = 0; round < 20; ++round) cluster_->Advance(Ms(0));
+    EXPECT_TRUE(took->has_value()) << "commit " << i << " waits for the clock";
+  }
 }
 
 TEST_F(FarLinkTest, ALargeAppendAfterAPauseSoonTakesOneRoundTrip) {
