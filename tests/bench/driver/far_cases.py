@@ -36,6 +36,8 @@ COMMITS = {
 # These loads saturate a system, so their figure is the rate.
 RATES = {
     "crowd": Case("1,000 writers on 100, records/s", Load("go-producer", 1000, partitions=100)),
+    "wide": Case("1,000 writers on 1,000, records/s", Load("go-producer", 1000, partitions=1000),
+                 "wide"),
     "flood": Case("64 bulk writers on one, MB/s", Load(outstanding=64), "bulk"),
 }
 FAR_CASES = (*COMMITS, *RATES, "catchup", "narrow")

@@ -17,7 +17,7 @@ from session import Session
 
 # The ports of one cluster. All systems run side by side.
 PORTS_EACH = 15
-PARTITIONS = {"small": 100, "shards": 16, "bulk": 1}
+PARTITIONS = {"small": 100, "shards": 16, "bulk": 1, "wide": 1000}
 
 
 @dataclass(frozen=True)

@@ -13,6 +13,7 @@ BULK_SHARE_MIN = 0.8
 FIGURES = [("CPU µs, open loop on one", "hot", "cpu_us"),
            ("CPU µs, open loop on 100", "open", "cpu_us"),
            (RATES["crowd"].title, "crowd", "records_per_second"),
+           (RATES["wide"].title, "wide", "records_per_second"),
            (RATES["flood"].title, "flood", "mb_per_second"),
            ("catch-up, MB/s", "catchup", "mb_per_second"),
            ("catch-up over 1 Mbit/s, kB/s", "narrow", "kb_per_second")]
