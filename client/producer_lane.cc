@@ -433,7 +433,8 @@ void ProducerLane::DecideAll(const ProducerBatchPointer& batch,
   batch->state = State::kDecided;
   outstanding_.erase(std::remove(outstanding_.begin(), outstanding_.end(), batch),
                      outstanding_.end());
-  batch->request.clear_records();
+  // clear_records would keep their memory, and the destructor would visit them again.
+  google::protobuf::RepeatedPtrField<v1::Record>().Swap(batch->request.mutable_records());
   // Before the callbacks run, so that there is room if they append again.
   for (const PendingAppendPointer& append : batch->appends) append->share.reset();
   int64_t records_before = 0;
