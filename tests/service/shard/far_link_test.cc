@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <iterator>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -23,10 +25,11 @@ namespace {
 // Node 1 leads all partitions. Each node has one shard, so its 16 lanes may share a session.
 class FarLinkTest : public testing::Test {
  protected:
+  FarLinkTest() { config_.shard_count = 1; }
+
   void Start(Duration round_trip, uint32_t partitions, size_t cache_bytes = 64 << 20) {
-    ShardConfig config;
+    ShardConfig config = config_;
     if (!stands_) config.standing_round_trip.reset();
-    config.shard_count = shard_count_;
     config.cache_bytes_max = cache_bytes;
     cluster_.emplace(ShardCluster::kNodes, config);
     cluster_->SetLatency(round_trip / 2);
@@ -93,7 +96,7 @@ class FarLinkTest : public testing::Test {
   }
 
   bool stands_ = true;
-  uint32_t shard_count_ = 1;
+  ShardConfig config_;
   std::optional<ShardCluster> cluster_;
 };
 
@@ -159,6 +162,51 @@ TEST_F(FarLinkTest, AnIdleReplicaConvergesAfterAPartlyDamagedEntry) {
   EXPECT_TRUE(damaged);
 }
 
+TEST_F(FarLinkTest, AHungDiskEndsTheCreditBeforeItFillsTheWriteQueue) {
+  config_.writes_in_flight_max = 400;
+  Start(Ms(60), 1);
+  (void)LongestHotCommitMs(Ms(5));
+  cluster_->HoldWrites(3, true);
+  const Offset before = cluster_->Replica(3, Part(0)).log().end();
+  (void)LongestHotCommitMs(Ms(5));
+  // A quarter of the queue, and the appends of one more round trip.
+  EXPECT_GE(cluster_->Replica(3, Part(0)).log().end(), before + 100);
+  EXPECT_LE(cluster_->Replica(3, Part(0)).log().end(), before + 130);
+  cluster_->HoldWrites(3, false);
+  cluster_->Advance(Ms(3'000));
+  EXPECT_TRUE(HasCaughtUp(0));
+}
+
+TEST_F(FarLinkTest, AsOfHoldsBesideTheCatchUpOfANeighbour) {
+  Start(Ms(60), 40);
+  uint32_t neighbour = 1;
+  while (LaneOf(Part(neighbour), 16) != LaneOf(Part(0), 16)) ++neighbour;
+  cluster_->LimitLine(3, 500'000);
+  for (int i = 0; i < 60; ++i) (void)Send(neighbour, 50'000);
+  // The leader's high watermark of partition 0 over time.
+  std::map<MonoTime, Offset> committed = {{MonoTime::min(), Offset(0)}};
+  int dated = 0;
+  for (int i = 0; i < 400; ++i) {
+    (void)Send(0, 100);
+    cluster_->Advance(Ms(10));
+    committed[cluster_->now()] = cluster_->Replica(1, Part(0)).exposed();
+    ReadCall call;
+    call.partition = Part(0);
+    call.max_bytes = 1;
+    call.deadline = cluster_->now();
+    call.done = [&](const ReadResult& read) {
+      if (!read.as_of.has_value()) return;
+      ++dated;
+      const auto then = std::prev(committed.lower_bound(cluster_->now() - *read.as_of));
+      EXPECT_GE(read.exposed, then->second);
+    };
+    CHECK(cluster_->shard(3).Post(std::move(call)));
+  }
+  cluster_->Advance(Ms(10));
+  EXPECT_FALSE(HasCaughtUp(neighbour)) << "the backlog is gone";
+  EXPECT_GT(dated, 300);
+}
+
 TEST_F(FarLinkTest, WithoutStandingFetchACommitWaitsForTheNextRequest) {
   stands_ = false;
   Start(Ms(60), 100);
@@ -188,7 +236,7 @@ TEST_F(FarLinkTest, NearNodesShareOneSession) {
 
 TEST_F(FarLinkTest, ALinkThatOnlyLookedFarDoesNotDelayAcknowledgements) {
   // With a shard for each lane, the sessions stay when the link turns out to be near.
-  shard_count_ = ShardConfig().lane_count;
+  config_.shard_count = config_.lane_count;
   Start(Ms(10), 1);
   (void)LongestHotCommitMs(Ms(1));
   cluster_->SetLatency(Ms(0));

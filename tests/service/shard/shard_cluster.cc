@@ -95,10 +95,11 @@ struct ShardCluster::Node : public PeerTransport, public ShardObserver, public C
   }
 
   bool MayRead() const { return !holds_reads && disk.HasPendingReads(); }
-  bool IsBusy() const { return due || disk.HasPending() || MayRead(); }
+  bool MaySync() const { return !holds_writes && disk.HasPending(); }
+  bool IsBusy() const { return due || MaySync() || MayRead(); }
 
   void RunDue(MonoTime now) {
-    if (disk.HasPending()) {
+    if (MaySync()) {
       ++cluster.traffic_.syncs;
       disk.CompleteWrites(disk.PendingWriteSets());
     }
@@ -121,6 +122,7 @@ struct ShardCluster::Node : public PeerTransport, public ShardObserver, public C
   Duration clock_error = {};
   Seen seen;
   bool holds_reads = false;
+  bool holds_writes = false;
   ShardConfig config;
   std::unique_ptr<Shard> shard;
   bool due = true;
@@ -169,6 +171,8 @@ void ShardCluster::LimitLine(int32_t node, uint64_t bytes_per_second) {
 uint64_t ShardCluster::Carried(int32_t node) const { return Machine(node).carried; }
 
 void ShardCluster::HoldReads(int32_t node, bool hold) { Machine(node).holds_reads = hold; }
+
+void ShardCluster::HoldWrites(int32_t node, bool hold) { Machine(node).holds_writes = hold; }
 
 void ShardCluster::Send(int32_t from, LaneRequest request, Duration timeout, PeerDone done) {
   std::visit(Overloaded{
