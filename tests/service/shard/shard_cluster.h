@@ -95,6 +95,7 @@ class ShardCluster {
   // While `hold` is set, the disk of the node syncs writes, but does no reads and no work on
   // images.
   void HoldReads(int32_t node, bool hold);
+  // While `hold` is set, the disk of the node syncs no writes.
   void HoldWrites(int32_t node, bool hold);
 
   int32_t size() const { return static_cast<int32_t>(nodes_.size()); }
