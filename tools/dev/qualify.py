@@ -1,14 +1,17 @@
 """Runs the stages that a release needs beyond .ci/run, on a copy of HEAD, so that edits cannot
 change a run. A pass is kept until the stage's inputs change, so a stopped run resumes. A stage
-that skips a test has not passed."""
+that skips a test has not passed. Runs of different stages may overlap."""
 
 import argparse
+import contextlib
 import fcntl
-import fnmatch
 import hashlib
+import itertools
 import os
+import re
 import subprocess
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 
 import stages
@@ -16,31 +19,63 @@ from stages import Stage
 
 _TIERS = ("full", "release")
 _FOLDER = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "quorum-qualify"
+# A suite is a folder of tests. All stages read the shared ones, and the .bzl files of the others.
+_SUITE = re.compile(r"tests/(?:integration/)?+([^/]+)/")
+_SHARED = ("conformance", "harness", "main")
 
 
 def _git(*words: str | Path) -> str:
     return subprocess.check_output(["git", "-c", "safe.directory=*", *words], text=True)
 
 
+def _unread_suites(stage: Stage, commit: str) -> set[str]:
+    if "all" in stage.reads:
+        return set()
+    paths = _git("ls-tree", "-r", "-z", "--name-only", commit).split("\0")
+    return {found[0] for found in map(_SUITE.match, paths)
+            if found and found[1] not in (*stage.reads, *_SHARED)}
+
+
 def _pass_file(stage: Stage, commit: str) -> Path:
-    """The name depends on the git hashes of the stage's inputs, which include its command."""
-    entries = _git("ls-tree", "-r", "-z", commit).split("\0")
-    inputs = [entry for entry in entries
-              if not fnmatch.fnmatchcase(entry.partition("\t")[2], stage.ignores)]
+    """The name depends on the stage's row, and on the git hashes of its inputs."""
+    unread = tuple(_unread_suites(stage, commit))
+    inputs = [repr(stage)]
+    for entry in _git("ls-tree", "-r", "-z", commit).split("\0"):
+        path = entry.partition("\t")[2]
+        if "all" in stage.reads or not (
+                path == stages.TABLE or (path.startswith(unread) and not path.endswith(".bzl"))
+                or (path.endswith(".md") and "md" not in stage.reads)):
+            inputs.append(entry)
     digest = hashlib.sha256("\0".join(inputs).encode()).hexdigest()
     return _FOLDER / "passed" / f"{stage.name}-{digest[:32]}"
 
 
-def _check_out(commit: str) -> Path:
-    """The path is the same each time, so that Bazel keeps its outputs."""
-    tree = _FOLDER.resolve() / "tree"
+@contextlib.contextmanager
+def _free_tree() -> Iterator[Path]:
+    """The first tree that no other run uses. Paths repeat, so that Bazel keeps its outputs."""
+    for number in itertools.count(1):
+        with (_FOLDER / f"tree{number}.lock").open("w") as lock:
+            try:
+                fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            except BlockingIOError:
+                continue
+            yield _FOLDER.resolve() / f"tree{number}"
+            return
+
+
+def _check_out(tree: Path, commit: str) -> None:
     _git("init", "--quiet", tree)
     # Only a killed run can have left it, because we hold the lock.
     (tree / ".git/index.lock").unlink(missing_ok=True)
     _git("-C", tree, "fetch", "--quiet", "--update-shallow", Path.cwd(), commit)
     _git("-C", tree, "checkout", "--quiet", "--force", "-B", "main", commit)
     _git("-C", tree, "clean", "--quiet", "--force", "-dx", "--exclude=/bazel-*")
-    return tree
+
+
+def _hide(tree: Path, suites: set[str]) -> None:
+    """A stage that uses a suite which its row omits must fail, or it could keep a stale pass."""
+    _git("-C", tree, "sparse-checkout", "set", "--no-cone", "/*",
+         *(f"!/{suite}**" for suite in suites), "*.bzl")
 
 
 def _status(passes: dict[Stage, Path]) -> int:
@@ -53,17 +88,14 @@ def _status(passes: dict[Stage, Path]) -> int:
 
 def _run(passes: dict[Stage, Path], commit: str) -> None:
     (_FOLDER / "passed").mkdir(parents=True, exist_ok=True)
-    with (_FOLDER / "lock").open("w") as lock:
-        try:
-            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            sys.exit(f"dev: another ./dev qualify is running in {_FOLDER}; wait for its end")
-        tree = _check_out(commit)
+    with _free_tree() as tree:
+        _check_out(tree, commit)
         # Bazel's cache would repeat a skip for ever.
         os.environ["CI"] = "true"
         results = []
         for stage, path in passes.items():
             if not path.exists():
+                _hide(tree, _unread_suites(stage, commit))
                 results.append(result := stages.run(stage, tree))
                 if not result.failed and not result.skipped:
                     path.write_text(f"passed at {commit[:7]}: {result.passed} cases, "

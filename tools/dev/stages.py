@@ -30,7 +30,7 @@ _PR_SET_CHILD_SUBREAPER = 36
 class Stage:
     name: str
     tier: str
-    ignores: str
+    reads: tuple[str, ...]
     command: str
 
 
@@ -50,7 +50,8 @@ def parse(table: str) -> list[Stage]:
     for row in rows:
         if len(row) != 4 or row[1] not in _TIERS:
             sys.exit(f"dev: this row of {TABLE} needs four columns and a tier: {' '.join(row)}")
-    return [Stage(*row) for row in rows]
+    return [Stage(name, tier, tuple(reads.split(",")), command)
+            for name, tier, reads, command in rows]
 
 
 def choose(stages: list[Stage], words: Iterable[str]) -> list[Stage]:

@@ -143,13 +143,17 @@ class QualifyTest(TreeCase):
         return self.call("./dev", "qualify", *words), self.started()
 
     def test_a_change_repeats_only_the_stages_that_read_the_file(self):
-        self.table(("a gate -", GOOD), ("pages full -", GOOD), ("soak release *.md", GOOD))
+        self.table(("a gate -", GOOD), ("pages full md,log", GOOD), ("soak release soak", GOOD))
         self.commit()
         self.assertEqual(self.qualify("--status"), (1, []))
         self.assertEqual(self.qualify("soak"), (0, ["soak"]))
         self.assertEqual(self.qualify("--status"), (1, []))
         self.assertEqual(self.qualify(), (0, ["pages"]))
-        for name, again in [("docs/a README.md", ["pages"]), ("service/a.cc", ["pages", "soak"])]:
+        for name, again in [("docs/a README.md", ["pages"]), ("service/a.cc", ["pages", "soak"]),
+                            ("tests/soak/a.py", ["soak"]), ("tests/integration/log/a", ["pages"]),
+                            ("tests/integration/run.sh", ["pages", "soak"]),
+                            ("tests/integration/harness/a.py", ["pages", "soak"]),
+                            ("tests/sim/defs.bzl", ["pages", "soak"])]:
             self.write(name, "new")
             self.assertEqual(self.qualify("--status"), (0, []))
             self.assertIn("uncommitted", self.output)
@@ -158,6 +162,18 @@ class QualifyTest(TreeCase):
             self.assertEqual(self.qualify(), (0, again))
         self.assertEqual(self.qualify(), (0, []))
         self.assertEqual(self.qualify("unknown"), (2, []))
+        self.table(("pages full md,log", GOOD), ("soak release soak", f"true; {GOOD}"))
+        self.commit()
+        self.assertEqual(self.qualify(), (0, ["soak"]))
+
+    def test_a_stage_fails_if_it_uses_a_suite_that_its_row_omits(self):
+        self.write("tests/soak/a.py", "")
+        uses = f"cat tests/soak/a.py; {GOOD}"
+        self.table(("a full log", uses), ("b full soak", uses), ("c full -", uses),
+                   ("d full all", uses))
+        self.commit()
+        self.assertEqual(self.qualify(), (1, list("abcd")))
+        self.assertEqual(self.qualify(), (1, list("ac")))
 
     def test_a_skip_and_a_failure_are_no_pass(self):
         self.table(("a full -", f"echo 1 skipped, no root; {GOOD}"), ("b full -", "exit 77"),
@@ -177,12 +193,13 @@ class QualifyTest(TreeCase):
             self.assertEqual(self.qualify(), (0, ["a"]), self.output)
         self.assertFalse((self.tree / "left").exists())
 
-    def test_a_killed_run_resumes_at_the_stage_that_it_was_in(self):
+    def test_a_run_may_overlap_another_and_resumes_where_it_was_killed(self):
         hang = 'if [[ -n ${HANG:-} ]]; then echo $$ >"$NOTES/pid"; sleep 1000; fi'
-        self.table(("a full -", GOOD), ("b full -", f"{hang}; {GOOD}"), ("c release -", GOOD))
+        self.table(("a full -", GOOD), ("b full -", f"touch b; {hang}; {GOOD}"),
+                   ("c release -", GOOD), ("d release -", f"test ! -e b; {GOOD}"))
         self.commit()
         pid = self.folder / "pid"
-        for kill, number, names in [(os.killpg, signal.SIGKILL, ["a", "b"]),
+        for kill, number, names in [(os.killpg, signal.SIGKILL, ["a", "b", "d"]),
                                     (os.kill, signal.SIGTERM, ["b"])]:
             pid.write_text("")
             with subprocess.Popen(["./dev", "qualify"], cwd=self.tree, start_new_session=True,
@@ -190,8 +207,8 @@ class QualifyTest(TreeCase):
                                   stdout=subprocess.DEVNULL) as run:
                 try:
                     stat = Path("/proc", wait_until("b hangs", pid.read_text).strip(), "cmdline")
-                    self.assertEqual(self.qualify(), (1, names))
-                    self.assertIn("another ./dev qualify is running", self.output)
+                    self.assertEqual(self.qualify("d"), (0, names))
+                    self.assertTrue(Path(stat.with_name("cwd"), "b").exists())
                 finally:
                     kill(run.pid, number)
                 self.assertNotEqual(run.wait(WAIT_SECONDS), 0)
