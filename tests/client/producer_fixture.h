@@ -78,13 +78,13 @@ class ProducerTest : public ::testing::Test {
   // Ends the calls first, because they use the log.
   ~ProducerTest() override { node_.Kill(); }
 
-  std::unique_ptr<QuorumClient> MakeClient() {
+  std::unique_ptr<QuorumClient> MakeClient(Duration write_time_min = std::chrono::milliseconds(5)) {
     ClientOptions options;
     options.bootstrap = {node_.address()};
     options.seed = 1;
     options.retry.backoff_first = std::chrono::milliseconds(1);
     options.retry.backoff_max = std::chrono::milliseconds(5);
-    options.retry.write_time_min = std::chrono::milliseconds(5);
+    options.retry.write_time_min = write_time_min;
     options.avoid_time = std::chrono::milliseconds(1);
     return std::make_unique<QuorumClient>(options);
   }

@@ -77,28 +77,32 @@ TEST_F(ProducerTest, RefusalAfterALostAttempt_ProvesNothing) {
   Producer producer(*client_);
   ASSERT_EQ(LetterOf(producer.AppendAndWait(SpecOf("a"))), 'C');
   log_.FailNext(Fault::kLoseAnswer);
-  log_.FailNext(Fault::kRefuse, 1000);
+  log_.FailNext(Fault::kRefuse, 100000);
   AppendSpec spec = SpecOf("b");
-  spec.timeout = milliseconds(300);
+  spec.timeout = seconds(1);
   EXPECT_EQ(LetterOf(producer.AppendAndWait(spec)), 'U');
   EXPECT_THAT(log_.values(), ElementsAre("a", "b"));
 }
 
 TEST_F(ProducerTest, OnlyRefusals_AreARefusalAtTheDeadline) {
+  // An attempt that is in flight at the deadline is unknown, so the last one needs time to end.
+  client_ = MakeClient(/*write_time_min=*/seconds(2));
   Producer producer(*client_);
   log_.FailNext(Fault::kRefuse, 100000);
   AppendSpec spec = SpecOf("a");
-  spec.timeout = milliseconds(200);
+  spec.timeout = seconds(4);
   const AppendOutcome outcome = producer.AppendAndWait(spec);
   ASSERT_EQ(LetterOf(outcome), 'R');
   EXPECT_EQ(ErrorOf(outcome).reason, v1::ERROR_REASON_LEADER_NOT_AVAILABLE);
+  EXPECT_GT(node_.append.requests().size(), 1u);
 }
 
 TEST_F(ProducerTest, UnknownOutcome_RaisesTheEpochAndGoesOn) {
   Producer producer(*client_);
+  ASSERT_TRUE(producer.Init(kOrders).ok());
   log_.FailNext(Fault::kLoseAnswer, 100000);
   AppendSpec spec = SpecOf("a");
-  spec.timeout = milliseconds(200);
+  spec.timeout = seconds(1);
   ASSERT_EQ(LetterOf(producer.AppendAndWait(spec)), 'U');
   log_.Serve(&node_);
   FakeLog other;
@@ -195,7 +199,7 @@ TEST_F(ProducerTest, LostAttempt_IsNotForgottenWhileAnEarlierBatchIsOpen) {
   producer.Append(SpecOf("a"), outcomes.Next());
   ASSERT_TRUE(node_.append.Await(1));
   AppendSpec spec = SpecOf("b");
-  spec.timeout = milliseconds(500);
+  spec.timeout = seconds(2);
   producer.Append(spec, outcomes.Next());
   ASSERT_TRUE(producer.Flush(seconds(20)));
   EXPECT_EQ(outcomes.Letters(), "CU");
@@ -318,9 +322,10 @@ TEST_F(ProducerTest, NamedProducerWithAnUnknownOutcome_Ends) {
   ProducerOptions options;
   options.name = "controller";
   Producer producer(*client_, options);
+  ASSERT_TRUE(producer.Init(kOrders).ok());
   log_.FailNext(Fault::kLoseAnswer, 100000);
   AppendSpec spec = SpecOf("a");
-  spec.timeout = milliseconds(200);
+  spec.timeout = seconds(1);
   ASSERT_EQ(LetterOf(producer.AppendAndWait(spec)), 'U');
   const AppendOutcome outcome = producer.AppendAndWait(SpecOf("b"));
   ASSERT_EQ(LetterOf(outcome), 'R');
