@@ -1,6 +1,6 @@
 """Runs the stages that a release needs beyond .ci/run, on a copy of HEAD, so that edits cannot
 change a run. A pass is kept until the stage's inputs change, so a stopped run resumes. A stage
-that skips a test has not passed. Runs of different stages may overlap."""
+that skips a test has not passed. Several runs at once share the work."""
 
 import argparse
 import contextlib
@@ -51,16 +51,24 @@ def _pass_file(stage: Stage, commit: str) -> Path:
 
 
 @contextlib.contextmanager
+def _try_lock(name: str) -> Iterator[bool]:
+    with (_FOLDER / f"{name}.lock").open("w") as lock:
+        try:
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            yield False
+        else:
+            yield True
+
+
+@contextlib.contextmanager
 def _free_tree() -> Iterator[Path]:
     """The first tree that no other run uses. Paths repeat, so that Bazel keeps its outputs."""
     for number in itertools.count(1):
-        with (_FOLDER / f"tree{number}.lock").open("w") as lock:
-            try:
-                fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            except BlockingIOError:
-                continue
-            yield _FOLDER.resolve() / f"tree{number}"
-            return
+        with _try_lock(f"tree{number}") as free:
+            if free:
+                yield _FOLDER.resolve() / f"tree{number}"
+                return
 
 
 def _check_out(tree: Path, commit: str) -> None:
@@ -72,10 +80,11 @@ def _check_out(tree: Path, commit: str) -> None:
     _git("-C", tree, "clean", "--quiet", "--force", "-dx", "--exclude=/bazel-*")
 
 
-def _hide(tree: Path, suites: set[str]) -> None:
-    """A stage that uses a suite which its row omits must fail, or it could keep a stale pass."""
+def _hide_unread(tree: Path, stage: Stage, commit: str) -> None:
+    """A stage that uses files which its row omits must fail, or it could keep a stale pass."""
+    pages = () if {"all", "md"} & set(stage.reads) else ("!*.md",)
     _git("-C", tree, "sparse-checkout", "set", "--no-cone", "/*",
-         *(f"!/{suite}**" for suite in suites), "*.bzl")
+         *(f"!/{suite}**" for suite in _unread_suites(stage, commit)), "*.bzl", *pages)
 
 
 def _status(passes: dict[Stage, Path]) -> int:
@@ -94,8 +103,12 @@ def _run(passes: dict[Stage, Path], commit: str) -> None:
         os.environ["CI"] = "true"
         results = []
         for stage, path in passes.items():
-            if not path.exists():
-                _hide(tree, _unread_suites(stage, commit))
+            with _try_lock(stage.name) as free:
+                if not free:
+                    print(f"dev: another ./dev qualify is running {stage.name}", flush=True)
+                if not free or path.exists():
+                    continue
+                _hide_unread(tree, stage, commit)
                 results.append(result := stages.run(stage, tree))
                 if not result.failed and not result.skipped:
                     path.write_text(f"passed at {commit[:7]}: {result.passed} cases, "

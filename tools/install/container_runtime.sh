@@ -15,6 +15,6 @@ if [[ ! -d "${runtime}" ]]; then
   trap 'rm -rf "${new}"' EXIT
   (cd "${new}" && apt_as_root apt-get download "${packages[@]}")
   for package in "${new}"/*.deb; do dpkg-deb --extract "${package}" "${new}/root"; done
-  mv -T "${new}/root" "${runtime}"
+  mv -T "${new}/root" "${runtime}" || [[ -d "${runtime}" ]]
 fi
 echo "${runtime}/usr/bin:${runtime}/usr/sbin:${runtime}/usr/lib/cni"

@@ -18,6 +18,6 @@ if [[ ! -d "${tools}" ]]; then
     --no-deps --only-binary=:all: --target="${new}/packages" \
     --requirement=tools/install/requirements.txt >&2 || die "pip could not install ruff and mypy"
   # Move the complete folder in one step, so that no other process sees a part of it.
-  mv -T "${new}/packages" "${tools}"
+  mv -T "${new}/packages" "${tools}" || [[ -d "${tools}" ]]
 fi
 echo "${tools}"

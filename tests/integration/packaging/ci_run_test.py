@@ -166,10 +166,11 @@ class QualifyTest(TreeCase):
         self.commit()
         self.assertEqual(self.qualify(), (0, ["soak"]))
 
-    def test_a_stage_fails_if_it_uses_a_suite_that_its_row_omits(self):
+    def test_a_stage_fails_if_it_uses_files_that_its_row_omits(self):
         self.write("tests/soak/a.py", "")
-        uses = f"cat tests/soak/a.py; {GOOD}"
-        self.table(("a full log", uses), ("b full soak", uses), ("c full -", uses),
+        self.write("docs/a.md", "")
+        uses = f"cat tests/soak/a.py docs/a.md; {GOOD}"
+        self.table(("a full md,log", uses), ("b full md,soak", uses), ("c full soak", uses),
                    ("d full all", uses))
         self.commit()
         self.assertEqual(self.qualify(), (1, list("abcd")))
@@ -207,7 +208,8 @@ class QualifyTest(TreeCase):
                                   stdout=subprocess.DEVNULL) as run:
                 try:
                     stat = Path("/proc", wait_until("b hangs", pid.read_text).strip(), "cmdline")
-                    self.assertEqual(self.qualify("d"), (0, names))
+                    self.assertEqual(self.qualify("b", "d"), (1, names))
+                    self.assertIn("another ./dev qualify is running b", self.output)
                     self.assertTrue(Path(stat.with_name("cwd"), "b").exists())
                 finally:
                     kill(run.pid, number)
