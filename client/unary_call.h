@@ -62,6 +62,7 @@ class UnaryCall : public CallFlow {
       const Duration answer_time = std::min<Duration>(time_max / 10, std::chrono::seconds(1));
       steps_.set_timeout(&request_, time_max - answer_time);
     }
+    if (answered_) earlier_response_ = std::move(response_);
     response_.Clear();
     reader_ = steps_.prepare(node, context_.get(), request_, core().loop.queue());
     reader_->StartCall();
@@ -80,10 +81,13 @@ class UnaryCall : public CallFlow {
   }
 
   void Finish(const Error* error) override {
-    if (error != nullptr && !answered_) {
-      steps_.done(Result<Response>(*error));
-    } else {
+    if (error == nullptr || answered_) {
       steps_.done(Result<Response>(std::move(response_)));
+    } else if (error->code == google::rpc::DEADLINE_EXCEEDED && earlier_response_.has_value()) {
+      // The last attempt gets only the rest of the time, which may be less than a round trip.
+      steps_.done(Result<Response>(std::move(*earlier_response_)));
+    } else {
+      steps_.done(Result<Response>(*error));
     }
   }
 
@@ -106,6 +110,8 @@ class UnaryCall : public CallFlow {
   std::unique_ptr<grpc::ClientContext> context_;
   Reader reader_;
   Response response_;
+  // The latest response before this attempt. An error in one of its entries caused a retry.
+  std::optional<Response> earlier_response_;
   grpc::Status status_;
   // True if the last attempt was answered, perhaps with errors in some entries.
   bool answered_ = false;

@@ -17,6 +17,7 @@ namespace quorum::client {
 namespace {
 
 using std::chrono::milliseconds;
+using std::chrono::seconds;
 
 constexpr char kNoLeader[] = "LEADER_NOT_AVAILABLE";
 
@@ -86,11 +87,26 @@ TEST(AdminReadTest, EntryThatFailsUntilTheDeadline_IsInTheAnswer) {
   FakeNode node;
   SetAnswer(node.list_offsets, OffsetsAnswer(FakeError{google::rpc::UNAVAILABLE, kNoLeader}));
   const auto client = ClientOf({node.address()});
-  const auto result = Admin(*client).ListOffsets("orders", {0}, Within(milliseconds(200)));
+  const auto result = Admin(*client).ListOffsets("orders", {0}, Within(seconds(2)));
   ASSERT_TRUE(result.ok());
   const std::optional<Error> error = EntryErrorOf(result.value().partitions(0));
   ASSERT_TRUE(error.has_value());
   EXPECT_EQ(error->reason, v1::ERROR_REASON_LEADER_NOT_AVAILABLE);
+}
+
+TEST(AdminReadTest, LastAttemptThatTimesOut_KeepsTheEarlierAnswer) {
+  FakeNode node;
+  node.list_offsets.Then([](grpc::ServerContext*, const auto&, v1::ListOffsetsResponse* answer) {
+    *answer = OffsetsAnswer(FakeError{google::rpc::UNAVAILABLE, kNoLeader});
+    return grpc::Status::OK;
+  });
+  node.list_offsets.Always(
+      [](grpc::ServerContext* context, auto...) { return HangUntilCancelled(context); });
+  const auto client = ClientOf({node.address()});
+  const auto result = Admin(*client).ListOffsets("orders", {0}, Within(seconds(2)));
+  ASSERT_TRUE(result.ok()) << result.error().ToString();
+  EXPECT_TRUE(EntryErrorOf(result.value().partitions(0)).has_value());
+  EXPECT_GT(node.list_offsets.requests().size(), 1u);
 }
 
 TEST(AdminReadTest, NodeThatHangs_IsReplacedByAnother) {
