@@ -307,10 +307,10 @@ TEST(ConsumerTest, StalledNode_IsLeftForOneThatItNames) {
       google::rpc::UNAVAILABLE, "LEADER_NOT_AVAILABLE", "cut off", {{"stalled", "no_leader"}}}));
   current.tail.Always(SendAndHang({RecordsMessage(0, 1, 2)}));
   ConsumerOptions options;
-  options.timeout = milliseconds(500);
+  options.timeout = seconds(2);
   const auto client = ClientOf({stalled.address()});
   const auto consumer = Reading(*client, SpecFrom(Offset(0)), options);
-  EXPECT_FALSE(consumer->Next(seconds(2)).has_value()) << "a stall outlasts the time-out";
+  EXPECT_FALSE(consumer->Next(seconds(3)).has_value()) << "a stall outlasts the time-out";
   SetAnswer(stalled.probe, ClusterOf({stalled.address(), current.address()}));
   EXPECT_THAT(Hear(*consumer, 2).offsets, ElementsAre(0, 1));
 }

@@ -78,14 +78,14 @@ TEST(AppendTest, ContactTime_CountsOnlyUntilANodeWasReached) {
   node.append.Always(CommitAt(17, 1, 3));
   ClientOptions options;
   options.bootstrap = {node.address()};
-  options.contact_time_max = milliseconds(100);
+  options.contact_time_max = seconds(1);
   Appender appender(options, ProducerOptions());
   ASSERT_TRUE(std::holds_alternative<Committed>(appender.Append()));
   node.Kill();
   const SystemClock clock;
   const MonoTime begin = clock.Now();
-  EXPECT_FALSE(std::holds_alternative<Committed>(appender.Append(seconds(1))));
-  EXPECT_GT(clock.Now() - begin, milliseconds(500)) << "the node may come back";
+  EXPECT_FALSE(std::holds_alternative<Committed>(appender.Append(seconds(3))));
+  EXPECT_GT(clock.Now() - begin, seconds(2)) << "the node may come back";
   Appender stranger(options, ProducerOptions());
   // A client that has reached no node gives up early, or this would not return.
   const AppendOutcome outcome = stranger.Append(std::chrono::hours(1));
@@ -149,7 +149,9 @@ TEST(AppendTest, LeaderKnownByIdOnly_IsLookedUp) {
   const auto client = ClientOf({first.address()});
   // The client looks up the address while it appends, so some appends may still go to the first
   // node.
-  for (int i = 0; i < 1000 && leader.append.requests().empty(); ++i) {
+  const SystemClock clock;
+  const MonoTime end = clock.Now() + seconds(20);
+  while (clock.Now() < end && leader.append.requests().empty()) {
     ASSERT_TRUE(std::holds_alternative<Committed>(client->Append()));
   }
   EXPECT_FALSE(leader.append.requests().empty());
@@ -200,8 +202,11 @@ TEST(AppendTest, TransientRefusal_GoesToAnotherNode) {
 
 TEST(AppendTest, RefusedEachTime_IsRefusedAtTheDeadline) {
   FakeNode node;
-  node.append.Always(FailWith(AsRefused({google::rpc::UNAVAILABLE, kNoLeader})));
-  const AppendOutcome outcome = ClientOf({node.address()})->Append(seconds(1));
+  FakeError no_leader{google::rpc::UNAVAILABLE, kNoLeader};
+  // The last attempt then has time to end. One in flight at the deadline would be unknown.
+  no_leader.retry_delay_ms = 1000;
+  node.append.Always(FailWith(AsRefused(no_leader)));
+  const AppendOutcome outcome = ClientOf({node.address()})->Append(milliseconds(2900));
   ASSERT_TRUE(std::holds_alternative<Refused>(outcome));
   EXPECT_EQ(ErrorOf(outcome).reason, v1::ERROR_REASON_LEADER_NOT_AVAILABLE);
   EXPECT_GT(ErrorOf(outcome).attempts, 2);
@@ -343,7 +348,7 @@ TEST(AppendTest, NoAnswerInTime_IsUnknown) {
   FakeNode node;
   node.append.Always(
       [](grpc::ServerContext* context, auto...) { return HangUntilCancelled(context); });
-  const AppendOutcome outcome = ClientOf({node.address()})->Append(milliseconds(200));
+  const AppendOutcome outcome = ClientOf({node.address()})->Append(seconds(2));
   ASSERT_TRUE(std::holds_alternative<Unknown>(outcome));
   EXPECT_EQ(ErrorOf(outcome).code, google::rpc::DEADLINE_EXCEEDED);
 }

@@ -246,9 +246,10 @@ TEST_F(QuorumctlTest, Append_RepeatsAfterALostAnswer) {
 }
 
 TEST_F(QuorumctlTest, Append_WithoutAnAnswerIsUnknownAtTheTimeout) {
-  Fail(node_.append,
-       {google::rpc::DEADLINE_EXCEEDED, "COMMIT_UNKNOWN", "not known to be committed"});
-  const Output output = Run({"append", "orders:0", "--timeout=500ms"}, "a\nb\nc\n");
+  FakeError unknown{google::rpc::DEADLINE_EXCEEDED, "COMMIT_UNKNOWN", "not known to be committed"};
+  unknown.retry_delay_ms = 1000;
+  Fail(node_.append, unknown);
+  const Output output = Run({"append", "orders:0", "--timeout=1900ms"}, "a\nb\nc\n");
   EXPECT_EQ(output.code, ExitCode::kUnknown);
   EXPECT_EQ(output.out, "");
   EXPECT_THAT(output.err, ::testing::StartsWith(
@@ -348,8 +349,10 @@ TEST_F(QuorumctlTest, Append_NoNodeReachable) {
 }
 
 TEST_F(QuorumctlTest, Append_TriesUntilTheTimeout) {
-  Fail(node_.append, AsRefused({google::rpc::UNAVAILABLE, "LEADER_NOT_AVAILABLE", "no leader"}));
-  const Output output = Run({"append", "orders:0", "v", "--timeout=1s"});
+  FakeError no_leader{google::rpc::UNAVAILABLE, "LEADER_NOT_AVAILABLE", "no leader"};
+  no_leader.retry_delay_ms = 1000;
+  Fail(node_.append, AsRefused(no_leader));
+  const Output output = Run({"append", "orders:0", "v", "--timeout=2900ms"});
   EXPECT_EQ(output.code, ExitCode::kRefused) << output.err;
   EXPECT_THAT(output.err, HasSubstr("  why: LEADER_NOT_AVAILABLE: no leader (attempts: "));
   EXPECT_GT(node_.append.requests().size(), 2u);

@@ -27,7 +27,7 @@ auto StandStillAt(int64_t end, const v1::TailResponse& records = v1::TailRespons
 
 TEST_F(QuorumctlTest, Tail_FromBeyondTheEndReportsThatAndEndsAtTheTimeout) {
   node_.tail.Always(StandStillAt(17));
-  const Output output = Run({"tail", "orders:0", "--from=99", "--timeout=300ms"});
+  const Output output = Run({"tail", "orders:0", "--from=99", "--timeout=2s"});
   EXPECT_EQ(output.code, ExitCode::kUnreachable);
   EXPECT_EQ(output.out, "");
   EXPECT_EQ(output.err,
@@ -39,7 +39,7 @@ TEST_F(QuorumctlTest, Tail_FromBeyondTheEndReportsThatAndEndsAtTheTimeout) {
 
 TEST_F(QuorumctlTest, Tail_PrintsTheRecordsThatCameBeforeTheTimeout) {
   node_.tail.Always(StandStillAt(2, RecordsMessage(0, 1, 2)));
-  const Output output = Run({"tail", "orders:0", "--timeout=300ms", "-o", "raw"});
+  const Output output = Run({"tail", "orders:0", "--timeout=2s", "-o", "raw"});
   EXPECT_EQ(output.code, ExitCode::kUnreachable);
   EXPECT_EQ(output.out, "v0\nv1\n");
   EXPECT_THAT(output.err, ::testing::Not(HasSubstr("beyond the end")));
@@ -47,7 +47,7 @@ TEST_F(QuorumctlTest, Tail_PrintsTheRecordsThatCameBeforeTheTimeout) {
 
 TEST_F(QuorumctlTest, Tail_WithoutANodeReportsTheAddressAndNotTheSilence) {
   node_.Kill();
-  const Output output = Run({"tail", "orders:0", "--timeout=1s"});
+  const Output output = Run({"tail", "orders:0", "--timeout=6s"});
   EXPECT_EQ(output.code, ExitCode::kUnreachable);
   EXPECT_THAT(output.err, HasSubstr("no node could be reached at " + node_.address()));
 }

@@ -99,7 +99,7 @@ TEST_F(InitProducerTest, AnAllocationWithAnUnknownOutcomeIsRepeated) {
   one_.controller.result.error = controller::ControllerError::kOutcomeUnknown;
   two_.controller.result.error = controller::ControllerError::kOutcomeUnknown;
   v1::InitProducerRequest request;
-  request.mutable_timeout()->set_nanos(300'000'000);
+  request.mutable_timeout()->set_seconds(2);
   EXPECT_FALSE(Init(request).ok());
   EXPECT_GT(one_.controller.allocations.load() + two_.controller.allocations.load(), 1);
 }

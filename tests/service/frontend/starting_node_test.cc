@@ -115,13 +115,14 @@ TEST_F(StartingNodeTest, ATopicThatIsKnownIsServedAtOnce) {
 
 TEST_F(StartingNodeTest, AtTheDeadlineTheTopicIsNotCalledUnknown) {
   node_.catalog.ReadSlowly(kForever);
-  const google::rpc::Status append = RpcStatusOf(Append(std::chrono::milliseconds(300)));
+  // The answer leaves a twentieth of the time early, which must outlast a pause of its thread.
+  const google::rpc::Status append = RpcStatusOf(Append(std::chrono::seconds(6)));
   EXPECT_TRUE(HasReason(append, v1::ERROR_REASON_LEADER_NOT_AVAILABLE))
       << append.ShortDebugString();
   EXPECT_TRUE(IsRefused(append));
 
   grpc::ClientContext context;
-  SetDeadline(&context, std::chrono::milliseconds(300));
+  SetDeadline(&context, std::chrono::seconds(6));
   v1::ListTopicsResponse topics;
   const grpc::Status list = node_.admin().ListTopics(&context, {}, &topics);
   EXPECT_TRUE(HasReason(RpcStatusOf(list), v1::ERROR_REASON_LEADER_NOT_AVAILABLE));

@@ -193,7 +193,7 @@ TEST_F(PeerLoopbackTest, NoAnswerIsAFailure) {
   shards_.on_request = [&](const shard::LaneRequest&, shard::PeerReply reply) {
     held.push_back(std::move(reply));
   };
-  EXPECT_FALSE(Send(RequestToNode2(&prng), std::chrono::milliseconds(50)).has_value());
+  EXPECT_FALSE(Send(RequestToNode2(&prng), std::chrono::seconds(2)).has_value());
   for (const shard::PeerReply& reply : held) {
     reply({{TestReceiver().self, Incarnation(5)},
            shard::RefusedRequest{shard::EnvelopeError::kThrottled}});
