@@ -492,6 +492,9 @@ TEST_F(SnapshotsTest, Catalog_AFounderIsKilledInItsRefill_FindsANewLeaderWithout
   for (const int32_t id : cluster_.Running()) ASSERT_TRUE(AwaitMetric(id, "quorum_trims_total"));
   ASSERT_NO_FATAL_FAILURE(RestartFollower());
   ASSERT_EQ(follower().Terminate(), 0);
+  // The log outlives its fold for some seconds, and a refill would copy it instead of the image.
+  const auto trimmed = [](const auto& quorum) { return quorum.log_start_offset() > 0; };
+  ASSERT_TRUE(AwaitDescribed(trimmed, "__metadata"));
   ASSERT_TRUE(FlipBit(".blob"));
   // A refill would use the image again, and end at once.
   for (const auto& file : fs::directory_iterator(follower().data_dir() + "/images")) {
@@ -511,6 +514,7 @@ TEST_F(SnapshotsTest, Catalog_AFounderIsKilledInItsRefill_FindsANewLeaderWithout
     if (id != quorum_.leader_id()) entry->set_node_id(id);
   }
   Ask(admin(), &Admin::ElectLeader, elect);
+  ASSERT_TRUE(AwaitDescribed(trimmed, "__metadata"));
   follower().Start();
   EXPECT_TRUE(cluster_.AwaitHealth(follower_, kReady));
   EXPECT_EQ(Metric(follower_, "quorum_snapshot_installs_total"), 1);
