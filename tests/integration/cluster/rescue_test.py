@@ -90,8 +90,8 @@ class KilledNodeTest(RescueCase):
             cls.ctl(f"append {topic} -K= --batch=20",
                     stdin="".join(f"key-{n}={n:0{width}}\n" for n in range(200)))
             cls.ctl(f"append {topic} --key=beat --batch=20", stdin=f"{0:0{width}}\n" * 1000)
-            wait_until("the first records are compacted", lambda: int(
-                cls.json(f"offsets {topic}:0")["earliestOffset"]) > 200, PATIENCE, 0.1)
+            wait_until("the first records are trimmed", lambda: int(
+                cls.json(f"quorum describe {topic}:0")["logStartOffset"]) > 200, PATIENCE, 0.5)
             cls.ctl(f"append {topic} -K= -Z", stdin="key-1=\nkey-2=newer\n")
 
     @classmethod
