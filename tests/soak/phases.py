@@ -100,9 +100,10 @@ class Phases:
                    - cluster.metrics(node)["quorum_disk_low_water_bytes"] for node in NODES)
         keys = range(int(DISTINCT_SHARE * room / DISTINCT_PARTITIONS / (4 * KIB)))
         topic.put(keys, 4 * KIB)
-        cluster.ctl(f"topic alter distinct --config=segment.bytes={SEGMENT_BYTES}")
         self._settle("distinct keys", topic)
         topic.put(keys, None)
+        # With live keys, this would copy them all at once. Sizing asks for a larger disk for that.
+        cluster.ctl(f"topic alter distinct --config=segment.bytes={SEGMENT_BYTES}")
         self._settle("deleting all keys", topic)
         return topic
 
