@@ -98,13 +98,17 @@ TEST(AdminReadTest, LastAttemptThatTimesOut_KeepsTheEarlierAnswer) {
   FakeNode node;
   node.list_offsets.Then([](grpc::ServerContext*, const auto&, v1::ListOffsetsResponse* answer) {
     *answer = OffsetsAnswer(FakeError{google::rpc::UNAVAILABLE, kNoLeader});
+    auto* healthy = answer->mutable_topics(0)->add_partitions();
+    healthy->set_partition(1);
+    healthy->set_latest_offset(12);
     return grpc::Status::OK;
   });
   node.list_offsets.Always(
       [](grpc::ServerContext* context, auto...) { return HangUntilCancelled(context); });
   const auto client = ClientOf({node.address()});
-  const auto result = Admin(*client).ListOffsets("orders", {0}, Within(seconds(2)));
+  const auto result = Admin(*client).ListOffsets("orders", {0, 1}, Within(seconds(2)));
   ASSERT_TRUE(result.ok()) << result.error().ToString();
+  EXPECT_EQ(result.value().partitions(1).latest_offset(), 12);
   EXPECT_TRUE(EntryErrorOf(result.value().partitions(0)).has_value());
   EXPECT_GT(node.list_offsets.requests().size(), 1u);
 }

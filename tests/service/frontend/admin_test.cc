@@ -148,11 +148,13 @@ TEST_F(AdminTest, WithoutControllerTheWaitIsBounded) {
   v1::CreateTopicRequest request = Request();
   request.mutable_timeout()->set_nanos(200'000'000);
   // A forward that is in flight at the deadline has an unknown outcome.
-  bool refused = false;
-  for (int i = 0; i < 5 && !refused; ++i) {
-    refused = HasReason(RpcStatusOf(Create(request)), v1::ERROR_REASON_LEADER_NOT_AVAILABLE);
+  grpc::Status status = Create(request);
+  for (int i = 0; i < 5 && !HasReason(RpcStatusOf(status), v1::ERROR_REASON_LEADER_NOT_AVAILABLE);
+       ++i) {
+    ASSERT_FALSE(status.ok());
+    status = Create(request);
   }
-  EXPECT_TRUE(refused);
+  EXPECT_TRUE(HasReason(RpcStatusOf(status), v1::ERROR_REASON_LEADER_NOT_AVAILABLE));
 }
 
 TEST_F(AdminTest, EachErrorOfTheControllerHasItsStatus) {

@@ -278,6 +278,7 @@ TEST_F(AppendTest, OneHopOnly) {
   grpc::Status status = Append(request);
   // A forward that is in flight at the deadline is rightly unknown.
   for (int i = 0; i < 5 && (at_two == 0 || !IsRefused(RpcStatusOf(status))); ++i) {
+    ASSERT_FALSE(status.ok());
     status = Append(request);
   }
   EXPECT_EQ(status.error_code(), grpc::StatusCode::UNAVAILABLE);
