@@ -99,7 +99,11 @@ class Phases:
         room = min(shutil.disk_usage(cluster.disk(node)).free
                    - cluster.metrics(node)["quorum_disk_low_water_bytes"] for node in NODES)
         keys = range(int(DISTINCT_SHARE * room / DISTINCT_PARTITIONS / (4 * KIB)))
+        before = self._folds()
         topic.put(keys, 4 * KIB)
+        wait_until("every node compacts early",
+                   lambda: all(now > then for now, then in zip(self._folds(), before, strict=True)),
+                   PATIENCE_SECONDS, pause=1)
         self._settle("distinct keys", topic)
         topic.put(keys, None)
         # With live keys, this would copy them all at once. Sizing asks for a larger disk for that.
