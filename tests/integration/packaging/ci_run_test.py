@@ -168,8 +168,8 @@ class QualifyTest(TreeCase):
 
     def test_a_stage_fails_if_it_uses_files_that_its_row_omits(self):
         self.write("tests/soak/a.py", "")
-        self.write("docs/a.md", "")
-        uses = f"cat tests/soak/a.py docs/a.md; {GOOD}"
+        self.write("README.md", "")
+        uses = f"cat tests/soak/a.py README.md; {GOOD}"
         self.table(("a full md,log", uses), ("b full md,soak", uses), ("c full soak", uses),
                    ("d full all", uses))
         self.commit()
