@@ -223,14 +223,19 @@ std::optional<Error> PlayTable(const Run& run) {
   };
   TableOptions options;
   options.consumer.on_retry = LogRetry;
+  // The other libraries return a table only after its first sync.
+  bool opened = false;
   // A callback is the only code that can see this table while it applies records.
-  options.on_change = [&look](const std::string&, const TableRow*) { look(); };
+  options.on_change = [&look, &opened](const std::string&, const TableRow*) {
+    if (opened) look();
+  };
   table.emplace(run.client, PartitionName{run.topic, 0}, options);
-  for (bool opened = false; !run.commands.Await(kEnd); opened = true) {
+  while (!run.commands.Await(kEnd)) {
     const bool syncs = run.commands.Take("sync");
     if (syncs || !opened) {
       const Result<Offset> synced = table->Sync(std::chrono::seconds(30));
       if (!synced.ok()) return synced.error();
+      opened = true;
     }
     look();
     if (syncs) Print(stdout, "synced ", shown);
