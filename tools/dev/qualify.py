@@ -22,6 +22,8 @@ _FOLDER = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "qu
 # A suite is a folder of tests. All stages read the shared ones, and the .bzl files of the others.
 _SUITE = re.compile(r"tests/(?:integration/)?+([^/]+)/")
 _SHARED = ("conformance", "harness", "main")
+# What ./dev bench --save writes. A release is measured after it has been qualified.
+_MEASURED = ("README.md", "docs/benchmarks.md", "docs/latency.svg", "docs/throughput.svg")
 
 
 def _git(*words: str | Path) -> str:
@@ -42,9 +44,10 @@ def _pass_file(stage: Stage, commit: str) -> Path:
     inputs = [repr(stage)]
     for entry in _git("ls-tree", "-r", "-z", commit).split("\0"):
         path = entry.partition("\t")[2]
+        page = "readme" if path in _MEASURED else "md" if path.endswith(".md") else None
         if "all" in stage.reads or not (
                 path == stages.TABLE or (path.startswith(unread) and not path.endswith(".bzl"))
-                or (path.endswith(".md") and "md" not in stage.reads)):
+                or (page and page not in stage.reads)):
             inputs.append(entry)
     digest = hashlib.sha256("\0".join(inputs).encode()).hexdigest()
     return _FOLDER / "passed" / f"{stage.name}-{digest[:32]}"
@@ -82,7 +85,9 @@ def _check_out(tree: Path, commit: str) -> None:
 
 def _hide_unread(tree: Path, stage: Stage, commit: str) -> None:
     """A stage that uses files which its row omits must fail, or it could keep a stale pass."""
-    pages = () if {"all", "md"} & set(stage.reads) else ("!*.md",)
+    pages = [] if {"all", "md"} & set(stage.reads) else ["!*.md"]
+    sign = "" if {"all", "readme"} & set(stage.reads) else "!"
+    pages += [f"{sign}/{path}" for path in _MEASURED]
     _git("-C", tree, "sparse-checkout", "set", "--no-cone", "/*",
          *(f"!/{suite}**" for suite in _unread_suites(stage, commit)), "*.bzl", *pages)
 

@@ -168,13 +168,28 @@ class QualifyTest(TreeCase):
 
     def test_a_stage_fails_if_it_uses_files_that_its_row_omits(self):
         self.write("tests/soak/a.py", "")
-        self.write("README.md", "")
-        uses = f"cat tests/soak/a.py README.md; {GOOD}"
+        self.write("docs/README.md", "")
+        uses = f"cat tests/soak/a.py docs/README.md; {GOOD}"
         self.table(("a full md,log", uses), ("b full md,soak", uses), ("c full soak", uses),
                    ("d full all", uses))
         self.commit()
         self.assertEqual(self.qualify(), (1, list("abcd")))
         self.assertEqual(self.qualify(), (1, list("ac")))
+
+    def test_saved_benchmarks_repeat_only_the_stages_that_can_see_them(self):
+        saved = ["README.md", "docs/benchmarks.md", "docs/throughput.svg", "docs/latency.svg"]
+        sees = f"cat {' '.join(saved)}; {GOOD}"
+        blind = "".join(f"test ! -e {name}; " for name in saved) + GOOD
+        self.table(("a full -", blind), ("b full md", blind), ("c full readme", sees),
+                   ("d full md,readme", sees), ("e full all", sees))
+        for name in saved:
+            self.write(name, "")
+        self.commit()
+        self.assertEqual(self.qualify(), (0, list("abcde")))
+        for name in saved:
+            self.write(name, "new")
+            self.commit()
+            self.assertEqual(self.qualify(), (0, list("cde")))
 
     def test_a_skip_and_a_failure_are_no_pass(self):
         self.table(("a full -", f"echo 1 skipped, no root; {GOOD}"), ("b full -", "exit 77"),
