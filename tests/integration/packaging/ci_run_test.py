@@ -168,8 +168,8 @@ class QualifyTest(TreeCase):
 
     def test_a_stage_fails_if_it_uses_files_that_its_row_omits(self):
         self.write("tests/soak/a.py", "")
-        self.write("docs/README.md", "")
-        uses = f"cat tests/soak/a.py docs/README.md; {GOOD}"
+        self.write("proto/README.md", "")
+        uses = f"cat tests/soak/a.py proto/README.md; {GOOD}"
         self.table(("a full md,log", uses), ("b full md,soak", uses), ("c full soak", uses),
                    ("d full all", uses))
         self.commit()
@@ -178,7 +178,7 @@ class QualifyTest(TreeCase):
 
     def test_saved_benchmarks_repeat_only_the_stages_that_can_see_them(self):
         saved = ["README.md", "docs/benchmarks.md", "docs/throughput.svg", "docs/latency.svg"]
-        sees = f"cat {' '.join(saved)}; {GOOD}"
+        sees = f"ls {' '.join(saved)}; {GOOD}"
         blind = "".join(f"test ! -e {name}; " for name in saved) + GOOD
         self.table(("a full -", blind), ("b full md", blind), ("c full readme", sees),
                    ("d full md,readme", sees), ("e full all", sees))
