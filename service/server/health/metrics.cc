@@ -170,9 +170,9 @@ void AddLatencies(const NodeStats& stats, Page* page) {
 void AddKeys(const transport::KeyStats& keys, Page* page) {
   page->Gauge("quorum_key_tables", "Partitions whose keys this node has in memory.");
   page->Row(keys.tables);
-  page->Gauge("quorum_key_table_bytes", "The memory of these tables.");
+  page->Gauge("quorum_key_table_bytes", "Memory of this node's tables of keys.");
   page->Row(keys.table_bytes);
-  page->Gauge("quorum_key_table_limit_bytes", "The limit of that memory: --table-memory.");
+  page->Gauge("quorum_key_table_limit_bytes", "Memory limit of the tables of keys: --table-memory.");
   page->Row(keys.table_bytes_max);
   page->Gauge("quorum_key_tables_too_large",
               "Partitions whose table did not fit within the last minute.");
@@ -200,7 +200,8 @@ void AddTraffic(const NodeStats& stats, Page* page) {
   page->Counter("quorum_topic_appended_records_total",
                 "Records appended by leaders of this node, by topic.");
   for (const auto& row : stats.meters.topics) page->Row(row.records, {{"topic", row.name}});
-  page->Counter("quorum_topic_appended_bytes_total", "Bytes of these records, by topic.");
+  page->Counter("quorum_topic_appended_bytes_total",
+                "Bytes of the records appended by leaders of this node, by topic.");
   for (const auto& row : stats.meters.topics) page->Row(row.bytes, {{"topic", row.name}});
   page->Gauge("quorum_peer_reachable", "1 if the peer has answered this node's last probe.");
   for (const auto& [peer, reach] : stats.reachable) {
@@ -282,14 +283,14 @@ void AddDisk(const NodeStats& stats, Page* page) {
   page->Counter("quorum_fsyncs_total", "Fsyncs of this node's files, by file.");
   page->Row(stats.writer.syncs, {{"file", "log"}});
   page->Row(stats.writer.floor_syncs, {{"file", "acked_floor"}});
-  page->Counter("quorum_write_sets_total", "Rounds of shards that had something to write.");
+  page->Counter("quorum_write_sets_total", "Rounds of node shards that had something to write.");
   page->Row(stats.writer.write_sets);
   page->Counter("quorum_written_bytes_total", "Bytes handed to the write-ahead log.");
   page->Row(stats.writer.bytes);
   page->Gauge("quorum_disk_size_bytes", "Size of the file system of the data directory.");
   page->Row(stats.disk_space.size);
   page->Gauge("quorum_disk_free_bytes",
-              "Free bytes of this file system, for a user that is not root.");
+              "Free bytes of the data directory's file system, for a user that is not root.");
   page->Row(stats.disk_space.free);
   page->Gauge("quorum_disk_low_water_bytes",
               "--disk-free-min-bytes plus the largest snapshot that this node may have to build.");
@@ -405,7 +406,7 @@ void AddPartitions(const NodeStats& stats, Page* page) {
   };
   gauge("quorum_partition_leader_id", "The node that leads (current-leader); -1 when unknown.",
         [](Facts facts) { return facts.leader.has_value() ? facts.leader->value() : -1; });
-  gauge("quorum_partition_leader_epoch", "The epoch of that leader (current-epoch).",
+  gauge("quorum_partition_leader_epoch", "The current leader epoch (current-epoch).",
         [](Facts facts) { return facts.epoch.value(); });
   gauge("quorum_partition_leading", "1 on the node whose replica leads.",
         [](Facts facts) { return facts.role == raft::RoleKind::kLeader ? 1 : 0; });
@@ -453,7 +454,7 @@ void AddCredentials(const CredentialStats& credentials, Page* page) {
     page->Row(validity.end_ms / 1000, {{"file", text::Escaped(path)}});
   }
   page->Gauge("quorum_certificate_renewal_seconds",
-              "The start of the last fifth of that certificate's lifetime, since the Unix epoch.");
+              "The start of the last fifth of a certificate's lifetime, since the Unix epoch.");
   for (const auto& [path, validity] : credentials.validities) {
     page->Row(validity.renewal_ms() / 1000, {{"file", text::Escaped(path)}});
   }
