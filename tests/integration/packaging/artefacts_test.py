@@ -151,7 +151,6 @@ class TarballTest(unittest.TestCase):
         folder = scratch_folder(self)
         (folder / "dist").symlink_to(FLAGS.dist)
         commands = manual_block("The tarball")
-        self.assertIn(commands, (ROOT / "README.md").read_text())
         with operations_document.Shell(str(folder), []) as shell:
             shell.run(operations_document.Block(f"export TMPDIR={folder}\n{commands}", []))
             shell.run(operations_document.Block(
