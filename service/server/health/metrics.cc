@@ -172,7 +172,8 @@ void AddKeys(const transport::KeyStats& keys, Page* page) {
   page->Row(keys.tables);
   page->Gauge("quorum_key_table_bytes", "Memory of this node's tables of keys.");
   page->Row(keys.table_bytes);
-  page->Gauge("quorum_key_table_limit_bytes", "Memory limit of the tables of keys: --table-memory.");
+  page->Gauge("quorum_key_table_limit_bytes",
+              "Memory limit of the tables of keys: --table-memory.");
   page->Row(keys.table_bytes_max);
   page->Gauge("quorum_key_tables_too_large",
               "Partitions whose table did not fit within the last minute.");
