@@ -1,6 +1,7 @@
 """Compares the documents with the code. For example, links must lead to files, the tests behind the
 guarantees must exist, and the table of errors must agree with the schema."""
 
+import glob
 import os
 import re
 import subprocess
@@ -222,6 +223,18 @@ class QuotesTest(unittest.TestCase):
         for path, lines in found:
             program = "\n".join(line.strip() for line in read(path).split("\n"))
             self.assertIn("\n".join(lines), program, path)
+
+    def test_go_blocks_of_the_first_pages_are_in_their_examples(self):
+        def stripped(text):
+            return "\n".join(line.strip() for line in text.splitlines())
+
+        for page, program in (("README.md", "lead"), ("docs/tutorial.md", "scheduler"),
+                              ("docs/machine.md", "locks")):
+            files = glob.glob(f"client/examples/go/{program}/*.go", root_dir=ROOT)
+            blocks = re.findall(r"(?s)```go\n(.*?)```", read(page))
+            self.assertTrue(blocks)
+            for block in blocks:
+                self.assertIn(stripped(block), stripped("".join(map(read, files))))
 
 
 class OperationsTest(unittest.TestCase):

@@ -10,7 +10,6 @@ import subprocess
 import sys
 import tempfile
 import unittest
-from pathlib import Path
 
 import operations_document
 from generated_stubs import ROOT
@@ -19,10 +18,6 @@ from operations_document import Block, Shell
 PROGRAMS = [os.path.abspath(path) for path in sys.argv[1:3]]
 SECTIONS = operations_document.sections("../tutorial.md")
 PLAIN, SECURED = "Create its topic", "Or use a secured cluster"
-
-
-def stripped(text: str) -> str:
-    return "\n".join(line.strip() for line in text.splitlines())
 
 
 class TutorialTest(unittest.TestCase):
@@ -75,16 +70,6 @@ class TutorialTest(unittest.TestCase):
         decided, after = schedule("b")
         self.assertEqual(decided, 60)
         self.assertGreater(min(after), max(before))
-
-    def test_quoted_code_is_that_of_the_programs(self) -> None:
-        for page, program in (("README.md", "lead"), ("docs/tutorial.md", "scheduler"),
-                              ("docs/machine.md", "locks")):
-            files = Path(ROOT, "client/examples/go", program).glob("*.go")
-            source = "".join(file.read_text() for file in files)
-            quotes = re.findall(r"(?s)```go\n(.*?)```", Path(ROOT, page).read_text())
-            self.assertTrue(quotes)
-            for quote in quotes:
-                self.assertIn(stripped(quote), stripped(source))
 
     def test_the_controller_of_the_readme_makes_only_the_missing_decisions(self) -> None:
         printed = self.shell().run(Block("""
