@@ -183,6 +183,7 @@ command_line() {
 }
 
 upgrade() {
+  needs_namespaces
   build_release
   ./dev upgrade-test --new="${RELEASE}" "$@"
 }
