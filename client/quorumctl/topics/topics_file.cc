@@ -31,8 +31,8 @@ absl::Status ReadTopicSettings(const FileJson& object, TopicConfig* config) {
   if (!object.is_object()) return BadInput("config must be an object of settings");
   for (const auto& [name, value] : object.items()) {
     if (value.is_null()) continue;
-    if (!value.is_string() && !value.is_number()) {
-      return BadInput("the setting ", text::Shown(name), " must be a string or a number");
+    if (value.is_structured()) {
+      return BadInput("the setting ", text::Shown(name), " must be a string, number or boolean");
     }
     (*config)[name] = SettingValue(name, PlainText(value));
   }

@@ -37,6 +37,14 @@ TEST(TopicsFileTest, TakesWindowsTextUnitsAndNumbers) {
   EXPECT_TRUE(TopicsIn(R"({"topics":null})").value().empty());
 }
 
+TEST(TopicsFileTest, ABoolean_IsTakenOnlyByASwitch) {
+  const auto topics = TopicsIn(
+      R"({"topics":[{"name":"a","config":{"key.partitioner":"murmur2","key.leases":true}}]})");
+  ASSERT_TRUE(topics.ok()) << topics.status();
+  EXPECT_EQ(topics->front().config.at("key.leases"), "true");
+  EXPECT_FALSE(TopicsIn(R"({"topics":[{"name":"a","config":{"lead.standbys":true}}]})").ok());
+}
+
 TEST(TopicsFileTest, AFault_IsNamedWithItsPlace) {
   const std::vector<std::pair<std::string, std::string>> cases = {
       {" \n", "it is empty"},
@@ -56,7 +64,7 @@ TEST(TopicsFileTest, AFault_IsNamedWithItsPlace) {
       {FileOfTopic(R"("replicas":"3x")"), "[1, 1000], not \"3x\""},
       {FileOfTopic(R"("config":{"retention":"1"})"), "no setting 'retention'"},
       {FileOfTopic(R"("config":{"retention.ms":"soon"})"), "such as 90s"},
-      {FileOfTopic(R"("config":{"retention.ms":[]})"), "a string or a number"}};
+      {FileOfTopic(R"("config":{"retention.ms":[]})"), "a string, number or boolean"}};
   for (const auto& [file, fault] : cases) {
     EXPECT_THAT(std::string(TopicsIn(file).status().message()), testing::HasSubstr(fault));
   }
