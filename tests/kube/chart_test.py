@@ -2,6 +2,7 @@
 
 import http.server
 import json
+import re
 import subprocess
 import tarfile
 import tempfile
@@ -298,6 +299,17 @@ class ChartTest(unittest.TestCase):
         text = render({"topics": [topic]})["ConfigMap", "quorum-topics"]["data"]["topics.json"]
         self.assertEqual(json.loads(text),
                          {"topics": [topic | {"config": {"retention.bytes": "1000000000000"}}]})
+
+    def test_a_topic_takes_every_setting_of_the_reference(self) -> None:
+        page = (manual.ROOT / "docs/reference.md").read_text()
+        defaults = dict(re.findall(r"(?m)^\| `(\w+\.[\w.]+)` \| `(\S+)` \|", page))
+        self.assertLessEqual({"cleanup.policy", "key.leases"}, set(defaults))
+        for config in defaults, {"key.partitioner": "murmur2", "key.leases": "true"}:
+            unquoted = {name: yaml.safe_load(value) for name, value in config.items()}
+            for written in config, unquoted:
+                objects = render({"topics": [{"name": "a", "config": written}]})
+                text = objects["ConfigMap", "quorum-topics"]["data"]["topics.json"]
+                self.assertEqual(json.loads(text)["topics"][0]["config"], config)
 
     def test_an_empty_list_of_peers_admits_nobody(self) -> None:
         policy = render({"networkPolicy": {"enabled": True, "clients": []}})

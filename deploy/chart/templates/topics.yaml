@@ -5,7 +5,7 @@
   {{- $config := dict -}}
   {{- /* Helm reads numbers as floats, and would write 8.64e+07. */ -}}
   {{- range $key, $value := .config -}}
-    {{- $_ := set $config $key (kindIs "string" $value | ternary $value (int64 $value | toString)) -}}
+    {{- $_ := set $config $key (kindIs "float64" $value | ternary (int64 $value) $value | toString) -}}
   {{- end -}}
   {{- $topics = append $topics (set (omit . "config") "config" $config) -}}
 {{- end -}}

@@ -28,10 +28,16 @@ def tell(story: Story) -> None:
     space, nodes = story.space, story.nodes
     story.await_turn()
     with story.step("install"):
-        space.write_values(manual.example_values() | {"extraFlags": [CONNECTION_AGE]})
+        values = manual.example_values() | {"extraFlags": [CONNECTION_AGE]}
+        values["topics"].append({"name": "live", "config": {
+            "cleanup.policy": "compact", "key.partitioner": "murmur2", "segment.bytes": "4MiB",
+            "key.leases": True}})
+        space.write_values(values)
         space.follow("Make the certificates", namespace=space.name)
         space.follow("Secure a new cluster")
         nodes.await_whole(3)
+    with story.step("a declared topic takes a key with a TTL"):
+        nodes.ctl("put live member here --ttl=60s")
     pods = nodes.pods()
     addresses = [f"{pod['status']['podIP']}:7101" for pod in pods.values()]
     client = "quorumctl --tls-dir=trust --tls-server-name=quorum --token-file=token"
