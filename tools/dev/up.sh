@@ -48,6 +48,7 @@ for argument in "$@"; do
         refuse "--base-port is 1024 to 65000"
       fi
       ;;
+    --nodes | --base-port) refuse "${argument} needs a value: ${argument}=N" ;;
     -h | --help)
       usage
       exit 0
@@ -158,7 +159,7 @@ if "${secure}"; then
 fi
 echo "dev: ./dev ctl console prints the address of a page that shows the cluster in a browser"
 if "${detach}"; then
-  echo "dev: ./dev ctl topic create orders --partitions=3 --replicas=3"
+  echo "dev: ./dev ctl topic create demo --keys"
   exit 0
 fi
 watch_cluster

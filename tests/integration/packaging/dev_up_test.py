@@ -242,6 +242,8 @@ class FlagsTest(DevCase):
             (["up", "--base-port=65001"], "--base-port is 1024 to 65000"),
             (["up", "--base-port="], "--base-port is 1024 to 65000"),
             (["up", "--restart"], "up does not take --restart"),
+            (["up", "--nodes", "5"], "--nodes needs a value: --nodes=N"),
+            (["up", "--base-port"], "--base-port needs a value"),
             (["up", "now"], "up does not take now"),
             (["down", "--all"], "usage: ./dev down [--wipe]"),
             (["kill"], "usage: ./dev kill N"),
