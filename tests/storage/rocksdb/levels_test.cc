@@ -3,11 +3,13 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <rocksdb/env.h>
 #include <rocksdb/metadata.h>
 #include <sys/resource.h>
 
 #include <algorithm>
 #include <filesystem>
+#include <future>
 #include <map>
 #include <memory>
 #include <set>
@@ -46,8 +48,18 @@ WriteSet RoundOf(PartitionId partition, int round) {
   return set;
 }
 
+void BlockCompactionThreads(const std::shared_future<void>& until) {
+  using Future = std::shared_future<void>;
+  const auto wait = [](void* own) { std::unique_ptr<Future>(static_cast<Future*>(own))->wait(); };
+  rocksdb::Env* env = rocksdb::Env::Default();
+  for (int i = 0; i < env->GetBackgroundThreads(); ++i) env->Schedule(wait, new Future(until));
+}
+
 std::unique_ptr<RocksDatabase> OpenDatabase(const std::string& directory,
                                             const FatalHandler& fatal = DieOf) {
+  // Open schedules compactions, which would replace the tables before they can be disabled.
+  std::promise<void> disabled;
+  BlockCompactionThreads(disabled.get_future());
   std::unique_ptr<RocksDatabase> database;
   CHECK(!RocksDatabase::Open(DatabasePath(directory), RocksTuning(), fatal, &database));
   for (const ColumnFamily family : kColumnFamilies) {
@@ -55,6 +67,7 @@ std::unique_ptr<RocksDatabase> OpenDatabase(const std::string& directory,
               ->SetOptions(database->handle(family), {{"disable_auto_compactions", "true"}})
               .ok());
   }
+  disabled.set_value();
   return database;
 }
 
