@@ -274,6 +274,10 @@ class UpgradeTest(unittest.TestCase):
                     client.join()
                     client.await_count(1)
             self.check_records()
+            # A Tail of grpcio can hang beyond its deadline once all nodes have stopped.
+            for reader in self.readers:
+                reader.stopping.set()
+                reader.join()
             self.check_keys()
             highest = {node["formatLevelMax"] for node in self.describe()["nodes"]}
             self.assertEqual({self.level()}, highest)
