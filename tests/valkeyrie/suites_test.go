@@ -1,6 +1,7 @@
 package adapter
 
 import (
+	"context"
 	"errors"
 	"os"
 	"strconv"
@@ -25,9 +26,24 @@ func connect(t *testing.T) store.Store {
 	return kv
 }
 
+// patientStore lets a Delete finish. The watch suite ends at the Delete's event, which can precede
+// its response, and would fail on its own cancellation.
+type patientStore struct {
+	store.Store
+	t *testing.T
+}
+
+func (s patientStore) Delete(ctx context.Context, key string) error {
+	done := make(chan struct{})
+	defer close(done)
+	// Cleanups run in reverse order, so this one precedes the cancellation.
+	s.t.Cleanup(func() { <-done })
+	return s.Store.Delete(ctx, key)
+}
+
 func TestCommon(t *testing.T)   { testsuite.RunTestCommon(t, connect(t)) }
 func TestAtomic(t *testing.T)   { testsuite.RunTestAtomic(t, connect(t)) }
-func TestWatch(t *testing.T)    { testsuite.RunTestWatch(t, connect(t)) }
+func TestWatch(t *testing.T)    { testsuite.RunTestWatch(t, patientStore{connect(t), t}) }
 func TestLock(t *testing.T)     { testsuite.RunTestLock(t, connect(t)) }
 func TestListLock(t *testing.T) { testsuite.RunTestListLock(t, connect(t)) }
 func TestLockTTL(t *testing.T)  { testsuite.RunTestLockTTL(t, connect(t), connect(t)) }
