@@ -38,7 +38,11 @@ func (s patientStore) Delete(ctx context.Context, key string) error {
 	defer close(done)
 	// Cleanups run in reverse order, so this one precedes the cancellation.
 	s.t.Cleanup(func() { <-done })
-	return s.Store.Delete(ctx, key)
+	err := s.Store.Delete(ctx, key)
+	if err != nil {
+		s.t.Error(err) // The suite's own check may run after the test has ended.
+	}
+	return err
 }
 
 func TestCommon(t *testing.T)   { testsuite.RunTestCommon(t, connect(t)) }
