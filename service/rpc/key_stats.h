@@ -5,10 +5,55 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
 
+#include "service/base/ids.h"
 #include "service/base/time.h"
 
 namespace quorum::transport {
+
+// A limit at which calls of a topic fail on this node, and how much of it is in use.
+struct KeyLimit {
+  enum class Kind {
+    // The tables in use share --table-memory. Beyond it, List and conditions fail.
+    kTableMemory,
+    // Beyond these two, a topic with leases takes no new or larger key.
+    kPartitionLeases,
+    kNodeLeases,
+  };
+  Kind kind = Kind::kTableMemory;
+  uint64_t used_bytes = 0;
+  uint64_t limit_bytes = 0;
+  // With kPartitionLeases: the fullest one.
+  std::optional<uint32_t> partition = std::nullopt;
+
+  double ratio() const {
+    return limit_bytes == 0 ? 0
+                            : static_cast<double>(used_bytes) / static_cast<double>(limit_bytes);
+  }
+};
+
+// One topic on this node. The numbers are those of each table's last refresh.
+struct TopicKeyStats {
+  struct Partition {
+    uint32_t index = 0;
+    uint64_t keys = 0;
+    uint64_t bytes = 0;
+    uint64_t leases = 0;
+    // The table did not fit within the last minute, so the numbers are 0.
+    bool too_large = false;
+  };
+
+  TopicId id;
+  std::string name;
+  // Those whose table is loaded or too large, in rising order.
+  std::vector<Partition> partitions = {};
+  // The open Watch calls.
+  uint64_t watchers = 0;
+  KeyLimit nearest_limit = {};
+};
 
 struct KeyStats {
   uint64_t tables = 0;
@@ -21,6 +66,14 @@ struct KeyStats {
   uint64_t expiries = 0;
   // Since when the oldest key that still exists should be gone.
   Duration overdue = Duration::zero();
+  // The watches that were ended because their clients had stopped reading.
+  uint64_t stalled_watches = 0;
+  // The attempts of writes that were repeated after an unknown outcome.
+  uint64_t repeated_writes = 0;
+  // The writes that found no slot or no producer id, and so could not be repeated.
+  uint64_t unstamped_writes = 0;
+  // The topics with a table or a watcher, by id.
+  std::vector<TopicKeyStats> topics;
 };
 
 }  // namespace quorum::transport
