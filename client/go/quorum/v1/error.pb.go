@@ -242,7 +242,7 @@ const (
 	ErrorReason_ERROR_REASON_STORAGE_FAILED ErrorReason = 11
 	// DEADLINE_EXCEEDED, or UNAVAILABLE when leadership was lost: the append is in the log of a
 	// leader and is not known to be committed. The outcome is unknown, never refused. Metadata:
-	// offset.
+	// offset. For a write of keys, `final` = "true" says that a retry cannot settle the outcome.
 	ErrorReason_ERROR_REASON_COMMIT_UNKNOWN ErrorReason = 12
 	// ABORTED: the condition `expected_offset` is not met. The log has a record of a client at or
 	// above that offset, or does not reach it. Metadata: log_end (the committed end).
@@ -276,8 +276,8 @@ const (
 	// UNAVAILABLE: this node is shutting down. Retry elsewhere.
 	ErrorReason_ERROR_REASON_SHUTTING_DOWN ErrorReason = 22
 	// DEADLINE_EXCEEDED: an administrative change may be committed or not; read the topic or the
-	// quorum to find out. For an append: refused, because its time was over before it reached the
-	// log.
+	// quorum to find out. For an append or a write of keys: refused, because its time was over
+	// before it reached the log. For a read: no replica has answered in time.
 	ErrorReason_ERROR_REASON_REQUEST_TIMED_OUT ErrorReason = 23
 	// INTERNAL: an invariant of the server is broken, and the server has logged it. For an append:
 	// unknown, never refused.
@@ -375,7 +375,7 @@ const (
 	// groups. Metadata: limit.
 	ErrorReason_ERROR_REASON_GROUP_LIMIT_REACHED ErrorReason = 49
 	// FAILED_PRECONDITION: Get has scanned the most bytes that it may, and has not reached the end of
-	// the partition. A retry does not help. Keep a table, or use more partitions. Metadata: limit.
+	// the partition. A retry does not help. Raise `--table-memory`, or delete keys. Metadata: limit.
 	ErrorReason_ERROR_REASON_SCAN_LIMIT_EXCEEDED ErrorReason = 50
 	// ABORTED: a condition of KeyService was false at some moment of the call, so nothing was written.
 	// Metadata: condition (its index in a Txn), version (absent if the key has no value). If the key

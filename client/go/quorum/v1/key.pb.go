@@ -28,7 +28,8 @@ const (
 // The last write of a key.
 type KeyEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The key. The second field is used only if it is not UTF-8.
+	// The key. The second field is used if it is not UTF-8, or if the request has `binary`. It does
+	// not matter which field the writer has used.
 	//
 	// Types that are valid to be assigned to KeyKind:
 	//
@@ -252,7 +253,9 @@ type GetKeyRequest struct {
 	// The id of the node that forwards the call. Clients leave this field out.
 	ForwardedBy *int32 `protobuf:"varint,14,opt,name=forwarded_by,json=forwardedBy,proto3,oneof" json:"forwarded_by,omitempty"`
 	// The id of the cluster that the caller means, as in AppendRequest. Empty: not checked.
-	ClusterId     string `protobuf:"bytes,15,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	ClusterId string `protobuf:"bytes,15,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	// True: entries use only `binary_key` and `binary_value`. Nodes older than 0.6.0 ignore this.
+	Binary        bool `protobuf:"varint,17,opt,name=binary,proto3" json:"binary,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -366,6 +369,13 @@ func (x *GetKeyRequest) GetClusterId() string {
 		return x.ClusterId
 	}
 	return ""
+}
+
+func (x *GetKeyRequest) GetBinary() bool {
+	if x != nil {
+		return x.Binary
+	}
+	return false
 }
 
 type isGetKeyRequest_KeyKind interface {
@@ -486,7 +496,9 @@ type PutRequest struct {
 	// The id of the node that forwards the call. Clients leave this field out.
 	ForwardedBy *int32 `protobuf:"varint,14,opt,name=forwarded_by,json=forwardedBy,proto3,oneof" json:"forwarded_by,omitempty"`
 	// The id of the cluster that the caller means, as in AppendRequest. Empty: not checked.
-	ClusterId     string `protobuf:"bytes,15,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	ClusterId string `protobuf:"bytes,15,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	// True: entries use only `binary_key` and `binary_value`. Nodes older than 0.6.0 ignore this.
+	Binary        bool `protobuf:"varint,17,opt,name=binary,proto3" json:"binary,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -670,6 +682,13 @@ func (x *PutRequest) GetClusterId() string {
 	return ""
 }
 
+func (x *PutRequest) GetBinary() bool {
+	if x != nil {
+		return x.Binary
+	}
+	return false
+}
+
 type isPutRequest_KeyKind interface {
 	isPutRequest_KeyKind()
 }
@@ -798,7 +817,7 @@ type DeleteRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The topic's name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// The key. Required, not empty, and at most 4 KiB.
+	// The key. Required. It may be any key that an append has written, also the empty one.
 	//
 	// Types that are valid to be assigned to KeyKind:
 	//
@@ -827,7 +846,9 @@ type DeleteRequest struct {
 	// The id of the node that forwards the call. Clients leave this field out.
 	ForwardedBy *int32 `protobuf:"varint,14,opt,name=forwarded_by,json=forwardedBy,proto3,oneof" json:"forwarded_by,omitempty"`
 	// The id of the cluster that the caller means, as in AppendRequest. Empty: not checked.
-	ClusterId     string `protobuf:"bytes,15,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	ClusterId string `protobuf:"bytes,15,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	// True: entries use only `binary_key` and `binary_value`. Nodes older than 0.6.0 ignore this.
+	Binary        bool `protobuf:"varint,17,opt,name=binary,proto3" json:"binary,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -979,6 +1000,13 @@ func (x *DeleteRequest) GetClusterId() string {
 	return ""
 }
 
+func (x *DeleteRequest) GetBinary() bool {
+	if x != nil {
+		return x.Binary
+	}
+	return false
+}
+
 type isDeleteRequest_KeyKind interface {
 	isDeleteRequest_KeyKind()
 }
@@ -1108,7 +1136,9 @@ type TxnRequest struct {
 	// The id of the node that forwards the call. Clients leave this field out.
 	ForwardedBy *int32 `protobuf:"varint,14,opt,name=forwarded_by,json=forwardedBy,proto3,oneof" json:"forwarded_by,omitempty"`
 	// The id of the cluster that the caller means, as in AppendRequest. Empty: not checked.
-	ClusterId     string `protobuf:"bytes,15,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	ClusterId string `protobuf:"bytes,15,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	// True: entries use only `binary_key` and `binary_value`. Nodes older than 0.6.0 ignore this.
+	Binary        bool `protobuf:"varint,17,opt,name=binary,proto3" json:"binary,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1213,6 +1243,13 @@ func (x *TxnRequest) GetClusterId() string {
 	return ""
 }
 
+func (x *TxnRequest) GetBinary() bool {
+	if x != nil {
+		return x.Binary
+	}
+	return false
+}
+
 // A committed Txn.
 type TxnResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1306,7 +1343,9 @@ type ListRequest struct {
 	// The id of the node that forwards the call. Clients leave this field out.
 	ForwardedBy *int32 `protobuf:"varint,14,opt,name=forwarded_by,json=forwardedBy,proto3,oneof" json:"forwarded_by,omitempty"`
 	// The id of the cluster that the caller means, as in AppendRequest. Empty: not checked.
-	ClusterId     string `protobuf:"bytes,15,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	ClusterId string `protobuf:"bytes,15,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	// True: entries use only `binary_key` and `binary_value`. Nodes older than 0.6.0 ignore this.
+	Binary        bool `protobuf:"varint,17,opt,name=binary,proto3" json:"binary,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1450,6 +1489,13 @@ func (x *ListRequest) GetClusterId() string {
 	return ""
 }
 
+func (x *ListRequest) GetBinary() bool {
+	if x != nil {
+		return x.Binary
+	}
+	return false
+}
+
 type isListRequest_PrefixKind interface {
 	isListRequest_PrefixKind()
 }
@@ -1477,9 +1523,13 @@ type ListResponse struct {
 	TopicId *uint64 `protobuf:"varint,2,opt,name=topic_id,json=topicId,proto3,oneof" json:"topic_id,omitempty"`
 	// Empty on the last page. A page that has a token may have no entries.
 	NextPageToken string `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
-	// The bytes of the log that the replicas have read for this page. They count against the read
-	// quota.
-	ScannedBytes  uint64 `protobuf:"varint,4,opt,name=scanned_bytes,json=scannedBytes,proto3" json:"scanned_bytes,omitempty"`
+	// The bytes of the log that the replicas have read to bring their tables up to date.
+	ScannedBytes uint64 `protobuf:"varint,4,opt,name=scanned_bytes,json=scannedBytes,proto3" json:"scanned_bytes,omitempty"`
+	// If the request has `partition`: the page shows the log below this offset. Absent from nodes
+	// older than 0.6.0.
+	NextOffset *int64 `protobuf:"varint,5,opt,name=next_offset,json=nextOffset,proto3,oneof" json:"next_offset,omitempty"`
+	// With `next_offset`: the epoch of the record before it; 0 if there is none.
+	LeaderEpoch   *int64 `protobuf:"varint,6,opt,name=leader_epoch,json=leaderEpoch,proto3,oneof" json:"leader_epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1542,6 +1592,20 @@ func (x *ListResponse) GetScannedBytes() uint64 {
 	return 0
 }
 
+func (x *ListResponse) GetNextOffset() int64 {
+	if x != nil && x.NextOffset != nil {
+		return *x.NextOffset
+	}
+	return 0
+}
+
+func (x *ListResponse) GetLeaderEpoch() int64 {
+	if x != nil && x.LeaderEpoch != nil {
+		return *x.LeaderEpoch
+	}
+	return 0
+}
+
 // Opens a watch.
 type WatchRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1568,7 +1632,9 @@ type WatchRequest struct {
 	// TOPIC_REPLACED. Absent: not checked.
 	TopicId *uint64 `protobuf:"varint,11,opt,name=topic_id,json=topicId,proto3,oneof" json:"topic_id,omitempty"`
 	// The id of the cluster that the caller means, as in AppendRequest. Empty: not checked.
-	ClusterId     string `protobuf:"bytes,15,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	ClusterId string `protobuf:"bytes,15,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	// True: entries use only `binary_key` and `binary_value`. Nodes older than 0.6.0 ignore this.
+	Binary        bool `protobuf:"varint,17,opt,name=binary,proto3" json:"binary,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1686,6 +1752,13 @@ func (x *WatchRequest) GetClusterId() string {
 		return x.ClusterId
 	}
 	return ""
+}
+
+func (x *WatchRequest) GetBinary() bool {
+	if x != nil {
+		return x.Binary
+	}
+	return false
 }
 
 type isWatchRequest_Keys interface {
@@ -1807,7 +1880,7 @@ func (x *WatchResponse) GetTopicId() uint64 {
 // A condition on one key.
 type TxnRequest_Condition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The key. Required, not empty, and at most 4 KiB.
+	// The key. Required, as in DeleteRequest.
 	//
 	// Types that are valid to be assigned to KeyKind:
 	//
@@ -2124,7 +2197,7 @@ func (*TxnRequest_Put_BinaryValue) isTxnRequest_Put_ValueKind() {}
 // Deletes one key.
 type TxnRequest_Delete struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The key. Required, not empty, and at most 4 KiB.
+	// The key. Required, as in DeleteRequest.
 	//
 	// Types that are valid to be assigned to KeyKind:
 	//
@@ -2234,7 +2307,7 @@ const file_quorum_v1_key_proto_rawDesc = "" +
 	"\n" +
 	"_partitionB\t\n" +
 	"\a_offsetB\x0f\n" +
-	"\r_leader_epoch\"\x8b\x03\n" +
+	"\r_leader_epoch\"\xa3\x03\n" +
 	"\rGetKeyRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x12\n" +
 	"\x03key\x18\x02 \x01(\tH\x00R\x03key\x12\x1f\n" +
@@ -2249,7 +2322,8 @@ const file_quorum_v1_key_proto_rawDesc = "" +
 	"no_forward\x18\r \x01(\bR\tnoForward\x12&\n" +
 	"\fforwarded_by\x18\x0e \x01(\x05H\x03R\vforwardedBy\x88\x01\x01\x12\x1d\n" +
 	"\n" +
-	"cluster_id\x18\x0f \x01(\tR\tclusterIdB\n" +
+	"cluster_id\x18\x0f \x01(\tR\tclusterId\x12\x16\n" +
+	"\x06binary\x18\x11 \x01(\bR\x06binaryB\n" +
 	"\n" +
 	"\bkey_kindB\f\n" +
 	"\n" +
@@ -2259,7 +2333,7 @@ const file_quorum_v1_key_proto_rawDesc = "" +
 	"\x0eGetKeyResponse\x12)\n" +
 	"\x05entry\x18\x01 \x01(\v2\x13.quorum.v1.KeyEntryR\x05entry\x12\x1e\n" +
 	"\btopic_id\x18\x02 \x01(\x04H\x00R\atopicId\x88\x01\x01B\v\n" +
-	"\t_topic_id\"\xf9\x04\n" +
+	"\t_topic_id\"\x91\x05\n" +
 	"\n" +
 	"PutRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x12\n" +
@@ -2282,7 +2356,8 @@ const file_quorum_v1_key_proto_rawDesc = "" +
 	"no_forward\x18\r \x01(\bR\tnoForward\x12&\n" +
 	"\fforwarded_by\x18\x0e \x01(\x05H\x05R\vforwardedBy\x88\x01\x01\x12\x1d\n" +
 	"\n" +
-	"cluster_id\x18\x0f \x01(\tR\tclusterIdB\n" +
+	"cluster_id\x18\x0f \x01(\tR\tclusterId\x12\x16\n" +
+	"\x06binary\x18\x11 \x01(\bR\x06binaryB\n" +
 	"\n" +
 	"\bkey_kindB\f\n" +
 	"\n" +
@@ -2295,7 +2370,7 @@ const file_quorum_v1_key_proto_rawDesc = "" +
 	"\vPutResponse\x12)\n" +
 	"\x05entry\x18\x01 \x01(\v2\x13.quorum.v1.KeyEntryR\x05entry\x12\x1e\n" +
 	"\btopic_id\x18\x02 \x01(\x04H\x00R\atopicId\x88\x01\x01B\v\n" +
-	"\t_topic_id\"\x84\x04\n" +
+	"\t_topic_id\"\x9c\x04\n" +
 	"\rDeleteRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x12\n" +
 	"\x03key\x18\x02 \x01(\tH\x00R\x03key\x12\x1f\n" +
@@ -2314,7 +2389,8 @@ const file_quorum_v1_key_proto_rawDesc = "" +
 	"no_forward\x18\r \x01(\bR\tnoForward\x12&\n" +
 	"\fforwarded_by\x18\x0e \x01(\x05H\x04R\vforwardedBy\x88\x01\x01\x12\x1d\n" +
 	"\n" +
-	"cluster_id\x18\x0f \x01(\tR\tclusterIdB\n" +
+	"cluster_id\x18\x0f \x01(\tR\tclusterId\x12\x16\n" +
+	"\x06binary\x18\x11 \x01(\bR\x06binaryB\n" +
 	"\n" +
 	"\bkey_kindB\v\n" +
 	"\tconditionB\f\n" +
@@ -2325,7 +2401,7 @@ const file_quorum_v1_key_proto_rawDesc = "" +
 	"\x0eDeleteResponse\x12)\n" +
 	"\x05entry\x18\x01 \x01(\v2\x13.quorum.v1.KeyEntryR\x05entry\x12\x1e\n" +
 	"\btopic_id\x18\x02 \x01(\x04H\x00R\atopicId\x88\x01\x01B\v\n" +
-	"\t_topic_id\"\xc3\a\n" +
+	"\t_topic_id\"\xdb\a\n" +
 	"\n" +
 	"TxnRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12?\n" +
@@ -2342,7 +2418,8 @@ const file_quorum_v1_key_proto_rawDesc = "" +
 	"no_forward\x18\r \x01(\bR\tnoForward\x12&\n" +
 	"\fforwarded_by\x18\x0e \x01(\x05H\x02R\vforwardedBy\x88\x01\x01\x12\x1d\n" +
 	"\n" +
-	"cluster_id\x18\x0f \x01(\tR\tclusterId\x1a\xe0\x01\n" +
+	"cluster_id\x18\x0f \x01(\tR\tclusterId\x12\x16\n" +
+	"\x06binary\x18\x11 \x01(\bR\x06binary\x1a\xe0\x01\n" +
 	"\tCondition\x12\x12\n" +
 	"\x03key\x18\x01 \x01(\tH\x00R\x03key\x12\x1f\n" +
 	"\n" +
@@ -2379,7 +2456,7 @@ const file_quorum_v1_key_proto_rawDesc = "" +
 	"\vTxnResponse\x12-\n" +
 	"\aentries\x18\x01 \x03(\v2\x13.quorum.v1.KeyEntryR\aentries\x12\x1e\n" +
 	"\btopic_id\x18\x02 \x01(\x04H\x00R\atopicId\x88\x01\x01B\v\n" +
-	"\t_topic_id\"\xa4\x04\n" +
+	"\t_topic_id\"\xbc\x04\n" +
 	"\vListRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x18\n" +
 	"\x06prefix\x18\x02 \x01(\tH\x00R\x06prefix\x12%\n" +
@@ -2399,19 +2476,25 @@ const file_quorum_v1_key_proto_rawDesc = "" +
 	"no_forward\x18\r \x01(\bR\tnoForward\x12&\n" +
 	"\fforwarded_by\x18\x0e \x01(\x05H\x04R\vforwardedBy\x88\x01\x01\x12\x1d\n" +
 	"\n" +
-	"cluster_id\x18\x0f \x01(\tR\tclusterIdB\r\n" +
+	"cluster_id\x18\x0f \x01(\tR\tclusterId\x12\x16\n" +
+	"\x06binary\x18\x11 \x01(\bR\x06binaryB\r\n" +
 	"\vprefix_kindB\r\n" +
 	"\v_min_offsetB\f\n" +
 	"\n" +
 	"_partitionB\v\n" +
 	"\t_topic_idB\x0f\n" +
-	"\r_forwarded_by\"\xb7\x01\n" +
+	"\r_forwarded_by\"\xa6\x02\n" +
 	"\fListResponse\x12-\n" +
 	"\aentries\x18\x01 \x03(\v2\x13.quorum.v1.KeyEntryR\aentries\x12\x1e\n" +
 	"\btopic_id\x18\x02 \x01(\x04H\x00R\atopicId\x88\x01\x01\x12&\n" +
 	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\x12#\n" +
-	"\rscanned_bytes\x18\x04 \x01(\x04R\fscannedBytesB\v\n" +
-	"\t_topic_id\"\x8a\x03\n" +
+	"\rscanned_bytes\x18\x04 \x01(\x04R\fscannedBytes\x12$\n" +
+	"\vnext_offset\x18\x05 \x01(\x03H\x01R\n" +
+	"nextOffset\x88\x01\x01\x12&\n" +
+	"\fleader_epoch\x18\x06 \x01(\x03H\x02R\vleaderEpoch\x88\x01\x01B\v\n" +
+	"\t_topic_idB\x0e\n" +
+	"\f_next_offsetB\x0f\n" +
+	"\r_leader_epoch\"\xa2\x03\n" +
 	"\fWatchRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x18\n" +
 	"\x06prefix\x18\x02 \x01(\tH\x00R\x06prefix\x12%\n" +
@@ -2425,7 +2508,8 @@ const file_quorum_v1_key_proto_rawDesc = "" +
 	" \x01(\rH\x01R\tpartition\x88\x01\x01\x12\x1e\n" +
 	"\btopic_id\x18\v \x01(\x04H\x02R\atopicId\x88\x01\x01\x12\x1d\n" +
 	"\n" +
-	"cluster_id\x18\x0f \x01(\tR\tclusterIdB\x06\n" +
+	"cluster_id\x18\x0f \x01(\tR\tclusterId\x12\x16\n" +
+	"\x06binary\x18\x11 \x01(\bR\x06binaryB\x06\n" +
 	"\x04keysB\f\n" +
 	"\n" +
 	"_partitionB\v\n" +

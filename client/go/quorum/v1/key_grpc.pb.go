@@ -43,8 +43,9 @@ const (
 // QUOTA_EXCEEDED.
 //
 // A write has the three outcomes of an append: committed, refused (the ErrorInfo has `outcome` =
-// "refused"), and unknown. No node repeats a write whose outcome is unknown. The caller may repeat
-// one with `if_version`, because at most one attempt commits.
+// "refused"), and unknown. The node that takes a write repeats it through a failover, and it
+// commits at most once. The caller must not repeat a write whose outcome is unknown, unless it has
+// `if_version`. CommitService (commit.proto) has writes that are always safe to repeat.
 type KeyServiceClient interface {
 	// Returns the entry of one key. It covers every write that was acknowledged before the call,
 	// unless `stale_ok` is set.
@@ -163,8 +164,9 @@ type KeyService_WatchClient = grpc.ServerStreamingClient[WatchResponse]
 // QUOTA_EXCEEDED.
 //
 // A write has the three outcomes of an append: committed, refused (the ErrorInfo has `outcome` =
-// "refused"), and unknown. No node repeats a write whose outcome is unknown. The caller may repeat
-// one with `if_version`, because at most one attempt commits.
+// "refused"), and unknown. The node that takes a write repeats it through a failover, and it
+// commits at most once. The caller must not repeat a write whose outcome is unknown, unless it has
+// `if_version`. CommitService (commit.proto) has writes that are always safe to repeat.
 type KeyServiceServer interface {
 	// Returns the entry of one key. It covers every write that was acknowledged before the call,
 	// unless `stale_ok` is set.

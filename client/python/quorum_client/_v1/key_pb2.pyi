@@ -38,7 +38,7 @@ class KeyEntry(_message.Message):
     def __init__(self, key: _Optional[str] = ..., binary_key: _Optional[bytes] = ..., value: _Optional[str] = ..., binary_value: _Optional[bytes] = ..., deleted: _Optional[bool] = ..., version: _Optional[str] = ..., partition: _Optional[int] = ..., offset: _Optional[int] = ..., leader_epoch: _Optional[int] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., expired: _Optional[bool] = ...) -> None: ...
 
 class GetKeyRequest(_message.Message):
-    __slots__ = ("topic", "key", "binary_key", "stale_ok", "partition", "topic_id", "timeout", "no_forward", "forwarded_by", "cluster_id")
+    __slots__ = ("topic", "key", "binary_key", "stale_ok", "partition", "topic_id", "timeout", "no_forward", "forwarded_by", "cluster_id", "binary")
     TOPIC_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     BINARY_KEY_FIELD_NUMBER: _ClassVar[int]
@@ -49,6 +49,7 @@ class GetKeyRequest(_message.Message):
     NO_FORWARD_FIELD_NUMBER: _ClassVar[int]
     FORWARDED_BY_FIELD_NUMBER: _ClassVar[int]
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    BINARY_FIELD_NUMBER: _ClassVar[int]
     topic: str
     key: str
     binary_key: bytes
@@ -59,7 +60,8 @@ class GetKeyRequest(_message.Message):
     no_forward: bool
     forwarded_by: int
     cluster_id: str
-    def __init__(self, topic: _Optional[str] = ..., key: _Optional[str] = ..., binary_key: _Optional[bytes] = ..., stale_ok: _Optional[bool] = ..., partition: _Optional[int] = ..., topic_id: _Optional[int] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ...) -> None: ...
+    binary: bool
+    def __init__(self, topic: _Optional[str] = ..., key: _Optional[str] = ..., binary_key: _Optional[bytes] = ..., stale_ok: _Optional[bool] = ..., partition: _Optional[int] = ..., topic_id: _Optional[int] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ..., binary: _Optional[bool] = ...) -> None: ...
 
 class GetKeyResponse(_message.Message):
     __slots__ = ("entry", "topic_id")
@@ -70,7 +72,7 @@ class GetKeyResponse(_message.Message):
     def __init__(self, entry: _Optional[_Union[KeyEntry, _Mapping]] = ..., topic_id: _Optional[int] = ...) -> None: ...
 
 class PutRequest(_message.Message):
-    __slots__ = ("topic", "key", "binary_key", "value", "binary_value", "if_version", "if_value", "if_binary_value", "if_absent", "ttl", "partition", "topic_id", "timeout", "no_forward", "forwarded_by", "cluster_id")
+    __slots__ = ("topic", "key", "binary_key", "value", "binary_value", "if_version", "if_value", "if_binary_value", "if_absent", "ttl", "partition", "topic_id", "timeout", "no_forward", "forwarded_by", "cluster_id", "binary")
     TOPIC_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     BINARY_KEY_FIELD_NUMBER: _ClassVar[int]
@@ -87,6 +89,7 @@ class PutRequest(_message.Message):
     NO_FORWARD_FIELD_NUMBER: _ClassVar[int]
     FORWARDED_BY_FIELD_NUMBER: _ClassVar[int]
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    BINARY_FIELD_NUMBER: _ClassVar[int]
     topic: str
     key: str
     binary_key: bytes
@@ -103,7 +106,8 @@ class PutRequest(_message.Message):
     no_forward: bool
     forwarded_by: int
     cluster_id: str
-    def __init__(self, topic: _Optional[str] = ..., key: _Optional[str] = ..., binary_key: _Optional[bytes] = ..., value: _Optional[str] = ..., binary_value: _Optional[bytes] = ..., if_version: _Optional[str] = ..., if_value: _Optional[str] = ..., if_binary_value: _Optional[bytes] = ..., if_absent: _Optional[bool] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., partition: _Optional[int] = ..., topic_id: _Optional[int] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ...) -> None: ...
+    binary: bool
+    def __init__(self, topic: _Optional[str] = ..., key: _Optional[str] = ..., binary_key: _Optional[bytes] = ..., value: _Optional[str] = ..., binary_value: _Optional[bytes] = ..., if_version: _Optional[str] = ..., if_value: _Optional[str] = ..., if_binary_value: _Optional[bytes] = ..., if_absent: _Optional[bool] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., partition: _Optional[int] = ..., topic_id: _Optional[int] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ..., binary: _Optional[bool] = ...) -> None: ...
 
 class PutResponse(_message.Message):
     __slots__ = ("entry", "topic_id")
@@ -114,7 +118,7 @@ class PutResponse(_message.Message):
     def __init__(self, entry: _Optional[_Union[KeyEntry, _Mapping]] = ..., topic_id: _Optional[int] = ...) -> None: ...
 
 class DeleteRequest(_message.Message):
-    __slots__ = ("topic", "key", "binary_key", "if_version", "if_value", "if_binary_value", "if_absent", "partition", "topic_id", "timeout", "no_forward", "forwarded_by", "cluster_id")
+    __slots__ = ("topic", "key", "binary_key", "if_version", "if_value", "if_binary_value", "if_absent", "partition", "topic_id", "timeout", "no_forward", "forwarded_by", "cluster_id", "binary")
     TOPIC_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     BINARY_KEY_FIELD_NUMBER: _ClassVar[int]
@@ -128,6 +132,7 @@ class DeleteRequest(_message.Message):
     NO_FORWARD_FIELD_NUMBER: _ClassVar[int]
     FORWARDED_BY_FIELD_NUMBER: _ClassVar[int]
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    BINARY_FIELD_NUMBER: _ClassVar[int]
     topic: str
     key: str
     binary_key: bytes
@@ -141,7 +146,8 @@ class DeleteRequest(_message.Message):
     no_forward: bool
     forwarded_by: int
     cluster_id: str
-    def __init__(self, topic: _Optional[str] = ..., key: _Optional[str] = ..., binary_key: _Optional[bytes] = ..., if_version: _Optional[str] = ..., if_value: _Optional[str] = ..., if_binary_value: _Optional[bytes] = ..., if_absent: _Optional[bool] = ..., partition: _Optional[int] = ..., topic_id: _Optional[int] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ...) -> None: ...
+    binary: bool
+    def __init__(self, topic: _Optional[str] = ..., key: _Optional[str] = ..., binary_key: _Optional[bytes] = ..., if_version: _Optional[str] = ..., if_value: _Optional[str] = ..., if_binary_value: _Optional[bytes] = ..., if_absent: _Optional[bool] = ..., partition: _Optional[int] = ..., topic_id: _Optional[int] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ..., binary: _Optional[bool] = ...) -> None: ...
 
 class DeleteResponse(_message.Message):
     __slots__ = ("entry", "topic_id")
@@ -152,7 +158,7 @@ class DeleteResponse(_message.Message):
     def __init__(self, entry: _Optional[_Union[KeyEntry, _Mapping]] = ..., topic_id: _Optional[int] = ...) -> None: ...
 
 class TxnRequest(_message.Message):
-    __slots__ = ("topic", "conditions", "puts", "deletes", "partition", "topic_id", "timeout", "no_forward", "forwarded_by", "cluster_id")
+    __slots__ = ("topic", "conditions", "puts", "deletes", "partition", "topic_id", "timeout", "no_forward", "forwarded_by", "cluster_id", "binary")
     class Condition(_message.Message):
         __slots__ = ("key", "binary_key", "if_version", "if_value", "if_binary_value", "if_absent")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -198,6 +204,7 @@ class TxnRequest(_message.Message):
     NO_FORWARD_FIELD_NUMBER: _ClassVar[int]
     FORWARDED_BY_FIELD_NUMBER: _ClassVar[int]
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    BINARY_FIELD_NUMBER: _ClassVar[int]
     topic: str
     conditions: _containers.RepeatedCompositeFieldContainer[TxnRequest.Condition]
     puts: _containers.RepeatedCompositeFieldContainer[TxnRequest.Put]
@@ -208,7 +215,8 @@ class TxnRequest(_message.Message):
     no_forward: bool
     forwarded_by: int
     cluster_id: str
-    def __init__(self, topic: _Optional[str] = ..., conditions: _Optional[_Iterable[_Union[TxnRequest.Condition, _Mapping]]] = ..., puts: _Optional[_Iterable[_Union[TxnRequest.Put, _Mapping]]] = ..., deletes: _Optional[_Iterable[_Union[TxnRequest.Delete, _Mapping]]] = ..., partition: _Optional[int] = ..., topic_id: _Optional[int] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ...) -> None: ...
+    binary: bool
+    def __init__(self, topic: _Optional[str] = ..., conditions: _Optional[_Iterable[_Union[TxnRequest.Condition, _Mapping]]] = ..., puts: _Optional[_Iterable[_Union[TxnRequest.Put, _Mapping]]] = ..., deletes: _Optional[_Iterable[_Union[TxnRequest.Delete, _Mapping]]] = ..., partition: _Optional[int] = ..., topic_id: _Optional[int] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ..., binary: _Optional[bool] = ...) -> None: ...
 
 class TxnResponse(_message.Message):
     __slots__ = ("entries", "topic_id")
@@ -219,7 +227,7 @@ class TxnResponse(_message.Message):
     def __init__(self, entries: _Optional[_Iterable[_Union[KeyEntry, _Mapping]]] = ..., topic_id: _Optional[int] = ...) -> None: ...
 
 class ListRequest(_message.Message):
-    __slots__ = ("topic", "prefix", "binary_prefix", "keys_only", "stale_ok", "page_size", "page_token", "min_offset", "partition", "topic_id", "timeout", "no_forward", "forwarded_by", "cluster_id")
+    __slots__ = ("topic", "prefix", "binary_prefix", "keys_only", "stale_ok", "page_size", "page_token", "min_offset", "partition", "topic_id", "timeout", "no_forward", "forwarded_by", "cluster_id", "binary")
     TOPIC_FIELD_NUMBER: _ClassVar[int]
     PREFIX_FIELD_NUMBER: _ClassVar[int]
     BINARY_PREFIX_FIELD_NUMBER: _ClassVar[int]
@@ -234,6 +242,7 @@ class ListRequest(_message.Message):
     NO_FORWARD_FIELD_NUMBER: _ClassVar[int]
     FORWARDED_BY_FIELD_NUMBER: _ClassVar[int]
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    BINARY_FIELD_NUMBER: _ClassVar[int]
     topic: str
     prefix: str
     binary_prefix: bytes
@@ -248,22 +257,27 @@ class ListRequest(_message.Message):
     no_forward: bool
     forwarded_by: int
     cluster_id: str
-    def __init__(self, topic: _Optional[str] = ..., prefix: _Optional[str] = ..., binary_prefix: _Optional[bytes] = ..., keys_only: _Optional[bool] = ..., stale_ok: _Optional[bool] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., min_offset: _Optional[int] = ..., partition: _Optional[int] = ..., topic_id: _Optional[int] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ...) -> None: ...
+    binary: bool
+    def __init__(self, topic: _Optional[str] = ..., prefix: _Optional[str] = ..., binary_prefix: _Optional[bytes] = ..., keys_only: _Optional[bool] = ..., stale_ok: _Optional[bool] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., min_offset: _Optional[int] = ..., partition: _Optional[int] = ..., topic_id: _Optional[int] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ..., binary: _Optional[bool] = ...) -> None: ...
 
 class ListResponse(_message.Message):
-    __slots__ = ("entries", "topic_id", "next_page_token", "scanned_bytes")
+    __slots__ = ("entries", "topic_id", "next_page_token", "scanned_bytes", "next_offset", "leader_epoch")
     ENTRIES_FIELD_NUMBER: _ClassVar[int]
     TOPIC_ID_FIELD_NUMBER: _ClassVar[int]
     NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     SCANNED_BYTES_FIELD_NUMBER: _ClassVar[int]
+    NEXT_OFFSET_FIELD_NUMBER: _ClassVar[int]
+    LEADER_EPOCH_FIELD_NUMBER: _ClassVar[int]
     entries: _containers.RepeatedCompositeFieldContainer[KeyEntry]
     topic_id: int
     next_page_token: str
     scanned_bytes: int
-    def __init__(self, entries: _Optional[_Iterable[_Union[KeyEntry, _Mapping]]] = ..., topic_id: _Optional[int] = ..., next_page_token: _Optional[str] = ..., scanned_bytes: _Optional[int] = ...) -> None: ...
+    next_offset: int
+    leader_epoch: int
+    def __init__(self, entries: _Optional[_Iterable[_Union[KeyEntry, _Mapping]]] = ..., topic_id: _Optional[int] = ..., next_page_token: _Optional[str] = ..., scanned_bytes: _Optional[int] = ..., next_offset: _Optional[int] = ..., leader_epoch: _Optional[int] = ...) -> None: ...
 
 class WatchRequest(_message.Message):
-    __slots__ = ("topic", "prefix", "binary_prefix", "key", "binary_key", "resume_token", "progress_interval", "partition", "topic_id", "cluster_id")
+    __slots__ = ("topic", "prefix", "binary_prefix", "key", "binary_key", "resume_token", "progress_interval", "partition", "topic_id", "cluster_id", "binary")
     TOPIC_FIELD_NUMBER: _ClassVar[int]
     PREFIX_FIELD_NUMBER: _ClassVar[int]
     BINARY_PREFIX_FIELD_NUMBER: _ClassVar[int]
@@ -274,6 +288,7 @@ class WatchRequest(_message.Message):
     PARTITION_FIELD_NUMBER: _ClassVar[int]
     TOPIC_ID_FIELD_NUMBER: _ClassVar[int]
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    BINARY_FIELD_NUMBER: _ClassVar[int]
     topic: str
     prefix: str
     binary_prefix: bytes
@@ -284,7 +299,8 @@ class WatchRequest(_message.Message):
     partition: int
     topic_id: int
     cluster_id: str
-    def __init__(self, topic: _Optional[str] = ..., prefix: _Optional[str] = ..., binary_prefix: _Optional[bytes] = ..., key: _Optional[str] = ..., binary_key: _Optional[bytes] = ..., resume_token: _Optional[str] = ..., progress_interval: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., partition: _Optional[int] = ..., topic_id: _Optional[int] = ..., cluster_id: _Optional[str] = ...) -> None: ...
+    binary: bool
+    def __init__(self, topic: _Optional[str] = ..., prefix: _Optional[str] = ..., binary_prefix: _Optional[bytes] = ..., key: _Optional[str] = ..., binary_key: _Optional[bytes] = ..., resume_token: _Optional[str] = ..., progress_interval: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., partition: _Optional[int] = ..., topic_id: _Optional[int] = ..., cluster_id: _Optional[str] = ..., binary: _Optional[bool] = ...) -> None: ...
 
 class WatchResponse(_message.Message):
     __slots__ = ("reset", "entries", "synced", "resume_token", "topic_id")
