@@ -229,6 +229,63 @@ func (AccessRole) EnumDescriptor() ([]byte, []int) {
 	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{2}
 }
 
+// The limits on keys.
+type TopicKeyUsage_LimitKind int32
+
+const (
+	// Not known.
+	TopicKeyUsage_LIMIT_KIND_UNSPECIFIED TopicKeyUsage_LimitKind = 0
+	// The tables in use share the node's `--table-memory`. Beyond it, List and conditions fail.
+	TopicKeyUsage_LIMIT_KIND_TABLE_MEMORY TopicKeyUsage_LimitKind = 1
+	// The size of one partition of a topic with leases. Beyond it, new or larger keys are refused.
+	TopicKeyUsage_LIMIT_KIND_PARTITION_LEASES TopicKeyUsage_LimitKind = 2
+	// The same for the node's memory for topics with leases.
+	TopicKeyUsage_LIMIT_KIND_NODE_LEASES TopicKeyUsage_LimitKind = 3
+)
+
+// Enum value maps for TopicKeyUsage_LimitKind.
+var (
+	TopicKeyUsage_LimitKind_name = map[int32]string{
+		0: "LIMIT_KIND_UNSPECIFIED",
+		1: "LIMIT_KIND_TABLE_MEMORY",
+		2: "LIMIT_KIND_PARTITION_LEASES",
+		3: "LIMIT_KIND_NODE_LEASES",
+	}
+	TopicKeyUsage_LimitKind_value = map[string]int32{
+		"LIMIT_KIND_UNSPECIFIED":      0,
+		"LIMIT_KIND_TABLE_MEMORY":     1,
+		"LIMIT_KIND_PARTITION_LEASES": 2,
+		"LIMIT_KIND_NODE_LEASES":      3,
+	}
+)
+
+func (x TopicKeyUsage_LimitKind) Enum() *TopicKeyUsage_LimitKind {
+	p := new(TopicKeyUsage_LimitKind)
+	*p = x
+	return p
+}
+
+func (x TopicKeyUsage_LimitKind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (TopicKeyUsage_LimitKind) Descriptor() protoreflect.EnumDescriptor {
+	return file_quorum_v1_admin_proto_enumTypes[3].Descriptor()
+}
+
+func (TopicKeyUsage_LimitKind) Type() protoreflect.EnumType {
+	return &file_quorum_v1_admin_proto_enumTypes[3]
+}
+
+func (x TopicKeyUsage_LimitKind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use TopicKeyUsage_LimitKind.Descriptor instead.
+func (TopicKeyUsage_LimitKind) EnumDescriptor() ([]byte, []int) {
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{15, 0}
+}
+
 // The kinds of change.
 type DescribeQuorumResponse_PendingChange_Kind int32
 
@@ -270,11 +327,11 @@ func (x DescribeQuorumResponse_PendingChange_Kind) String() string {
 }
 
 func (DescribeQuorumResponse_PendingChange_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_quorum_v1_admin_proto_enumTypes[3].Descriptor()
+	return file_quorum_v1_admin_proto_enumTypes[4].Descriptor()
 }
 
 func (DescribeQuorumResponse_PendingChange_Kind) Type() protoreflect.EnumType {
-	return &file_quorum_v1_admin_proto_enumTypes[3]
+	return &file_quorum_v1_admin_proto_enumTypes[4]
 }
 
 func (x DescribeQuorumResponse_PendingChange_Kind) Number() protoreflect.EnumNumber {
@@ -283,7 +340,7 @@ func (x DescribeQuorumResponse_PendingChange_Kind) Number() protoreflect.EnumNum
 
 // Deprecated: Use DescribeQuorumResponse_PendingChange_Kind.Descriptor instead.
 func (DescribeQuorumResponse_PendingChange_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{16, 4, 0}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{17, 4, 0}
 }
 
 // The free space on a disk.
@@ -327,11 +384,11 @@ func (x DescribeNodeResponse_Room) String() string {
 }
 
 func (DescribeNodeResponse_Room) Descriptor() protoreflect.EnumDescriptor {
-	return file_quorum_v1_admin_proto_enumTypes[4].Descriptor()
+	return file_quorum_v1_admin_proto_enumTypes[5].Descriptor()
 }
 
 func (DescribeNodeResponse_Room) Type() protoreflect.EnumType {
-	return &file_quorum_v1_admin_proto_enumTypes[4]
+	return &file_quorum_v1_admin_proto_enumTypes[5]
 }
 
 func (x DescribeNodeResponse_Room) Number() protoreflect.EnumNumber {
@@ -340,7 +397,64 @@ func (x DescribeNodeResponse_Room) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DescribeNodeResponse_Room.Descriptor instead.
 func (DescribeNodeResponse_Room) EnumDescriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{51, 0}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{52, 0}
+}
+
+// The fate of a message that fills several packets.
+type DescribeNodeResponse_LargeProbe int32
+
+const (
+	// None was sent, or its outcome proves nothing.
+	DescribeNodeResponse_LARGE_PROBE_UNSPECIFIED DescribeNodeResponse_LargeProbe = 0
+	// The peer has answered.
+	DescribeNodeResponse_LARGE_PROBE_ANSWERED DescribeNodeResponse_LargeProbe = 1
+	// The peer has answered only a small message, as behind an MTU black hole.
+	DescribeNodeResponse_LARGE_PROBE_LOST DescribeNodeResponse_LargeProbe = 2
+	// No new connection was set up in time. A TLS handshake has large packets too.
+	DescribeNodeResponse_LARGE_PROBE_NOT_CONNECTED DescribeNodeResponse_LargeProbe = 3
+)
+
+// Enum value maps for DescribeNodeResponse_LargeProbe.
+var (
+	DescribeNodeResponse_LargeProbe_name = map[int32]string{
+		0: "LARGE_PROBE_UNSPECIFIED",
+		1: "LARGE_PROBE_ANSWERED",
+		2: "LARGE_PROBE_LOST",
+		3: "LARGE_PROBE_NOT_CONNECTED",
+	}
+	DescribeNodeResponse_LargeProbe_value = map[string]int32{
+		"LARGE_PROBE_UNSPECIFIED":   0,
+		"LARGE_PROBE_ANSWERED":      1,
+		"LARGE_PROBE_LOST":          2,
+		"LARGE_PROBE_NOT_CONNECTED": 3,
+	}
+)
+
+func (x DescribeNodeResponse_LargeProbe) Enum() *DescribeNodeResponse_LargeProbe {
+	p := new(DescribeNodeResponse_LargeProbe)
+	*p = x
+	return p
+}
+
+func (x DescribeNodeResponse_LargeProbe) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (DescribeNodeResponse_LargeProbe) Descriptor() protoreflect.EnumDescriptor {
+	return file_quorum_v1_admin_proto_enumTypes[6].Descriptor()
+}
+
+func (DescribeNodeResponse_LargeProbe) Type() protoreflect.EnumType {
+	return &file_quorum_v1_admin_proto_enumTypes[6]
+}
+
+func (x DescribeNodeResponse_LargeProbe) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use DescribeNodeResponse_LargeProbe.Descriptor instead.
+func (DescribeNodeResponse_LargeProbe) EnumDescriptor() ([]byte, []int) {
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{52, 1}
 }
 
 // How near a node is to its stop.
@@ -384,11 +498,11 @@ func (x SetStopNoticeRequest_Stage) String() string {
 }
 
 func (SetStopNoticeRequest_Stage) Descriptor() protoreflect.EnumDescriptor {
-	return file_quorum_v1_admin_proto_enumTypes[5].Descriptor()
+	return file_quorum_v1_admin_proto_enumTypes[7].Descriptor()
 }
 
 func (SetStopNoticeRequest_Stage) Type() protoreflect.EnumType {
-	return &file_quorum_v1_admin_proto_enumTypes[5]
+	return &file_quorum_v1_admin_proto_enumTypes[7]
 }
 
 func (x SetStopNoticeRequest_Stage) Number() protoreflect.EnumNumber {
@@ -397,7 +511,7 @@ func (x SetStopNoticeRequest_Stage) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SetStopNoticeRequest_Stage.Descriptor instead.
 func (SetStopNoticeRequest_Stage) EnumDescriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{52, 0}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{53, 0}
 }
 
 // A replica, with its directory id as text.
@@ -1461,7 +1575,9 @@ type DescribeTopicRequest struct {
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The id of the cluster that the caller means. A node of another cluster refuses the call with
 	// INCONSISTENT_CLUSTER_ID. Empty: not checked.
-	ClusterId     string `protobuf:"bytes,2,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	ClusterId string `protobuf:"bytes,2,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	// True: the answer also has `keys`.
+	WithKeys      bool `protobuf:"varint,3,opt,name=with_keys,json=withKeys,proto3" json:"with_keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1510,11 +1626,21 @@ func (x *DescribeTopicRequest) GetClusterId() string {
 	return ""
 }
 
+func (x *DescribeTopicRequest) GetWithKeys() bool {
+	if x != nil {
+		return x.WithKeys
+	}
+	return false
+}
+
 // A topic.
 type DescribeTopicResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The topic with its partitions.
-	Topic         *TopicDescription `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	Topic *TopicDescription `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	// The topic's keys on the node that answers. Absent without `with_keys`, and from nodes older
+	// than 0.6.0.
+	Keys          *TopicKeyUsage `protobuf:"bytes,2,opt,name=keys,proto3" json:"keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1556,6 +1682,105 @@ func (x *DescribeTopicResponse) GetTopic() *TopicDescription {
 	return nil
 }
 
+func (x *DescribeTopicResponse) GetKeys() *TopicKeyUsage {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+// What one node has in memory of a topic's keys (key.proto). Asking loads no table, so a partition
+// that nobody has used on this node is missing. The numbers are those of each table's last use.
+type TopicKeyUsage struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The topic's name.
+	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	// The topic's id.
+	TopicId uint64 `protobuf:"varint,2,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	// The node. Range [1, 2^31).
+	NodeId int32 `protobuf:"varint,3,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	// The partitions whose table is loaded or too large, by index.
+	Partitions []*TopicKeyUsage_Partition `protobuf:"bytes,4,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	// The open Watch calls.
+	WatcherCount uint64 `protobuf:"varint,5,opt,name=watcher_count,json=watcherCount,proto3" json:"watcher_count,omitempty"`
+	// The fullest of the limits that apply to the topic. Absent if it has no table and no watcher.
+	NearestLimit  *TopicKeyUsage_Limit `protobuf:"bytes,6,opt,name=nearest_limit,json=nearestLimit,proto3" json:"nearest_limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TopicKeyUsage) Reset() {
+	*x = TopicKeyUsage{}
+	mi := &file_quorum_v1_admin_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TopicKeyUsage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TopicKeyUsage) ProtoMessage() {}
+
+func (x *TopicKeyUsage) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_admin_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TopicKeyUsage.ProtoReflect.Descriptor instead.
+func (*TopicKeyUsage) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *TopicKeyUsage) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *TopicKeyUsage) GetTopicId() uint64 {
+	if x != nil {
+		return x.TopicId
+	}
+	return 0
+}
+
+func (x *TopicKeyUsage) GetNodeId() int32 {
+	if x != nil {
+		return x.NodeId
+	}
+	return 0
+}
+
+func (x *TopicKeyUsage) GetPartitions() []*TopicKeyUsage_Partition {
+	if x != nil {
+		return x.Partitions
+	}
+	return nil
+}
+
+func (x *TopicKeyUsage) GetWatcherCount() uint64 {
+	if x != nil {
+		return x.WatcherCount
+	}
+	return 0
+}
+
+func (x *TopicKeyUsage) GetNearestLimit() *TopicKeyUsage_Limit {
+	if x != nil {
+		return x.NearestLimit
+	}
+	return nil
+}
+
 // Describes quorums.
 type DescribeQuorumRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1585,7 +1810,7 @@ type DescribeQuorumRequest struct {
 
 func (x *DescribeQuorumRequest) Reset() {
 	*x = DescribeQuorumRequest{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[15]
+	mi := &file_quorum_v1_admin_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1597,7 +1822,7 @@ func (x *DescribeQuorumRequest) String() string {
 func (*DescribeQuorumRequest) ProtoMessage() {}
 
 func (x *DescribeQuorumRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[15]
+	mi := &file_quorum_v1_admin_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1610,7 +1835,7 @@ func (x *DescribeQuorumRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeQuorumRequest.ProtoReflect.Descriptor instead.
 func (*DescribeQuorumRequest) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{15}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DescribeQuorumRequest) GetTopics() []*DescribeQuorumRequest_Topic {
@@ -1681,7 +1906,7 @@ type DescribeQuorumResponse struct {
 
 func (x *DescribeQuorumResponse) Reset() {
 	*x = DescribeQuorumResponse{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[16]
+	mi := &file_quorum_v1_admin_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1693,7 +1918,7 @@ func (x *DescribeQuorumResponse) String() string {
 func (*DescribeQuorumResponse) ProtoMessage() {}
 
 func (x *DescribeQuorumResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[16]
+	mi := &file_quorum_v1_admin_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1706,7 +1931,7 @@ func (x *DescribeQuorumResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeQuorumResponse.ProtoReflect.Descriptor instead.
 func (*DescribeQuorumResponse) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{16}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DescribeQuorumResponse) GetTopics() []*DescribeQuorumResponse_Topic {
@@ -1761,7 +1986,7 @@ type AlterQuorumRequest struct {
 
 func (x *AlterQuorumRequest) Reset() {
 	*x = AlterQuorumRequest{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[17]
+	mi := &file_quorum_v1_admin_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1773,7 +1998,7 @@ func (x *AlterQuorumRequest) String() string {
 func (*AlterQuorumRequest) ProtoMessage() {}
 
 func (x *AlterQuorumRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[17]
+	mi := &file_quorum_v1_admin_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1786,7 +2011,7 @@ func (x *AlterQuorumRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterQuorumRequest.ProtoReflect.Descriptor instead.
 func (*AlterQuorumRequest) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{17}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *AlterQuorumRequest) GetTopics() []*AlterQuorumRequest_Topic {
@@ -1844,7 +2069,7 @@ type AlterQuorumResponse struct {
 
 func (x *AlterQuorumResponse) Reset() {
 	*x = AlterQuorumResponse{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[18]
+	mi := &file_quorum_v1_admin_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1856,7 +2081,7 @@ func (x *AlterQuorumResponse) String() string {
 func (*AlterQuorumResponse) ProtoMessage() {}
 
 func (x *AlterQuorumResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[18]
+	mi := &file_quorum_v1_admin_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1869,7 +2094,7 @@ func (x *AlterQuorumResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterQuorumResponse.ProtoReflect.Descriptor instead.
 func (*AlterQuorumResponse) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{18}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *AlterQuorumResponse) GetTopics() []*AlterQuorumResponse_Topic {
@@ -1901,7 +2126,7 @@ type VoterChange struct {
 
 func (x *VoterChange) Reset() {
 	*x = VoterChange{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[19]
+	mi := &file_quorum_v1_admin_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1913,7 +2138,7 @@ func (x *VoterChange) String() string {
 func (*VoterChange) ProtoMessage() {}
 
 func (x *VoterChange) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[19]
+	mi := &file_quorum_v1_admin_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1926,7 +2151,7 @@ func (x *VoterChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VoterChange.ProtoReflect.Descriptor instead.
 func (*VoterChange) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{19}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *VoterChange) GetTopic() string {
@@ -1969,7 +2194,7 @@ type VoterChangeResult struct {
 
 func (x *VoterChangeResult) Reset() {
 	*x = VoterChangeResult{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[20]
+	mi := &file_quorum_v1_admin_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1981,7 +2206,7 @@ func (x *VoterChangeResult) String() string {
 func (*VoterChangeResult) ProtoMessage() {}
 
 func (x *VoterChangeResult) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[20]
+	mi := &file_quorum_v1_admin_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1994,7 +2219,7 @@ func (x *VoterChangeResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VoterChangeResult.ProtoReflect.Descriptor instead.
 func (*VoterChangeResult) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{20}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *VoterChangeResult) GetTopic() string {
@@ -2064,7 +2289,7 @@ type AddVoterRequest struct {
 
 func (x *AddVoterRequest) Reset() {
 	*x = AddVoterRequest{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[21]
+	mi := &file_quorum_v1_admin_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2076,7 +2301,7 @@ func (x *AddVoterRequest) String() string {
 func (*AddVoterRequest) ProtoMessage() {}
 
 func (x *AddVoterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[21]
+	mi := &file_quorum_v1_admin_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2089,7 +2314,7 @@ func (x *AddVoterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddVoterRequest.ProtoReflect.Descriptor instead.
 func (*AddVoterRequest) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{21}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *AddVoterRequest) GetTopic() string {
@@ -2171,7 +2396,7 @@ type AddVoterResponse struct {
 
 func (x *AddVoterResponse) Reset() {
 	*x = AddVoterResponse{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[22]
+	mi := &file_quorum_v1_admin_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2183,7 +2408,7 @@ func (x *AddVoterResponse) String() string {
 func (*AddVoterResponse) ProtoMessage() {}
 
 func (x *AddVoterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[22]
+	mi := &file_quorum_v1_admin_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2196,7 +2421,7 @@ func (x *AddVoterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddVoterResponse.ProtoReflect.Descriptor instead.
 func (*AddVoterResponse) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{22}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *AddVoterResponse) GetVoters() []*ReplicaName {
@@ -2252,7 +2477,7 @@ type RemoveVoterRequest struct {
 
 func (x *RemoveVoterRequest) Reset() {
 	*x = RemoveVoterRequest{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[23]
+	mi := &file_quorum_v1_admin_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2264,7 +2489,7 @@ func (x *RemoveVoterRequest) String() string {
 func (*RemoveVoterRequest) ProtoMessage() {}
 
 func (x *RemoveVoterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[23]
+	mi := &file_quorum_v1_admin_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2277,7 +2502,7 @@ func (x *RemoveVoterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveVoterRequest.ProtoReflect.Descriptor instead.
 func (*RemoveVoterRequest) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{23}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RemoveVoterRequest) GetTopic() string {
@@ -2359,7 +2584,7 @@ type RemoveVoterResponse struct {
 
 func (x *RemoveVoterResponse) Reset() {
 	*x = RemoveVoterResponse{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[24]
+	mi := &file_quorum_v1_admin_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2371,7 +2596,7 @@ func (x *RemoveVoterResponse) String() string {
 func (*RemoveVoterResponse) ProtoMessage() {}
 
 func (x *RemoveVoterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[24]
+	mi := &file_quorum_v1_admin_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2384,7 +2609,7 @@ func (x *RemoveVoterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveVoterResponse.ProtoReflect.Descriptor instead.
 func (*RemoveVoterResponse) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{24}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RemoveVoterResponse) GetVoters() []*ReplicaName {
@@ -2436,7 +2661,7 @@ type DrainNodeRequest struct {
 
 func (x *DrainNodeRequest) Reset() {
 	*x = DrainNodeRequest{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[25]
+	mi := &file_quorum_v1_admin_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2448,7 +2673,7 @@ func (x *DrainNodeRequest) String() string {
 func (*DrainNodeRequest) ProtoMessage() {}
 
 func (x *DrainNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[25]
+	mi := &file_quorum_v1_admin_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2461,7 +2686,7 @@ func (x *DrainNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainNodeRequest.ProtoReflect.Descriptor instead.
 func (*DrainNodeRequest) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{25}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DrainNodeRequest) GetNodeId() int32 {
@@ -2524,7 +2749,7 @@ type DrainNodeResponse struct {
 
 func (x *DrainNodeResponse) Reset() {
 	*x = DrainNodeResponse{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[26]
+	mi := &file_quorum_v1_admin_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2536,7 +2761,7 @@ func (x *DrainNodeResponse) String() string {
 func (*DrainNodeResponse) ProtoMessage() {}
 
 func (x *DrainNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[26]
+	mi := &file_quorum_v1_admin_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2549,7 +2774,7 @@ func (x *DrainNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainNodeResponse.ProtoReflect.Descriptor instead.
 func (*DrainNodeResponse) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{26}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *DrainNodeResponse) GetReplicaCount() uint32 {
@@ -2584,7 +2809,7 @@ type RemoveNodeRequest struct {
 
 func (x *RemoveNodeRequest) Reset() {
 	*x = RemoveNodeRequest{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[27]
+	mi := &file_quorum_v1_admin_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2596,7 +2821,7 @@ func (x *RemoveNodeRequest) String() string {
 func (*RemoveNodeRequest) ProtoMessage() {}
 
 func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[27]
+	mi := &file_quorum_v1_admin_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2609,7 +2834,7 @@ func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeRequest.ProtoReflect.Descriptor instead.
 func (*RemoveNodeRequest) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{27}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *RemoveNodeRequest) GetNodeId() int32 {
@@ -2663,7 +2888,7 @@ type RemoveNodeResponse struct {
 
 func (x *RemoveNodeResponse) Reset() {
 	*x = RemoveNodeResponse{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[28]
+	mi := &file_quorum_v1_admin_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2675,7 +2900,7 @@ func (x *RemoveNodeResponse) String() string {
 func (*RemoveNodeResponse) ProtoMessage() {}
 
 func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[28]
+	mi := &file_quorum_v1_admin_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2688,7 +2913,7 @@ func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeResponse.ProtoReflect.Descriptor instead.
 func (*RemoveNodeResponse) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{28}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{29}
 }
 
 // Asks leaders to hand over their leadership.
@@ -2713,7 +2938,7 @@ type ElectLeaderRequest struct {
 
 func (x *ElectLeaderRequest) Reset() {
 	*x = ElectLeaderRequest{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[29]
+	mi := &file_quorum_v1_admin_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2725,7 +2950,7 @@ func (x *ElectLeaderRequest) String() string {
 func (*ElectLeaderRequest) ProtoMessage() {}
 
 func (x *ElectLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[29]
+	mi := &file_quorum_v1_admin_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2738,7 +2963,7 @@ func (x *ElectLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeaderRequest.ProtoReflect.Descriptor instead.
 func (*ElectLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{29}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ElectLeaderRequest) GetTopics() []*ElectLeaderRequest_Topic {
@@ -2787,7 +3012,7 @@ type ElectLeaderResponse struct {
 
 func (x *ElectLeaderResponse) Reset() {
 	*x = ElectLeaderResponse{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[30]
+	mi := &file_quorum_v1_admin_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2799,7 +3024,7 @@ func (x *ElectLeaderResponse) String() string {
 func (*ElectLeaderResponse) ProtoMessage() {}
 
 func (x *ElectLeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[30]
+	mi := &file_quorum_v1_admin_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2812,7 +3037,7 @@ func (x *ElectLeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeaderResponse.ProtoReflect.Descriptor instead.
 func (*ElectLeaderResponse) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{30}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ElectLeaderResponse) GetTopics() []*ElectLeaderResponse_Topic {
@@ -2839,7 +3064,7 @@ type DescribeClusterRequest struct {
 
 func (x *DescribeClusterRequest) Reset() {
 	*x = DescribeClusterRequest{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[31]
+	mi := &file_quorum_v1_admin_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2851,7 +3076,7 @@ func (x *DescribeClusterRequest) String() string {
 func (*DescribeClusterRequest) ProtoMessage() {}
 
 func (x *DescribeClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[31]
+	mi := &file_quorum_v1_admin_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2864,7 +3089,7 @@ func (x *DescribeClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeClusterRequest.ProtoReflect.Descriptor instead.
 func (*DescribeClusterRequest) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{31}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *DescribeClusterRequest) GetClusterId() string {
@@ -2926,7 +3151,7 @@ type DescribeClusterResponse struct {
 
 func (x *DescribeClusterResponse) Reset() {
 	*x = DescribeClusterResponse{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[32]
+	mi := &file_quorum_v1_admin_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2938,7 +3163,7 @@ func (x *DescribeClusterResponse) String() string {
 func (*DescribeClusterResponse) ProtoMessage() {}
 
 func (x *DescribeClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[32]
+	mi := &file_quorum_v1_admin_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2951,7 +3176,7 @@ func (x *DescribeClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeClusterResponse.ProtoReflect.Descriptor instead.
 func (*DescribeClusterResponse) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{32}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *DescribeClusterResponse) GetClusterId() string {
@@ -3057,7 +3282,7 @@ type UpgradeClusterRequest struct {
 
 func (x *UpgradeClusterRequest) Reset() {
 	*x = UpgradeClusterRequest{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[33]
+	mi := &file_quorum_v1_admin_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3069,7 +3294,7 @@ func (x *UpgradeClusterRequest) String() string {
 func (*UpgradeClusterRequest) ProtoMessage() {}
 
 func (x *UpgradeClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[33]
+	mi := &file_quorum_v1_admin_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3082,7 +3307,7 @@ func (x *UpgradeClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradeClusterRequest.ProtoReflect.Descriptor instead.
 func (*UpgradeClusterRequest) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{33}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *UpgradeClusterRequest) GetTimeout() *durationpb.Duration {
@@ -3140,7 +3365,7 @@ type UpgradeClusterResponse struct {
 
 func (x *UpgradeClusterResponse) Reset() {
 	*x = UpgradeClusterResponse{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[34]
+	mi := &file_quorum_v1_admin_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3152,7 +3377,7 @@ func (x *UpgradeClusterResponse) String() string {
 func (*UpgradeClusterResponse) ProtoMessage() {}
 
 func (x *UpgradeClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[34]
+	mi := &file_quorum_v1_admin_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3165,7 +3390,7 @@ func (x *UpgradeClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradeClusterResponse.ProtoReflect.Descriptor instead.
 func (*UpgradeClusterResponse) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{34}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *UpgradeClusterResponse) GetFormatLevel() uint32 {
@@ -3208,7 +3433,7 @@ type RefillReplicaRequest struct {
 
 func (x *RefillReplicaRequest) Reset() {
 	*x = RefillReplicaRequest{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[35]
+	mi := &file_quorum_v1_admin_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3220,7 +3445,7 @@ func (x *RefillReplicaRequest) String() string {
 func (*RefillReplicaRequest) ProtoMessage() {}
 
 func (x *RefillReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[35]
+	mi := &file_quorum_v1_admin_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3233,7 +3458,7 @@ func (x *RefillReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefillReplicaRequest.ProtoReflect.Descriptor instead.
 func (*RefillReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{35}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *RefillReplicaRequest) GetTopic() string {
@@ -3294,7 +3519,7 @@ type RefillReplicaResponse struct {
 
 func (x *RefillReplicaResponse) Reset() {
 	*x = RefillReplicaResponse{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[36]
+	mi := &file_quorum_v1_admin_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3306,7 +3531,7 @@ func (x *RefillReplicaResponse) String() string {
 func (*RefillReplicaResponse) ProtoMessage() {}
 
 func (x *RefillReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[36]
+	mi := &file_quorum_v1_admin_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3319,7 +3544,7 @@ func (x *RefillReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefillReplicaResponse.ProtoReflect.Descriptor instead.
 func (*RefillReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{36}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{37}
 }
 
 // Asks for a block of producer ids.
@@ -3344,7 +3569,7 @@ type AllocateProducerIdsRequest struct {
 
 func (x *AllocateProducerIdsRequest) Reset() {
 	*x = AllocateProducerIdsRequest{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[37]
+	mi := &file_quorum_v1_admin_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3356,7 +3581,7 @@ func (x *AllocateProducerIdsRequest) String() string {
 func (*AllocateProducerIdsRequest) ProtoMessage() {}
 
 func (x *AllocateProducerIdsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[37]
+	mi := &file_quorum_v1_admin_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3369,7 +3594,7 @@ func (x *AllocateProducerIdsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateProducerIdsRequest.ProtoReflect.Descriptor instead.
 func (*AllocateProducerIdsRequest) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{37}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *AllocateProducerIdsRequest) GetCount() uint32 {
@@ -3420,7 +3645,7 @@ type AllocateProducerIdsResponse struct {
 
 func (x *AllocateProducerIdsResponse) Reset() {
 	*x = AllocateProducerIdsResponse{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[38]
+	mi := &file_quorum_v1_admin_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3432,7 +3657,7 @@ func (x *AllocateProducerIdsResponse) String() string {
 func (*AllocateProducerIdsResponse) ProtoMessage() {}
 
 func (x *AllocateProducerIdsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[38]
+	mi := &file_quorum_v1_admin_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3445,7 +3670,7 @@ func (x *AllocateProducerIdsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateProducerIdsResponse.ProtoReflect.Descriptor instead.
 func (*AllocateProducerIdsResponse) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{38}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *AllocateProducerIdsResponse) GetFirstProducerId() int64 {
@@ -3480,7 +3705,7 @@ type AccessGrant struct {
 
 func (x *AccessGrant) Reset() {
 	*x = AccessGrant{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[39]
+	mi := &file_quorum_v1_admin_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3492,7 +3717,7 @@ func (x *AccessGrant) String() string {
 func (*AccessGrant) ProtoMessage() {}
 
 func (x *AccessGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[39]
+	mi := &file_quorum_v1_admin_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3505,7 +3730,7 @@ func (x *AccessGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessGrant.ProtoReflect.Descriptor instead.
 func (*AccessGrant) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{39}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *AccessGrant) GetPrincipal() string {
@@ -3545,7 +3770,7 @@ type StaticToken struct {
 
 func (x *StaticToken) Reset() {
 	*x = StaticToken{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[40]
+	mi := &file_quorum_v1_admin_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3557,7 +3782,7 @@ func (x *StaticToken) String() string {
 func (*StaticToken) ProtoMessage() {}
 
 func (x *StaticToken) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[40]
+	mi := &file_quorum_v1_admin_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3570,7 +3795,7 @@ func (x *StaticToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StaticToken.ProtoReflect.Descriptor instead.
 func (*StaticToken) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{40}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *StaticToken) GetName() string {
@@ -3612,7 +3837,7 @@ type PrincipalQuota struct {
 
 func (x *PrincipalQuota) Reset() {
 	*x = PrincipalQuota{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[41]
+	mi := &file_quorum_v1_admin_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3624,7 +3849,7 @@ func (x *PrincipalQuota) String() string {
 func (*PrincipalQuota) ProtoMessage() {}
 
 func (x *PrincipalQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[41]
+	mi := &file_quorum_v1_admin_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3637,7 +3862,7 @@ func (x *PrincipalQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrincipalQuota.ProtoReflect.Descriptor instead.
 func (*PrincipalQuota) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{41}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *PrincipalQuota) GetPrincipal() string {
@@ -3681,7 +3906,7 @@ type TopicQuota struct {
 
 func (x *TopicQuota) Reset() {
 	*x = TopicQuota{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[42]
+	mi := &file_quorum_v1_admin_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3693,7 +3918,7 @@ func (x *TopicQuota) String() string {
 func (*TopicQuota) ProtoMessage() {}
 
 func (x *TopicQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[42]
+	mi := &file_quorum_v1_admin_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3706,7 +3931,7 @@ func (x *TopicQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicQuota.ProtoReflect.Descriptor instead.
 func (*TopicQuota) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{42}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *TopicQuota) GetTopic() string {
@@ -3762,7 +3987,7 @@ type AlterAccessRequest struct {
 
 func (x *AlterAccessRequest) Reset() {
 	*x = AlterAccessRequest{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[43]
+	mi := &file_quorum_v1_admin_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3774,7 +3999,7 @@ func (x *AlterAccessRequest) String() string {
 func (*AlterAccessRequest) ProtoMessage() {}
 
 func (x *AlterAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[43]
+	mi := &file_quorum_v1_admin_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3787,7 +4012,7 @@ func (x *AlterAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterAccessRequest.ProtoReflect.Descriptor instead.
 func (*AlterAccessRequest) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{43}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *AlterAccessRequest) GetPutGrants() []*AccessGrant {
@@ -3892,7 +4117,7 @@ type AlterAccessResponse struct {
 
 func (x *AlterAccessResponse) Reset() {
 	*x = AlterAccessResponse{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[44]
+	mi := &file_quorum_v1_admin_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3904,7 +4129,7 @@ func (x *AlterAccessResponse) String() string {
 func (*AlterAccessResponse) ProtoMessage() {}
 
 func (x *AlterAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[44]
+	mi := &file_quorum_v1_admin_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3917,7 +4142,7 @@ func (x *AlterAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterAccessResponse.ProtoReflect.Descriptor instead.
 func (*AlterAccessResponse) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{44}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *AlterAccessResponse) GetCatalogPosition() int64 {
@@ -3943,7 +4168,7 @@ type DescribeAccessRequest struct {
 
 func (x *DescribeAccessRequest) Reset() {
 	*x = DescribeAccessRequest{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[45]
+	mi := &file_quorum_v1_admin_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3955,7 +4180,7 @@ func (x *DescribeAccessRequest) String() string {
 func (*DescribeAccessRequest) ProtoMessage() {}
 
 func (x *DescribeAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[45]
+	mi := &file_quorum_v1_admin_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3968,7 +4193,7 @@ func (x *DescribeAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeAccessRequest.ProtoReflect.Descriptor instead.
 func (*DescribeAccessRequest) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{45}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *DescribeAccessRequest) GetPageSize() int32 {
@@ -4011,7 +4236,7 @@ type DescribeAccessResponse struct {
 
 func (x *DescribeAccessResponse) Reset() {
 	*x = DescribeAccessResponse{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[46]
+	mi := &file_quorum_v1_admin_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4023,7 +4248,7 @@ func (x *DescribeAccessResponse) String() string {
 func (*DescribeAccessResponse) ProtoMessage() {}
 
 func (x *DescribeAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[46]
+	mi := &file_quorum_v1_admin_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4036,7 +4261,7 @@ func (x *DescribeAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeAccessResponse.ProtoReflect.Descriptor instead.
 func (*DescribeAccessResponse) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{46}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *DescribeAccessResponse) GetGrants() []*AccessGrant {
@@ -4084,7 +4309,7 @@ type DescribeCallerRequest struct {
 
 func (x *DescribeCallerRequest) Reset() {
 	*x = DescribeCallerRequest{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[47]
+	mi := &file_quorum_v1_admin_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4096,7 +4321,7 @@ func (x *DescribeCallerRequest) String() string {
 func (*DescribeCallerRequest) ProtoMessage() {}
 
 func (x *DescribeCallerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[47]
+	mi := &file_quorum_v1_admin_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4109,7 +4334,7 @@ func (x *DescribeCallerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeCallerRequest.ProtoReflect.Descriptor instead.
 func (*DescribeCallerRequest) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{47}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{48}
 }
 
 // A caller, as one node sees it.
@@ -4146,7 +4371,7 @@ type DescribeCallerResponse struct {
 
 func (x *DescribeCallerResponse) Reset() {
 	*x = DescribeCallerResponse{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[48]
+	mi := &file_quorum_v1_admin_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4158,7 +4383,7 @@ func (x *DescribeCallerResponse) String() string {
 func (*DescribeCallerResponse) ProtoMessage() {}
 
 func (x *DescribeCallerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[48]
+	mi := &file_quorum_v1_admin_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4171,7 +4396,7 @@ func (x *DescribeCallerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeCallerResponse.ProtoReflect.Descriptor instead.
 func (*DescribeCallerResponse) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{48}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *DescribeCallerResponse) GetPrincipal() string {
@@ -4258,14 +4483,17 @@ type DescribeNodeRequest struct {
 	// INCONSISTENT_CLUSTER_ID. Empty: not checked.
 	ClusterId string `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	// True: the answer also has `details`, which may take a megabyte.
-	WithDetails   bool `protobuf:"varint,2,opt,name=with_details,json=withDetails,proto3" json:"with_details,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	WithDetails bool `protobuf:"varint,2,opt,name=with_details,json=withDetails,proto3" json:"with_details,omitempty"`
+	// True: the node first sends a large message to the peers that it reaches, on new connections,
+	// and reports `large_probe`. That takes up to 3 s. Nodes older than 0.6.0 ignore this field.
+	WithLargeProbes bool `protobuf:"varint,3,opt,name=with_large_probes,json=withLargeProbes,proto3" json:"with_large_probes,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *DescribeNodeRequest) Reset() {
 	*x = DescribeNodeRequest{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[49]
+	mi := &file_quorum_v1_admin_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4277,7 +4505,7 @@ func (x *DescribeNodeRequest) String() string {
 func (*DescribeNodeRequest) ProtoMessage() {}
 
 func (x *DescribeNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[49]
+	mi := &file_quorum_v1_admin_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4290,7 +4518,7 @@ func (x *DescribeNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeNodeRequest.ProtoReflect.Descriptor instead.
 func (*DescribeNodeRequest) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{49}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *DescribeNodeRequest) GetClusterId() string {
@@ -4303,6 +4531,13 @@ func (x *DescribeNodeRequest) GetClusterId() string {
 func (x *DescribeNodeRequest) GetWithDetails() bool {
 	if x != nil {
 		return x.WithDetails
+	}
+	return false
+}
+
+func (x *DescribeNodeRequest) GetWithLargeProbes() bool {
+	if x != nil {
+		return x.WithLargeProbes
 	}
 	return false
 }
@@ -4323,7 +4558,7 @@ type DurationHistogram struct {
 
 func (x *DurationHistogram) Reset() {
 	*x = DurationHistogram{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[50]
+	mi := &file_quorum_v1_admin_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4335,7 +4570,7 @@ func (x *DurationHistogram) String() string {
 func (*DurationHistogram) ProtoMessage() {}
 
 func (x *DurationHistogram) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[50]
+	mi := &file_quorum_v1_admin_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4348,7 +4583,7 @@ func (x *DurationHistogram) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DurationHistogram.ProtoReflect.Descriptor instead.
 func (*DurationHistogram) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{50}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *DurationHistogram) GetBoundSeconds() []float64 {
@@ -4439,7 +4674,7 @@ type DescribeNodeResponse struct {
 
 func (x *DescribeNodeResponse) Reset() {
 	*x = DescribeNodeResponse{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[51]
+	mi := &file_quorum_v1_admin_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4451,7 +4686,7 @@ func (x *DescribeNodeResponse) String() string {
 func (*DescribeNodeResponse) ProtoMessage() {}
 
 func (x *DescribeNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[51]
+	mi := &file_quorum_v1_admin_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4464,7 +4699,7 @@ func (x *DescribeNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeNodeResponse.ProtoReflect.Descriptor instead.
 func (*DescribeNodeResponse) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{51}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *DescribeNodeResponse) GetClusterId() string {
@@ -4669,7 +4904,7 @@ type SetStopNoticeRequest struct {
 
 func (x *SetStopNoticeRequest) Reset() {
 	*x = SetStopNoticeRequest{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[52]
+	mi := &file_quorum_v1_admin_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4681,7 +4916,7 @@ func (x *SetStopNoticeRequest) String() string {
 func (*SetStopNoticeRequest) ProtoMessage() {}
 
 func (x *SetStopNoticeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[52]
+	mi := &file_quorum_v1_admin_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4694,7 +4929,7 @@ func (x *SetStopNoticeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStopNoticeRequest.ProtoReflect.Descriptor instead.
 func (*SetStopNoticeRequest) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{52}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *SetStopNoticeRequest) GetNodeId() int32 {
@@ -4720,7 +4955,7 @@ type SetStopNoticeResponse struct {
 
 func (x *SetStopNoticeResponse) Reset() {
 	*x = SetStopNoticeResponse{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[53]
+	mi := &file_quorum_v1_admin_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4732,7 +4967,7 @@ func (x *SetStopNoticeResponse) String() string {
 func (*SetStopNoticeResponse) ProtoMessage() {}
 
 func (x *SetStopNoticeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[53]
+	mi := &file_quorum_v1_admin_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4745,7 +4980,7 @@ func (x *SetStopNoticeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStopNoticeResponse.ProtoReflect.Descriptor instead.
 func (*SetStopNoticeResponse) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{53}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{54}
 }
 
 // One partition.
@@ -4767,7 +5002,7 @@ type TopicDescription_Partition struct {
 
 func (x *TopicDescription_Partition) Reset() {
 	*x = TopicDescription_Partition{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[55]
+	mi := &file_quorum_v1_admin_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4779,7 +5014,7 @@ func (x *TopicDescription_Partition) String() string {
 func (*TopicDescription_Partition) ProtoMessage() {}
 
 func (x *TopicDescription_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[55]
+	mi := &file_quorum_v1_admin_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4843,7 +5078,7 @@ type TrimTopicRequest_Topic struct {
 
 func (x *TrimTopicRequest_Topic) Reset() {
 	*x = TrimTopicRequest_Topic{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[58]
+	mi := &file_quorum_v1_admin_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4855,7 +5090,7 @@ func (x *TrimTopicRequest_Topic) String() string {
 func (*TrimTopicRequest_Topic) ProtoMessage() {}
 
 func (x *TrimTopicRequest_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[58]
+	mi := &file_quorum_v1_admin_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4902,7 +5137,7 @@ type TrimTopicRequest_Partition struct {
 
 func (x *TrimTopicRequest_Partition) Reset() {
 	*x = TrimTopicRequest_Partition{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[59]
+	mi := &file_quorum_v1_admin_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4914,7 +5149,7 @@ func (x *TrimTopicRequest_Partition) String() string {
 func (*TrimTopicRequest_Partition) ProtoMessage() {}
 
 func (x *TrimTopicRequest_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[59]
+	mi := &file_quorum_v1_admin_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4964,7 +5199,7 @@ type TrimTopicResponse_Topic struct {
 
 func (x *TrimTopicResponse_Topic) Reset() {
 	*x = TrimTopicResponse_Topic{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[60]
+	mi := &file_quorum_v1_admin_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4976,7 +5211,7 @@ func (x *TrimTopicResponse_Topic) String() string {
 func (*TrimTopicResponse_Topic) ProtoMessage() {}
 
 func (x *TrimTopicResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[60]
+	mi := &file_quorum_v1_admin_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5023,7 +5258,7 @@ type TrimTopicResponse_Partition struct {
 
 func (x *TrimTopicResponse_Partition) Reset() {
 	*x = TrimTopicResponse_Partition{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[61]
+	mi := &file_quorum_v1_admin_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5035,7 +5270,7 @@ func (x *TrimTopicResponse_Partition) String() string {
 func (*TrimTopicResponse_Partition) ProtoMessage() {}
 
 func (x *TrimTopicResponse_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[61]
+	mi := &file_quorum_v1_admin_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5072,6 +5307,170 @@ func (x *TrimTopicResponse_Partition) GetEarliestOffset() int64 {
 	return 0
 }
 
+// The table of one partition.
+type TopicKeyUsage_Partition struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Index of the partition.
+	Partition *uint32 `protobuf:"varint,1,opt,name=partition,proto3,oneof" json:"partition,omitempty"`
+	// Its keys.
+	KeyCount uint64 `protobuf:"varint,2,opt,name=key_count,json=keyCount,proto3" json:"key_count,omitempty"`
+	// The memory that they take.
+	SizeBytes uint64 `protobuf:"varint,3,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	// Those of them that have a TTL.
+	LeaseCount uint64 `protobuf:"varint,4,opt,name=lease_count,json=leaseCount,proto3" json:"lease_count,omitempty"`
+	// True if the table did not fit within the last minute. The numbers are then 0.
+	TooLarge bool `protobuf:"varint,5,opt,name=too_large,json=tooLarge,proto3" json:"too_large,omitempty"`
+	// True if the node leads the partition.
+	Leading       bool `protobuf:"varint,6,opt,name=leading,proto3" json:"leading,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TopicKeyUsage_Partition) Reset() {
+	*x = TopicKeyUsage_Partition{}
+	mi := &file_quorum_v1_admin_proto_msgTypes[63]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TopicKeyUsage_Partition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TopicKeyUsage_Partition) ProtoMessage() {}
+
+func (x *TopicKeyUsage_Partition) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_admin_proto_msgTypes[63]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TopicKeyUsage_Partition.ProtoReflect.Descriptor instead.
+func (*TopicKeyUsage_Partition) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{15, 0}
+}
+
+func (x *TopicKeyUsage_Partition) GetPartition() uint32 {
+	if x != nil && x.Partition != nil {
+		return *x.Partition
+	}
+	return 0
+}
+
+func (x *TopicKeyUsage_Partition) GetKeyCount() uint64 {
+	if x != nil {
+		return x.KeyCount
+	}
+	return 0
+}
+
+func (x *TopicKeyUsage_Partition) GetSizeBytes() uint64 {
+	if x != nil {
+		return x.SizeBytes
+	}
+	return 0
+}
+
+func (x *TopicKeyUsage_Partition) GetLeaseCount() uint64 {
+	if x != nil {
+		return x.LeaseCount
+	}
+	return 0
+}
+
+func (x *TopicKeyUsage_Partition) GetTooLarge() bool {
+	if x != nil {
+		return x.TooLarge
+	}
+	return false
+}
+
+func (x *TopicKeyUsage_Partition) GetLeading() bool {
+	if x != nil {
+		return x.Leading
+	}
+	return false
+}
+
+// A limit at which calls fail.
+type TopicKeyUsage_Limit struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Which one.
+	Kind TopicKeyUsage_LimitKind `protobuf:"varint,1,opt,name=kind,proto3,enum=quorum.v1.TopicKeyUsage_LimitKind" json:"kind,omitempty"`
+	// How much of it is in use. For a limit of the node, that includes other topics.
+	UsedBytes uint64 `protobuf:"varint,2,opt,name=used_bytes,json=usedBytes,proto3" json:"used_bytes,omitempty"`
+	// Its size.
+	LimitBytes uint64 `protobuf:"varint,3,opt,name=limit_bytes,json=limitBytes,proto3" json:"limit_bytes,omitempty"`
+	// With LIMIT_KIND_PARTITION_LEASES: the fullest partition.
+	Partition     *uint32 `protobuf:"varint,4,opt,name=partition,proto3,oneof" json:"partition,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TopicKeyUsage_Limit) Reset() {
+	*x = TopicKeyUsage_Limit{}
+	mi := &file_quorum_v1_admin_proto_msgTypes[64]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TopicKeyUsage_Limit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TopicKeyUsage_Limit) ProtoMessage() {}
+
+func (x *TopicKeyUsage_Limit) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_admin_proto_msgTypes[64]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TopicKeyUsage_Limit.ProtoReflect.Descriptor instead.
+func (*TopicKeyUsage_Limit) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{15, 1}
+}
+
+func (x *TopicKeyUsage_Limit) GetKind() TopicKeyUsage_LimitKind {
+	if x != nil {
+		return x.Kind
+	}
+	return TopicKeyUsage_LIMIT_KIND_UNSPECIFIED
+}
+
+func (x *TopicKeyUsage_Limit) GetUsedBytes() uint64 {
+	if x != nil {
+		return x.UsedBytes
+	}
+	return 0
+}
+
+func (x *TopicKeyUsage_Limit) GetLimitBytes() uint64 {
+	if x != nil {
+		return x.LimitBytes
+	}
+	return 0
+}
+
+func (x *TopicKeyUsage_Limit) GetPartition() uint32 {
+	if x != nil && x.Partition != nil {
+		return *x.Partition
+	}
+	return 0
+}
+
 // The partitions of one topic.
 type DescribeQuorumRequest_Topic struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5085,7 +5484,7 @@ type DescribeQuorumRequest_Topic struct {
 
 func (x *DescribeQuorumRequest_Topic) Reset() {
 	*x = DescribeQuorumRequest_Topic{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[62]
+	mi := &file_quorum_v1_admin_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5097,7 +5496,7 @@ func (x *DescribeQuorumRequest_Topic) String() string {
 func (*DescribeQuorumRequest_Topic) ProtoMessage() {}
 
 func (x *DescribeQuorumRequest_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[62]
+	mi := &file_quorum_v1_admin_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5110,7 +5509,7 @@ func (x *DescribeQuorumRequest_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeQuorumRequest_Topic.ProtoReflect.Descriptor instead.
 func (*DescribeQuorumRequest_Topic) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{15, 0}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{16, 0}
 }
 
 func (x *DescribeQuorumRequest_Topic) GetTopic() string {
@@ -5144,7 +5543,7 @@ type DescribeQuorumResponse_Topic struct {
 
 func (x *DescribeQuorumResponse_Topic) Reset() {
 	*x = DescribeQuorumResponse_Topic{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[63]
+	mi := &file_quorum_v1_admin_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5156,7 +5555,7 @@ func (x *DescribeQuorumResponse_Topic) String() string {
 func (*DescribeQuorumResponse_Topic) ProtoMessage() {}
 
 func (x *DescribeQuorumResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[63]
+	mi := &file_quorum_v1_admin_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5169,7 +5568,7 @@ func (x *DescribeQuorumResponse_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeQuorumResponse_Topic.ProtoReflect.Descriptor instead.
 func (*DescribeQuorumResponse_Topic) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{16, 0}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{17, 0}
 }
 
 func (x *DescribeQuorumResponse_Topic) GetTopic() string {
@@ -5282,7 +5681,7 @@ type DescribeQuorumResponse_Partition struct {
 
 func (x *DescribeQuorumResponse_Partition) Reset() {
 	*x = DescribeQuorumResponse_Partition{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[64]
+	mi := &file_quorum_v1_admin_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5294,7 +5693,7 @@ func (x *DescribeQuorumResponse_Partition) String() string {
 func (*DescribeQuorumResponse_Partition) ProtoMessage() {}
 
 func (x *DescribeQuorumResponse_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[64]
+	mi := &file_quorum_v1_admin_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5307,7 +5706,7 @@ func (x *DescribeQuorumResponse_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeQuorumResponse_Partition.ProtoReflect.Descriptor instead.
 func (*DescribeQuorumResponse_Partition) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{16, 1}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{17, 1}
 }
 
 func (x *DescribeQuorumResponse_Partition) GetPartition() uint32 {
@@ -5529,7 +5928,7 @@ type DescribeQuorumResponse_PlanWait struct {
 
 func (x *DescribeQuorumResponse_PlanWait) Reset() {
 	*x = DescribeQuorumResponse_PlanWait{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[65]
+	mi := &file_quorum_v1_admin_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5541,7 +5940,7 @@ func (x *DescribeQuorumResponse_PlanWait) String() string {
 func (*DescribeQuorumResponse_PlanWait) ProtoMessage() {}
 
 func (x *DescribeQuorumResponse_PlanWait) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[65]
+	mi := &file_quorum_v1_admin_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5554,7 +5953,7 @@ func (x *DescribeQuorumResponse_PlanWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeQuorumResponse_PlanWait.ProtoReflect.Descriptor instead.
 func (*DescribeQuorumResponse_PlanWait) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{16, 2}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{17, 2}
 }
 
 func (x *DescribeQuorumResponse_PlanWait) GetKind() string {
@@ -5621,7 +6020,7 @@ type DescribeQuorumResponse_ReplicaState struct {
 
 func (x *DescribeQuorumResponse_ReplicaState) Reset() {
 	*x = DescribeQuorumResponse_ReplicaState{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[66]
+	mi := &file_quorum_v1_admin_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5633,7 +6032,7 @@ func (x *DescribeQuorumResponse_ReplicaState) String() string {
 func (*DescribeQuorumResponse_ReplicaState) ProtoMessage() {}
 
 func (x *DescribeQuorumResponse_ReplicaState) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[66]
+	mi := &file_quorum_v1_admin_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5646,7 +6045,7 @@ func (x *DescribeQuorumResponse_ReplicaState) ProtoReflect() protoreflect.Messag
 
 // Deprecated: Use DescribeQuorumResponse_ReplicaState.ProtoReflect.Descriptor instead.
 func (*DescribeQuorumResponse_ReplicaState) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{16, 3}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{17, 3}
 }
 
 func (x *DescribeQuorumResponse_ReplicaState) GetNodeId() int32 {
@@ -5766,7 +6165,7 @@ type DescribeQuorumResponse_PendingChange struct {
 
 func (x *DescribeQuorumResponse_PendingChange) Reset() {
 	*x = DescribeQuorumResponse_PendingChange{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[67]
+	mi := &file_quorum_v1_admin_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5778,7 +6177,7 @@ func (x *DescribeQuorumResponse_PendingChange) String() string {
 func (*DescribeQuorumResponse_PendingChange) ProtoMessage() {}
 
 func (x *DescribeQuorumResponse_PendingChange) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[67]
+	mi := &file_quorum_v1_admin_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5791,7 +6190,7 @@ func (x *DescribeQuorumResponse_PendingChange) ProtoReflect() protoreflect.Messa
 
 // Deprecated: Use DescribeQuorumResponse_PendingChange.ProtoReflect.Descriptor instead.
 func (*DescribeQuorumResponse_PendingChange) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{16, 4}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{17, 4}
 }
 
 func (x *DescribeQuorumResponse_PendingChange) GetKind() DescribeQuorumResponse_PendingChange_Kind {
@@ -5842,7 +6241,7 @@ type AlterQuorumRequest_Topic struct {
 
 func (x *AlterQuorumRequest_Topic) Reset() {
 	*x = AlterQuorumRequest_Topic{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[68]
+	mi := &file_quorum_v1_admin_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5854,7 +6253,7 @@ func (x *AlterQuorumRequest_Topic) String() string {
 func (*AlterQuorumRequest_Topic) ProtoMessage() {}
 
 func (x *AlterQuorumRequest_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[68]
+	mi := &file_quorum_v1_admin_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5867,7 +6266,7 @@ func (x *AlterQuorumRequest_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterQuorumRequest_Topic.ProtoReflect.Descriptor instead.
 func (*AlterQuorumRequest_Topic) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{17, 0}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{18, 0}
 }
 
 func (x *AlterQuorumRequest_Topic) GetTopic() string {
@@ -5901,7 +6300,7 @@ type AlterQuorumRequest_Partition struct {
 
 func (x *AlterQuorumRequest_Partition) Reset() {
 	*x = AlterQuorumRequest_Partition{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[69]
+	mi := &file_quorum_v1_admin_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5913,7 +6312,7 @@ func (x *AlterQuorumRequest_Partition) String() string {
 func (*AlterQuorumRequest_Partition) ProtoMessage() {}
 
 func (x *AlterQuorumRequest_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[69]
+	mi := &file_quorum_v1_admin_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5926,7 +6325,7 @@ func (x *AlterQuorumRequest_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterQuorumRequest_Partition.ProtoReflect.Descriptor instead.
 func (*AlterQuorumRequest_Partition) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{17, 1}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{18, 1}
 }
 
 func (x *AlterQuorumRequest_Partition) GetPartition() uint32 {
@@ -5963,7 +6362,7 @@ type AlterQuorumResponse_Topic struct {
 
 func (x *AlterQuorumResponse_Topic) Reset() {
 	*x = AlterQuorumResponse_Topic{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[70]
+	mi := &file_quorum_v1_admin_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5975,7 +6374,7 @@ func (x *AlterQuorumResponse_Topic) String() string {
 func (*AlterQuorumResponse_Topic) ProtoMessage() {}
 
 func (x *AlterQuorumResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[70]
+	mi := &file_quorum_v1_admin_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5988,7 +6387,7 @@ func (x *AlterQuorumResponse_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterQuorumResponse_Topic.ProtoReflect.Descriptor instead.
 func (*AlterQuorumResponse_Topic) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{18, 0}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{19, 0}
 }
 
 func (x *AlterQuorumResponse_Topic) GetTopic() string {
@@ -6018,7 +6417,7 @@ type AlterQuorumResponse_Partition struct {
 
 func (x *AlterQuorumResponse_Partition) Reset() {
 	*x = AlterQuorumResponse_Partition{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[71]
+	mi := &file_quorum_v1_admin_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6030,7 +6429,7 @@ func (x *AlterQuorumResponse_Partition) String() string {
 func (*AlterQuorumResponse_Partition) ProtoMessage() {}
 
 func (x *AlterQuorumResponse_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[71]
+	mi := &file_quorum_v1_admin_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6043,7 +6442,7 @@ func (x *AlterQuorumResponse_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterQuorumResponse_Partition.ProtoReflect.Descriptor instead.
 func (*AlterQuorumResponse_Partition) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{18, 1}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{19, 1}
 }
 
 func (x *AlterQuorumResponse_Partition) GetPartition() uint32 {
@@ -6073,7 +6472,7 @@ type ElectLeaderRequest_Topic struct {
 
 func (x *ElectLeaderRequest_Topic) Reset() {
 	*x = ElectLeaderRequest_Topic{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[72]
+	mi := &file_quorum_v1_admin_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6085,7 +6484,7 @@ func (x *ElectLeaderRequest_Topic) String() string {
 func (*ElectLeaderRequest_Topic) ProtoMessage() {}
 
 func (x *ElectLeaderRequest_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[72]
+	mi := &file_quorum_v1_admin_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6098,7 +6497,7 @@ func (x *ElectLeaderRequest_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeaderRequest_Topic.ProtoReflect.Descriptor instead.
 func (*ElectLeaderRequest_Topic) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{29, 0}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{30, 0}
 }
 
 func (x *ElectLeaderRequest_Topic) GetTopic() string {
@@ -6130,7 +6529,7 @@ type ElectLeaderRequest_Partition struct {
 
 func (x *ElectLeaderRequest_Partition) Reset() {
 	*x = ElectLeaderRequest_Partition{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[73]
+	mi := &file_quorum_v1_admin_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6142,7 +6541,7 @@ func (x *ElectLeaderRequest_Partition) String() string {
 func (*ElectLeaderRequest_Partition) ProtoMessage() {}
 
 func (x *ElectLeaderRequest_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[73]
+	mi := &file_quorum_v1_admin_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6155,7 +6554,7 @@ func (x *ElectLeaderRequest_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeaderRequest_Partition.ProtoReflect.Descriptor instead.
 func (*ElectLeaderRequest_Partition) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{29, 1}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{30, 1}
 }
 
 func (x *ElectLeaderRequest_Partition) GetPartition() uint32 {
@@ -6185,7 +6584,7 @@ type ElectLeaderResponse_Topic struct {
 
 func (x *ElectLeaderResponse_Topic) Reset() {
 	*x = ElectLeaderResponse_Topic{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[74]
+	mi := &file_quorum_v1_admin_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6197,7 +6596,7 @@ func (x *ElectLeaderResponse_Topic) String() string {
 func (*ElectLeaderResponse_Topic) ProtoMessage() {}
 
 func (x *ElectLeaderResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[74]
+	mi := &file_quorum_v1_admin_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6210,7 +6609,7 @@ func (x *ElectLeaderResponse_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeaderResponse_Topic.ProtoReflect.Descriptor instead.
 func (*ElectLeaderResponse_Topic) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{30, 0}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{31, 0}
 }
 
 func (x *ElectLeaderResponse_Topic) GetTopic() string {
@@ -6245,7 +6644,7 @@ type ElectLeaderResponse_Partition struct {
 
 func (x *ElectLeaderResponse_Partition) Reset() {
 	*x = ElectLeaderResponse_Partition{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[75]
+	mi := &file_quorum_v1_admin_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6257,7 +6656,7 @@ func (x *ElectLeaderResponse_Partition) String() string {
 func (*ElectLeaderResponse_Partition) ProtoMessage() {}
 
 func (x *ElectLeaderResponse_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[75]
+	mi := &file_quorum_v1_admin_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6270,7 +6669,7 @@ func (x *ElectLeaderResponse_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeaderResponse_Partition.ProtoReflect.Descriptor instead.
 func (*ElectLeaderResponse_Partition) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{30, 1}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{31, 1}
 }
 
 func (x *ElectLeaderResponse_Partition) GetPartition() uint32 {
@@ -6340,7 +6739,7 @@ type DescribeClusterResponse_Node struct {
 
 func (x *DescribeClusterResponse_Node) Reset() {
 	*x = DescribeClusterResponse_Node{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[76]
+	mi := &file_quorum_v1_admin_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6352,7 +6751,7 @@ func (x *DescribeClusterResponse_Node) String() string {
 func (*DescribeClusterResponse_Node) ProtoMessage() {}
 
 func (x *DescribeClusterResponse_Node) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[76]
+	mi := &file_quorum_v1_admin_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6365,7 +6764,7 @@ func (x *DescribeClusterResponse_Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeClusterResponse_Node.ProtoReflect.Descriptor instead.
 func (*DescribeClusterResponse_Node) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{32, 0}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{33, 0}
 }
 
 func (x *DescribeClusterResponse_Node) GetNodeId() int32 {
@@ -6468,13 +6867,16 @@ type DescribeNodeResponse_KeyTables struct {
 	LimitBytes uint64 `protobuf:"varint,2,opt,name=limit_bytes,json=limitBytes,proto3" json:"limit_bytes,omitempty"`
 	// The partitions whose table did not fit within the last minute.
 	TooLargeCount uint32 `protobuf:"varint,3,opt,name=too_large_count,json=tooLargeCount,proto3" json:"too_large_count,omitempty"`
+	// The topics with a table or a watcher here, those nearest to a limit first. At most 1000.
+	// Empty from nodes older than 0.6.0.
+	Topics        []*TopicKeyUsage `protobuf:"bytes,4,rep,name=topics,proto3" json:"topics,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DescribeNodeResponse_KeyTables) Reset() {
 	*x = DescribeNodeResponse_KeyTables{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[77]
+	mi := &file_quorum_v1_admin_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6486,7 +6888,7 @@ func (x *DescribeNodeResponse_KeyTables) String() string {
 func (*DescribeNodeResponse_KeyTables) ProtoMessage() {}
 
 func (x *DescribeNodeResponse_KeyTables) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[77]
+	mi := &file_quorum_v1_admin_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6499,7 +6901,7 @@ func (x *DescribeNodeResponse_KeyTables) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeNodeResponse_KeyTables.ProtoReflect.Descriptor instead.
 func (*DescribeNodeResponse_KeyTables) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{51, 0}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{52, 0}
 }
 
 func (x *DescribeNodeResponse_KeyTables) GetSizeBytes() uint64 {
@@ -6521,6 +6923,13 @@ func (x *DescribeNodeResponse_KeyTables) GetTooLargeCount() uint32 {
 		return x.TooLargeCount
 	}
 	return 0
+}
+
+func (x *DescribeNodeResponse_KeyTables) GetTopics() []*TopicKeyUsage {
+	if x != nil {
+		return x.Topics
+	}
+	return nil
 }
 
 // The data directory of a node.
@@ -6558,7 +6967,7 @@ type DescribeNodeResponse_Disk struct {
 
 func (x *DescribeNodeResponse_Disk) Reset() {
 	*x = DescribeNodeResponse_Disk{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[78]
+	mi := &file_quorum_v1_admin_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6570,7 +6979,7 @@ func (x *DescribeNodeResponse_Disk) String() string {
 func (*DescribeNodeResponse_Disk) ProtoMessage() {}
 
 func (x *DescribeNodeResponse_Disk) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[78]
+	mi := &file_quorum_v1_admin_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6583,7 +6992,7 @@ func (x *DescribeNodeResponse_Disk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeNodeResponse_Disk.ProtoReflect.Descriptor instead.
 func (*DescribeNodeResponse_Disk) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{51, 1}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{52, 1}
 }
 
 func (x *DescribeNodeResponse_Disk) GetSizeBytes() uint64 {
@@ -6675,13 +7084,15 @@ type DescribeNodeResponse_Peer struct {
 	// Those of them that took at least 200 ms longer than the fastest one. TCP waits that long
 	// before it retransmits a lost packet.
 	LateAnswerCount uint32 `protobuf:"varint,4,opt,name=late_answer_count,json=lateAnswerCount,proto3" json:"late_answer_count,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Set only if the request has `with_large_probes`.
+	LargeProbe    DescribeNodeResponse_LargeProbe `protobuf:"varint,5,opt,name=large_probe,json=largeProbe,proto3,enum=quorum.v1.DescribeNodeResponse_LargeProbe" json:"large_probe,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DescribeNodeResponse_Peer) Reset() {
 	*x = DescribeNodeResponse_Peer{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[79]
+	mi := &file_quorum_v1_admin_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6693,7 +7104,7 @@ func (x *DescribeNodeResponse_Peer) String() string {
 func (*DescribeNodeResponse_Peer) ProtoMessage() {}
 
 func (x *DescribeNodeResponse_Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[79]
+	mi := &file_quorum_v1_admin_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6706,7 +7117,7 @@ func (x *DescribeNodeResponse_Peer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeNodeResponse_Peer.ProtoReflect.Descriptor instead.
 func (*DescribeNodeResponse_Peer) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{51, 2}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{52, 2}
 }
 
 func (x *DescribeNodeResponse_Peer) GetNodeId() int32 {
@@ -6737,6 +7148,13 @@ func (x *DescribeNodeResponse_Peer) GetLateAnswerCount() uint32 {
 	return 0
 }
 
+func (x *DescribeNodeResponse_Peer) GetLargeProbe() DescribeNodeResponse_LargeProbe {
+	if x != nil {
+		return x.LargeProbe
+	}
+	return DescribeNodeResponse_LARGE_PROBE_UNSPECIFIED
+}
+
 // A file with certificates that are in use.
 type DescribeNodeResponse_Certificate struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -6752,7 +7170,7 @@ type DescribeNodeResponse_Certificate struct {
 
 func (x *DescribeNodeResponse_Certificate) Reset() {
 	*x = DescribeNodeResponse_Certificate{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[80]
+	mi := &file_quorum_v1_admin_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6764,7 +7182,7 @@ func (x *DescribeNodeResponse_Certificate) String() string {
 func (*DescribeNodeResponse_Certificate) ProtoMessage() {}
 
 func (x *DescribeNodeResponse_Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[80]
+	mi := &file_quorum_v1_admin_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6777,7 +7195,7 @@ func (x *DescribeNodeResponse_Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeNodeResponse_Certificate.ProtoReflect.Descriptor instead.
 func (*DescribeNodeResponse_Certificate) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{51, 3}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{52, 3}
 }
 
 func (x *DescribeNodeResponse_Certificate) GetFile() string {
@@ -6817,7 +7235,7 @@ type DescribeNodeResponse_Details struct {
 
 func (x *DescribeNodeResponse_Details) Reset() {
 	*x = DescribeNodeResponse_Details{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[81]
+	mi := &file_quorum_v1_admin_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6829,7 +7247,7 @@ func (x *DescribeNodeResponse_Details) String() string {
 func (*DescribeNodeResponse_Details) ProtoMessage() {}
 
 func (x *DescribeNodeResponse_Details) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[81]
+	mi := &file_quorum_v1_admin_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6842,7 +7260,7 @@ func (x *DescribeNodeResponse_Details) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeNodeResponse_Details.ProtoReflect.Descriptor instead.
 func (*DescribeNodeResponse_Details) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{51, 4}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{52, 4}
 }
 
 func (x *DescribeNodeResponse_Details) GetFlags() map[string]string {
@@ -7020,13 +7438,49 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"cluster_id\x18\x04 \x01(\tR\tclusterId\"q\n" +
 	"\x12ListTopicsResponse\x123\n" +
 	"\x06topics\x18\x01 \x03(\v2\x1b.quorum.v1.TopicDescriptionR\x06topics\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"I\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"f\n" +
 	"\x14DescribeTopicRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
 	"\n" +
-	"cluster_id\x18\x02 \x01(\tR\tclusterId\"J\n" +
+	"cluster_id\x18\x02 \x01(\tR\tclusterId\x12\x1b\n" +
+	"\twith_keys\x18\x03 \x01(\bR\bwithKeys\"x\n" +
 	"\x15DescribeTopicResponse\x121\n" +
-	"\x05topic\x18\x01 \x01(\v2\x1b.quorum.v1.TopicDescriptionR\x05topic\"\xe4\x02\n" +
+	"\x05topic\x18\x01 \x01(\v2\x1b.quorum.v1.TopicDescriptionR\x05topic\x12,\n" +
+	"\x04keys\x18\x02 \x01(\v2\x18.quorum.v1.TopicKeyUsageR\x04keys\"\x91\x06\n" +
+	"\rTopicKeyUsage\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x19\n" +
+	"\btopic_id\x18\x02 \x01(\x04R\atopicId\x12\x17\n" +
+	"\anode_id\x18\x03 \x01(\x05R\x06nodeId\x12B\n" +
+	"\n" +
+	"partitions\x18\x04 \x03(\v2\".quorum.v1.TopicKeyUsage.PartitionR\n" +
+	"partitions\x12#\n" +
+	"\rwatcher_count\x18\x05 \x01(\x04R\fwatcherCount\x12C\n" +
+	"\rnearest_limit\x18\x06 \x01(\v2\x1e.quorum.v1.TopicKeyUsage.LimitR\fnearestLimit\x1a\xd0\x01\n" +
+	"\tPartition\x12!\n" +
+	"\tpartition\x18\x01 \x01(\rH\x00R\tpartition\x88\x01\x01\x12\x1b\n" +
+	"\tkey_count\x18\x02 \x01(\x04R\bkeyCount\x12\x1d\n" +
+	"\n" +
+	"size_bytes\x18\x03 \x01(\x04R\tsizeBytes\x12\x1f\n" +
+	"\vlease_count\x18\x04 \x01(\x04R\n" +
+	"leaseCount\x12\x1b\n" +
+	"\ttoo_large\x18\x05 \x01(\bR\btooLarge\x12\x18\n" +
+	"\aleading\x18\x06 \x01(\bR\aleadingB\f\n" +
+	"\n" +
+	"_partition\x1a\xb0\x01\n" +
+	"\x05Limit\x126\n" +
+	"\x04kind\x18\x01 \x01(\x0e2\".quorum.v1.TopicKeyUsage.LimitKindR\x04kind\x12\x1d\n" +
+	"\n" +
+	"used_bytes\x18\x02 \x01(\x04R\tusedBytes\x12\x1f\n" +
+	"\vlimit_bytes\x18\x03 \x01(\x04R\n" +
+	"limitBytes\x12!\n" +
+	"\tpartition\x18\x04 \x01(\rH\x00R\tpartition\x88\x01\x01B\f\n" +
+	"\n" +
+	"_partition\"\x81\x01\n" +
+	"\tLimitKind\x12\x1a\n" +
+	"\x16LIMIT_KIND_UNSPECIFIED\x10\x00\x12\x1b\n" +
+	"\x17LIMIT_KIND_TABLE_MEMORY\x10\x01\x12\x1f\n" +
+	"\x1bLIMIT_KIND_PARTITION_LEASES\x10\x02\x12\x1a\n" +
+	"\x16LIMIT_KIND_NODE_LEASES\x10\x03\"\xe4\x02\n" +
 	"\x15DescribeQuorumRequest\x12>\n" +
 	"\x06topics\x18\x01 \x03(\v2&.quorum.v1.DescribeQuorumRequest.TopicR\x06topics\x12\x19\n" +
 	"\bstale_ok\x18\x02 \x01(\bR\astaleOk\x12\x1d\n" +
@@ -7464,16 +7918,17 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\x1bdue_certificate_expire_time\x18\v \x01(\v2\x1a.google.protobuf.TimestampR\x18dueCertificateExpireTimeB\n" +
 	"\n" +
 	"\b_node_idB\x13\n" +
-	"\x11_catalog_position\"W\n" +
+	"\x11_catalog_position\"\x83\x01\n" +
 	"\x13DescribeNodeRequest\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12!\n" +
-	"\fwith_details\x18\x02 \x01(\bR\vwithDetails\"q\n" +
+	"\fwith_details\x18\x02 \x01(\bR\vwithDetails\x12*\n" +
+	"\x11with_large_probes\x18\x03 \x01(\bR\x0fwithLargeProbes\"q\n" +
 	"\x11DurationHistogram\x12#\n" +
 	"\rbound_seconds\x18\x01 \x03(\x01R\fboundSeconds\x12\x16\n" +
 	"\x06counts\x18\x02 \x03(\x04R\x06counts\x12\x1f\n" +
 	"\vsum_seconds\x18\x03 \x01(\x01R\n" +
-	"sumSeconds\"\xbf\x17\n" +
+	"sumSeconds\"\xb9\x19\n" +
 	"\x14DescribeNodeResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x17\n" +
@@ -7506,13 +7961,14 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"refused_by\x18\x1a \x03(\v2\x15.quorum.v1.ReplicaKeyR\trefusedBy\x12H\n" +
 	"\n" +
-	"key_tables\x18\x1b \x01(\v2).quorum.v1.DescribeNodeResponse.KeyTablesR\tkeyTables\x1as\n" +
+	"key_tables\x18\x1b \x01(\v2).quorum.v1.DescribeNodeResponse.KeyTablesR\tkeyTables\x1a\xa5\x01\n" +
 	"\tKeyTables\x12\x1d\n" +
 	"\n" +
 	"size_bytes\x18\x01 \x01(\x04R\tsizeBytes\x12\x1f\n" +
 	"\vlimit_bytes\x18\x02 \x01(\x04R\n" +
 	"limitBytes\x12&\n" +
-	"\x0ftoo_large_count\x18\x03 \x01(\rR\rtooLargeCount\x1a\xc7\x05\n" +
+	"\x0ftoo_large_count\x18\x03 \x01(\rR\rtooLargeCount\x120\n" +
+	"\x06topics\x18\x04 \x03(\v2\x18.quorum.v1.TopicKeyUsageR\x06topics\x1a\xc7\x05\n" +
 	"\x04Disk\x12\"\n" +
 	"\n" +
 	"size_bytes\x18\x01 \x01(\x04H\x00R\tsizeBytes\x88\x01\x01\x12\"\n" +
@@ -7536,12 +7992,14 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\v_live_bytesB\x10\n" +
 	"\x0e_garbage_bytesB\x14\n" +
 	"\x12_uncompacted_bytesB\x1b\n" +
-	"\x19_compaction_reserve_bytes\x1a\xa6\x01\n" +
+	"\x19_compaction_reserve_bytes\x1a\xf3\x01\n" +
 	"\x04Peer\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12\x1d\n" +
 	"\areached\x18\x02 \x01(\bH\x00R\areached\x88\x01\x01\x12.\n" +
 	"\x13recent_answer_count\x18\x03 \x01(\rR\x11recentAnswerCount\x12*\n" +
-	"\x11late_answer_count\x18\x04 \x01(\rR\x0flateAnswerCountB\n" +
+	"\x11late_answer_count\x18\x04 \x01(\rR\x0flateAnswerCount\x12K\n" +
+	"\vlarge_probe\x18\x05 \x01(\x0e2*.quorum.v1.DescribeNodeResponse.LargeProbeR\n" +
+	"largeProbeB\n" +
 	"\n" +
 	"\b_reached\x1a\x99\x01\n" +
 	"\vCertificate\x12\x12\n" +
@@ -7562,7 +8020,13 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\x10ROOM_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vROOM_PLENTY\x10\x01\x12\f\n" +
 	"\bROOM_LOW\x10\x02\x12\r\n" +
-	"\tROOM_NONE\x10\x03B\x18\n" +
+	"\tROOM_NONE\x10\x03\"x\n" +
+	"\n" +
+	"LargeProbe\x12\x1b\n" +
+	"\x17LARGE_PROBE_UNSPECIFIED\x10\x00\x12\x18\n" +
+	"\x14LARGE_PROBE_ANSWERED\x10\x01\x12\x14\n" +
+	"\x10LARGE_PROBE_LOST\x10\x02\x12\x1d\n" +
+	"\x19LARGE_PROBE_NOT_CONNECTED\x10\x03B\x18\n" +
 	"\x16_appended_record_countB\x11\n" +
 	"\x0f_appended_bytesB\x12\n" +
 	"\x10_open_tail_countB\x10\n" +
@@ -7646,271 +8110,282 @@ func file_quorum_v1_admin_proto_rawDescGZIP() []byte {
 	return file_quorum_v1_admin_proto_rawDescData
 }
 
-var file_quorum_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_quorum_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 83)
+var file_quorum_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
+var file_quorum_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 86)
 var file_quorum_v1_admin_proto_goTypes = []any{
-	(PartitionState)(0), // 0: quorum.v1.PartitionState
-	(ReplicaRole)(0),    // 1: quorum.v1.ReplicaRole
-	(AccessRole)(0),     // 2: quorum.v1.AccessRole
-	(DescribeQuorumResponse_PendingChange_Kind)(0), // 3: quorum.v1.DescribeQuorumResponse.PendingChange.Kind
-	(DescribeNodeResponse_Room)(0),                 // 4: quorum.v1.DescribeNodeResponse.Room
-	(SetStopNoticeRequest_Stage)(0),                // 5: quorum.v1.SetStopNoticeRequest.Stage
-	(*ReplicaName)(nil),                            // 6: quorum.v1.ReplicaName
-	(*PartitionOrigin)(nil),                        // 7: quorum.v1.PartitionOrigin
-	(*TopicDescription)(nil),                       // 8: quorum.v1.TopicDescription
-	(*CreateTopicRequest)(nil),                     // 9: quorum.v1.CreateTopicRequest
-	(*CreateTopicResponse)(nil),                    // 10: quorum.v1.CreateTopicResponse
-	(*DeleteTopicRequest)(nil),                     // 11: quorum.v1.DeleteTopicRequest
-	(*DeleteTopicResponse)(nil),                    // 12: quorum.v1.DeleteTopicResponse
-	(*AlterTopicRequest)(nil),                      // 13: quorum.v1.AlterTopicRequest
-	(*AlterTopicResponse)(nil),                     // 14: quorum.v1.AlterTopicResponse
-	(*TrimTopicRequest)(nil),                       // 15: quorum.v1.TrimTopicRequest
-	(*TrimTopicResponse)(nil),                      // 16: quorum.v1.TrimTopicResponse
-	(*ListTopicsRequest)(nil),                      // 17: quorum.v1.ListTopicsRequest
-	(*ListTopicsResponse)(nil),                     // 18: quorum.v1.ListTopicsResponse
-	(*DescribeTopicRequest)(nil),                   // 19: quorum.v1.DescribeTopicRequest
-	(*DescribeTopicResponse)(nil),                  // 20: quorum.v1.DescribeTopicResponse
-	(*DescribeQuorumRequest)(nil),                  // 21: quorum.v1.DescribeQuorumRequest
-	(*DescribeQuorumResponse)(nil),                 // 22: quorum.v1.DescribeQuorumResponse
-	(*AlterQuorumRequest)(nil),                     // 23: quorum.v1.AlterQuorumRequest
-	(*AlterQuorumResponse)(nil),                    // 24: quorum.v1.AlterQuorumResponse
-	(*VoterChange)(nil),                            // 25: quorum.v1.VoterChange
-	(*VoterChangeResult)(nil),                      // 26: quorum.v1.VoterChangeResult
-	(*AddVoterRequest)(nil),                        // 27: quorum.v1.AddVoterRequest
-	(*AddVoterResponse)(nil),                       // 28: quorum.v1.AddVoterResponse
-	(*RemoveVoterRequest)(nil),                     // 29: quorum.v1.RemoveVoterRequest
-	(*RemoveVoterResponse)(nil),                    // 30: quorum.v1.RemoveVoterResponse
-	(*DrainNodeRequest)(nil),                       // 31: quorum.v1.DrainNodeRequest
-	(*DrainNodeResponse)(nil),                      // 32: quorum.v1.DrainNodeResponse
-	(*RemoveNodeRequest)(nil),                      // 33: quorum.v1.RemoveNodeRequest
-	(*RemoveNodeResponse)(nil),                     // 34: quorum.v1.RemoveNodeResponse
-	(*ElectLeaderRequest)(nil),                     // 35: quorum.v1.ElectLeaderRequest
-	(*ElectLeaderResponse)(nil),                    // 36: quorum.v1.ElectLeaderResponse
-	(*DescribeClusterRequest)(nil),                 // 37: quorum.v1.DescribeClusterRequest
-	(*DescribeClusterResponse)(nil),                // 38: quorum.v1.DescribeClusterResponse
-	(*UpgradeClusterRequest)(nil),                  // 39: quorum.v1.UpgradeClusterRequest
-	(*UpgradeClusterResponse)(nil),                 // 40: quorum.v1.UpgradeClusterResponse
-	(*RefillReplicaRequest)(nil),                   // 41: quorum.v1.RefillReplicaRequest
-	(*RefillReplicaResponse)(nil),                  // 42: quorum.v1.RefillReplicaResponse
-	(*AllocateProducerIdsRequest)(nil),             // 43: quorum.v1.AllocateProducerIdsRequest
-	(*AllocateProducerIdsResponse)(nil),            // 44: quorum.v1.AllocateProducerIdsResponse
-	(*AccessGrant)(nil),                            // 45: quorum.v1.AccessGrant
-	(*StaticToken)(nil),                            // 46: quorum.v1.StaticToken
-	(*PrincipalQuota)(nil),                         // 47: quorum.v1.PrincipalQuota
-	(*TopicQuota)(nil),                             // 48: quorum.v1.TopicQuota
-	(*AlterAccessRequest)(nil),                     // 49: quorum.v1.AlterAccessRequest
-	(*AlterAccessResponse)(nil),                    // 50: quorum.v1.AlterAccessResponse
-	(*DescribeAccessRequest)(nil),                  // 51: quorum.v1.DescribeAccessRequest
-	(*DescribeAccessResponse)(nil),                 // 52: quorum.v1.DescribeAccessResponse
-	(*DescribeCallerRequest)(nil),                  // 53: quorum.v1.DescribeCallerRequest
-	(*DescribeCallerResponse)(nil),                 // 54: quorum.v1.DescribeCallerResponse
-	(*DescribeNodeRequest)(nil),                    // 55: quorum.v1.DescribeNodeRequest
-	(*DurationHistogram)(nil),                      // 56: quorum.v1.DurationHistogram
-	(*DescribeNodeResponse)(nil),                   // 57: quorum.v1.DescribeNodeResponse
-	(*SetStopNoticeRequest)(nil),                   // 58: quorum.v1.SetStopNoticeRequest
-	(*SetStopNoticeResponse)(nil),                  // 59: quorum.v1.SetStopNoticeResponse
-	nil,                                            // 60: quorum.v1.TopicDescription.ConfigEntry
-	(*TopicDescription_Partition)(nil),             // 61: quorum.v1.TopicDescription.Partition
-	nil,                                            // 62: quorum.v1.CreateTopicRequest.ConfigEntry
-	nil,                                            // 63: quorum.v1.AlterTopicRequest.ConfigEntry
-	(*TrimTopicRequest_Topic)(nil),                 // 64: quorum.v1.TrimTopicRequest.Topic
-	(*TrimTopicRequest_Partition)(nil),             // 65: quorum.v1.TrimTopicRequest.Partition
-	(*TrimTopicResponse_Topic)(nil),                // 66: quorum.v1.TrimTopicResponse.Topic
-	(*TrimTopicResponse_Partition)(nil),            // 67: quorum.v1.TrimTopicResponse.Partition
-	(*DescribeQuorumRequest_Topic)(nil),            // 68: quorum.v1.DescribeQuorumRequest.Topic
-	(*DescribeQuorumResponse_Topic)(nil),           // 69: quorum.v1.DescribeQuorumResponse.Topic
-	(*DescribeQuorumResponse_Partition)(nil),       // 70: quorum.v1.DescribeQuorumResponse.Partition
-	(*DescribeQuorumResponse_PlanWait)(nil),        // 71: quorum.v1.DescribeQuorumResponse.PlanWait
-	(*DescribeQuorumResponse_ReplicaState)(nil),    // 72: quorum.v1.DescribeQuorumResponse.ReplicaState
-	(*DescribeQuorumResponse_PendingChange)(nil),   // 73: quorum.v1.DescribeQuorumResponse.PendingChange
-	(*AlterQuorumRequest_Topic)(nil),               // 74: quorum.v1.AlterQuorumRequest.Topic
-	(*AlterQuorumRequest_Partition)(nil),           // 75: quorum.v1.AlterQuorumRequest.Partition
-	(*AlterQuorumResponse_Topic)(nil),              // 76: quorum.v1.AlterQuorumResponse.Topic
-	(*AlterQuorumResponse_Partition)(nil),          // 77: quorum.v1.AlterQuorumResponse.Partition
-	(*ElectLeaderRequest_Topic)(nil),               // 78: quorum.v1.ElectLeaderRequest.Topic
-	(*ElectLeaderRequest_Partition)(nil),           // 79: quorum.v1.ElectLeaderRequest.Partition
-	(*ElectLeaderResponse_Topic)(nil),              // 80: quorum.v1.ElectLeaderResponse.Topic
-	(*ElectLeaderResponse_Partition)(nil),          // 81: quorum.v1.ElectLeaderResponse.Partition
-	(*DescribeClusterResponse_Node)(nil),           // 82: quorum.v1.DescribeClusterResponse.Node
-	(*DescribeNodeResponse_KeyTables)(nil),         // 83: quorum.v1.DescribeNodeResponse.KeyTables
-	(*DescribeNodeResponse_Disk)(nil),              // 84: quorum.v1.DescribeNodeResponse.Disk
-	(*DescribeNodeResponse_Peer)(nil),              // 85: quorum.v1.DescribeNodeResponse.Peer
-	(*DescribeNodeResponse_Certificate)(nil),       // 86: quorum.v1.DescribeNodeResponse.Certificate
-	(*DescribeNodeResponse_Details)(nil),           // 87: quorum.v1.DescribeNodeResponse.Details
-	nil,                                            // 88: quorum.v1.DescribeNodeResponse.Details.FlagsEntry
-	(*durationpb.Duration)(nil),                    // 89: google.protobuf.Duration
-	(*NodeEndpoints)(nil),                          // 90: quorum.v1.NodeEndpoints
-	(*timestamppb.Timestamp)(nil),                  // 91: google.protobuf.Timestamp
-	(*ReplicaKey)(nil),                             // 92: quorum.v1.ReplicaKey
-	(*status.Status)(nil),                          // 93: google.rpc.Status
-	(*ImageId)(nil),                                // 94: quorum.v1.ImageId
-	(*SnapshotId)(nil),                             // 95: quorum.v1.SnapshotId
-	(Soundness)(0),                                 // 96: quorum.v1.Soundness
-	(*errdetails.ErrorInfo)(nil),                   // 97: google.rpc.ErrorInfo
-	(*Endpoint)(nil),                               // 98: quorum.v1.Endpoint
+	(PartitionState)(0),                            // 0: quorum.v1.PartitionState
+	(ReplicaRole)(0),                               // 1: quorum.v1.ReplicaRole
+	(AccessRole)(0),                                // 2: quorum.v1.AccessRole
+	(TopicKeyUsage_LimitKind)(0),                   // 3: quorum.v1.TopicKeyUsage.LimitKind
+	(DescribeQuorumResponse_PendingChange_Kind)(0), // 4: quorum.v1.DescribeQuorumResponse.PendingChange.Kind
+	(DescribeNodeResponse_Room)(0),                 // 5: quorum.v1.DescribeNodeResponse.Room
+	(DescribeNodeResponse_LargeProbe)(0),           // 6: quorum.v1.DescribeNodeResponse.LargeProbe
+	(SetStopNoticeRequest_Stage)(0),                // 7: quorum.v1.SetStopNoticeRequest.Stage
+	(*ReplicaName)(nil),                            // 8: quorum.v1.ReplicaName
+	(*PartitionOrigin)(nil),                        // 9: quorum.v1.PartitionOrigin
+	(*TopicDescription)(nil),                       // 10: quorum.v1.TopicDescription
+	(*CreateTopicRequest)(nil),                     // 11: quorum.v1.CreateTopicRequest
+	(*CreateTopicResponse)(nil),                    // 12: quorum.v1.CreateTopicResponse
+	(*DeleteTopicRequest)(nil),                     // 13: quorum.v1.DeleteTopicRequest
+	(*DeleteTopicResponse)(nil),                    // 14: quorum.v1.DeleteTopicResponse
+	(*AlterTopicRequest)(nil),                      // 15: quorum.v1.AlterTopicRequest
+	(*AlterTopicResponse)(nil),                     // 16: quorum.v1.AlterTopicResponse
+	(*TrimTopicRequest)(nil),                       // 17: quorum.v1.TrimTopicRequest
+	(*TrimTopicResponse)(nil),                      // 18: quorum.v1.TrimTopicResponse
+	(*ListTopicsRequest)(nil),                      // 19: quorum.v1.ListTopicsRequest
+	(*ListTopicsResponse)(nil),                     // 20: quorum.v1.ListTopicsResponse
+	(*DescribeTopicRequest)(nil),                   // 21: quorum.v1.DescribeTopicRequest
+	(*DescribeTopicResponse)(nil),                  // 22: quorum.v1.DescribeTopicResponse
+	(*TopicKeyUsage)(nil),                          // 23: quorum.v1.TopicKeyUsage
+	(*DescribeQuorumRequest)(nil),                  // 24: quorum.v1.DescribeQuorumRequest
+	(*DescribeQuorumResponse)(nil),                 // 25: quorum.v1.DescribeQuorumResponse
+	(*AlterQuorumRequest)(nil),                     // 26: quorum.v1.AlterQuorumRequest
+	(*AlterQuorumResponse)(nil),                    // 27: quorum.v1.AlterQuorumResponse
+	(*VoterChange)(nil),                            // 28: quorum.v1.VoterChange
+	(*VoterChangeResult)(nil),                      // 29: quorum.v1.VoterChangeResult
+	(*AddVoterRequest)(nil),                        // 30: quorum.v1.AddVoterRequest
+	(*AddVoterResponse)(nil),                       // 31: quorum.v1.AddVoterResponse
+	(*RemoveVoterRequest)(nil),                     // 32: quorum.v1.RemoveVoterRequest
+	(*RemoveVoterResponse)(nil),                    // 33: quorum.v1.RemoveVoterResponse
+	(*DrainNodeRequest)(nil),                       // 34: quorum.v1.DrainNodeRequest
+	(*DrainNodeResponse)(nil),                      // 35: quorum.v1.DrainNodeResponse
+	(*RemoveNodeRequest)(nil),                      // 36: quorum.v1.RemoveNodeRequest
+	(*RemoveNodeResponse)(nil),                     // 37: quorum.v1.RemoveNodeResponse
+	(*ElectLeaderRequest)(nil),                     // 38: quorum.v1.ElectLeaderRequest
+	(*ElectLeaderResponse)(nil),                    // 39: quorum.v1.ElectLeaderResponse
+	(*DescribeClusterRequest)(nil),                 // 40: quorum.v1.DescribeClusterRequest
+	(*DescribeClusterResponse)(nil),                // 41: quorum.v1.DescribeClusterResponse
+	(*UpgradeClusterRequest)(nil),                  // 42: quorum.v1.UpgradeClusterRequest
+	(*UpgradeClusterResponse)(nil),                 // 43: quorum.v1.UpgradeClusterResponse
+	(*RefillReplicaRequest)(nil),                   // 44: quorum.v1.RefillReplicaRequest
+	(*RefillReplicaResponse)(nil),                  // 45: quorum.v1.RefillReplicaResponse
+	(*AllocateProducerIdsRequest)(nil),             // 46: quorum.v1.AllocateProducerIdsRequest
+	(*AllocateProducerIdsResponse)(nil),            // 47: quorum.v1.AllocateProducerIdsResponse
+	(*AccessGrant)(nil),                            // 48: quorum.v1.AccessGrant
+	(*StaticToken)(nil),                            // 49: quorum.v1.StaticToken
+	(*PrincipalQuota)(nil),                         // 50: quorum.v1.PrincipalQuota
+	(*TopicQuota)(nil),                             // 51: quorum.v1.TopicQuota
+	(*AlterAccessRequest)(nil),                     // 52: quorum.v1.AlterAccessRequest
+	(*AlterAccessResponse)(nil),                    // 53: quorum.v1.AlterAccessResponse
+	(*DescribeAccessRequest)(nil),                  // 54: quorum.v1.DescribeAccessRequest
+	(*DescribeAccessResponse)(nil),                 // 55: quorum.v1.DescribeAccessResponse
+	(*DescribeCallerRequest)(nil),                  // 56: quorum.v1.DescribeCallerRequest
+	(*DescribeCallerResponse)(nil),                 // 57: quorum.v1.DescribeCallerResponse
+	(*DescribeNodeRequest)(nil),                    // 58: quorum.v1.DescribeNodeRequest
+	(*DurationHistogram)(nil),                      // 59: quorum.v1.DurationHistogram
+	(*DescribeNodeResponse)(nil),                   // 60: quorum.v1.DescribeNodeResponse
+	(*SetStopNoticeRequest)(nil),                   // 61: quorum.v1.SetStopNoticeRequest
+	(*SetStopNoticeResponse)(nil),                  // 62: quorum.v1.SetStopNoticeResponse
+	nil,                                            // 63: quorum.v1.TopicDescription.ConfigEntry
+	(*TopicDescription_Partition)(nil),             // 64: quorum.v1.TopicDescription.Partition
+	nil,                                            // 65: quorum.v1.CreateTopicRequest.ConfigEntry
+	nil,                                            // 66: quorum.v1.AlterTopicRequest.ConfigEntry
+	(*TrimTopicRequest_Topic)(nil),                 // 67: quorum.v1.TrimTopicRequest.Topic
+	(*TrimTopicRequest_Partition)(nil),             // 68: quorum.v1.TrimTopicRequest.Partition
+	(*TrimTopicResponse_Topic)(nil),                // 69: quorum.v1.TrimTopicResponse.Topic
+	(*TrimTopicResponse_Partition)(nil),            // 70: quorum.v1.TrimTopicResponse.Partition
+	(*TopicKeyUsage_Partition)(nil),                // 71: quorum.v1.TopicKeyUsage.Partition
+	(*TopicKeyUsage_Limit)(nil),                    // 72: quorum.v1.TopicKeyUsage.Limit
+	(*DescribeQuorumRequest_Topic)(nil),            // 73: quorum.v1.DescribeQuorumRequest.Topic
+	(*DescribeQuorumResponse_Topic)(nil),           // 74: quorum.v1.DescribeQuorumResponse.Topic
+	(*DescribeQuorumResponse_Partition)(nil),       // 75: quorum.v1.DescribeQuorumResponse.Partition
+	(*DescribeQuorumResponse_PlanWait)(nil),        // 76: quorum.v1.DescribeQuorumResponse.PlanWait
+	(*DescribeQuorumResponse_ReplicaState)(nil),    // 77: quorum.v1.DescribeQuorumResponse.ReplicaState
+	(*DescribeQuorumResponse_PendingChange)(nil),   // 78: quorum.v1.DescribeQuorumResponse.PendingChange
+	(*AlterQuorumRequest_Topic)(nil),               // 79: quorum.v1.AlterQuorumRequest.Topic
+	(*AlterQuorumRequest_Partition)(nil),           // 80: quorum.v1.AlterQuorumRequest.Partition
+	(*AlterQuorumResponse_Topic)(nil),              // 81: quorum.v1.AlterQuorumResponse.Topic
+	(*AlterQuorumResponse_Partition)(nil),          // 82: quorum.v1.AlterQuorumResponse.Partition
+	(*ElectLeaderRequest_Topic)(nil),               // 83: quorum.v1.ElectLeaderRequest.Topic
+	(*ElectLeaderRequest_Partition)(nil),           // 84: quorum.v1.ElectLeaderRequest.Partition
+	(*ElectLeaderResponse_Topic)(nil),              // 85: quorum.v1.ElectLeaderResponse.Topic
+	(*ElectLeaderResponse_Partition)(nil),          // 86: quorum.v1.ElectLeaderResponse.Partition
+	(*DescribeClusterResponse_Node)(nil),           // 87: quorum.v1.DescribeClusterResponse.Node
+	(*DescribeNodeResponse_KeyTables)(nil),         // 88: quorum.v1.DescribeNodeResponse.KeyTables
+	(*DescribeNodeResponse_Disk)(nil),              // 89: quorum.v1.DescribeNodeResponse.Disk
+	(*DescribeNodeResponse_Peer)(nil),              // 90: quorum.v1.DescribeNodeResponse.Peer
+	(*DescribeNodeResponse_Certificate)(nil),       // 91: quorum.v1.DescribeNodeResponse.Certificate
+	(*DescribeNodeResponse_Details)(nil),           // 92: quorum.v1.DescribeNodeResponse.Details
+	nil,                                            // 93: quorum.v1.DescribeNodeResponse.Details.FlagsEntry
+	(*durationpb.Duration)(nil),                    // 94: google.protobuf.Duration
+	(*NodeEndpoints)(nil),                          // 95: quorum.v1.NodeEndpoints
+	(*timestamppb.Timestamp)(nil),                  // 96: google.protobuf.Timestamp
+	(*ReplicaKey)(nil),                             // 97: quorum.v1.ReplicaKey
+	(*status.Status)(nil),                          // 98: google.rpc.Status
+	(*ImageId)(nil),                                // 99: quorum.v1.ImageId
+	(*SnapshotId)(nil),                             // 100: quorum.v1.SnapshotId
+	(Soundness)(0),                                 // 101: quorum.v1.Soundness
+	(*errdetails.ErrorInfo)(nil),                   // 102: google.rpc.ErrorInfo
+	(*Endpoint)(nil),                               // 103: quorum.v1.Endpoint
 }
 var file_quorum_v1_admin_proto_depIdxs = []int32{
-	61,  // 0: quorum.v1.TopicDescription.partitions:type_name -> quorum.v1.TopicDescription.Partition
-	60,  // 1: quorum.v1.TopicDescription.config:type_name -> quorum.v1.TopicDescription.ConfigEntry
-	7,   // 2: quorum.v1.TopicDescription.origins:type_name -> quorum.v1.PartitionOrigin
-	89,  // 3: quorum.v1.CreateTopicRequest.timeout:type_name -> google.protobuf.Duration
-	62,  // 4: quorum.v1.CreateTopicRequest.config:type_name -> quorum.v1.CreateTopicRequest.ConfigEntry
-	7,   // 5: quorum.v1.CreateTopicRequest.origins:type_name -> quorum.v1.PartitionOrigin
-	8,   // 6: quorum.v1.CreateTopicResponse.topic:type_name -> quorum.v1.TopicDescription
-	89,  // 7: quorum.v1.DeleteTopicRequest.timeout:type_name -> google.protobuf.Duration
-	63,  // 8: quorum.v1.AlterTopicRequest.config:type_name -> quorum.v1.AlterTopicRequest.ConfigEntry
-	89,  // 9: quorum.v1.AlterTopicRequest.timeout:type_name -> google.protobuf.Duration
-	8,   // 10: quorum.v1.AlterTopicResponse.topic:type_name -> quorum.v1.TopicDescription
-	64,  // 11: quorum.v1.TrimTopicRequest.topics:type_name -> quorum.v1.TrimTopicRequest.Topic
-	89,  // 12: quorum.v1.TrimTopicRequest.timeout:type_name -> google.protobuf.Duration
-	66,  // 13: quorum.v1.TrimTopicResponse.topics:type_name -> quorum.v1.TrimTopicResponse.Topic
-	8,   // 14: quorum.v1.ListTopicsResponse.topics:type_name -> quorum.v1.TopicDescription
-	8,   // 15: quorum.v1.DescribeTopicResponse.topic:type_name -> quorum.v1.TopicDescription
-	68,  // 16: quorum.v1.DescribeQuorumRequest.topics:type_name -> quorum.v1.DescribeQuorumRequest.Topic
-	69,  // 17: quorum.v1.DescribeQuorumResponse.topics:type_name -> quorum.v1.DescribeQuorumResponse.Topic
-	90,  // 18: quorum.v1.DescribeQuorumResponse.nodes:type_name -> quorum.v1.NodeEndpoints
-	74,  // 19: quorum.v1.AlterQuorumRequest.topics:type_name -> quorum.v1.AlterQuorumRequest.Topic
-	89,  // 20: quorum.v1.AlterQuorumRequest.timeout:type_name -> google.protobuf.Duration
-	76,  // 21: quorum.v1.AlterQuorumResponse.topics:type_name -> quorum.v1.AlterQuorumResponse.Topic
-	6,   // 22: quorum.v1.VoterChange.voter:type_name -> quorum.v1.ReplicaName
-	6,   // 23: quorum.v1.VoterChangeResult.voters:type_name -> quorum.v1.ReplicaName
-	6,   // 24: quorum.v1.AddVoterRequest.voter:type_name -> quorum.v1.ReplicaName
-	89,  // 25: quorum.v1.AddVoterRequest.timeout:type_name -> google.protobuf.Duration
-	25,  // 26: quorum.v1.AddVoterRequest.changes:type_name -> quorum.v1.VoterChange
-	6,   // 27: quorum.v1.AddVoterResponse.voters:type_name -> quorum.v1.ReplicaName
-	26,  // 28: quorum.v1.AddVoterResponse.results:type_name -> quorum.v1.VoterChangeResult
-	6,   // 29: quorum.v1.RemoveVoterRequest.voter:type_name -> quorum.v1.ReplicaName
-	89,  // 30: quorum.v1.RemoveVoterRequest.timeout:type_name -> google.protobuf.Duration
-	25,  // 31: quorum.v1.RemoveVoterRequest.changes:type_name -> quorum.v1.VoterChange
-	6,   // 32: quorum.v1.RemoveVoterResponse.voters:type_name -> quorum.v1.ReplicaName
-	26,  // 33: quorum.v1.RemoveVoterResponse.results:type_name -> quorum.v1.VoterChangeResult
-	89,  // 34: quorum.v1.DrainNodeRequest.timeout:type_name -> google.protobuf.Duration
-	89,  // 35: quorum.v1.RemoveNodeRequest.timeout:type_name -> google.protobuf.Duration
-	78,  // 36: quorum.v1.ElectLeaderRequest.topics:type_name -> quorum.v1.ElectLeaderRequest.Topic
-	89,  // 37: quorum.v1.ElectLeaderRequest.timeout:type_name -> google.protobuf.Duration
-	80,  // 38: quorum.v1.ElectLeaderResponse.topics:type_name -> quorum.v1.ElectLeaderResponse.Topic
-	82,  // 39: quorum.v1.DescribeClusterResponse.nodes:type_name -> quorum.v1.DescribeClusterResponse.Node
-	89,  // 40: quorum.v1.UpgradeClusterRequest.timeout:type_name -> google.protobuf.Duration
-	89,  // 41: quorum.v1.RefillReplicaRequest.timeout:type_name -> google.protobuf.Duration
-	89,  // 42: quorum.v1.AllocateProducerIdsRequest.timeout:type_name -> google.protobuf.Duration
-	2,   // 43: quorum.v1.AccessGrant.role:type_name -> quorum.v1.AccessRole
-	91,  // 44: quorum.v1.StaticToken.expire_time:type_name -> google.protobuf.Timestamp
-	45,  // 45: quorum.v1.AlterAccessRequest.put_grants:type_name -> quorum.v1.AccessGrant
-	45,  // 46: quorum.v1.AlterAccessRequest.delete_grants:type_name -> quorum.v1.AccessGrant
-	46,  // 47: quorum.v1.AlterAccessRequest.put_tokens:type_name -> quorum.v1.StaticToken
-	47,  // 48: quorum.v1.AlterAccessRequest.put_quotas:type_name -> quorum.v1.PrincipalQuota
-	48,  // 49: quorum.v1.AlterAccessRequest.put_topic_quotas:type_name -> quorum.v1.TopicQuota
-	89,  // 50: quorum.v1.AlterAccessRequest.timeout:type_name -> google.protobuf.Duration
-	45,  // 51: quorum.v1.DescribeAccessResponse.grants:type_name -> quorum.v1.AccessGrant
-	46,  // 52: quorum.v1.DescribeAccessResponse.tokens:type_name -> quorum.v1.StaticToken
-	47,  // 53: quorum.v1.DescribeAccessResponse.quotas:type_name -> quorum.v1.PrincipalQuota
-	48,  // 54: quorum.v1.DescribeAccessResponse.topic_quotas:type_name -> quorum.v1.TopicQuota
-	45,  // 55: quorum.v1.DescribeCallerResponse.grants:type_name -> quorum.v1.AccessGrant
-	47,  // 56: quorum.v1.DescribeCallerResponse.quota:type_name -> quorum.v1.PrincipalQuota
-	91,  // 57: quorum.v1.DescribeCallerResponse.token_expire_time:type_name -> google.protobuf.Timestamp
-	91,  // 58: quorum.v1.DescribeCallerResponse.certificate_expire_time:type_name -> google.protobuf.Timestamp
-	91,  // 59: quorum.v1.DescribeCallerResponse.certificate_start_time:type_name -> google.protobuf.Timestamp
-	91,  // 60: quorum.v1.DescribeCallerResponse.due_certificate_expire_time:type_name -> google.protobuf.Timestamp
-	91,  // 61: quorum.v1.DescribeNodeResponse.time:type_name -> google.protobuf.Timestamp
-	91,  // 62: quorum.v1.DescribeNodeResponse.start_time:type_name -> google.protobuf.Timestamp
-	84,  // 63: quorum.v1.DescribeNodeResponse.disk:type_name -> quorum.v1.DescribeNodeResponse.Disk
-	56,  // 64: quorum.v1.DescribeNodeResponse.append_times:type_name -> quorum.v1.DurationHistogram
-	85,  // 65: quorum.v1.DescribeNodeResponse.peers:type_name -> quorum.v1.DescribeNodeResponse.Peer
-	86,  // 66: quorum.v1.DescribeNodeResponse.certificates:type_name -> quorum.v1.DescribeNodeResponse.Certificate
-	87,  // 67: quorum.v1.DescribeNodeResponse.details:type_name -> quorum.v1.DescribeNodeResponse.Details
-	92,  // 68: quorum.v1.DescribeNodeResponse.refused_by:type_name -> quorum.v1.ReplicaKey
-	83,  // 69: quorum.v1.DescribeNodeResponse.key_tables:type_name -> quorum.v1.DescribeNodeResponse.KeyTables
-	5,   // 70: quorum.v1.SetStopNoticeRequest.stage:type_name -> quorum.v1.SetStopNoticeRequest.Stage
-	0,   // 71: quorum.v1.TopicDescription.Partition.state:type_name -> quorum.v1.PartitionState
-	6,   // 72: quorum.v1.TopicDescription.Partition.replicas:type_name -> quorum.v1.ReplicaName
-	65,  // 73: quorum.v1.TrimTopicRequest.Topic.partitions:type_name -> quorum.v1.TrimTopicRequest.Partition
-	67,  // 74: quorum.v1.TrimTopicResponse.Topic.partitions:type_name -> quorum.v1.TrimTopicResponse.Partition
-	93,  // 75: quorum.v1.TrimTopicResponse.Partition.error:type_name -> google.rpc.Status
-	93,  // 76: quorum.v1.DescribeQuorumResponse.Topic.error:type_name -> google.rpc.Status
-	70,  // 77: quorum.v1.DescribeQuorumResponse.Topic.partitions:type_name -> quorum.v1.DescribeQuorumResponse.Partition
-	93,  // 78: quorum.v1.DescribeQuorumResponse.Partition.error:type_name -> google.rpc.Status
-	72,  // 79: quorum.v1.DescribeQuorumResponse.Partition.current_voters:type_name -> quorum.v1.DescribeQuorumResponse.ReplicaState
-	72,  // 80: quorum.v1.DescribeQuorumResponse.Partition.observers:type_name -> quorum.v1.DescribeQuorumResponse.ReplicaState
-	6,   // 81: quorum.v1.DescribeQuorumResponse.Partition.committed_voters:type_name -> quorum.v1.ReplicaName
-	73,  // 82: quorum.v1.DescribeQuorumResponse.Partition.pending_change:type_name -> quorum.v1.DescribeQuorumResponse.PendingChange
-	6,   // 83: quorum.v1.DescribeQuorumResponse.Partition.target_replicas:type_name -> quorum.v1.ReplicaName
-	94,  // 84: quorum.v1.DescribeQuorumResponse.Partition.image:type_name -> quorum.v1.ImageId
-	71,  // 85: quorum.v1.DescribeQuorumResponse.Partition.plan_wait:type_name -> quorum.v1.DescribeQuorumResponse.PlanWait
-	1,   // 86: quorum.v1.DescribeQuorumResponse.ReplicaState.role:type_name -> quorum.v1.ReplicaRole
-	91,  // 87: quorum.v1.DescribeQuorumResponse.ReplicaState.last_fetch_time:type_name -> google.protobuf.Timestamp
-	91,  // 88: quorum.v1.DescribeQuorumResponse.ReplicaState.last_caught_up_time:type_name -> google.protobuf.Timestamp
-	89,  // 89: quorum.v1.DescribeQuorumResponse.ReplicaState.last_fetch_age:type_name -> google.protobuf.Duration
-	89,  // 90: quorum.v1.DescribeQuorumResponse.ReplicaState.last_caught_up_age:type_name -> google.protobuf.Duration
-	95,  // 91: quorum.v1.DescribeQuorumResponse.ReplicaState.loading_snapshot:type_name -> quorum.v1.SnapshotId
-	96,  // 92: quorum.v1.DescribeQuorumResponse.ReplicaState.soundness:type_name -> quorum.v1.Soundness
-	3,   // 93: quorum.v1.DescribeQuorumResponse.PendingChange.kind:type_name -> quorum.v1.DescribeQuorumResponse.PendingChange.Kind
-	6,   // 94: quorum.v1.DescribeQuorumResponse.PendingChange.replica:type_name -> quorum.v1.ReplicaName
-	89,  // 95: quorum.v1.DescribeQuorumResponse.PendingChange.age:type_name -> google.protobuf.Duration
-	97,  // 96: quorum.v1.DescribeQuorumResponse.PendingChange.blocked:type_name -> google.rpc.ErrorInfo
-	75,  // 97: quorum.v1.AlterQuorumRequest.Topic.partitions:type_name -> quorum.v1.AlterQuorumRequest.Partition
-	6,   // 98: quorum.v1.AlterQuorumRequest.Partition.target_replicas:type_name -> quorum.v1.ReplicaName
-	77,  // 99: quorum.v1.AlterQuorumResponse.Topic.partitions:type_name -> quorum.v1.AlterQuorumResponse.Partition
-	93,  // 100: quorum.v1.AlterQuorumResponse.Partition.error:type_name -> google.rpc.Status
-	79,  // 101: quorum.v1.ElectLeaderRequest.Topic.partitions:type_name -> quorum.v1.ElectLeaderRequest.Partition
-	81,  // 102: quorum.v1.ElectLeaderResponse.Topic.partitions:type_name -> quorum.v1.ElectLeaderResponse.Partition
-	93,  // 103: quorum.v1.ElectLeaderResponse.Partition.error:type_name -> google.rpc.Status
-	98,  // 104: quorum.v1.DescribeClusterResponse.Node.endpoints:type_name -> quorum.v1.Endpoint
-	4,   // 105: quorum.v1.DescribeNodeResponse.Disk.room:type_name -> quorum.v1.DescribeNodeResponse.Room
-	56,  // 106: quorum.v1.DescribeNodeResponse.Disk.sync_times:type_name -> quorum.v1.DurationHistogram
-	56,  // 107: quorum.v1.DescribeNodeResponse.Disk.recent_sync_times:type_name -> quorum.v1.DurationHistogram
-	89,  // 108: quorum.v1.DescribeNodeResponse.Disk.sync_outstanding:type_name -> google.protobuf.Duration
-	91,  // 109: quorum.v1.DescribeNodeResponse.Certificate.expire_time:type_name -> google.protobuf.Timestamp
-	91,  // 110: quorum.v1.DescribeNodeResponse.Certificate.start_time:type_name -> google.protobuf.Timestamp
-	88,  // 111: quorum.v1.DescribeNodeResponse.Details.flags:type_name -> quorum.v1.DescribeNodeResponse.Details.FlagsEntry
-	9,   // 112: quorum.v1.AdminService.CreateTopic:input_type -> quorum.v1.CreateTopicRequest
-	11,  // 113: quorum.v1.AdminService.DeleteTopic:input_type -> quorum.v1.DeleteTopicRequest
-	13,  // 114: quorum.v1.AdminService.AlterTopic:input_type -> quorum.v1.AlterTopicRequest
-	15,  // 115: quorum.v1.AdminService.TrimTopic:input_type -> quorum.v1.TrimTopicRequest
-	17,  // 116: quorum.v1.AdminService.ListTopics:input_type -> quorum.v1.ListTopicsRequest
-	19,  // 117: quorum.v1.AdminService.DescribeTopic:input_type -> quorum.v1.DescribeTopicRequest
-	21,  // 118: quorum.v1.AdminService.DescribeQuorum:input_type -> quorum.v1.DescribeQuorumRequest
-	23,  // 119: quorum.v1.AdminService.AlterQuorum:input_type -> quorum.v1.AlterQuorumRequest
-	27,  // 120: quorum.v1.AdminService.AddVoter:input_type -> quorum.v1.AddVoterRequest
-	29,  // 121: quorum.v1.AdminService.RemoveVoter:input_type -> quorum.v1.RemoveVoterRequest
-	31,  // 122: quorum.v1.AdminService.DrainNode:input_type -> quorum.v1.DrainNodeRequest
-	33,  // 123: quorum.v1.AdminService.RemoveNode:input_type -> quorum.v1.RemoveNodeRequest
-	35,  // 124: quorum.v1.AdminService.ElectLeader:input_type -> quorum.v1.ElectLeaderRequest
-	37,  // 125: quorum.v1.AdminService.DescribeCluster:input_type -> quorum.v1.DescribeClusterRequest
-	39,  // 126: quorum.v1.AdminService.UpgradeCluster:input_type -> quorum.v1.UpgradeClusterRequest
-	41,  // 127: quorum.v1.AdminService.RefillReplica:input_type -> quorum.v1.RefillReplicaRequest
-	43,  // 128: quorum.v1.AdminService.AllocateProducerIds:input_type -> quorum.v1.AllocateProducerIdsRequest
-	49,  // 129: quorum.v1.AdminService.AlterAccess:input_type -> quorum.v1.AlterAccessRequest
-	51,  // 130: quorum.v1.AdminService.DescribeAccess:input_type -> quorum.v1.DescribeAccessRequest
-	53,  // 131: quorum.v1.AdminService.DescribeCaller:input_type -> quorum.v1.DescribeCallerRequest
-	55,  // 132: quorum.v1.AdminService.DescribeNode:input_type -> quorum.v1.DescribeNodeRequest
-	58,  // 133: quorum.v1.AdminService.SetStopNotice:input_type -> quorum.v1.SetStopNoticeRequest
-	10,  // 134: quorum.v1.AdminService.CreateTopic:output_type -> quorum.v1.CreateTopicResponse
-	12,  // 135: quorum.v1.AdminService.DeleteTopic:output_type -> quorum.v1.DeleteTopicResponse
-	14,  // 136: quorum.v1.AdminService.AlterTopic:output_type -> quorum.v1.AlterTopicResponse
-	16,  // 137: quorum.v1.AdminService.TrimTopic:output_type -> quorum.v1.TrimTopicResponse
-	18,  // 138: quorum.v1.AdminService.ListTopics:output_type -> quorum.v1.ListTopicsResponse
-	20,  // 139: quorum.v1.AdminService.DescribeTopic:output_type -> quorum.v1.DescribeTopicResponse
-	22,  // 140: quorum.v1.AdminService.DescribeQuorum:output_type -> quorum.v1.DescribeQuorumResponse
-	24,  // 141: quorum.v1.AdminService.AlterQuorum:output_type -> quorum.v1.AlterQuorumResponse
-	28,  // 142: quorum.v1.AdminService.AddVoter:output_type -> quorum.v1.AddVoterResponse
-	30,  // 143: quorum.v1.AdminService.RemoveVoter:output_type -> quorum.v1.RemoveVoterResponse
-	32,  // 144: quorum.v1.AdminService.DrainNode:output_type -> quorum.v1.DrainNodeResponse
-	34,  // 145: quorum.v1.AdminService.RemoveNode:output_type -> quorum.v1.RemoveNodeResponse
-	36,  // 146: quorum.v1.AdminService.ElectLeader:output_type -> quorum.v1.ElectLeaderResponse
-	38,  // 147: quorum.v1.AdminService.DescribeCluster:output_type -> quorum.v1.DescribeClusterResponse
-	40,  // 148: quorum.v1.AdminService.UpgradeCluster:output_type -> quorum.v1.UpgradeClusterResponse
-	42,  // 149: quorum.v1.AdminService.RefillReplica:output_type -> quorum.v1.RefillReplicaResponse
-	44,  // 150: quorum.v1.AdminService.AllocateProducerIds:output_type -> quorum.v1.AllocateProducerIdsResponse
-	50,  // 151: quorum.v1.AdminService.AlterAccess:output_type -> quorum.v1.AlterAccessResponse
-	52,  // 152: quorum.v1.AdminService.DescribeAccess:output_type -> quorum.v1.DescribeAccessResponse
-	54,  // 153: quorum.v1.AdminService.DescribeCaller:output_type -> quorum.v1.DescribeCallerResponse
-	57,  // 154: quorum.v1.AdminService.DescribeNode:output_type -> quorum.v1.DescribeNodeResponse
-	59,  // 155: quorum.v1.AdminService.SetStopNotice:output_type -> quorum.v1.SetStopNoticeResponse
-	134, // [134:156] is the sub-list for method output_type
-	112, // [112:134] is the sub-list for method input_type
-	112, // [112:112] is the sub-list for extension type_name
-	112, // [112:112] is the sub-list for extension extendee
-	0,   // [0:112] is the sub-list for field type_name
+	64,  // 0: quorum.v1.TopicDescription.partitions:type_name -> quorum.v1.TopicDescription.Partition
+	63,  // 1: quorum.v1.TopicDescription.config:type_name -> quorum.v1.TopicDescription.ConfigEntry
+	9,   // 2: quorum.v1.TopicDescription.origins:type_name -> quorum.v1.PartitionOrigin
+	94,  // 3: quorum.v1.CreateTopicRequest.timeout:type_name -> google.protobuf.Duration
+	65,  // 4: quorum.v1.CreateTopicRequest.config:type_name -> quorum.v1.CreateTopicRequest.ConfigEntry
+	9,   // 5: quorum.v1.CreateTopicRequest.origins:type_name -> quorum.v1.PartitionOrigin
+	10,  // 6: quorum.v1.CreateTopicResponse.topic:type_name -> quorum.v1.TopicDescription
+	94,  // 7: quorum.v1.DeleteTopicRequest.timeout:type_name -> google.protobuf.Duration
+	66,  // 8: quorum.v1.AlterTopicRequest.config:type_name -> quorum.v1.AlterTopicRequest.ConfigEntry
+	94,  // 9: quorum.v1.AlterTopicRequest.timeout:type_name -> google.protobuf.Duration
+	10,  // 10: quorum.v1.AlterTopicResponse.topic:type_name -> quorum.v1.TopicDescription
+	67,  // 11: quorum.v1.TrimTopicRequest.topics:type_name -> quorum.v1.TrimTopicRequest.Topic
+	94,  // 12: quorum.v1.TrimTopicRequest.timeout:type_name -> google.protobuf.Duration
+	69,  // 13: quorum.v1.TrimTopicResponse.topics:type_name -> quorum.v1.TrimTopicResponse.Topic
+	10,  // 14: quorum.v1.ListTopicsResponse.topics:type_name -> quorum.v1.TopicDescription
+	10,  // 15: quorum.v1.DescribeTopicResponse.topic:type_name -> quorum.v1.TopicDescription
+	23,  // 16: quorum.v1.DescribeTopicResponse.keys:type_name -> quorum.v1.TopicKeyUsage
+	71,  // 17: quorum.v1.TopicKeyUsage.partitions:type_name -> quorum.v1.TopicKeyUsage.Partition
+	72,  // 18: quorum.v1.TopicKeyUsage.nearest_limit:type_name -> quorum.v1.TopicKeyUsage.Limit
+	73,  // 19: quorum.v1.DescribeQuorumRequest.topics:type_name -> quorum.v1.DescribeQuorumRequest.Topic
+	74,  // 20: quorum.v1.DescribeQuorumResponse.topics:type_name -> quorum.v1.DescribeQuorumResponse.Topic
+	95,  // 21: quorum.v1.DescribeQuorumResponse.nodes:type_name -> quorum.v1.NodeEndpoints
+	79,  // 22: quorum.v1.AlterQuorumRequest.topics:type_name -> quorum.v1.AlterQuorumRequest.Topic
+	94,  // 23: quorum.v1.AlterQuorumRequest.timeout:type_name -> google.protobuf.Duration
+	81,  // 24: quorum.v1.AlterQuorumResponse.topics:type_name -> quorum.v1.AlterQuorumResponse.Topic
+	8,   // 25: quorum.v1.VoterChange.voter:type_name -> quorum.v1.ReplicaName
+	8,   // 26: quorum.v1.VoterChangeResult.voters:type_name -> quorum.v1.ReplicaName
+	8,   // 27: quorum.v1.AddVoterRequest.voter:type_name -> quorum.v1.ReplicaName
+	94,  // 28: quorum.v1.AddVoterRequest.timeout:type_name -> google.protobuf.Duration
+	28,  // 29: quorum.v1.AddVoterRequest.changes:type_name -> quorum.v1.VoterChange
+	8,   // 30: quorum.v1.AddVoterResponse.voters:type_name -> quorum.v1.ReplicaName
+	29,  // 31: quorum.v1.AddVoterResponse.results:type_name -> quorum.v1.VoterChangeResult
+	8,   // 32: quorum.v1.RemoveVoterRequest.voter:type_name -> quorum.v1.ReplicaName
+	94,  // 33: quorum.v1.RemoveVoterRequest.timeout:type_name -> google.protobuf.Duration
+	28,  // 34: quorum.v1.RemoveVoterRequest.changes:type_name -> quorum.v1.VoterChange
+	8,   // 35: quorum.v1.RemoveVoterResponse.voters:type_name -> quorum.v1.ReplicaName
+	29,  // 36: quorum.v1.RemoveVoterResponse.results:type_name -> quorum.v1.VoterChangeResult
+	94,  // 37: quorum.v1.DrainNodeRequest.timeout:type_name -> google.protobuf.Duration
+	94,  // 38: quorum.v1.RemoveNodeRequest.timeout:type_name -> google.protobuf.Duration
+	83,  // 39: quorum.v1.ElectLeaderRequest.topics:type_name -> quorum.v1.ElectLeaderRequest.Topic
+	94,  // 40: quorum.v1.ElectLeaderRequest.timeout:type_name -> google.protobuf.Duration
+	85,  // 41: quorum.v1.ElectLeaderResponse.topics:type_name -> quorum.v1.ElectLeaderResponse.Topic
+	87,  // 42: quorum.v1.DescribeClusterResponse.nodes:type_name -> quorum.v1.DescribeClusterResponse.Node
+	94,  // 43: quorum.v1.UpgradeClusterRequest.timeout:type_name -> google.protobuf.Duration
+	94,  // 44: quorum.v1.RefillReplicaRequest.timeout:type_name -> google.protobuf.Duration
+	94,  // 45: quorum.v1.AllocateProducerIdsRequest.timeout:type_name -> google.protobuf.Duration
+	2,   // 46: quorum.v1.AccessGrant.role:type_name -> quorum.v1.AccessRole
+	96,  // 47: quorum.v1.StaticToken.expire_time:type_name -> google.protobuf.Timestamp
+	48,  // 48: quorum.v1.AlterAccessRequest.put_grants:type_name -> quorum.v1.AccessGrant
+	48,  // 49: quorum.v1.AlterAccessRequest.delete_grants:type_name -> quorum.v1.AccessGrant
+	49,  // 50: quorum.v1.AlterAccessRequest.put_tokens:type_name -> quorum.v1.StaticToken
+	50,  // 51: quorum.v1.AlterAccessRequest.put_quotas:type_name -> quorum.v1.PrincipalQuota
+	51,  // 52: quorum.v1.AlterAccessRequest.put_topic_quotas:type_name -> quorum.v1.TopicQuota
+	94,  // 53: quorum.v1.AlterAccessRequest.timeout:type_name -> google.protobuf.Duration
+	48,  // 54: quorum.v1.DescribeAccessResponse.grants:type_name -> quorum.v1.AccessGrant
+	49,  // 55: quorum.v1.DescribeAccessResponse.tokens:type_name -> quorum.v1.StaticToken
+	50,  // 56: quorum.v1.DescribeAccessResponse.quotas:type_name -> quorum.v1.PrincipalQuota
+	51,  // 57: quorum.v1.DescribeAccessResponse.topic_quotas:type_name -> quorum.v1.TopicQuota
+	48,  // 58: quorum.v1.DescribeCallerResponse.grants:type_name -> quorum.v1.AccessGrant
+	50,  // 59: quorum.v1.DescribeCallerResponse.quota:type_name -> quorum.v1.PrincipalQuota
+	96,  // 60: quorum.v1.DescribeCallerResponse.token_expire_time:type_name -> google.protobuf.Timestamp
+	96,  // 61: quorum.v1.DescribeCallerResponse.certificate_expire_time:type_name -> google.protobuf.Timestamp
+	96,  // 62: quorum.v1.DescribeCallerResponse.certificate_start_time:type_name -> google.protobuf.Timestamp
+	96,  // 63: quorum.v1.DescribeCallerResponse.due_certificate_expire_time:type_name -> google.protobuf.Timestamp
+	96,  // 64: quorum.v1.DescribeNodeResponse.time:type_name -> google.protobuf.Timestamp
+	96,  // 65: quorum.v1.DescribeNodeResponse.start_time:type_name -> google.protobuf.Timestamp
+	89,  // 66: quorum.v1.DescribeNodeResponse.disk:type_name -> quorum.v1.DescribeNodeResponse.Disk
+	59,  // 67: quorum.v1.DescribeNodeResponse.append_times:type_name -> quorum.v1.DurationHistogram
+	90,  // 68: quorum.v1.DescribeNodeResponse.peers:type_name -> quorum.v1.DescribeNodeResponse.Peer
+	91,  // 69: quorum.v1.DescribeNodeResponse.certificates:type_name -> quorum.v1.DescribeNodeResponse.Certificate
+	92,  // 70: quorum.v1.DescribeNodeResponse.details:type_name -> quorum.v1.DescribeNodeResponse.Details
+	97,  // 71: quorum.v1.DescribeNodeResponse.refused_by:type_name -> quorum.v1.ReplicaKey
+	88,  // 72: quorum.v1.DescribeNodeResponse.key_tables:type_name -> quorum.v1.DescribeNodeResponse.KeyTables
+	7,   // 73: quorum.v1.SetStopNoticeRequest.stage:type_name -> quorum.v1.SetStopNoticeRequest.Stage
+	0,   // 74: quorum.v1.TopicDescription.Partition.state:type_name -> quorum.v1.PartitionState
+	8,   // 75: quorum.v1.TopicDescription.Partition.replicas:type_name -> quorum.v1.ReplicaName
+	68,  // 76: quorum.v1.TrimTopicRequest.Topic.partitions:type_name -> quorum.v1.TrimTopicRequest.Partition
+	70,  // 77: quorum.v1.TrimTopicResponse.Topic.partitions:type_name -> quorum.v1.TrimTopicResponse.Partition
+	98,  // 78: quorum.v1.TrimTopicResponse.Partition.error:type_name -> google.rpc.Status
+	3,   // 79: quorum.v1.TopicKeyUsage.Limit.kind:type_name -> quorum.v1.TopicKeyUsage.LimitKind
+	98,  // 80: quorum.v1.DescribeQuorumResponse.Topic.error:type_name -> google.rpc.Status
+	75,  // 81: quorum.v1.DescribeQuorumResponse.Topic.partitions:type_name -> quorum.v1.DescribeQuorumResponse.Partition
+	98,  // 82: quorum.v1.DescribeQuorumResponse.Partition.error:type_name -> google.rpc.Status
+	77,  // 83: quorum.v1.DescribeQuorumResponse.Partition.current_voters:type_name -> quorum.v1.DescribeQuorumResponse.ReplicaState
+	77,  // 84: quorum.v1.DescribeQuorumResponse.Partition.observers:type_name -> quorum.v1.DescribeQuorumResponse.ReplicaState
+	8,   // 85: quorum.v1.DescribeQuorumResponse.Partition.committed_voters:type_name -> quorum.v1.ReplicaName
+	78,  // 86: quorum.v1.DescribeQuorumResponse.Partition.pending_change:type_name -> quorum.v1.DescribeQuorumResponse.PendingChange
+	8,   // 87: quorum.v1.DescribeQuorumResponse.Partition.target_replicas:type_name -> quorum.v1.ReplicaName
+	99,  // 88: quorum.v1.DescribeQuorumResponse.Partition.image:type_name -> quorum.v1.ImageId
+	76,  // 89: quorum.v1.DescribeQuorumResponse.Partition.plan_wait:type_name -> quorum.v1.DescribeQuorumResponse.PlanWait
+	1,   // 90: quorum.v1.DescribeQuorumResponse.ReplicaState.role:type_name -> quorum.v1.ReplicaRole
+	96,  // 91: quorum.v1.DescribeQuorumResponse.ReplicaState.last_fetch_time:type_name -> google.protobuf.Timestamp
+	96,  // 92: quorum.v1.DescribeQuorumResponse.ReplicaState.last_caught_up_time:type_name -> google.protobuf.Timestamp
+	94,  // 93: quorum.v1.DescribeQuorumResponse.ReplicaState.last_fetch_age:type_name -> google.protobuf.Duration
+	94,  // 94: quorum.v1.DescribeQuorumResponse.ReplicaState.last_caught_up_age:type_name -> google.protobuf.Duration
+	100, // 95: quorum.v1.DescribeQuorumResponse.ReplicaState.loading_snapshot:type_name -> quorum.v1.SnapshotId
+	101, // 96: quorum.v1.DescribeQuorumResponse.ReplicaState.soundness:type_name -> quorum.v1.Soundness
+	4,   // 97: quorum.v1.DescribeQuorumResponse.PendingChange.kind:type_name -> quorum.v1.DescribeQuorumResponse.PendingChange.Kind
+	8,   // 98: quorum.v1.DescribeQuorumResponse.PendingChange.replica:type_name -> quorum.v1.ReplicaName
+	94,  // 99: quorum.v1.DescribeQuorumResponse.PendingChange.age:type_name -> google.protobuf.Duration
+	102, // 100: quorum.v1.DescribeQuorumResponse.PendingChange.blocked:type_name -> google.rpc.ErrorInfo
+	80,  // 101: quorum.v1.AlterQuorumRequest.Topic.partitions:type_name -> quorum.v1.AlterQuorumRequest.Partition
+	8,   // 102: quorum.v1.AlterQuorumRequest.Partition.target_replicas:type_name -> quorum.v1.ReplicaName
+	82,  // 103: quorum.v1.AlterQuorumResponse.Topic.partitions:type_name -> quorum.v1.AlterQuorumResponse.Partition
+	98,  // 104: quorum.v1.AlterQuorumResponse.Partition.error:type_name -> google.rpc.Status
+	84,  // 105: quorum.v1.ElectLeaderRequest.Topic.partitions:type_name -> quorum.v1.ElectLeaderRequest.Partition
+	86,  // 106: quorum.v1.ElectLeaderResponse.Topic.partitions:type_name -> quorum.v1.ElectLeaderResponse.Partition
+	98,  // 107: quorum.v1.ElectLeaderResponse.Partition.error:type_name -> google.rpc.Status
+	103, // 108: quorum.v1.DescribeClusterResponse.Node.endpoints:type_name -> quorum.v1.Endpoint
+	23,  // 109: quorum.v1.DescribeNodeResponse.KeyTables.topics:type_name -> quorum.v1.TopicKeyUsage
+	5,   // 110: quorum.v1.DescribeNodeResponse.Disk.room:type_name -> quorum.v1.DescribeNodeResponse.Room
+	59,  // 111: quorum.v1.DescribeNodeResponse.Disk.sync_times:type_name -> quorum.v1.DurationHistogram
+	59,  // 112: quorum.v1.DescribeNodeResponse.Disk.recent_sync_times:type_name -> quorum.v1.DurationHistogram
+	94,  // 113: quorum.v1.DescribeNodeResponse.Disk.sync_outstanding:type_name -> google.protobuf.Duration
+	6,   // 114: quorum.v1.DescribeNodeResponse.Peer.large_probe:type_name -> quorum.v1.DescribeNodeResponse.LargeProbe
+	96,  // 115: quorum.v1.DescribeNodeResponse.Certificate.expire_time:type_name -> google.protobuf.Timestamp
+	96,  // 116: quorum.v1.DescribeNodeResponse.Certificate.start_time:type_name -> google.protobuf.Timestamp
+	93,  // 117: quorum.v1.DescribeNodeResponse.Details.flags:type_name -> quorum.v1.DescribeNodeResponse.Details.FlagsEntry
+	11,  // 118: quorum.v1.AdminService.CreateTopic:input_type -> quorum.v1.CreateTopicRequest
+	13,  // 119: quorum.v1.AdminService.DeleteTopic:input_type -> quorum.v1.DeleteTopicRequest
+	15,  // 120: quorum.v1.AdminService.AlterTopic:input_type -> quorum.v1.AlterTopicRequest
+	17,  // 121: quorum.v1.AdminService.TrimTopic:input_type -> quorum.v1.TrimTopicRequest
+	19,  // 122: quorum.v1.AdminService.ListTopics:input_type -> quorum.v1.ListTopicsRequest
+	21,  // 123: quorum.v1.AdminService.DescribeTopic:input_type -> quorum.v1.DescribeTopicRequest
+	24,  // 124: quorum.v1.AdminService.DescribeQuorum:input_type -> quorum.v1.DescribeQuorumRequest
+	26,  // 125: quorum.v1.AdminService.AlterQuorum:input_type -> quorum.v1.AlterQuorumRequest
+	30,  // 126: quorum.v1.AdminService.AddVoter:input_type -> quorum.v1.AddVoterRequest
+	32,  // 127: quorum.v1.AdminService.RemoveVoter:input_type -> quorum.v1.RemoveVoterRequest
+	34,  // 128: quorum.v1.AdminService.DrainNode:input_type -> quorum.v1.DrainNodeRequest
+	36,  // 129: quorum.v1.AdminService.RemoveNode:input_type -> quorum.v1.RemoveNodeRequest
+	38,  // 130: quorum.v1.AdminService.ElectLeader:input_type -> quorum.v1.ElectLeaderRequest
+	40,  // 131: quorum.v1.AdminService.DescribeCluster:input_type -> quorum.v1.DescribeClusterRequest
+	42,  // 132: quorum.v1.AdminService.UpgradeCluster:input_type -> quorum.v1.UpgradeClusterRequest
+	44,  // 133: quorum.v1.AdminService.RefillReplica:input_type -> quorum.v1.RefillReplicaRequest
+	46,  // 134: quorum.v1.AdminService.AllocateProducerIds:input_type -> quorum.v1.AllocateProducerIdsRequest
+	52,  // 135: quorum.v1.AdminService.AlterAccess:input_type -> quorum.v1.AlterAccessRequest
+	54,  // 136: quorum.v1.AdminService.DescribeAccess:input_type -> quorum.v1.DescribeAccessRequest
+	56,  // 137: quorum.v1.AdminService.DescribeCaller:input_type -> quorum.v1.DescribeCallerRequest
+	58,  // 138: quorum.v1.AdminService.DescribeNode:input_type -> quorum.v1.DescribeNodeRequest
+	61,  // 139: quorum.v1.AdminService.SetStopNotice:input_type -> quorum.v1.SetStopNoticeRequest
+	12,  // 140: quorum.v1.AdminService.CreateTopic:output_type -> quorum.v1.CreateTopicResponse
+	14,  // 141: quorum.v1.AdminService.DeleteTopic:output_type -> quorum.v1.DeleteTopicResponse
+	16,  // 142: quorum.v1.AdminService.AlterTopic:output_type -> quorum.v1.AlterTopicResponse
+	18,  // 143: quorum.v1.AdminService.TrimTopic:output_type -> quorum.v1.TrimTopicResponse
+	20,  // 144: quorum.v1.AdminService.ListTopics:output_type -> quorum.v1.ListTopicsResponse
+	22,  // 145: quorum.v1.AdminService.DescribeTopic:output_type -> quorum.v1.DescribeTopicResponse
+	25,  // 146: quorum.v1.AdminService.DescribeQuorum:output_type -> quorum.v1.DescribeQuorumResponse
+	27,  // 147: quorum.v1.AdminService.AlterQuorum:output_type -> quorum.v1.AlterQuorumResponse
+	31,  // 148: quorum.v1.AdminService.AddVoter:output_type -> quorum.v1.AddVoterResponse
+	33,  // 149: quorum.v1.AdminService.RemoveVoter:output_type -> quorum.v1.RemoveVoterResponse
+	35,  // 150: quorum.v1.AdminService.DrainNode:output_type -> quorum.v1.DrainNodeResponse
+	37,  // 151: quorum.v1.AdminService.RemoveNode:output_type -> quorum.v1.RemoveNodeResponse
+	39,  // 152: quorum.v1.AdminService.ElectLeader:output_type -> quorum.v1.ElectLeaderResponse
+	41,  // 153: quorum.v1.AdminService.DescribeCluster:output_type -> quorum.v1.DescribeClusterResponse
+	43,  // 154: quorum.v1.AdminService.UpgradeCluster:output_type -> quorum.v1.UpgradeClusterResponse
+	45,  // 155: quorum.v1.AdminService.RefillReplica:output_type -> quorum.v1.RefillReplicaResponse
+	47,  // 156: quorum.v1.AdminService.AllocateProducerIds:output_type -> quorum.v1.AllocateProducerIdsResponse
+	53,  // 157: quorum.v1.AdminService.AlterAccess:output_type -> quorum.v1.AlterAccessResponse
+	55,  // 158: quorum.v1.AdminService.DescribeAccess:output_type -> quorum.v1.DescribeAccessResponse
+	57,  // 159: quorum.v1.AdminService.DescribeCaller:output_type -> quorum.v1.DescribeCallerResponse
+	60,  // 160: quorum.v1.AdminService.DescribeNode:output_type -> quorum.v1.DescribeNodeResponse
+	62,  // 161: quorum.v1.AdminService.SetStopNotice:output_type -> quorum.v1.SetStopNoticeResponse
+	140, // [140:162] is the sub-list for method output_type
+	118, // [118:140] is the sub-list for method input_type
+	118, // [118:118] is the sub-list for extension type_name
+	118, // [118:118] is the sub-list for extension extendee
+	0,   // [0:118] is the sub-list for field type_name
 }
 
 func init() { file_quorum_v1_admin_proto_init() }
@@ -7925,53 +8400,55 @@ func file_quorum_v1_admin_proto_init() {
 	file_quorum_v1_admin_proto_msgTypes[5].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[7].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[9].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[15].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[16].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[17].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[18].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[19].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[20].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[21].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[23].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[25].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[22].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[24].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[26].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[27].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[29].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[31].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[28].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[30].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[32].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[33].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[34].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[35].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[37].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[36].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[38].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[41].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[39].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[42].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[43].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[44].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[48].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[51].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[55].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[59].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[61].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[45].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[49].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[52].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[56].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[60].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[62].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[63].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[64].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[65].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[66].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[67].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[68].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[69].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[71].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[73].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[75].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[70].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[72].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[74].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[76].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[78].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[79].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[81].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[82].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorum_v1_admin_proto_rawDesc), len(file_quorum_v1_admin_proto_rawDesc)),
-			NumEnums:      6,
-			NumMessages:   83,
+			NumEnums:      8,
+			NumMessages:   86,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -227,7 +227,9 @@ type DescribeVoterMarginRequest struct {
 	// wait for them. The node counts within about a second.
 	CountAgain bool `protobuf:"varint,2,opt,name=count_again,json=countAgain,proto3" json:"count_again,omitempty"`
 	// The sender, if it is a node. `reaches` then names only the sender and the calls that failed.
-	NodeId        int32 `protobuf:"varint,3,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	NodeId int32 `protobuf:"varint,3,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	// Ignored. It makes the request fill several packets, to find an MTU black hole.
+	Padding       []byte `protobuf:"bytes,4,opt,name=padding,proto3" json:"padding,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -281,6 +283,13 @@ func (x *DescribeVoterMarginRequest) GetNodeId() int32 {
 		return x.NodeId
 	}
 	return 0
+}
+
+func (x *DescribeVoterMarginRequest) GetPadding() []byte {
+	if x != nil {
+		return x.Padding
+	}
+	return nil
 }
 
 // The state of the voters, as the leaders on one node see it. A voter is live while it is
@@ -1237,13 +1246,14 @@ const file_quorum_v1_node_proto_rawDesc = "" +
 	"\x05Grant\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\x03R\x05token\x12!\n" +
 	"\fleader_epoch\x18\x02 \x01(\x03R\vleaderEpoch\x12\x1a\n" +
-	"\binstance\x18\x03 \x01(\x04R\binstance\"u\n" +
+	"\binstance\x18\x03 \x01(\x04R\binstance\"\x8f\x01\n" +
 	"\x1aDescribeVoterMarginRequest\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1f\n" +
 	"\vcount_again\x18\x02 \x01(\bR\n" +
 	"countAgain\x12\x17\n" +
-	"\anode_id\x18\x03 \x01(\x05R\x06nodeId\"\x9b\x04\n" +
+	"\anode_id\x18\x03 \x01(\x05R\x06nodeId\x12\x18\n" +
+	"\apadding\x18\x04 \x01(\fR\apadding\"\x9b\x04\n" +
 	"\x1bDescribeVoterMarginResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12&\n" +
 	"\x0fshort_of_voters\x18\x02 \x01(\rR\rshortOfVoters\x12(\n" +

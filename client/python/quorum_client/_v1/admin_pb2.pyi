@@ -301,18 +301,74 @@ class ListTopicsResponse(_message.Message):
     def __init__(self, topics: _Optional[_Iterable[_Union[TopicDescription, _Mapping]]] = ..., next_page_token: _Optional[str] = ...) -> None: ...
 
 class DescribeTopicRequest(_message.Message):
-    __slots__ = ("name", "cluster_id")
+    __slots__ = ("name", "cluster_id", "with_keys")
     NAME_FIELD_NUMBER: _ClassVar[int]
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    WITH_KEYS_FIELD_NUMBER: _ClassVar[int]
     name: str
     cluster_id: str
-    def __init__(self, name: _Optional[str] = ..., cluster_id: _Optional[str] = ...) -> None: ...
+    with_keys: bool
+    def __init__(self, name: _Optional[str] = ..., cluster_id: _Optional[str] = ..., with_keys: _Optional[bool] = ...) -> None: ...
 
 class DescribeTopicResponse(_message.Message):
-    __slots__ = ("topic",)
+    __slots__ = ("topic", "keys")
     TOPIC_FIELD_NUMBER: _ClassVar[int]
+    KEYS_FIELD_NUMBER: _ClassVar[int]
     topic: TopicDescription
-    def __init__(self, topic: _Optional[_Union[TopicDescription, _Mapping]] = ...) -> None: ...
+    keys: TopicKeyUsage
+    def __init__(self, topic: _Optional[_Union[TopicDescription, _Mapping]] = ..., keys: _Optional[_Union[TopicKeyUsage, _Mapping]] = ...) -> None: ...
+
+class TopicKeyUsage(_message.Message):
+    __slots__ = ("topic", "topic_id", "node_id", "partitions", "watcher_count", "nearest_limit")
+    class LimitKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        LIMIT_KIND_UNSPECIFIED: _ClassVar[TopicKeyUsage.LimitKind]
+        LIMIT_KIND_TABLE_MEMORY: _ClassVar[TopicKeyUsage.LimitKind]
+        LIMIT_KIND_PARTITION_LEASES: _ClassVar[TopicKeyUsage.LimitKind]
+        LIMIT_KIND_NODE_LEASES: _ClassVar[TopicKeyUsage.LimitKind]
+    LIMIT_KIND_UNSPECIFIED: TopicKeyUsage.LimitKind
+    LIMIT_KIND_TABLE_MEMORY: TopicKeyUsage.LimitKind
+    LIMIT_KIND_PARTITION_LEASES: TopicKeyUsage.LimitKind
+    LIMIT_KIND_NODE_LEASES: TopicKeyUsage.LimitKind
+    class Partition(_message.Message):
+        __slots__ = ("partition", "key_count", "size_bytes", "lease_count", "too_large", "leading")
+        PARTITION_FIELD_NUMBER: _ClassVar[int]
+        KEY_COUNT_FIELD_NUMBER: _ClassVar[int]
+        SIZE_BYTES_FIELD_NUMBER: _ClassVar[int]
+        LEASE_COUNT_FIELD_NUMBER: _ClassVar[int]
+        TOO_LARGE_FIELD_NUMBER: _ClassVar[int]
+        LEADING_FIELD_NUMBER: _ClassVar[int]
+        partition: int
+        key_count: int
+        size_bytes: int
+        lease_count: int
+        too_large: bool
+        leading: bool
+        def __init__(self, partition: _Optional[int] = ..., key_count: _Optional[int] = ..., size_bytes: _Optional[int] = ..., lease_count: _Optional[int] = ..., too_large: _Optional[bool] = ..., leading: _Optional[bool] = ...) -> None: ...
+    class Limit(_message.Message):
+        __slots__ = ("kind", "used_bytes", "limit_bytes", "partition")
+        KIND_FIELD_NUMBER: _ClassVar[int]
+        USED_BYTES_FIELD_NUMBER: _ClassVar[int]
+        LIMIT_BYTES_FIELD_NUMBER: _ClassVar[int]
+        PARTITION_FIELD_NUMBER: _ClassVar[int]
+        kind: TopicKeyUsage.LimitKind
+        used_bytes: int
+        limit_bytes: int
+        partition: int
+        def __init__(self, kind: _Optional[_Union[TopicKeyUsage.LimitKind, str]] = ..., used_bytes: _Optional[int] = ..., limit_bytes: _Optional[int] = ..., partition: _Optional[int] = ...) -> None: ...
+    TOPIC_FIELD_NUMBER: _ClassVar[int]
+    TOPIC_ID_FIELD_NUMBER: _ClassVar[int]
+    NODE_ID_FIELD_NUMBER: _ClassVar[int]
+    PARTITIONS_FIELD_NUMBER: _ClassVar[int]
+    WATCHER_COUNT_FIELD_NUMBER: _ClassVar[int]
+    NEAREST_LIMIT_FIELD_NUMBER: _ClassVar[int]
+    topic: str
+    topic_id: int
+    node_id: int
+    partitions: _containers.RepeatedCompositeFieldContainer[TopicKeyUsage.Partition]
+    watcher_count: int
+    nearest_limit: TopicKeyUsage.Limit
+    def __init__(self, topic: _Optional[str] = ..., topic_id: _Optional[int] = ..., node_id: _Optional[int] = ..., partitions: _Optional[_Iterable[_Union[TopicKeyUsage.Partition, _Mapping]]] = ..., watcher_count: _Optional[int] = ..., nearest_limit: _Optional[_Union[TopicKeyUsage.Limit, _Mapping]] = ...) -> None: ...
 
 class DescribeQuorumRequest(_message.Message):
     __slots__ = ("topics", "stale_ok", "no_forward", "forwarded_by", "cluster_id", "page_size", "page_token")
@@ -988,12 +1044,14 @@ class DescribeCallerResponse(_message.Message):
     def __init__(self, principal: _Optional[str] = ..., grants: _Optional[_Iterable[_Union[AccessGrant, _Mapping]]] = ..., quota: _Optional[_Union[PrincipalQuota, _Mapping]] = ..., token_expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., node_id: _Optional[int] = ..., tls_mode: _Optional[str] = ..., access_mode: _Optional[str] = ..., catalog_position: _Optional[int] = ..., certificate_expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., certificate_start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., due_certificate_expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class DescribeNodeRequest(_message.Message):
-    __slots__ = ("cluster_id", "with_details")
+    __slots__ = ("cluster_id", "with_details", "with_large_probes")
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
     WITH_DETAILS_FIELD_NUMBER: _ClassVar[int]
+    WITH_LARGE_PROBES_FIELD_NUMBER: _ClassVar[int]
     cluster_id: str
     with_details: bool
-    def __init__(self, cluster_id: _Optional[str] = ..., with_details: _Optional[bool] = ...) -> None: ...
+    with_large_probes: bool
+    def __init__(self, cluster_id: _Optional[str] = ..., with_details: _Optional[bool] = ..., with_large_probes: _Optional[bool] = ...) -> None: ...
 
 class DurationHistogram(_message.Message):
     __slots__ = ("bound_seconds", "counts", "sum_seconds")
@@ -1017,15 +1075,27 @@ class DescribeNodeResponse(_message.Message):
     ROOM_PLENTY: DescribeNodeResponse.Room
     ROOM_LOW: DescribeNodeResponse.Room
     ROOM_NONE: DescribeNodeResponse.Room
+    class LargeProbe(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        LARGE_PROBE_UNSPECIFIED: _ClassVar[DescribeNodeResponse.LargeProbe]
+        LARGE_PROBE_ANSWERED: _ClassVar[DescribeNodeResponse.LargeProbe]
+        LARGE_PROBE_LOST: _ClassVar[DescribeNodeResponse.LargeProbe]
+        LARGE_PROBE_NOT_CONNECTED: _ClassVar[DescribeNodeResponse.LargeProbe]
+    LARGE_PROBE_UNSPECIFIED: DescribeNodeResponse.LargeProbe
+    LARGE_PROBE_ANSWERED: DescribeNodeResponse.LargeProbe
+    LARGE_PROBE_LOST: DescribeNodeResponse.LargeProbe
+    LARGE_PROBE_NOT_CONNECTED: DescribeNodeResponse.LargeProbe
     class KeyTables(_message.Message):
-        __slots__ = ("size_bytes", "limit_bytes", "too_large_count")
+        __slots__ = ("size_bytes", "limit_bytes", "too_large_count", "topics")
         SIZE_BYTES_FIELD_NUMBER: _ClassVar[int]
         LIMIT_BYTES_FIELD_NUMBER: _ClassVar[int]
         TOO_LARGE_COUNT_FIELD_NUMBER: _ClassVar[int]
+        TOPICS_FIELD_NUMBER: _ClassVar[int]
         size_bytes: int
         limit_bytes: int
         too_large_count: int
-        def __init__(self, size_bytes: _Optional[int] = ..., limit_bytes: _Optional[int] = ..., too_large_count: _Optional[int] = ...) -> None: ...
+        topics: _containers.RepeatedCompositeFieldContainer[TopicKeyUsage]
+        def __init__(self, size_bytes: _Optional[int] = ..., limit_bytes: _Optional[int] = ..., too_large_count: _Optional[int] = ..., topics: _Optional[_Iterable[_Union[TopicKeyUsage, _Mapping]]] = ...) -> None: ...
     class Disk(_message.Message):
         __slots__ = ("size_bytes", "free_bytes", "low_water_bytes", "room", "sync_times", "recent_sync_times", "sync_outstanding", "live_bytes", "garbage_bytes", "uncompacted_bytes", "compaction_reserve_bytes")
         SIZE_BYTES_FIELD_NUMBER: _ClassVar[int]
@@ -1052,16 +1122,18 @@ class DescribeNodeResponse(_message.Message):
         compaction_reserve_bytes: int
         def __init__(self, size_bytes: _Optional[int] = ..., free_bytes: _Optional[int] = ..., low_water_bytes: _Optional[int] = ..., room: _Optional[_Union[DescribeNodeResponse.Room, str]] = ..., sync_times: _Optional[_Union[DurationHistogram, _Mapping]] = ..., recent_sync_times: _Optional[_Union[DurationHistogram, _Mapping]] = ..., sync_outstanding: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., live_bytes: _Optional[int] = ..., garbage_bytes: _Optional[int] = ..., uncompacted_bytes: _Optional[int] = ..., compaction_reserve_bytes: _Optional[int] = ...) -> None: ...
     class Peer(_message.Message):
-        __slots__ = ("node_id", "reached", "recent_answer_count", "late_answer_count")
+        __slots__ = ("node_id", "reached", "recent_answer_count", "late_answer_count", "large_probe")
         NODE_ID_FIELD_NUMBER: _ClassVar[int]
         REACHED_FIELD_NUMBER: _ClassVar[int]
         RECENT_ANSWER_COUNT_FIELD_NUMBER: _ClassVar[int]
         LATE_ANSWER_COUNT_FIELD_NUMBER: _ClassVar[int]
+        LARGE_PROBE_FIELD_NUMBER: _ClassVar[int]
         node_id: int
         reached: bool
         recent_answer_count: int
         late_answer_count: int
-        def __init__(self, node_id: _Optional[int] = ..., reached: _Optional[bool] = ..., recent_answer_count: _Optional[int] = ..., late_answer_count: _Optional[int] = ...) -> None: ...
+        large_probe: DescribeNodeResponse.LargeProbe
+        def __init__(self, node_id: _Optional[int] = ..., reached: _Optional[bool] = ..., recent_answer_count: _Optional[int] = ..., late_answer_count: _Optional[int] = ..., large_probe: _Optional[_Union[DescribeNodeResponse.LargeProbe, str]] = ...) -> None: ...
     class Certificate(_message.Message):
         __slots__ = ("file", "expire_time", "start_time")
         FILE_FIELD_NUMBER: _ClassVar[int]
