@@ -138,6 +138,7 @@ public interface QuorumClient extends AutoCloseable {
     private final List<String> bootstrap;
     private long timeoutMs = 30_000;
     private long tableBytesMax = Math.min(4L << 30, Runtime.getRuntime().maxMemory() / 2);
+    private int batchBytes = 512 << 10;
     private boolean direct;
     private boolean tls;
     private @Nullable Path tlsDir;
@@ -158,6 +159,16 @@ public interface QuorumClient extends AutoCloseable {
     /** Fails a table whose rows need more memory. The default is half the heap, at most 4 GiB. */
     public Builder tableBytesMax(long bytes) {
       tableBytesMax = Checks.atLeast("tableBytesMax", bytes, 1);
+      return this;
+    }
+
+    /**
+     * Limits a batch of several appends, for producers and shards. The default is 512 KiB, and the
+     * maximum 4 MiB. A partition gets one batch for each commit, so larger batches raise the rate
+     * between regions. On a slow link, they delay all other calls.
+     */
+    public Builder batchBytes(int bytes) {
+      batchBytes = (int) Checks.between("batchBytes", bytes, 1, 4 << 20);
       return this;
     }
 
@@ -222,7 +233,8 @@ public interface QuorumClient extends AutoCloseable {
       }
       TlsFiles files = tlsDir == null ? null : new TlsFiles(tlsDir);
       var credentials = new Credentials(tls, files, tlsServerName, tokens);
-      return ClientCore.connect(bootstrap, direct, credentials, timeoutMs, tableBytesMax);
+      return ClientCore.connect(
+          bootstrap, direct, credentials, timeoutMs, tableBytesMax, batchBytes);
     }
 
     private void requireTls(String option, @Nullable Object value) {

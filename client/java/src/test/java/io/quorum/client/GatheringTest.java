@@ -21,6 +21,22 @@ class GatheringTest {
     assertGathersBehind(2, "x".repeat(200 << 10));
   }
 
+  @Test
+  void batchBytesLimitsTheBatch() throws Exception {
+    try (var node = new ScriptedNode();
+        var client = QuorumClient.builder(node.address()).batchBytes(2 << 20).connect()) {
+      var writer = client.producer("t").partition(0);
+      var unused = writer.send(List.of(NewRecord.of("a", "")));
+      var first = node.next();
+      for (String key : List.of("b", "c", "d", "e")) {
+        unused = writer.send(List.of(NewRecord.of(key, "x".repeat(600 << 10))));
+      }
+      first.commit(0);
+      node.expect("1/0/1 [b, c, d]").commit(1);
+      node.expect("1/0/4 [e]").commit(4);
+    }
+  }
+
   private static void assertGathersBehind(int inFlight, String value) throws Exception {
     try (var node = new ScriptedNode()) {
       var client = QuorumClient.builder(node.address()).connect();

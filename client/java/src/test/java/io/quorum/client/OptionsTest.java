@@ -63,6 +63,8 @@ class OptionsTest {
     rejects("timeout", () -> builder().timeout(Duration.ofSeconds(Long.MIN_VALUE)));
     rejectsNull("timeout", () -> builder().timeout(null));
     rejects("tableBytesMax", () -> builder().tableBytesMax(0));
+    rejects("batchBytes", () -> builder().batchBytes(0));
+    rejects("batchBytes", () -> builder().batchBytes((4 << 20) + 1));
   }
 
   @Test

@@ -37,6 +37,13 @@ public final class Checks {
     return value;
   }
 
+  public static long between(String name, long value, long min, long max) {
+    if (value > max) {
+      throw new IllegalArgumentException(name + " must be at most " + max + ", but is " + value);
+    }
+    return atLeast(name, value, min);
+  }
+
   /** Returns an absolute path. The empty one would silently mean the working directory. */
   public static Path path(String name, Path path) {
     if (requireNonNull(path, name).toString().isEmpty()) {

@@ -39,6 +39,7 @@ public final class ClientCore implements QuorumClient {
   final Cluster cluster;
   final long timeoutMs;
   final long tableBytesMax;
+  final int batchBytes;
   private final TailMultiplexer tables;
   private final Channel channel;
   private final Set<Resource> resources = ConcurrentHashMap.newKeySet();
@@ -50,9 +51,11 @@ public final class ClientCore implements QuorumClient {
       boolean direct,
       Credentials credentials,
       long timeoutMs,
-      long tableBytesMax) {
+      long tableBytesMax,
+      int batchBytes) {
     this.timeoutMs = timeoutMs;
     this.tableBytesMax = tableBytesMax;
+    this.batchBytes = batchBytes;
     cluster = new Cluster(loop, seeds, direct, credentials);
     tables = new TailMultiplexer(cluster, false);
     channel = new StubChannel(this, seeds.get(0));
@@ -63,8 +66,9 @@ public final class ClientCore implements QuorumClient {
       boolean direct,
       Credentials credentials,
       long timeoutMs,
-      long tableBytesMax) {
-    var client = new ClientCore(seeds, direct, credentials, timeoutMs, tableBytesMax);
+      long tableBytesMax,
+      int batchBytes) {
+    var client = new ClientCore(seeds, direct, credentials, timeoutMs, tableBytesMax, batchBytes);
     try {
       client.awaitNode(timeoutMs);
       client.loop.workers().execute(Log::warmUp);

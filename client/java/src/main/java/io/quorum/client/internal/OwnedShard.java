@@ -77,7 +77,7 @@ final class OwnedShard implements Shard, Sequencer.Owner {
             .setProducerId(grant.getProducerId())
             .setProducerEpoch(grant.getProducerEpoch())
             .setBaseSequence(0);
-    sequencer = new Sequencer(client.cluster, place, topicId, this, stamp.build());
+    sequencer = new Sequencer(client, place, topicId, this, stamp.build());
     writer = new PartitionWriter(client.loop, sequencer, buffer, Time.NEVER);
   }
 

@@ -26,7 +26,6 @@ import org.jspecify.annotations.Nullable;
  * <p>One batch is in flight at a time, so batches cannot overtake each other.
  */
 final class Sequencer {
-  private static final int BATCH_BYTES = 512 << 10;
   private static final long INIT_TIMEOUT_MS = 30_000;
   private static final long NEW_ID_PAUSE_MS = 50;
 
@@ -42,6 +41,7 @@ final class Sequencer {
   }
 
   private final Cluster cluster;
+  private final int batchBytes;
   private final TopicPartition place;
   private final long topicId;
   private final @Nullable Owner owner;
@@ -63,12 +63,13 @@ final class Sequencer {
 
   /** Any thread may make the object. A shard passes its owner and stamp. */
   Sequencer(
-      Cluster cluster,
+      ClientCore client,
       TopicPartition place,
       long topicId,
       @Nullable Owner owner,
       @Nullable ProducerStamp stamp) {
-    this.cluster = cluster;
+    cluster = client.cluster;
+    batchBytes = client.batchBytes;
     this.place = place;
     this.topicId = topicId;
     this.owner = owner;
@@ -205,7 +206,7 @@ final class Sequencer {
         queue.remove().fail(retry.timeout().with(Failure.Effect.REFUSED));
         continue;
       }
-      if (!taken.isEmpty() && (alone || bytes + next.bytes > BATCH_BYTES)) {
+      if (!taken.isEmpty() && (alone || bytes + next.bytes > batchBytes)) {
         break;
       }
       taken.add(queue.remove());

@@ -156,6 +156,6 @@ final class TopicProducer implements Producer, Resource {
 
   private Sequencer newSequencer(int index) {
     var place = new TopicPartition(topic.getName(), index);
-    return new Sequencer(client.cluster, place, topic.getTopicId(), null, null);
+    return new Sequencer(client, place, topic.getTopicId(), null, null);
   }
 }
