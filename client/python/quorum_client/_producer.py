@@ -133,6 +133,7 @@ class ProducerCore:
         self._lanes: dict[tuple[str, int], Lane] = {}
         self._failure: QuorumError | None = None
         self._stopped = False
+        self._warned_of_misplaced = False
         self._changed = asyncio.Event()
         # Appends that wait for room take turns, so that they stay in order.
         self._turn = asyncio.Lock()
@@ -193,16 +194,23 @@ class ProducerCore:
         append = self.prepare(state.topic, state.partition, records, read_at.offset, future, True)
         if not all(record.HasField("key") for record in append.records):
             raise ValueError("each record of also needs a key")
-        if (count := hashed_among(state)) is not None:
-            for number, record in enumerate(append.records[1:]):
-                if (home := partition_of_key(record.key, count)) != state.partition:
-                    raise ValueError(
-                        f"the key of also[{number}] belongs to partition {home}, but the batch "
-                        f"goes to {state.topic}:{state.partition}, where a get would not find it; "
-                        "keep such keys in one partition, and name it in every get and append"
-                    )
+        self._warn_if_misplaced(state, append.records[1:])
         append.read_at = read_at
         return append
+
+    def _warn_if_misplaced(self, state: KeyState, also: Sequence[record_pb2.Record]) -> None:
+        """This is no error, because a table or a get with a partition finds such a key."""
+        if self._warned_of_misplaced or (count := hashed_among(state)) is None:
+            return
+        for number, record in enumerate(also):
+            if (home := partition_of_key(record.key, count)) != state.partition:
+                self._warned_of_misplaced = True
+                _LOG.warning(
+                    "the key of also[%d] hashes to partition %d, but the batch goes to %s:%d; "
+                    "name that partition in every get and append of the key",
+                    number, home, state.topic, state.partition,
+                )
+                return
 
     def warn_if_grown(self, state: KeyState) -> None:
         """The producer keeps its partition count, because the order of a key depends on it."""

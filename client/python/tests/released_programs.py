@@ -1,7 +1,11 @@
-"""Calls that did what they say with the package of 55b0722. Prints those that fail."""
+"""Calls that did what they say with the package of a release. Prints those that fail.
+
+usage: released_programs.py RELEASE...
+"""
 
 import collections
 import fractions
+import sys
 import threading
 import types
 
@@ -51,8 +55,17 @@ def appends(**options):
     return client.producer(**options).append("t", "v", key="k")
 
 
+def updates_a_key_of_another_partition():
+    client.create_topic("wide", 4, config=SETTING)
+    read = client.get("wide", "k")
+    far = next(key for key in "abcdefgh" if quorum.partition_of_key(key, 4) != read.partition)
+    client.producer().compare_and_set(read, "v", also=[quorum.NewRecord("w", far)])
+    return client.get("wide", far, partition=read.partition).value == b"w"
+
+
 Saved = collections.namedtuple("Saved", "rows position")
-PROGRAMS = {
+PROGRAMS = {}
+PROGRAMS["55b0722"] = {
     "tls as empty text": lambda: connects(tls=""),
     "direct as text": lambda: connects(direct="1") and connects(direct=b""),
     "exist_ok as text": lambda: client.create_topic("t", exist_ok="true"),
@@ -71,6 +84,7 @@ PROGRAMS = {
     "topic_ids with a spare entry": lambda: appends(topic_ids={"": 1}),
     "poll with a fraction": lambda: client.tail("t", 0).poll(fractions.Fraction(120)),
 }
+PROGRAMS["2010ff4"] = {"also with another partition": updates_a_key_of_another_partition}
 SETTING = {"cleanup.policy": "compact"}
 
 with DevNode() as node, quorum.connect(node.address, timeout=120) as client:
@@ -78,7 +92,7 @@ with DevNode() as node, quorum.connect(node.address, timeout=120) as client:
     appends()
     state = client.table("t", 0).state()
     at = state.position
-    for name, program in PROGRAMS.items():
+    for name, program in (one for release in sys.argv[1:] for one in PROGRAMS[release].items()):
         try:
             assert program()
         except Exception as error:
