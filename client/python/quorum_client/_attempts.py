@@ -78,6 +78,7 @@ class Attempts:
         clock: Callable[[], float] = time.monotonic,
         worked: bool = False,
         large_response: bool = False,
+        first_seconds_max: float = ENDLESS_SECONDS,
     ) -> None:
         """`large_response`: an attempt that times out may have been a transfer."""
         self._kind = kind
@@ -86,7 +87,8 @@ class Attempts:
         self._deadline = clock() + timeout if deadline is None else deadline
         self._margin = 0 if kind is Kind.READ else send_seconds_min(timeout)
         self._backoff = _BACKOFF_FIRST
-        self._attempt_seconds = _ATTEMPT_SECONDS_MAX if kind is Kind.CHANGE else ATTEMPT_SECONDS
+        usual = _ATTEMPT_SECONDS_MAX if kind is Kind.CHANGE else ATTEMPT_SECONDS
+        self._attempt_seconds = min(usual, first_seconds_max)
         self._tried_new_token = False
         self._indeterminate = False
         self._last_node_error: Failure | None = None
@@ -115,6 +117,11 @@ class Attempts:
     @property
     def shortened(self) -> bool:
         return self._short_seconds is not None
+
+    @property
+    def in_doubt(self) -> bool:
+        """Whether an earlier attempt has an unknown outcome."""
+        return self._indeterminate
 
     def attempt_seconds(self) -> float:
         """The time that a node gets for the next attempt."""

@@ -135,7 +135,7 @@ class ClientCore:
         check_flag("exist_ok", exist_ok)
         attempts = Attempts(Kind.IDEMPOTENT if exist_ok else Kind.CHANGE, self.timeout)
         try:
-            return await self._nodes.call(CREATE_TOPIC, request, attempts, _topic_of)
+            return await self._nodes.change(CREATE_TOPIC, request, attempts, _topic_of)
         except QuorumError as error:
             if not exist_ok or error.reason != "TOPIC_ALREADY_EXISTS":
                 raise
@@ -191,14 +191,14 @@ class ClientCore:
         )
         request.MergeFrom(change)
         attempts = Attempts(Kind.CHANGE, self.timeout)
-        return await self._nodes.call(ALTER_TOPIC, request, attempts, _topic_of)
+        return await self._nodes.change(ALTER_TOPIC, request, attempts, _topic_of)
 
     async def delete_topic(self, name: str, topic_id: int | None) -> None:
         request = admin_pb2.DeleteTopicRequest(
             name=check_text("name", name), topic_id=_check_topic_id(topic_id)
         )
         attempts = Attempts(Kind.CHANGE, self.timeout)
-        await self._nodes.call(DELETE_TOPIC, request, attempts, lambda answer: None)
+        await self._nodes.change(DELETE_TOPIC, request, attempts, lambda answer: None)
 
     async def get(self, topic: str, key: Data, partition: int | None, stale_ok: bool) -> KeyState:
         state = await get(self._nodes, topic, key, partition, stale_ok, self.timeout)

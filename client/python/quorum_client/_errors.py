@@ -149,6 +149,11 @@ class Failure(QuorumError):
         return failure
 
     @property
+    def is_late(self) -> bool:
+        """Whether the time has run out without a word from the node."""
+        return self.code is grpc.StatusCode.DEADLINE_EXCEEDED and not self.reason
+
+    @property
     def is_other_cluster(self) -> bool:
         return self.reason == _OTHER_CLUSTER and not self.sent
 

@@ -9,15 +9,15 @@ from google.protobuf.message import Message
 from ._attempts import ENDLESS_SECONDS, Attempts, Kind
 from ._duplex import Duplex
 from ._errors import Failure, refused
-from ._link import Answer, Method
+from ._link import DELETE, GET_KEY, LIST, PUT, TXN, WATCH, Answer, Method
 from ._nodes import Nodes
 from ._thread import LoopThread
 from ._v1 import key_pb2
 
-_KEYS = "/quorum.v1.KeyService/"
-_WATCH = Method(_KEYS + "Watch", key_pb2.WatchResponse)
-# The default of `progress_interval`. A later message only causes a probe of the node.
+# The default of `progress_interval`.
 _PROGRESS_SECONDS = 5
+# A message that is this late ends a watch, even if the client has no other node to compare.
+_OVERDUE_SECONDS = 5
 
 
 class AioKeyStub:
@@ -28,40 +28,46 @@ class AioKeyStub:
         self._timeout = timeout
 
     async def Get(self, request: key_pb2.GetKeyRequest) -> key_pb2.GetKeyResponse:
-        return await self._call("Get", request, key_pb2.GetKeyResponse, writes=False)
+        return await self._call(GET_KEY, request, writes=False)
 
     async def List(self, request: key_pb2.ListRequest) -> key_pb2.ListResponse:
-        return await self._call("List", request, key_pb2.ListResponse, writes=False)
+        return await self._call(LIST, request, writes=False)
 
     async def Put(self, request: key_pb2.PutRequest) -> key_pb2.PutResponse:
-        return await self._call("Put", request, key_pb2.PutResponse, writes=True)
+        return await self._call(PUT, request, writes=True)
 
     async def Delete(self, request: key_pb2.DeleteRequest) -> key_pb2.DeleteResponse:
-        return await self._call("Delete", request, key_pb2.DeleteResponse, writes=True)
+        return await self._call(DELETE, request, writes=True)
 
     async def Txn(self, request: key_pb2.TxnRequest) -> key_pb2.TxnResponse:
-        return await self._call("Txn", request, key_pb2.TxnResponse, writes=True)
+        return await self._call(TXN, request, writes=True)
 
     async def Watch(
         self, request: key_pb2.WatchRequest
     ) -> AsyncGenerator[key_pb2.WatchResponse, None]:
         request = copy.copy(request)
+        interval = request.progress_interval.ToNanoseconds() / 1e9 or _PROGRESS_SECONDS
         try:
-            with self._nodes.using(await self._nodes.acquire(self._timeout)) as link:
+            with self._nodes.using(await self._nodes.open(self._timeout)) as link:
                 self._nodes.complete(request, self._timeout)
-                with contextlib.closing(Duplex(link, _WATCH, request)) as stream:
-                    while message := await stream.receive(ENDLESS_SECONDS, _PROGRESS_SECONDS):
+                with contextlib.closing(Duplex(link, WATCH, request)) as stream:
+                    # The state may be large, and the link slow.
+                    limit, due = ENDLESS_SECONDS, 0.0
+                    while message := await stream.receive(limit, due):
+                        due = interval
+                        if message.synced:
+                            limit = interval + _OVERDUE_SECONDS
+                        elif message.reset:
+                            limit = ENDLESS_SECONDS
                         yield message
         except Failure as failure:
-            raise refused(failure) from None
+            raise refused(Failure.silent(link.address) if failure.is_late else failure) from None
 
-    async def _call(
-        self, name: str, request: Message, answer: type[Answer], writes: bool
-    ) -> Answer:
+    async def _call(self, method: Method[Answer], request: Message, writes: bool) -> Answer:
         # As for an append, only `outcome` = refused proves that a write has changed nothing.
-        attempts = Attempts(Kind.IDEMPOTENT if writes else Kind.READ, self._timeout)
+        kind = Kind.IDEMPOTENT if writes else Kind.READ
+        attempts = Attempts(kind, self._timeout, large_response=not writes)
         attempts.may_repeat = not writes
-        method = Method(_KEYS + name, answer)
         return await self._nodes.call(method, copy.copy(request), attempts, lambda one: one)
 
 

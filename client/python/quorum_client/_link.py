@@ -19,7 +19,7 @@ from google.protobuf.message import Message
 from ._credentials import Credentials
 from ._errors import Failure
 from ._patience import Patience
-from ._v1 import admin_pb2, lead_pb2, log_pb2
+from ._v1 import admin_pb2, commit_pb2, key_pb2, lead_pb2, log_pb2
 from ._version import __version__
 
 Answer = TypeVar("Answer", bound=Message)
@@ -72,6 +72,14 @@ _LEAD = "/quorum.v1.LeadService/"
 LEAD = Method(_LEAD + "Lead", lead_pb2.LeadResponse)
 DESCRIBE_OWNERS = Method(_LEAD + "DescribeOwners", lead_pb2.DescribeOwnersResponse)
 WATCH_OWNERS = Method(_LEAD + "WatchOwners", lead_pb2.WatchOwnersResponse)
+_KEYS = "/quorum.v1.KeyService/"
+GET_KEY = Method(_KEYS + "Get", key_pb2.GetKeyResponse)
+LIST = Method(_KEYS + "List", key_pb2.ListResponse)
+PUT = Method(_KEYS + "Put", key_pb2.PutResponse)
+DELETE = Method(_KEYS + "Delete", key_pb2.DeleteResponse)
+TXN = Method(_KEYS + "Txn", key_pb2.TxnResponse)
+WATCH = Method(_KEYS + "Watch", key_pb2.WatchResponse)
+COMMIT = Method("/quorum.v1.CommitService/Commit", commit_pb2.CommitResponse)
 
 _CALL_ERRORS = (
     grpc.aio.AioRpcError,
@@ -221,10 +229,13 @@ class Link:
     def is_usable(self) -> bool:
         return self._verified is not None and not self.silent and self._is_connected()
 
+    def age(self) -> float:
+        return time.monotonic() - self._made_at
+
     def needs_replacement(self, if_failed: bool) -> bool:
         """Whether a new channel should take its place. That one looks up the name and reads the TLS
         files again, and does not wait for the back-off of gRPC."""
-        is_old = time.monotonic() - self._made_at >= _FAILED_LIFE_SECONDS
+        is_old = self.age() >= _FAILED_LIFE_SECONDS
         return self.silent or (is_old and (not self.is_usable() or (if_failed and self.failed)))
 
     async def open(self, seconds: float) -> admin_pb2.DescribeClusterResponse:

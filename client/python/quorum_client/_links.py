@@ -31,6 +31,8 @@ _DISCOVERY_SECONDS = 10
 _STAGGER_SECONDS = 0.25
 _SEARCH_SECONDS = 1.0
 _CHECK_SECONDS = 20.0
+# A search opens up to this many connections to an address that does not answer.
+_OPENINGS_MAX = 6
 _PROBE_SECONDS = 5.0
 # A probe of this many other nodes shows whether the client can reach any.
 _OTHERS_MAX = 4
@@ -125,6 +127,7 @@ class Links:
         for address in list(self.addresses):
             if address in self.addresses:
                 tried.append(self._dial(address, renew=True))
+                tried += self._openings_at(address)
             if link := await self._first_usable(tried, _STAGGER_SECONDS):
                 return link
         return await self._first_usable(tried, _SEARCH_SECONDS)
@@ -185,8 +188,14 @@ class Links:
         """Returns the link of an address, and begins to open it if necessary. `renew` also replaces
         a link that has failed, because its address may stand for several nodes."""
         link = self._links.get(address)
-        if link is not None and (link in self._openings or (link.silent and link in self._probed)):
+        if link is not None and link.silent and link in self._probed:
             return link
+        if link is not None and link in self._openings:
+            # A load balancer may have chosen a frozen node, or the handshake may be slow. So the
+            # check goes on beside that of a new connection, and the first to succeed wins.
+            has_room = len(self._openings_at(address)) < _OPENINGS_MAX
+            if not (renew and has_room and link.age() >= _SEARCH_SECONDS):
+                return link
         if link is None or link.needs_replacement(renew):
             self._drop(address)
             link = Link(address, self._credentials, self._on_unused, self._suspect)
@@ -196,17 +205,27 @@ class Links:
             self._openings[link] = self.spawn(self._check(link))
         return link
 
+    def _openings_at(self, address: str) -> list[Link]:
+        return [link for link in self._openings if link.address == address]
+
     async def _check(self, link: Link) -> None:
         link.hold()
         try:
             self._discover(answer := await link.open(_CHECK_SECONDS))
         except Failure as failure:
+            if self._is_beaten(link):
+                return
             before = self._failures.get(link.address)
             if failure.is_other_cluster and not (before and before.is_other_cluster):
                 _LOG.warning("ignoring %s, which leads to %s", link.address, failure.message)
             self._failures[link.address] = failure.unsent_copy()
             self.demote(link.address)
         else:
+            if self._is_beaten(link):
+                return
+            link.hold()
+            self._drop(link.address)
+            self._links[link.address] = link
             self._failures.pop(link.address, None)
             self._verified_addresses.add(link.address)
             self._redials.pop(answer.node_id, None)
@@ -215,6 +234,11 @@ class Links:
         finally:
             del self._openings[link]
             link.release()
+
+    def _is_beaten(self, link: Link) -> bool:
+        """Whether the address of a link that was being opened needs it no longer."""
+        rival = self._links.get(link.address)
+        return rival is None or rival.is_usable()
 
     def _drop(self, address: str) -> None:
         if address in self._links:

@@ -20,8 +20,9 @@ from ._attempts import Attempts, Kind, is_node_failure
 from ._credentials import Credentials
 from ._errors import Failure, closed
 from ._fork import check_process
-from ._link import Answer, Link, Method
+from ._link import DESCRIBE_CLUSTER, Answer, Link, Method
 from ._links import Links
+from ._v1.admin_pb2 import DescribeClusterRequest
 
 Result = TypeVar("Result")
 # A topic and a partition.
@@ -36,6 +37,9 @@ _FORWARDED_PAUSE_SECONDS = 0.1
 _FAILURES_TO_WARN = 8
 _WARNING_INTERVAL_SECONDS = 10.0
 _LEADERS_MAX = 65_536
+# The search for a node that reaches the controller asks so many nodes, for so long each.
+_REACH_TRIES = 3
+_REACH_SECONDS = 2.0
 
 
 class Nodes:
@@ -57,10 +61,10 @@ class Nodes:
     def closed(self) -> bool:
         return self._links.closed
 
-    async def open(self, timeout: float) -> None:
-        """Waits for a first answer, which also proves the credentials."""
+    async def open(self, timeout: float) -> Link:
+        """Waits for a usable link, which also proves the credentials."""
         attempts = Attempts(Kind.READ, timeout)
-        await self.repeat(attempts, lambda: self.acquire(attempts.left()))
+        return await self.repeat(attempts, lambda: self.acquire(attempts.left()))
 
     async def close(self) -> None:
         await self._links.close()
@@ -80,6 +84,32 @@ class Nodes:
     ) -> Result:
         """Makes a call with all its attempts. `unpack` may raise the Failure of an entry."""
         return await self.repeat(attempts, lambda: self.attempt(method, request, attempts, unpack))
+
+    async def change(
+        self,
+        method: Method[Answer],
+        request: Message,
+        attempts: Attempts,
+        unpack: Callable[[Answer], Result],
+    ) -> Result:
+        """Like `call`, for a change of the metadata. A node that is cut off from the controller
+        would hold it for all its time, so a short read first looks for a better node."""
+
+        async def attempt() -> Result:
+            for _ in range(_REACH_TRIES):
+                link = await self.acquire(attempts.left_to_send())
+                seconds = min(_REACH_SECONDS, attempts.left() / (2 * _REACH_TRIES))
+                with contextlib.suppress(Failure), self.using(link):
+                    answer = await link.unary(DESCRIBE_CLUSTER, DescribeClusterRequest(), seconds)
+                    if answer.node_id != answer.controller_id:
+                        raise Failure.lost("the node does not reach the controller")
+                    break
+            return await self.attempt(method, request, attempts, unpack)
+
+        # With less time, the search could use up what a slow link needs for the change itself.
+        if attempts.left() < 2 * _REACH_SECONDS:
+            return await self.call(method, request, attempts, unpack)
+        return await self.repeat(attempts, attempt)
 
     async def repeat(self, attempts: Attempts, attempt: Callable[[], Awaitable[Result]]) -> Result:
         while True:
