@@ -8,16 +8,28 @@ import collections
 import contextlib
 import itertools
 import logging
+import os
+import pathlib
 import sys
+from collections.abc import Mapping
 
-from quorum_client import ConflictError, MemberReplacedError, QuorumError, RefusedError, aio
+from quorum_client import (
+    ConflictError,
+    LockLostError,
+    MemberReplacedError,
+    Pem,
+    Put,
+    QuorumError,
+    RefusedError,
+    aio,
+)
 
 ROLE, NODES, TOPIC, NAME = sys.argv[1:5]
 OPTIONS = {word: int(number or 1) for word, _, number in (o.partition("=") for o in sys.argv[5:])}
 PARTITIONS = OPTIONS.get("partitions", 1)
 # Each event is set by the command of its name.
 COMMANDS: dict[str, asyncio.Event] = collections.defaultdict(asyncio.Event)
-# The words of each command that has arguments.
+# The words of each command that has arguments, or belongs to the role kv.
 CALLS: asyncio.Queue[list[str]] = asyncio.Queue()
 
 
@@ -157,10 +169,74 @@ async def keys(client: aio.Client) -> None:
                 say("done", "refused" if isinstance(error, RefusedError) else "unknown", error)
 
 
+def pairs(rows: Mapping[bytes, bytes]) -> list[str]:
+    return [f"{key.decode()}={value.decode()}" for key, value in sorted(rows.items())]
+
+
+async def hold(lock: aio.Lock) -> None:
+    say("locked", lock.token)
+    while (words := await CALLS.get()) != ["unlock"]:
+        if words == ["held"]:
+            say("held", str(lock.held).lower())
+        elif words == ["await-loss"]:
+            return await lock.wait()
+        else:
+            outcome = "failed cancelled"
+            try:
+                await lock.txn(puts=[Put(*words[1:])])
+                outcome = "ok"
+            except QuorumError as error:
+                outcome = f"failed {error}"
+            finally:
+                say("fenced", outcome)
+
+
+async def call(store: aio.KV, words: list[str]) -> list[str]:
+    match words:
+        case ["get", key]:
+            entry = await store.get(key)
+            return [entry.value.decode(), entry.version] if entry else ["-", "-"]
+        case ["list", prefix]:
+            return pairs({entry.key: entry.value for entry in await store.list(prefix)})
+        case ["put", key, "-"]:
+            await store.delete(key)
+        case ["put", key, value]:
+            await store.put(key, value)
+        case ["cas", key, value, "-"]:
+            await store.put(key, value, if_absent=True)
+        case ["cas", key, value, version]:
+            await store.put(key, value, if_version=version)
+        case ["lease", key, value, millis]:
+            await store.put(key, value, ttl=int(millis) / 1000)
+        case ["lock", key, millis]:
+            await store.lock(key, hold, ttl=int(millis) / 1000, holder=NAME)
+        case _:
+            raise ValueError(f"unknown command {words}")
+    return []
+
+
+async def kv(client: aio.Client) -> None:
+    store = client.kv(TOPIC)
+    while (words := await CALLS.get())[0] != "watch":
+        try:
+            if words[0] not in ("fenced", "held", "await-loss", "unlock"):
+                say("done ok", *await call(store, words))
+        except ConflictError:
+            say("done conflict")
+        except LockLostError:
+            say("done lost")
+        except QuorumError as error:
+            say("done", "refused" if isinstance(error, RefusedError) else "unknown", error)
+    async for changes in store.watch(words[1]):
+        say("map", *pairs(changes.rows))
+
+
 async def play() -> None:
     roles = {"member": member, "produce": produce, "tail": tail, "tail-many": tail_many,
-             "table": table, "owners": owners, "keys": keys}
-    async with aio.connect(NODES, direct="direct" in OPTIONS) as client:
+             "table": table, "owners": owners, "keys": keys, "kv": kv}
+    tls = "tls" in OPTIONS and Pem(*(
+        pathlib.Path(os.environ[f"DRIVER_{name}"]).read_bytes() for name in ("CA", "CERT", "KEY")))
+    async with aio.connect(NODES, direct="direct" in OPTIONS, tls=tls) as client:
         await roles[ROLE](client)
 
 
@@ -170,7 +246,7 @@ async def obey(playing: asyncio.Task[None]) -> None:
         lambda: asyncio.StreamReaderProtocol(lines), sys.stdin
     )
     async for line in lines:
-        if len(words := line.decode().split()) > 1:
+        if len(words := line.decode().split()) > 1 or ROLE == "kv":
             CALLS.put_nowait(words)
         else:
             COMMANDS[line.decode().strip()].set()

@@ -15,6 +15,7 @@ from ._credentials import Pem
 from ._errors import (
     ConflictError,
     FencedError,
+    LockLostError,
     MemberReplacedError,
     QuorumError,
     RecordsGoneError,
@@ -22,8 +23,10 @@ from ._errors import (
     UnknownOutcomeError,
 )
 from ._key_stub import KeyStub
+from ._kv_values import Changes, Condition, Entry, Put
 from ._partitioner import partition_of_key
 from ._plain import Client, Table, Tail, TailMany, connect
+from ._plain_kv import KV, Lock, Watch
 from ._plain_lead import Shard
 from ._plain_producer import Producer
 from ._rows import TableView
@@ -46,13 +49,19 @@ from ._values import (
 from ._version import __version__
 
 __all__ = [
+    "KV",
+    "Changes",
     "Client",
     "Committed",
+    "Condition",
     "ConflictError",
+    "Entry",
     "Event",
     "FencedError",
     "KeyState",
     "KeyStub",
+    "Lock",
+    "LockLostError",
     "MemberReplacedError",
     "NewRecord",
     "Owner",
@@ -60,6 +69,7 @@ __all__ = [
     "Pem",
     "Position",
     "Producer",
+    "Put",
     "QuorumError",
     "Record",
     "RecordsGoneError",
@@ -75,6 +85,7 @@ __all__ = [
     "TailMany",
     "Topic",
     "UnknownOutcomeError",
+    "Watch",
     "__version__",
     "aio",
     "connect",

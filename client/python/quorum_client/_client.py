@@ -2,15 +2,18 @@
 
 import asyncio
 import dataclasses
+import functools
 from collections.abc import AsyncGenerator, Iterable, Mapping
 from typing import Protocol
 
 from ._attempts import Attempts, Kind
+from ._commit import Committer
 from ._credentials import Credentials
 from ._cursor import Cursor
 from ._errors import QuorumError, RefusedError, UnknownOutcomeError, closed
 from ._key_stub import AioKeyStub
 from ._keys import get
+from ._kv import KVCore, Stoppable
 from ._link import ALTER_TOPIC, CREATE_TOPIC, DELETE_TOPIC, DESCRIBE_TOPIC, LIST_TOPICS
 from ._links import parse_bootstrap
 from ._member import LeadOptions, Member, Work
@@ -33,6 +36,7 @@ from ._values import (
     Topic,
     check_flag,
     check_int,
+    check_partition,
     check_text,
     check_timeout,
     items_of,
@@ -42,6 +46,7 @@ from ._values import (
 _TIMEOUT_SECONDS = 30.0
 _TOPICS_PER_PAGE = 1000
 _TAIL_HEARTBEAT_SECONDS = 5
+_COMMITTERS_MAX = 4096
 
 
 def is_interrupt(kind: type[BaseException] | None) -> bool:
@@ -86,7 +91,10 @@ class ClientCore:
         self.timeout = self._given_timeout or _TIMEOUT_SECONDS
         self._nodes = Nodes(parse_bootstrap(bootstrap), credentials, check_flag("direct", direct))
         self._producers: set[ProducerCore] = set()
-        self._readers: set[Reader | TableCore | ManyCore | Member] = set()
+        self._readers: set[Stoppable] = set()
+        # All KVs of a topic share their producer ids, so a program may make one for each call.
+        make = functools.partial(Committer, self._nodes, self.timeout)
+        self._committer_of = functools.lru_cache(_COMMITTERS_MAX)(make)
 
     async def open(self) -> None:
         try:
@@ -205,6 +213,12 @@ class ClientCore:
         for producer in list(self._producers):
             producer.warn_if_grown(state)
         return state
+
+    def kv(self, topic: str, partition: int | None) -> KVCore:
+        if partition is not None:
+            check_partition(partition)
+        committer = self._committer_of(check_text("topic", topic))
+        return KVCore(self._nodes, committer, topic, partition, self.timeout, self._readers)
 
     def keys(self) -> AioKeyStub:
         return AioKeyStub(self._nodes, self.timeout)

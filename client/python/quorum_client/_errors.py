@@ -51,11 +51,16 @@ class UnknownOutcomeError(QuorumError):
 
 
 class ConflictError(RefusedError):
-    """The condition of `compare_and_set` has refused the update. Get the key, and decide again."""
+    """A condition has refused the write, or another holds the lock. Read, and decide again."""
 
 
 class FencedError(RefusedError):
     """A newer producer has taken the name, so this one can never append to the partition again."""
+
+
+class LockLostError(RefusedError):
+    """Another may hold the lock now. From `KV.lock`, it means that the function may have run
+    without the lock, so check its effects."""
 
 
 class MemberReplacedError(RefusedError):
@@ -70,6 +75,10 @@ def refused(error: QuorumError) -> RefusedError:
     kinds = {"PRODUCER_FENCED": FencedError, "MEMBER_REPLACED": MemberReplacedError}
     kind = kinds.get(error.reason, RefusedError)
     return kind(error.message, error.code, error.reason, error.metadata)
+
+
+def conflict(error: QuorumError) -> ConflictError:
+    return ConflictError(error.message, error.code, error.reason, error.metadata)
 
 
 def unknown(error: QuorumError) -> UnknownOutcomeError:

@@ -23,6 +23,7 @@ from ._fork import check_process
 from ._link import DESCRIBE_CLUSTER, Answer, Link, Method
 from ._links import Links
 from ._v1.admin_pb2 import DescribeClusterRequest
+from ._v1.commit_pb2 import CommitRequest
 
 Result = TypeVar("Result")
 # A topic and a partition.
@@ -163,6 +164,8 @@ class Nodes:
 
     def complete(self, request: Any, seconds: float) -> None:
         """Sets the fields that all requests have."""
+        if isinstance(request, CommitRequest):
+            request = request.txn
         request.cluster_id = self.cluster_id
         if "timeout" in request.DESCRIPTOR.fields_by_name:
             # The node gives up a little before the client does, so that the client learns why.

@@ -14,6 +14,7 @@ from ._client import ClientCore, is_interrupt
 from ._credentials import Credentials, Path, Tls, Token
 from ._key_stub import KeyStub
 from ._member import LeadOptions
+from ._plain_kv import KV
 from ._plain_lead import Shard, lead
 from ._plain_producer import Producer
 from ._producer import BATCH_BYTES, BUFFER_BYTES
@@ -144,6 +145,15 @@ class Client:
             stale_ok: A replica may answer without asking the leader.
         """
         return self._thread.run(self._core.get(topic, key, partition, stale_ok))
+
+    def kv(self, topic: str, *, partition: int | None = None) -> KV:
+        """Returns the keys, watches and locks of a compacted topic. This sends nothing.
+
+        Args:
+            partition: Needed only if the topic has several and no key.partitioner, or to list or
+                watch a topic of more than 256.
+        """
+        return KV(self._core.kv(topic, partition), self._thread)
 
     def keys(self) -> KeyStub:
         """Returns the stub of KeyService, with this client's nodes and credentials."""

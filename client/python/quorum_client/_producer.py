@@ -80,6 +80,16 @@ def _check_topic_ids(topic_ids: Mapping[str, int]) -> dict[str, int]:
     return checked
 
 
+def check_request_size(what: str, size: int) -> None:
+    if size > _APPEND_BYTES_MAX:
+        raise RefusedError(
+            f"the {what} has {size} bytes, above the request limit of {_APPEND_BYTES_MAX}",
+            grpc.StatusCode.INVALID_ARGUMENT,
+            "RECORD_TOO_LARGE",
+            {"limit": str(_APPEND_BYTES_MAX), "size": str(size)},
+        )
+
+
 def _memory_of(append: Append) -> int:
     return append.size + _APPEND_OVERHEAD_BYTES + _RECORD_OVERHEAD_BYTES * len(append.records)
 
@@ -170,13 +180,7 @@ class ProducerCore:
         size = _FRAME_BYTES * len(encoded)
         for record in encoded:
             size += record.ByteSize()
-        if size > _APPEND_BYTES_MAX:
-            raise RefusedError(
-                f"the append has {size} bytes, above the request limit of {_APPEND_BYTES_MAX}",
-                grpc.StatusCode.INVALID_ARGUMENT,
-                "RECORD_TOO_LARGE",
-                {"limit": str(_APPEND_BYTES_MAX), "size": str(size)},
-            )
+        check_request_size("append", size)
         deadline = time.monotonic() + self._shared.timeout
         return Append(topic, partition, encoded, size, expected_offset, deadline, future, awaited)
 

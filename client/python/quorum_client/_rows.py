@@ -47,7 +47,7 @@ def _load(saved: TableState) -> tuple[dict[bytes, bytes], Position]:
     return rows, check_position("saved.position", position)
 
 
-def _size(key: bytes, value: bytes | None) -> int:
+def row_bytes(key: bytes, value: bytes | None) -> int:
     return 0 if value is None else len(key) + len(value) + _ROW_OVERHEAD_BYTES
 
 
@@ -81,7 +81,7 @@ class Rows:
         self._lock = threading.Lock()
         self._rows, self.position = ({}, Position(0)) if saved is None else _load(saved)
         with naming("saved.rows"):
-            self._bytes = sum(map(_size, self._rows, self._rows.values()))
+            self._bytes = sum(map(row_bytes, self._rows, self._rows.values()))
 
     def get(self, key: bytes) -> bytes | None:
         with self._lock:
@@ -118,7 +118,8 @@ class Rows:
         if self._loading is None:
             self._batch.append((key, value))
             return
-        self._loading_bytes += _size(key, value) - _size(key, _put(self._loading, key, value))
+        before = _put(self._loading, key, value)
+        self._loading_bytes += row_bytes(key, value) - row_bytes(key, before)
         self._check_size(self._loading_bytes)
 
     def _show_batch(self, position: Position) -> None:
@@ -127,7 +128,7 @@ class Rows:
         with self._lock:
             for key, value in batch:
                 before = _put(self._rows, key, value)
-                self._bytes += _size(key, value) - _size(key, before)
+                self._bytes += row_bytes(key, value) - row_bytes(key, before)
                 if value is not None or before is not None:
                     changes.append((key, value))
             self.position = position

@@ -26,6 +26,7 @@ from collections.abc import (
 from types import TracebackType
 from typing import Any, Self
 
+from ._aio_kv import KV, Lock, Watch
 from ._client import ClientCore, is_interrupt
 from ._credentials import Credentials, Path, Tls, Token
 from ._key_stub import AioKeyStub as KeyStub
@@ -53,7 +54,19 @@ from ._values import (
     check_timeout,
 )
 
-__all__ = ["Client", "KeyStub", "Producer", "Shard", "Table", "Tail", "TailMany", "connect"]
+__all__ = [
+    "KV",
+    "Client",
+    "KeyStub",
+    "Lock",
+    "Producer",
+    "Shard",
+    "Table",
+    "Tail",
+    "TailMany",
+    "Watch",
+    "connect",
+]
 
 
 def connect(
@@ -142,6 +155,10 @@ class Client(_Opens):
     ) -> KeyState:
         """Reads one key of a compacted topic, linearizably unless `stale_ok` is set."""
         return await self._core.get(topic, key, partition, stale_ok)
+
+    def kv(self, topic: str, *, partition: int | None = None) -> KV:
+        """Returns the keys, watches and locks of a compacted topic. This sends nothing."""
+        return KV(self._core.kv(topic, partition))
 
     def keys(self) -> KeyStub:
         """Returns the stub of KeyService, with this client's nodes and credentials."""

@@ -34,6 +34,7 @@ def plain():
     with quorum.connect(node, timeout={WAIT}) as client:
         client.producer().append("t", "v", key="k")
         client.table("t", 0)
+        client.kv("t").lock("k", lambda lock: client.kv("t").watch().poll(0.05), ttl=3600)
     return client
 
 def with_asyncio():
@@ -92,6 +93,24 @@ class ForkTest(unittest.TestCase):
                 print([end(start(work)) for work in (plain, with_asyncio, other_grpc)])
         """
         self.assertEqual(self.output(code), "[0, 0, 0]\n[0, 0, 0]")
+
+    def test_a_child_neither_repeats_its_parents_stamps_nor_releases_its_lock(self) -> None:
+        code = f"""
+            def work(lock):
+                print(end(start(lambda: kv.put("k", "v"))), flush=True)
+                if (child := os.fork()) == 0:
+                    raise InterruptedError
+                print(end(child), lock.held, flush=True)
+
+            with quorum.connect(node, timeout={WAIT}) as client:
+                kv = client.kv("t")
+                kv.put("k", "v")
+                try:
+                    kv.lock("lock", work, ttl=3600)
+                except InterruptedError:
+                    os._exit(0)
+        """
+        self.assertEqual(self.output(code), "3\n0 True")
 
     def test_another_grpc_client_works_in_a_child(self) -> None:
         code = f"""

@@ -65,10 +65,10 @@ class InstallTest(unittest.TestCase):
         with quorum_client.connect(node.address, timeout=WAIT) as client:
             client.create_topic("orders", 3, config={"cleanup.policy": "compact"})
             client.create_topic("jobs", 6)
-        plain, with_asyncio, counter, test, controller, election = PROGRAMS
+        plain, with_asyncio, lock_and_watch, test, controller, election = PROGRAMS
         for program, wanted in [(plain, "b'order-7' b'paid'\nb'paid'\n"),
                                 (with_asyncio, "b'running'\n"),
-                                (counter, "b'1'\n"),
+                                (lock_and_watch, "b'1'\n"),
                                 (README.split("```")[1][len("python"):], "b'en' b'hello'\n")]:
             (self.folder / "app.py").write_text(program.replace("127.0.0.1:7101", node.address))
             self.assertEqual(run("venv/bin/python app.py 2>&1", self.folder), wanted)

@@ -11,7 +11,7 @@ from typing import Any
 
 import grpc
 from google.rpc import error_details_pb2, status_pb2
-from quorum_client._v1 import admin_pb2, lead_pb2, log_pb2
+from quorum_client._v1 import admin_pb2, commit_pb2, key_pb2, lead_pb2, log_pb2
 from support import WAIT
 
 Step = Callable[[grpc.ServicerContext], None]
@@ -94,7 +94,10 @@ def _talks(talks: queue.Queue[Talk], request: Any, answer: Any) -> Any:
 class ScriptedNode:
     """Each request of an append runs the next step of `appends`, and commits if that returns. Each
     Tail takes the next list of `tails`, with messages and steps, and then stays silent. So does
-    each WatchOwners with `watches`. DescribeCluster, ListOffsets and Get run steps too."""
+    each WatchOwners with `watches`. DescribeCluster, ListOffsets and Get run steps too.
+
+    Txn and Commit run the steps of `writes`, and one that returns True marks a duplicate. Each
+    Watch of keys takes a list of `key_watches`."""
 
     def __init__(self, port: int = 0, **cluster: Any) -> None:
         # The fields of the answer to DescribeCluster.
@@ -115,6 +118,11 @@ class ScriptedNode:
         self.topic_ids: list[int] = []
         self.leads: queue.Queue[Talk] = queue.Queue()
         self.manys: queue.Queue[Talk] = queue.Queue()
+        self.writes: collections.deque[Step] = collections.deque()
+        self.write_requests: list[Any] = []
+        self.key_watches: collections.deque[list[Any]] = collections.deque()
+        self.watch_requests: list[key_pb2.WatchRequest] = []
+        self.deletions = 0
         self.has_stream = True
         # The method and the entries of each request.
         self.requests: list[tuple[str, list[Any]]] = []
@@ -128,6 +136,14 @@ class ScriptedNode:
             grpc.method_handlers_generic_handler("quorum.v1.AdminService", {
                 "DescribeCluster": unary(self._describe_cluster),
                 "DescribeTopic": unary(self._describe),
+                "DeleteTopic": unary(self._delete_topic),
+            }),
+            grpc.method_handlers_generic_handler("quorum.v1.KeyService", {
+                "Txn": unary(self._write, key_pb2.TxnRequest.FromString),
+                "Watch": grpc.unary_stream_rpc_method_handler(self._watch_keys),
+            }),
+            grpc.method_handlers_generic_handler("quorum.v1.CommitService", {
+                "Commit": unary(self._write, commit_pb2.CommitRequest.FromString),
             }),
             grpc.method_handlers_generic_handler("quorum.v1.LogService", {
                 "InitProducer": unary(self._init),
@@ -184,6 +200,29 @@ class ScriptedNode:
                 step(context)
             else:
                 yield lead_pb2.WatchOwnersResponse(owners=step).SerializeToString()
+
+    def _write(self, request: Any, context: Any) -> bytes:
+        self.write_requests.append(request)
+        offset, txn = len(self.write_requests), getattr(request, "txn", request)
+        duplicate = bool(self.writes) and self.writes.popleft()(context) is True
+        entries = [{"binary_key": one.binary_key, "offset": offset, "leader_epoch": 3}
+                   for one in [*txn.puts, *txn.deletes]]
+        answer = key_pb2.TxnResponse(entries=entries, topic_id=7)
+        if txn is not request:
+            answer = commit_pb2.CommitResponse(txn=answer, duplicate=duplicate)
+        return answer.SerializeToString()
+
+    def _watch_keys(self, data: bytes, context: Any) -> Iterator[bytes]:
+        self.watch_requests.append(key_pb2.WatchRequest.FromString(data))
+        for step in [*(self.key_watches.popleft() if self.key_watches else []), Hold()]:
+            if callable(step):
+                step(context)
+            else:
+                yield key_pb2.WatchResponse(**step).SerializeToString()
+
+    def _delete_topic(self, *unused: Any) -> bytes:
+        self.deletions += 1
+        return b""
 
     def _describe(self, *unused: Any) -> bytes:
         topic = {"topic_id": 7, "partition_count": self.partition_count}

@@ -11,10 +11,11 @@ from unittest import mock
 
 import case_report
 import quorum_client as quorum
-from quorum_client import RefusedError
+from quorum_client import RefusedError, key_pb2
 from quorum_client._attempts import Attempts
 from scripted_node import Hold, ScriptedNode, fail
 from support import WAIT, until
+from tcp_proxy import Proxy
 
 START = {"progress": {"next_offset": 0, "topic_id": 7}}
 RECORD = {"records": {"batches": [{"records": [{}]}], "next_offset": 1}}
@@ -162,6 +163,61 @@ class ChoiceTest(TwoNodes):
         levels = [record.levelname for record in logs.records]
         self.assertEqual((levels.count("DEBUG"), levels.count("WARNING")), (20, 1))
         self.assertNotIn("secret", "".join(logs.output))
+
+
+class DetourTest(TwoNodes):
+    WATCH = key_pb2.WatchRequest(topic="t", progress_interval={"nanos": 100_000_000})
+
+    def behind_one_address(self, *nodes: ScriptedNode) -> quorum.Client:
+        """Connections lead to these nodes, and all later ones to the second."""
+        self.enterContext(mock.patch("quorum_client._links._SEARCH_SECONDS", 0.5))
+        self.enterContext(mock.patch("quorum_client._links._CHECK_SECONDS", 10 * WAIT))
+        turns = iter(nodes)
+        door = Proxy(lambda _: next(turns, self.second).address)
+        return self.enterContext(quorum.connect(door.address, direct=True, timeout=WAIT))
+
+    def test_a_change_avoids_a_node_that_does_not_reach_the_controller(self) -> None:
+        self.never_silent()
+        for name in ("_nodes._REACH", "_links._STAGGER"):
+            self.enterContext(mock.patch(f"quorum_client.{name}_SECONDS", WAIT))
+        self.first.cluster["controller_id"] = self.second.cluster["controller_id"] = 2
+        client = self.connect()
+        client.delete_topic("t")
+        self.assertEqual((self.first.deletions, self.second.deletions), (0, 1))
+        # Without any controller, the change is still sent, and waits for an election.
+        self.first.cluster["controller_id"] = self.second.cluster["controller_id"] = None
+        client.delete_topic("t")
+        self.assertEqual(self.first.deletions + self.second.deletions, 2)
+
+    def test_a_new_connection_to_a_frozen_node_does_not_block_its_address(self) -> None:
+        self.first.describes += [Hold(), Hold()]
+        self.behind_one_address(self.first, self.first).kv("t").put("k", "v")
+        self.assertEqual(len(self.second.write_requests), 1)
+
+    def test_a_slow_handshake_goes_on_beside_newer_ones(self) -> None:
+        self.first.describes.append(slow := Hold())
+        self.second.describes += [newer := Hold(), *(Hold() for _ in range(9))]
+        connecting = self.pool.submit(self.behind_one_address, self.first)
+        self.assertTrue(newer.reached.wait(WAIT))
+        slow.go.set()
+        connecting.result(WAIT).kv("t").put("k", "v")
+        self.assertEqual(len(self.first.write_requests), 1)
+
+    def test_the_watch_of_the_stub_ends_at_a_silent_node(self) -> None:
+        self.enterContext(mock.patch("quorum_client._key_stub._OVERDUE_SECONDS", 0))
+        self.first.key_watches.append([{"synced": True}])
+        watch = self.connect(direct=True).keys().Watch(self.WATCH)
+        self.assertRaisesRegex(RefusedError, "UNAVAILABLE",
+                               self.pool.submit(list, watch).result, WAIT)
+
+    def test_the_watch_of_the_stub_waits_for_a_connection(self) -> None:
+        self.never_silent()
+        self.enterContext(mock.patch("quorum_client._link._FAILED_LIFE_SECONDS", 0))
+        self.first.key_watches += [[fail("UNAVAILABLE")], [{"synced": True}]]
+        keys = self.connect(direct=True).keys()
+        self.assertRaises(RefusedError, next, keys.Watch(self.WATCH))
+        self.first.describes += [fail("UNAVAILABLE")] * 3
+        self.assertTrue(next(keys.Watch(self.WATCH)).synced)
 
 
 class StreamTest(TwoNodes):

@@ -1,0 +1,130 @@
+"""The values of `KV`, and their messages."""
+
+import math
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+
+from ._v1.key_pb2 import KeyEntry, TxnRequest
+from ._values import Data, check_flag, check_text, check_type, check_wait, to_bytes
+
+_TTL_SECONDS_MAX = 24 * 3600
+
+
+@dataclass(frozen=True, slots=True)
+class Entry:
+    """The last write of a key.
+
+    Attributes:
+        value: Empty for a deletion, and with `keys_only`.
+        version: Names this write, for `if_version`.
+        leader_epoch, offset: The pair rises with each write of the partition.
+        ttl: The seconds that the write has named, not those that are left. None: permanent.
+    """
+
+    key: bytes
+    value: bytes
+    version: str
+    partition: int
+    leader_epoch: int
+    offset: int
+    ttl: float | None
+
+
+@dataclass(frozen=True, slots=True)
+class Condition:
+    """A condition of a `txn`. It needs exactly one of the three options."""
+
+    key: Data
+    if_version: str | None = field(default=None, kw_only=True)
+    if_value: Data | None = field(default=None, kw_only=True)
+    if_absent: bool = field(default=False, kw_only=True)
+
+
+@dataclass(frozen=True, slots=True)
+class Put:
+    """A write of a `txn`, with the arguments of `KV.put`."""
+
+    key: Data
+    value: Data
+    ttl: float | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Changes:
+    """One step of a watch.
+
+    Attributes:
+        rows: All watched keys with their values. A key may be given as text. The next step changes
+            this mapping, so copy it to keep it.
+        keys: The keys whose value differs from the step before. One that `rows` lacks was deleted.
+    """
+
+    rows: Mapping[bytes, bytes]
+    keys: list[bytes]
+
+
+def key_of(entry: KeyEntry) -> bytes:
+    """A node older than 0.6.0 ignores `binary`, and uses the text field for all that is UTF-8."""
+    return entry.binary_key or entry.key.encode()
+
+
+def value_of(entry: KeyEntry) -> bytes:
+    return entry.binary_value or entry.value.encode()
+
+
+def entry_of(entry: KeyEntry) -> Entry:
+    ttl = entry.ttl.ToNanoseconds() / 1e9 or None
+    return Entry(key_of(entry), value_of(entry), entry.version, entry.partition,
+                 entry.leader_epoch, entry.offset, ttl)
+
+
+def check_ttl(ttl: float) -> float:
+    if not 1 <= (seconds := check_wait(ttl, "ttl")) <= _TTL_SECONDS_MAX:
+        raise ValueError(f"ttl must be from 1 to {_TTL_SECONDS_MAX} seconds, not {ttl}")
+    return seconds
+
+
+def conditions_of(
+    key: Data, if_version: str | None, if_value: Data | None, if_absent: bool
+) -> list[Condition]:
+    if if_version is None and if_value is None and not if_absent:
+        return []
+    return [Condition(key, if_version=if_version, if_value=if_value, if_absent=if_absent)]
+
+
+def _encode_condition(condition: Condition) -> TxnRequest.Condition:
+    check_type("a condition", condition, Condition)
+    version, value = condition.if_version, condition.if_value
+    absent = check_flag("if_absent", condition.if_absent)
+    if (version is not None) + (value is not None) + absent != 1:
+        raise ValueError("a condition takes exactly one of if_version, if_value and if_absent")
+    return TxnRequest.Condition(
+        binary_key=to_bytes("key", condition.key),
+        if_version=None if version is None else check_text("if_version", version),
+        if_binary_value=None if value is None else to_bytes("if_value", value),
+        if_absent=absent or None,
+    )
+
+
+def _encode_put(put: Put) -> TxnRequest.Put:
+    check_type("an item of puts", put, Put)
+    encoded = TxnRequest.Put(
+        binary_key=to_bytes("key", put.key), binary_value=to_bytes("value", put.value)
+    )
+    if put.ttl is not None:
+        encoded.ttl.FromMilliseconds(math.ceil(1000 * check_ttl(put.ttl)))
+    return encoded
+
+
+def encode_txn(
+    conditions: Iterable[Condition], puts: Iterable[Put], deletes: Iterable[Data]
+) -> TxnRequest:
+    # A text is iterable too, and would delete a key for each of its letters.
+    if isinstance(deletes, str | bytes):
+        raise TypeError("deletes must be a list of keys, not one key")
+    return TxnRequest(
+        conditions=[_encode_condition(condition) for condition in conditions],
+        puts=[_encode_put(put) for put in puts],
+        deletes=[TxnRequest.Delete(binary_key=to_bytes("key", key)) for key in deletes],
+        binary=True,
+    )

@@ -1,0 +1,294 @@
+"""Holds a key with a TTL, by the four rules of docs/keys.md, "A lock".
+
+The lock's own writes have no stamp. Its value is unique, so `if_value` settles an unknown outcome.
+"""
+
+import asyncio
+import contextlib
+import functools
+import logging
+import math
+import os
+import re
+import secrets
+import socket
+import threading
+import time
+from collections.abc import Iterable, Iterator
+from typing import Any
+
+import grpc
+
+from ._attempts import ENDLESS_SECONDS, Attempts, Kind
+from ._commit import written
+from ._errors import ConflictError, Failure, LockLostError, QuorumError, RefusedError, conflict
+from ._kv import KVCore
+from ._kv_values import Condition, Entry, Put, check_ttl
+from ._link import TXN
+from ._rows import TABLE_BYTES
+from ._v1.key_pb2 import TxnRequest
+from ._values import Data, check_flag, check_text, check_wait, to_bytes
+
+TTL_SECONDS = 15.0
+
+_LOG = logging.getLogger("quorum_client")
+# The rest of the TTL allows for clocks that run at different rates.
+_LEASE_SHARE = 0.9
+_PAUSE_SECONDS_FIRST = 0.02
+_PAUSE_SECONDS_MAX = 1.0
+_TOPIC_IS_GONE = {"TOPIC_REPLACED", "UNKNOWN_TOPIC_OR_PARTITION"}
+_LOCK_IS_GONE = {"CONDITION_FAILED", *_TOPIC_IS_GONE}
+
+
+class LockCore:
+    """Any thread may call `held`, `wait` and `request`. A failed `acquire` needs `release` too."""
+
+    def __init__(
+        self,
+        kv: KVCore,
+        key: Data,
+        ttl: float,
+        holder: str | None,
+        wait: bool,
+        timeout: float | None,
+    ) -> None:
+        self._kv = kv
+        self._nodes = kv.nodes
+        self.key = to_bytes("key", key)
+        self._ttl = check_ttl(ttl)
+        holder = f"{socket.gethostname()[:200]}-{os.getpid()}" if holder is None else holder
+        # Scripts use the value without quotes.
+        self._holder = re.sub(r"[^A-Za-z0-9._-]", "_", check_text("holder", holder))
+        seconds = ENDLESS_SECONDS if timeout is None else check_wait(timeout)
+        self._give_up_at = time.monotonic() + (seconds if check_flag("wait", wait) else 0)
+        self.value = b""
+        self._topic_id: int | None = None
+        # True if the key may have our value.
+        self._may_own = False
+        # The time at which the last successful write was sent.
+        self._sent_at = -math.inf
+        self._ended = threading.Event()
+        self._renewer: asyncio.Task[None] | None = None
+        # The task of an asyncio function, which a loss cancels.
+        self.work: asyncio.Future[Any] | None = None
+        self.loss: LockLostError | None = None
+
+    def held(self) -> bool:
+        if self._lease_left() <= 0:
+            self._ended.set()
+        return not self._ended.is_set()
+
+    def wait(self, seconds: float) -> bool:
+        """Reads the clock itself, so that a busy event loop cannot delay it."""
+        deadline = time.monotonic() + seconds
+        while self.held() and (left := deadline - time.monotonic()) > 0:
+            self._ended.wait(min(left, self._lease_left()))
+        return not self.held()
+
+    async def ended(self) -> None:
+        if self._renewer is not None:
+            await asyncio.wait([self._renewer])
+
+    @contextlib.contextmanager
+    def reporting_loss(self) -> Iterator[None]:
+        """A loss replaces the result of the block or its error, but not an interrupt."""
+        try:
+            yield
+        except Exception as error:
+            if self.loss is None or error is self.loss:
+                raise
+            raise self.loss from error
+        if self.loss is not None:
+            raise self.loss
+
+    async def acquire(self) -> Entry:
+        """Returns the first write that is known to have committed."""
+        attempts, pause = self._attempts(Kind.READ, self._kv.timeout), _PAUSE_SECONDS_FIRST
+        while True:
+            try:
+                attempt = functools.partial(self._try_to_acquire, attempts)
+                grant = await self._nodes.repeat(attempts, attempt)
+                break
+            except RefusedError as error:
+                if error.reason != "CONDITION_FAILED":
+                    raise
+                if not await self._await_absence(pause):
+                    raise conflict(error) from None
+            pause = min(2 * pause, _PAUSE_SECONDS_MAX)
+            # A waiter that has seen the lock taken outlasts any outage.
+            seconds = max(self._give_up_at - time.monotonic(), _PAUSE_SECONDS_MAX)
+            attempts = self._attempts(Kind.READ, seconds)
+        self._kv.adopt(self)
+        self._renewer = asyncio.create_task(self._keep())
+        return grant
+
+    def request(
+        self, conditions: Iterable[Condition], puts: Iterable[Put], deletes: Iterable[Data]
+    ) -> TxnRequest:
+        # The fence comes last, so that an error names the index of the caller's own condition.
+        return self._kv.request([*conditions, self._fence()], puts, deletes, self._topic_id)
+
+    async def write(self, request: TxnRequest) -> list[Entry]:
+        if not self.held():
+            raise self._lost_by(QuorumError("its lease has ended"))
+        try:
+            return await self._kv.committer.write(request)
+        except RefusedError as error:
+            by_fence = error.metadata.get("condition") == str(len(request.conditions) - 1)
+            if (isinstance(error, ConflictError) and by_fence) or error.reason in _TOPIC_IS_GONE:
+                self.stop(error)
+                raise self._lost_by(error) from None
+            raise
+
+    def stop(self, error: QuorumError | None = None) -> list[asyncio.Task[None]]:
+        """Gives the lock up as lost. Returns the task that is about to end."""
+        if self.loss is None:
+            self.loss = self._lost_by(error or QuorumError("it was not renewed in time"))
+            if self.work is not None:
+                self.work.cancel()
+        return self._end()
+
+    async def release(self) -> None:
+        """Afterwards, `loss` tells whether the lock was held throughout."""
+        if self._renewer is not None and not self.held():
+            self.stop()
+        self._end()
+        if not self._may_own or self._nodes.closed:
+            return
+        request = self._kv.request([self._fence()], [], [self.key], self._topic_id)
+        seconds = min(self._kv.timeout, max(self._lease_left(), _PAUSE_SECONDS_MAX))
+        try:
+            attempts = self._attempts(Kind.IDEMPOTENT, seconds)
+            await self._nodes.call(TXN, request, attempts, lambda answer: None)
+        except QuorumError as error:
+            if error.reason not in _LOCK_IS_GONE:
+                _LOG.warning("the lock %r was not released, and will expire: %s", self.key, error)
+            # A lease that has ended since the function did is no loss.
+            elif isinstance(error, RefusedError) and self._renewer and self._lease_left() > 0:
+                self.stop(error)
+
+    async def _try_to_acquire(self, attempts: Attempts) -> Entry:
+        grant = await self._confirm(attempts) if self._may_own else None
+        if grant is None:
+            # With an old value, a delayed attempt could revive a lock that another has held since.
+            self.value = f"{secrets.token_hex(16)}-{self._holder}".encode()
+            self._may_own, self._topic_id = True, None
+            try:
+                grant = await self._put(Condition(self.key, if_absent=True), attempts)
+            except Failure as failure:
+                self._may_own = not failure.proves_refusal
+                raise
+        if time.monotonic() - self._sent_at >= self._ttl / 3:
+            await self._confirm(attempts)
+        if not self._may_own or self._lease_left() <= 0:
+            raise Failure.lost("the lease ended before the response arrived; raise the ttl")
+        return grant
+
+    async def _confirm(self, attempts: Attempts) -> Entry | None:
+        """Renews the key before the function runs. Returns None if it does not have our value."""
+        try:
+            return await self._put(self._fence(), attempts)
+        except Failure as failure:
+            if failure.reason != "CONDITION_FAILED":
+                raise
+        self._may_own = False
+        return None
+
+    async def _await_absence(self, pause: float) -> bool:
+        """Returns False when the time to wait is over."""
+        if (seconds := self._give_up_at - time.monotonic()) <= 0:
+            return False
+        watch = self._kv.watch("", self.key, TABLE_BYTES)
+        try:
+            async with asyncio.timeout(seconds):
+                try:
+                    while (changes := await watch.next()) and changes.rows:
+                        pass
+                except QuorumError:
+                    # The next write tells whether the error lasts.
+                    pause = _PAUSE_SECONDS_MAX
+                # All waiters see the deletion at once. `random` may have one seed in all of them.
+                await asyncio.sleep(secrets.SystemRandom().uniform(0, pause))
+        except TimeoutError:
+            return False
+        finally:
+            self._kv.stop_watch(watch)
+        return True
+
+    async def _keep(self) -> None:
+        error: QuorumError | None = None
+        while self.held() and not (error and error.reason in _LOCK_IS_GONE):
+            due = self._sent_at + self._ttl / 3 - time.monotonic()
+            # This timer also ends an attempt that hangs.
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(self._lease_left()):
+                    await asyncio.sleep(min(self._ttl / 20, _PAUSE_SECONDS_MAX) if error else due)
+                    error = await self._renew()
+        self.stop(error)
+
+    async def _renew(self) -> QuorumError | None:
+        attempts = self._attempts(Kind.READ, self._lease_left())
+
+        async def attempt() -> None:
+            if self.held():
+                await self._put(self._fence(), attempts)
+
+        try:
+            await self._nodes.repeat(attempts, attempt)
+        except QuorumError as error:
+            return error
+        return None
+
+    async def _put(self, condition: Condition, attempts: Attempts) -> Entry:
+        """Makes one attempt."""
+        put = Put(self.key, self.value, self._ttl)
+        request = self._kv.request([condition], [put], [], self._topic_id)
+        sent_at = time.monotonic()
+        answer = await self._nodes.attempt(TXN, request, attempts, lambda answer: answer)
+        (entry,) = written(request, answer)
+        # A response after the end of the lease must not revive it.
+        if self._renewer is None or self.held():
+            self._sent_at, self._topic_id = sent_at, answer.topic_id or None
+        return entry
+
+    def _end(self) -> list[asyncio.Task[None]]:
+        self._ended.set()
+        self._kv.running.discard(self)
+        return [self._renewer] if self._renewer is not None and self._renewer.cancel() else []
+
+    def _attempts(self, kind: Kind, seconds: float) -> Attempts:
+        """A put counts as a READ, because it may be repeated, and an error grants nothing."""
+        return Attempts(kind, seconds, first_seconds_max=self._ttl / 6)
+
+    def _fence(self) -> Condition:
+        return Condition(self.key, if_value=self.value)
+
+    def _lease_left(self) -> float:
+        return self._sent_at + _LEASE_SHARE * self._ttl - time.monotonic()
+
+    def _lost_by(self, cause: QuorumError) -> LockLostError:
+        text = f"the lock {self.key!r} in {self._kv.topic} is lost: {cause.message}"
+        return LockLostError(text, grpc.StatusCode.ABORTED, cause.reason, cause.metadata)
+
+
+class LockBase:
+    """The part of a lock that needs no wait.
+
+    Attributes:
+        key, value: The lock's entry. The value is unique, and ends with the holder's name.
+        leader_epoch, token: The pair rises with each holder. Give it to other systems as a fencing
+            token.
+    """
+
+    def __init__(self, core: LockCore, grant: Entry) -> None:
+        self._core = core
+        self.key = core.key
+        self.value = core.value
+        self.leader_epoch = grant.leader_epoch
+        self.token = grant.offset
+
+    @property
+    def held(self) -> bool:
+        """This reads the clock, so it is right even just after a pause of the process. Check it
+        before each effect outside the topic. Once it is False, it stays so."""
+        return self._core.held()

@@ -1,0 +1,100 @@
+"""Tests KV with a real node."""
+
+import asyncio
+import contextlib
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+
+import case_report
+import quorum_client as quorum
+from quorum_client import Condition, ConflictError, LockLostError, Put, RefusedError, aio
+from quorum_client.testing import DevNode
+from support import WAIT
+
+LEASES = {"cleanup.policy": "compact", "key.partitioner": "murmur2", "key.leases": "true"}
+
+
+class KVTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.node = cls.enterClassContext(DevNode())
+
+    def setUp(self):
+        self.client = self.enterContext(quorum.connect(self.node.address, timeout=WAIT))
+        self.topic = self.id().rpartition(".")[2]
+        self.client.create_topic(self.topic, config=LEASES)
+        self.kv = self.client.kv(self.topic)
+
+    def test_all_bytes_return_as_they_were_written(self):
+        rows = {b"empty": b"", b"text": b"\x08\x64", b"\xff": b"\x08\xc8\x01"}
+        written = [self.kv.put(key, value) for key, value in rows.items()]
+        self.assertEqual([self.kv.get(key) for key in [*rows, "absent"]], [*written, None])
+        self.assertEqual(self.kv.list(), written)
+        self.assertEqual(next(self.kv.watch()).rows, rows)
+
+    def test_conditions_and_pages(self):
+        keys = [b"p/%04d" % number for number in range(1100)]
+        for first in range(0, len(keys), 100):
+            self.kv.txn(puts=[Put(key, "v") for key in keys[first : first + 100]])
+        old = self.kv.put("a", "1", if_absent=True)
+        self.kv.put("a", "2", if_version=old.version)
+        self.assertRaises(ConflictError, self.kv.delete, "a", if_version=old.version)
+        self.kv.txn(conditions=[Condition("a", if_value="2")], deletes=[keys.pop()])
+        listed = [(one.key, one.value) for one in self.kv.list("p/", keys_only=True)]
+        self.assertEqual(listed, [(key, b"") for key in keys])
+
+    def test_a_watch_sees_a_key_expire(self):
+        self.kv.put("a", "1")
+        next(watch := self.kv.watch(key="a"))
+        self.assertEqual(self.kv.put("a", "1", ttl=1).ttl, 1)
+        self.assertEqual(watch.poll(WAIT), quorum.Changes({}, [b"a"]))
+
+    def test_writes_follow_a_topic_that_is_created_again(self):
+        self.kv.put("a", "1")
+        self.client.delete_topic(self.topic)
+        self.assertRaisesRegex(RefusedError, "UNKNOWN_TOPIC", self.kv.put, "a", "2")
+        self.client.create_topic(self.topic, 2, config={"cleanup.policy": "compact"})
+        kv = self.client.kv(self.topic, partition=1)
+        self.assertEqual(kv.put("a", "3", if_absent=True), kv.get("a"))
+        self.assertRaisesRegex(RefusedError, "leases", kv.lock, "lock", self.fail)
+
+    def test_holders_take_turns_with_rising_tokens(self):
+        def count(lock):
+            number = int(self.kv.get("n").value)
+            lock.txn(puts=[Put("n", str(number + 1))])
+            return lock.token, number
+
+        self.kv.put("n", "0")
+        with ThreadPoolExecutor(4) as pool:
+            turns = sorted(pool.map(lambda _: self.kv.lock("lock", count, ttl=WAIT), range(12)))
+        self.assertEqual([number for _, number in turns], list(range(12)))
+        self.assertIsNone(self.kv.get("lock"))
+
+    def test_a_replaced_holder_changes_nothing(self):
+        def work(lock):
+            self.kv.put("lock", "successor")
+            lock.txn(puts=[Put("a", "1")])
+
+        self.assertRaises(LockLostError, self.kv.lock, "lock", work, ttl=WAIT)
+        self.assertEqual([entry.value for entry in self.kv.list()], [b"successor"])
+
+    def test_asyncio(self):
+        async def main():
+            async with aio.connect(self.node.address, timeout=WAIT) as client:
+                kv = client.kv(self.topic)
+                await asyncio.gather(*(kv.put(f"b/{number}", "v") for number in range(100)))
+                await kv.delete("b/0", if_value="v")
+                self.assertEqual(len(await kv.list("b/")), 99)
+                async with kv.watch("a") as watch:
+                    await anext(watch)
+                    with contextlib.suppress(TimeoutError):
+                        await asyncio.wait_for(anext(watch), 0.05)
+                    wrote = await kv.lock("lock", lambda lock: lock.txn(puts=[Put("a", "1")]))
+                    self.assertEqual([await kv.get("a")], wrote)
+                    self.assertEqual((await anext(watch)).keys, [b"a"])
+
+        asyncio.run(main())
+
+
+if __name__ == "__main__":
+    case_report.main()
