@@ -42,11 +42,18 @@ check_eslint() {
     --max-warnings=0 -- "$@"
 }
 
-# check_typescript FOLDER: checks the JSDoc types of the files that its tsconfig.json names.
+# check_typescript FOLDER [FLAG...]: checks the JSDoc types of the files in its tsconfig.json.
 check_typescript() {
   local modules
   modules="$(tools/install/npm_tools.sh)/node_modules" || return 1
-  "${modules}/.bin/tsc" --project "$1"
+  "${modules}/.bin/tsc" --project "$@"
+}
+
+# The examples' packages have the types of gRPC and of Node.js.
+check_node_examples() {
+  local modules
+  modules="$(tools/install/npm_tools.sh client/examples/node)/node_modules" || return 1
+  check_typescript client/examples/node --baseUrl "${modules}" --typeRoots "${modules}/@types"
 }
 
 # go_findings FOLDER TARGET NAMES COMMAND...: runs a checker in a folder, and keeps the findings

@@ -1,11 +1,12 @@
 #!/bin/bash
 # Prints the folder with buf, buildifier, eslint and tsc, in the versions of package-lock.json.
-# If they are missing, installs them first.
+# If they are missing, installs them first. With an argument, it does so for that folder's packages.
 set -euo pipefail
 # shellcheck source=tools/dev/common.bash
 source "$(dirname "${BASH_SOURCE[0]}")/../dev/common.bash"
 
-tools="${QUORUM_TOOLS}/$(sha256sum tools/install/package-lock.json | cut -c1-16)"
+project="${1:-tools/install}"
+tools="${QUORUM_TOOLS}/$(sha256sum "${project}/package-lock.json" | cut -c1-16)"
 # Two stages of ./dev test may need the tools at once.
 mkdir -p "${QUORUM_TOOLS}"
 exec 9>"${tools}.lock"
@@ -15,7 +16,7 @@ if [[ ! -f "${tools}/complete" ]]; then
   echo "dev: installing npm tools into ${tools}" >&2
   rm -rf "${tools}"
   mkdir -p "${tools}"
-  cp tools/install/package.json tools/install/package-lock.json "${tools}/"
+  cp "${project}/package.json" "${project}/package-lock.json" "${tools}/"
   npm ci --prefix "${tools}" --ignore-scripts --no-audit --no-fund --loglevel=error >&2 ||
     die "npm could not install the tools"
   touch "${tools}/complete"

@@ -1,6 +1,6 @@
-// Three functions that a program needs in addition to gRPC. connect makes a stub for all nodes,
-// retry repeats a call until it is answered, and follow reads a log without end. Copy this file
-// into your program, and change it as you like.
+// Functions that a program needs in addition to gRPC. connect makes a stub for all nodes, retry
+// repeats a call until it is answered, follow reads a log without end, and watch streams keys. Copy
+// this file into your program, and change it as you like.
 
 import { existsSync, readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -22,7 +22,11 @@ const services = grpc.loadPackageDefinition(schemas).quorum.v1;
 const { CANCELLED, DEADLINE_EXCEEDED, INTERNAL, UNAVAILABLE, UNKNOWN } = grpc.status;
 // After these codes, another node may answer. Proxies send the last two when they lose a node.
 const PASSING = [UNAVAILABLE, DEADLINE_EXCEEDED, INTERNAL, UNKNOWN];
-// A Tail asks for a message every second, and leaves a node that sends none for so long.
+// Methods that may arrive twice, in addition to stamped appends.
+const REPEATABLE = /^(describe|get|initProducer|list|metadata|read)/i;
+// A new connection gets at least this long for its handshake. The time doubles while none answers.
+const [CONNECTION_MS, CONNECTION_MS_MAX] = [500, 8_000];
+// A stream asks for a message every second, and leaves a node that sends none for so long.
 const SILENCE_MS = 3_000;
 
 /** The folder has ca.crt, and for a client with a certificate also tls.key and tls.crt. */
@@ -55,7 +59,7 @@ function credentials(folder, tokenFile) {
 export function connect(nodes, service = 'LogService') {
   const { QUORUM_TLS_DIR, QUORUM_TLS_SERVER_NAME, QUORUM_TOKEN_FILE } = process.env;
   const security = credentials(QUORUM_TLS_DIR, QUORUM_TOKEN_FILE);
-  const channels = nodes.split(',').map((address) => {
+  const dial = (address) => {
     // gRPC would look such a name up without end.
     if (!/:\d+$/.test(address)) {
       throw new Error(`'${address}' is not a node address; use HOST:PORT`);
@@ -69,21 +73,43 @@ export function connect(nodes, service = 'LogService') {
       // By default, gRPC tries an address that was dead for long only every two minutes.
       'grpc.max_reconnect_backoff_ms': 1_000,
       'grpc.dns_min_time_between_resolutions_ms': 1_000,
+      // A new channel would otherwise share the connection of the one that it replaces.
+      'grpc.use_local_subchannel_pool': 1,
     });
-  });
-  let current = 0;
-  const route = (properties) => {
-    const [node, call] = [current, properties.call];
-    call.leave = () => {
-      // Many calls may fail at one node. Only the first moves on.
-      if (current === node) current = (node + 1) % channels.length;
-    };
-    call.on('status', ({ code }) => PASSING.includes(code) && call.leave());
-    return { ...properties, channel: channels[node] };
   };
-  const options = { channelOverride: channels[0], callInvocationTransformer: route };
+  const open = (address) => ({ address, channel: dial(address), at: performance.now(), calls: 0 });
+  const links = nodes.split(',').map(open);
+  let [current, connectionMs, closed] = [0, CONNECTION_MS, false];
+  const route = (properties) => {
+    const [node, link, call] = [current, links[current], properties.call];
+    const closeIfUnused = () => link !== links[node] && link.calls === 0 && link.channel.close();
+    call.leave = () => {
+      if (closed || link !== links[node]) return;
+      // Many calls may fail at one node. Only the first moves on.
+      if (current === node) current = (node + 1) % links.length;
+      if (performance.now() - link.at < connectionMs) return;
+      // A load balancer may choose another node for a new connection.
+      links[node] = open(link.address);
+      connectionMs = Math.min(2 * connectionMs, CONNECTION_MS_MAX);
+      closeIfUnused();
+    };
+    link.calls += 1;
+    call.on('metadata', () => (connectionMs = CONNECTION_MS));
+    call.on('status', ({ code }) => {
+      if (PASSING.includes(code)) call.leave();
+      link.calls -= 1;
+      closeIfUnused();
+    });
+    return { ...properties, channel: link.channel };
+  };
+  // The stub's own channel carries no call, and connects only for waitForReady.
+  const own = open(links[0].address);
+  const options = { channelOverride: own.channel, callInvocationTransformer: route };
   const stub = new services[service](nodes, security, options);
-  stub.close = () => channels.forEach((channel) => channel.close());
+  stub.close = () => {
+    closed = true;
+    [own, ...links].forEach((link) => link.channel.close());
+  };
   return stub;
 }
 
@@ -108,21 +134,21 @@ export async function pause(error) {
   await sleep(100);
 }
 
-/** Whether this is an append whose records a repeat would store again. */
-function lacksProducer(method, request) {
-  if (/^append$/i.test(method)) return !request.producer;
-  if (!/^appendBatch$/i.test(method)) return false;
-  return request.topics?.some((topic) => topic.partitions?.some((part) => !part.producer));
+function mayRepeat(method, request) {
+  if (/^append$/i.test(method)) return Boolean(request.producer);
+  if (!/^appendBatch$/i.test(method)) return REPEATABLE.test(method);
+  return !request.topics?.some((topic) => topic.partitions?.some((part) => !part.producer));
 }
 
 /**
- * Sends a request until it is answered or fails for good. The request must be one that may arrive
- * twice: a read, initProducer, or an append with a producer's stamp. An append without a stamp gets
- * one attempt, with no deadline.
+ * Sends a read, initProducer or an append with a producer's stamp until it is answered or fails for
+ * good. Any other request, such as a put, gets one attempt with no deadline: a second one could
+ * write twice, or fail its condition because the first has won. Set `idempotent` if neither
+ * matters.
  */
-export async function retry(log, method, request) {
+export async function retry(log, method, request, { idempotent = false } = {}) {
   const attempt = promisify(log[method]).bind(log, request);
-  if (lacksProducer(method, request)) return attempt();
+  if (!idempotent && !mayRepeat(method, request)) return attempt();
   const began = performance.now();
   for (;;) {
     // Short attempts leave a bad node soon. They grow, so that a slow call succeeds too.
@@ -135,9 +161,9 @@ export async function retry(log, method, request) {
   }
 }
 
-/** Yields the messages of one Tail. Fails if the node sends none for `patience.millis`. */
-async function* tail(log, request, patience) {
-  const stream = log.tail({ ...request, progressInterval: { seconds: 1 } });
+/** Yields the messages of one stream. Fails if the node sends none for `patience.millis`. */
+async function* messages(stub, method, request, patience) {
+  const stream = stub[method]({ ...request, progressInterval: { seconds: 1 } });
   const giveUp = () => {
     // On a slow link, one large message may need longer.
     patience.millis *= 2;
@@ -148,7 +174,7 @@ async function* tail(log, request, patience) {
   try {
     for await (const message of stream) {
       clearTimeout(watchdog);
-      if (message.progress?.caughtUp) patience.millis = SILENCE_MS;
+      if (message.progress?.caughtUp || message.synced) patience.millis = SILENCE_MS;
       yield message;
       watchdog = setTimeout(giveUp, patience.millis);
     }
@@ -156,6 +182,11 @@ async function* tail(log, request, patience) {
     clearTimeout(watchdog);
     stream.cancel();
   }
+}
+
+/** Yields the messages of one Watch of KeyService. Fails if its node is silent. */
+export function watch(keys, request) {
+  return messages(keys, 'watch', request, (keys.patience ??= { millis: SILENCE_MS }));
 }
 
 /**
@@ -178,7 +209,7 @@ export async function* follow(log, topic, partition, offset = 0, topicId, lastEp
     // A snapshot waits here until it is whole, because the next node may have another one.
     let batches = [];
     try {
-      for await (const message of tail(log, request, patience)) {
+      for await (const message of messages(log, 'tail', request, patience)) {
         const { progress, records, reset, snapshotPiece, snapshotEnd } = message;
         topicId ??= progress?.topicId;
         if (reset || snapshotPiece) {

@@ -8,41 +8,45 @@ import time
 
 import grpc
 from quorum.v1 import key_pb2, key_pb2_grpc
-from quorum_log import Nodes, connect, passing, reason
+from quorum_log import Nodes, connect, passing, reason, retry, watch
 
 
-def watch(keys: Nodes, request: key_pb2.WatchRequest, rows: dict[str, str]) -> None:
+def mirror(keys: Nodes, request: key_pb2.WatchRequest, rows: dict[bytes, bytes]) -> None:
     """Follows one stream. It leaves the token for the next one in the request."""
     synced = False
-    for message in keys.Watch(request):
+    for message in watch(keys, request):
         if message.reset:
             rows.clear()
             synced = False
         for entry in message.entries:
+            # A node older than 0.6.0 ignores `binary`, and uses the text fields for UTF-8.
+            key = entry.binary_key or entry.key.encode()
             if entry.deleted:
-                rows.pop(entry.key, None)
+                rows.pop(key, None)
             else:
-                rows[entry.key] = entry.value
+                rows[key] = entry.binary_value or entry.value.encode()
         request.resume_token = message.resume_token
         synced = synced or message.synced
         if message.synced or (synced and message.entries):
-            print(*(f"{key}={rows[key]}" for key in sorted(rows)), flush=True)
+            line = b" ".join(key + b"=" + rows[key] for key in sorted(rows))
+            print(line.decode(errors="backslashreplace"), flush=True)
 
 
 def main(nodes: str, topic: str) -> None:
     keys = connect(nodes, key_pb2_grpc.KeyServiceStub)
     put = key_pb2.PutRequest(topic=topic, key="web/color", value="blue", if_absent=True)
     try:
-        keys.Put(put, timeout=30)
+        # It does not matter which attempt, or which program, has set the default.
+        retry(keys.Put, put, idempotent=True)
     except grpc.RpcError as error:
         if reason(error) != "CONDITION_FAILED":
             raise
 
-    request = key_pb2.WatchRequest(topic=topic, prefix="web/")
-    rows: dict[str, str] = {}
+    request = key_pb2.WatchRequest(topic=topic, prefix="web/", binary=True)
+    rows: dict[bytes, bytes] = {}
     while True:
         try:
-            watch(keys, request, rows)
+            mirror(keys, request, rows)
         except grpc.RpcError as error:
             if not passing(error):
                 raise

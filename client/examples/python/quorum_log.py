@@ -1,19 +1,21 @@
 """Functions that a program needs in addition to the generated stubs.
 
-connect makes a stub for all nodes, retry repeats a call until it is answered, and follow reads a
-log without end. Copy this file into your program, and change it as you like.
+connect makes a stub for all nodes, retry repeats a call until it is answered, follow reads a log
+without end, and watch streams keys. Copy this file into your program, and change it as you like.
 """
 
 import contextvars
 import functools
 import os
 import pathlib
+import re
 import threading
 import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
 import grpc
+from google.protobuf.message import Message
 from google.rpc import error_details_pb2, status_pb2
 from quorum.v1 import log_pb2, log_pb2_grpc, record_pb2
 
@@ -24,10 +26,14 @@ PASSING = {
     grpc.StatusCode.INTERNAL,
     grpc.StatusCode.UNKNOWN,
 }
-# A Tail asks for a message every second, and leaves a node that sends none for so long.
+# Requests that may arrive twice, in addition to stamped appends.
+REPEATABLE = re.compile("Describe|Get|InitProducer|List|Metadata|Read|Tail|Watch|HealthCheck")
+# A new connection gets at least this long for its handshake. The time doubles while none answers.
+CONNECTION_SECONDS, CONNECTION_SECONDS_MAX = 0.5, 8
+# A stream asks for a message every second, and leaves a node that sends none for so long.
 SILENCE_SECONDS = 3
 # The link may be slow instead. So once the next stream has answered, each message gets this long,
-# until the Tail has caught up.
+# until the stream has caught up.
 TRANSFER_SECONDS = 120
 # The timeout that retry has chosen for the present attempt.
 _attempt_seconds = contextvars.ContextVar[float | None]("attempt_seconds", default=None)
@@ -55,7 +61,7 @@ def passing(error: grpc.RpcError) -> bool:
 
 
 class SilentNodeError(grpc.RpcError):
-    """A Tail has received nothing for too long."""
+    """A stream has received nothing for too long."""
 
     def code(self) -> grpc.StatusCode:
         return grpc.StatusCode.DEADLINE_EXCEEDED
@@ -72,11 +78,27 @@ class Nodes:
     would keep returning to a node that is frozen, or cut off from its peers."""
 
     def __init__(
-        self, channels: list[grpc.Channel], stub: type = log_pb2_grpc.LogServiceStub
+        self,
+        channels: list[grpc.Channel],
+        stub: type = log_pb2_grpc.LogServiceStub,
+        dial: Callable[[int], grpc.Channel] | None = None,
     ) -> None:
         self._stubs = [stub(channel) for channel in channels]
+        self._new_stub = lambda node: stub(dial(node)) if dial else self._stubs[node]
+        self._dialed_at = [time.monotonic()] * len(channels)
+        self._connection_seconds = CONNECTION_SECONDS
         self._current = 0
         self._patience: dict[tuple[str, int], int] = {}
+
+    def _note_failure(self, node: int, stub: Any, error: grpc.RpcError) -> None:
+        """Also replaces the connection, because a load balancer may then choose another node. gRPC
+        closes the old one after its last call."""
+        if error.code() not in PASSING or stub is not self._stubs[node]:
+            return
+        self._leave(node)
+        if time.monotonic() - self._dialed_at[node] >= self._connection_seconds:
+            self._stubs[node], self._dialed_at[node] = self._new_stub(node), time.monotonic()
+            self._connection_seconds = min(2 * self._connection_seconds, CONNECTION_SECONDS_MAX)
 
     def _leave(self, node: int) -> None:
         # Many calls may fail at one node. Only the first moves on.
@@ -88,43 +110,51 @@ class Nodes:
 
     def _call(self, method: str, request: Any, **options: Any) -> Any:
         node = self._current
+        stub = self._stubs[node]
         options.setdefault("timeout", _attempt_seconds.get())
         try:
-            answer = getattr(self._stubs[node], method)(request, **options)
+            answer = getattr(stub, method)(request, **options)
         except grpc.RpcError as error:
-            if error.code() in PASSING:
-                self._leave(node)
+            self._note_failure(node, stub, error)
             raise
+        self._connection_seconds = CONNECTION_SECONDS
         # A stream reports its error only to its reader, so its end counts as a failure.
         if isinstance(answer, grpc.Call) and not answer.add_callback(lambda: self._leave(node)):
             self._leave(node)
         return answer
 
     def Tail(self, request: log_pb2.TailRequest, **options: Any) -> Iterator[log_pb2.TailResponse]:
+        return self.stream("Tail", request, lambda message: message.progress.caught_up, **options)
+
+    def stream(
+        self, method: str, request: Any, caught_up: Callable[[Any], bool], **options: Any
+    ) -> Iterator[Any]:
+        """Yields the messages of one stream. Fails if its node is silent."""
         node, place = self._current, (request.topic, request.partition)
+        stub = self._stubs[node]
         patience = self._patience.pop(place, SILENCE_SECONDS)
-        sent = log_pb2.TailRequest()
+        sent = type(request)()
         sent.CopyFrom(request)
         sent.progress_interval.FromSeconds(1)
-        stream = self._stubs[node].Tail(sent, **options)
+        stream = getattr(stub, method)(sent, **options)
         seconds = patience
         try:
             while message := _receive(stream, seconds):
-                if message.progress.caught_up:
+                self._connection_seconds = CONNECTION_SECONDS
+                if caught_up(message):
                     patience = SILENCE_SECONDS
                 seconds = patience if patience == SILENCE_SECONDS else TRANSFER_SECONDS
                 yield message
         except grpc.RpcError as error:
             if isinstance(error, SilentNodeError):
                 self._patience[place] = 2 * patience
-            if error.code() in PASSING:
-                self._leave(node)
+            self._note_failure(node, stub, error)
             raise
         finally:
             stream.cancel()
 
 
-def _receive(stream: Any, seconds: float) -> log_pb2.TailResponse | None:
+def _receive(stream: Any, seconds: float) -> Any:
     """Returns the next message, or None at the end of the stream."""
     silent = threading.Event()
 
@@ -173,6 +203,8 @@ def connect(nodes: str, stub: type = log_pb2_grpc.LogServiceStub) -> Nodes:
         # By default, gRPC tries an address that was dead for long only every two minutes.
         ("grpc.max_reconnect_backoff_ms", 1_000),
         ("grpc.dns_min_time_between_resolutions_ms", 1_000),
+        # A new channel would otherwise share the connection of the one that it replaces.
+        ("grpc.use_local_subchannel_pool", 1),
     ]
     addresses = nodes.split(",")
     for address in addresses:
@@ -185,11 +217,15 @@ def connect(nodes: str, stub: type = log_pb2_grpc.LogServiceStub) -> Nodes:
         name = os.getenv("QUORUM_TLS_SERVER_NAME") or "quorum"
         options.append(("grpc.ssl_target_name_override", name))
         secured = credentials(pathlib.Path(folder), token_file)
-        channels = [grpc.secure_channel(address, secured, options) for address in addresses]
-        return Nodes(channels, stub)
-    if token_file:
+    elif token_file:
         raise ValueError("a token must not travel without TLS; set QUORUM_TLS_DIR")
-    return Nodes([grpc.insecure_channel(address, options) for address in addresses], stub)
+
+    def dial(node: int) -> grpc.Channel:
+        if folder:
+            return grpc.secure_channel(addresses[node], secured, options)
+        return grpc.insecure_channel(addresses[node], options)
+
+    return Nodes([dial(node) for node in range(len(addresses))], stub, dial)
 
 
 def lacks_producer(request: Any) -> bool:
@@ -200,11 +236,19 @@ def lacks_producer(request: Any) -> bool:
     return isinstance(request, log_pb2.AppendRequest) and not request.HasField("producer")
 
 
-def retry(call: Callable[[Any], Any], request: Any) -> Any:
-    """Sends a request until it is answered or fails for good. The request must be one that may
-    arrive twice: a read, InitProducer, or an append with a ProducerStamp. An append without a stamp
-    gets one attempt, with no timeout."""
-    if lacks_producer(request):
+def may_repeat(request: Any) -> bool:
+    """An argument that is no message belongs to a function of the caller, who must judge it."""
+    if isinstance(request, (log_pb2.AppendRequest, log_pb2.AppendBatchRequest)):
+        return not lacks_producer(request)
+    return not isinstance(request, Message) or bool(REPEATABLE.match(request.DESCRIPTOR.name))
+
+
+def retry(call: Callable[[Any], Any], request: Any, idempotent: bool = False) -> Any:
+    """Sends a read, InitProducer or an append with a ProducerStamp until it is answered or fails
+    for good. Any other request, such as a Put, gets one attempt with no timeout: a second one could
+    write twice, or fail its condition because the first has won. Set `idempotent` if neither
+    matters."""
+    if not idempotent and not may_repeat(request):
         return call(request)
     began = time.monotonic()
     while True:
@@ -218,6 +262,11 @@ def retry(call: Callable[[Any], Any], request: Any) -> Any:
         finally:
             _attempt_seconds.reset(before)
         time.sleep(0.1)
+
+
+def watch(keys: Nodes, request: Any) -> Iterator[Any]:
+    """Yields the messages of one Watch of KeyService. Fails if its node is silent."""
+    return keys.stream("Watch", request, lambda message: message.synced)
 
 
 def next_offset(message: log_pb2.TailResponse) -> int | None:

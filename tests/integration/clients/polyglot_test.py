@@ -27,6 +27,7 @@ import key_example_cases
 import python_client_cases
 import scripted_log
 import stub_helper_cases
+import stub_key_cases
 from controller_scenario import ControllerScenario
 from local_cluster import WAIT_SECONDS, LocalCluster
 from secure_cluster import SecureCluster
@@ -360,6 +361,17 @@ class KeyExamplesTest(key_example_cases.Cases):
 
     def build(self, language):
         BUILDS[language].result()
+
+
+class PythonStubKeysTest(stub_key_cases.Cases):
+    language = "Python"
+
+    def setUp(self):
+        BUILDS[self.language].result()
+
+
+class NodeStubKeysTest(PythonStubKeysTest):
+    language = "Node.js"
 
 
 class StubsTest(unittest.TestCase):

@@ -1,0 +1,147 @@
+"""Cases for KeyService with the examples in Node.js and Python, on scripted nodes. polyglot_test.py
+builds the programs."""
+
+import collections
+import shlex
+import subprocess
+import threading
+import time
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+
+import grpc
+from controller_scenario import Program
+from generated_stubs import ROOT
+from key_example_cases import COMMANDS
+from local_cluster import WAIT_SECONDS, wait_until
+from stub_helper_cases import hang
+from tcp_proxy import Proxy
+
+# The program of `Cases.retry`, after the flags that run it from the command line.
+CALLERS = {
+    "Node.js": (["--input-type=module", "-e"], """
+import { connect, retry } from './client/examples/node/quorum_log.js';
+const keys = connect(process.argv[1], 'KeyService');
+const call = (method) => retry(keys, method, {}).then(() => 'ok', () => 'failed');
+for (const step of process.argv.slice(2)) {
+  console.log(...(await Promise.all(step.split('+').map(call))));
+}
+keys.close();
+"""),
+    "Python": (["-Bc"], """
+import concurrent.futures, sys
+sys.path.append("client/examples/python")
+from quorum.v1 import key_pb2, key_pb2_grpc
+from quorum_log import connect, grpc, retry
+keys = connect(sys.argv[1], key_pb2_grpc.KeyServiceStub)
+def call(method):
+    request = getattr(key_pb2, method.replace("Get", "GetKey") + "Request")()
+    try:
+        retry(getattr(keys, method), request)
+    except grpc.RpcError:
+        return "failed"
+    return "ok"
+for step in sys.argv[2:]:
+    print(*concurrent.futures.ThreadPoolExecutor().map(call, step.split("+")))
+"""),
+}
+
+
+def ok(_request, _context):
+    return b""
+
+
+def silent(_request, context):
+    hang(context)
+
+
+class Cases(unittest.TestCase):
+    """A subclass sets `language`, and builds its programs."""
+
+    def serve(self, watch=silent, **methods):
+        from quorum.v1 import key_pb2
+
+        handlers = {name: grpc.unary_unary_rpc_method_handler(one) for name, one in methods.items()}
+        handlers["Watch"] = grpc.unary_stream_rpc_method_handler(
+            watch, key_pb2.WatchRequest.FromString,
+            lambda fields: key_pb2.WatchResponse(**fields).SerializeToString())
+        service = grpc.method_handlers_generic_handler("quorum.v1.KeyService", handlers)
+        # The node accepts pings, so keepalive never ends a connection.
+        server = grpc.server(ThreadPoolExecutor(8), [service],
+                             options=[("grpc.http2.max_ping_strikes", 0)])
+        port = server.add_insecure_port("127.0.0.1:0")
+        server.start()
+        self.addCleanup(server.stop, None)
+        return f"127.0.0.1:{port}"
+
+    def one_address(self, first, later):
+        turns = iter([first])
+        return Proxy(lambda _: next(turns, later)).address
+
+    def words(self):
+        return ["env", f"--chdir={ROOT}", *shlex.split(COMMANDS[self.language])]
+
+    def retry(self, address, *steps):
+        """Passes each method to `retry`. Those with + between them run at the same time."""
+        flags, code = CALLERS[self.language]
+        return subprocess.check_output([*self.words()[:-1], *flags, code, address, *steps],
+                                       text=True, timeout=4 * WAIT_SECONDS).split()
+
+    def assert_example_prints(self, address, line):
+        program = Program([*self.words(), address, "cfg"])
+        self.addCleanup(program.close)
+        wait_until(f"the line {line}", lambda: line in program.output().splitlines())
+
+    def test_retry_repeats_only_reads(self):
+        calls = collections.Counter()
+
+        def fails_once(method):
+            def answer(_request, context):
+                calls[method] += 1
+                if calls[method] == 1:
+                    context.abort(grpc.StatusCode.UNAVAILABLE, "the leader is gone")
+                return b""
+
+            return answer
+
+        methods = ["Put", "Delete", "Txn", "Get", "List"]
+        node = self.serve(**{method: fails_once(method) for method in methods})
+        self.assertEqual(self.retry(node, *methods), ["failed"] * 3 + ["ok"] * 2)
+        self.assertEqual([calls[method] for method in methods[:3]], [1, 1, 1])
+
+    def test_a_timeout_opens_a_new_connection_and_spares_the_calls_of_the_old_one(self):
+        moved = threading.Event()
+        first = self.serve(Txn=ok, Get=silent, Put=lambda *_: moved.wait(WAIT_SECONDS) and b"")
+        later = self.serve(Get=lambda *_: moved.set() or b"", Put=ok)
+        self.assertEqual(self.retry(self.one_address(first, later), "Txn", "Put+Get"), ["ok"] * 3)
+
+    def test_a_handshake_may_take_longer_than_an_attempt(self):
+        node = self.serve(Get=ok)
+        tunnel = Proxy(lambda _: time.sleep(1.5) or node)
+        self.assertEqual(self.retry(tunnel.address, "Get"), ["ok"])
+
+    def test_the_example_resumes_a_silent_watch_on_a_new_connection(self):
+        peers = []
+
+        def watch(request, context):
+            if not request.resume_token:
+                peers.append(context.peer())
+                yield {"reset": True, "entries": [{"key": "a", "value": "1"}], "synced": True,
+                       "resume_token": "t"}
+            elif context.peer() not in peers:
+                yield {"entries": [{"key": "b", "value": "2"}], "synced": True}
+            hang(context)
+
+        self.assert_example_prints(self.serve(watch, Put=ok), "a=1 b=2")
+
+    def test_the_example_outlasts_a_dead_node_and_reads_both_fields(self):
+        def watch(request, context):
+            yield {"reset": True, "synced": request.binary, "entries": [
+                {"key": "a", "value": "text"}, {"binary_key": b"b", "binary_value": b"x\xc8"},
+                {"key": "c", "value": ""}, {"binary_key": b"d", "value": "gone"},
+                {"key": "d", "deleted": True}, {"binary_key": b"\xfe", "binary_value": b""},
+                {"binary_key": b"\xff", "value": "z"}]}
+            hang(context)
+
+        nodes = f"{Proxy(lambda _: None).address},{self.serve(watch, Put=ok)}"
+        self.assert_example_prints(nodes, r"a=text b=x\xc8 c= \xfe= \xff=z")
