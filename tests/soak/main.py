@@ -1,10 +1,12 @@
 """Ages a cluster of three nodes on small disks, under the load of a controller. Fails if a write is
 lost, a disk fills, a node exceeds the memory of the chart's small profile, or a figure does not
-level off. Then runs phases that leave dead data, after each of which the disks must shrink. Writes
-the logs, samples.json and the plot soak.svg into the output folder."""
+level off. Then runs three phases: dead data must give way, a burst of compactions must fill no
+disk, and a small topic must get no error beside a noisy neighbour. Writes the logs, samples.json
+and the plot soak.svg into the output folder."""
 
 import argparse
 import os
+import random
 import re
 import signal
 import sys
@@ -12,7 +14,10 @@ import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
+import burst
+import generated_stubs
 import large_store
+import neighbour
 import phases
 import small_disks
 import soak
@@ -49,6 +54,9 @@ def parse_options() -> argparse.Namespace:
            help="end the aging after N writes, of which it makes about 110 a second. Times and CPU "
                 "load are then only reported, so that no verdict depends on the clock")
     choose("--phases-only", action="store_true", help="skip the aging")
+    choose("--phase", choices=("dead-data", "burst", "neighbour"), help="run only this phase")
+    add("--seed", type=amount({"": 1}, "1"), default=random.randrange(1, 10**9), metavar="N",
+        help="of the neighbour's loads; by default a random one")
     add("--partitions", type=amount({"": 1}, "2"), default="1000", help="default: 1000")
     add("--disk", type=amount(BYTES, "768MiB"), default="1GiB", metavar="SIZE",
         help="of each node in the aging, in memory; default: 1GiB")
@@ -69,11 +77,17 @@ def parse_options() -> argparse.Namespace:
     return options
 
 
-def age_and_shrink(options: argparse.Namespace, programs: Path, output: Path) -> bool:
+def age_and_run_phases(options: argparse.Namespace, programs: Path, output: Path) -> bool:
     length = soak.Length(options.writes or options.duration, in_writes=bool(options.writes))
-    passed = options.phases_only or soak.run(programs, output, length, options.partitions,
-                                             options.disk, options.flag)
-    phases.run(programs, output / "phases", options.flag)
+    passed = options.phases_only or bool(options.phase) or soak.run(
+        programs, output, length, options.partitions, options.disk, options.flag)
+    generated_stubs.make(str(output / "stubs"))
+    if options.phase in (None, "dead-data"):
+        phases.run(programs, output / "phases", options.flag)
+    if options.phase in (None, "burst"):
+        burst.run(programs, output / "burst", options.flag)
+    if options.phase in (None, "neighbour"):
+        neighbour.run(programs, output / "neighbour", options.flag, options.seed)
     return passed
 
 
@@ -93,7 +107,7 @@ def main() -> int:
         if options.large_store:
             passed = large_store.run(programs, output, options.large_store, options.flag)
         else:
-            passed = age_and_shrink(options, programs, output)
+            passed = age_and_run_phases(options, programs, output)
     except AssertionError as error:
         print(f"FAIL  {error}")
         passed = False

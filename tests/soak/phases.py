@@ -7,15 +7,13 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-import generated_stubs
-import small_disks
+from fixtures import NODES, started
 from keyed_topic import KeyedTopic
 from local_cluster import wait_until
 from metered_cluster import MeteredCluster
 from series import promised_bytes
 from small_disks import MIB
 
-NODES = (1, 2, 3)
 KIB, DISK_BYTES = 1 << 10, 1 << 30
 # A phase leaves 64 MiB of dead values on each node. Segments this small cannot excuse them.
 PARTITIONS, SEGMENT_BYTES = 16, 128 * KIB
@@ -148,12 +146,5 @@ class Phases:
 
 
 def run(programs: Path, output: Path, flags: list[str]) -> None:
-    generated_stubs.make(str(output / "stubs"))
-    with contextlib.ExitStack() as stack:
-        for node in NODES:
-            stack.enter_context(small_disks.in_memory(output / f"disk{node}", DISK_BYTES))
-        cluster = stack.enter_context(
-            MeteredCluster(f"{programs}/quorumd", f"{programs}/quorumctl", output, len(NODES)))
-        cluster.flags = flags
-        cluster.start()
+    with started(programs, output, DISK_BYTES, flags) as cluster:
         Phases(cluster).run()

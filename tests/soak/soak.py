@@ -17,11 +17,11 @@ import plot
 import series
 import small_disks
 from backups import Backups
+from fixtures import NODES, build_load, started
 from metered_cluster import MEMORY_LIMIT, MeteredCluster
 from small_disks import MIB
 from trend import quarter
 
-NODES = (1, 2, 3)
 SAMPLE_SECONDS = 5
 # In a whole run.
 KILLS, BACKUPS = 24, 8
@@ -169,17 +169,10 @@ class Soak:
 
 def run(programs: Path, output: Path, length: Length, partitions: int, disk: int,
         flags: list[str]) -> bool:
-    load_program = output / "load"
-    subprocess.run(["go", "build", "-buildvcs=false", "-o", load_program], check=True,
-                   cwd=Path(__file__).parent / "load")
+    load_program = build_load(output)
     with contextlib.ExitStack() as stack:
-        for node in NODES:
-            stack.enter_context(small_disks.in_memory(output / f"disk{node}", disk))
         stack.enter_context(small_disks.in_memory(output / "backups", 4 * disk))
-        cluster = stack.enter_context(
-            MeteredCluster(f"{programs}/quorumd", f"{programs}/quorumctl", output, len(NODES)))
-        cluster.flags = flags
-        cluster.start()
+        cluster = stack.enter_context(started(programs, output, disk, flags))
         load_log = output / "load.log"
         load = stack.enter_context(subprocess.Popen(
             [load_program, cluster.bootstrap, str(partitions)], text=True, stdin=subprocess.PIPE,

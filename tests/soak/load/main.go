@@ -5,6 +5,11 @@
 // It creates its topics, and prints "ready". It answers each line of its input with its figures, as
 // one line of JSON. At the end of its input it stops, and checks the cluster's state against all
 // acknowledged writes. A lost write or a full disk ends it with exit code 1.
+//
+//	load HOST:PORT,... neighbour SEED
+//
+// This runs the users of small.go beside the loads of neighbour.go. Their first error ends it with
+// exit code 1.
 package main
 
 import (
@@ -125,6 +130,10 @@ func (f *figures) report(liveBytes int) {
 
 func main() {
 	nodes = os.Args[1]
+	if os.Args[2] == "neighbour" {
+		runNeighbour(must(strconv.ParseUint(os.Args[3], 10, 64)))
+		return
+	}
 	half := must(strconv.Atoi(os.Args[2])) / 2
 	client := connect()
 	compacted := []*compactedTopic{

@@ -1,0 +1,30 @@
+"""Starts the cluster of a phase, and builds the program of the folder `load`."""
+
+import contextlib
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+import small_disks
+from metered_cluster import MeteredCluster
+
+NODES = (1, 2, 3)
+
+
+@contextlib.contextmanager
+def started(programs: Path, output: Path, disk: int, flags: list[str]) -> Iterator[MeteredCluster]:
+    """Each node has a disk of this size, in memory."""
+    with contextlib.ExitStack() as stack:
+        for node in NODES:
+            stack.enter_context(small_disks.in_memory(output / f"disk{node}", disk))
+        cluster = stack.enter_context(
+            MeteredCluster(f"{programs}/quorumd", f"{programs}/quorumctl", output, len(NODES)))
+        cluster.flags = flags
+        cluster.start()
+        yield cluster
+
+
+def build_load(output: Path) -> Path:
+    subprocess.run(["go", "build", "-buildvcs=false", "-o", output / "load"], check=True,
+                   cwd=Path(__file__).parent / "load")
+    return output / "load"
