@@ -20,12 +20,6 @@ from local_cluster import free_port, wait_until
 from network import Cluster
 
 
-class LargeRecords(Cluster):
-    def serve_flags(self, node: int) -> list[str]:
-        # etcd takes requests of 1.5 MiB.
-        return [*super().serve_flags(node), f"--record-bytes-max={2 << 20}"]
-
-
 class Stage(contextlib.ExitStack):
     """Three nodes and the programs around them, on free ports of loopback."""
 
@@ -33,9 +27,11 @@ class Stage(contextlib.ExitStack):
         super().__init__()
         self.options = options
         self.folder = Path(self.enter_context(tempfile.TemporaryDirectory()))
-        self.cluster = self.enter_context(LargeRecords(
+        self.cluster = self.enter_context(Cluster(
             options.bin / "service/server/quorumd", options.bin / "client/quorumctl/quorumctl",
             self.folder))
+        # etcd takes requests of 1.5 MiB.
+        self.cluster.flags = [f"--record-bytes-max={2 << 20}"]
         self.addresses = {name: f"127.0.0.1:{free_port()}" for name in "abc"}
         self.processes: dict[str, subprocess.Popen[bytes]] = {}
         # The user's kubeconfig, proxies and ETCDCTL_ variables must not apply.

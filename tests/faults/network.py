@@ -1,21 +1,21 @@
 """Nodes and the network between them and the drivers, with their faults. All of it is on loopback.
 """
 
-import contextlib
 import os
 import pathlib
 import re
-import signal
 import socket
 import subprocess
 import threading
 import time
 from collections import Counter
-from collections.abc import Callable
 
+import tcp_proxy
 from drivers import SECONDS
 from local_cluster import CLUSTER_ID, LocalCluster, free_port, wait_until
 
+# The settings of HTTP/2 always pass a relay. A node gives up a connection if they are late, and the
+# search for its caller takes time.
 _SETTINGS_BYTES_MAX = 100
 _SLOW_PIECE_BYTES = 4096
 DEFAULT_NODES = ("--election-timeout-ms=1000", "--fetch-timeout-ms=2000",
@@ -27,37 +27,18 @@ PATIENT_NODES = ("--election-timeout-ms=3000", "--fetch-timeout-ms=6000",
 
 
 class Cluster(LocalCluster):
-    wait_seconds = SECONDS
+    timeouts = PATIENT_NODES
 
     def __init__(self, quorumd, quorumctl, folder, nodes=3, cluster_id=CLUSTER_ID):
-        self.quorumctl, self.cluster_id = quorumctl, cluster_id
-        # The nodes that are frozen or cut off.
-        self.silent = set()
-        # For the nodes that start from now on.
-        self.timeouts = PATIENT_NODES
-        super().__init__(quorumd, folder, nodes)
+        self.cluster_id = cluster_id
+        super().__init__(quorumd, folder, nodes, quorumctl=quorumctl)
 
     def _words(self, verb, node):
         return [*super()._words(verb, node), f"--cluster-id={self.cluster_id}"]
 
-    def serve_flags(self, node):
-        return [*super().serve_flags(node), *self.timeouts, "--fetch-max-wait-ms=500"]
-
     def bootstrap(self, *nodes: int) -> str:
         """The list for a driver: of these nodes, or of all."""
         return ",".join(map(self.peer_address, nodes or self.addresses))
-
-    def healthy(self) -> list[int]:
-        return [node for node in list(self.processes) if node not in self.silent]
-
-    def freeze(self, node: int) -> None:
-        """As when a machine loses its power, the connections of the node stay open."""
-        self.silent.add(node)
-        self.processes[node].send_signal(signal.SIGSTOP)
-
-    def thaw(self, node: int) -> None:
-        self.processes[node].send_signal(signal.SIGCONT)
-        self.silent.discard(node)
 
     def ctl(self, line: str, *nodes: int) -> None:
         """Repeats a command of quorumctl until it succeeds."""
@@ -114,27 +95,25 @@ class RelayedCluster(Cluster):
     bytes, and divert them. The calls of the suite itself go past the relays."""
 
     def __init__(self, quorumd, quorumctl, folder, nodes=3, cluster_id=CLUSTER_ID):
-        self._listeners = {
-            node: socket.create_server(("127.0.0.1", 0)) for node in range(1, nodes + 1)
-        }
         # By node: the address that its relay leads to in its place.
         self.diverted: dict[int, str] = {}
-        # The bytes that the relay of each node has carried to it.
-        self.received: Counter[int] = Counter()
         self._cut: _Cut | None = None
+        self._relays = {node: self._relay_of(node) for node in range(1, nodes + 1)}
         super().__init__(quorumd, quorumctl, folder, nodes, cluster_id)
-        for node in self._listeners:
-            _start(self._accept, node)
 
     def __exit__(self, *unused):
         super().__exit__()
         self.heal()
-        for listener in self._listeners.values():
-            listener.shutdown(socket.SHUT_RDWR)
-            listener.close()
+        for relay in self._relays.values():
+            relay.close()
+
+    @property
+    def received(self) -> Counter[int]:
+        """The bytes that the relay of each node has carried to it."""
+        return Counter({node: relay.received for node, relay in self._relays.items()})
 
     def peer_address(self, node):
-        return f"127.0.0.1:{self._listeners[node].getsockname()[1]}"
+        return self._relays[node].address
 
     def serve_flags(self, node):
         return [*super().serve_flags(node), f"--advertised-address={self.peer_address(node)}"]
@@ -156,25 +135,21 @@ class RelayedCluster(Cluster):
             self.silent -= cut.nodes
             cut.healed.set()
 
-    def _accept(self, node: int) -> None:
-        with contextlib.suppress(OSError):
-            while True:
-                _start(self._serve, self._listeners[node].accept()[0], node)
+    def _relay_of(self, node: int) -> tcp_proxy.Proxy:
+        accepted_at = {}
 
-    def _serve(self, near: socket.socket, node: int) -> None:
-        with contextlib.suppress(OSError), near:
-            ports, accepted_at = (near.getpeername()[1], near.getsockname()[1]), time.monotonic()
+        def choose(port: int) -> str:
+            accepted_at[port] = time.monotonic()
+            return self.diverted.get(node, self.addresses[node])
 
-            def passes(size: int) -> None:
-                if (cut := self._cut) is not None and cut.has(node, ports, accepted_at):
-                    cut.healed.wait()
-                self.received[node] += size
+        def hold(port: int) -> None:
+            if (cut := self._cut) and cut.has(node, (port, own_port), accepted_at[port]):
+                cut.healed.wait()
 
-            target = self.diverted.get(node, self.addresses[node])
-            with socket.create_connection(("127.0.0.1", int(target.split(":")[1]))) as far:
-                back = _start(_carry, far, near, lambda size: passes(0))
-                _carry(near, far, passes)
-                back.join()
+        relay = tcp_proxy.Proxy(choose)
+        own_port = relay.listener.getsockname()[1]
+        relay.hold, relay.greeting_bytes = hold, _SETTINGS_BYTES_MAX
+        return relay
 
 
 class _Wire:
@@ -195,64 +170,25 @@ class _Wire:
         time.sleep(max(0, due - time.monotonic()))
 
 
+class _WiredRelay(tcp_proxy.SlowLink):
+    def __init__(self, target: str, up: _Wire, down: _Wire) -> None:
+        super().__init__(lambda port: target)
+        self.greeting_bytes, self.piece_bytes = _SETTINGS_BYTES_MAX, _SLOW_PIECE_BYTES
+        self.watch = lambda port, data: up.passes(len(data))
+        self._pace = down.passes
+
+
 class SlowLink:
     """A TCP relay to each node. All their connections share one rate in each direction."""
 
     def __init__(self, cluster: Cluster, kbit: int) -> None:
         self.up, self.down = _Wire(kbit), _Wire(kbit)
-        self._listeners = [self._socket() for _ in cluster.addresses]
-        for listener, address in zip(self._listeners, cluster.addresses.values(), strict=True):
-            listener.bind(("127.0.0.1", 0))
-            listener.listen()
-            _start(self._accept, listener, int(address.split(":")[1]))
-        self.bootstrap = ",".join(f"127.0.0.1:{one.getsockname()[1]}" for one in self._listeners)
-
-    @staticmethod
-    def _socket() -> socket.socket:
-        """With the segments of loopback, the sender's kernel would queue megabytes."""
-        one = socket.socket()
-        one.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1460)
-        one.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16 << 10)
-        return one
-
-    def _accept(self, listener: socket.socket, port: int) -> None:
-        with contextlib.suppress(OSError):
-            while True:
-                _start(self._serve, listener.accept()[0], port)
-
-    def _serve(self, near: socket.socket, port: int) -> None:
-        with contextlib.suppress(OSError), near, self._socket() as far:
-            far.connect(("127.0.0.1", port))
-            back = _start(_carry, far, near, self.down.passes, _SLOW_PIECE_BYTES)
-            _carry(near, far, self.up.passes, _SLOW_PIECE_BYTES)
-            back.join()
+        self._relays = [_WiredRelay(at, self.up, self.down) for at in cluster.addresses.values()]
+        self.bootstrap = ",".join(relay.address for relay in self._relays)
 
     def close(self) -> None:
-        for listener in self._listeners:
-            listener.shutdown(socket.SHUT_RDWR)
-            listener.close()
-
-
-def _carry(
-    source: socket.socket, sink: socket.socket, passes: Callable[[int], None], piece: int = 1 << 18
-) -> None:
-    with contextlib.suppress(OSError):
-        sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        # The settings of HTTP/2 always pass. A node gives up a connection if they are late, and
-        # the search for its caller takes time.
-        sink.sendall(source.recv(_SETTINGS_BYTES_MAX))
-        while data := source.recv(piece):
-            passes(len(data))
-            sink.sendall(data)
-    passes(0)
-    with contextlib.suppress(OSError):
-        sink.shutdown(socket.SHUT_RDWR)
-
-
-def _start(work, *arguments) -> threading.Thread:
-    thread = threading.Thread(target=work, args=arguments, daemon=True)
-    thread.start()
-    return thread
+        for relay in self._relays:
+            relay.close()
 
 
 class Haproxy:

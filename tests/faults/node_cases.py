@@ -163,9 +163,9 @@ def appends_go_to_the_leader(scene: Scene) -> None:
     producer.tell("count")
 
     def spares_the_followers() -> bool:
-        before, acked = cluster.received.copy(), len(producer.said("acked"))
+        before, acked = cluster.received, len(producer.said("acked"))
         group.wait("it appends", lambda: len(producer.said("acked")) >= acked + 10)
-        received = cluster.received.copy() - before
+        received = cluster.received - before
         # The followers get the records in the answers to their fetches, which do not count.
         return received.total() - received[group.leader(0)] < 20000
 

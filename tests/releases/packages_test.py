@@ -12,7 +12,6 @@ import os
 import pathlib
 import re
 import shutil
-import signal
 import subprocess
 import sys
 import tempfile
@@ -145,13 +144,13 @@ class Examples:
         ctl("node drain 3 --wait")
         member = self.spawn(program, cluster.addresses[3])
         wait_until("3 decisions", lambda: decisions() == 3)
-        cluster.processes[3].send_signal(signal.SIGSTOP)
+        cluster.freeze(3)
         # These changes use up the Fetches that node 3 has sent, so that it misses the growth.
         for size in (1, 2, 3):
             ctl(f"topic alter orders --config=segment.bytes={size}MiB")
         ctl("topic alter orders --partitions=12 --force")
         cluster.kill(2)
-        cluster.processes[3].send_signal(signal.SIGCONT)
+        cluster.thaw(3)
         request = log_pb2.AppendRequest(topic="orders", partition=11, records=[{"key": b"k"}])
         with cluster.channel(3) as channel, self.assertRaisesRegex(grpc.RpcError, "may be stale"):
             log_pb2_grpc.LogServiceStub(channel).Append(request, timeout=WAIT_SECONDS)

@@ -17,13 +17,12 @@ import threading
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
-from unittest import mock
 from urllib.parse import urlsplit
 
 import case_report
 from browser import Browser
 from gate_support import call
-from local_cluster import WAIT_SECONDS, free_port, wait_until
+from local_cluster import WAIT_SECONDS, free_port, preloading, wait_until
 from quorumctl_case import QUORUMD, QuorumctlCase
 from secure_cluster import DAY, SecureCluster
 from stub_member import StubMember
@@ -36,24 +35,18 @@ PATIENT = f"--timeout={WAIT_SECONDS}s"
 
 
 class RackedCluster(SecureCluster):
-    """While the file `slow_file(node)` holds a number, each sync takes that many milliseconds."""
+    """While `slow_file` holds a number, each fsync of node 2 takes that many milliseconds."""
 
     def __init__(self, folder: Path) -> None:
         super().__init__(QUORUMD, str(folder), flags=["--shards=1"])
-        self._slow_library = folder / "slow.so"
-        subprocess.run(["g++", "-shared", "-fPIC", "-o", self._slow_library,
+        library = folder / "slow.so"
+        subprocess.run(["g++", "-shared", "-fPIC", "-o", library,
                         Path(__file__).parents[1] / "harness/stuck_sync.cc"], check=True)
-
-    def slow_file(self, node: int) -> Path:
-        return Path(self.folder, f"slow{node}")
+        self.slow_file = folder / "slow"
+        self.variables[2] = preloading(library, QUORUM_TEST_STUCK=self.slow_file)
 
     def serve_flags(self, node: int) -> list[str]:
         return [f"--rack=zone-{node}", *super().serve_flags(node)]
-
-    def start_node(self, node: int) -> None:
-        with mock.patch.dict(os.environ, LD_PRELOAD=str(self._slow_library),
-                             QUORUM_TEST_STUCK=str(self.slow_file(node))):
-            super().start_node(node)
 
 
 def get(url: str, method: str = "GET", **headers: str) -> tuple[int, Any, str]:
@@ -275,9 +268,9 @@ class ConsoleTest(QuorumctlCase):
     def test_08_a_slow_disk_and_a_certificate_that_ends_tomorrow(self) -> None:
         due = self.cluster.authority.issue_node(3, (-5 * DAY, DAY))
         copy_files(due, self.cluster.tls_dirs[3])
-        self.cluster.slow_file(2).with_suffix(".new").write_text("300")
-        self.cluster.slow_file(2).with_suffix(".new").rename(self.cluster.slow_file(2))
-        self.addCleanup(self.cluster.slow_file(2).unlink)
+        self.cluster.slow_file.with_suffix(".new").write_text("300")
+        self.cluster.slow_file.with_suffix(".new").rename(self.cluster.slow_file)
+        self.addCleanup(self.cluster.slow_file.unlink)
         with self.load():
             self.see("#charts figure", r"Appends .*/s [1-9][\d.]* records/s")
             self.see("#charts figure", r"[\d.]+ m?s median [\d.]+ m?s 99th percentile")

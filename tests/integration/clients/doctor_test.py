@@ -17,13 +17,12 @@ import tempfile
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
-from unittest import mock
 
 import case_report
 import generated_stubs
 import quorumctl_case
 from cut_cluster import CutCluster
-from local_cluster import QUICK, WAIT_SECONDS, wait_until
+from local_cluster import QUICK, WAIT_SECONDS, preloading, wait_until
 from quorumctl_case import QUORUMCTL, QUORUMD
 from secure_cluster import DAY, SecureCluster, replace_file
 
@@ -31,21 +30,6 @@ SLOW_LIBRARY, CLOCK_LIBRARY = (os.path.abspath(path) for path in sys.argv[3:5])
 SCRATCH = tempfile.TemporaryDirectory()
 generated_stubs.make(SCRATCH.name)
 PATIENCE = 3 * WAIT_SECONDS
-
-
-class FaultyCluster(SecureCluster):
-    """While the file `slow_file(node)` holds a number, each sync takes so many milliseconds."""
-
-    seconds_back = 0
-
-    def slow_file(self, node: int) -> str:
-        return f"{self.folder}/slow{node}"
-
-    def start_node(self, node: int) -> None:
-        with mock.patch.dict(os.environ, LD_PRELOAD=f"{SLOW_LIBRARY} {CLOCK_LIBRARY}",
-                             QUORUM_TEST_STUCK=self.slow_file(node),
-                             QUORUM_TEST_CLOCK_BACK_SECONDS=str(self.seconds_back)):
-            super().start_node(node)
 
 
 def faults(answer: Any) -> set[str]:
@@ -87,13 +71,15 @@ class DoctorCase(quorumctl_case.QuorumctlCase):
 
 
 class SecuredTest(DoctorCase):
-    cluster: FaultyCluster
+    cluster: SecureCluster
 
     @classmethod
     def setUpClass(cls) -> None:
         super().setUpClass()
         cls.cluster = cls.enterClassContext(
-            FaultyCluster(QUORUMD, str(cls.folder), flags=["--shards=1"]))
+            SecureCluster(QUORUMD, str(cls.folder), flags=["--shards=1"]))
+        # While that file holds a number, each fsync of node 2 takes so many milliseconds.
+        cls.cluster.variables[2] = preloading(SLOW_LIBRARY, QUORUM_TEST_STUCK=cls.folder / "slow")
         cls.cluster.start()
         cls.environment |= {"QUORUM_BOOTSTRAP": ",".join(cls.cluster.addresses.values()),
                             "QUORUM_TLS_DIR": cls.cluster.admin_dir}
@@ -218,8 +204,8 @@ class SecuredTest(DoctorCase):
         self.refuses("doctor --bundle=no/folder", 1, "the bundle was not written")
 
     def test_5_a_slow_disk_and_a_certificate_that_ends_tomorrow(self) -> None:
-        replace_file(self.cluster.slow_file(2), b"300")
-        self.addCleanup(os.remove, self.cluster.slow_file(2))
+        replace_file(f"{self.folder}/slow", b"300")
+        self.addCleanup(os.remove, f"{self.folder}/slow")
         self.addCleanup(self.give_certificate, 3, 30 * DAY)
         self.give_certificate(3, DAY)
         bench = self.spawn("bench --duration=1h --rate=20 --partitions=1")
@@ -241,9 +227,9 @@ class SecuredTest(DoctorCase):
         # The disk is full because its node demands more free bytes than any disk has.
         self.cluster.terminate(3)
         self.cluster.node_flags[3] = [f"--disk-free-min-bytes={1 << 49}"]
-        self.cluster.seconds_back = 120
+        self.cluster.variables[3] = preloading(CLOCK_LIBRARY, QUORUM_TEST_CLOCK_BACK_SECONDS=120)
         self.cluster.start_node(3)
-        self.cluster.seconds_back = 0
+        self.cluster.variables[3] = {}
         self.await_faults({"critical room 3", "warning clocks 3", "critical partitions 3"})
 
     def await_leaderless(self, expected: set[str], partitions: list[str]) -> None:
@@ -271,8 +257,7 @@ class SecuredTest(DoctorCase):
 
 class CutLinkTest(DoctorCase):
     def test_a_node_that_is_cut_off_is_blamed_although_it_is_asked_first(self) -> None:
-        with CutCluster(QUORUMD, str(self.folder)) as cluster:
-            cluster.flags = {node: [*QUICK, "--shards=1"] for node in cluster.addresses}
+        with CutCluster(QUORUMD, str(self.folder), [*QUICK, "--shards=1"]) as cluster:
             cluster.start()
             bootstrap = f"--bootstrap={cluster.addresses[1]}"
             # A node becomes ready for the first time only while its partitions can spare a node.

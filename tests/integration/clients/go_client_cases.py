@@ -23,6 +23,9 @@ MODULE = "github.com/quorum-log/quorum/client/go"
 SOURCE = Path(ROOT, "client", "go")
 # The limit of a build or of a step, without a cache and on a busy machine.
 SECONDS = 600
+# On a starved machine, the short timeouts of other tests let each election end the one before it.
+# Long ones cost little here, because a killed leader is replaced without a timeout.
+PATIENT = ["--election-timeout-ms=2000", "--fetch-timeout-ms=6000", "--request-timeout-ms=4000"]
 USER_TEST = """package user
 
 import (
@@ -54,17 +57,6 @@ def open_pipe(path: Path) -> int | None:
         return os.open(path, os.O_WRONLY | os.O_NONBLOCK)
     except OSError:
         return None
-
-
-class PatientCluster(LocalCluster):
-    """On a starved machine, the short timeouts of other tests let each election end the one before
-    it. Long ones cost little here, because a killed leader is replaced without a timeout."""
-
-    wait_seconds = SECONDS
-
-    def serve_flags(self, node: int) -> list[str]:
-        return [*super().serve_flags(node), "--election-timeout-ms=2000", "--fetch-timeout-ms=6000",
-                "--request-timeout-ms=4000"]
 
 
 class Load:
@@ -159,7 +151,7 @@ class Cases(unittest.TestCase):
         run(f"{sys.executable} -B tests/integration/manual/tutorial_test.py {programs}", ROOT)
 
     def test_each_record_arrives_once_while_leaders_are_killed(self) -> None:
-        cluster = self.enterContext(PatientCluster(self.quorumd, str(self.folder)))
+        cluster = self.enterContext(LocalCluster(self.quorumd, str(self.folder), flags=PATIENT))
         cluster.start()
         cluster.create_topic("go-load", 4)
         # The client gets one address, and that node is the first to be killed.

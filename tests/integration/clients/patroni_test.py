@@ -5,7 +5,6 @@ share the members, and each begins when one is the primary and the other streams
 """
 
 import json
-import signal
 import subprocess
 import sys
 import tempfile
@@ -212,8 +211,8 @@ class PatroniTest(unittest.TestCase):
 
     def test_freezing_the_quorum_leader_causes_no_failover(self):
         def freeze(node):
-            self.cluster.processes[node].send_signal(signal.SIGSTOP)
-            self.addCleanup(self.cluster.processes[node].send_signal, signal.SIGCONT)
+            self.cluster.freeze(node)
+            self.addCleanup(self.cluster.thaw, node)
 
         self.lose_leader_without_failover(freeze)
 

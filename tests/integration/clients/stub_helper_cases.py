@@ -7,7 +7,6 @@ import functools
 import os
 import pathlib
 import shutil
-import signal
 import subprocess
 import tempfile
 import threading
@@ -246,7 +245,7 @@ class Cases(unittest.TestCase):
         cluster.start()
         programs = {language: self.start_unstamped(language, cluster.addresses[1])
                     for language in FOLDERS}
-        cluster.processes[1].send_signal(signal.SIGSTOP)
+        cluster.freeze(1)
         os.waitpid(cluster.processes[1].pid, os.WUNTRACED)
         for program in programs.values():
             print("Append", file=program.stdin, flush=True)

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import case_report
 import generated_stubs
-from local_cluster import WAIT_SECONDS, LocalCluster, wait_until
+from local_cluster import WAIT_SECONDS, LocalCluster, preloading, wait_until
 from proxied_cluster import ProxiedCluster
 from quorumctl_case import QUORUMD, QuorumctlCase
 
@@ -86,10 +86,8 @@ class NeighboursTest(QuorumctlCase):
             return [one["leaderEpoch"] for one in self.json("quorum describe idle")["partitions"]]
 
         delay = self.folder / "delay"
-        # A build with a sanitizer wants its own library to be loaded first.
-        sanitizer = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
-        self.start(DirectCluster, "--fetch-timeout-ms=3000", LD_PRELOAD=STUCK_SYNC,
-                   QUORUM_TEST_STUCK=str(delay), ASAN_OPTIONS=sanitizer)
+        self.start(DirectCluster, "--fetch-timeout-ms=3000",
+                   **preloading(STUCK_SYNC, QUORUM_TEST_STUCK=delay))
         self.assertIn(STUCK_SYNC.rsplit("/")[-1],
                       Path(f"/proc/{self.cluster.processes[1].pid}/maps").read_text())
         self.create_unreplicated("busy")

@@ -7,26 +7,12 @@ The cases of a class share one cluster, and run in the order of their numbers.
 
 import json
 import os
-import socket
-import time
-from contextlib import suppress
 
 import case_report
 from gate_support import must
 from local_cluster import wait_until
 from operator_case import PATIENCE, OperatorCase
-from tcp_proxy import Proxy
-
-
-class DistantProxy(Proxy):
-    """Adds at least 150 ms to each round trip."""
-
-    def _copy(self, source: socket.socket, sink: socket.socket, counted: bool) -> None:
-        with suppress(OSError):
-            while data := source.recv(65536):
-                time.sleep(0.075)
-                sink.sendall(data)
-            sink.shutdown(socket.SHUT_RDWR)
+from tcp_proxy import FarLink
 
 
 class OutageTest(OperatorCase):
@@ -83,7 +69,7 @@ class OutageTest(OperatorCase):
         for node in set(self.cluster.processes) - {1}:
             self.cluster.kill(node)
         wait_until("no leader", lambda: self.ctl("status --timeout=2s", None).returncode == 10)
-        proxy = DistantProxy(lambda _: self.cluster.addresses[1])
+        proxy = FarLink(lambda _: self.cluster.addresses[1], round_trip_ms=150)
         distant = f"--direct --bootstrap={proxy.address} --timeout=6s"
         doctor = self.spawn(f"doctor -o json {distant}")
         self.assertIn("orders:0", self.ctl(f"status {distant}", 10).stdout)

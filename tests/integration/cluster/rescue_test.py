@@ -6,14 +6,13 @@ usage: rescue_test.py QUORUMD QUORUMCTL
 import json
 import os
 import random
-import signal
 import subprocess
 from pathlib import Path
 from typing import Any
 
 import case_report
 from local_cluster import LocalCluster, wait_until
-from operator_case import PATIENCE, OperatorCase, SmallCluster
+from operator_case import PATIENCE, SMALL_NODES, OperatorCase
 from quorumctl_case import QUORUMCTL, QUORUMD
 
 
@@ -218,19 +217,13 @@ class KilledNodeTest(RescueCase):
         self.assertEqual((whole.stdout.count("key-100"), whole.stderr), (1, ""))
 
 
-class PatientCluster(SmallCluster):
-    """Its leaders do not resign while their followers are paused."""
-
-    def serve_flags(self, node: int) -> list[str]:
-        return [*super().serve_flags(node), "--fetch-timeout-ms=60000"]
-
-
 class ThreeNodesTest(RescueCase):
     """The leader of `orders` has one record that no follower has."""
 
     @classmethod
     def make_cluster(cls, folder: Path) -> LocalCluster:
-        return PatientCluster(QUORUMD, str(folder))
+        # The leaders must not resign while their followers are paused.
+        return LocalCluster(QUORUMD, str(folder), 3, [*SMALL_NODES, "--fetch-timeout-ms=60000"])
 
     @classmethod
     def setUpClass(cls) -> None:
@@ -247,13 +240,13 @@ class ThreeNodesTest(RescueCase):
         cls.leader, _ = cls.cluster.leader("orders", 0)
         cls.followers = sorted({1, 2, 3} - {cls.leader})
         for node in cls.followers:
-            cls.cluster.processes[node].send_signal(signal.SIGSTOP)
+            cls.cluster.freeze(node)
         cls.ctl("append orders:0 uncommitted --timeout=3s --direct "
                 f"--bootstrap={cls.cluster.addresses[cls.leader]}", 6)
         for node in (*cls.followers, cls.leader):
             cls.cluster.kill(node)
         (cls.folder / "other").mkdir()
-        other = cls.enterClassContext(SmallCluster(QUORUMD, str(cls.folder / "other"), 1))
+        other = cls.enterClassContext(LocalCluster(QUORUMD, cls.folder / "other", 1, SMALL_NODES))
         other.start()
         cls.environment["QUORUM_BOOTSTRAP"] = other.addresses[1]
 

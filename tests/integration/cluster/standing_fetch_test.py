@@ -15,7 +15,7 @@ from pathlib import Path
 
 import case_report
 from gate_support import call, must, new_folder, open_stream, record
-from local_cluster import CLUSTER_ID, LocalCluster, wait_until
+from local_cluster import CLUSTER_ID, LocalCluster, preloading, wait_until
 from proxied_cluster import ProxiedCluster
 from tcp_proxy import FarLink
 
@@ -73,15 +73,6 @@ class HotLoad:
         wait_until(f"{count} more appends commit", lambda: len(self.acknowledged) >= goal)
 
 
-class PatientNode(LocalCluster):
-    def format_flags(self):
-        return ["--lanes=1"]
-
-    def serve_flags(self, node):
-        return [*super().serve_flags(node), "--shards=1", f"--fetch-max-wait-ms={MAX_WAIT_MS}",
-                f"--fetch-timeout-ms={4 * MAX_WAIT_MS}", f"--request-timeout-ms={4 * MAX_WAIT_MS}"]
-
-
 class Observer:
     """One fetch session from the start of the log. It checks the order of all responses."""
 
@@ -133,7 +124,10 @@ class Observer:
 
 class BareStubTest(unittest.TestCase):
     def setUp(self):
-        self.cluster = self.enterContext(PatientNode(QUORUMD, new_folder(), nodes=1))
+        flags = ["--shards=1", f"--fetch-max-wait-ms={MAX_WAIT_MS}",
+                 f"--fetch-timeout-ms={4 * MAX_WAIT_MS}", f"--request-timeout-ms={4 * MAX_WAIT_MS}"]
+        self.cluster = self.enterContext(
+            LocalCluster(QUORUMD, new_folder(), 1, flags, format_flags=["--lanes=1"]))
         self.cluster.start()
         self.cluster.create_topic(TOPIC, replicas=1)
         self.channel = self.enterContext(self.cluster.channel(1))
@@ -221,7 +215,7 @@ class FarCluster(ProxiedCluster):
         # The disk of a node hangs while its file exists.
         self.stuck = {node: Path(self.folder, f"stuck{node}") for node in self.addresses}
         for node, file in self.stuck.items():
-            self.variables[node] = {"LD_PRELOAD": STUCK_SYNC, "QUORUM_TEST_STUCK": str(file)}
+            self.variables[node] = preloading(STUCK_SYNC, QUORUM_TEST_STUCK=file)
 
     def _proxy_of(self, node):
         return FarLink(lambda _: self.addresses[node], round_trip_ms=60)

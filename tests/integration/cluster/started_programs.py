@@ -10,11 +10,9 @@ import subprocess
 import sys
 import tempfile
 import unittest
-import urllib.error
-import urllib.request
 from typing import Any
 
-from local_cluster import WAIT_SECONDS, wait_until
+from local_cluster import WAIT_SECONDS, http_get, wait_until
 
 QUORUMD, QUORUMCTL = (os.path.abspath(path) for path in sys.argv[1:3])
 # Linux drops a signal to process 1 unless that has prepared for it.
@@ -50,15 +48,7 @@ class Program:
 
 
 def page(address: str, path: str) -> tuple[int, str]:
-    """The status and text of an HTTP page; status 0 if nobody answers."""
-    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    try:
-        with opener.open(f"http://{address}{path}", timeout=WAIT_SECONDS) as answer:
-            return answer.status, answer.read().decode()
-    except urllib.error.HTTPError as error:
-        return error.code, error.read().decode()
-    except OSError:
-        return 0, ""
+    return http_get(f"http://{address}{path}")
 
 
 def ctl(address: str, *words: str) -> str:

@@ -15,12 +15,10 @@ import sys
 import tempfile
 import time
 import unittest
-import unittest.mock
 import uuid
 
 import case_report
 import generated_stubs
-import local_cluster
 from local_cluster import WAIT_SECONDS, LocalCluster, free_port, wait_until
 
 QUORUMD, QUORUMCTL = (os.path.abspath(path) for path in sys.argv[1:3])
@@ -134,9 +132,9 @@ class BusyFollowersTest(unittest.TestCase):
 
         # The fetch timeout is longer than the test waits, so it cannot be what finds the death.
         patient = ["--election-timeout-ms=500", f"--fetch-timeout-ms={4000 * WAIT_SECONDS}"]
-        self.enterContext(unittest.mock.patch.object(local_cluster, "QUICK", patient))
         folder = self.enterContext(tempfile.TemporaryDirectory())
         cluster = self.enterContext(LocalCluster(QUORUMD, folder))
+        cluster.timeouts = patient
         cluster.start()
         cluster.create_topic("orders")
         leader, epoch = cluster.leader("orders", 0)

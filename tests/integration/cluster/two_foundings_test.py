@@ -11,13 +11,11 @@ import sys
 import tempfile
 import time
 import unittest
-import urllib.error
-import urllib.request
 
 import case_report
 import generated_stubs
 import grpc
-from local_cluster import QUICK, WAIT_SECONDS, free_port, wait_until
+from local_cluster import QUICK, WAIT_SECONDS, free_port, http_get, wait_until
 
 QUORUMD, QUORUMCTL = (os.path.abspath(path) for path in sys.argv[1:3])
 # In this time, a node that runs has asked each of its voters several times.
@@ -64,14 +62,7 @@ class Node:
 
     def page(self, path):
         """The text of an HTTP page; empty while the node does not listen."""
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        try:
-            with opener.open(f"http://{self.http}{path}", timeout=5) as answer:
-                return answer.read().decode()
-        except urllib.error.HTTPError as error:
-            return error.read().decode()
-        except OSError:
-            return ""
+        return http_get(f"http://{self.http}{path}")[1]
 
     def await_ready(self):
         wait_until(f"node {self.number} is ready", lambda: self.page("/readyz") == "ok\n")

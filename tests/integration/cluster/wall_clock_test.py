@@ -5,29 +5,23 @@ usage: wall_clock_test.py QUORUMD QUORUMCTL LIBREALTIME_OFFSET
 """
 
 import os
-import signal
 import subprocess
 import sys
 import unittest
-from unittest import mock
 
 import case_report
 from gate_support import alter_access, call, end_of, grant, must, new_folder, open_stream, record
-from local_cluster import WAIT_SECONDS, wait_until
+from local_cluster import WAIT_SECONDS, preloading, wait_until
 from secure_cluster import SecureCluster
 
 QUORUMD, QUORUMCTL, OFFSET = (os.path.abspath(path) for path in sys.argv[1:4])
 
 
-class SteppedCluster(SecureCluster):
-    def start_node(self, node):
-        with mock.patch.dict(os.environ, LD_PRELOAD=OFFSET):
-            super().start_node(node)
-
-
 class WallClockTest(unittest.TestCase):
     def setUp(self):
-        self.cluster = self.enterContext(SteppedCluster(QUORUMD, new_folder()))
+        self.cluster = self.enterContext(SecureCluster(QUORUMD, new_folder()))
+        for node in self.cluster.addresses:
+            self.cluster.variables[node] = preloading(OFFSET)
         self.cluster.start()
         self.cluster.create_topic("orders")
 
@@ -55,7 +49,7 @@ class WallClockTest(unittest.TestCase):
 
     def test_a_silent_leader_is_replaced_and_a_call_to_it_times_out(self):
         leader, _ = self.cluster.leader("orders", 0)
-        self.cluster.processes[leader].send_signal(signal.SIGSTOP)
+        self.cluster.freeze(leader)
         self.append_through(leader % 3 + 1)
         done = subprocess.run(
             [QUORUMCTL, "topic", "list", f"--bootstrap={self.cluster.addresses[leader]}",

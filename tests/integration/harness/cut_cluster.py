@@ -9,68 +9,56 @@ timeouts.
 
 import contextlib
 import os
-import socket
-import subprocess
 import threading
 
 from local_cluster import LocalCluster, free_port
+from tcp_proxy import Proxy
 
 
 class CutCluster(LocalCluster):
-    def __init__(self, quorumd, folder):
-        super().__init__(quorumd, folder)
-        # By node: further flags, and further variables of the environment.
-        self.flags = {node: [] for node in self.addresses}
-        self.variables = {node: {} for node in self.addresses}
+    timeouts = ()
+
+    def __init__(self, quorumd, folder, flags=()):
+        super().__init__(quorumd, folder, flags=flags)
         self._cut = None
-        self._ports = {}
-        self._listeners = []
-        for node, address in self.addresses.items():
-            self._listeners.append(socket.create_server(("127.0.0.1", int(address.split(":")[1]))))
-            self._ports[node] = free_port()
-            _start(self._accept, self._listeners[-1], node)
+        self._healed = threading.Event()
+        self._behind = {node: f"127.0.0.1:{free_port()}" for node in self.addresses}
+        self._proxies = [self._proxy_of(node) for node in self.addresses]
 
     def __exit__(self, *unused):
         super().__exit__()
-        for listener in self._listeners:
-            listener.shutdown(socket.SHUT_RDWR)
-            listener.close()
+        self.heal()
+        for proxy in self._proxies:
+            proxy.close()
 
-    def start_node(self, node):
-        words = self._words("serve", node) + self.flags[node]
-        words += [f"--listen-address=127.0.0.1:{self._ports[node]}"]
-        words += [f"--advertised-address={self.addresses[node]}"]
-        words += ["--bootstrap=" + ",".join(self.addresses.values())]
-        environment = dict(os.environ, **self.variables[node])
-        with open(self.log(node), "ab") as log:
-            self.processes[node] = subprocess.Popen(words, stdout=log, stderr=log, env=environment)
+    def serve_flags(self, node):
+        return [*super().serve_flags(node), f"--listen-address={self._behind[node]}",
+                f"--advertised-address={self.addresses[node]}"]
 
     def cut_off(self, node):
-        """From now on, all bytes between this node and the other nodes are lost."""
+        """From now on, no byte passes between this node and the other nodes."""
+        self._healed.clear()
         self._cut = node
 
-    def _accept(self, listener, node):
-        with contextlib.suppress(OSError):
-            while True:
-                _start(self._serve, listener.accept()[0], node)
+    def heal(self):
+        """The bytes that have waited arrive now, as TCP would deliver them."""
+        self._cut = None
+        self._healed.set()
 
-    def _serve(self, near, node):
-        with contextlib.suppress(OSError), near:
-            caller = self._node_of(near.getpeername()[1])
-            ends = {caller, node} if caller not in (None, node) else set()
-            with socket.create_connection(("127.0.0.1", self._ports[node])) as far:
-                back = _start(self._carry, far, near, ends)
-                self._carry(near, far, ends)
-                back.join()
+    def _proxy_of(self, node):
+        callers = {}
 
-    def _carry(self, source, target, ends):
-        with contextlib.suppress(OSError):
-            target.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            while data := source.recv(1 << 18):
-                if self._cut not in ends:
-                    target.sendall(data)
-        with contextlib.suppress(OSError):
-            target.shutdown(socket.SHUT_RDWR)
+        def choose(port):
+            callers[port] = self._node_of(port)
+            return self._behind[node]
+
+        def hold(port):
+            if callers[port] not in (None, node) and self._cut in (callers[port], node):
+                self._healed.wait()
+
+        proxy = Proxy(choose, int(self.addresses[node].split(":")[1]))
+        proxy.hold = hold
+        return proxy
 
     def _node_of(self, port):
         """Returns the node that has connected from this port; None for a client."""
@@ -85,9 +73,3 @@ class CutCluster(LocalCluster):
                     if os.readlink(f"/proc/{process.pid}/fd/{entry}") in sockets:
                         return node
         return None
-
-
-def _start(work, *arguments):
-    thread = threading.Thread(target=work, args=arguments, daemon=True)
-    thread.start()
-    return thread

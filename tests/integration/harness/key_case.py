@@ -1,49 +1,18 @@
 """The base of the tests of KeyService. All cases of a class share one cluster, and each case
 creates its own topics."""
 
-import signal
-import urllib.request
-from collections import defaultdict
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Sequence
 from typing import Any
 
 import grpc
 from gate_support import Outcome, call, must, open_stream
-from local_cluster import LocalCluster, free_port, wait_until
+from local_cluster import LocalCluster, wait_until
 from quorumctl_case import QUORUMD, QuorumctlCase
 
 KIB, MIB = 1 << 10, 1 << 20
 KEYS = {"cleanup.policy": "compact", "key.partitioner": "murmur2"}
 LEASES = KEYS | {"key.leases": "true"}
 TXN_OPERATIONS_MAX = 128
-_HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-
-
-class KeyCluster(LocalCluster):
-    def __init__(self, folder: str, nodes: int, flags: Sequence[str]) -> None:
-        self.flags = flags
-        self._http: dict[int, str] = defaultdict(lambda: f"127.0.0.1:{free_port()}")
-        super().__init__(QUORUMD, folder, nodes)
-
-    def serve_flags(self, node: int) -> list[str]:
-        return [*super().serve_flags(node), f"--http-address={self._http[node]}", *self.flags]
-
-    def metric(self, node: int, name: str) -> float:
-        with _HTTP.open(f"http://{self._http[node]}/metrics", timeout=self.wait_seconds) as page:
-            rows = dict(line.rsplit(" ", 1) for line in page.read().decode().splitlines() if line)
-        return float(rows[name])
-
-    @contextmanager
-    def frozen(self, node: int) -> Iterator[None]:
-        """Meanwhile the node counts as stopped, so that no helper calls it."""
-        process = self.processes.pop(node)
-        process.send_signal(signal.SIGSTOP)
-        try:
-            yield
-        finally:
-            process.send_signal(signal.SIGCONT)
-            self.processes[node] = process
 
 
 def key_of(entry: Any) -> str | bytes:
@@ -141,14 +110,14 @@ class Keys:
 class KeyCase(QuorumctlCase):
     node_count = 3
     flags: Sequence[str] = ()
-    cluster_type = KeyCluster
-    cluster: KeyCluster
+    cluster_type = LocalCluster
+    cluster: LocalCluster
 
     @classmethod
     def setUpClass(cls) -> None:
         super().setUpClass()
         cls.cluster = cls.enterClassContext(
-            cls.cluster_type(str(cls.folder), cls.node_count, cls.flags))
+            cls.cluster_type(QUORUMD, str(cls.folder), cls.node_count, cls.flags))
         cls.cluster.start()
         cls.environment["QUORUM_BOOTSTRAP"] = ",".join(cls.cluster.addresses.values())
 

@@ -11,11 +11,16 @@
 
 import os
 import random
+import signal
 import socket
 import subprocess
 import threading
 import time
+import urllib.error
+import urllib.request
 import uuid
+from collections import defaultdict
+from contextlib import contextmanager
 
 import grpc
 
@@ -27,6 +32,7 @@ QUICK = ["--election-timeout-ms=500", "--fetch-timeout-ms=1000", "--request-time
 QUICK += ["--fetch-max-wait-ms=250"]
 # Set by `--config=shards`.
 QUICK += os.environ.get("QUORUM_TEST_FLAG", "").split()
+_HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
 def wait_until(what, condition, seconds=WAIT_SECONDS, pause=0.02):
@@ -75,15 +81,49 @@ def free_port():
             return port
 
 
+def http_get(url):
+    """Returns the status and the text. The status is 0 if the server does not answer."""
+    try:
+        with _HTTP.open(url, timeout=WAIT_SECONDS) as answer:
+            return answer.status, answer.read().decode()
+    except urllib.error.HTTPError as error:
+        return error.code, error.read().decode()
+    except OSError:
+        return 0, ""
+
+
+def preloading(*libraries, **variables):
+    """The variables of a node that loads these libraries first."""
+    # Otherwise a build with AddressSanitizer demands that its own library is the first.
+    options = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
+    variables |= {"LD_PRELOAD": " ".join(map(str, libraries)), "ASAN_OPTIONS": options}
+    return {name: str(value) for name, value in variables.items()}
+
+
 class LocalCluster:
-    """The nodes have the numbers 1, 2 and so on."""
+    """The nodes have the numbers 1, 2 and so on.
+
+    A node starts with `timeouts`, `flags` and `node_flags[node]`, of which the later flag wins, and
+    with `variables[node]` in its environment. All four may change between starts.
+    """
 
     # The limit of the waits for a node and for a leader.
     wait_seconds = WAIT_SECONDS
+    timeouts = QUICK
+    flags = ()
+    # Linux shares a busy CPU among sessions, so True gives each node its own share, like a pod.
+    own_sessions = False
 
-    def __init__(self, quorumd, folder, nodes=3):
+    def __init__(self, quorumd, folder, nodes=3, flags=(), *, format_flags=(), quorumctl=None):
         self.quorumd = os.path.abspath(quorumd)
+        self.quorumctl = quorumctl
         self.folder = folder
+        self.flags = [*self.flags, *flags]
+        self.node_flags = {}
+        self.variables = defaultdict(dict)
+        self.http_addresses = defaultdict(lambda: f"127.0.0.1:{free_port()}")
+        # The nodes that are frozen or cut off.
+        self.silent = set()
         self.addresses = {}
         self.processes = {}
         directories = {}
@@ -94,7 +134,7 @@ class LocalCluster:
             f"{node}@{self.peer_address(node)}:{directories[node]}" for node in self.addresses
         )
         for node in self.addresses:
-            words = self._words("format", node) + self.format_flags()
+            words = self._words("format", node) + list(format_flags)
             words += [f"--directory-id={directories[node]}", f"--initial-voters={voters}"]
             subprocess.run(words, check=True, stdout=subprocess.DEVNULL)
 
@@ -114,11 +154,9 @@ class LocalCluster:
         """The address at which other nodes call the node."""
         return self.addresses[node]
 
-    def format_flags(self):
-        return []
-
     def serve_flags(self, node):
         return [f"--listen-address={self.addresses[node]}",
+                f"--http-address={self.http_addresses[node]}",
                 "--bootstrap=" + ",".join(map(self.peer_address, self.addresses))]
 
     @property
@@ -140,9 +178,12 @@ class LocalCluster:
             self.await_ready(node)
 
     def start_node(self, node):
-        words = self._words("serve", node) + QUICK + self.serve_flags(node)
+        words = [*self._words("serve", node), *self.timeouts, *self.serve_flags(node), *self.flags,
+                 *self.node_flags.get(node, ())]
         with open(self.log(node), "ab") as log:
-            self.processes[node] = subprocess.Popen(words, stdout=log, stderr=log)
+            self.processes[node] = subprocess.Popen(
+                words, stdout=log, stderr=log, env=os.environ | self.variables[node],
+                start_new_session=self.own_sessions)
 
     def kill(self, node):
         """Kills the node with SIGKILL."""
@@ -156,13 +197,79 @@ class LocalCluster:
         process.terminate()
         return process.wait(WAIT_SECONDS)
 
+    def restart(self, node, *flags):
+        """Stops the node gracefully, and starts it with these as its own flags."""
+        self.terminate(node)
+        self.node_flags[node] = list(flags)
+        self.start_node(node)
+
+    def freeze(self, node):
+        """As when a machine loses its power, the connections of the node stay open."""
+        self.silent.add(node)
+        self.processes[node].send_signal(signal.SIGSTOP)
+
+    def thaw(self, node):
+        self.processes[node].send_signal(signal.SIGCONT)
+        self.silent.discard(node)
+
+    @contextmanager
+    def frozen(self, node):
+        """Meanwhile the node counts as stopped, so that no helper calls it."""
+        self.freeze(node)
+        process = self.processes.pop(node)
+        try:
+            yield
+        finally:
+            self.processes[node] = process
+            self.thaw(node)
+
+    def healthy(self):
+        return [node for node in list(self.processes) if node not in self.silent]
+
+    def check_runs(self, node):
+        if (code := self.processes[node].poll()) is not None:
+            self.show_logs()
+            raise AssertionError(f"node {node} ended with {code}")
+
     def show_logs(self):
         for node in self.addresses:
             if os.path.exists(self.log(node)):
                 with open(self.log(node), encoding="utf-8") as stream:
                     print(f"--- node {node}:\n" + "".join(stream.readlines()[-15:]))
 
+    def ctl(self, line, check=True):
+        """Runs quorumctl, and returns its output. With `check`, it must succeed."""
+        bootstrap = ",".join(self.addresses[node] for node in self.healthy() or self.addresses)
+        words = [self.quorumctl, *line.split(), f"--bootstrap={bootstrap}"]
+        words += [f"--timeout={self.wait_seconds}s"] if check else []
+        done = subprocess.run(words, capture_output=True, text=True, check=False)
+        if check and done.returncode != 0:
+            raise AssertionError(f"quorumctl {line}: exit {done.returncode}: {done.stderr}")
+        return done.stdout
+
     # --- calls to one node ---
+
+    def page(self, node, name):
+        return http_get(f"http://{self.http_addresses[node]}/{name}")
+
+    def await_page(self, node, name, status=200, text=""):
+        """Waits until the page has this status and contains this text, and returns all its text."""
+        def shown():
+            self.check_runs(node)
+            found = self.page(node, name)
+            return found[0] == status and text in found[1] and found
+
+        what = f"/{name} of node {node} says {status} {text}"
+        return wait_until(what, shown, self.wait_seconds, pause=0.1)[1]
+
+    def metrics(self, node):
+        """Maps each series, with its labels, to its value."""
+        lines = self.await_page(node, "metrics").splitlines()
+        rows = (line.rsplit(" ", 1) for line in lines if line and not line.startswith("#"))
+        return {name: float(value) for name, value in rows}
+
+    def metric(self, node, name):
+        return self.metrics(node)[name]
 
     def await_ready(self, node):
         import health_pb2
@@ -171,10 +278,7 @@ class LocalCluster:
         request = health_pb2.HealthCheckRequest(service="quorum.v1.LogService")
 
         def ready():
-            process = self.processes[node]
-            if process.poll() is not None:
-                self.show_logs()
-                raise AssertionError(f"node {node} ended with {process.returncode}")
+            self.check_runs(node)
             with self.channel(node) as channel:
                 try:
                     answer = health_pb2_grpc.HealthStub(channel).Check(request, timeout=2)

@@ -9,6 +9,7 @@ import os
 import shutil
 import subprocess
 import sys
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -19,6 +20,7 @@ from quorumctl_case import QUORUMD, QuorumctlCase
 MIB = 1 << 20
 # The lowest value of --disk-free-min-bytes.
 LOW_WATER_MIB = 256
+SMALL_NODES = ("--shards=1", f"--disk-free-min-bytes={LOW_WATER_MIB}MiB")
 PATIENCE = 4 * WAIT_SECONDS
 
 
@@ -36,16 +38,9 @@ def leave_free(disk: Path | str, mib: float) -> None:
     subprocess.run(["mount", "-o", f"remount,size={size}", disk], check=True)
 
 
-class SmallCluster(LocalCluster):
-    wait_seconds = PATIENCE
-
-    def serve_flags(self, node: int) -> list[str]:
-        return [*super().serve_flags(node), "--shards=1",
-                f"--disk-free-min-bytes={LOW_WATER_MIB}MiB"]
-
-
 class OperatorCase(QuorumctlCase):
     nodes = 1
+    flags: Sequence[str] = ()
     small_disks = False
     cluster: LocalCluster
 
@@ -62,7 +57,7 @@ class OperatorCase(QuorumctlCase):
 
     @classmethod
     def make_cluster(cls, folder: Path) -> LocalCluster:
-        return SmallCluster(QUORUMD, str(folder), cls.nodes)
+        return LocalCluster(QUORUMD, str(folder), cls.nodes, [*SMALL_NODES, *cls.flags])
 
     @classmethod
     def mount(cls, name: str, mib: int) -> Path:

@@ -17,13 +17,12 @@ import os
 import shutil
 import subprocess
 import time
-import urllib.request
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
 import grpc
-from local_cluster import CLUSTER_ID, WAIT_SECONDS, LocalCluster, free_port
+from local_cluster import CLUSTER_ID, LocalCluster, free_port
 
 # In place of a TLS directory: TLS without a certificate of the client.
 ANONYMOUS = ""
@@ -199,9 +198,8 @@ def tls_channel(address: str, authorities: bytes, tls_dir: str = ANONYMOUS,
 class SecureCluster(LocalCluster):
     """`addresses` are the client ports. The helpers of LocalCluster call as cn:admin.
 
-    `flags` are for `serve` on all nodes, and `node_flags[node]` for one; the later flag wins. Both
-    may change between starts. Each node reads its own copy of its certificate, `tls_dirs[node]`.
-    Without `admins`, the helpers call the peer port.
+    Each node reads its own copy of its certificate, `tls_dirs[node]`. Without `admins`, the helpers
+    call the peer port.
     """
 
     def __init__(self, quorumd: str, folder: str, nodes: int = 3, flags: Sequence[str] = (),
@@ -212,31 +210,21 @@ class SecureCluster(LocalCluster):
         self.trusted = self.authority.root
         self.admin_dir = self.authority.issue("admin")
         self.admins = list(admins)
-        self.flags = list(flags)
-        self.more_format_flags = list(format_flags)
-        self.node_flags: dict[int, list[str]] = {}
         self.peer_addresses: dict[int, str] = {}
-        self.http_addresses: dict[int, str] = {}
         self.tls_dirs: dict[int, str] = {}
         for node in range(1, nodes + 1):
             self.peer_addresses[node] = f"127.0.0.1:{free_port()}"
-            self.http_addresses[node] = f"127.0.0.1:{free_port()}"
             self.tls_dirs[node] = os.path.abspath(os.path.join(folder, f"tls{node}"))
             shutil.copytree(self.authority.issue_node(node), self.tls_dirs[node])
-        super().__init__(quorumd, folder, nodes)
+        named = ["--admin=" + ",".join(admins)] if admins else []
+        super().__init__(quorumd, folder, nodes, flags, format_flags=[*named, *format_flags])
 
     def peer_address(self, node: int) -> str:
         return self.peer_addresses[node]
 
-    def format_flags(self) -> list[str]:
-        admins = ["--admin=" + ",".join(self.admins)] if self.admins else []
-        return admins + self.more_format_flags
-
     def serve_flags(self, node: int) -> list[str]:
         return [*super().serve_flags(node), f"--tls-dir={self.tls_dirs[node]}",
-                f"--peer-listen-address={self.peer_addresses[node]}",
-                f"--http-address={self.http_addresses[node]}", *self.issuer.flags(), *self.flags,
-                *self.node_flags.get(node, [])]
+                f"--peer-listen-address={self.peer_addresses[node]}", *self.issuer.flags()]
 
     def channel(self, node: int, tls_dir: str | None = None,
                 token: str | None = None) -> grpc.Channel:
@@ -251,12 +239,3 @@ class SecureCluster(LocalCluster):
         """To the peer port, by default with the node's own certificate."""
         return tls_channel(self.peer_addresses[node], self.trusted,
                            self.tls_dirs[node] if tls_dir is None else tls_dir)
-
-    def metrics(self, node: int) -> dict[str, float]:
-        """Returns the rows of /metrics, by their names with the labels."""
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        url = f"http://{self.http_addresses[node]}/metrics"
-        with opener.open(url, timeout=WAIT_SECONDS) as page:
-            lines = page.read().decode().splitlines()
-        rows = (line.rsplit(" ", 1) for line in lines if line and not line.startswith("#"))
-        return {name: float(value) for name, value in rows}

@@ -11,20 +11,35 @@ from contextlib import suppress
 class Proxy:
     """Passes connections to the address that `choose(port of the caller)` returns, or to none."""
 
-    def __init__(self, choose: Callable[[int], str | None]) -> None:
+    def __init__(self, choose: Callable[[int], str | None], port: int = 0) -> None:
         self.choose = choose
         self.received = 0
         self.returned = 0
         # Gets the port of a caller, and each piece that it sends.
         self.watch: Callable[[int, bytes], None] = lambda port, data: None
+        # Gets the port of a caller before each piece and before the end, in both directions. The
+        # connection stands still until it returns.
+        self.hold: Callable[[int], None] = lambda port: None
+        # So many first bytes of each direction pass at once, and are not counted.
+        self.greeting_bytes = 0
+        self.piece_bytes = 65536
         # The bandwidth that all responses share.
         self.bytes_per_second = float("inf")
         self._link = threading.Lock()
         self._muted: set[socket.socket] = set()
         self.connections: list[tuple[int, socket.socket]] = []
-        self.listener = socket.create_server(("127.0.0.1", 0))
+        self.listener = socket.create_server(("127.0.0.1", port))
         self.address = f"127.0.0.1:{self.listener.getsockname()[1]}"
-        threading.Thread(target=self._accept, daemon=True).start()
+        self._acceptor = threading.Thread(target=self._accept, daemon=True)
+        self._acceptor.start()
+
+    def close(self) -> None:
+        """Frees the port, and ends all connections."""
+        with suppress(OSError):
+            self.listener.shutdown(socket.SHUT_RDWR)
+        self._acceptor.join()
+        self.listener.close()
+        self.cut(lambda port: True)
 
     def cut(self, which: Callable[[int], bool]) -> None:
         """Ends the connections from some ports."""
@@ -38,42 +53,48 @@ class Proxy:
         self._muted = {connection for _, connection in self.connections}
 
     def _accept(self) -> None:
-        while True:
-            near, (_, port) = self.listener.accept()
-            self.connections.append((port, near))
-            threading.Thread(target=self._serve, args=(near, port), daemon=True).start()
+        with suppress(OSError):
+            while True:
+                near, (_, port) = self.listener.accept()
+                self.connections.append((port, near))
+                threading.Thread(target=self._serve, args=(near, port), daemon=True).start()
 
     def _serve(self, near: socket.socket, port: int) -> None:
         with near, socket.socket() as far, suppress(OSError):
             if target := self.choose(port):
                 self._connect(far, int(target.split(":")[1]))
-                back = threading.Thread(target=self._copy, args=(far, near, None), daemon=True)
+                back = threading.Thread(target=self._copy, args=(far, near, port, False),
+                                        daemon=True)
                 back.start()
-                self._copy(near, far, port)
+                self._copy(near, far, port, True)
                 back.join()
 
     def _connect(self, far: socket.socket, port: int) -> None:
         far.connect(("127.0.0.1", port))
 
-    def _copy(self, source: socket.socket, sink: socket.socket, caller: int | None) -> None:
-        """`caller` is the port of the source, or None for responses."""
+    def _copy(self, source: socket.socket, sink: socket.socket, port: int, requests: bool) -> None:
         with suppress(OSError):
             sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            while data := source.recv(65536):
-                if caller is None:
-                    self._pace(len(data))
-                else:
+            if self.greeting_bytes:
+                sink.sendall(source.recv(self.greeting_bytes))
+            while data := source.recv(self.piece_bytes):
+                self.hold(port)
+                if requests:
                     self.received += len(data)
-                    self.watch(caller, data)
+                    self.watch(port, data)
+                else:
+                    self._pace(len(data))
                 if self._muted.isdisjoint((source, sink)):
                     sink.sendall(data)
+        self.hold(port)
         with suppress(OSError):
             if self._muted.isdisjoint((source, sink)):
                 sink.shutdown(socket.SHUT_RDWR)
 
     def _pace(self, size: int) -> None:
         with self._link:
-            time.sleep(size / self.bytes_per_second)
+            if seconds := size / self.bytes_per_second:
+                time.sleep(seconds)
             self.returned += size
 
 
@@ -96,14 +117,20 @@ class FarLink(Proxy):
 
     def __init__(self, choose: Callable[[int], str | None], round_trip_ms: int) -> None:
         self._delay = round_trip_ms / 2000
+        # The most bytes that one direction of a connection has held at once.
+        self.most_in_flight = 0
         super().__init__(choose)
 
-    def _copy(self, source: socket.socket, sink: socket.socket, caller: int | None) -> None:
+    def _copy(self, source: socket.socket, sink: socket.socket, port: int, requests: bool) -> None:
         pieces: queue.SimpleQueue[tuple[float, bytes] | None] = queue.SimpleQueue()
+        sent = 0
 
         def receive() -> None:
+            taken = 0
             with suppress(OSError):
                 while data := source.recv(65536):
+                    taken += len(data)
+                    self.most_in_flight = max(self.most_in_flight, taken - sent)
                     pieces.put((time.monotonic() + self._delay, data))
             pieces.put(None)
 
@@ -112,6 +139,7 @@ class FarLink(Proxy):
             sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             for due, data in iter(pieces.get, None):
                 time.sleep(max(0, due - time.monotonic()))
+                sent += len(data)
                 sink.sendall(data)
         with suppress(OSError):
             sink.shutdown(socket.SHUT_RDWR)

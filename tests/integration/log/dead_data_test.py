@@ -15,11 +15,9 @@ from operator_case import (
     MIB,
     PATIENCE,
     OperatorCase,
-    SmallCluster,
     enter_mount_namespace,
     leave_free,
 )
-from quorumctl_case import QUORUMD
 
 VALUE = os.urandom(MIB // 16)
 # With VALUE they fill 3 MiB, which is more than a Get may scan.
@@ -27,22 +25,8 @@ LARGE_KEYS = [f"large-{number}" for number in range(48)]
 SEGMENT = 4096
 
 
-class FlaggedCluster(SmallCluster):
-    flags = ()
-
-    def serve_flags(self, node):
-        return [*super().serve_flags(node), *self.flags]
-
-
 class DeadDataCase(OperatorCase):
     small_disks = True
-    flags = ()
-
-    @classmethod
-    def make_cluster(cls, folder):
-        cluster = FlaggedCluster(QUORUMD, str(folder), 1)
-        cluster.flags = cls.flags
-        return cluster
 
     @classmethod
     def setUpClass(cls):

@@ -4,22 +4,19 @@ and the window of a connection.
 usage: entrance_test.py QUORUMD
 """
 
-import asyncio
 import contextlib
 import os
 import re
 import sys
 import tempfile
-import threading
 import unittest
-from unittest import mock
 
 import grpc
 
 import case_report
 import generated_stubs
-import local_cluster
-from local_cluster import WAIT_SECONDS, LocalCluster, free_port, wait_until
+from local_cluster import WAIT_SECONDS, LocalCluster, wait_until
+from tcp_proxy import FarLink
 
 QUORUMD = sys.argv[1]
 SCRATCH = tempfile.TemporaryDirectory()
@@ -80,8 +77,8 @@ def long_lists(message):
 @contextlib.contextmanager
 def cluster_of(nodes, *flags):
     with tempfile.TemporaryDirectory() as folder, LocalCluster(QUORUMD, folder, nodes) as cluster:
-        with mock.patch.object(local_cluster, "QUICK", list(flags)):
-            cluster.start()
+        cluster.timeouts, cluster.flags = (), flags
+        cluster.start()
         yield cluster
 
 
@@ -208,36 +205,12 @@ class ClientsTest(unittest.TestCase):
 
 
 class WindowTest(unittest.TestCase):
-    ROUND_TRIP = 0.2
-    # The bytes that the relay has held at once, in one direction.
-    most_in_flight = 0
-
-    def relay_to(self, address):
-        """Returns the address of a relay that delays each direction."""
-        loop = asyncio.new_event_loop()
-
-        async def copy(reader, writer):
-            held = []
-            while data := await reader.read(1 << 20):
-                held.append(data)
-                self.most_in_flight = max(self.most_in_flight, sum(map(len, held)))
-                loop.call_later(self.ROUND_TRIP / 2, lambda: writer.write(held.pop(0)))
-
-        async def relay(reader, writer):
-            far_reader, far_writer = await asyncio.open_connection(*address.split(":"))
-            copies = copy(reader, far_writer), copy(far_reader, writer)
-            await asyncio.gather(*copies, return_exceptions=True)
-
-        port = free_port()
-        loop.run_until_complete(asyncio.start_server(relay, "127.0.0.1", port))
-        threading.Thread(target=loop.run_forever, daemon=True).start()
-        return f"127.0.0.1:{port}"
-
     def test_with_grow_windows_small_appends_do_not_wait_for_round_trips(self):
         request = field(1, b"t") + field(2, 0) + field(3, field(2, bytes(4096)))
         with cluster_of(1, "--grow-windows", f"--memory-max={1 << 30}") as cluster:
             cluster.create_topic("t", 1, 1)
-            with grpc.insecure_channel(self.relay_to(cluster.addresses[1])) as channel:
+            link = FarLink(lambda _: cluster.addresses[1], round_trip_ms=200)
+            with grpc.insecure_channel(link.address) as channel:
                 append = channel.unary_unary(APPEND)
                 append(request, timeout=WAIT_SECONDS)
 
@@ -245,7 +218,7 @@ class WindowTest(unittest.TestCase):
                     answers = [append.future(request, timeout=WAIT_SECONDS) for _ in range(512)]
                     for answer in answers:
                         answer.result()
-                    return self.most_in_flight > 2 * 65536
+                    return link.most_in_flight > 2 * 65536
 
                 wait_until("more than the default window of 64 KiB is in flight", send_burst)
 

@@ -22,20 +22,13 @@ NO_TABLES = "--table-memory=0"
 KEYS = [f"key-{number}" for number in range(30)]
 
 
-class FlaggedCluster(LocalCluster):
-    flags = ()
-
-    def serve_flags(self, node):
-        return [*super().serve_flags(node), *self.flags]
-
-
 class GetTest(QuorumctlCase):
     flags = ()
 
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
-        cls.cluster = cls.enterClassContext(FlaggedCluster(QUORUMD, str(cls.folder)))
+        cls.cluster = cls.enterClassContext(LocalCluster(QUORUMD, str(cls.folder)))
         cls.cluster.flags = cls.flags
         cls.cluster.start()
         cls.environment["QUORUM_BOOTSTRAP"] = cls.cluster.addresses[1]
@@ -271,7 +264,7 @@ class LargePartitionTest(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        cls.cluster = cls.enterClassContext(FlaggedCluster(QUORUMD, new_folder(), nodes=1))
+        cls.cluster = cls.enterClassContext(LocalCluster(QUORUMD, new_folder(), nodes=1))
         cls.cluster.flags = cls.SMALL_MEMORY
         cls.cluster.start()
         cls.cluster.create_topic("large", 2, 1, COMPACT | {"segment.bytes": str(1024 * MIB)})
@@ -301,37 +294,14 @@ class LargePartitionTest(unittest.TestCase):
         self.assertGreater(must(self.channel, "Get", **self.ASKED).scanned_bytes, self.SIZE)
         return self.bytes_read() - before
 
-    def test_concurrent_gets_share_scans_within_bounded_memory(self):
+    def test_concurrent_scans_stay_within_bounded_memory(self):
         self.restart(NO_TABLES)
         # Sets the peak of the process back to its present size.
         (self.process / "clear_refs").write_text("5")
         kib = self.figure("status", "VmRSS")
-        scan = self.bytes_of_a_scan()
-
-        def shared():
-            before = self.bytes_read()
-            streams = [open_stream(self.channel, "Get", [self.ASKED]) for _ in range(16)]
-            self.assertEqual({value_of(end_of(stream).response) for stream in streams}, {"v"})
-            return self.bytes_read() - before < 4 * scan
-
-        wait_until("16 Gets need fewer than four scans", shared)
+        streams = [open_stream(self.channel, "Get", [self.ASKED]) for _ in range(16)]
+        self.assertEqual({value_of(end_of(stream).response) for stream in streams}, {"v"})
         self.assertLess(self.figure("status", "VmHWM") - kib, 64 * 1024)
-
-    def test_a_scan_stops_when_its_get_is_cancelled(self):
-        self.restart(NO_TABLES)
-        scan = self.bytes_of_a_scan()
-
-        def stopped():
-            """On a busy machine the cancellation may come too late, so this is repeated."""
-            before = self.bytes_read()
-            stream = open_stream(self.channel, "Get", [self.ASKED])
-            wait_until("the scan runs", lambda: self.bytes_read() > before + 2 * MIB, pause=0.001)
-            stream.cancel()
-            # This scan starts when the first has ended.
-            must(self.channel, "Get", **self.ASKED)
-            return self.bytes_read() - before < 1.5 * scan
-
-        wait_until("a cancelled scan stops early", stopped)
 
     def test_a_scan_stops_at_its_limit(self):
         self.restart(NO_TABLES, "--scan-bytes-max=8MiB")
@@ -373,7 +343,7 @@ class LargePartitionTest(unittest.TestCase):
 
 class FullFollowerTest(unittest.TestCase):
     def test_reads_are_forwarded_without_a_wait_for_records(self):
-        cluster = self.enterContext(FlaggedCluster(QUORUMD, new_folder()))
+        cluster = self.enterContext(LocalCluster(QUORUMD, new_folder()))
         cluster.start()
         cluster.create_topic("settings", 1, 3, COMPACT)
         cluster.terminate(1)

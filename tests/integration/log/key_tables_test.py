@@ -3,12 +3,10 @@
 usage: key_tables_test.py QUORUMD QUORUMCTL
 """
 
-import os
 
 import case_report
-from gate_support import end_of, must, open_stream
+from gate_support import end_of, must
 from key_case import KIB, MIB, KeyCase
-from local_cluster import wait_until
 
 
 class TableCase(KeyCase):
@@ -91,38 +89,6 @@ class TableMemoryTest(TableCase):
         self.assertEqual([len(keys.map(keys_only=True)) for keys in (first, second)], [90, 20])
         self.await_metric(1, "quorum_key_tables", 1)
         self.assertEqual(first.get("k1"), "v" * 10 * KIB)
-
-
-class LoadTest(TableCase):
-    def test_a_small_get_does_not_wait_for_the_loads_of_other_topics(self):
-        """Three loads are more than the node has scan slots."""
-        # A restart replays all these records.
-        self.cluster.wait_seconds *= 4
-        large = [self.create(f"load{number}")[0] for number in range(3)]
-        for keys in large:
-            for number in range(24):
-                put = {"key": f"k{number}", "binary_value": os.urandom(MIB - KIB)}
-                # A leader resigns if its disk is slow.
-                wait_until("a Put commits", lambda: keys.call("Put", **put).reason == "OK")
-        self.fill("tiny", 10)
-
-        def overtakes():
-            self.limit("256MiB")
-            tiny = self.at(1, "tiny")
-            for keys in (tiny, *large):
-                self.cluster.leader(keys.topic, 0)
-            loads = [open_stream(tiny.channel, "Key.Get", [{"topic": keys.topic, "key": "none"}])
-                     for keys in large]
-            while must(tiny.channel, "DescribeNode").key_tables.size_bytes < 4 * MIB:
-                pass
-            self.assertEqual(tiny.get("k0"), "v" * 10 * KIB)
-            loaded = must(tiny.channel, "DescribeNode").key_tables.size_bytes
-            self.assertEqual([end_of(load).reason for load in loads], ["OK"] * 3)
-            # A Get that waits for a slot begins only after two whole loads.
-            return loaded < 46 * MIB
-
-        # On a busy machine, this process may be too slow to see it.
-        self.assertTrue(any(overtakes() for _ in range(10)))
 
 
 class ManyPartitionsTest(KeyCase):

@@ -17,7 +17,7 @@ import grpc
 import case_report
 import generated_stubs
 from cut_cluster import CutCluster
-from local_cluster import WAIT_SECONDS, LocalCluster, wait_until
+from local_cluster import WAIT_SECONDS, LocalCluster, preloading, wait_until
 
 QUORUMD, QUORUMCTL, STUCK_SYNC = (os.path.abspath(path) for path in sys.argv[1:4])
 SCRATCH = tempfile.TemporaryDirectory()
@@ -55,10 +55,7 @@ class StalledNodeTest(unittest.TestCase):
         folder = self.enterContext(tempfile.TemporaryDirectory())
         self.cluster = self.enterContext(CutCluster(QUORUMD, folder))
         self.stuck = pathlib.Path(folder, "stuck")
-        self.cluster.variables[1] = {"LD_PRELOAD": STUCK_SYNC, "QUORUM_TEST_STUCK": str(self.stuck)}
-        # A build with a sanitizer wants its own library to be loaded first.
-        options = os.environ.get("ASAN_OPTIONS", "")
-        self.cluster.variables[1]["ASAN_OPTIONS"] = options + ":verify_asan_link_order=0"
+        self.cluster.variables[1] = preloading(STUCK_SYNC, QUORUM_TEST_STUCK=self.stuck)
         self.cluster.start()
         self.cluster.create_topic("orders")
         self.append("old")
@@ -139,7 +136,7 @@ class StalledNodeTest(unittest.TestCase):
     def test_a_disk_is_full(self):
         self.lead_at(2)
         self.cluster.terminate(1)
-        self.cluster.flags[1] = [f"--disk-free-min-bytes={1 << 40}"]
+        self.cluster.node_flags[1] = [f"--disk-free-min-bytes={1 << 40}"]
         self.cluster.start_node(1)
         stub = self.stub(1)
         quorum_log.retry(stub.Read, log_pb2.ReadRequest(earliest=True, **PLACE))

@@ -8,14 +8,12 @@ import os
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
-from unittest import mock
 
 import case_report
 from gate_support import call, end_of, must
 from keyed_calls import COMPACT, get, put, value_of
-from local_cluster import wait_until
-from operator_case import PATIENCE, OperatorCase, SmallCluster
-from quorumctl_case import QUORUMD
+from local_cluster import preloading, wait_until
+from operator_case import PATIENCE, OperatorCase
 
 STUCK_SYNC = os.path.abspath(sys.argv[3])
 # A replay reads 1 MiB, and each of its batches alone. So it takes 0.5 s, and all replays keep two
@@ -23,22 +21,13 @@ STUCK_SYNC = os.path.abspath(sys.argv[3])
 READERS, BATCH_BYTES, READ_MS = 32, 256 << 10, 100
 
 
-class SlowReadsCluster(SmallCluster):
-    def serve_flags(self, node):
-        return [*super().serve_flags(node), "--cache-bytes=1MiB"]
-
-    def start_node(self, node):
-        # A build with a sanitizer wants its own library to be loaded first.
-        options = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
-        with mock.patch.dict(os.environ, LD_PRELOAD=STUCK_SYNC, ASAN_OPTIONS=options,
-                             QUORUM_TEST_STUCK_READS=f"{self.folder}/delay"):
-            super().start_node(node)
-
-
 class SlowReadsTest(OperatorCase):
     @classmethod
     def make_cluster(cls, folder):
-        return SlowReadsCluster(QUORUMD, str(folder), 1)
+        cluster = super().make_cluster(folder)
+        cluster.flags.append("--cache-bytes=1MiB")
+        cluster.variables[1] = preloading(STUCK_SYNC, QUORUM_TEST_STUCK_READS=folder / "delay")
+        return cluster
 
     @classmethod
     def setUpClass(cls):

@@ -347,15 +347,10 @@ class TailManyTest(unittest.TestCase):
         staying.until(lambda: staying.values(1) == [b"before", b"after"])
 
 
-class SmallNode(LocalCluster):
-    def serve_flags(self, node: int) -> list[str]:
-        return [*super().serve_flags(node), f"--memory-max={64 * MIB}"]
-
-
 class MemoryTest(unittest.TestCase):
     def test_refusals_that_nobody_reads_cannot_fill_the_memory(self) -> None:
         """The readers' quarter has 16 MiB, and a stream alone may keep 32 MiB of refusals."""
-        cluster = self.enterContext(SmallNode(QUORUMD, new_folder(), nodes=1))
+        cluster = self.enterContext(LocalCluster(QUORUMD, new_folder(), 1, ["--memory-max=64MiB"]))
         cluster.start()
         channel = self.enterContext(cluster.channel(1))
 

@@ -13,8 +13,8 @@ from pathlib import Path
 import case_report
 import operations_document
 from gate_support import new_folder
-from key_case import LEASES, KeyCase, KeyCluster
-from local_cluster import WAIT_SECONDS, wait_until
+from key_case import LEASES, KeyCase
+from local_cluster import WAIT_SECONDS, LocalCluster, wait_until
 
 GRPCURL = Path(sys.argv[3]).resolve()
 RECIPE = operations_document.sections("../keys.md")["A lock with grpcurl"][0].commands
@@ -28,7 +28,7 @@ until [ -e "release-$TOKEN" ]; do sleep 0.2; done
 """
 
 
-class ManualCluster(KeyCluster):
+class ManualCluster(LocalCluster):
     """Has the ports of the manual."""
 
     def peer_address(self, node):

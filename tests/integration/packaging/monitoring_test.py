@@ -17,16 +17,14 @@ import sys
 import tempfile
 import threading
 import unittest
-import urllib.request
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
-from unittest import mock
 
 import case_report
 import generated_stubs
 import grpc
-from local_cluster import free_port, wait_until
+from local_cluster import free_port, preloading, wait_until
 from prometheus_server import WAIT_SECONDS, Prometheus, alarms, panels, program
 from secure_cluster import DAY, Authority, SecureCluster, replace_file
 
@@ -44,28 +42,17 @@ def wait(what: str, condition: Callable[..., Any], *arguments: Any) -> Any:
 
 
 class WatchedCluster(SecureCluster):
-    """Logs JSON. While the file `slow_file(node)` holds a number, each sync takes that long."""
+    """Logs JSON. While `slow_file` holds a number, each fsync of node 2 takes that long."""
 
     def __init__(self, folder: Path) -> None:
         flags = ["--log-format=json", "--shards=1", "--replace-after-ms=2000",
                  "--balance-after-ms=1000", "--leader-return-after-ms=1000"]
         super().__init__(QUORUMD, str(folder), flags=flags)
-        self._slow_library = str(folder / "slow.so")
-        subprocess.run(["g++", "-shared", "-fPIC", "-o", self._slow_library,
+        library = str(folder / "slow.so")
+        subprocess.run(["g++", "-shared", "-fPIC", "-o", library,
                         Path(__file__).parents[1] / "harness/stuck_sync.cc"], check=True)
-
-    def slow_file(self, node: int) -> str:
-        return f"{self.folder}/slow{node}"
-
-    def start_node(self, node: int) -> None:
-        with mock.patch.dict(os.environ, LD_PRELOAD=self._slow_library,
-                             QUORUM_TEST_STUCK=self.slow_file(node)):
-            super().start_node(node)
-
-    def restart(self, node: int, *flags: str) -> None:
-        self.terminate(node)
-        self.node_flags[node] = list(flags)
-        self.start_node(node)
+        self.slow_file = f"{folder}/slow"
+        self.variables[2] = preloading(library, QUORUM_TEST_STUCK=self.slow_file)
 
     def join(self, node: int) -> None:
         """Starts the node on a blank disk."""
@@ -76,19 +63,6 @@ class WatchedCluster(SecureCluster):
         shutil.rmtree(f"{self.folder}/data{node}", ignore_errors=True)
         subprocess.run([*self._words("format", node), "--join"], check=True, capture_output=True)
         self.start_node(node)
-
-    def page(self, node: int, name: str) -> bytes:
-        """Empty unless the page says yes."""
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        url = f"http://{self.http_addresses[node]}/{name}"
-        try:
-            with opener.open(url, timeout=WAIT_SECONDS) as answer:
-                return bytes(answer.read())
-        except OSError:
-            return b""
-
-    def await_page(self, node: int, name: str) -> None:
-        wait(f"/{name} of node {node}", lambda: self.page(node, name))
 
 
 class Load:
@@ -185,7 +159,7 @@ class MonitoringTest(unittest.TestCase):
 
     def test_2_each_metric_of_an_alarm_exists(self) -> None:
         subprocess.run([program("promtool"), "check", "metrics"], check=True,
-                       input=self.cluster.page(1, "metrics"))
+                       input=self.cluster.await_page(1, "metrics").encode())
         for rule in alarms():
             for selector in re.findall(r"\w+\{[^}]*\}", rule["expr"]):
                 wait(selector, self.prometheus.query, selector)
@@ -210,8 +184,8 @@ class MonitoringTest(unittest.TestCase):
         self.assert_no_alarm()
 
     def test_6_a_slow_disk_and_a_certificate_that_ends_tomorrow(self) -> None:
-        replace_file(self.cluster.slow_file(2), str(SLOW_SYNC_MS).encode())
-        self.addCleanup(os.remove, self.cluster.slow_file(2))
+        replace_file(self.cluster.slow_file, str(SLOW_SYNC_MS).encode())
+        self.addCleanup(os.remove, self.cluster.slow_file)
         self.addCleanup(self.give_certificate, 3, 30 * DAY)
         self.give_certificate(3, DAY)
         wait("the panel shows the slow disk", lambda: self.panel(

@@ -8,7 +8,6 @@ import os
 import sys
 import time
 import unittest
-import urllib.request
 from pathlib import Path
 from typing import Any
 
@@ -268,11 +267,8 @@ class EnforcingTest(ClusterTest):
         self.lines(1, principal="cn:admin", changes=[
             "put_grant token:audited read orders", "put_grant jwt:odd read orders",
             "put_token audited"])
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        pages = b""
-        for page in ("metrics", "livez", "readyz"):
-            with opener.open(f"http://{self.cluster.http_addresses[1]}/{page}") as answer:
-                pages += answer.read()
+        pages = "".join(self.cluster.await_page(1, page)
+                        for page in ("metrics", "livez", "readyz")).encode()
         self.assertNotRegex(pages, rb"jwt:|token:|cn:admin")
         logs = b"".join(Path(self.cluster.log(node)).read_bytes() for node in (1, 2))
         self.assertNotIn(entry["sha256"].hex().encode(), logs)

@@ -7,7 +7,6 @@ import base64
 import re
 import subprocess
 import tempfile
-import urllib.request
 
 import case_report
 import generated_stubs
@@ -62,9 +61,7 @@ class WithTlsTest(QuorumctlCase):
                 self.assertLess(proxy.received, 1 << 20)
 
     def test_the_http_port_shows_topics_but_no_records_or_principals(self) -> None:
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        with opener.open(f"http://{self.cluster.http_addresses[1]}/metrics") as answer:
-            page = answer.read()
+        page = self.cluster.await_page(1, "metrics").encode()
         self.assertIn(b"invoices", page)
         self.assertNotRegex(page, b"private-value|cn:admin")
 
