@@ -15,8 +15,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 import generated_stubs
-from drivers import SECONDS
-from local_cluster import free_port, wait_until
+from local_cluster import WAIT_SECONDS, free_port, wait_until
 from network import Cluster
 
 
@@ -60,14 +59,14 @@ class Stage(contextlib.ExitStack):
                 assert not process.poll(), f"{name} has failed: {self.log(name)[-2000:]}"
             return condition()
 
-        wait_until(what, holds, 2 * SECONDS, pause)
+        wait_until(what, holds, pause=pause)
 
     def await_line(self, name: str, text: str) -> None:
         self.wait(f"{name} prints {text}", lambda: text in self.log(name), pause=0.05)
 
     def run(self, line: str, check: bool = True) -> str:
         done = subprocess.run(line.split(), cwd=self.folder, env=self._environment, check=False,
-                              capture_output=True, text=True, timeout=SECONDS)
+                              capture_output=True, text=True, timeout=WAIT_SECONDS)
         assert not (check and done.returncode), f"{line}: {done.stderr}"
         return "failed" if done.returncode else done.stdout
 
@@ -81,7 +80,7 @@ class Stage(contextlib.ExitStack):
         self.cluster.kill(self.cluster.leader("etcd", 0)[0])
 
     def etcdctl(self, name: str, line: str) -> str:
-        return self.run(f"etcdctl --dial-timeout={SECONDS}s --command-timeout={SECONDS}s "
+        return self.run(f"etcdctl --dial-timeout={WAIT_SECONDS}s --command-timeout={WAIT_SECONDS}s "
                         f"--endpoints={self.addresses[name]} {line}")
 
     def await_objects(self, kind: str, count: int) -> None:
@@ -107,7 +106,7 @@ def check_history(stage: Stage, traffic: str, stale: bool) -> dict[str, object]:
         stage.adapters(name, *flags)
         restores += "restored" in stage.log(name)
         stage.cluster.start()
-    checker.communicate(timeout=3 * SECONDS)
+    checker.communicate(timeout=WAIT_SECONDS)
     stage.await_line("checker", '"calls"')
     verdict = json.loads(stage.log("checker").splitlines()[-1])
     print(f"  {verdict}; {restores} restarts from a snapshot")

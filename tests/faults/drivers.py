@@ -9,8 +9,7 @@ import threading
 from collections.abc import Sequence
 from typing import NamedTuple
 
-# The longest wait for an event, on a busy machine.
-SECONDS = 180
+from local_cluster import WAIT_SECONDS
 
 
 class Grant(NamedTuple):
@@ -78,7 +77,7 @@ class Driver:
     def ask(self, command: str) -> str:
         """Returns the line `done ...` that answers the command."""
         self.tell(command)
-        answer = self._answers.get(timeout=SECONDS)
+        answer = self._answers.get(timeout=WAIT_SECONDS)
         assert answer, f"{self.title} has ended"
         return answer
 
@@ -96,7 +95,7 @@ class Driver:
     def wait(self) -> int:
         """Waits for the end of the program, and returns its exit code."""
         self.must_run = False
-        code = self.process.wait(SECONDS)
+        code = self.process.wait(WAIT_SECONDS)
         self._reader.join()
         return code
 

@@ -9,8 +9,8 @@ from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
 import grpc
-from drivers import SECONDS, Driver, Grant
-from local_cluster import wait_until
+from drivers import Driver, Grant
+from local_cluster import WAIT_SECONDS, wait_until
 from network import Cluster
 
 # No member is silent for so long by accident.
@@ -77,12 +77,12 @@ class Group:
         for one in self.drivers:
             assert not one.must_run or one.process.poll() is None, f"{one.title} has ended"
 
-    def wait(self, what: str, condition: Callable[[], Any]) -> Any:
+    def wait(self, what: str, condition: Callable[[], Any], seconds: int = WAIT_SECONDS) -> Any:
         def holds() -> Any:
             self.check_running()
             return condition()
 
-        return wait_until(f"{self.topic}: {what}", holds, SECONDS, pause=0.1)
+        return wait_until(f"{self.topic}: {what}", holds, seconds, pause=0.1)
 
     def shared_by(self, *members: Driver) -> dict[int, int]:
         """Waits until each partition has one owner and the counts are even. Returns the tokens."""

@@ -12,7 +12,8 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
 
-from drivers import SECONDS, Driver
+from drivers import Driver
+from local_cluster import WAIT_SECONDS
 from network import DEFAULT_NODES
 from scene import Scene, case
 
@@ -72,7 +73,7 @@ class _Caller:
 
 def _wrong_keys(judge: pathlib.Path, calls: list[Call]) -> list[str]:
     history = json.dumps([call._asdict() for call in calls])
-    return subprocess.check_output([judge], input=history, text=True, timeout=SECONDS).split()
+    return subprocess.check_output([judge], input=history, text=True, timeout=WAIT_SECONDS).split()
 
 
 def _planted(calls: list[Call]) -> Iterator[tuple[Call, Call]]:

@@ -75,7 +75,7 @@ def fenced_writer(scene: Scene) -> None:
     (a,) = group.counting("a")
     before = a.owned()
     group.fence(1)
-    group.wait("a has a new grant", lambda: a.owned().get(1, 0) > before[1])
+    group.wait("a has a new grant", lambda: a.owned().get(1, 0) > before[1], seconds=150)
     group.progress()
     scene.assertEqual(a.owned()[0], before[0])
     group.check_counts()

@@ -11,8 +11,7 @@ import time
 from collections import Counter
 
 import tcp_proxy
-from drivers import SECONDS
-from local_cluster import CLUSTER_ID, LocalCluster, free_port, wait_until
+from local_cluster import CLUSTER_ID, WAIT_SECONDS, LocalCluster, free_port, wait_until
 
 # The settings of HTTP/2 always pass a relay. A node gives up a connection if they are late, and the
 # search for its caller takes time.
@@ -44,7 +43,7 @@ class Cluster(LocalCluster):
         """Repeats a command of quorumctl until it succeeds."""
         addresses = ",".join(self.addresses[node] for node in nodes or self.healthy())
         words = [self.quorumctl, *line.split(), "--direct", f"--bootstrap={addresses}"]
-        deadline = time.monotonic() + SECONDS
+        deadline = time.monotonic() + WAIT_SECONDS
         while (done := subprocess.run(words, capture_output=True, text=True)).returncode != 0:
             assert time.monotonic() < deadline, f"quorumctl {line}: {done.stdout}{done.stderr}"
             time.sleep(0.2)
@@ -217,7 +216,7 @@ class Haproxy:
             with socket.socket() as probe:
                 return probe.connect_ex(("127.0.0.1", self._port)) == 0
 
-        wait_until("HAProxy listens", listens, SECONDS)
+        wait_until("HAProxy listens", listens)
 
     def restart(self) -> None:
         self.close()

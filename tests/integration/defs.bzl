@@ -43,6 +43,7 @@ def python_tests(names, programs = [QUORUMD, QUORUMCTL], tags = SANDBOXED):
         native.sh_test(
             name = name,
             size = "large",
+            timeout = "eternal",
             srcs = ["//tests/integration:run.sh"],
             args = ["%s/%s.py" % (folder, name)] + ["$(location %s)" % program for program in programs],
             data = programs + [name + ".py"] + native.glob(["*.py"], exclude = ["*_test.py"], allow_empty = True) + [

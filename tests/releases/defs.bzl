@@ -12,6 +12,7 @@ def _python_test(name, programs, tags = []):
     native.sh_test(
         name = name,
         size = "large",
+        timeout = "eternal",
         srcs = ["//tests/releases:run.sh"],
         args = [name + ".py", native.package_name().split("/")[-1]] +
                ["$(location %s)" % program for program in programs],

@@ -53,7 +53,7 @@ class ExampleCase(unittest.TestCase):
 
     def output(self, words, lines=""):
         done = subprocess.run(words, input=lines, text=True, capture_output=True, check=False,
-                              timeout=2 * WAIT_SECONDS)
+                              timeout=WAIT_SECONDS)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         return done.stdout
 

@@ -77,7 +77,7 @@ def record_machine(release: Release, programs: Programs) -> None:
                 offsets = json.loads(programs.output("quorumctl offsets locks:0 -o json"))
                 return int(offsets["earliestOffset"]) > 0
 
-            wait_until("a snapshot", snapshot_counts, 4 * WAIT_SECONDS, pause=0.5)
+            wait_until("a snapshot", snapshot_counts, pause=0.5)
             leases["in-log"] = service.acquire("in-log", "bob")
         programs.output("quorumctl backup locks --to=machine")
     release.pack("machine", programs.folder, ["machine"])

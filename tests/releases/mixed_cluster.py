@@ -90,7 +90,7 @@ class Programs:
         return subprocess.run(
             [program, *words], input=given, text=isinstance(given, str), capture_output=True,
             cwd=self.folder, env=os.environ | own | self.variables, check=False,
-            timeout=4 * WAIT_SECONDS,
+            timeout=WAIT_SECONDS,
         )
 
     def run(self, command: str, lines: str = "") -> subprocess.CompletedProcess[str]:

@@ -19,7 +19,7 @@ from contextlib import suppress
 import case_report
 import grpc
 import operations_document
-from local_cluster import wait_until
+from local_cluster import WAIT_SECONDS, wait_until
 from mixed_cluster import NODES, MixedCluster, Programs, address
 
 # This starts the program again, so it precedes the imports that generate stubs.
@@ -29,7 +29,6 @@ from gate_support import call, must, open_stream  # noqa: E402
 from keyed_calls import text_records, value_of  # noqa: E402
 
 PATHS = [pathlib.Path(path).resolve() for path in sys.argv[1:5]]
-PATIENCE = 120
 PLACE = {"topic": "keys", "partition": 0}
 WHOLE_LOG = {**PLACE, "earliest": True, "until_high_watermark": True, "linearizable": True,
              "as_text": True}
@@ -53,7 +52,7 @@ def read(channel, key):
                 return values.get(key), records[-1].offset + 1
         return None
 
-    return wait_until(f"a read of {key}", attempt, PATIENCE, pause=0.1)
+    return wait_until(f"a read of {key}", attempt, pause=0.1)
 
 
 def put(channel, **values):
@@ -81,7 +80,7 @@ class MixedKeysTest(unittest.TestCase):
     def replace(self, node, programs):
         self.cluster.stop([node])
         self.cluster.start(programs, [node])
-        grpc.channel_ready_future(self.nodes[node]).result(60)
+        grpc.channel_ready_future(self.nodes[node]).result(WAIT_SECONDS)
 
     def elect(self, node):
         self.new.insist(f"quorumctl elect keys:0 --to={node}")
@@ -135,7 +134,7 @@ class MixedKeysTest(unittest.TestCase):
                 reason = put_if(channel, offset, "counter", str(int(value) + 1), producer=stamp)
                 return reason == "OK"
 
-            wait_until("an increment", attempt, PATIENCE, pause=0.05)
+            wait_until("an increment", attempt, pause=0.05)
 
     def test_eight_writers_count_exactly_through_an_upgrade_and_a_rollback(self):
         stop = threading.Event()

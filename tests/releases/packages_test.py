@@ -27,8 +27,6 @@ from release import all_releases
 
 QUORUMD, QUORUMCTL, PYTHON = map(os.path.abspath, sys.argv[1:4])
 ROOT = pathlib.Path(generated_stubs.ROOT)
-# The time limit of one build, without a cache and on a busy machine.
-BUILD_SECONDS = 900
 GO_MODULE = "github.com/quorum-log/quorum/client/go"
 STUBS = tempfile.TemporaryDirectory()
 generated_stubs.make(STUBS.name)
@@ -69,8 +67,10 @@ class Examples:
         self.cluster.start()
 
     def output(self, *words, lines="", folder="."):
+        builds = pathlib.Path(words[0]).name in ("go", "mvn", "javac", "java_client.sh")
         done = subprocess.run([*self.settings, *words], cwd=self.folder / folder, input=lines,
-                              text=True, capture_output=True, check=False, timeout=BUILD_SECONDS)
+                              text=True, capture_output=True, check=False,
+                              timeout=None if builds else WAIT_SECONDS)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         return done.stdout
 
@@ -155,7 +155,7 @@ class Examples:
         with cluster.channel(3) as channel, self.assertRaisesRegex(grpc.RpcError, "may be stale"):
             log_pb2_grpc.LogServiceStub(channel).Append(request, timeout=WAIT_SECONDS)
         cluster.start()
-        wait_until("12 decisions", lambda: decisions() == 12, 4 * WAIT_SECONDS, pause=0.2)
+        wait_until("12 decisions", lambda: decisions() == 12, pause=0.2)
         self.stop(member)
 
     @example("client/examples/go/scheduler")
@@ -222,7 +222,7 @@ class Examples:
             self.assertEqual(self.output(*java, "Visits"), f"visit {number}\n")
             member = self.spawn(*java, "Controller")
             wait_until("it owns both partitions",
-                       lambda: member.output().count(f"owner {number} of") == 2, 4 * WAIT_SECONDS)
+                       lambda: member.output().count(f"owner {number} of") == 2)
             member.process.terminate()
             member.end()
 
@@ -253,8 +253,7 @@ class Examples:
         for text, line in [(controller, "owner 1 of"), (controller, "owner 2 of"),
                            (election, "in charge")]:
             member = self.spawn(PYTHON, "-Bc", text)
-            wait_until(f"two lines {line!r}", lambda m=member, s=line: m.output().count(s) >= 2,
-                       2 * WAIT_SECONDS)
+            wait_until(f"two lines {line!r}", lambda m=member, s=line: m.output().count(s) >= 2)
             self.stop(member)
         (self.folder / "test_app.py").write_text(test)
         self.output(PYTHON, "-Bm", "unittest", "test_app.OrdersTest")

@@ -7,7 +7,7 @@ import dataclasses
 from typing import Any
 
 import grpc
-from local_cluster import WAIT_SECONDS, wait_until
+from local_cluster import wait_until
 from mixed_cluster import BOOTSTRAP
 
 # After these errors, the same call may succeed a moment later. gRPC answers CANCELLED to a call
@@ -56,7 +56,7 @@ def answer_of(method: Any, request: Any) -> Any:
                 raise
             return []
 
-    return wait_until(f"an answer to {request}", answered, 2 * WAIT_SECONDS)[0]
+    return wait_until(f"an answer to {request}", answered)[0]
 
 
 def reason_of(error: grpc.RpcError) -> str:

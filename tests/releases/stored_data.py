@@ -23,7 +23,7 @@ import shutil
 import time
 from typing import Any
 
-from local_cluster import wait_until
+from local_cluster import WAIT_SECONDS, wait_until
 from mixed_cluster import NODES, MixedCluster, Programs, directory_id, json_lines
 from release import Release
 from stamped import Stamp, connect
@@ -141,7 +141,7 @@ class Recorder:
         from quorum.v1 import log_pb2
 
         request = {"topic": "orders", "partition": 1, "records": ODD_RECORDS}
-        connect().Append(json_format.ParseDict(request, log_pb2.AppendRequest()), timeout=30)
+        connect().Append(json_format.ParseDict(request, log_pb2.AppendRequest()), WAIT_SECONDS)
 
     def _fold(self, partition: str) -> None:
         end = self._offset(partition, "latest")

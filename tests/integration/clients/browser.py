@@ -64,7 +64,7 @@ class Browser:
 
     def _receive(self) -> Any:
         while b"\0" not in self._received:
-            ready = select.select([self._in], [], [], 4 * WAIT_SECONDS)[0]
+            ready = select.select([self._in], [], [], WAIT_SECONDS)[0]
             piece = os.read(self._in, 1 << 20) if ready else b""
             if not piece:
                 raise AssertionError("chromium has ended, or does not answer")

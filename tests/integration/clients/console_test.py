@@ -29,8 +29,6 @@ from stub_member import StubMember
 from tls_support import copy_files
 
 MARKUP = "<img src=x onerror=alert(1)>"
-# The page asks once a second, and each look may wait for a dead node.
-PAGE_SECONDS = 3 * WAIT_SECONDS
 PATIENT = f"--timeout={WAIT_SECONDS}s"
 
 
@@ -52,7 +50,7 @@ class RackedCluster(SecureCluster):
 def get(url: str, method: str = "GET", **headers: str) -> tuple[int, Any, str]:
     """Returns the status, the headers and the body."""
     parts = urlsplit(url)
-    connection = http.client.HTTPConnection(parts.netloc, timeout=PAGE_SECONDS)
+    connection = http.client.HTTPConnection(parts.netloc, timeout=WAIT_SECONDS)
     with contextlib.closing(connection):
         connection.request(method, url.removeprefix(f"http://{parts.netloc}"), headers=headers)
         answer = connection.getresponse()
@@ -93,7 +91,7 @@ class ConsoleTest(QuorumctlCase):
     @classmethod
     def insist(cls, line: str) -> None:
         """For a command that is refused until the last change has reached all nodes."""
-        wait_until(line, lambda: cls.ctl(line, None).returncode == 0, PAGE_SECONDS, 0.2)
+        wait_until(line, lambda: cls.ctl(line, None).returncode == 0, pause=0.2)
 
     def tearDown(self) -> None:
         if folder := os.environ.get("QUORUM_SCREENSHOTS"):
@@ -104,7 +102,7 @@ class ConsoleTest(QuorumctlCase):
         """Waits until the text of such an element matches."""
         try:
             return wait_until("", lambda: re.search(pattern, self.page.text(selector)),
-                              PAGE_SECONDS, 0.2)
+                              pause=0.2)
         except AssertionError:
             self.fail(f"{selector} never shows {pattern}. The page: {self.page.text('body')}")
 
@@ -294,7 +292,7 @@ class ConsoleTest(QuorumctlCase):
         lost = f"single:{victim - 1}"
         wait_until("the problem has a link", lambda: self.page.run(f"""{{
             const link = document.querySelector('#problems a[href="#{lost}"]');
-            link?.click(); link !== null }}"""), PAGE_SECONDS, 0.2)
+            link?.click(); link !== null }}"""), pause=0.2)
         self.see("#partition", f"^{lost} no leader No leader answers. Its replicas are on node "
                  rf"{victim}.* quorumctl topic describe single --tls-dir=\S+/admin Copy")
         # The leader keeps a live voter that the majority needs, so this move waits.

@@ -29,7 +29,6 @@ from secure_cluster import DAY, SecureCluster, replace_file
 SLOW_LIBRARY, CLOCK_LIBRARY = (os.path.abspath(path) for path in sys.argv[3:5])
 SCRATCH = tempfile.TemporaryDirectory()
 generated_stubs.make(SCRATCH.name)
-PATIENCE = 3 * WAIT_SECONDS
 
 
 def faults(answer: Any) -> set[str]:
@@ -62,7 +61,7 @@ class DoctorCase(quorumctl_case.QuorumctlCase):
             return answer if holds(answer) else None
 
         try:
-            return wait_until(what, ask, PATIENCE, 0.2)
+            return wait_until(what, ask, pause=0.2)
         except AssertionError as error:
             raise AssertionError(f"{error}; the last answer: {last[0]}") from None
 
@@ -98,7 +97,7 @@ class SecuredTest(DoctorCase):
                        for node in self.cluster.addresses)
 
         before = appended()
-        wait_until("the bench appends", lambda: appended() > before + 16 + 64, PATIENCE, 0.1)
+        wait_until("the bench appends", lambda: appended() > before + 16 + 64, pause=0.1)
 
     def test_1_a_loaded_cluster_is_healthy_and_ctrl_c_removes_the_topic_of_the_bench(self) -> None:
         # A shell starts its background jobs with this signal ignored, which a child inherits.
@@ -118,7 +117,7 @@ class SecuredTest(DoctorCase):
         self.assertRegex(self.ctl("doctor", None).stdout,
                          r"^cluster test: 3 nodes, 20 partitions\n")
         bench.send_signal(signal.SIGINT)
-        printed, _ = bench.communicate(timeout=PATIENCE)
+        printed, _ = bench.communicate(timeout=WAIT_SECONDS)
         self.assertEqual(bench.returncode, -signal.SIGINT)
         self.assertFalse(json.loads(printed)["complete"])
         self.await_topics("orders")
@@ -214,7 +213,7 @@ class SecuredTest(DoctorCase):
             and [(found["severity"], found["nodeIds"])
                  for found in named(answer, "A certificate ends")] == [("critical", [3])]))
         bench.terminate()
-        bench.wait(PATIENCE)
+        bench.wait(WAIT_SECONDS)
 
     def give_certificate(self, node: int, seconds: int) -> None:
         issued = Path(self.cluster.authority.issue_node(node, (-5 * DAY, seconds)))

@@ -16,13 +16,11 @@ from pathlib import Path
 import grpc
 
 from generated_stubs import ROOT
-from local_cluster import LocalCluster, wait_until
+from local_cluster import WAIT_SECONDS, LocalCluster, wait_until
 from secure_cluster import SecureCluster, replace_file
 
 MODULE = "github.com/quorum-log/quorum/client/go"
 SOURCE = Path(ROOT, "client", "go")
-# The limit of a build or of a step, without a cache and on a busy machine.
-SECONDS = 600
 # On a starved machine, the short timeouts of other tests let each election end the one before it.
 # Long ones cost little here, because a killed leader is replaced without a timeout.
 PATIENT = ["--election-timeout-ms=2000", "--fetch-timeout-ms=6000", "--request-timeout-ms=4000"]
@@ -44,8 +42,7 @@ func TestNode(t *testing.T) {
 
 def run(command: str, folder: Path | str, **environment: str) -> str:
     done = subprocess.run(["bash", "-euc", command], cwd=folder, env=os.environ | environment,
-                          stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                          timeout=SECONDS, check=False)
+                          stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
     if done.returncode != 0:
         raise AssertionError(f"{command}: {done.stdout[-4000:]}{done.stderr[-4000:]}")
     return done.stdout
@@ -67,7 +64,7 @@ class Load:
         self.process, self.input, self.output = process, process.stdin, process.stdout
 
     def numbers(self) -> list[int]:
-        ready = select.select([self.output], [], [], SECONDS)[0]
+        ready = select.select([self.output], [], [], WAIT_SECONDS)[0]
         line = self.output.readline() if ready else b""
         assert line, "go_load has failed or hangs"
         return [int(word) for word in line.split()]
@@ -81,7 +78,7 @@ class Load:
         """Returns the number of records."""
         self.input.close()
         records = self.numbers()[0]
-        assert self.process.wait(SECONDS) == 0
+        assert self.process.wait(WAIT_SECONDS) == 0
         return records
 
 
@@ -122,7 +119,7 @@ class Cases(unittest.TestCase):
                                           until_high_watermark=True, linearizable=True)
             try:
                 with cluster.channel(1) as channel:
-                    answers = log_pb2_grpc.LogServiceStub(channel).Tail(request, timeout=SECONDS)
+                    answers = log_pb2_grpc.LogServiceStub(channel).Tail(request, WAIT_SECONDS)
                     return [(record.key, record.value) for answer in answers
                             for batch in answer.records.batches for record in batch.records]
             except grpc.RpcError as error:
@@ -133,7 +130,7 @@ class Cases(unittest.TestCase):
 
         found = []
         for partition in range(partitions):
-            found += wait_until("the log is read", functools.partial(read, partition), SECONDS)
+            found += wait_until("the log is read", functools.partial(read, partition))
         self.assertEqual([len(found), len(set(found))], [records, records])
 
     def test_module_passes_its_tests_under_the_race_detector(self) -> None:
@@ -180,7 +177,7 @@ class Cases(unittest.TestCase):
         # The first reading gets a short token through a pipe, and all later ones get a long one.
         os.mkfifo(path)
         with self.load(cluster.addresses[1], topic, cluster.authority.folder, str(path)) as load:
-            with open(wait_until("the token is read", lambda: open_pipe(path), SECONDS), "w",
+            with open(wait_until("the token is read", lambda: open_pipe(path)), "w",
                       encoding="ascii") as pipe:
                 replace_file(str(path), cluster.issuer.token("api").encode())
                 expiry = int(time.time()) + seconds

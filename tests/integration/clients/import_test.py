@@ -47,7 +47,7 @@ class ImportTest(unittest.TestCase):
 
     def ctl(self, *words: str, **options: Any) -> subprocess.CompletedProcess[bytes]:
         return subprocess.run(
-            self.command(*words), capture_output=True, timeout=2 * WAIT_SECONDS, **options
+            self.command(*words), capture_output=True, timeout=WAIT_SECONDS, **options
         )
 
     def log(self, partition: int = 0, form: str = "raw") -> bytes:

@@ -17,13 +17,13 @@ import unittest
 
 import case_report
 import generated_stubs
-from local_cluster import LocalCluster, wait_until
+from local_cluster import WAIT_SECONDS, LocalCluster, wait_until
 from secure_cluster import DAY, Authority, SecureCluster, openssl, replace_file
 
 sys.path.append(os.path.join(generated_stubs.ROOT, "tests", "faults"))
 
 from builds import JVM_FLAGS  # noqa: E402
-from drivers import SECONDS, Driver  # noqa: E402
+from drivers import Driver  # noqa: E402
 
 QUORUMD = os.path.abspath(sys.argv[1])
 ROOT = pathlib.Path(generated_stubs.ROOT)
@@ -49,7 +49,7 @@ def setUpModule():
 
 def run(command, folder=ROOT, **environment):
     done = subprocess.run(["bash", "-euc", command], cwd=folder, env=os.environ | environment,
-                          text=True, stdin=subprocess.DEVNULL, capture_output=True, timeout=900)
+                          text=True, stdin=subprocess.DEVNULL, capture_output=True)
     assert done.returncode == 0, f"{command}: {done.stdout[-6000:]}{done.stderr[-3000:]}"
     return done.stdout
 
@@ -79,7 +79,7 @@ class Case(unittest.TestCase):
             self.assertIsNone(driver.process.poll(), driver.report())
             return condition()
 
-        wait_until(what, holds, SECONDS, pause=0.1)
+        wait_until(what, holds, pause=0.1)
 
 
 class BuildTest(Case):
@@ -183,7 +183,7 @@ class RotationTest(Case):
 
         with self.cluster.channel(1) as channel:
             admin_pb2_grpc.AdminServiceStub(channel).CreateTopic(admin_pb2.CreateTopicRequest(
-                name=topic, config={"lead.timeout.ms": "120000"}), timeout=SECONDS)
+                name=topic, config={"lead.timeout.ms": "120000"}), timeout=WAIT_SECONDS)
         return self.start(*self.java, self.cluster.addresses[1], topic, *credentials)
 
     def rotate(self, name, key):

@@ -10,7 +10,7 @@ import zlib
 
 import case_report
 from local_cluster import wait_until
-from operator_case import PATIENCE, OperatorCase
+from operator_case import OperatorCase
 
 KEYS = [f"user{number}" for number in range(30)]
 KEYED = "".join(f"{key}={key}\n" for key in KEYS)
@@ -64,7 +64,7 @@ class KeysAndGrowthTest(OperatorCase):
         readers = {command: collect(self.spawn(command)) for command in commands}
         one_partition = collect(self.spawn("tail events:0 -o raw"))
         wait_until("all readers run", lambda: self.ctl("append events:0 --key=first first")
-                   and all(readers.values()), PATIENCE, 0.2)
+                   and all(readers.values()), pause=0.2)
         self.ctl("topic alter events --partitions=4 --force")
         self.ctl("append events -K=", stdin=KEYED)
 

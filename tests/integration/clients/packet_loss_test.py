@@ -17,7 +17,7 @@ from typing import Any
 import case_report
 import generated_stubs
 import operations_document
-from local_cluster import WAIT_SECONDS, LocalCluster, wait_until
+from local_cluster import LocalCluster, wait_until
 
 QUORUMD, QUORUMCTL = map(os.path.abspath, sys.argv[1:3])
 NFT = shutil.which("nft", path=os.environ["PATH"] + ":/usr/sbin:/sbin")
@@ -43,7 +43,7 @@ class PacketLossTest(unittest.TestCase):
                                  if found["heading"] == "A node loses packets"]
 
     def await_doctor(self, what: str, holds: Any) -> None:
-        wait_until(what, lambda: holds(self.doctor()), 6 * WAIT_SECONDS, pause=1)
+        wait_until(what, lambda: holds(self.doctor()), pause=1)
 
     def test_the_leader_is_named_while_it_loses_packets(self) -> None:
         folder = self.enterContext(tempfile.TemporaryDirectory())

@@ -19,7 +19,8 @@ from tcp_proxy import Proxy
 TOPIC = "patroni"
 LEASES = {"cleanup.policy": "compact", "key.partitioner": "murmur2", "key.leases": "true"}
 # A wait that ends only by the event that the case causes.
-FOREVER = 10 * WAIT_SECONDS
+FOREVER = WAIT_SECONDS
+RETRY_SECONDS = 30
 
 
 def setUpModule():
@@ -38,7 +39,7 @@ class AdapterTest(unittest.TestCase):
 
     def store(self, name, quorum=None, **config):
         return get_dcs({"name": name, "scope": self._testMethodName, "ttl": 3600,
-                        "retry_timeout": WAIT_SECONDS,
+                        "retry_timeout": RETRY_SECONDS,
                         "quorum": {"hosts": [self.address], **(quorum or {})}, **config})
 
     def store_that_loses_a_response(self, name):
@@ -169,7 +170,7 @@ class AdapterTest(unittest.TestCase):
             self.assertRaises(DCSError, a.update_leader, cluster, None)
             self.assertRaises(DCSError, a.acquire_leader_lock)
             self.assertRaises(DCSError, a.get_cluster)
-        self.assertTrue(WAIT_SECONDS < clock.now < 2 * WAIT_SECONDS, clock.now)
+        self.assertTrue(RETRY_SECONDS < clock.now < 2 * RETRY_SECONDS, clock.now)
         up = True
         wait_until("the outage ends", lambda: a.touch_member({}))
 

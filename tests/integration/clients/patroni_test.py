@@ -18,13 +18,12 @@ import case_report
 import generated_stubs
 import psycopg
 import yaml
-from local_cluster import LocalCluster, free_port, wait_until
+from local_cluster import WAIT_SECONDS, LocalCluster, free_port, wait_until
 from patroni_adapter_cases import TOPIC, AdapterTest, setUpModule  # noqa: F401
 from tcp_proxy import Proxy
 
 EXAMPLE = Path(generated_stubs.ROOT, "client/examples/patroni/patroni.yml").read_text()
 TIMES = yaml.safe_load(EXAMPLE)["bootstrap"]["dcs"]
-WAIT_SECONDS = 240
 # PostgreSQL refuses to run as root, so a member is user 65534 in a user namespace. It can still
 # read the toolchain in the caller's home. All its processes and shared memory end with `unshare`.
 MACHINE = ["unshare", "--user", "--map-user=65534", "--map-group=65534", "--ipc", "--pid", "--fork",
@@ -32,7 +31,7 @@ MACHINE = ["unshare", "--user", "--map-user=65534", "--map-group=65534", "--ipc"
 
 
 def eventually(what, condition):
-    return wait_until(what, condition, WAIT_SECONDS, pause=0.25)
+    return wait_until(what, condition, pause=0.25)
 
 
 class Member:

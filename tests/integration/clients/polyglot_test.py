@@ -41,8 +41,6 @@ from release import all_releases  # noqa: E402
 
 QUORUMD, GRPCURL, BUF, QUORUMCTL = (os.path.abspath(path) for path in sys.argv[1:5])
 ROOT = generated_stubs.ROOT
-# The time limit of one build, without a cache and on a busy machine.
-BUILD_SECONDS = 600
 
 SCRATCH = tempfile.TemporaryDirectory()
 generated_stubs.make(os.path.join(SCRATCH.name, "stubs"))
@@ -69,7 +67,6 @@ def run(command, folder=ROOT, **environment):
     done = subprocess.run(
         ["bash", "-euc", command], cwd=folder, env=dict(os.environ, **environment), check=False,
         stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-        timeout=BUILD_SECONDS,
     )
     output = done.stdout.decode()
     if done.returncode != 0:
@@ -161,7 +158,7 @@ class ControllerTest(unittest.TestCase):
             # More than a pipe holds, so the program is appending when this returns.
             gather.stdin.write(b"\n".join(lines[:20_000]) + b"\n")
             CLUSTER.kill(CLUSTER.leader("gathered", 0)[0])
-            gather.communicate(b"\n".join(lines[20_000:]), timeout=BUILD_SECONDS)
+            gather.communicate(b"\n".join(lines[20_000:]), timeout=WAIT_SECONDS)
         self.assertEqual(gather.returncode, 0)
         CLUSTER.start()
         from quorum.v1 import log_pb2, log_pb2_grpc
@@ -171,7 +168,7 @@ class ControllerTest(unittest.TestCase):
             linearizable=True,
         )
         with CLUSTER.channel(1) as channel:
-            answers = log_pb2_grpc.LogServiceStub(channel).Tail(request, timeout=BUILD_SECONDS)
+            answers = log_pb2_grpc.LogServiceStub(channel).Tail(request, timeout=WAIT_SECONDS)
             batches = [batch for answer in answers for batch in answer.records.batches]
         self.assertTrue([record.value for batch in batches for record in batch.records] == lines)
         self.assertLess(len(batches), len(lines) // 10)

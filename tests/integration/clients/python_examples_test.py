@@ -60,7 +60,7 @@ class ControllerTest(unittest.TestCase):
             link = Proxy(lambda _: node)
             link.bytes_per_second = 1e6 / 8
             subprocess.run([*CONTROLLER[:-1], "-c", code, link.address], cwd=EXAMPLES, check=True,
-                           timeout=4 * WAIT_SECONDS)
+                           timeout=WAIT_SECONDS)
 
 
 if __name__ == "__main__":

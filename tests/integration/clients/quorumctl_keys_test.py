@@ -36,7 +36,7 @@ class CommandCase(KeyCase):
     def follow(self, line):
         """The lines of a command end at the latest when it is killed."""
         process = self.spawn(line)
-        timer = threading.Timer(3 * WAIT_SECONDS, process.kill)
+        timer = threading.Timer(WAIT_SECONDS, process.kill)
         timer.start()
         self.addCleanup(timer.cancel)
         self.addCleanup(process.kill)

@@ -15,8 +15,10 @@ from local_cluster import WAIT_SECONDS, LocalCluster, wait_until
 from quorumctl_case import QUORUMCTL, QUORUMD, QuorumctlCase
 from secure_cluster import SecureCluster
 
-# No member is silent for so long by accident, and no wait of a test is so long.
+# No member is silent for so long by accident.
 PATIENT = "--config=lead.timeout.ms=300000"
+# A handover that needs that timeout must fail its case.
+HANDOVER_SECONDS = 150
 HASTY = "--config=lead.timeout.ms=3000"
 # A command that notes its start, with a child that leaves its process group and its parent.
 JOB = """
@@ -54,7 +56,7 @@ class LeadCase(QuorumctlCase):
         return process
 
     def ends(self, process: subprocess.Popen[str], code: int) -> tuple[str, str]:
-        out, err = process.communicate(timeout=WAIT_SECONDS)
+        out, err = process.communicate(timeout=HANDOVER_SECONDS)
         self.assertEqual(process.returncode, code, err)
         return out, err
 
@@ -62,7 +64,8 @@ class LeadCase(QuorumctlCase):
         """Waits until at least so many commands have begun, and returns all."""
         notes = self.folder / self.topic
         wait_until(f"{count} commands have begun",
-                   lambda: notes.exists() and notes.read_text().count("\n") >= count)
+                   lambda: notes.exists() and notes.read_text().count("\n") >= count,
+                   HANDOVER_SECONDS)
         rows = map(str.split, notes.read_text().splitlines())
         return [Job(row[0], int(row[1]), int(row[2]), tuple(map(int, row[3:]))) for row in rows]
 
@@ -116,7 +119,7 @@ class LeadTest(LeadCase):
                          (grant["TOKEN"] + 1, grant["EPOCH"]))
 
         second = self.lead("", "sh", "-c", "cat; ls /proc/$$/fd")
-        self.assertEqual(second.wait(WAIT_SECONDS), 0)
+        self.assertEqual(second.wait(HANDOVER_SECONDS), 0)
         self.assertEqual(self.ends(second, 0)[0].split(), ["0", "1", "2"])
         # No shell is in between, because a shell changes its signal mask when it forks.
         third = self.lead("", "grep", "SigBlk", "/proc/self/status")

@@ -49,7 +49,7 @@ class LockCase(KeyCase):
         return process
 
     def ends(self, process, code):
-        out, err = process.communicate(timeout=2 * WAIT_SECONDS)
+        out, err = process.communicate(timeout=WAIT_SECONDS)
         self.assertEqual(process.returncode, code, err)
         return out, err
 

@@ -10,7 +10,8 @@ import random
 from concurrent.futures import ThreadPoolExecutor
 
 import case_report
-from operator_case import PATIENCE, OperatorCase
+from local_cluster import WAIT_SECONDS
+from operator_case import OperatorCase
 from tcp_proxy import SlowLink
 
 ROWS = {f"key-{number}": random.randbytes(5000).hex() for number in range(200)}
@@ -36,13 +37,13 @@ class SlowLinkTest(OperatorCase):
         for name, link in cls.links.items():
             link.bytes_per_second = 0.5e6 / 8
             process = cls.spawn(
-                f"{COMMANDS[name]} --timeout={PATIENCE}s --direct --bootstrap={link.address}")
+                f"{COMMANDS[name]} --timeout={WAIT_SECONDS}s --direct --bootstrap={link.address}")
             cls.outputs[name] = process, pool.submit(process.communicate)
 
     def finish(self, name):
         """Returns the output."""
         process, outputs = self.outputs[name]
-        out, err = outputs.result(2 * PATIENCE)
+        out, err = outputs.result(WAIT_SECONDS)
         self.assertEqual(process.returncode, 0, err)
         link = self.links[name]
         self.assertTrue(SIZE < link.received + link.returned <= 2 * SIZE,

@@ -8,8 +8,8 @@ import subprocess
 import tty
 
 import case_report
-from local_cluster import free_port
-from operator_case import PATIENCE, OperatorCase
+from local_cluster import WAIT_SECONDS, free_port
+from operator_case import OperatorCase
 from quorumctl_case import QUORUMCTL
 
 # Each is shorter than the one before, so that a file must also shrink.
@@ -34,7 +34,7 @@ class ValuesTest(OperatorCase):
 
     def get(self, line, out=subprocess.PIPE):
         return subprocess.run([QUORUMCTL, "get", "settings", *line.split()], stdout=out, check=True,
-                              cwd=self.folder, env=self.environment, timeout=PATIENCE).stdout
+                              cwd=self.folder, env=self.environment, timeout=WAIT_SECONDS).stdout
 
     def on_terminal(self, line):
         near, far = pty.openpty()

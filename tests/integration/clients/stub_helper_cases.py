@@ -68,7 +68,7 @@ class Cases(unittest.TestCase):
         """Runs a controller to its end, and returns its output."""
         done = subprocess.run([*words, nodes, topic, str(shards)], cwd=folder, check=False,
                               text=True, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                              stderr=subprocess.STDOUT, timeout=4 * WAIT_SECONDS)
+                              stderr=subprocess.STDOUT, timeout=WAIT_SECONDS)
         self.assertEqual(done.returncode, 0, done.stdout)
         return done.stdout
 

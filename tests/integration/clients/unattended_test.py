@@ -60,7 +60,7 @@ def spawn(command: str, prefix: tuple[str, ...] = ()) -> subprocess.Popen[str]:
 
 def finish(process: subprocess.Popen[str], code: int = 0) -> str:
     """Returns the output, or the error message if `code` is that of a failure."""
-    out, err = process.communicate(timeout=4 * WAIT_SECONDS)
+    out, err = process.communicate(timeout=WAIT_SECONDS)
     if process.returncode != code:
         raise AssertionError(f"exit {process.returncode} of {process.args!r}: {out}{err}")
     return err if code else out
@@ -82,7 +82,7 @@ def await_well(nodes: int) -> None:
         counts = "0 leaderless, 0 short of voters, 0 behind"
         return f"nodes {nodes} of {nodes} live  " in out and counts in out
 
-    wait_until(f"{nodes} nodes are well", well, 2 * WAIT_SECONDS, pause=0.2)
+    wait_until(f"{nodes} nodes are well", well, pause=0.2)
 
 
 def prepare_stop(node: int) -> str:

@@ -21,7 +21,7 @@ from quorumctl_case import QUORUMCTL, QUORUMD, QuorumctlCase
 from tcp_proxy import Proxy, SlowLink
 
 # Keepalive ends a dead connection within 40 s. With gRPC's default ping timeout it takes over 60 s.
-PATIENCE = 55
+KEEPALIVE_SECONDS_MAX = 55
 LARGE_RECORDS = 2
 SETTINGS, PING, ACK = 4, 6, 1
 MAX_CONCURRENT_STREAMS, INITIAL_WINDOW_SIZE = 3, 4
@@ -38,7 +38,7 @@ PING_HEADER, PING_ACK_HEADER = (frame(PING, flags, bytes(8))[:9] for flags in (0
 def frames_from(address):
     """Completes the HTTP/2 handshake, and then answers nothing. Yields each kind and payload."""
     host, port = address.split(":")
-    with socket.create_connection((host, int(port)), PATIENCE) as connection:
+    with socket.create_connection((host, int(port)), KEEPALIVE_SECONDS_MAX) as connection:
         connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS))
         stream = connection.makefile("rb")
         while header := stream.read(9):
@@ -100,11 +100,11 @@ class KeepaliveTest(NodeCase):
             append = f"append t:0 x --direct --bootstrap={cluster.addresses[1]} --timeout=5s"
             # By default a client stops after two such pings, and a server hangs up at the fourth.
             wait_until("an idle connection carries five pings",
-                       lambda: 5 in list(pings_in_a_row.values()), 2 * PATIENCE, pause=0.5)
+                       lambda: 5 in list(pings_in_a_row.values()), pause=0.5)
             for proxy in cluster.proxies.values():
                 proxy.mute()
             wait_until("the next commit", lambda: cls.ctl(append, None).returncode == 0,
-                       PATIENCE - 5, pause=0.5)
+                       KEEPALIVE_SECONDS_MAX - 5, pause=0.5)
 
     @classmethod
     def ignore_pings(cls):
@@ -122,7 +122,7 @@ class KeepaliveTest(NodeCase):
         assert tail.stdout.readline() == "before\n"
         balancer.mute()
         cls.ctl("append followed:0 after")
-        assert select.select([tail.stdout], [], [], PATIENCE)[0], "the tail hangs"
+        assert select.select([tail.stdout], [], [], KEEPALIVE_SECONDS_MAX)[0], "the tail hangs"
         return tail.stdout.readline() or tail.stderr.read()
 
     @classmethod
@@ -151,14 +151,14 @@ class KeepaliveTest(NodeCase):
             request = log_pb2.TailRequest(topic="large", partition=0, earliest=True,
                                           max_records=LARGE_RECORDS)
             with cluster.channel(leader % 3 + 1) as channel:
-                messages = log_pb2_grpc.LogServiceStub(channel).Tail(request, timeout=2 * PATIENCE)
+                messages = log_pb2_grpc.LogServiceStub(channel).Tail(request, timeout=WAIT_SECONDS)
                 return sum(len(message.records.batches) for message in messages)
 
     def test_nodes_ping_idle_peer_connections_and_replace_dead_ones(self):
         self.peers.result()
 
     def test_a_node_hangs_up_on_a_frozen_client(self):
-        self.assertLess(self.frozen_client.result(), PATIENCE)
+        self.assertLess(self.frozen_client.result(), KEEPALIVE_SECONDS_MAX)
 
     def test_a_tail_leaves_a_frozen_node(self):
         self.assertEqual(self.frozen_node.result(), "after\n")

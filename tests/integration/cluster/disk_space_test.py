@@ -10,11 +10,10 @@ import random
 import shutil
 
 import case_report
-from local_cluster import wait_until
+from local_cluster import WAIT_SECONDS, wait_until
 from operator_case import (
     LOW_WATER_MIB,
     MIB,
-    PATIENCE,
     OperatorCase,
     enter_mount_namespace,
     leave_free,
@@ -44,7 +43,7 @@ class SpaceCase(OperatorCase):
             for _, topic, value in turns:
                 request = log_pb2.AppendRequest(topic=topic, partition=0,
                                                 records=[{"value": (value + FILLER).encode()}])
-                log_pb2_grpc.LogServiceStub(channel).Append(request, timeout=PATIENCE)
+                log_pb2_grpc.LogServiceStub(channel).Append(request, timeout=WAIT_SECONDS)
                 cls.acknowledged.setdefault(topic, []).append(value)
 
     def check_records(self, topic: str) -> None:
@@ -61,7 +60,7 @@ class SpaceCase(OperatorCase):
             nodes = self.doctor()["nodes"]
             return int(nodes[node - 1]["report"]["disk"]["sizeBytes"]) == size
 
-        wait_until("the node has measured its disk", is_reported, PATIENCE, 0.2)
+        wait_until("the node has measured its disk", is_reported, pause=0.2)
 
     def probe(self) -> str:
         """Returns the error of an append, or nothing."""
@@ -69,7 +68,7 @@ class SpaceCase(OperatorCase):
         return done.stderr if done.returncode else ""
 
     def await_appends(self) -> None:
-        wait_until("appends work", lambda: not self.probe(), PATIENCE, 0.5)
+        wait_until("appends work", lambda: not self.probe(), pause=0.5)
 
 
 class FullDiskTest(SpaceCase):
@@ -87,7 +86,7 @@ class FullDiskTest(SpaceCase):
 
     def fill_up(self) -> None:
         self.await_margin(1, -2)
-        wait_until("appends are refused", lambda: "STORAGE_FULL" in self.probe(), PATIENCE)
+        wait_until("appends are refused", lambda: "STORAGE_FULL" in self.probe())
 
     def test_1_a_restore_that_cannot_fit_changes_nothing(self) -> None:
         self.await_margin(1, 16)
@@ -102,7 +101,7 @@ class FullDiskTest(SpaceCase):
         self.await_margin(1, 44)
         self.assertIn("restored", self.ctl("restore --from=saved --replace --timeout=80s").stdout)
         wait_until("the old topic's space is free", lambda: shutil.disk_usage(
-            self.folder / "data1").free > (LOW_WATER_MIB + 32) * MIB, PATIENCE, 0.2)
+            self.folder / "data1").free > (LOW_WATER_MIB + 32) * MIB, pause=0.2)
         self.await_appends()
         self.check_records("orders")
 
@@ -159,7 +158,7 @@ class NewReplicasTest(SpaceCase):
         self.await_margin(3, 64)
         self.ctl(self.await_finding("below 3")["command"].removeprefix("quorumctl "))
         wait_until("three voters", lambda: len(
-            self.json("quorum describe clicks:0")["currentVoters"]) == 3, PATIENCE, 0.2)
+            self.json("quorum describe clicks:0")["currentVoters"]) == 3, pause=0.2)
         self.cluster.kill(1)
         self.check_records("clicks")
 

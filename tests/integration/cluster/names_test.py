@@ -27,8 +27,9 @@ class NamesTest(ProgramsTest):
         super().setUp()
         self.name_server = self.enterContext(socket.socket(socket.AF_INET, socket.SOCK_DGRAM))
         self.name_server.bind(("127.0.0.1", 53))
-        # A look-up then blocks for 150 s, which is longer than any wait of a test.
-        self.replace("resolv.conf", "nameserver 127.0.0.1\noptions timeout:30 attempts:5\n")
+        # A look-up then blocks for 450 s, which is longer than any wait of a test.
+        servers = "nameserver 127.0.0.1\n" * 3
+        self.replace("resolv.conf", servers + "options timeout:30 attempts:5\n")
         voters = ",".join(f"{node}@{name(node)}:{uuid.uuid4()}" for node in (1, 2, 3))
         for node in (1, 2, 3):
             words = [*self.quorumd("format", node), f"--initial-voters={voters}"]

@@ -71,7 +71,7 @@ class NeighboursTest(QuorumctlCase):
         self.ctl("topic alter bulk --replicas=3")
         # For each append, the responses that node 1 has sent to both followers meanwhile.
         waits = []
-        deadline = time.monotonic() + 4 * WAIT_SECONDS
+        deadline = time.monotonic() + WAIT_SECONDS
         while sum(waits) < partitions * responses:
             self.assertLess(time.monotonic(), deadline, "the appends starve the copies")
             before = link.returned

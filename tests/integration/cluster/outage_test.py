@@ -11,7 +11,7 @@ import os
 import case_report
 from gate_support import must
 from local_cluster import wait_until
-from operator_case import PATIENCE, OperatorCase
+from operator_case import OperatorCase
 from tcp_proxy import FarLink
 
 
@@ -59,7 +59,7 @@ class OutageTest(OperatorCase):
         self.assertEqual(self.json("topic describe copy")["replicaCount"], 3)
         self.cluster.start()
         wait_until("all partitions have their voters", lambda: json.loads(
-            self.ctl("status -o json", None).stdout)["partitionsShortOfVoters"] == 0, PATIENCE, 0.2)
+            self.ctl("status -o json", None).stdout)["partitionsShortOfVoters"] == 0, pause=0.2)
         self.cluster.kill(2)
         self.assertEqual(self.values("copy"), ["paid", "sent"])
 

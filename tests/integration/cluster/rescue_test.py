@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import Any
 
 import case_report
-from local_cluster import LocalCluster, wait_until
-from operator_case import PATIENCE, SMALL_NODES, OperatorCase
+from local_cluster import WAIT_SECONDS, LocalCluster, wait_until
+from operator_case import SMALL_NODES, OperatorCase
 from quorumctl_case import QUORUMCTL, QUORUMD
 
 
@@ -90,7 +90,7 @@ class KilledNodeTest(RescueCase):
                     stdin="".join(f"key-{n}={n:0{width}}\n" for n in range(200)))
             cls.ctl(f"append {topic} --key=beat --batch=20", stdin=f"{0:0{width}}\n" * 1000)
             wait_until("the first records are trimmed", lambda: int(
-                cls.json(f"quorum describe {topic}:0")["logStartOffset"]) > 200, PATIENCE, 0.5)
+                cls.json(f"quorum describe {topic}:0")["logStartOffset"]) > 200, pause=0.5)
             cls.ctl(f"append {topic} -K= -Z", stdin="key-1=\nkey-2=newer\n")
 
     @classmethod
@@ -156,7 +156,7 @@ class KilledNodeTest(RescueCase):
         for output, reason in ((terminal, "terminal"), (full, "No space left")):
             done = subprocess.run([QUORUMD, "dump", "backup", "--data-dir=data1", "--to=-"],
                                   cwd=self.folder, stdout=output, stderr=subprocess.PIPE, text=True,
-                                  timeout=PATIENCE, check=False)
+                                  timeout=WAIT_SECONDS, check=False)
             self.assertNotEqual(done.returncode, 0)
             self.assertIn(reason, done.stderr)
 

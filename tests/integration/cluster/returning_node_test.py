@@ -35,6 +35,7 @@ QUORUMD, QUORUMCTL = (os.path.abspath(path) for path in sys.argv[1:3])
 PORT = 7101
 # With gRPC's own back-off, so many look-ups of a missing name would take ten minutes.
 LOOKUPS = 15
+LOOKUPS_SECONDS = 120
 
 
 class NameServer:
@@ -145,7 +146,7 @@ class ReturningNodeTest(unittest.TestCase):
             misses = self.name_server.misses
             return misses["c3"] >= LOOKUPS and misses["n3"] >= 4 * LOOKUPS
 
-        wait_until("the name is asked for again and again", both_have_asked_often, 4 * WAIT_SECONDS)
+        wait_until("the name is asked for again and again", both_have_asked_often, LOOKUPS_SECONDS)
         self.hosts["n3"] = self.hosts["c3"] = "127.0.1.33"
         self.start(3)
         self.await_ready(3)

@@ -9,6 +9,7 @@ import queue
 import random
 import sys
 import threading
+import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -22,8 +23,7 @@ from tcp_proxy import FarLink
 QUORUMD, STUCK_SYNC = (os.path.abspath(path) for path in sys.argv[1:3])
 TOPIC = "hot"
 OBSERVER = {"node_id": 9, "directory_id": b"\x09" * 16, "incarnation": 1}
-# No request expires while a test waits for its end.
-MAX_WAIT_MS = 60_000
+MAX_WAIT_MS = 150_000
 # A worker encodes a response with more batches, so a smaller one could overtake it.
 INLINE_BATCHES_MAX = 32
 
@@ -132,6 +132,10 @@ class BareStubTest(unittest.TestCase):
         self.cluster.create_topic(TOPIC, replicas=1)
         self.channel = self.enterContext(self.cluster.channel(1))
         self.observer = Observer(self.channel)
+        self.expiry = time.monotonic() + MAX_WAIT_MS / 1000
+
+    def tearDown(self):
+        self.assertLess(time.monotonic(), self.expiry, "a request has ended only by its expiry")
 
     def open(self, request):
         """Returns a FetchStream that stays open, and the queue of its further requests."""

@@ -131,7 +131,7 @@ class BusyFollowersTest(unittest.TestCase):
         from quorum.v1 import log_pb2, log_pb2_grpc
 
         # The fetch timeout is longer than the test waits, so it cannot be what finds the death.
-        patient = ["--election-timeout-ms=500", f"--fetch-timeout-ms={4000 * WAIT_SECONDS}"]
+        patient = ["--election-timeout-ms=500", f"--fetch-timeout-ms={2000 * WAIT_SECONDS}"]
         folder = self.enterContext(tempfile.TemporaryDirectory())
         cluster = self.enterContext(LocalCluster(QUORUMD, folder))
         cluster.timeouts = patient

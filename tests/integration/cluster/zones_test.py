@@ -12,7 +12,6 @@ import case_report
 import generated_stubs
 from local_cluster import QUICK, wait_until
 from metered_cluster import MeteredCluster
-from operator_case import PATIENCE
 from quorumctl_case import QUORUMCTL, QUORUMD
 
 METADATA = "__metadata:0"
@@ -53,7 +52,7 @@ class ZonesTest(unittest.TestCase):
             voters = quorum.get("currentVoters", [])
             return sorted(self.cluster.zones[voter["nodeId"]] for voter in voters) == list(zones)
 
-        wait_until(f"the voters of {partition} are in the zones {zones}", has_them, PATIENCE, 0.5)
+        wait_until(f"the voters of {partition} are in the zones {zones}", has_them, pause=0.5)
 
     def await_at_risk(self, count):
         def reported():

@@ -14,7 +14,8 @@ import re
 import subprocess
 import sys
 
-LIMIT_SECONDS = 30
+from local_cluster import WAIT_SECONDS
+
 SERVICES = [f"quorum.v1.{name}Service" for name in ("Log", "Key", "Lead", "Admin")]
 # Fields whose numbers must be exactly those of the document, because they are the same in every
 # run.
@@ -110,7 +111,7 @@ def run(grpcurl, base_port, command):
     path = os.path.dirname(os.path.abspath(grpcurl)) + ":" + os.environ["PATH"]
     return subprocess.run(
         ["bash", "-c", command], env=dict(os.environ, PATH=path), stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT, timeout=LIMIT_SECONDS, check=False,
+        stderr=subprocess.STDOUT, timeout=WAIT_SECONDS, check=False,
     )
 
 

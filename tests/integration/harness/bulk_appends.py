@@ -4,8 +4,7 @@ import os
 from typing import Any
 
 import grpc
-
-WAIT_SECONDS = 120
+from local_cluster import WAIT_SECONDS
 
 
 def request(topic: str, partitions: int, size: int, key: bytes = b"k", **stamp: int) -> Any:

@@ -4,9 +4,11 @@
         case_report.main()
 
 Bazel names the file for the report in XML_OUTPUT_FILE. Without that variable there is no report.
+QUORUM_TEST_CASES is a regular expression. Only the cases whose `Class.method` has a match run.
 """
 
 import os
+import re
 import sys
 import time
 import unittest
@@ -50,8 +52,19 @@ def _write_report(path, result):
     ElementTree.ElementTree(suite).write(path, encoding="utf-8", xml_declaration=True)
 
 
+def _matching(suite, pattern):
+    for test in suite:
+        if isinstance(test, unittest.TestSuite):
+            yield from _matching(test, pattern)
+        elif re.search(pattern, test.id().partition(".")[2]):
+            yield test
+
+
 def main():
-    suite = unittest.defaultTestLoader.loadTestsFromModule(sys.modules["__main__"])
+    # A test that this one starts must not inherit the choice.
+    pattern = os.environ.pop("QUORUM_TEST_CASES", "")
+    loaded = unittest.defaultTestLoader.loadTestsFromModule(sys.modules["__main__"])
+    suite = unittest.TestSuite(_matching(loaded, pattern))
     runner = unittest.TextTestRunner(
         stream=sys.stdout, verbosity=2, failfast=False, resultclass=_Result
     )

@@ -111,7 +111,7 @@ def open_stream(channel: grpc.Channel, method: str, requests: Iterable[dict[str,
     """On the wire, every kind of method is a stream in both directions."""
     path, request, response = METHODS[method]
     stub = channel.stream_stream(path, request.SerializeToString, response.FromString)
-    return stub((request(**fields) for fields in requests), timeout=2 * WAIT_SECONDS,
+    return stub((request(**fields) for fields in requests), timeout=WAIT_SECONDS,
                 metadata=tuple(headers))
 
 

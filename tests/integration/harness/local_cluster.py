@@ -24,8 +24,9 @@ from contextlib import contextmanager
 
 import grpc
 
-# The longest wait of a test.
-WAIT_SECONDS = 30
+# The limit of each wait that only ends a hang. Builds have none. A test that must tell an event
+# from a timeout of the product makes that timeout longer than this, or names a limit of its own.
+WAIT_SECONDS = 300
 CLUSTER_ID = "test"
 # Half of the default timeouts, because the tests spend most of their time waiting for failovers.
 QUICK = ["--election-timeout-ms=500", "--fetch-timeout-ms=1000", "--request-timeout-ms=1000"]

@@ -16,6 +16,7 @@ import subprocess
 import sys
 
 import generated_stubs
+from local_cluster import WAIT_SECONDS
 
 FOLDER = os.path.join(generated_stubs.ROOT, "docs", "operations")
 # The sections that make a running cluster of three nodes.
@@ -28,8 +29,6 @@ CHANGES = [
     "Drain and remove nodes",
     "Rename nodes, or move them to other addresses",
 ]
-# The time limit of one block, with every start and stop in it.
-BLOCK_SECONDS = 120
 
 # `expected` are the lines after "#", each of which must be a part of the output.
 Block = collections.namedtuple("Block", "commands expected")
@@ -121,10 +120,10 @@ class Shell:
         path = os.path.join(self.folder, f"output{self._blocks}")
         self._bash.stdin.write(f"{{\n{block.commands}\n}} >{path} 2>&1 </dev/null\necho done\n")
         self._bash.stdin.flush()
-        answered = select.select([self._bash.stdout], [], [], BLOCK_SECONDS)[0]
+        answered = select.select([self._bash.stdout], [], [], WAIT_SECONDS)[0]
         if not answered or not self._bash.stdout.readline():
             self.show_logs()
-            end = "failed" if answered else f"did not end within {BLOCK_SECONDS} s"
+            end = "failed" if answered else f"did not end within {WAIT_SECONDS} s"
             raise AssertionError(f"{block.commands}\n{end}; its output:\n{read(path)[-3000:]}")
         printed = read(path)
         for line in block.expected:

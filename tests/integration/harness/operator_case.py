@@ -14,14 +14,13 @@ from pathlib import Path
 from typing import Any
 
 import generated_stubs
-from local_cluster import WAIT_SECONDS, LocalCluster, wait_until
+from local_cluster import LocalCluster, wait_until
 from quorumctl_case import QUORUMD, QuorumctlCase
 
 MIB = 1 << 20
 # The lowest value of --disk-free-min-bytes.
 LOW_WATER_MIB = 256
 SMALL_NODES = ("--shards=1", f"--disk-free-min-bytes={LOW_WATER_MIB}MiB")
-PATIENCE = 4 * WAIT_SECONDS
 
 
 def enter_mount_namespace() -> None:
@@ -84,4 +83,4 @@ class OperatorCase(QuorumctlCase):
         """Returns the first finding of doctor whose summary has this text."""
         return wait_until(f"doctor says {text}", lambda: [
             found for found in self.doctor()["findings"] if text in found["summary"]
-        ], PATIENCE, 0.3)[0]
+        ], pause=0.3)[0]

@@ -34,7 +34,7 @@ class QuorumctlCase(unittest.TestCase):
         """Runs the words of the line. A `code` of None takes any exit code."""
         done = subprocess.run([QUORUMCTL, *line.split()], input=stdin, capture_output=True,
                               text=True, cwd=cls.folder, env=cls.environment | variables,
-                              timeout=3 * WAIT_SECONDS, check=False)
+                              timeout=WAIT_SECONDS, check=False)
         if code not in (None, done.returncode):
             raise AssertionError(f"{line}: exit {done.returncode}, not {code}: {done.stderr}")
         return done

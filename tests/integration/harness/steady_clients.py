@@ -11,10 +11,9 @@ import sys
 import threading
 
 import generated_stubs
-from local_cluster import wait_until
+from local_cluster import WAIT_SECONDS, wait_until
 
 PAUSE_SECONDS = 0.02
-WAIT_SECONDS = 60
 # The values are the numbers from 0 on. The key of a value is its remainder by this number.
 KEYS = 7
 
@@ -41,7 +40,7 @@ class RecordedLoad:
         return int(line)
 
     def check(self):
-        output = self._process.communicate(timeout=2 * WAIT_SECONDS)[0]
+        output = self._process.communicate(timeout=WAIT_SECONDS)[0]
         assert self._process.returncode == 0, output
         print(f"history: {output.strip()}")
 
@@ -79,7 +78,7 @@ class Clients:
 
     def _await(self, what, condition):
         what = f"{type(self).__name__}: {what}"
-        wait_until(what, lambda: self._errors or condition(), WAIT_SECONDS)
+        wait_until(what, lambda: self._errors or condition())
         assert not self._errors, self._errors
 
     def await_progress(self):

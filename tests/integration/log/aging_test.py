@@ -61,7 +61,7 @@ class NodeCase(unittest.TestCase):
 
     def await_append(self, appends):
         wait_until("the node frees space and takes the append", lambda: self.writer.fits(appends),
-                   seconds=120, pause=0.1)
+                   pause=0.1)
 
     def write_until_full(self, requests):
         for appends in requests:
@@ -113,7 +113,7 @@ class AgingTest(NodeCase):
             self.writer.append(request("items", 32, 1))
             return "image fold" in self.cluster.ctl("quorum describe items:0")
 
-        wait_until("an early compaction", is_compacted, seconds=120, pause=0.5)
+        wait_until("an early compaction", is_compacted, pause=0.5)
         for appends in itertools.islice(distinct, 16):
             self.writer.append(appends)
 
@@ -168,7 +168,7 @@ if OLD_QUORUMD:
             table, used = self.cluster.ctl("table orders:0 -o json"), self.cluster.disk_used(1)
             self.restart()
             wait_until("half of the logs are freed",
-                       lambda: self.cluster.disk_used(1) < used - 64 * MIB, seconds=120)
+                       lambda: self.cluster.disk_used(1) < used - 64 * MIB)
             self.assertEqual(self.cluster.ctl("table orders:0 -o json"), table)
             self.await_append(next(self.updates()))
 

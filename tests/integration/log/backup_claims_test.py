@@ -13,8 +13,8 @@ from typing import Any
 
 import case_report
 import grpc
-from local_cluster import wait_until
-from operator_case import PATIENCE, OperatorCase
+from local_cluster import WAIT_SECONDS, wait_until
+from operator_case import OperatorCase
 from quorumctl_case import QUORUMD
 from secure_cluster import SecureCluster
 
@@ -101,7 +101,7 @@ class Interposer(grpc.GenericRpcHandler):
     def service(self, details: Any) -> grpc.RpcMethodHandler:
         def relay(request: bytes, context: grpc.ServicerContext) -> bytes:
             try:
-                answer = self.channel.unary_unary(details.method)(request, timeout=PATIENCE)
+                answer = self.channel.unary_unary(details.method)(request, timeout=WAIT_SECONDS)
             except grpc.RpcError as error:
                 context.set_trailing_metadata(error.trailing_metadata())
                 context.abort(error.code(), error.details())
@@ -143,7 +143,7 @@ class RepeatedRestoreTest(OperatorCase):
         for partition in ("jobs:0", "jobs:1"):
             self.ctl(f"append {partition} --key=beat --batch=20", stdin="x\n" * 1000)
             wait_until("a compaction", lambda: "image fold" in self.ctl(
-                f"quorum describe {partition}").stdout, PATIENCE, 0.1)
+                f"quorum describe {partition}").stdout, pause=0.1)
         for backup, outcome in (("wrong", "kept"), ("right", "restored"), ("right", "kept")):
             self.assertEqual(self.json(f"restore --from={backup} --replace")["outcome"], outcome)
         self.assertNotIn("beat", self.ctl("table jobs").stdout)

@@ -35,7 +35,7 @@ def ctl(command, lines=(), cluster=CLUSTER, code=0):
     """Returns the output of quorumctl, or its error message if `code` is that of a failure."""
     done = subprocess.run(
         words(command + " --timeout=30s", cluster), input="".join(f"{line}\n" for line in lines),
-        cwd=FOLDER, text=True, capture_output=True, check=False, timeout=4 * WAIT_SECONDS,
+        cwd=FOLDER, text=True, capture_output=True, check=False, timeout=WAIT_SECONDS,
     )
     if done.returncode != code:
         cluster.show_logs()

@@ -13,7 +13,6 @@ from local_cluster import wait_until
 from operator_case import (
     LOW_WATER_MIB,
     MIB,
-    PATIENCE,
     OperatorCase,
     enter_mount_namespace,
     leave_free,
@@ -55,7 +54,7 @@ class DeadDataCase(OperatorCase):
     def compact_once(cls, topic):
         cls.ctl(f"topic alter {topic} --config=segment.bytes={SEGMENT}")
         wait_until(f"{topic} is compacted", lambda: all(
-            image >= 3 * MIB for image, _ in cls.sizes(topic)), PATIENCE, 0.2)
+            image >= 3 * MIB for image, _ in cls.sizes(topic)), pause=0.2)
 
 
 class AmpleDiskTest(DeadDataCase):
@@ -88,7 +87,7 @@ class AmpleDiskTest(DeadDataCase):
         """The limit is that of docs/operations/sizing.md, "Disk"."""
         limit = 4 * sum(len(key) + len(value) for key, value in live.items()) + 1.5 * SEGMENT
         wait_until(f"{topic} has at most {limit} bytes",
-                   lambda: sum(self.sizes(topic)[0]) <= limit, PATIENCE, 0.5)
+                   lambda: sum(self.sizes(topic)[0]) <= limit, pause=0.5)
         self.assertEqual(len(self.ctl(f"table {topic} -o json").stdout.splitlines()), len(live))
         for key in ("0", "large-0", "only"):
             got = must(self.channel, "Get", topic=topic, partition=0, binary_key=key.encode())
@@ -129,15 +128,15 @@ class FullDiskTest(DeadDataCase):
         self.cluster.terminate(1)
         self.cluster.start()
         wait_until("the logs are freed", lambda: shutil.disk_usage(self.disk).used
-                   < empty + 56 * MIB, PATIENCE, 0.5)
+                   < empty + 56 * MIB, pause=0.5)
 
         leave_free(self.disk, LOW_WATER_MIB + 8)
         for partition in range(16):
             self.put("jobs", LARGE_KEYS, None, partition)
         (self.disk / "other").write_bytes(bytes(10 * MIB))
-        wait_until("doctor reports no live data", self.calls_dead_images_dead, PATIENCE, 0.5)
+        wait_until("doctor reports no live data", self.calls_dead_images_dead, pause=0.5)
         wait_until("the images are freed", lambda: shutil.disk_usage(self.disk).free
-                   > (LOW_WATER_MIB + 36) * MIB, PATIENCE, 0.5)
+                   > (LOW_WATER_MIB + 36) * MIB, pause=0.5)
         self.ctl("append orders:0 second")
 
 

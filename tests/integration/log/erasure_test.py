@@ -20,7 +20,6 @@ from local_cluster import LocalCluster, wait_until
 
 QUORUMD, QUORUMCTL = (os.path.abspath(path) for path in sys.argv[1:3])
 LAG = "max.compaction.lag.ms=2000"
-WAIT_SECONDS = 90
 
 
 class ErasureTest(unittest.TestCase):
@@ -61,7 +60,6 @@ class ErasureTest(unittest.TestCase):
         wait_until(
             f"{count} nodes have {value} in their files",
             lambda: sum(self.holds(node, value) for node in self.cluster.addresses) == count,
-            WAIT_SECONDS,
             pause=0.5,
         )
 

@@ -108,7 +108,7 @@ class GrowthTest(QuorumctlCase):
         self.addCleanup(stop.set)
         wait_until("the first appends", lambda: written or writer.done())
         self.ctl("topic alter wide --replicas=3")
-        wait_until("three voters everywhere", has_three_voters, seconds=120, pause=0.2)
+        wait_until("three voters everywhere", has_three_voters, pause=0.2)
         stop.set()
         writer.result()
         # A third of the partitions had their only replica there.

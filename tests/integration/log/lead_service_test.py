@@ -327,7 +327,7 @@ class PlainTest(GroupCase):
         deaf = open_lead(channel, itertools.chain([join(self.topic, "deaf")], beats))
         self.assert_undisturbed(good)
         wait_until("the member is dropped", lambda: any(
-            each.disconnected for each in self.owners().members), 2 * WAIT_SECONDS, pause=0.25)
+            each.disconnected for each in self.owners().members), pause=0.25)
         end = end_of(deaf)
         self.assertEqual(end.reason, "THROTTLED")
         self.assertIn("does not read", end.message)
@@ -401,7 +401,7 @@ class PlainTest(GroupCase):
         # They return later than the grace, so no node may take its own stop for their close.
         members = [self.member_by(lambda: self.cluster.channel(next(nodes)), name, rejoin_after=0.4)
                    for name in "abc"]
-        self.await_shares(*members, seconds=3 * WAIT_SECONDS)
+        self.await_shares(*members, seconds=WAIT_SECONDS)
         before = [(member.owned, list(member.history)) for member in members]
         self.addCleanup(self.cluster.start)
         for node in (1, 2, 3, None):
@@ -451,11 +451,11 @@ class SecuredTest(GroupCase):
 
     def test_an_expired_token_is_no_closed_connection(self) -> None:
         """On a slow machine the token may expire before the grant, so its life grows."""
-        for seconds in (2, 6, WAIT_SECONDS):
+        for seconds in (2, 6, 30):
             self.create()
             alter_access(self.cluster, put_grants=[grant("jwt:brief", "fence", self.topic)])
             member = self.member_by(self.connect_as("brief", self.away, seconds=seconds), "m")
-            end = wait_until("the stream ends", lambda member=member: member.end, 2 * WAIT_SECONDS)
+            end = wait_until("the stream ends", lambda member=member: member.end)
             if member.owned:
                 break
         self.assertEqual((end.code, end.reason), ("UNAVAILABLE", "CREDENTIAL_EXPIRED"))

@@ -12,8 +12,8 @@ from concurrent.futures import ThreadPoolExecutor
 import case_report
 from gate_support import call, end_of, must
 from keyed_calls import COMPACT, get, put, value_of
-from local_cluster import preloading, wait_until
-from operator_case import PATIENCE, OperatorCase
+from local_cluster import WAIT_SECONDS, preloading, wait_until
+from operator_case import OperatorCase
 
 STUCK_SYNC = os.path.abspath(sys.argv[3])
 # A replay reads 1 MiB, and each of its batches alone. So it takes 0.5 s, and all replays keep two
@@ -60,7 +60,7 @@ class SlowReadsTest(OperatorCase):
         from quorum.v1 import log_pb2, log_pb2_grpc
 
         request = log_pb2.TailRequest(topic="history", partition=0, offset=start, max_records=1)
-        return log_pb2_grpc.LogServiceStub(self.channel).Tail(request, timeout=PATIENCE)
+        return log_pb2_grpc.LogServiceStub(self.channel).Tail(request, timeout=WAIT_SECONDS)
 
     def start_replays(self):
         """Returns the future of each outcome."""
@@ -115,10 +115,10 @@ class SlowReadsTest(OperatorCase):
         self.slow_down()
         for start in self.starts:
             self.pool.submit(replay_again_and_again, start)
-        self.assertTrue(busy.wait(PATIENCE))
+        self.assertTrue(busy.wait(WAIT_SECONDS))
         for _ in range(3):
             end = append()
-            wait_until("a trim", lambda: is_trimmed_above(end), PATIENCE, 0.05)
+            wait_until("a trim", lambda: is_trimmed_above(end), pause=0.05)
 
 
 if __name__ == "__main__":

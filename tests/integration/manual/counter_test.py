@@ -23,7 +23,6 @@ from local_cluster import WAIT_SECONDS, LocalCluster, wait_until
 QUORUMD, GRPCURL = (os.path.abspath(path) for path in sys.argv[1:3])
 PAGE = Path(generated_stubs.ROOT, "docs/api.md").read_text(encoding="utf-8")
 RECIPE = re.search(r"### Increment a counter\n.*?```bash\n(.*?)```", PAGE, re.DOTALL)[1]
-PATIENCE = 6 * WAIT_SECONDS
 
 
 class Script:
@@ -51,7 +50,7 @@ class Script:
 
     def finish(self, code=0):
         """Returns the output."""
-        assert self.process.wait(PATIENCE) == code, self.output.read_text()[-3000:]
+        assert self.process.wait(WAIT_SECONDS) == code, self.output.read_text()[-3000:]
         return self.output.read_text()
 
     def count(self, method):
@@ -136,7 +135,7 @@ class CounterTest(unittest.TestCase):
         def await_appends(count):
             # Each script sends at least four appends.
             wait_until(f"{count} appends", lambda: sum(
-                script.count("Append") for script in scripts) >= count, PATIENCE)
+                script.count("Append") for script in scripts) >= count)
 
         await_appends(8)
         call(self.channel, "ElectLeader",

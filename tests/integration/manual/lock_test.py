@@ -14,11 +14,10 @@ import case_report
 import operations_document
 from gate_support import new_folder
 from key_case import LEASES, KeyCase
-from local_cluster import WAIT_SECONDS, LocalCluster, wait_until
+from local_cluster import LocalCluster, wait_until
 
 GRPCURL = Path(sys.argv[3]).resolve()
 RECIPE = operations_document.sections("../keys.md")["A lock with grpcurl"][0].commands
-PATIENCE = 10 * WAIT_SECONDS
 # The kernel keeps the flock until the command has ended, however it ends. So it shows any overlap.
 JOB = """
 exec 9>>inside
@@ -68,7 +67,7 @@ class LockTest(KeyCase):
         before = self.tokens()
         for token in before:
             (self.work / f"release-{token}").touch()
-        wait_until("the next holder", lambda: self.tokens() != before, PATIENCE, pause=0.2)
+        wait_until("the next holder", lambda: self.tokens() != before, pause=0.2)
 
     def await_write(self):
         """The lock is renewed, or it changes hands."""
@@ -78,8 +77,8 @@ class LockTest(KeyCase):
             response = keys.call("Get", key="deploy").response
             return response and response.entry.version
 
-        before = wait_until("a holder", version, PATIENCE, pause=0.5)
-        wait_until("a write", lambda: version() not in (None, "", before), PATIENCE, pause=0.5)
+        before = wait_until("a holder", version, pause=0.5)
+        wait_until("a write", lambda: version() not in (None, "", before), pause=0.5)
 
     def test_the_recipe_has_at_most_12_lines(self):
         self.assertLessEqual(len(RECIPE.splitlines()), 12)
@@ -106,14 +105,14 @@ class LockTest(KeyCase):
         lost.write_text("")
         leader = self.cluster.leader("live", 0)[0]
         with self.cluster.frozen(leader), self.cluster.frozen(leader % 3 + 1):
-            wait_until("the holder gives up", lambda: lost.read_text() == "6\n", PATIENCE)
+            wait_until("the holder gives up", lambda: lost.read_text() == "6\n")
 
         def all_have_ended():
             for token in self.tokens():
                 (self.work / f"release-{token}").touch()
             return all(process.poll() is not None for process in copies)
 
-        wait_until("each copy has run its command", all_have_ended, PATIENCE, pause=0.2)
+        wait_until("each copy has run its command", all_have_ended, pause=0.2)
         self.assertFalse((self.work / "overlaps").exists())
         tokens = [tuple(map(int, token.split(":"))) for token in self.tokens()]
         self.assertEqual(tokens, sorted(set(tokens)))

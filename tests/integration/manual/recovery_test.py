@@ -21,7 +21,7 @@ import generated_stubs
 import operations_document
 from local_cluster import wait_until
 from operations_document import Block
-from steady_clients import WAIT_SECONDS, CppClients, PythonClients, RecordedLoad
+from steady_clients import CppClients, PythonClients, RecordedLoad
 from truth_watch import TruthWatch
 
 QUORUMD, QUORUMCTL, RECORDED_LOAD = (os.path.abspath(path) for path in sys.argv[1:4])
@@ -77,7 +77,7 @@ class Writer:
 
     def await_progress(self):
         enough = len(self.acknowledged) + 20
-        wait_until("acknowledgements", lambda: len(self.acknowledged) >= enough, WAIT_SECONDS)
+        wait_until("acknowledgements", lambda: len(self.acknowledged) >= enough)
 
     def stop(self):
         self._stopping.set()

@@ -42,7 +42,7 @@ from typing import Any
 import case_report
 import operations_document
 from local_cluster import wait_until
-from operations_document import BLOCK_SECONDS, Block
+from operations_document import Block
 
 PROGRAMS = [os.path.abspath(path) for path in sys.argv[1:3]]
 CLOCK_LIBRARY = os.path.abspath(sys.argv[3])
@@ -85,14 +85,14 @@ class RemediesTest(unittest.TestCase):
         return [found for found in json.loads(answer)["findings"] if text in found["summary"]]
 
     def await_finding(self, text: str) -> Any:
-        return wait_until(f"doctor says {text}", lambda: self.findings(text), BLOCK_SECONDS, 0.3)[0]
+        return wait_until(f"doctor says {text}", lambda: self.findings(text), pause=0.3)[0]
 
     def await_repair(self, *texts: str) -> None:
         """Waits until all partitions have their voters, and doctor says none of the texts."""
         self.sh("until quorumctl status -o json | grep '\"partitionsShortOfVoters\":0' | "
                 "grep '\"partitionsMoving\":0'; do sleep 0.2; done")
         for text in texts:
-            wait_until(f"doctor omits {text}", lambda: not self.findings(text), BLOCK_SECONDS, 0.3)
+            wait_until(f"doctor omits {text}", lambda: not self.findings(text), pause=0.3)
 
     def await_voters(self, topic: str, nodes: set[int]) -> None:
         def voters() -> set[int]:
@@ -100,7 +100,7 @@ class RemediesTest(unittest.TestCase):
             quorum = json.loads(answer or "{}")
             return {voter["nodeId"] for voter in quorum.get("currentVoters", [])}
 
-        wait_until(f"{topic} is on {nodes}", lambda: voters() == nodes, BLOCK_SECONDS, 0.2)
+        wait_until(f"{topic} is on {nodes}", lambda: voters() == nodes, pause=0.2)
 
     def start_in_vain(self, code: int, reason: str) -> None:
         self.sh('start 3; wait ${pid[3]} || echo "exit code $?"; grep FATAL node3.log | tail -n 1',

@@ -9,8 +9,6 @@ import case_report
 from installation import ROOT, Installation, run, scratch_folder
 from local_cluster import free_port
 
-BUILD_SECONDS = 3600
-
 
 class CloneTest(unittest.TestCase):
     def test_installed_programs_survive_the_leader_without_the_clone(self):
@@ -21,7 +19,7 @@ class CloneTest(unittest.TestCase):
         (command,) = re.findall(r"(?m)^    \./dev (install .*)$", page)
         words = [word.replace("/usr/local", "my programs") for word in command.split()]
         try:
-            run(clone / "dev", *words, cwd=folder, limit=BUILD_SECONDS)
+            run(clone / "dev", *words, cwd=folder, limit=None)
         finally:
             run(clone / "dev", "bazel", "clean", "--expunge", cwd=clone)
         shutil.rmtree(clone)

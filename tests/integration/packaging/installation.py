@@ -11,12 +11,13 @@ import uuid
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
+from local_cluster import WAIT_SECONDS
+
 ROOT = Path(__file__).resolve().parents[3]
-# The time limit of a command or a wait. Only a failure takes so long.
-LIMIT = 90
 
 
-def run(*command: str | Path, code: int = 0, limit: int = LIMIT, **settings) -> str:
+def run(*command: str | Path, code: int = 0, limit: int | None = WAIT_SECONDS,
+        **settings) -> str:
     """Returns standard output and standard error. Fails at another exit code."""
     if "input" not in settings:
         settings["stdin"] = subprocess.DEVNULL
@@ -32,7 +33,7 @@ def conda_tool(name: str, environment: str) -> Path:
 
 
 def wait_until(what: str, condition: Callable[[], bool]) -> None:
-    end = time.monotonic() + LIMIT
+    end = time.monotonic() + WAIT_SECONDS
     while not condition():
         assert time.monotonic() < end, f"waited in vain until {what}"
         time.sleep(0.1)
@@ -60,7 +61,7 @@ class Installation:
 
     def ask(self, *words: str, **settings) -> subprocess.CompletedProcess:
         return subprocess.run(self.command("quorumctl", *words), env=self.environment, cwd="/",
-                              capture_output=True, text=True, timeout=LIMIT, **settings)
+                              capture_output=True, text=True, timeout=WAIT_SECONDS, **settings)
 
     def start(self, *words: str) -> subprocess.Popen:
         """Starts quorumd until the end of the test. Shows its log if it has failed by itself."""

@@ -24,8 +24,8 @@ from typing import Any
 import case_report
 import generated_stubs
 import grpc
-from local_cluster import free_port, preloading, wait_until
-from prometheus_server import WAIT_SECONDS, Prometheus, alarms, panels, program
+from local_cluster import WAIT_SECONDS, free_port, preloading, wait_until
+from prometheus_server import Prometheus, alarms, panels, program
 from secure_cluster import DAY, Authority, SecureCluster, replace_file
 
 QUORUMD = os.path.abspath(sys.argv[1])
@@ -38,7 +38,7 @@ SLOW_SYNC_MS = 300
 
 
 def wait(what: str, condition: Callable[..., Any], *arguments: Any) -> Any:
-    return wait_until(what, lambda: condition(*arguments), WAIT_SECONDS, 0.2)
+    return wait_until(what, lambda: condition(*arguments), pause=0.2)
 
 
 class WatchedCluster(SecureCluster):

@@ -10,12 +10,11 @@ from pathlib import Path
 from typing import Any
 
 import yaml
-from local_cluster import free_port, wait_until
+from local_cluster import WAIT_SECONDS, free_port, wait_until
 
 ROOT = Path(__file__).resolve().parents[3]
 RULES = ROOT / "deploy/chart/monitoring/rules.yaml"
 DASHBOARD = ROOT / "deploy/chart/monitoring/dashboard.json"
-WAIT_SECONDS = 120
 
 # The labels and the value of one series.
 Sample = tuple[dict[str, str], float]
@@ -103,7 +102,7 @@ class Prometheus:
             except OSError:
                 return False
 
-        wait_until("Prometheus answers", answers, WAIT_SECONDS, 0.1)
+        wait_until("Prometheus answers", answers, pause=0.1)
 
     def query(self, expression: str) -> list[Sample]:
         """Leaves out values that are not numbers, because Grafana does not draw them."""

@@ -224,7 +224,7 @@ class FirstAdministratorsTest(unittest.TestCase):
         topics = [{"topic": "__metadata", "partitions": [0]}]
         wait_until("the catalog is folded", lambda: call(
             cluster.channel(1), "DescribeQuorum", topics=topics
-        ).topics[0].partitions[0].log_start_offset >= end, seconds=4 * WAIT_SECONDS, pause=0.2)
+        ).topics[0].partitions[0].log_start_offset >= end, pause=0.2)
 
     def test_the_token_of_format_works_at_once_and_stays_dead(self) -> None:
         """Case 15."""
@@ -291,7 +291,7 @@ class FirstAdministratorsTest(unittest.TestCase):
             return subprocess.run(
                 [QUORUMCTL, f"--bootstrap={cluster.peer_addresses[survivor]}", "--direct",
                  f"--tls-dir={cluster.tls_dirs[survivor]}", "status", "-o", "json"],
-                capture_output=True, text=True, check=False, timeout=2 * WAIT_SECONDS)
+                capture_output=True, text=True, check=False, timeout=WAIT_SECONDS)
 
         # Exit code 10 says that a partition has no leader.
         down = wait_until("status shows it", lambda: (done := status()).returncode == 10 and done)

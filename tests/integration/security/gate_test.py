@@ -27,7 +27,7 @@ from gate_support import (
     open_stream,
     record,
 )
-from local_cluster import WAIT_SECONDS, LocalCluster, wait_until
+from local_cluster import LocalCluster, wait_until
 from secure_cluster import ANONYMOUS, SecureCluster, tls_channel
 from tcp_proxy import Proxy
 
@@ -307,7 +307,7 @@ class ModesTest(ClusterTest):
             with self.cluster.channel(1) as channel:
                 return call(channel, "DescribeCaller").reason == "OK"
 
-        wait_until("the port is open", answers, WAIT_SECONDS)
+        wait_until("the port is open", answers)
         for channel in (self.cluster.channel(1), self.cluster.channel(1, ANONYMOUS)):
             with channel:
                 self.assertFalse(must(channel, "DescribeCaller").HasField("catalog_position"))

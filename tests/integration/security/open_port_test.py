@@ -37,7 +37,7 @@ class OpenPortTest(SecuredCase):
         self.cluster.create_topic("t")
         self.cluster.kill(3)
         wait_until("the controller misses node 3", lambda: '"live":false' in self.ctl(
-            "cluster describe -o json", None).stdout, 2 * WAIT_SECONDS, pause=0.5)
+            "cluster describe -o json", None).stdout, pause=0.5)
         for stage in ("wanted", "begun"):
             self.assertEqual(self.get(2, f"/stop-notice/{stage}"), 200)
             self.assertFalse(self.says_yes(2, f"no-stop-{stage}"))

@@ -33,7 +33,7 @@ from gate_support import (
     ports_of,
     record,
 )
-from local_cluster import WAIT_SECONDS, wait_until
+from local_cluster import wait_until
 from secure_cluster import ANONYMOUS, SecureCluster
 from tcp_proxy import Proxy
 
@@ -557,7 +557,7 @@ class RightsTest(unittest.TestCase):
 
     def test_a_stream_ends_when_its_token_expires(self) -> None:
         """Case 13. On a slow machine the token may expire before the call, so its life grows."""
-        for seconds in (2, 6, WAIT_SECONDS):
+        for seconds in (2, 6, 30):
             token = self.cluster.issuer.token("read", seconds=seconds)
             with self.cluster.channel(self.away, ANONYMOUS, token) as channel:
                 outcome = end_of(open_stream(channel, "Tail", [{**PLACE, "latest": True}]))
