@@ -13,8 +13,6 @@ from workload import Workload
 OUTAGE_SECONDS = 35
 # The default of lead.timeout.ms.
 LEAD_TIMEOUT_SECONDS = 10
-# With the default timeouts, a starved machine can end a lease by itself.
-CUT_ATTEMPTS = 4
 
 
 @case(together=True)
@@ -110,29 +108,25 @@ def cut_node_with_default_timeouts(scene: Scene) -> None:
     for group, coordinator in coordinators.items():
         # A member begins at a given address, here that of a relay.
         group.nodes = cluster.bootstrap(3 - coordinator)
-
-    def costs_no_shard(name: str) -> bool:
-        for group, coordinator in coordinators.items():
-            for partition in range(group.partitions):
-                cluster.ctl(f"elect {group.topic}:{partition} --to={coordinator}")
-            members[group] = group.join(name)
-        for group, member in members.items():
-            group.shared_by(member)
-        cluster.cut_node(1)
-        # Each lease from before the cut has ended by then.
-        time.sleep(LEAD_TIMEOUT_SECONDS)
-        kept = not any(member.said("end") for member in members.values())
-        for group, member in members.items():
-            member.tell("count")
-            group.progress()
-        cluster.heal()
-        for group, member in members.items():
-            member.leave()
-            group.check_counts()
-        return kept
-
-    scene.assertTrue(any(costs_no_shard(f"m{number}") for number in range(CUT_ATTEMPTS)),
-                     "each cut has cost a member a shard")
+        for partition in range(group.partitions):
+            cluster.ctl(f"elect {group.topic}:{partition} --to={coordinator}")
+        members[group] = group.join("m")
+    for group, member in members.items():
+        group.shared_by(member)
+    # The start of all drivers at once may have cost a lease already.
+    ends = {member: member.said("end") for member in members.values()}
+    cluster.cut_node(1)
+    # Each lease from before the cut has ended by then.
+    time.sleep(LEAD_TIMEOUT_SECONDS)
+    for member, before in ends.items():
+        scene.assertEqual(member.said("end"), before, f"the cut has cost {member.title} a shard")
+    for group, member in members.items():
+        member.tell("count")
+        group.progress()
+    cluster.heal()
+    for group, member in members.items():
+        member.leave()
+        group.check_counts()
 
 
 @case(together=True)

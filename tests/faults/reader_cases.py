@@ -32,16 +32,12 @@ def coordinator_moves(scene: Scene) -> None:
     group = scene.group(3, cluster=cluster)
     group.shared_by(*(group.join(name) for name in "abc"))
     group.rejoined()
-
-    def moves_unnoticed() -> bool:
-        watchers = [group.start("owners", "w") for _ in scene.programs]
-        group.wait("all watch", lambda: all(watcher.said("owners") for watcher in watchers))
-        for _ in range(4):
-            cluster.ctl(f"elect {group.topic}:0 --to={group.leader(0) % 3 + 1}")
-            group.rejoined()
-        for watcher in watchers:
-            watcher.leave()
-        return all(unowned == "0" for one in watchers for _, unowned in one.said("owners"))
-
-    # On a busy machine, a member may need longer to return than a watcher waits for it.
-    scene.assertTrue(any(moves_unnoticed() for _ in range(3)), "a shard was shown as unowned")
+    watchers = [group.start("owners", "w") for _ in scene.programs]
+    group.wait("all watch", lambda: all(watcher.said("owners") for watcher in watchers))
+    for _ in range(4):
+        cluster.ctl(f"elect {group.topic}:0 --to={group.leader(0) % 3 + 1}")
+        group.rejoined()
+    for watcher in watchers:
+        watcher.leave()
+        scene.assertEqual({unowned for _, unowned in watcher.said("owners")}, {"0"},
+                          f"{watcher.title} has shown a shard as unowned")
