@@ -23,7 +23,8 @@ if [[ $# -gt 0 && "$1" != --faults ]]; then
 fi
 
 use python
-(($# > 0)) || exec python3 -B tools/dev/stages.py java-package polyglot counter
+(($# > 0)) ||
+  exec python3 -B tools/dev/stages.py python-client java-client java-package polyglot counter
 install_packages haproxy iproute2
 use_bazel
 use go python

@@ -7,8 +7,10 @@ import contextlib
 import fcntl
 import hashlib
 import itertools
+import multiprocessing
 import os
 import re
+import signal
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -18,6 +20,9 @@ import stages
 from stages import Stage
 
 _TIERS = ("full", "release")
+_GATE_TIERS = ("test", "gate")
+# These run last, and side by side: the first group mostly compiles, and the second mostly waits.
+_OVERLAPPED = (("asan", "fuzz"), ("soak", "patroni"))
 _FOLDER = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "quorum-qualify"
 # A suite is a folder of tests. All stages read the shared ones, and the .bzl files of the others.
 _SUITE = re.compile(r"tests/(?:integration/)?+([^/]+)/")
@@ -121,25 +126,42 @@ def _run(passes: dict[Stage, Path], commit: str) -> None:
         stages.summarize(results)
 
 
+def _run_all(passes: dict[Stage, Path], commit: str) -> None:
+    groups = [{stage: path for stage, path in passes.items() if stage.name in names}
+              for names in _OVERLAPPED]
+    if first := {stage: path for stage, path in passes.items()
+                 if not any(stage in group for group in groups)}:
+        _run(first, commit)
+    # Only a regular exit stops the daemons.
+    signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
+    runs = [multiprocessing.Process(target=_run, args=(group, commit), daemon=True)
+            for group in groups if group]
+    for run in runs:
+        run.start()
+    for run in runs:
+        run.join()
+
+
 def main() -> int:
     parser = argparse.ArgumentParser("./dev qualify", description=__doc__, allow_abbrev=False)
     parser.add_argument("--status", action="store_true",
                         help="run nothing; exit with 0 only if the stages have passed for HEAD")
     parser.add_argument("names", nargs="*", metavar="STAGE",
-                        help=f"of {stages.TABLE}; default: all after the gate")
+                        help=f"of {stages.TABLE}; default: the tiers full and release")
     options = parser.parse_args()
     if not Path(".git").exists():
         sys.exit("dev: qualify judges a commit, so it needs a clone; here, run ./dev test --all")
     commit = _git("rev-parse", "HEAD").strip()
     table = stages.parse(_git("show", f"{commit}:{stages.TABLE}"))
-    chosen = stages.choose([one for one in table if one.tier in _TIERS], options.names or _TIERS)
+    after_gate = [one for one in table if one.tier not in _GATE_TIERS]
+    chosen = stages.choose(after_gate, options.names or _TIERS)
     if not chosen:
         parser.error("the stages of the gate belong to .ci/run")
     passes = {stage: _pass_file(stage, commit) for stage in chosen}
     if _git("--no-optional-locks", "status", "--porcelain"):
         print(f"dev: this judges {commit[:7]}, without your uncommitted changes", file=sys.stderr)
-    if not options.status and not all(path.exists() for path in passes.values()):
-        _run(passes, commit)
+    if not options.status:
+        _run_all({stage: path for stage, path in passes.items() if not path.exists()}, commit)
     return _status(passes)
 
 

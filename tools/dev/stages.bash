@@ -148,7 +148,7 @@ go_client() {
   QUORUMD="${QUORUMD}" GOFLAGS=-buildvcs=false once go test -C client/go -count=1 ./...
 }
 
-# The stage polyglot also runs install_test.py.
+# The stage examples runs install_test.py.
 python_client() {
   local python file
   python="$(tools/install/python_client_tools.sh)"
@@ -165,11 +165,12 @@ java_client() {
   QUORUMD="${QUORUMD}" once tools/install/java_client.sh --check
 }
 
+# polyglot PATTERN: runs the cases that match this regular expression.
 polyglot() {
   local npm
   npm="$(tools/install/npm_tools.sh)"
-  script clients/polyglot_test.py "${QUORUMD}" "$(tool grpcurl)" "${npm}/node_modules/.bin/buf" \
-    "${QUORUMCTL}"
+  QUORUM_TEST_CASES="$1" script clients/polyglot_test.py "${QUORUMD}" "$(tool grpcurl)" \
+    "${npm}/node_modules/.bin/buf" "${QUORUMCTL}"
 }
 
 command_line() {

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import IO
 
 TABLE = "tools/dev/stages.txt"
-_TIERS = ("test", "gate", "full", "release")
+_TIERS = ("test", "gate", "full", "brief", "release", "named")
 _PRELUDE = ("set -euo pipefail; source tools/dev/common.bash; source tools/dev/stages.bash; "
             "use_bazel; use python; ")
 # As in common.bash.

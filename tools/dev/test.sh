@@ -28,8 +28,8 @@ case "$*" in
   "") set -- test ;;
   --fast) export QUORUM_FAST=1 && set -- build unit pinned-seeds seeds member-seeds ;;
   --gate) set -- test gate ;;
-  --all) set -- test gate full ;;
-  "--all --without-default") set -- gate full ;;
+  --all) set -- test gate full brief ;;
+  "--all --without-default") set -- gate full brief ;;
   -h | --help) usage && exit 0 ;;
   -* | *" -"*) usage >&2 && exit 2 ;;
 esac

@@ -1,5 +1,5 @@
-"""Tests the library in client/java: its linters and unit tests, the commands and programs of its
-page, and the rotation of credentials. tests/faults has the cases with faults.
+"""Tests the library in client/java: the commands and programs of its page, and the rotation of
+credentials. The stage java-client runs its unit tests, and tests/faults has the cases with faults.
 
 usage: java_client_test.py QUORUMD
 """
@@ -83,9 +83,6 @@ class Case(unittest.TestCase):
 
 
 class BuildTest(Case):
-    def test_format_linters_and_unit_tests(self):
-        run("tools/install/java_client.sh --check", QUORUMD=QUORUMD)
-
     def test_version_is_that_of_the_other_libraries(self):
         version = (ROOT / "client/python/quorum_client/_version.py").read_text().split('"')[1]
         named = f"<artifactId>quorum-client</artifactId>\n  <version>{version}</version>"

@@ -8,7 +8,6 @@ usage: polyglot_test.py QUORUMD GRPCURL BUF QUORUMCTL
 
 import concurrent.futures
 import filecmp
-import functools
 import json
 import os
 import pathlib
@@ -24,7 +23,6 @@ import case_report
 import generated_stubs
 import go_client_cases
 import key_example_cases
-import python_client_cases
 import scripted_log
 import stub_helper_cases
 import stub_key_cases
@@ -46,15 +44,21 @@ SCRATCH = tempfile.TemporaryDirectory()
 generated_stubs.make(os.path.join(SCRATCH.name, "stubs"))
 CLUSTER = LocalCluster(QUORUMD, SCRATCH.name)
 LANGUAGES = ["C++", "Java", "Go", "Python", "Node.js"]
-# The builds of the programs, by language. Two of them run at a time, while other tests already run.
-BUILDS = {}
+BUILDER = concurrent.futures.ThreadPoolExecutor(2)
+
+
+class Builds(dict):
+    """The builds of the programs, by language. Each begins when a case first asks for it."""
+
+    def __missing__(self, language):
+        return self.setdefault(language, BUILDER.submit(build, language))
+
+
+BUILDS = Builds()
 
 
 def setUpModule():
     os.chdir(ROOT)
-    pool = concurrent.futures.ThreadPoolExecutor(2)
-    unittest.addModuleCleanup(pool.shutdown, cancel_futures=True)
-    BUILDS.update((language, pool.submit(build, language)) for language in LANGUAGES)
     unittest.addModuleCleanup(CLUSTER.__exit__)
     CLUSTER.start()
 
@@ -90,21 +94,9 @@ def build(language):
         run(command)
 
 
-def run_released_packages():
-    python = run("tools/install/python_client_tools.sh").splitlines()[-1]
-    words = ["tests/releases/run.sh", "packages_test.py", QUORUMD, QUORUMCTL, python]
-    done = subprocess.run(words, cwd=ROOT, check=False, text=True, stdout=subprocess.PIPE,
-                          stderr=subprocess.STDOUT)
-    assert done.returncode == 0, done.stdout
-
-
-@functools.cache
-def background():
-    """Starts the test programs that have their own clusters, and returns their outcomes by name.
-    They often wait, so one at a time runs beside the other tests."""
-    pool = concurrent.futures.ThreadPoolExecutor(1)
-    unittest.addModuleCleanup(pool.shutdown, cancel_futures=True)
-    return python_client_cases.begin(pool) | {"packages": pool.submit(run_released_packages)}
+def client_python():
+    """The Python that has the gRPC of PyPI."""
+    return run("tools/install/python_client_tools.sh").splitlines()[-1]
 
 
 class ControllerTest(unittest.TestCase):
@@ -201,7 +193,7 @@ class FaultTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         # The builds would take the CPU from the runs.
-        concurrent.futures.wait(BUILDS.values())
+        concurrent.futures.wait([BUILDS[language] for language in ("C++", "Java", "Node.js")])
         # QUORUMD is BIN/service/server/quorumd.
         cls.suite = cls.enterClassContext(suite.Suite(pathlib.Path(QUORUMD).parents[2]))
         cls.outcomes = cls.suite.begin(cls.RUNS)
@@ -332,8 +324,8 @@ class ReleasedExamplesTest(unittest.TestCase):
                     raise
 
     def test_packages(self):
-        # The name sorts last, so that the other cases run meanwhile.
-        background()["packages"].result()
+        words = ["tests/releases/run.sh", "packages_test.py", QUORUMD, QUORUMCTL, client_python()]
+        subprocess.run(words, cwd=ROOT, check=True)
 
     def test_go(self):
         self.run_controllers("Go", "go")
@@ -415,11 +407,6 @@ class StubsTest(unittest.TestCase):
 class GoModuleTest(go_client_cases.Cases):
     quorumd, quorumctl = QUORUMD, QUORUMCTL
 
-    @classmethod
-    def setUpClass(cls):
-        # This is the first class after FaultTest, which needs all the CPU.
-        background()
-
     def test_service_config_is_the_one_of_all_languages(self):
         copy = os.path.join(ROOT, "client", "go", "service_config.json")
         self.assertTrue(
@@ -476,12 +463,11 @@ class CommandLineTest(unittest.TestCase):
         self.append_and_read(call)
 
 
-class PythonClientTest(python_client_cases.PythonClientTest):
-    """A class of another module would make unittest end this module's cluster in between."""
-
-    @classmethod
-    def setUpClass(cls):
-        cls.outcomes = background()
+class PythonPackageTest(unittest.TestCase):
+    def test_install(self):
+        """The stage python-client runs the other tests of that folder."""
+        run(shlex.join([client_python(), "-B", f"{ROOT}/client/python/tests/install_test.py"]),
+            QUORUMD=QUORUMD, PYTHONPATH=f"{ROOT}/client/python:{ROOT}/tests/integration/harness")
 
 
 if __name__ == "__main__":

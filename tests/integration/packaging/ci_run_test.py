@@ -15,6 +15,8 @@ from local_cluster import WAIT_SECONDS, wait_until
 
 ROOT = Path(__file__).resolve().parents[3]
 GOOD = "echo 2 passed, 0 failed"
+EACH_TIER = [(f"{tier[0]} {tier} -", GOOD)
+             for tier in ("test", "gate", "full", "brief", "release", "named")]
 # Uses one second of CPU, however busy the machine is.
 BURN = "python3 -c 'import time; any(time.process_time() > 1 for _ in iter(int, 1))'"
 
@@ -84,9 +86,9 @@ class CiRunTest(TreeCase):
         self.assertEqual(self.run_ci(f"{GOOD}; exit 1", GOOD), ("4 passed, 1 failed", False))
 
     def test_each_flag_runs_its_tiers(self):
-        self.table(*((f"{tier[0]} {tier} -", GOOD) for tier in ("test", "gate", "full", "release")))
-        for flags, names in [("", "t"), ("--gate", "tg"), ("--all", "tgf"), ("r t", "tr"),
-                             ("--all --without-default", "gf")]:
+        self.table(*EACH_TIER)
+        for flags, names in [("", "t"), ("--gate", "tg"), ("--all", "tgfb"), ("n r t", "trn"),
+                             ("--all --without-default", "gfb")]:
             self.assertEqual(self.call("./dev", "test", *flags.split()), 0, self.output)
             self.assertEqual(self.started(), list(names))
         self.assertEqual((self.call("./dev", "test", "t", "x"), self.started()), (2, []))
@@ -190,6 +192,21 @@ class QualifyTest(TreeCase):
             self.write(name, "new")
             self.commit()
             self.assertEqual(self.qualify(), (0, list("cde")))
+
+    def test_brief_and_named_stages_run_only_by_name(self):
+        self.table(*EACH_TIER)
+        self.commit()
+        self.assertEqual(self.qualify(), (0, list("fr")))
+        self.assertEqual(self.qualify("b", "n"), (0, list("bn")))
+
+    def test_the_soak_runs_beside_the_sanitizers_and_after_all_others(self):
+        os.mkfifo(self.folder / "pipe")
+        meet = f'timeout {WAIT_SECONDS} dd %s="$NOTES/pipe"; {GOOD}'
+        self.table(("asan release -", meet % "if"), ("soak release -", meet % "of"),
+                   ("other release -", GOOD))
+        self.commit()
+        code, (first, *rest) = self.qualify()
+        self.assertEqual((code, first, sorted(rest)), (0, "other", ["asan", "soak"]), self.output)
 
     def test_a_skip_and_a_failure_are_no_pass(self):
         self.table(("a full -", f"echo 1 skipped, no root; {GOOD}"), ("b full -", "exit 77"),

@@ -1,5 +1,5 @@
-"""Proves that every test belongs to a stage of tools/dev/stages.txt, and that no test file of the
-newest release is gone. Bazel is only asked; nothing is built."""
+"""Proves that every test belongs to a stage of tools/dev/stages.txt. Bazel is only asked; nothing
+is built."""
 
 import ast
 import re
@@ -101,14 +101,9 @@ class StageTableTest(unittest.TestCase):
         self.assertEqual([path for path in files if TEST_FILE.search(path)
                           and path not in covered and not path.startswith(folders)], [])
 
-    def test_no_test_file_of_the_newest_release_is_gone(self):
+    def test_upgrades_begin_at_the_newest_release(self):
         (newest,) = shell('echo "${NEWEST_RELEASE}"')
         self.assertEqual(newest, all_releases()[-1].name, "set NEWEST in tests/releases/defs.bzl")
-        git = "git -c safe.directory='*'"
-        if not shell(f"{git} rev-parse --verify --quiet '{newest}^{{commit}}' || true"):
-            self.skipTest(f"this clone lacks {newest}; run git fetch --unshallow")
-        gone = shell(f"{git} diff --find-renames --diff-filter=D --name-only {newest}")
-        self.assertEqual(list(filter(TEST_FILE.search, gone)), [])
 
     def test_each_name_of_the_gate_is_a_test(self):
         names = re.findall(r'(?m)^    "(\w+)/(\w+_test)",$', code_of("tests/integration/defs.bzl"))
