@@ -95,6 +95,14 @@ check_go() {
   return "${code}"
 }
 
+check_gofmt() {
+  local changes
+  use go
+  changes="$(gofmt -d "$@")" && [[ -z "${changes}" ]] && return 0
+  echo "${changes}"
+  return 1
+}
+
 # The library's old files get no exception.
 check_go_client() {
   use go

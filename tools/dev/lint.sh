@@ -62,6 +62,10 @@ buf_format() {
   "${tools}/node_modules/.bin/buf" format "${mode[@]}"
 }
 
+go_format() {
+  if "${fix}"; then use go && gofmt -w "$@"; else check_gofmt "$@"; fi
+}
+
 buf_lint() {
   "${tools}/node_modules/.bin/buf" lint
 }
@@ -96,6 +100,7 @@ check_new_files() {
   check_new ruff check_ruff '\.py$'
   check_new mypy check_mypy '\.py$' '^tests/|_test\.py$|^client/python/'
   check "mypy, the Python client" check_python_client
+  check_new gofmt go_format '\.go$' '\.pb\.go$'
   check "go vet, the Go client" check_go_client
   check_new eslint check_eslint '\.[cm]?js$'
   check "tsc, the page of the console" check_typescript client/quorumctl/console

@@ -71,6 +71,9 @@ class CheckersTest(TreeCase):
         self.check("check_typescript .", "page/a.js", "Math.abs(1);\n", "Math.abs('1');\n",
                    "TS2345")
 
+    def test_gofmt(self):
+        self.check("check_gofmt a.go", "a.go", "package a\n", "package  a\n", "-package  a")
+
     def test_go_has_no_findings_in_the_old_file_of_a_package(self):
         (self.tree / "go.mod").write_text("module example.com/a\n\ngo 1.19\n")
         (self.tree / "old.go").write_text("package a\n\nfunc unused() {}\n")
