@@ -36,7 +36,7 @@ class Cases(unittest.TestCase):
             self.assertIsNone(program.poll())
             return output.read_text().splitlines()[-1:] == [line]
 
-        return lambda line: wait_until(f"{language} prints {line}", lambda: shows(line), 300)
+        return lambda line: wait_until(f"{language} prints {line}", lambda: shows(line))
 
     def check(self, language):
         self.build(language)
