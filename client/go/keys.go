@@ -118,7 +118,8 @@ func (c *Client) scan(ctx context.Context, request *pb.GetRequest) (*pb.GetRespo
 // CompareAndSet sets the key of a state, unless the key was written after the state was read. Nil
 // counts as an empty value. Further records go into the same batch in the state's partition, and
 // their keys must be unchanged since that read too. If all gets of this client in the topic have
-// hashed their keys, a record that hashes to another partition is refused: none would find it.
+// hashed their keys, a record that hashes to another partition causes one warning, because no such
+// get would find it.
 //
 // After [ErrConflict], nothing was written: get the key, and decide again. After [ErrUnknown], the
 // update may still commit, so deciding again could apply it twice.
@@ -141,6 +142,7 @@ func (p *Producer) appendIfUnchanged(
 	if failure := p.checkUpdate(state, records); failure != nil {
 		return Committed{}, failure.with(ErrRefused).during("compare-and-set in " + p.topic)
 	}
+	p.warnOfMisplacedKeys(state, records[1:])
 	w := p.Partition(state.Partition)
 	return w.finish(ctx, w.enqueue(ctx, &Pending{expected: &state.Next.Offset, sameKeys: true,
 		leaderEpoch: unlessZero(state.Next.LastEpoch), apart: true}, records))
@@ -156,14 +158,20 @@ func (p *Producer) checkUpdate(state KeyState, records []Record) *Error {
 	case slices.ContainsFunc(records, func(r Record) bool { return r.Key == nil }):
 		return invalid("each record needs a key")
 	}
+	return checkPosition("KeyState.Next", state.Next)
+}
+
+// warnOfMisplacedKeys must not refuse them, because a table or a tail does find such keys.
+func (p *Producer) warnOfMisplacedKeys(state KeyState, also []Record) {
 	noted, _ := p.buffer.client.hashedOver.Load(p.topic)
 	count, _ := noted.(uint32)
-	hashed := count > 0 && PartitionOfKey([]byte(state.Key), count) == state.Partition
-	for i, r := range records[1:] {
-		if hashed && PartitionOfKey(r.Key, count) != state.Partition {
-			return invalid(fmt.Sprintf("the key of also[%d] hashes to another partition than %d; "+
-				"to place keys yourself, set GetOptions.Partition", i, state.Partition))
-		}
+	elsewhere := func(r Record) bool { return PartitionOfKey(r.Key, count) != state.Partition }
+	if count == 0 || elsewhere(rowRecord(state.Key, nil)) || !slices.ContainsFunc(also, elsewhere) {
+		return
 	}
-	return checkPosition("KeyState.Next", state.Next)
+	p.firstMisplacedKey.Do(func() {
+		p.buffer.client.logger().Warn("quorum: a further key of a compare-and-set hashes to another "+
+			"partition, so a get finds it only with GetOptions.Partition",
+			"topic", p.topic, "partition", state.Partition)
+	})
 }

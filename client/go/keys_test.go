@@ -156,25 +156,29 @@ func TestAStateOfAnotherTopicIsRefusedUnsent(t *testing.T) {
 	})
 }
 
-func TestAFurtherRecordMustHashToThePartitionOfAHashedKey(t *testing.T) {
+func TestAFurtherKeyThatHashesElsewhereCausesOneWarning(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var batches seen
+		var batches, logs seen
 		log := judging(&batches, func(context.Context, *batchEntry) error { return nil })
 		log.get = func(*pb.GetRequest) (*pb.GetResponse, error) { return &pb.GetResponse{}, nil }
-		ctx, client := patience(t), scripted(t, log)
+		nodes := network{}.serve(t, "first:1", plainServer(log))
+		ctx, client := patience(t), nodes.connect(t, logTo(&logs, slog.LevelWarn))
 		p, hashed := must(client.Producer(ctx, "t", nil)), must(client.Get(ctx, "t", "21", nil))
 		neighbour := 22
 		for PartitionOfKey(fmt.Append(nil, neighbour), 100) != hashed.Partition {
 			neighbour++
 		}
 		near, far := rowRecord(fmt.Sprint(neighbour), []byte("n")), rowRecord("abc", []byte("f"))
-		invalid := reasonError("INVALID_REQUEST")
-		expectError(t, errorIn(p.CompareAndSet(ctx, hashed, nil, near, far)), ErrRefused, invalid)
-		expectError(t, errorIn(p.CompareAndDelete(ctx, hashed, far)), ErrRefused, invalid)
 		must(p.CompareAndDelete(ctx, hashed, near))
+		logs.expect(t)
+		must(p.CompareAndDelete(ctx, hashed, far))
+		must(p.CompareAndDelete(ctx, hashed, far))
 		named := must(client.Get(ctx, "t", "21", &GetOptions{Partition: &hashed.Partition}))
-		must(p.CompareAndDelete(ctx, named, far))
-		batches.expect(t, "1/0/0 n", "1/0/2 f")
+		must(must(client.Producer(ctx, "t", nil)).CompareAndDelete(ctx, named, far))
+		batches.expect(t, "1/0/0 n", "1/0/2 f", "1/0/4 f", "2/0/0 f")
+		if got := logs.take(); len(got) != 1 {
+			t.Errorf("got %q", got)
+		}
 	})
 }
 

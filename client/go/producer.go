@@ -50,8 +50,8 @@ type Producer struct {
 	topicID    uint64
 	partitions uint32
 	// An id without a name is valid on every partition.
-	id       identity
-	firstKey sync.Once
+	id                          identity
+	firstKey, firstMisplacedKey sync.Once
 
 	// The buffer's mutex guards the rest.
 	writers map[uint32]*Writer
