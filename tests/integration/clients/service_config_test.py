@@ -27,6 +27,7 @@ generated_stubs.make(os.path.join(SCRATCH.name, "stubs"))
 # pylint: disable=wrong-import-position
 from google.protobuf import json_format, struct_pb2
 from quorum.v1 import admin_pb2, admin_pb2_grpc, lead_pb2, lead_pb2_grpc, log_pb2, log_pb2_grpc
+from quorum.v1 import commit_pb2, commit_pb2_grpc
 from quorum.v1 import key_pb2, key_pb2_grpc, observer_pb2, observer_pb2_grpc, record_pb2
 
 TOPIC = "orders"
@@ -94,7 +95,9 @@ def write_calls(channel):
     admin = admin_pb2_grpc.AdminServiceStub(channel)
     lead = lead_pb2_grpc.LeadServiceStub(channel)
     keys = key_pb2_grpc.KeyServiceStub(channel)
+    commits = commit_pb2_grpc.CommitServiceStub(channel)
     return {
+        "Commit": lambda: commits.Commit(commit_pb2.CommitRequest()),
         "Key.Put": lambda: keys.Put(key_pb2.PutRequest()),
         "Key.Delete": lambda: keys.Delete(key_pb2.DeleteRequest()),
         "Key.Txn": lambda: keys.Txn(key_pb2.TxnRequest()),
@@ -126,9 +129,10 @@ def write_calls(channel):
 
 
 class Unavailable(grpc.GenericRpcHandler):
-    """A server that answers UNAVAILABLE to every call, and counts the calls of each method."""
+    """A server that fails every call with `code`, and counts the calls of each method."""
 
     def __init__(self):
+        self.code = grpc.StatusCode.UNAVAILABLE
         self.calls = collections.Counter()
         self._lock = threading.Lock()
         self._server = grpc.server(concurrent.futures.ThreadPoolExecutor(8))
@@ -144,7 +148,7 @@ class Unavailable(grpc.GenericRpcHandler):
             self.calls[name] += 1
 
         def refuse(_, context):
-            context.abort(grpc.StatusCode.UNAVAILABLE, "away")
+            context.abort(self.code, "away")
 
         return grpc.unary_unary_rpc_method_handler(refuse)
 
@@ -169,12 +173,16 @@ class CountedTest(unittest.TestCase):
             for outcome in [pool.submit(call) for call in calls.values()]:
                 error = outcome.exception()
                 self.assertIsInstance(error, grpc.RpcError)
-                self.assertEqual(error.code(), grpc.StatusCode.UNAVAILABLE)
+                self.assertEqual(error.code(), self.server.code)
         return dict(self.server.calls)
 
     def test_reads_are_tried_again(self):
         calls = read_calls(self.channel)
         self.assertEqual(self.count(calls), {name: ATTEMPTS for name in READS})
+
+    def test_reads_that_a_stopping_node_cancels_are_tried_again(self):
+        self.server.code = grpc.StatusCode.CANCELLED
+        self.test_reads_are_tried_again()
 
     def test_writes_are_sent_once(self):
         calls = write_calls(self.channel)
@@ -190,6 +198,7 @@ class CountedTest(unittest.TestCase):
         services = [log_pb2.DESCRIPTOR.services_by_name["LogService"]]
         services += [lead_pb2.DESCRIPTOR.services_by_name["LeadService"]]
         services += [key_pb2.DESCRIPTOR.services_by_name["KeyService"]]
+        services += [commit_pb2.DESCRIPTOR.services_by_name["CommitService"]]
         services += [admin_pb2.DESCRIPTOR.services_by_name["AdminService"]]
         there = {(service.full_name, method.name) for service in services for method in
                  service.methods}
