@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
 	"google.golang.org/grpc"
@@ -61,7 +62,7 @@ func (b *nodeBalancer) UpdateClientConnState(state balancer.ClientConnState) err
 	}
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
-	p.channel, p.balanced = b.channel, true
+	p.balancer, p.balanced = b, true
 	old := p.links
 	p.links = nil
 	for _, address := range state.ResolverState.Addresses {
@@ -79,7 +80,12 @@ func (b *nodeBalancer) UpdateClientConnState(state balancer.ClientConnState) err
 		p.links[slices.IndexFunc(p.links, same)].seed = address.BalancerAttributes == nil
 	}
 	for _, l := range old {
-		l.disconnect()
+		same := func(other *link) bool { return other.address.Addr == l.address.Addr }
+		if l.spare && slices.ContainsFunc(p.links, same) {
+			p.links = append(p.links, l)
+		} else {
+			l.disconnect()
+		}
 	}
 	p.publish()
 	return nil
@@ -88,6 +94,7 @@ func (b *nodeBalancer) UpdateClientConnState(state balancer.ClientConnState) err
 // connect gives each connection a SubConn of its own. So a call that has picked a checked
 // connection can never travel on its unchecked successor. The caller holds the pool's mutex.
 func (b *nodeBalancer) connect(l *link) {
+	l.openedAt = time.Now()
 	var own balancer.SubConn
 	listener := func(state balancer.SubConnState) {
 		b.change(l, own, func() { b.onState(l, state) })
@@ -160,7 +167,7 @@ func (b *nodeBalancer) Close() {
 		for _, l := range p.links {
 			l.disconnect()
 		}
-		p.links, p.channel = nil, nil
+		p.links, p.balancer = nil, nil
 	}
 }
 

@@ -27,6 +27,8 @@ type Client struct {
 	log        pb.LogServiceClient
 	admin      pb.AdminServiceClient
 	lead       pb.LeadServiceClient
+	keys       pb.KeyServiceClient
+	commits    pb.CommitServiceClient
 	nodes      *pool
 	// Every request names it, because a proxy may send the calls of one connection to several nodes.
 	clusterID string
@@ -41,6 +43,8 @@ type Client struct {
 	hashingProducers sync.Map
 	// By topic: see notePlacement.
 	hashedOver sync.Map
+	// The stampSlots of each topic that a KV has written.
+	stampSlots sync.Map
 	// The node that has taken the last change of a topic.
 	changedAt atomic.Int32
 
@@ -83,6 +87,7 @@ func Connect(ctx context.Context, nodes string, options ...grpc.DialOption) (*Cl
 	}
 	c.log, c.admin = pb.NewLogServiceClient(c.connection), pb.NewAdminServiceClient(c.connection)
 	c.lead = pb.NewLeadServiceClient(c.connection)
+	c.keys, c.commits = pb.NewKeyServiceClient(c.connection), pb.NewCommitServiceClient(c.connection)
 	cluster, failure := c.describeAtBootstrap(ctx, s)
 	if failure != nil {
 		_ = c.Close()
@@ -163,10 +168,6 @@ func clientAddresses(cluster *pb.DescribeClusterResponse) (addresses []string) {
 
 // Conn returns the connection, for the stubs of the package quorum/v1. They have all other calls.
 func (c *Client) Conn() *grpc.ClientConn { return c.connection }
-
-// Keys returns the stub of KeyService on [Client.Conn], so with the client's nodes and credentials.
-// It is the generated stub: the caller handles unknown outcomes, and resumes a broken Watch.
-func (c *Client) Keys() pb.KeyServiceClient { return pb.NewKeyServiceClient(c.connection) }
 
 // Close ends all producers, tails and tables of the client with [ErrClosed], and waits for their
 // goroutines. Appends that were not sent are refused, and those on their way become unknown. So

@@ -13,7 +13,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// A failed append or change of a topic matches exactly one of these two with [errors.Is].
+// A failed append, write of keys or change of a topic matches exactly one of these two with
+// [errors.Is].
 var (
 	// ErrRefused means that nothing was changed, and nothing will be. The caller may try again.
 	ErrRefused = errors.New("refused")
@@ -45,8 +46,8 @@ var (
 	// ErrAccessDenied means that the caller lacks a grant. [Error.Metadata] names it.
 	ErrAccessDenied error = reasonError("ACCESS_DENIED")
 
-	// ErrConflict means that the condition of [Producer.CompareAndSet] has refused the update. It
-	// also matches [ErrRefused]. Get the key, and decide again.
+	// ErrConflict means that the condition of [Producer.CompareAndSet] or of a [KV] has refused the
+	// update. It also matches [ErrRefused]. Get the key, and decide again.
 	ErrConflict = errors.New("the key may have changed since it was read")
 	// ErrRecordsGone means that retention or compaction has removed records before they were read.
 	ErrRecordsGone = errors.New("the log no longer has the next record")

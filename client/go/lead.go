@@ -16,7 +16,7 @@ var (
 	// ErrRevoked means that the shard moves. Appends still succeed until the function returns, if
 	// they get a context that has not ended.
 	ErrRevoked = errors.New("the shard was revoked by a rebalance")
-	// ErrLost means that the shard may have another owner already.
+	// ErrLost means that the shard or the [Lock] may have another owner already.
 	ErrLost = errors.New("the shard is lost")
 )
 
@@ -106,7 +106,7 @@ func (c *Client) LeadWith(
 	}
 }
 
-// Token is a fencing token: the position of an ownership grant, or of the command of a [Machine].
+// Token is a fencing token: the position of an ownership grant, a [Lock], or a [Machine]'s command.
 // It rises with each of them, so another system can refuse a former owner by it.
 type Token struct {
 	// Epoch must be compared first, because offsets can repeat after a recovery.

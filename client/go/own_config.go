@@ -64,7 +64,7 @@ func (f *addressFilter) check(ctx context.Context, address string) {
 	defer func() { _ = connection.Close() }()
 	stub, warned := pb.NewAdminServiceClient(connection), false
 	for failures := 0; ; failures++ {
-		answer, err := f.client.nodes.describe(ctx, stub)
+		answer, err := f.client.nodes.describe(ctx, stub, failures)
 		if err == nil {
 			err = f.client.nodes.admit(answer)
 		}

@@ -27,6 +27,8 @@ type link struct {
 	address resolver.Address
 	// False if the address was discovered.
 	seed bool
+	// Whether an earlier link has the same address (detours.go).
+	spare bool
 	// The node that the address has last led to, and whether it ever led into the client's cluster.
 	node         int32
 	everVerified bool
@@ -42,6 +44,7 @@ type link struct {
 // linkState belongs to one connection.
 type linkState struct {
 	subConn                     balancer.SubConn
+	openedAt                    time.Time
 	connected, healthy, checked bool
 	// Why the link cannot be used. Nil while the first attempt to connect and check is running.
 	problem error
@@ -67,7 +70,8 @@ func (l *link) disconnect() {
 		l.stopWatch()
 	}
 	if l.subConn != nil {
-		l.subConn.Shutdown()
+		// It may wait for a slow connection, and the caller holds the pool's mutex.
+		go l.subConn.Shutdown()
 	}
 	l.linkState = linkState{probeRequests: make(chan struct{}, 1)}
 }
@@ -85,7 +89,7 @@ type pool struct {
 
 	mutex sync.Mutex
 	// Nil while the channel has no nodeBalancer.
-	channel  balancer.ClientConn
+	balancer *nodeBalancer
 	links    []*link
 	identity clusterIdentity
 	turn     int
@@ -95,10 +99,14 @@ type pool struct {
 	reachable bool
 	// Until then, the other nodes may forward calls to a silent leader.
 	electionUntil time.Time
+	// Until then, each of these nodes is the last choice (detours.go).
+	avoidedUntil map[int32]time.Time
 }
 
 // Chance spreads the streams of many clients over the nodes.
-func newPool(c *Client) *pool { return &pool{client: c, turn: rand.N(1 << 16)} }
+func newPool(c *Client) *pool {
+	return &pool{client: c, turn: rand.N(1 << 16), avoidedUntil: map[int32]time.Time{}}
+}
 
 // publish wakes the calls that wait for a link. The caller holds the mutex.
 func (p *pool) publish() {
@@ -114,7 +122,7 @@ func (p *pool) publish() {
 		}
 		p.reachable = false
 	}
-	p.channel.UpdateState(balancer.State{ConnectivityState: state, Picker: p})
+	p.balancer.channel.UpdateState(balancer.State{ConnectivityState: state, Picker: p})
 }
 
 // find returns the next usable link that fits, or nil. The caller holds the mutex.
@@ -139,11 +147,11 @@ func (p *pool) Pick(info balancer.PickInfo) (balancer.PickResult, error) {
 	}
 	if r != nil && l == nil {
 		// The route has a link already if gRPC itself retries, as the service config tells it to.
-		l = cmp.Or(p.find(func(l *link) bool { return l.differs(r.avoid) && l.differs(r.link) }),
-			p.find(func(l *link) bool { return l.differs(r.avoid) }))
+		l = cmp.Or(p.findBest(func(l *link) bool { return l.differs(r.avoid) && l.differs(r.link) }),
+			p.findBest(func(l *link) bool { return l.differs(r.avoid) }))
 	}
 	if l == nil {
-		l = p.find(func(*link) bool { return true })
+		l = p.findBest(func(*link) bool { return true })
 	}
 	if l == nil {
 		return balancer.PickResult{}, p.outage()
@@ -152,10 +160,11 @@ func (p *pool) Pick(info balancer.PickInfo) (balancer.PickResult, error) {
 		return balancer.PickResult{SubConn: l.subConn}, nil
 	}
 	r.link, l.routes[r] = l, struct{}{}
-	return balancer.PickResult{SubConn: l.subConn, Done: func(balancer.DoneInfo) {
+	return balancer.PickResult{SubConn: l.subConn, Done: func(done balancer.DoneInfo) {
 		p.mutex.Lock()
 		defer p.mutex.Unlock()
 		delete(l.routes, r)
+		p.noteResult(l, r, done.Err)
 	}}, nil
 }
 

@@ -48,6 +48,9 @@ type fakeNode struct {
 	refusal  atomic.Pointer[error]
 	server   *grpc.Server
 	listener *bufconn.Listener
+	// Whether the node is cut off from its peers, and the time of each DescribeCluster.
+	cut   atomic.Bool
+	delay atomic.Int64
 	// Closed unless the node is frozen.
 	awake atomic.Pointer[chan struct{}]
 }
@@ -94,6 +97,7 @@ func (c *fakeCluster) start(id int32, answer *pb.DescribeClusterResponse) *fakeN
 	pb.RegisterLogServiceServer(n.server, n.log(name))
 	pb.RegisterAdminServiceServer(n.server, n)
 	pb.RegisterLeadServiceServer(n.server, n)
+	pb.RegisterKeyServiceServer(n.server, fakeKeys{node: n})
 	healthpb.RegisterHealthServer(n.server, healthOf(healthpb.HealthCheckResponse_SERVING))
 	go func() { _ = n.server.Serve(freezingListener{n.listener, n}) }()
 	if old, found := c.nodes.Swap(fmt.Sprintf("node%d:1", id), n); found {
@@ -131,13 +135,17 @@ func (n *fakeNode) log(name string) *scriptedLog {
 }
 
 func (n *fakeNode) DescribeCluster(
-	_ context.Context, request *pb.DescribeClusterRequest,
+	ctx context.Context, request *pb.DescribeClusterRequest,
 ) (*pb.DescribeClusterResponse, error) {
 	if request.NoForward {
 		n.cluster.probes.Add(1)
 	}
 	answer := proto.CloneOf(n.answer.Load())
-	answer.NodeId = n.id
+	answer.NodeId, answer.ControllerId = n.id, new(n.cluster.leader.Load())
+	if !request.NoForward && !n.cut.Load() {
+		answer.NodeId = *answer.ControllerId
+	}
+	sleep(ctx, time.Duration(n.delay.Load()))
 	return answer, orZero(n.refusal.Load())
 }
 

@@ -121,6 +121,7 @@ func invokeWith[Request, Answer any](
 func invokeOnce[Request, Answer any](
 	ctx context.Context, c *Client, w *routeOptions, limit time.Duration,
 	call func(context.Context, *Request, ...grpc.CallOption) (*Answer, error), request *Request,
+	options ...grpc.CallOption,
 ) (_ *Answer, _ *Error, again bool) {
 	// A short attempt during an election says nothing about the link.
 	hurried := limit == electionAttemptTimeout && !w.pace.transfer
@@ -132,7 +133,7 @@ func invokeOnce[Request, Answer any](
 	r := c.nodes.route(ctx, *w)
 	defer r.close()
 	r.expect(0)
-	answer, err := call(r.ctx, request)
+	answer, err := call(r.ctx, request, options...)
 	if err == nil {
 		return answer, nil, false
 	}

@@ -40,7 +40,7 @@ var (
 // watch checks a new connection, and then probes it on demand until the connection ends.
 func (p *pool) watch(ctx context.Context, l *link, stub pb.AdminServiceClient) {
 	for failures := 0; ctx.Err() == nil; {
-		probeRequests, problem := p.probe(ctx, l, stub)
+		probeRequests, problem := p.probe(ctx, l, stub, failures)
 		switch {
 		case errors.Is(problem, errOtherCluster):
 			// Behind a proxy, the node can change while the connection stays.
@@ -60,7 +60,7 @@ func (p *pool) watch(ctx context.Context, l *link, stub pb.AdminServiceClient) {
 
 // probe returns a problem if the link needs another probe before it can be used.
 func (p *pool) probe(
-	ctx context.Context, l *link, stub pb.AdminServiceClient,
+	ctx context.Context, l *link, stub pb.AdminServiceClient, failures int,
 ) (probeRequests <-chan struct{}, problem error) {
 	// The context ends under the mutex, when the link's state passes to another connection.
 	update := func(apply func()) {
@@ -75,6 +75,10 @@ func (p *pool) probe(
 		if l.probing = true; began.Before(l.probeTimeoutUntil) {
 			limit = l.probeTimeout
 		}
+		// An answer after a long freeze must not pass for that of a slow link.
+		if l.checked {
+			failures = 0
+		}
 	})
 	defer time.AfterFunc(limit, func() {
 		update(func() {
@@ -83,7 +87,7 @@ func (p *pool) probe(
 			}
 		})
 	}).Stop()
-	answer, err := p.describe(ctx, stub)
+	answer, err := p.describe(ctx, stub, failures)
 	update(func() {
 		wasUsable := l.usable()
 		open, l.probing, l.overdueSince = false, false, time.Time{}
@@ -92,7 +96,7 @@ func (p *pool) probe(
 		}
 		p.check(l, answer, err)
 		if l.usable() && err == nil {
-			p.failOverOverdue(began)
+			p.failOverOverdue(l, began)
 		}
 		if !wasUsable || !l.usable() {
 			p.publish()
@@ -104,10 +108,11 @@ func (p *pool) probe(
 	return probeRequests, problem
 }
 
+// describe waits longer after each failure, so that a slow node can pass its check.
 func (p *pool) describe(
-	ctx context.Context, stub pb.AdminServiceClient,
+	ctx context.Context, stub pb.AdminServiceClient, failures int,
 ) (*pb.DescribeClusterResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+	ctx, cancel := context.WithTimeout(ctx, pace{expiries: failures}.limit(attemptTimeout))
 	defer cancel()
 	request := &pb.DescribeClusterRequest{NoForward: true}
 	answer, err := stub.DescribeCluster(ctx, request)
@@ -126,7 +131,7 @@ func (p *pool) compare(l *link) {
 	asked := 0
 	for _, other := range p.links {
 		if asked < comparedNodesMax && other.usable() && other.overdueSince.IsZero() &&
-			(l.node == 0 || other.node != l.node) {
+			(l.differs(other) || l.spare || other.spare) {
 			other.requestProbe()
 			asked++
 		}
@@ -142,9 +147,10 @@ func (l *link) requestProbe() {
 
 // failOverOverdue moves all calls away from the nodes whose probes were overdue when another probe
 // began, which has its answer now.
-func (p *pool) failOverOverdue(began time.Time) {
+func (p *pool) failOverOverdue(answered *link, began time.Time) {
 	for _, l := range p.links {
-		if l.overdueSince.IsZero() || l.overdueSince.After(began) || !l.checked || l.silent {
+		if l.overdueSince.IsZero() || l.overdueSince.After(began) || !l.checked || l.silent ||
+			!l.differs(answered) {
 			continue
 		}
 		l.silent, l.problem = true, errSilent
@@ -283,6 +289,7 @@ func (r *route) heard() {
 
 func (r *route) late() {
 	r.pool.suspect(func(l *link) bool { return l == r.link })
+	r.pool.openSpare()
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
 	if r.usual > 0 && time.Since(r.since) >= r.pace.limit(r.usual) {

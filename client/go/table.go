@@ -12,7 +12,8 @@ import (
 	"time"
 )
 
-// ErrTableFull means that the rows of a table need more than [TableOptions.BytesMax].
+// ErrTableFull means that the rows of a table need more than [TableOptions.BytesMax], or those of a
+// watch more than [KVOptions.BytesMax].
 var ErrTableFull = errors.New("the table is full")
 
 // TableOptions are the options of [Client.Table].
@@ -85,6 +86,8 @@ func (r *rows) set(key string, value []byte) []byte {
 // The memory that a row takes in addition to its key and value.
 const rowOverhead = 96
 
+const defaultRowBytesMax = 4 << 30
+
 func bytesOfRow(key string, value []byte) int64 {
 	if value == nil {
 		return 0
@@ -123,7 +126,7 @@ func (c *Client) Table(
 // newTable returns a reader that any cursor may feed.
 func newTable(c *Client, at partitionName, options TableOptions) *Table {
 	saved := options.Saved
-	options.Saved, options.BytesMax = TableState{}, cmp.Or(options.BytesMax, 4<<30)
+	options.Saved, options.BytesMax = TableState{}, cmp.Or(options.BytesMax, defaultRowBytesMax)
 	t := &Table{tracker: newTracker(c, "table", at, saved.Position), options: options}
 	t.shown.TableState = TableState{saved.Position, make(map[string][]byte, len(saved.Rows))}
 	for key, value := range saved.Rows {

@@ -160,7 +160,7 @@ func change[Request, Answer any](
 ) (*Answer, *Error) {
 	return retryLoop(ctx, c, func(ctx context.Context) (*Answer, *Error, bool) {
 		// The call stays at a silent node, because only that node can tell its outcome.
-		r := c.nodes.route(ctx, routeOptions{onSilent: func() {}})
+		r := c.nodes.route(ctx, routeOptions{prefer: c.nodeNearController(ctx, 0), onSilent: func() {}})
 		defer r.close()
 		r.expect(0)
 		var node peer.Peer

@@ -5,6 +5,7 @@ package quorum
 import (
 	"cmp"
 	"fmt"
+	"time"
 	"unicode/utf8"
 
 	"google.golang.org/grpc/codes"
@@ -80,4 +81,14 @@ func (o LeadOptions) check() *Error {
 	return cmp.Or(checkText("LeadOptions.Group", o.Group, nameBytesMax),
 		checkText("LeadOptions.Member", o.Member, nameBytesMax),
 		checkText("LeadOptions.Address", o.Address, addressBytesMax))
+}
+
+func (o LockOptions) check(hasFunction bool) *Error {
+	if !hasFunction {
+		return invalid("the function is nil")
+	}
+	if o.TTL < time.Second || o.TTL > 24*time.Hour {
+		return invalid(fmt.Sprintf("LockOptions.TTL must be from 1s to 24h, but is %v", o.TTL))
+	}
+	return checkText("LockOptions.Holder", o.Holder, nameBytesMax)
 }

@@ -199,6 +199,8 @@ class Cases(unittest.TestCase):
         user = self.folder / "user"
         user.mkdir()
         (user / "user_test.go").write_text(USER_TEST % MODULE)
+        example = (SOURCE / "kv_example_test.go").read_text()
+        (user / "kv_test.go").write_text(example.replace("package quorum_test", "package user"))
         # The other modules come from the downloads of this machine.
         downloads = run("go mod download && go env GOMODCACHE", SOURCE).strip() + "/cache/download"
         fetched = run(

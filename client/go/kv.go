@@ -1,0 +1,138 @@
+package quorum
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/types/known/durationpb"
+)
+
+// KV reads, writes, watches and locks the keys of a compacted topic (docs/keys.md). Its calls go on
+// when a node fails. Keys and values may be any bytes. Any goroutine may use it.
+//
+// A write commits at most once. Its failure is [ErrRefused] or [ErrUnknown], and a false condition
+// is also [ErrConflict].
+type KV struct {
+	client  *Client
+	topic   string
+	options KVOptions
+}
+
+// KVOptions are the options of [Client.KVWith].
+type KVOptions struct {
+	// Partition confines all calls to one partition. A topic needs it if it has several and no
+	// key.partitioner.
+	Partition *uint32
+	// StaleOK lets a replica answer Get and List without asking the leader.
+	StaleOK bool
+	// BytesMax limits the rows of each watch, like [TableOptions.BytesMax].
+	BytesMax int64
+}
+
+// VersionAbsent is the version of a key without a value. As a condition, it means IfAbsent. So the
+// result of [KV.Get] is always a safe condition.
+const VersionAbsent = "(absent)"
+
+// KeyEntry is the last write of a key.
+type KeyEntry struct {
+	Key string
+	// Value is nil for an absent key, and in the result of a write.
+	Value []byte
+	// Version names the write, for IfVersion. It is opaque.
+	Version string
+	// TTL is that of the write, not the time that is left. It is 0 for a permanent key.
+	TTL       time.Duration
+	Partition uint32
+	// Token is the position of the write in its partition.
+	Token Token
+}
+
+// keyEntryOf reads both fields of the key and the value, because nodes of 0.5.0 use either.
+func keyEntryOf(m *pb.KeyEntry) KeyEntry {
+	e := KeyEntry{Key: m.GetKey() + string(m.GetBinaryKey()), Value: m.GetBinaryValue(),
+		Version: m.Version, TTL: m.Ttl.AsDuration(), Partition: m.GetPartition(),
+		Token: Token{m.GetLeaderEpoch(), m.GetOffset()}}
+	if m.Deleted {
+		e.Version = VersionAbsent
+	} else if m.ValueKind != nil && e.Value == nil {
+		e.Value = []byte(m.GetValue())
+	}
+	return e
+}
+
+// KV returns the keys of a topic. It makes no call, and the result needs no Close.
+func (c *Client) KV(topic string) *KV { return c.KVWith(topic, nil) }
+
+// KVWith is [Client.KV] with options, which may be nil.
+func (c *Client) KVWith(topic string, options *KVOptions) *KV {
+	return &KV{client: c, topic: topic, options: orZero(options)}
+}
+
+// Get returns the entry of a key, and whether the key has a value. The result covers every write
+// that was acknowledged before the call.
+func (kv *KV) Get(ctx context.Context, key string) (entry KeyEntry, found bool, err error) {
+	request := &pb.GetKeyRequest{ClusterId: kv.client.clusterID, Topic: kv.topic, Binary: true,
+		Partition: kv.options.Partition, StaleOk: kv.options.StaleOK,
+		KeyKind: &pb.GetKeyRequest_BinaryKey{BinaryKey: []byte(key)}}
+	answer, failure := readKeys(ctx, kv.client, kv.client.keys.Get, request, &request.Timeout)
+	if failure != nil {
+		return KeyEntry{}, false, failure.during("get a key of " + kv.topic)
+	}
+	if answer.Entry == nil {
+		return KeyEntry{Key: key, Version: VersionAbsent}, false, nil
+	}
+	return keyEntryOf(answer.Entry), true, nil
+}
+
+// List returns all entries with a prefix, sorted by key. They are not one snapshot, but a key that
+// exists throughout the call appears exactly once. Without a deadline, each page gets 30 seconds.
+func (kv *KV) List(ctx context.Context, prefix string) ([]KeyEntry, error) {
+	request := &pb.ListRequest{ClusterId: kv.client.clusterID, Topic: kv.topic, Binary: true,
+		Partition: kv.options.Partition, StaleOk: kv.options.StaleOK,
+		PrefixKind: &pb.ListRequest_BinaryPrefix{BinaryPrefix: []byte(prefix)}}
+	var entries []KeyEntry
+	for more := true; more; more = request.PageToken != "" {
+		page, failure := readKeys(ctx, kv.client, kv.client.keys.List, request, &request.Timeout)
+		if failure != nil {
+			return nil, failure.during("list the keys of " + kv.topic)
+		}
+		for _, entry := range page.Entries {
+			entries = append(entries, keyEntryOf(entry))
+		}
+		request.PageToken, request.TopicId = page.NextPageToken, page.TopicId
+	}
+	slices.SortFunc(entries, func(a, b KeyEntry) int { return strings.Compare(a.Key, b.Key) })
+	return entries, nil
+}
+
+// The first attempt is short, so that a node that is cut off from its peers costs little.
+const keyAttemptTimeout = 2 * time.Second
+
+// nextKeyTimeout doubles a timeout that has expired at a node, so that slow work can finish.
+func nextKeyTimeout(last time.Duration, failure *Error) time.Duration {
+	if failure != nil && failure.Code == codes.DeadlineExceeded && failure.Reason != "" {
+		return min(2*last, transferTimeout)
+	}
+	return last
+}
+
+// readKeys repeats a read. It sets the request's field `timeout` for each attempt.
+func readKeys[Request, Answer any](
+	ctx context.Context, c *Client,
+	call func(context.Context, *Request, ...grpc.CallOption) (*Answer, error), request *Request,
+	timeout **durationpb.Duration,
+) (*Answer, *Error) {
+	limit := keyAttemptTimeout
+	var w routeOptions
+	return retryLoop(ctx, c, func(ctx context.Context) (*Answer, *Error, bool) {
+		*timeout = durationpb.New(limit)
+		answer, failure, again := invokeOnce(ctx, c, &w, limit+answerGrace, call, request)
+		limit = nextKeyTimeout(limit, failure)
+		return answer, failure, again
+	})
+}

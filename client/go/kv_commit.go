@@ -1,0 +1,214 @@
+package quorum
+
+// The attempts of a write of keys (proto/quorum/v1/commit.proto). A write with a stamp may be sent
+// to any node any number of times. Once an attempt is in doubt, the request must not change: a new
+// stamp, a new topic id or a plain Txn could store the write a second time.
+
+import (
+	"context"
+	"math"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/protobuf/types/known/durationpb"
+)
+
+const (
+	// A client's further writes to the topic wait, because partitions must remember each id.
+	stampSlotsMax = 64
+
+	errConditionFailed = reasonError("CONDITION_FAILED")
+)
+
+// stampSlots has a client's producer ids for one topic. Each has one write outstanding.
+type stampSlots struct {
+	// Has a value for each outstanding write.
+	busy chan struct{}
+	// Nil until the topic has been described.
+	topicID atomic.Pointer[uint64]
+
+	mutex sync.Mutex
+	// Each with its next counter as the epoch. The last one is taken first, so that few stay in use.
+	free []identity
+}
+
+func (s *stampSlots) take(ctx context.Context, c *Client) (identity, *Error) {
+	s.mutex.Lock()
+	if last := len(s.free) - 1; last >= 0 {
+		defer s.mutex.Unlock()
+		id := s.free[last]
+		s.free = s.free[:last]
+		return id, nil
+	}
+	s.mutex.Unlock()
+	id, _, failure := c.initProducer(ctx, &pb.InitProducerRequest{})
+	return id, failure
+}
+
+// release takes nil for an id that was dropped.
+func (s *stampSlots) release(used *pb.ProducerStamp) {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	if used != nil && used.GetProducerEpoch() < math.MaxInt32-1 {
+		s.free = append(s.free, identity{used.GetProducerId(), used.GetProducerEpoch() + 1, false})
+	}
+	<-s.busy
+}
+
+// write follows a replaced topic, unless it is given a topic id.
+func (kv *KV) write(ctx context.Context, txn Txn, topicID *uint64) ([]KeyEntry, *Error) {
+	request, failure := kv.requestOf(txn, topicID)
+	if failure != nil {
+		return nil, failure
+	}
+	ctx, release := kv.client.limit(ctx)
+	defer release()
+	w := &keyWrite{client: kv.client, request: &pb.CommitRequest{Txn: request}, pinnedID: topicID,
+		route: routeOptions{pace: pace{transfer: isLarge(request)}}}
+	var answer *pb.TxnResponse
+	if ttl := txn.leaseTTL(); ttl > 0 {
+		// A node that is cut off from its peers must refuse in time for another one to renew the key.
+		answer, failure = w.sendPlain(ctx, min(max(attemptTimeout, ttl/3), defaultTimeout/2))
+	} else if answer, failure = w.commit(ctx); w.unstampable && ctx.Err() == nil {
+		request.TopicId = topicID
+		answer, failure = w.sendPlain(ctx, defaultTimeout/2)
+	}
+	var entries []KeyEntry
+	for _, entry := range answer.GetEntries() {
+		entries = append(entries, keyEntryOf(entry))
+	}
+	return entries, failure
+}
+
+// keyWrite is one write with all its attempts.
+type keyWrite struct {
+	client *Client
+	// Its field `retry` says whether an attempt is in doubt.
+	request  *pb.CommitRequest
+	pinnedID *uint64
+	route    routeOptions
+	timeout  time.Duration
+	slots    *stampSlots
+	// Whether Commit is not available, and has certainly written nothing.
+	unstampable bool
+}
+
+// sendPlain repeats a Txn only while it is refused.
+func (w *keyWrite) sendPlain(ctx context.Context, timeout time.Duration) (*pb.TxnResponse, *Error) {
+	c, request := w.client, w.request.Txn
+	request.Timeout = durationpb.New(timeout)
+	// A transfer must stay at its node, because it cannot be repeated.
+	w.route.pace.moves = 1
+	return retryLoop(ctx, c, func(ctx context.Context) (*pb.TxnResponse, *Error, bool) {
+		answer, failure, again := c.writeOnce(ctx, &w.route, timeout+answerGrace, c.keys.Txn, request)
+		return answer, failure, again && failure.outcome == ErrRefused
+	})
+}
+
+func (w *keyWrite) commit(ctx context.Context) (*pb.TxnResponse, *Error) {
+	slots, _ := w.client.stampSlots.LoadOrStore(
+		w.request.Txn.Topic, &stampSlots{busy: make(chan struct{}, stampSlotsMax)})
+	w.slots, w.timeout = slots.(*stampSlots), keyAttemptTimeout
+	select {
+	case w.slots.busy <- struct{}{}:
+		defer func() { w.slots.release(w.request.Producer) }()
+		return retryLoop(ctx, w.client, w.attempt)
+	case <-ctx.Done():
+		return nil, interrupted(ctx, nil).with(ErrRefused)
+	}
+}
+
+// stamp fills in the topic id and the stamp, if the request lacks them.
+func (w *keyWrite) stamp(ctx context.Context) *Error {
+	txn := w.request.Txn
+	if txn.TopicId == nil {
+		txn.TopicId = w.slots.topicID.Load()
+	}
+	if txn.TopicId == nil {
+		described, failure := w.client.describeForKeys(ctx, txn.Topic)
+		if failure != nil {
+			return failure
+		}
+		txn.TopicId = new(described.TopicId)
+		w.slots.topicID.Store(txn.TopicId)
+	}
+	if w.request.Producer == nil {
+		id, failure := w.slots.take(ctx, w.client)
+		if failure != nil {
+			return failure
+		}
+		w.request.Producer = &pb.ProducerStamp{
+			ProducerId: &id.id, ProducerEpoch: &id.epoch, BaseSequence: new(int64(0))}
+	}
+	return nil
+}
+
+func (w *keyWrite) attempt(ctx context.Context) (*pb.TxnResponse, *Error, bool) {
+	if failure := w.stamp(ctx); failure != nil {
+		w.unstampable = true
+		return nil, failure.with(ErrRefused), false
+	}
+	txn := w.request.Txn
+	txn.Timeout = durationpb.New(w.timeout)
+	answer, failure, again := w.client.writeOnce(ctx, &w.route, w.timeout+answerGrace, w.call, txn)
+	w.timeout = nextKeyTimeout(w.timeout, failure)
+	switch {
+	case failure == nil || failure.Is(errConditionFailed):
+		// Both also settle all earlier attempts.
+	case w.request.Retry || failure.outcome == ErrUnknown:
+		w.request.Retry = true
+		return nil, failure.with(ErrUnknown), again && failure.Metadata["final"] != "true"
+	case failure.Code == codes.Unimplemented:
+		w.unstampable = true
+	case failure.Is(ErrFenced), failure.Reason == "OUT_OF_ORDER_SEQUENCE",
+		failure.Reason == "UNKNOWN_PRODUCER":
+		w.request.Producer, again = nil, true
+	case failure.Is(ErrTopicReplaced) && w.pinnedID == nil:
+		w.slots.topicID.Store(nil)
+		txn.TopicId, again = nil, true
+	}
+	return answer, failure, again
+}
+
+// call makes Commit look like Txn.
+func (w *keyWrite) call(
+	ctx context.Context, _ *pb.TxnRequest, options ...grpc.CallOption,
+) (*pb.TxnResponse, error) {
+	// Without a buffer, gRPC cannot hide an attempt, whatever the program's service config says.
+	options = append(options, grpc.MaxRetryRPCBufferSize(0))
+	answer, err := w.client.commits.Commit(ctx, w.request, options...)
+	if answer.GetDuplicate() && !w.request.Retry {
+		return nil, &Error{Code: codes.FailedPrecondition, Reason: ErrFenced.Error(),
+			Message:  "another writer has used the producer id",
+			Metadata: map[string]string{"outcome": "refused"}}
+	}
+	return answer.GetTxn(), err
+}
+
+// writeOnce is like invokeOnce, and its error has the outcome of this attempt.
+func (c *Client) writeOnce(
+	ctx context.Context, w *routeOptions, limit time.Duration,
+	call func(context.Context, *pb.TxnRequest, ...grpc.CallOption) (*pb.TxnResponse, error),
+	request *pb.TxnRequest,
+) (_ *pb.TxnResponse, _ *Error, again bool) {
+	var node peer.Peer
+	answer, failure, again := invokeOnce(ctx, c, w, limit, call, request, grpc.Peer(&node))
+	switch {
+	case failure == nil && len(answer.GetEntries()) == len(request.Puts)+len(request.Deletes):
+		return answer, nil, false
+	case failure == nil:
+		failure = &Error{Code: codes.Unknown, Message: "malformed response: entries are missing"}
+	case failure.Is(errConditionFailed):
+		failure.cause = ErrConflict
+		fallthrough
+	case node.Addr == nil, failure.Metadata["outcome"] == "refused",
+		failure.Code == codes.Unimplemented, failure.Code == codes.InvalidArgument:
+		return nil, failure.with(ErrRefused), again
+	}
+	return nil, failure.with(ErrUnknown), again
+}

@@ -1,0 +1,306 @@
+package quorum
+
+// The holder's rules of docs/keys.md, "A lock". The lock's own writes take no stamp. Each attempt
+// to acquire has a new random value instead, so a renewal of that value settles an unknown outcome.
+
+import (
+	"cmp"
+	"context"
+	cryptorand "crypto/rand"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"regexp"
+	"slices"
+	"sync"
+	"time"
+
+	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
+	"google.golang.org/grpc/codes"
+)
+
+const defaultLockTTL = 15 * time.Second
+
+// LockOptions are the options of [KV.Lock].
+type LockOptions struct {
+	// TTL is the time by which the lock outlives a dead holder, from 1 s to 24 h. The default is 15 s.
+	// A shorter one may not outlast a failover.
+	TTL time.Duration
+	// Holder ends the key's value, so that others can see who has the lock. The default is the host's
+	// name and the process id. Characters outside of [A-Za-z0-9._-] become "_".
+	Holder string
+	// NoWait fails with [ErrConflict] if another holder has the lock.
+	NoWait bool
+}
+
+// Lock is a held lock, for one call of the function of [KV.Lock]. Any goroutine may use it.
+type Lock struct {
+	kv      *KV
+	key     string
+	options LockOptions
+	// These three are constant once the lock is acquired. The value is nil if no key can have it.
+	value   []byte
+	topicID *uint64
+	token   Token
+	// The link of the last failed attempt. Only one attempt runs at a time.
+	avoid *link
+
+	// Ends when the lock is lost or released.
+	life context.Context
+	end  context.CancelCauseFunc
+
+	mutex sync.Mutex
+	// When the last successful write was sent.
+	sentAt time.Time
+}
+
+// lostLock is [ErrLost] with the words for a lock.
+type lostLock struct{}
+
+func (lostLock) Error() string { return "the lock is lost" }
+func (lostLock) Unwrap() error { return ErrLost }
+
+var errNotRenewed = errors.New("it was not renewed within its TTL")
+
+// Lock waits until it holds a key, calls work once, and deletes the key, also after a panic. The
+// topic needs key.leases=true. Waiters form no queue, and outlast any outage until their context
+// ends. The options may be nil.
+//
+// The function's context ends with that of the caller, or with the cause [ErrLost]. The key is
+// renewed until the function returns. Lock returns ErrLost if the lock was lost by then, and
+// otherwise the function's error. A key that cannot be deleted expires.
+func (kv *KV) Lock(
+	ctx context.Context, key string, options *LockOptions, work func(context.Context, *Lock) error,
+) (err error) {
+	l := &Lock{kv: kv, key: key, options: orZero(options)}
+	l.options.TTL = cmp.Or(l.options.TTL, defaultLockTTL)
+	action := "lock a key of " + kv.topic
+	if failure := l.options.check(work != nil); failure != nil {
+		return failure.with(ErrRefused).during(action)
+	}
+	if failure := l.acquire(ctx); failure != nil {
+		// An attempt in doubt would block the others for a whole TTL.
+		l.release(ctx)
+		return failure.with(ErrRefused).during(action)
+	}
+	l.life, l.end = context.WithCancelCause(context.WithoutCancel(ctx))
+	working, stop := context.WithCancelCause(ctx)
+	var keepers sync.WaitGroup
+	keepers.Go(l.renew)
+	keepers.Go(func() { l.awaitEnd(); stop(context.Cause(l.life)) })
+	defer func() {
+		held := l.Held()
+		l.lose(errors.New("its function has returned"))
+		keepers.Wait()
+		if failure := l.release(ctx); !held {
+			err = &Error{Code: codes.Aborted, action: action, cause: context.Cause(l.life)}
+		} else if failure != nil {
+			failure.cause = lostLock{}
+			err = failure.with(nil).during(action)
+		}
+	}()
+	return work(working, l)
+}
+
+// Token returns the fencing token, which rises with each holder of the key.
+func (l *Lock) Token() Token { return l.token }
+
+// Held reports whether the holder may still act. Unlike the context, it reads the clock, so it is
+// right at once after a pause of the process. Once it is false, it stays false.
+func (l *Lock) Held() bool { return l.extend(time.Time{}) }
+
+// Txn is [KV.Txn] for keys in the lock's partition. It commits only while the lock is held, and is
+// otherwise refused with [ErrLost].
+func (l *Lock) Txn(ctx context.Context, txn Txn) ([]KeyEntry, error) {
+	action, fence := "write keys of "+l.kv.topic, int64(len(txn.Conditions))
+	if l.Held() {
+		txn.Conditions = slices.Concat(txn.Conditions, l.ifHeld())
+		entries, failure := l.kv.write(ctx, txn, l.topicID)
+		if failure == nil {
+			return entries, nil
+		}
+		ownCondition := failure.Is(errConditionFailed) && failure.number("condition") != fence
+		if ownCondition || failure.outcome != ErrRefused || !l.provesLoss(failure) {
+			return nil, failure.during(action)
+		}
+		l.lose(reasonError(failure.Reason))
+	}
+	return nil, &Error{
+		Code: codes.Aborted, action: action, outcome: ErrRefused, cause: context.Cause(l.life)}
+}
+
+func (l *Lock) acquire(ctx context.Context) *Error {
+	bind := l.kv.client.bind
+	if l.options.NoWait {
+		bind = l.kv.client.limit
+	}
+	ctx, release := bind(ctx)
+	defer release()
+	for failures, races := 0, 0; ; {
+		renews := l.value != nil
+		failure, again := l.claim(ctx, failures)
+		switch age := time.Since(l.sentAt); {
+		case failure == nil && (age < l.options.TTL/3 || renews && age < l.leaseTime()):
+			return nil
+		case failure == nil:
+			// The answer was late, so the function must wait for a renewal.
+		case renews && l.provesLoss(failure):
+			l.value = nil
+		case failure.Is(errConditionFailed) && !l.options.NoWait:
+			if failure := l.awaitAbsence(ctx); failure != nil {
+				return failure
+			}
+			// All waiters wake at the same moment.
+			sleep(ctx, rand.N(min(backoffFirst<<min(races, 10), backoffMax)))
+			failures, races = 0, races+1
+		case !again:
+			return failure
+		case !l.kv.client.backOff(ctx, failures, failure):
+			return interrupted(ctx, failure)
+		default:
+			failures++
+		}
+	}
+}
+
+// claim makes one attempt to acquire, or to renew a value that the key may have.
+func (l *Lock) claim(ctx context.Context, failures int) (_ *Error, again bool) {
+	renews, conditions := l.value != nil, l.ifHeld()
+	if !renews {
+		l.value, l.topicID, l.token = newLockValue(l.options.Holder), nil, Token{}
+		conditions = []Condition{{Key: l.key, IfAbsent: true}}
+	}
+	sentAt := time.Now()
+	answer, failure, again := l.send(ctx, l.put(conditions), failures)
+	if failure == nil {
+		l.sentAt, l.topicID = sentAt, answer.TopicId
+		l.token = cmp.Or(l.token, keyEntryOf(answer.Entries[0]).Token)
+	} else if !renews && failure.outcome == ErrRefused {
+		l.value = nil
+	}
+	return failure, again
+}
+
+var unsafeInShells = regexp.MustCompile(`[^A-Za-z0-9._-]`)
+
+func newLockValue(holder string) []byte {
+	if holder == "" {
+		host, _ := os.Hostname()
+		holder = fmt.Sprintf("%s.%d", host, os.Getpid())
+	}
+	var random [16]byte
+	_, _ = cryptorand.Read(random[:]) // It never fails.
+	return fmt.Appendf(nil, "%x.%s", random, unsafeInShells.ReplaceAllString(holder, "_"))
+}
+
+func (l *Lock) awaitAbsence(ctx context.Context) (failure *Error) {
+	for changes, err := range l.kv.WatchKey(ctx, l.key) {
+		if errors.As(err, &failure) || len(changes.Rows) == 0 {
+			break
+		}
+	}
+	return failure
+}
+
+// renew outlasts every error that leaves the key in place, such as a token that has expired.
+func (l *Lock) renew() {
+	for failures := 0; sleep(l.life, l.options.TTL/3-l.age()) && l.Held(); {
+		sentAt := time.Now()
+		switch _, failure, _ := l.send(l.life, l.put(l.ifHeld()), failures); {
+		case failure == nil:
+			l.extend(sentAt)
+			failures = 0
+		case l.provesLoss(failure):
+			l.lose(reasonError(failure.Reason))
+		default:
+			l.kv.client.backOff(l.life, failures, failure.during("renew a lock of "+l.kv.topic))
+			failures++
+		}
+	}
+}
+
+// awaitEnd makes no call, so that none can delay the end of the lease.
+func (l *Lock) awaitEnd() {
+	ctx, release := l.kv.client.bind(l.life)
+	defer release()
+	for l.Held() {
+		sleep(ctx, l.leaseTime()-l.age())
+	}
+}
+
+// release deletes the key. It returns an error only if the key was taken away during the lease.
+func (l *Lock) release(ctx context.Context) (loss *Error) {
+	if l.value == nil {
+		return nil
+	}
+	limit := min(max(l.leaseTime()-l.age(), l.attemptTime(0)), defaultTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
+	defer cancel()
+	failures, inDoubt := 0, false
+	_, failure := retryLoop(ctx, l.kv.client, func(ctx context.Context) (any, *Error, bool) {
+		_, failure, again := l.send(ctx, Txn{Conditions: l.ifHeld(), Deletes: []string{l.key}}, failures)
+		failures, inDoubt = failures+1, inDoubt || orZero(failure).outcome == ErrUnknown
+		return nil, failure, again
+	})
+	if failure == nil || inDoubt || !l.provesLoss(failure) || l.age() >= l.leaseTime() {
+		return nil
+	}
+	return failure
+}
+
+// extend takes the sending time of a renewal unless the lock is lost, and reports whether it is
+// held.
+func (l *Lock) extend(sentAt time.Time) bool {
+	l.mutex.Lock()
+	defer l.mutex.Unlock()
+	switch {
+	case l.kv.client.life.Err() != nil:
+		l.lose(ErrClosed)
+	case time.Since(l.sentAt) >= l.leaseTime():
+		l.lose(errNotRenewed)
+	case sentAt.After(l.sentAt):
+		l.sentAt = sentAt
+	}
+	return l.life.Err() == nil
+}
+
+func (l *Lock) lose(why error) { l.end(fmt.Errorf("%w: %w", lostLock{}, why)) }
+
+func (l *Lock) provesLoss(failure *Error) bool {
+	return failure.Is(errConditionFailed) || failure.Is(ErrTopicReplaced) ||
+		failure.Is(ErrNotFound) && !l.kv.client.retryable(failure)
+}
+
+func (l *Lock) age() time.Duration {
+	l.mutex.Lock()
+	defer l.mutex.Unlock()
+	return time.Since(l.sentAt)
+}
+
+func (l *Lock) leaseTime() time.Duration { return l.options.TTL / 10 * 9 }
+
+// attemptTime doubles after every second failure, because the cluster may merely be slow.
+func (l *Lock) attemptTime(failures int) time.Duration {
+	return min(min(l.options.TTL/6, keyAttemptTimeout)<<min(failures/2, 4), l.options.TTL/2)
+}
+
+func (l *Lock) ifHeld() []Condition { return []Condition{{Key: l.key, IfValue: l.value}} }
+
+func (l *Lock) put(conditions []Condition) Txn {
+	return Txn{Conditions: conditions, Puts: []Put{{l.key, l.value, l.options.TTL}}}
+}
+
+// send makes one attempt, after so many failures in a row.
+func (l *Lock) send(ctx context.Context, txn Txn, failures int) (*pb.TxnResponse, *Error, bool) {
+	request, failure := l.kv.requestOf(txn, l.topicID)
+	if failure != nil {
+		return nil, failure, false
+	}
+	c, w := l.kv.client, routeOptions{avoid: l.avoid}
+	if failures == 0 {
+		w.avoid = nil
+	}
+	defer func() { l.avoid = w.avoid }()
+	return c.writeOnce(ctx, &w, l.attemptTime(failures), c.keys.Txn, request)
+}

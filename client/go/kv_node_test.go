@@ -1,0 +1,50 @@
+package quorum_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	quorum "github.com/quorum-log/quorum/client/go"
+	"github.com/quorum-log/quorum/client/go/quorumtest"
+)
+
+func TestKVWithANode(t *testing.T) {
+	ctx, client := t.Context(), quorumtest.Start(t).Connect(t)
+	config := map[string]string{"cleanup.policy": "compact", "key.partitioner": "murmur2"}
+	kv, idle := client.KV("t"), func(context.Context, *quorum.Lock) error { return nil }
+	expect(t, kv.Delete(ctx, "k", nil), quorum.ErrRefused, quorum.ErrNotFound)
+	check(client.CreateTopic(ctx, "t", &quorum.TopicOptions{Partitions: 3, Config: config}))
+	expect(t, kv.Lock(ctx, "no leases", nil, idle), quorum.ErrRefused)
+	for _, value := range []string{"", "\x08\x64", "\x08\xc8\x01"} {
+		before, _, err := kv.Get(ctx, "\xff")
+		check(err)
+		unchanged := &quorum.PutOptions{IfVersion: before.Version}
+		written := must(kv.Put(ctx, "\xff", []byte(value), unchanged))
+		_, err = kv.Put(ctx, "\xff", nil, unchanged)
+		expect(t, err, quorum.ErrRefused, quorum.ErrConflict)
+		got := must(kv.List(ctx, "\xff"))
+		if len(got) != 1 || string(got[0].Value) != value || got[0].Version != written.Version {
+			t.Errorf("got %+v, want %q", got, value)
+		}
+	}
+
+	// The KV follows its topic's name.
+	config["key.leases"] = "true"
+	check(client.DeleteTopic(ctx, "t"))
+	check(client.CreateTopic(ctx, "t", &quorum.TopicOptions{Config: config}))
+	must(kv.Put(ctx, "k", nil, nil))
+	expect(t, kv.Lock(ctx, "lock", nil, func(_ context.Context, lock *quorum.Lock) error {
+		expect(t, kv.Lock(ctx, "lock", &quorum.LockOptions{NoWait: true}, idle), quorum.ErrConflict)
+		_, err := lock.Txn(ctx, quorum.Txn{
+			Conditions: []quorum.Condition{{Key: "k", IfAbsent: true}}, Deletes: []string{"k"}})
+		expect(t, err, quorum.ErrConflict)
+		check(kv.Delete(ctx, "lock", nil))
+		_, err = lock.Txn(ctx, quorum.Txn{Deletes: []string{"k"}})
+		expect(t, err, quorum.ErrRefused, quorum.ErrLost)
+		if errors.Is(err, quorum.ErrConflict) {
+			t.Error("a loop that repeats conflicts would never end")
+		}
+		return nil
+	}), quorum.ErrLost)
+}

@@ -1,0 +1,156 @@
+package quorum
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
+)
+
+// PutOptions are the options of [KV.Put].
+type PutOptions struct {
+	// At most one of these three may be set, as in a [Condition].
+	IfVersion string
+	IfValue   []byte
+	IfAbsent  bool
+	// TTL is that of a [Put].
+	TTL time.Duration
+}
+
+// DeleteOptions are the options of [KV.Delete]. At most one may be set, as in a [Condition].
+type DeleteOptions struct {
+	IfVersion string
+	IfValue   []byte
+}
+
+// Txn checks its conditions, and then writes all its keys or none. All keys must be in one
+// partition. It has at most 128 conditions and writes together.
+type Txn struct {
+	Conditions []Condition
+	Puts       []Put
+	Deletes    []string
+}
+
+// Condition is a key with exactly one test. Prefer IfVersion: the other tests can become true
+// again, so a failover may turn their conflict into [ErrUnknown].
+type Condition struct {
+	Key       string
+	IfVersion string
+	// IfValue must not be empty, unless it is nil.
+	IfValue  []byte
+	IfAbsent bool
+}
+
+// Put sets one key in a [Txn].
+type Put struct {
+	Key string
+	// Nil counts as an empty value.
+	Value []byte
+	// TTL, from 1 s to 24 h, deletes the key unless it is written again in time. It counts from the
+	// start of the call, and needs a topic with key.leases=true. With 0, the key is permanent.
+	TTL time.Duration
+}
+
+// Put sets the value of a key, and returns the new entry. The options may be nil.
+//
+// A Put with a TTL and no condition ends with [ErrUnknown] if its node is lost. It takes no
+// producer id, because a registry may have more members than a partition remembers ids.
+func (kv *KV) Put(
+	ctx context.Context, key string, value []byte, options *PutOptions,
+) (KeyEntry, error) {
+	o := orZero(options)
+	entries, err := kv.Txn(ctx, Txn{Puts: []Put{{key, value, o.TTL}},
+		Conditions: Condition{key, o.IfVersion, o.IfValue, o.IfAbsent}.unlessEmpty()})
+	if err != nil {
+		return KeyEntry{}, err
+	}
+	return entries[0], nil
+}
+
+// Delete deletes a key. Without a condition, it also succeeds if the key is absent. The options may
+// be nil.
+func (kv *KV) Delete(ctx context.Context, key string, options *DeleteOptions) error {
+	o := orZero(options)
+	_, err := kv.Txn(ctx, Txn{Deletes: []string{key},
+		Conditions: Condition{Key: key, IfVersion: o.IfVersion, IfValue: o.IfValue}.unlessEmpty()})
+	return err
+}
+
+// Txn returns an entry for each put, and then for each delete. After [ErrConflict], "condition" in
+// [Error.Metadata] is the index of the false condition. A Txn of nothing but puts with a TTL is
+// treated like such a [KV.Put].
+func (kv *KV) Txn(ctx context.Context, txn Txn) ([]KeyEntry, error) {
+	entries, failure := kv.write(ctx, txn, nil)
+	if failure != nil {
+		return nil, failure.during("write keys of " + kv.topic)
+	}
+	return entries, nil
+}
+
+func (c Condition) unlessEmpty() []Condition {
+	if _, tests := c.message(); tests == 0 {
+		return nil
+	}
+	return []Condition{c}
+}
+
+func (c Condition) message() (m *pb.TxnRequest_Condition, tests int) {
+	m = &pb.TxnRequest_Condition{KeyKind: &pb.TxnRequest_Condition_BinaryKey{BinaryKey: []byte(c.Key)}}
+	if c.IfAbsent || c.IfVersion == VersionAbsent {
+		m.Condition, tests = &pb.TxnRequest_Condition_IfAbsent{IfAbsent: true}, tests+1
+	}
+	if c.IfVersion != "" && c.IfVersion != VersionAbsent {
+		m.Condition, tests = &pb.TxnRequest_Condition_IfVersion{IfVersion: c.IfVersion}, tests+1
+	}
+	if c.IfValue != nil {
+		m.Condition, tests = &pb.TxnRequest_Condition_IfBinaryValue{IfBinaryValue: c.IfValue}, tests+1
+	}
+	return m, tests
+}
+
+// requestOf refuses only what the request cannot express or carry. The node judges the rest.
+func (kv *KV) requestOf(txn Txn, topicID *uint64) (*pb.TxnRequest, *Error) {
+	request := &pb.TxnRequest{ClusterId: kv.client.clusterID, Topic: kv.topic, TopicId: topicID,
+		Partition: kv.options.Partition, Binary: true}
+	for i, condition := range txn.Conditions {
+		message, tests := condition.message()
+		if tests != 1 {
+			return nil, invalid(fmt.Sprintf(
+				"condition %d has %d of IfVersion, IfValue and IfAbsent; set one", i, tests)).with(ErrRefused)
+		}
+		request.Conditions = append(request.Conditions, message)
+	}
+	for _, put := range txn.Puts {
+		message := &pb.TxnRequest_Put{KeyKind: &pb.TxnRequest_Put_BinaryKey{BinaryKey: []byte(put.Key)},
+			ValueKind: &pb.TxnRequest_Put_BinaryValue{BinaryValue: put.Value}}
+		if put.TTL != 0 {
+			message.Ttl = durationpb.New(put.TTL)
+		}
+		request.Puts = append(request.Puts, message)
+	}
+	for _, key := range txn.Deletes {
+		request.Deletes = append(request.Deletes,
+			&pb.TxnRequest_Delete{KeyKind: &pb.TxnRequest_Delete_BinaryKey{BinaryKey: []byte(key)}})
+	}
+	if proto.Size(request) > appendBytesMax {
+		return nil, &Error{Code: codes.InvalidArgument, Reason: "RECORD_TOO_LARGE", outcome: ErrRefused,
+			Message: "the write exceeds the 2 MiB of a Txn"}
+	}
+	return request, nil
+}
+
+// leaseTTL returns the shortest TTL if the Txn has nothing but puts with one, and otherwise 0.
+func (txn Txn) leaseTTL() time.Duration {
+	if len(txn.Conditions) > 0 || len(txn.Deletes) > 0 || len(txn.Puts) == 0 {
+		return 0
+	}
+	shortest := txn.Puts[0].TTL
+	for _, put := range txn.Puts {
+		shortest = min(shortest, put.TTL)
+	}
+	return shortest
+}
