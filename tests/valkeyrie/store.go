@@ -1,61 +1,37 @@
-// Package adapter implements valkeyrie's Store on the generated stubs of KeyService, so that
-// valkeyrie's test suites can judge that API. It uses nothing else of the Go library.
+// Package adapter implements valkeyrie's Store on the library's KV, so that valkeyrie's test suites
+// can judge that API.
 package adapter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/kvtools/valkeyrie/store"
-	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/grpc/resolver"
-	"google.golang.org/grpc/resolver/manual"
-	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/types/known/durationpb"
+	quorum "github.com/quorum-log/quorum/client/go"
 )
 
 const txnWritesMax = 128
 
-// Store keeps its keys in a topic with leases. A lock writes two keys in one Txn, so the topic must
-// have one partition. A pair's LastIndex is the offset of its record. All reads are linearizable.
+// Store keeps its keys in a topic with leases. A lock fences a second key, so the topic must have
+// one partition. A pair's LastIndex is the offset of its record. All reads are linearizable.
 type Store struct {
-	connection *grpc.ClientConn
-	keys       pb.KeyServiceClient
-	topic      string
-	// Close ends it, and with it all renewals.
-	life context.Context
-	end  context.CancelFunc
+	client *quorum.Client
+	kv     *quorum.KV
 }
 
-// New returns a store that sends its calls to the nodes in turn.
-func New(addresses []string, topic string) (*Store, error) {
-	var state resolver.State
-	for _, address := range addresses {
-		state.Addresses = append(state.Addresses, resolver.Address{Addr: address})
-	}
-	nodes := manual.NewBuilderWithScheme("nodes")
-	nodes.InitialState(state)
-	connection, err := grpc.NewClient("nodes:///", grpc.WithResolvers(nodes),
-		grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithDefaultServiceConfig(`{"loadBalancingConfig": [{"round_robin": {}}]}`))
+// New connects to the nodes "HOST:PORT,HOST:PORT".
+func New(ctx context.Context, nodes, topic string) (*Store, error) {
+	client, err := quorum.Connect(ctx, nodes)
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{connection: connection, keys: pb.NewKeyServiceClient(connection), topic: topic}
-	s.life, s.end = context.WithCancel(context.Background())
-	return s, nil
+	return &Store{client, client.KV(topic)}, nil
 }
 
-func (s *Store) Close() error {
-	s.end()
-	return s.connection.Close()
-}
+func (s *Store) Close() error { return s.client.Close() }
 
 func (s *Store) Get(ctx context.Context, key string, _ *store.ReadOptions) (*store.KVPair, error) {
 	entry, err := s.get(ctx, key)
@@ -65,75 +41,53 @@ func (s *Store) Get(ctx context.Context, key string, _ *store.ReadOptions) (*sto
 	return pairOf(entry), nil
 }
 
-func (s *Store) get(ctx context.Context, key string) (*pb.KeyEntry, error) {
-	response, err := s.keys.Get(ctx,
-		&pb.GetKeyRequest{Topic: s.topic, KeyKind: &pb.GetKeyRequest_Key{Key: key}})
-	if err == nil && response.Entry == nil {
-		return nil, store.ErrKeyNotFound
+func (s *Store) get(ctx context.Context, key string) (quorum.KeyEntry, error) {
+	entry, found, err := s.kv.Get(ctx, key)
+	if err == nil && !found {
+		err = store.ErrKeyNotFound
 	}
-	return response.GetEntry(), err
+	return entry, err
 }
 
 func (s *Store) Exists(ctx context.Context, key string, _ *store.ReadOptions) (bool, error) {
-	_, err := s.get(ctx, key)
-	if errors.Is(err, store.ErrKeyNotFound) {
-		return false, nil
-	}
-	return err == nil, err
+	_, found, err := s.kv.Get(ctx, key)
+	return found, err
 }
 
 func (s *Store) Put(ctx context.Context, key string, value []byte, opts *store.WriteOptions) error {
-	request, err := s.putRequest(key, value, opts)
-	if err == nil {
-		_, err = s.keys.Put(ctx, request)
-	}
+	_, err := s.put(ctx, key, value, "", opts)
 	return err
 }
 
-func (s *Store) putRequest(
-	key string, value []byte, opts *store.WriteOptions,
-) (*pb.PutRequest, error) {
-	request := &pb.PutRequest{Topic: s.topic, KeyKind: &pb.PutRequest_Key{Key: key},
-		ValueKind: &pb.PutRequest_BinaryValue{BinaryValue: value}}
-	if opts != nil && opts.KeepAlive {
-		return nil, store.ErrCallNotSupported
+func (s *Store) put(
+	ctx context.Context, key string, value []byte, version string, opts *store.WriteOptions,
+) (quorum.KeyEntry, error) {
+	if opts = cmp.Or(opts, &store.WriteOptions{}); opts.KeepAlive {
+		return quorum.KeyEntry{}, store.ErrCallNotSupported
 	}
-	if opts != nil && opts.TTL > 0 {
-		request.Ttl = durationpb.New(opts.TTL)
-	}
-	return request, nil
+	return s.kv.Put(ctx, key, value, &quorum.PutOptions{IfVersion: version, TTL: opts.TTL})
 }
 
-func (s *Store) Delete(ctx context.Context, key string) error {
-	_, err := s.keys.Delete(ctx,
-		&pb.DeleteRequest{Topic: s.topic, KeyKind: &pb.DeleteRequest_Key{Key: key}})
-	return err
-}
+func (s *Store) Delete(ctx context.Context, key string) error { return s.kv.Delete(ctx, key, nil) }
 
 func (s *Store) AtomicPut(
 	ctx context.Context, key string, value []byte, previous *store.KVPair, opts *store.WriteOptions,
-) (bool, *store.KVPair, error) {
-	request, err := s.putRequest(key, value, opts)
-	if err != nil {
-		return false, nil, err
-	}
-	conflict := store.ErrKeyExists
-	request.Condition = &pb.PutRequest_IfAbsent{IfAbsent: true}
+) (_ bool, _ *store.KVPair, err error) {
+	version, conflict := quorum.VersionAbsent, store.ErrKeyExists
 	if previous != nil {
-		version, err := s.versionOf(ctx, key, previous)
-		if err != nil {
+		conflict = store.ErrKeyModified
+		if version, err = s.versionOf(ctx, key, previous); err != nil {
 			return false, nil, err
 		}
-		request.Condition, conflict = &pb.PutRequest_IfVersion{IfVersion: version}, store.ErrKeyModified
 	}
-	response, err := s.keys.Put(ctx, request)
-	if conditionFailed(err) {
+	entry, err := s.put(ctx, key, value, version, opts)
+	if errors.Is(err, quorum.ErrConflict) {
 		return false, nil, conflict
 	} else if err != nil {
 		return false, nil, err
 	}
-	index := uint64(response.Entry.GetOffset())
-	return true, &store.KVPair{Key: key, Value: value, LastIndex: index}, nil
+	entry.Value = value
+	return true, pairOf(entry), nil
 }
 
 func (s *Store) AtomicDelete(
@@ -146,10 +100,8 @@ func (s *Store) AtomicDelete(
 	if err != nil {
 		return false, err
 	}
-	_, err = s.keys.Delete(ctx, &pb.DeleteRequest{
-		Topic: s.topic, KeyKind: &pb.DeleteRequest_Key{Key: key},
-		Condition: &pb.DeleteRequest_IfVersion{IfVersion: version}})
-	if conditionFailed(err) {
+	err = s.kv.Delete(ctx, key, &quorum.DeleteOptions{IfVersion: version})
+	if errors.Is(err, quorum.ErrConflict) {
 		return false, store.ErrKeyModified
 	}
 	return err == nil, err
@@ -158,16 +110,17 @@ func (s *Store) AtomicDelete(
 // versionOf reads the key again, because a KVPair has no room for an opaque version.
 func (s *Store) versionOf(ctx context.Context, key string, pair *store.KVPair) (string, error) {
 	entry, err := s.get(ctx, key)
-	if err == nil && uint64(entry.GetOffset()) != pair.LastIndex {
+	if err == nil && uint64(entry.Token.Offset) != pair.LastIndex {
 		return "", store.ErrKeyModified
 	}
-	return entry.GetVersion(), err
+	return entry.Version, err
 }
 
 func (s *Store) List(
 	ctx context.Context, directory string, _ *store.ReadOptions,
 ) ([]*store.KVPair, error) {
-	pairs, err := s.list(ctx, directory, false)
+	entries, err := s.kv.List(ctx, prefixOf(directory))
+	pairs := pairsOf(entries)
 	if err == nil && len(pairs) == 0 {
 		// A key without children is an empty directory.
 		_, err = s.get(ctx, strings.TrimSuffix(directory, "/"))
@@ -175,72 +128,35 @@ func (s *Store) List(
 	return pairs, err
 }
 
-func (s *Store) list(
-	ctx context.Context, directory string, keysOnly bool,
-) ([]*store.KVPair, error) {
-	var pairs []*store.KVPair
-	request := &pb.ListRequest{Topic: s.topic, KeysOnly: keysOnly,
-		PrefixKind: &pb.ListRequest_Prefix{Prefix: prefixOf(directory)}}
-	for {
-		page, err := s.keys.List(ctx, request)
-		if err != nil {
-			return nil, err
-		}
-		for _, entry := range page.Entries {
-			if !isLock(entry) {
-				pairs = append(pairs, pairOf(entry))
-			}
-		}
-		if request.PageToken = page.NextPageToken; request.PageToken == "" {
-			return pairs, nil
-		}
-	}
-}
-
 // DeleteTree is atomic only up to the size of a Txn.
 func (s *Store) DeleteTree(ctx context.Context, directory string) error {
-	pairs, err := s.list(ctx, directory, true)
-	if err != nil {
-		return err
-	}
-	for chunk := range slices.Chunk(pairs, txnWritesMax) {
-		request := &pb.TxnRequest{Topic: s.topic}
+	entries, err := s.kv.List(ctx, prefixOf(directory))
+	for chunk := range slices.Chunk(pairsOf(entries), txnWritesMax) {
+		var txn quorum.Txn
 		for _, pair := range chunk {
-			request.Deletes = append(request.Deletes, deleteOf(pair.Key))
+			txn.Deletes = append(txn.Deletes, pair.Key)
 		}
-		if _, err := s.keys.Txn(ctx, request); err != nil {
+		if _, err := s.kv.Txn(ctx, txn); err != nil {
 			return err
 		}
 	}
-	return nil
+	return err
 }
 
 func prefixOf(directory string) string { return strings.TrimSuffix(directory, "/") + "/" }
 
-func deleteOf(key string) *pb.TxnRequest_Delete {
-	return &pb.TxnRequest_Delete{KeyKind: &pb.TxnRequest_Delete_Key{Key: key}}
+func pairOf(entry quorum.KeyEntry) *store.KVPair {
+	return &store.KVPair{Key: entry.Key, Value: entry.Value, LastIndex: uint64(entry.Token.Offset)}
 }
 
-func pairOf(entry *pb.KeyEntry) *store.KVPair {
-	value := entry.GetBinaryValue()
-	if value == nil {
-		value = []byte(entry.GetValue())
+// pairsOf sorts the entries, and leaves the locks out.
+func pairsOf(entries []quorum.KeyEntry) []*store.KVPair {
+	var pairs []*store.KVPair
+	for _, entry := range entries {
+		if !strings.HasSuffix(entry.Key, lockSuffix) {
+			pairs = append(pairs, pairOf(entry))
+		}
 	}
-	return &store.KVPair{Key: entry.GetKey(), Value: value, LastIndex: uint64(entry.GetOffset())}
-}
-
-func conditionFailed(err error) bool { return status.Code(err) == codes.Aborted }
-
-func isOutage(err error) bool {
-	return status.Code(err) == codes.Unavailable || status.Code(err) == codes.DeadlineExceeded
-}
-
-// pause waits before a retry. It returns false if the context has ended.
-func pause(ctx context.Context) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(50 * time.Millisecond):
-		return true
-	}
+	slices.SortFunc(pairs, func(a, b *store.KVPair) int { return strings.Compare(a.Key, b.Key) })
+	return pairs
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"os"
 	"strconv"
-	"strings"
 	"sync"
 	"testing"
 
@@ -18,7 +17,7 @@ func connect(t *testing.T) store.Store {
 	if nodes == "" {
 		t.Fatal("these tests need a cluster; run ./dev test valkeyrie")
 	}
-	kv, err := New(strings.Split(nodes, ","), "valkeyrie")
+	kv, err := New(t.Context(), nodes, "valkeyrie")
 	if err != nil {
 		t.Fatal(err)
 	}
