@@ -18,6 +18,7 @@ import case_report
 import generated_stubs
 import grpc
 import interface
+from key_data import ABANDONED, CHANGED, DAY, LEASES, KeyTopic, map_of
 from local_cluster import wait_until
 from mixed_cluster import (
     BOOTSTRAP,
@@ -32,6 +33,7 @@ from mixed_cluster import (
 from release import Release
 from secured_data import CLIENTS
 from stamped import OPTIONS, Stamp, answer_of, connect, disconnect, reason_of
+from stored_data import PADDING
 
 RELEASE = Release(sys.argv[1])
 QUORUMD, QUORUMCTL, LOOPBACK, CLOCK_BACK = (pathlib.Path(path).resolve() for path in sys.argv[2:])
@@ -129,6 +131,49 @@ class DataCase(unittest.TestCase):
             self.assertGreater(int(created["topicId"]), int(old_id))
             self.assertEqual(self.ctl(f"tail {topic}:0 --until-end --linearizable -o json"), "")
 
+    def check_keys(self, note):
+        for name, recorded in note.get("keys", {}).items():
+            topic, page = KeyTopic(name), recorded["page"]
+            for token, wanted in ("", recorded["entries"]), (page["token"], page["entries"]):
+                self.assertEqual(part_of(topic.entries(token), wanted), wanted)
+            for earlier in recorded["watches"]:
+                resumed = topic.watch(earlier)
+                self.assertEqual(resumed["map"], map_of(recorded["entries"]))
+            # That log was never compacted, so only an unreadable token would lead to a reset.
+            if name == LEASES:
+                self.assertFalse(resumed["reset"])
+
+    def check_version_is_refused(self, topic, version):
+        with self.assertRaises(grpc.RpcError) as caught:
+            topic.call("Put", key=CHANGED, value="refused", if_version=version)
+        self.assertEqual(reason_of(caught.exception), "CONDITION_FAILED")
+
+    def check_keys_go_on(self, note):
+        for name, recorded in note.get("keys", {}).items():
+            topic = KeyTopic(name)
+            self.check_version_is_refused(topic, recorded["stale"])
+            for entry in recorded["entries"]:
+                if "key" in entry:
+                    topic.call("Put", key=entry["key"], value="today", if_version=entry["version"],
+                               ttl=DAY if "ttl" in entry else None)
+            topic.await_expiry(ABANDONED)
+
+    def check_restored_keys(self, note):
+        for name, recorded in note.get("keys", {}).items():
+            topic = KeyTopic(name)
+            wanted = [{member: value for member, value in entry.items()
+                       if member not in (*NEW_AFTER_RESTORE, "version")}
+                      for entry in recorded["entries"]]
+            self.assertEqual(part_of(topic.entries(), wanted), wanted)
+            (changed,) = [entry for entry in recorded["entries"] if entry.get("key") == CHANGED]
+            self.check_version_is_refused(topic, changed["version"])
+
+    def check_restore(self, topic, source, name, values):
+        self.ctl(f"verify {source}")
+        self.ctl(f"restore {topic} --from={source} --as={name}")
+        printed = self.ctl(f"tail {name}:0 --until-end --linearizable -o raw")
+        self.assertEqual(printed.replace(PADDING, "..."), values)
+
     def join_group(self):
         """Returns the kind of the first message that a member of Lead gets."""
         from quorum.v1 import lead_pb2, lead_pb2_grpc
@@ -207,6 +252,7 @@ class DataCase(unittest.TestCase):
             self.start(nodes)
             self.check_answers(note)
             self.check_producers(note)
+            self.check_keys(note)
             fenced = Stamp(**note["fenced"][0])
             owner = dataclasses.replace(fenced, producer_epoch=fenced.producer_epoch + 1)
             if "grant" not in note:
@@ -217,6 +263,7 @@ class DataCase(unittest.TestCase):
             self.start(nodes)
             self.check_answers(note)
             self.check_producers(note)
+            self.check_keys(note)
             self.check_work_goes_on(note)
             self.check_restored_epochs(note)
             # Log sizes are stored from format level 3 on. Older ones are estimates.
@@ -226,6 +273,7 @@ class DataCase(unittest.TestCase):
             self.assertEqual(self.join_group(), "joined")
             if "grant" in note:
                 self.check_next_owner(note["grant"])
+            self.check_keys_go_on(note)
             self.cluster.stop(nodes)
         for node in nodes:
             self.programs.output(f"quorumd verify --data-dir=node{node}")
@@ -253,6 +301,7 @@ if RELEASE.has("backup"):
                 self.programs.insist("quorumctl cluster upgrade")
                 self.ctl(f"restore {' '.join(note['topics'])} --from=backup")
                 self.check_answers(note, ignored=NEW_AFTER_RESTORE)
+                self.check_restored_keys(note)
 
 
 if RELEASE.has("rewritten"):
@@ -310,17 +359,12 @@ if RELEASE.has("series"):
             self.backups = RELEASE.read("series")["backups"]
             RELEASE.unpack("series", self.folder)
 
-        def check_restore(self, source, name, values):
-            self.ctl(f"verify {source}")
-            self.ctl(f"restore orders --from={source} --as={name}")
-            self.assertEqual(self.ctl(f"tail {name}:0 --until-end --linearizable -o raw"), values)
-
         def test_restore_each_backup_into_a_new_cluster(self):
             with self.cluster:
                 self.cluster.found(self.programs)
                 for number, (name, values) in enumerate(self.backups.items()):
-                    self.check_restore(f"series/{name}", f"copy-{number}", values)
-                self.check_restore("series", "newest", self.backups[max(self.backups)])
+                    self.check_restore("orders", f"series/{name}", f"copy-{number}", values)
+                self.check_restore("orders", "series", "newest", self.backups[max(self.backups)])
 
         def test_the_series_goes_on(self):
             RELEASE.unpack("stopped", self.folder)
@@ -331,7 +375,23 @@ if RELEASE.has("series"):
                 self.assertIn("from the base", done)
                 names = sorted(path.name for path in (self.folder / "series").iterdir())
                 self.assertEqual(names[:-1], [max(self.backups)])
-                self.check_restore("series", "copy", self.backups[names[0]] + "today\n")
+                self.check_restore("orders", "series", "copy", self.backups[names[0]] + "today\n")
+
+
+if RELEASE.has("merged"):
+
+    class MergedSeriesTest(DataCase):
+        def test_the_series_goes_on_and_each_backup_is_restored(self):
+            backups = RELEASE.read("merged")["backups"]
+            for part in ("stopped", "merged"):
+                RELEASE.unpack(part, self.folder)
+            with self.cluster:
+                self.start(NODES)
+                self.ctl("append frequent:0 today")
+                self.assertIn("from the base", self.ctl("backup --all --into=merged"))
+                for number, (name, values) in enumerate(backups.items()):
+                    self.check_restore("frequent", f"merged/{name}", f"copy-{number}", values)
+                self.check_restore("frequent", "merged", "newest", values + "today\n")
 
 
 if RELEASE.has("secured"):

@@ -1,7 +1,7 @@
 """The tests of one recorded release. The BUILD file in its folder calls the macro."""
 
 # The gate checks the interface of this release, and ./dev qualify upgrades from it.
-NEWEST = "2010ff4"
+NEWEST = "ecf9b34"
 
 _PROGRAMS = [
     "//service/server:quorumd",
@@ -35,7 +35,13 @@ def _cpp_example(path):
         name = name,
         testonly = True,
         srcs = [name + ".cc"],
-        deps = ["//client", "//service/base:basics"],
+        deps = [
+            "//client",
+            "//proto/quorum/v1:key",
+            "//service/base:basics",
+            "@system//:absl_strings",
+            "@system//:grpc++",
+        ],
     )
     return ":" + name
 

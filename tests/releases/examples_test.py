@@ -27,6 +27,7 @@ PYTHON = Release(sys.argv[1]).unpack("source", FOLDER / "source") / "client/exam
 CPP = {os.path.basename(path): os.path.abspath(path) for path in sys.argv[3:]}
 CLUSTER = LocalCluster(sys.argv[2], SCRATCH.name)
 NODES = ",".join(CLUSTER.addresses.values())
+COMPACT = {"cleanup.policy": "compact"}
 
 
 def setUpModule():
@@ -99,6 +100,10 @@ class CppTest(ExampleCase):
         CLUSTER.create_topic(self.topic)
         ControllerScenario(self, CLUSTER, self.topic, [self.program]).run()
 
+    def test_keys(self):
+        CLUSTER.create_topic(self.topic, config=COMPACT)
+        self.await_output([self.program, NODES, self.topic], "web/color=blue")
+
     def test_member(self):
         CLUSTER.create_topic(self.topic)
         with subprocess.Popen([self.program, NODES, self.topic, "a"], text=True,
@@ -138,6 +143,12 @@ else:
             CLUSTER.create_topic(self.topic)
             ControllerScenario(self, CLUSTER, self.topic, python("controller.py")).run()
             self.await_output(python("table.py", NODES, self.topic, "0"), "b'shard-999'")
+
+        if (PYTHON / "keys.py").exists():
+
+            def test_python_keys(self):
+                CLUSTER.create_topic(self.topic, config=COMPACT)
+                self.await_output(python("keys.py", NODES, self.topic), "web/color=blue")
 
 
 def load_tests(loader, unused_suite, unused_pattern):

@@ -22,6 +22,8 @@ STEADY_MEMBERS = {
 PASSING_MEMBERS = {"lastFetchAge", "lastCaughtUpAge", "asOf", "findings"}
 # A leader gives up a transfer after half a fetch timeout. On a busy machine, it must be repeated.
 TRANSFER = "quorumctl elect orders:0 --to=2 -o json"
+# This command runs until it is stopped.
+WATCH = "quorumctl watch flags --prefix=web/ -o json"
 
 # Commands for a new cluster, in this order. The text after "<" is the input, a line for each word.
 COMMANDS = [
@@ -131,6 +133,34 @@ COMMANDS_OF_KEYS = [
     "quorumctl verify whole --complete -o json",
     "quorumd dump backup --data-dir=nowhere --topic=settings --to=rescued",
 ]
+# The commands that 0.5.0 has added. They run before LATER_COMMANDS too.
+COMMANDS_OF_KEY_SERVICE = [
+    "quorumctl topic create flags --keys --replicas=3 -o json",
+    "quorumctl put flags web/color blue --if-absent -o json",
+    WATCH,
+    "quorumctl watch nowhere -o json",
+    "quorumctl put flags web/color red --if-absent -o json",
+    "quorumctl put flags web/color red --if-value=blue -o json",
+    "quorumctl put flags web/size 3 --ttl=1h -o json",
+    "quorumctl put flags web/size --value-file=- -o json < 3",
+    "quorumctl put orders:0 k1 v1 -o json",
+    "quorumctl put nowhere k1 v1 -o json",
+    "quorumctl get flags web/color -o json",
+    "quorumctl get flags --prefix=web/ -o json",
+    "quorumctl get flags web/size --value-file=size",
+    "quorumctl list flags -o json",
+    "quorumctl list flags --prefix=web/c --keys-only -o json",
+    "quorumctl delete flags web/color --if-value=blue -o json",
+    "quorumctl delete flags web/color -o json",
+    "quorumctl delete flags --prefix=web/ -o json",
+    "quorumctl topic create locks --leases --replicas=3 -o json",
+    "quorumctl put locks held me --ttl=1h -o json",
+    "quorumctl list locks -o json",
+    "quorumctl append locks --key=k1 v1 -o json",
+    "quorumctl lock locks free -- sh -c 'exit 42'",
+    "quorumctl lock locks held --give-up-after=1s -- true",
+    "quorumctl rewrite settings --from=whole --to=hashed --keys -o json",
+]
 
 
 def server_flags(programs: Programs) -> list[str]:
@@ -163,7 +193,8 @@ def client_flags(programs: Programs, command: str = "quorumctl") -> list[str]:
         facts += [f"{command} {name.strip()}" for name in names.split(",")]
         last = f"{command} {names.split(',')[-1].strip()}"
         defaults = re.findall(r"(?:TEXT|INT|[\]}])=(\S+)", kind) + re.findall(r" \[(\S+)\]", kind)
-        facts += [f"{last} has the default {value}" for value in defaults]
+        # In 0.5.0, "Excludes: [<KEY>]" names an argument, and no default.
+        facts += [f"{last} has the default {value}" for value in defaults if value[0] != "<"]
         for choices in re.findall(r"\{(.*?)\}", kind):
             facts += [f"{last}={choice}" for choice in choices.split(",")]
     for verb in programs.verbs(command):
@@ -191,7 +222,8 @@ def _json_facts(path: str, value: Any) -> Iterator[str]:
 def command_facts(programs: Programs, command: str) -> list[str]:
     """Runs a command of the form of COMMANDS. Tables are for people, so they are left out."""
     words, _, lines = command.partition(" < ")
-    done = programs.run(words, "".join(word.strip("'") + "\n" for word in lines.split()))
+    given = "".join(word.strip("'") + "\n" for word in lines.split())
+    done = programs.run_until(words, '"synced"') if command == WATCH else programs.run(words, given)
     deadline = time.monotonic() + WAIT_SECONDS
     while command == TRANSFER and done.returncode != 0 and time.monotonic() < deadline:
         done = programs.run(words)
@@ -266,6 +298,7 @@ def describe(programs: Programs) -> dict[str, Any]:
     commands = COMMANDS + (COMMANDS_OF_LEAD if programs.has_lead else [])
     commands += COMMANDS_OF_GROWTH if programs.has_growth else []
     commands += COMMANDS_OF_KEYS if programs.has_keys else []
+    commands += COMMANDS_OF_KEY_SERVICE if programs.has_key_service else []
     commands += LATER_COMMANDS if programs.has_format_levels else []
     results, pages = cluster_facts(programs, commands)
     return {

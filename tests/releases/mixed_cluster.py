@@ -83,15 +83,27 @@ class Programs:
     # Further variables of each command.
     variables: dict[str, str] = dataclasses.field(default_factory=dict)
 
-    def _run(self, command: str, given: str | bytes) -> subprocess.CompletedProcess[Any]:
+    def _call(self, command: str) -> dict[str, Any]:
         name, *words = shlex.split(command)
         program = {"quorumd": self.quorumd, "quorumctl": self.quorumctl}[name]
         own = {"QUORUM_BOOTSTRAP": BOOTSTRAP, "XDG_CONFIG_HOME": str(self.folder / "config")}
-        return subprocess.run(
-            [program, *words], input=given, text=isinstance(given, str), capture_output=True,
-            cwd=self.folder, env=os.environ | own | self.variables, check=False,
-            timeout=WAIT_SECONDS,
-        )
+        return {"args": [program, *words], "cwd": self.folder,
+                "env": os.environ | own | self.variables}
+
+    def _run(self, command: str, given: str | bytes) -> subprocess.CompletedProcess[Any]:
+        return subprocess.run(**self._call(command), input=given, text=isinstance(given, str),
+                              capture_output=True, check=False, timeout=WAIT_SECONDS)
+
+    def run_until(self, command: str, text: str) -> subprocess.CompletedProcess[str]:
+        """Stops an endless command with SIGTERM. The output ends with the line that has `text`."""
+        path = self.folder / "printed"
+        with path.open("w") as out, subprocess.Popen(**self._call(command), stdout=out) as process:
+            try:
+                printed = wait_until(f"{command} prints {text}", lambda: re.match(
+                    rf"(?s).*?{re.escape(text)}.*?\n", path.read_text()))
+            finally:
+                process.terminate()
+        return subprocess.CompletedProcess(command, process.returncode, printed[0], "")
 
     def run(self, command: str, lines: str = "") -> subprocess.CompletedProcess[str]:
         """Runs a command that begins with the word quorumd or quorumctl."""

@@ -158,6 +158,14 @@ class Examples:
         wait_until("12 decisions", lambda: decisions() == 12, pause=0.2)
         self.stop(member)
 
+    @example("client/examples/go/keys")
+    def test_go_keys(self):
+        self.output(QUORUMCTL, "topic", "create", "cfg", "--keys")
+        program = self.spawn(self.build("keys"), self.nodes, "cfg")
+        wait_until("the default", lambda: "web/color=blue" in program.output())
+        self.output(QUORUMCTL, "put", "cfg", "web/color", "red")
+        wait_until("the change", lambda: "web/color=red" in program.output())
+
     @example("client/examples/go/scheduler")
     def test_go_scheduler(self):
         scheduler = self.build("scheduler")

@@ -30,6 +30,11 @@ _CHANNELS: list[grpc.Channel] = []
 def connect(addresses: str = BOOTSTRAP, credentials: grpc.ChannelCredentials | None = None) -> Any:
     from quorum.v1 import log_pb2_grpc
 
+    return log_pb2_grpc.LogServiceStub(open_channel(addresses, credentials))
+
+
+def open_channel(addresses: str = BOOTSTRAP,
+                 credentials: grpc.ChannelCredentials | None = None) -> grpc.Channel:
     target = f"ipv4:{addresses}"
     if credentials is None:
         channel = grpc.insecure_channel(target, OPTIONS)
@@ -37,11 +42,11 @@ def connect(addresses: str = BOOTSTRAP, credentials: grpc.ChannelCredentials | N
         options = [*OPTIONS, ("grpc.ssl_target_name_override", "quorum")]
         channel = grpc.secure_channel(target, credentials, options)
     _CHANNELS.append(channel)
-    return log_pb2_grpc.LogServiceStub(channel)
+    return channel
 
 
 def disconnect() -> None:
-    """Closes the channels of `connect`, which would otherwise call the next test's nodes."""
+    """Closes all channels, which would otherwise call the next test's nodes."""
     while _CHANNELS:
         _CHANNELS.pop().close()
 
@@ -60,16 +65,21 @@ def answer_of(method: Any, request: Any) -> Any:
 
 
 def reason_of(error: grpc.RpcError) -> str:
+    return str(info_of(error).reason or error.code().name)
+
+
+def info_of(error: grpc.RpcError) -> Any:
+    """The ErrorInfo, which is empty if gRPC has made the error."""
     from google.rpc import error_details_pb2, status_pb2
 
     status = status_pb2.Status.FromString(
-        dict(error.trailing_metadata()).get("grpc-status-details-bin", b"")
+        dict(error.trailing_metadata() or ()).get("grpc-status-details-bin", b"")
     )
     info = error_details_pb2.ErrorInfo()
     for detail in status.details:
         if detail.Unpack(info):
-            return str(info.reason)
-    return str(error.code().name)
+            break
+    return info
 
 
 @dataclasses.dataclass(frozen=True)

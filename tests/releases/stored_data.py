@@ -12,6 +12,7 @@ data_test.py reads the notes. A note has these members:
   gets       commands, with the value that they print; only from format level 4 on
   inherited  partitions that were added after a restore, with the epoch that their leaders exceed
   digests    a restore that the cluster must take for done, and one of another backup
+  keys       the notes of key_data.py, by topic; only from format level 5 on
   time       of the recording, in seconds since 1970
 """
 
@@ -23,6 +24,7 @@ import shutil
 import time
 from typing import Any
 
+from key_data import KEYS, KeyRecorder
 from local_cluster import WAIT_SECONDS, wait_until
 from mixed_cluster import NODES, MixedCluster, Programs, directory_id, json_lines
 from release import Release
@@ -35,6 +37,8 @@ ODD_RECORDS = [
 ]
 REWRITE = "rewrite users --partitions=4 --compact"
 EPOCH_BEFORE_RESTORE = 1_000_000
+# A series merges its files below 64 KiB. With values of this size, it also links some.
+PADDING = "x" * 24_000
 
 
 def numbers(first: int, count: int, form: str = "{}") -> str:
@@ -51,11 +55,14 @@ class Recorder:
         self._cluster = MixedCluster(programs.folder)
         self._logs = ["orders:0", "orders:1", "again:0"]
         self._tables: list[str] = []
+        self._keys: KeyRecorder | None = None
         self._note: dict[str, Any] = {"snapshots": {}, "repeats": [], "fenced": [], "deleted": {}}
 
     def record(self) -> None:
         with self._cluster:
             self._cluster.found(self._programs)
+            if self._programs.has_key_service:
+                self._keep_merged_series()
             self._store_logs()
             if self._programs.has_format_levels:
                 self._store_short_logs()
@@ -66,6 +73,8 @@ class Recorder:
                 self._keep_rewritten()
             if self._programs.has_keys:
                 self._store_level_four()
+            if self._programs.has_key_service:
+                self._store_keys()
             if self._programs.has_lead:
                 self._keep_series()
             if self._programs.has_format_levels:
@@ -85,6 +94,8 @@ class Recorder:
                 self._replace_owner()
             if self._programs.has_growth:
                 self._grow(4)
+            if self._keys:
+                self._keys.change("second")
             self._note_answers()
             self._cluster.kill()
             self._keep("killed", DIRECTORIES)
@@ -248,6 +259,27 @@ class Recorder:
         gets = [f"quorumctl get owners:0 shard-{number} -o raw" for number in (0, 1)]
         self._note["gets"] = {command: self._programs.output(command) for command in gets}
 
+    def _store_keys(self) -> None:
+        """One partition gets a snapshot, which is newer than the first resume token."""
+        self._keys = KeyRecorder(self._programs)
+        filler = json.loads(self._ctl(f"put {KEYS} filler x -o json"))
+        self._fold(f"{KEYS}:{filler['partition']}")
+        self._keys.change("compacted")
+
+    def _keep_merged_series(self) -> None:
+        """Keeps the end of a pruned series, whose files are partly merged and partly linked."""
+        self._ctl("topic create frequent --config=cleanup.policy=delete --config=retention.ms=-1")
+        series, values = self._programs.folder / "merged", {}
+        for number in range(11):
+            self._append("frequent:0", f"{number}{PADDING}\n")
+            if number == 9:
+                self._ctl("topic trim frequent:0 --before=3")
+            self._ctl("backup --all --into=merged --keep=3")
+            printed = self._ctl("tail frequent:0 --until-end --linearizable -o raw")
+            values[max(series.iterdir()).name] = printed.replace(PADDING, "...")
+        self._release.pack("merged", self._programs.folder, ["merged"])
+        self._release.write("merged", {"backups": dict(sorted(values.items())[-3:])})
+
     def _keep_rescued(self) -> None:
         """Keeps the backups that `quorumd dump backup` makes of the stopped node 1."""
         topics = ["orders", "owners"]
@@ -280,6 +312,8 @@ class Recorder:
             command: self._lines(command)
             for command in [*commands, "quorumctl topic list -o json"]
         }
+        if self._keys:
+            self._note["keys"] = self._keys.note()
 
     def _keep(self, part: str, directories: list[str]) -> None:
         self._release.pack(part, self._programs.folder, directories)
@@ -305,6 +339,8 @@ class Recorder:
         self._ctl(f"backup {' '.join(names)} --to=backup")
         self._release.pack("backup", self._programs.folder, ["backup"])
         note = {"topics": names, "answers": answers, "snapshots": self._note["snapshots"]}
+        if self._keys:
+            note["keys"] = self._note["keys"]
         self._release.write("backup", note)
         if self._programs.has_growth:
             stream = self._programs.pipe(f"quorumctl backup {' '.join(names)} --to=-")
