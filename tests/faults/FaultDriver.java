@@ -5,8 +5,11 @@ import com.google.protobuf.ByteString;
 import io.quorum.client.Committed;
 import io.quorum.client.ConflictException;
 import io.quorum.client.GetOptions;
+import io.quorum.client.KV;
 import io.quorum.client.KeyState;
 import io.quorum.client.LeadOptions;
+import io.quorum.client.LockLostException;
+import io.quorum.client.LockOptions;
 import io.quorum.client.Member;
 import io.quorum.client.MemberReplacedException;
 import io.quorum.client.NewRecord;
@@ -22,10 +25,16 @@ import io.quorum.client.Table;
 import io.quorum.client.Tail;
 import io.quorum.client.TailEvent;
 import io.quorum.client.TailMany;
+import io.quorum.client.Txn;
+import io.quorum.client.WriteOptions;
 import io.quorum.client.Writer;
 import java.io.BufferedReader;
+import java.io.IOException;
 import java.io.InputStreamReader;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -60,12 +69,16 @@ final class FaultDriver {
     }
   }
 
-  public static void main(String[] words) throws InterruptedException {
+  public static void main(String[] words) throws InterruptedException, IOException {
     var driver = new FaultDriver(List.of(words));
     var commands = new Thread(driver::obey);
     commands.setDaemon(true);
     commands.start();
-    try (var client = connect(QuorumClient.builder(words[1]).direct(driver.has("direct")))) {
+    var builder = QuorumClient.builder(words[1]).direct(driver.has("direct"));
+    if (driver.has("tls")) {
+      builder.tlsDir(linkTlsFiles());
+    }
+    try (var client = connect(builder)) {
       driver.play(words[0], client);
     } catch (MemberReplacedException e) {
       say("exit replaced");
@@ -75,6 +88,19 @@ final class FaultDriver {
       return;
     }
     say("exit ok");
+  }
+
+  /** The library takes a folder with fixed names. The suite deletes it with the key's. */
+  private static Path linkTlsFiles() throws IOException {
+    Path folder =
+        Files.createTempDirectory(Path.of(System.getenv("DRIVER_KEY")).getParent(), "java");
+    for (var file :
+        Map.of("ca.crt", "DRIVER_CA", "tls.crt", "DRIVER_CERT", "tls.key", "DRIVER_KEY")
+            .entrySet()) {
+      Files.createSymbolicLink(
+          folder.resolve(file.getKey()), Path.of(System.getenv(file.getValue())));
+    }
+    return folder;
   }
 
   /** Many JVMs start at once, so the first connection may take longer than the default timeout. */
@@ -99,6 +125,7 @@ final class FaultDriver {
       case "table" -> table(client);
       case "owners" -> owners(client);
       case "keys" -> keys(client);
+      case "kv" -> kv(client.kv(topic));
       default -> throw new IllegalArgumentException("unknown role " + role);
     }
   }
@@ -286,12 +313,7 @@ final class FaultDriver {
   private void keys(QuorumClient client) throws InterruptedException {
     Producer producer = client.producer(topic);
     KeyState state = null;
-    while (!inputEnded.isDone()) {
-      String line = calls.poll(POLL.toMillis(), MILLISECONDS);
-      if (line == null) {
-        continue;
-      }
-      String[] words = line.split(" ", -1);
+    for (var words = nextCall(); words.length > 0; words = nextCall()) {
       try {
         if (words[0].equals("get") || words[0].equals("stale")) {
           var get = GetOptions.builder().staleOk(words[0].equals("stale")).build();
@@ -301,10 +323,8 @@ final class FaultDriver {
           write(producer, state, words);
           say("done ok");
         }
-      } catch (ConflictException e) {
-        say("done conflict");
       } catch (QuorumException e) {
-        say("done", e instanceof RefusedException ? "refused" : "unknown", e.getMessage());
+        sayFailure(e);
       }
     }
   }
@@ -317,6 +337,117 @@ final class FaultDriver {
     return value.equals("-")
         ? producer.compareAndDelete(state)
         : producer.compareAndSet(state, value);
+  }
+
+  /** Returns no words at the end of the input. */
+  private String[] nextCall() throws InterruptedException {
+    while (!inputEnded.isDone() || !calls.isEmpty()) {
+      String line = calls.poll(POLL.toMillis(), MILLISECONDS);
+      if (line != null) {
+        return line.split(" ", -1);
+      }
+    }
+    return new String[0];
+  }
+
+  private static void sayFailure(QuorumException error) {
+    if (error instanceof ConflictException) {
+      say("done conflict");
+    } else if (error instanceof LockLostException) {
+      say("done lost");
+    } else {
+      say("done", error instanceof RefusedException ? "refused" : "unknown", error.getMessage());
+    }
+  }
+
+  private void kv(KV kv) throws InterruptedException {
+    for (var words = nextCall(); words.length > 0; words = nextCall()) {
+      switch (words[0]) {
+        case "watch" -> mirror(kv.watch(words[1]));
+        case "fenced", "held", "await-loss", "unlock" -> {}
+        default -> {
+          try {
+            say("done ok" + call(kv, words));
+          } catch (QuorumException e) {
+            sayFailure(e);
+          }
+        }
+      }
+    }
+  }
+
+  /** Returns the further words of the answer, each after a space. */
+  private String call(KV kv, String[] words) throws InterruptedException {
+    String key = words[1];
+    var write = WriteOptions.builder();
+    switch (words[0]) {
+      case "get" -> {
+        return kv.get(key)
+            .map(row -> " " + row.value().toStringUtf8() + " " + row.version())
+            .orElse(" - -");
+      }
+      case "list" -> {
+        return pairs(kv.list(key).stream());
+      }
+      case "put" -> {
+        if (words[2].equals("-")) {
+          kv.delete(key);
+        } else {
+          kv.put(key, words[2]);
+        }
+      }
+      case "cas" ->
+          kv.put(
+              key,
+              words[2],
+              (words[3].equals("-") ? write.ifAbsent() : write.ifVersion(words[3])).build());
+      case "lease" -> kv.put(key, words[2], write.ttl(millis(words[3])).build());
+      case "lock" ->
+          kv.lock(
+              key, LockOptions.builder().ttl(millis(words[2])).holder(name).build(), this::hold);
+      default -> throw new IllegalArgumentException("unknown command " + words[0]);
+    }
+    return "";
+  }
+
+  private void hold(KV.Lock lock) throws InterruptedException {
+    say("locked", lock.token().offset());
+    for (var words = nextCall();
+        words.length > 0 && !words[0].equals("unlock");
+        words = nextCall()) {
+      switch (words[0]) {
+        case "held" -> say("held", lock.held());
+        case "await-loss" -> {
+          lock.awaitEnd();
+          return;
+        }
+        case "fenced" -> {
+          try {
+            lock.txn(Txn.builder().put(words[1], words[2]).build());
+            say("fenced ok");
+          } catch (QuorumException e) {
+            say("fenced failed", e.getMessage());
+          }
+        }
+        default -> throw new IllegalArgumentException("unknown command " + words[0]);
+      }
+    }
+  }
+
+  private void mirror(KV.Watch watch) throws InterruptedException {
+    while (!inputEnded.isDone()) {
+      watch.poll(POLL).ifPresent(step -> say("map" + pairs(step.rows().values().stream())));
+    }
+  }
+
+  private static String pairs(Stream<KV.Entry> rows) {
+    return rows.sorted(Comparator.comparing(row -> row.key().toStringUtf8()))
+        .map(row -> " " + row.key().toStringUtf8() + "=" + row.value().toStringUtf8())
+        .collect(Collectors.joining());
+  }
+
+  private static Duration millis(String word) {
+    return Duration.ofMillis(Long.parseLong(word));
   }
 
   private void owners(QuorumClient client) throws InterruptedException {

@@ -3,7 +3,7 @@ package io.quorum.client;
 import io.grpc.Status;
 import java.util.Map;
 
-/** The condition of a compare-and-set has refused the update. Get the key, and decide again. */
+/** A condition was false, so nothing was written. Get the key, and decide again. */
 public final class ConflictException extends RefusedException {
   private static final long serialVersionUID = 1;
 

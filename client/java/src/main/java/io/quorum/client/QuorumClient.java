@@ -75,6 +75,12 @@ public interface QuorumClient extends AutoCloseable {
     return get(topic, Checks.utf8("key", key), GetOptions.builder().build());
   }
 
+  /** Returns the keys, watches and locks of a topic. This makes no call, and needs no closing. */
+  default KV kv(String topic) {
+    // The default keeps older implementations compiling.
+    throw new UnsupportedOperationException(getClass().getName() + " does not implement kv");
+  }
+
   /** Opens an idempotent producer for a topic that exists. */
   Producer producer(String topic);
 
@@ -109,21 +115,23 @@ public interface QuorumClient extends AutoCloseable {
 
   /**
    * Returns a channel for the stubs in {@code io.quorum.v1}, with this client's credentials. Each
-   * call goes to a node of this cluster, and is neither retried nor given a deadline. Creating a
-   * call blocks while the client looks for a node.
+   * call goes to a node of this cluster, and is given no deadline. Only the reads of {@link #keys}
+   * are retried. Creating a call blocks while the client looks for a node.
    */
   Channel channel();
 
   /**
-   * Returns the stub of KeyService on {@link #channel}. Give each call a deadline, and handle
-   * unknown outcomes and the end of a watch yourself.
+   * Returns the stub of KeyService on {@link #channel}. Get and List are retried, and a Watch on a
+   * silent node ends with UNAVAILABLE. A write is one attempt, so give it a deadline. {@link #kv}
+   * also retries writes, and resumes watches.
    */
   default KeyServiceGrpc.KeyServiceBlockingStub keys() {
     return KeyServiceGrpc.newBlockingStub(channel());
   }
 
   /**
-   * Closes all members, producers, tails, tables and watches, and then the connections.
+   * Closes all members, producers, tails, tables and watches, and then the connections. Locks are
+   * lost, and their keys expire.
    *
    * @throws QuorumException as {@link Producer#close()} does, after all is closed
    */
@@ -156,7 +164,10 @@ public interface QuorumClient extends AutoCloseable {
       return this;
     }
 
-    /** Fails a table whose rows need more memory. The default is half the heap, at most 4 GiB. */
+    /**
+     * Fails a table or watch whose rows need more memory. The default is half the heap, at most 4
+     * GiB.
+     */
     public Builder tableBytesMax(long bytes) {
       tableBytesMax = Checks.atLeast("tableBytesMax", bytes, 1);
       return this;

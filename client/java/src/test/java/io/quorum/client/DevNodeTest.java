@@ -11,6 +11,7 @@ import com.google.protobuf.ByteString;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
 import io.quorum.v1.AdminServiceGrpc;
+import io.quorum.v1.DeleteTopicRequest;
 import io.quorum.v1.DescribeTopicRequest;
 import io.quorum.v1.GetKeyRequest;
 import io.quorum.v1.PutRequest;
@@ -43,6 +44,8 @@ import org.junit.jupiter.api.function.Executable;
 class DevNodeTest {
   private static final Duration WAIT = Duration.ofSeconds(100);
   private static final AtomicInteger TOPICS = new AtomicInteger();
+  private static final Map<String, String> LEASES =
+      Map.of("cleanup.policy", "compact", "key.partitioner", "murmur2", "key.leases", "true");
   private static Process node;
   private static String address;
 
@@ -278,6 +281,69 @@ class DevNodeTest {
     assertEquals("v", client.get(topic, "k").value().orElseThrow().toStringUtf8());
     var error = assertThrows(StatusRuntimeException.class, () -> client.keys().put(put.build()));
     assertEquals(Status.Code.ABORTED, error.getStatus().getCode());
+  }
+
+  @Test
+  void kvKeepsBytesAndChecksConditions() throws Exception {
+    client.createTopic(topic, 3, LEASES);
+    KV kv = client.kv(topic);
+    KV.Watch watch = kv.watch("");
+    assertEquals(Map.of(), watch.take().rows());
+    ByteString key = ByteString.fromHex("ff");
+    for (String hex : List.of("", "0864", "08c801")) {
+      KV.Entry entry = kv.put(key, ByteString.fromHex(hex));
+      assertEquals(Optional.of(entry), kv.get(key));
+      assertEquals(List.of(entry), kv.list(key));
+      assertEquals(Map.of(key, entry), watch.take().rows());
+    }
+    var unchanged = WriteOptions.builder().ifVersion(kv.put("k", "1").version()).build();
+    kv.put("k", "2", unchanged);
+    assertThrows(ConflictException.class, () -> kv.delete("k", unchanged));
+    kv.delete("k", WriteOptions.builder().ifValue("2").build());
+    assertEquals(Optional.empty(), kv.get("k"));
+    assertEquals(
+        Optional.of(WAIT), kv.put("k", "", WriteOptions.builder().ttl(WAIT).build()).ttl());
+    assertThrows(RefusedException.class, () -> kv.put("k", "x".repeat(3 << 20)));
+
+    var unused =
+        AdminServiceGrpc.newBlockingStub(client.channel())
+            .deleteTopic(DeleteTopicRequest.newBuilder().setName(topic).build());
+    client.createTopic(topic, 2, Map.of("cleanup.policy", "compact"));
+    assertEquals(1, kv.partition(1).put("k", "").partition());
+    var noLeases =
+        assertThrows(RefusedException.class, () -> kv.partition(1).lock("l", lock -> {}));
+    assertTrue(noLeases.toString().contains("key.leases"));
+  }
+
+  @Test
+  void lockExcludesFencesAndIsReleasedAfterException() {
+    client.createTopic(topic, 1, LEASES);
+    KV kv = client.kv(topic);
+    var options = LockOptions.builder().ttl(Duration.ofHours(1)).noWait().build();
+    var brief = LockOptions.builder().maxWait(Duration.ofMillis(200)).build();
+    Txn write = Txn.builder().put("a", "1").build();
+    KV.LockFunction<IOException> failing =
+        lock -> {
+          assertThrows(ConflictException.class, () -> kv.lock("l", options, inner -> {}));
+          assertThrows(ConflictException.class, () -> kv.lock("l", brief, inner -> {}));
+          assertEquals(kv.get("l").orElseThrow().token(), lock.token());
+          assertEquals(lock.txn(write), kv.list("a"));
+          assertThrows(
+              ConflictException.class,
+              () -> lock.txn(Txn.builder().ifAbsent("a").delete("a").build()));
+          Thread.currentThread().interrupt();
+          throw new IOException();
+        };
+    assertThrows(IOException.class, () -> kv.lock("l", options, failing));
+    assertTrue(Thread.interrupted());
+    assertThrows(LockLostException.class, () -> kv.lock("l", options, lock -> kv.delete("l")));
+    KV.LockFunction<RuntimeException> robbed =
+        lock -> {
+          kv.put("l", "another");
+          assertThrows(ConflictException.class, () -> lock.txn(write));
+          assertFalse(lock.held());
+        };
+    assertThrows(LockLostException.class, () -> kv.lock("l", options, robbed));
   }
 
   @Test

@@ -68,6 +68,19 @@ class OptionsTest {
   }
 
   @Test
+  void keysAndLocks() {
+    rejects("ttl", () -> WriteOptions.builder().ttl(Duration.ofMillis(999)));
+    rejects("ttl", () -> LockOptions.builder().ttl(Duration.ofHours(25)));
+    rejects("holder", () -> LockOptions.builder().holder("a b"));
+    rejects("version", () -> WriteOptions.builder().ifVersion(""));
+    rejects("ifValue", () -> Txn.builder().ifValue("k", ""));
+    rejects("one condition", () -> WriteOptions.builder().ifAbsent().ifValue("v"));
+    rejects("key", () -> Txn.builder().put("", "v"));
+    rejects("put or delete", () -> Txn.builder().ifAbsent("k").build());
+    rejectsNull("value", () -> Txn.builder().put("k", null));
+  }
+
+  @Test
   void tlsDir() throws IOException {
     rejectsNull("tlsDir", () -> builder().tlsDir(null));
     rejects("tlsDir", () -> builder().tlsDir(Path.of("")));

@@ -98,9 +98,10 @@ final class ScriptedNode implements AutoCloseable {
   final BlockingQueue<Exchange<TailManyRequest, TailManyResponse>> tails =
       new LinkedBlockingQueue<>();
   final BlockingQueue<Exchange<LeadRequest, LeadResponse>> leads = new LinkedBlockingQueue<>();
+  volatile boolean refusesIds;
   volatile int partitions = 20;
   volatile boolean answersHeartbeats = true;
-  private final AtomicInteger producers = new AtomicInteger();
+  private final AtomicInteger producers;
   private final BlockingQueue<Batch> batches = new LinkedBlockingQueue<>();
   private final int id;
   private final Server server;
@@ -111,6 +112,11 @@ final class ScriptedNode implements AutoCloseable {
   }
 
   ScriptedNode(int id) throws IOException {
+    this(id, new ScriptedKeys());
+  }
+
+  ScriptedNode(int id, ScriptedKeys keys) throws IOException {
+    producers = keys.producers;
     this.id = id;
     var loopback = new InetSocketAddress(InetAddress.getLoopbackAddress(), 0);
     server =
@@ -118,6 +124,8 @@ final class ScriptedNode implements AutoCloseable {
             .addService(new Admin())
             .addService(new Log())
             .addService(new Lead())
+            .addService(keys.keyService(id))
+            .addService(keys.commitService(id))
             .addTransportFilter(
                 new ServerTransportFilter() {
                   @Override
@@ -222,6 +230,10 @@ final class ScriptedNode implements AutoCloseable {
     @Override
     public void initProducer(
         InitProducerRequest request, StreamObserver<InitProducerResponse> answers) {
+      if (refusesIds) {
+        answers.onError(Status.RESOURCE_EXHAUSTED.asException());
+        return;
+      }
       reply(
           answers,
           InitProducerResponse.newBuilder().setProducerId(producers.incrementAndGet()).build());

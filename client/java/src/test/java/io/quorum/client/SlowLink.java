@@ -12,6 +12,7 @@ import java.util.concurrent.atomic.AtomicLong;
 final class SlowLink implements AutoCloseable {
   static final int BYTES_PER_SECOND = 62_500;
 
+  volatile long handshakeMs;
   private final ServerSocket listener = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
   private final List<Socket> sockets = new CopyOnWriteArrayList<>();
   private final AtomicLong bytesLeft = new AtomicLong(Long.MAX_VALUE);
@@ -20,12 +21,13 @@ final class SlowLink implements AutoCloseable {
     void run() throws IOException, InterruptedException;
   }
 
-  SlowLink(int port) throws IOException {
+  /** New connections go to the ports in turn. */
+  SlowLink(int... ports) throws IOException {
     start(
         () -> {
-          while (true) {
+          for (int turn = 0; ; turn++) {
             Socket near = listener.accept();
-            var far = new Socket(InetAddress.getLoopbackAddress(), port);
+            var far = new Socket(InetAddress.getLoopbackAddress(), ports[turn % ports.length]);
             sockets.addAll(List.of(near, far));
             start(() -> pump(near, far));
             start(() -> pump(far, near));
@@ -51,6 +53,7 @@ final class SlowLink implements AutoCloseable {
   }
 
   private void pump(Socket from, Socket to) throws IOException, InterruptedException {
+    Thread.sleep(handshakeMs);
     to.setTcpNoDelay(true);
     var buffer = new byte[4096];
     for (int size; (size = from.getInputStream().read(buffer)) > 0; ) {

@@ -9,15 +9,10 @@ import io.grpc.Status;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
-/**
- * One gRPC call, with a limit on the wait for its next message. The limit starts again while a slow
- * transfer makes progress; see {@link Traffic}.
- */
+/** One gRPC call of the library, under a {@link Watchdog}. */
 final class Call<Q, R> {
   /** A caller that has waited this much longer than it expects causes a probe of its node. */
   static final long LATE_MS = 250;
-
-  private static final long GRACE_MS = 100;
 
   interface Listener<R> {
     /** The next message comes only after {@link Call#requestNext}. */
@@ -28,29 +23,23 @@ final class Call<Q, R> {
   }
 
   final Connection connection;
+  final Watchdog watchdog;
   private final ClientCall<Q, R> call;
-  private final EventLoop.Timer timer;
   private @Nullable Listener<R> listener;
   private boolean lingers;
   private boolean open = true;
-  private long probeAt;
-  private long expiresAt;
-  private long patienceMs;
-  // The size of the large requests that were sent since the last message.
-  private long uploadBytes;
 
   Call(Connection connection, MethodDescriptor<Q, R> method, Listener<R> listener) {
     this.connection = connection;
     this.listener = listener;
     EventLoop loop = connection.cluster.loop;
-    timer = loop.newTimer();
+    watchdog = new Watchdog(connection, this::abort);
     CallOptions options = connection.traffic.observe(CallOptions.DEFAULT.withExecutor(loop));
     call = connection.channel().newCall(method, options);
     var headers = new Metadata();
     connection.cluster.credentials.authorize(headers, loop.workers());
     call.start(new Events(), headers);
     call.request(1);
-    connection.calls.add(this);
   }
 
   static <Q, R> Call<Q, R> unary(
@@ -91,10 +80,8 @@ final class Call<Q, R> {
   void send(Q message) {
     if (open) {
       call.sendMessage(message);
-      int bytes = ((MessageLite) message).getSerializedSize();
-      if (bytes >= Traffic.UPLOAD_BYTES_MIN && listener != null) {
-        uploadBytes += bytes;
-        connection.traffic.beginUpload(bytes);
+      if (listener != null) {
+        watchdog.onSent(((MessageLite) message).getSerializedSize());
       }
     }
   }
@@ -112,15 +99,12 @@ final class Call<Q, R> {
   /** Probes the node if no new expectation is set by {@code dueMs}, and fails at the limit. */
   void expect(long dueMs, long limitMs) {
     if (listener != null) {
-      probeAt = Time.now() + dueMs + LATE_MS;
-      expiresAt = Time.now() + limitMs;
-      patienceMs = Math.max(limitMs, LATE_MS + Connection.SILENCE_MS);
-      arm();
+      watchdog.expect(dueMs, limitMs);
     }
   }
 
   void expectNothing() {
-    timer.cancel();
+    watchdog.expectNothing();
   }
 
   /** Keeps the stream open after its listener has given up, until it is cancelled. */
@@ -156,44 +140,13 @@ final class Call<Q, R> {
 
   private void detach() {
     listener = null;
-    timer.cancel();
-    endUpload();
-    connection.forget(this);
-  }
-
-  private void endUpload() {
-    if (uploadBytes > 0) {
-      connection.traffic.endUpload(uploadBytes);
-      uploadBytes = 0;
-    }
-  }
-
-  private void arm() {
-    timer.set(Math.min(probeAt, expiresAt) - Time.now(), this::onLate);
-  }
-
-  private void onLate() {
-    long now = Time.now();
-    Traffic traffic = connection.traffic;
-    boolean uploading = uploadBytes > 0 && traffic.isUploading();
-    long progressAt = uploading ? traffic.receivedAt() : traffic.congestedAt();
-    expiresAt = Math.max(expiresAt, progressAt + patienceMs);
-    if (now >= expiresAt) {
-      // After a pause of this process, the timer runs before gRPC has read the socket.
-      timer.set(now - expiresAt > GRACE_MS ? GRACE_MS : 0, () -> abort(Failure.timedOut()));
-      return;
-    }
-    if (now >= probeAt) {
-      probeAt = now + LATE_MS;
-      connection.suspect();
-    }
-    arm();
+    watchdog.stop();
   }
 
   private final class Events extends ClientCall.Listener<R> {
     @Override
     public void onMessage(R message) {
-      endUpload();
+      watchdog.endUpload();
       Listener<R> target = listener;
       if (target != null) {
         // gRPC would turn an exception into a failed stream, which is retried.

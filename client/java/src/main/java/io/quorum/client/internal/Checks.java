@@ -4,6 +4,7 @@ import static java.util.Objects.requireNonNull;
 import static java.util.concurrent.TimeUnit.MILLISECONDS;
 
 import com.google.protobuf.ByteString;
+import io.grpc.Status;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
@@ -11,6 +12,9 @@ import java.util.concurrent.TimeUnit;
 
 /** Checks of arguments, for any thread. Each error names the argument. */
 public final class Checks {
+  // gRPC refuses a request above 16 MiB without a proof, which would make the outcome unknown.
+  private static final int REQUEST_BYTES_MAX = (16 << 20) - (64 << 10);
+
   private Checks() {}
 
   public static ByteString utf8(String name, String text) {
@@ -28,6 +32,27 @@ public final class Checks {
           "%s must have %d to %d bytes, but has %d".formatted(name, bytesMin, bytesMax, bytes));
     }
     return text;
+  }
+
+  public static ByteString notEmpty(String name, ByteString bytes) {
+    if (requireNonNull(bytes, name).isEmpty()) {
+      throw new IllegalArgumentException(name + " must not be empty");
+    }
+    return bytes;
+  }
+
+  public static Duration ttl(Duration ttl) {
+    if (requireNonNull(ttl, "ttl").toSeconds() < 1 || ttl.compareTo(Duration.ofDays(1)) > 0) {
+      throw new IllegalArgumentException("ttl must be from 1 s to 24 h, but is " + ttl);
+    }
+    return ttl;
+  }
+
+  static void requestSize(String what, long bytes) {
+    if (bytes > REQUEST_BYTES_MAX) {
+      String text = what + " has " + bytes + " bytes, above the limit of " + REQUEST_BYTES_MAX;
+      throw Failure.local(Status.Code.INVALID_ARGUMENT, "RECORD_TOO_LARGE", text).toRefusal();
+    }
   }
 
   public static long atLeast(String name, long value, long min) {

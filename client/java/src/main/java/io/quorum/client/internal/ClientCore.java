@@ -7,6 +7,7 @@ import com.google.protobuf.ByteString;
 import io.grpc.Channel;
 import io.grpc.Status;
 import io.quorum.client.GetOptions;
+import io.quorum.client.KV;
 import io.quorum.client.KeyState;
 import io.quorum.client.LeadOptions;
 import io.quorum.client.Member;
@@ -25,6 +26,7 @@ import io.quorum.v1.CreateTopicRequest;
 import java.lang.System.Logger.Level;
 import java.util.List;
 import java.util.Map;
+import java.util.OptionalInt;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.locks.LockSupport;
@@ -43,6 +45,7 @@ public final class ClientCore implements QuorumClient {
   private final TailMultiplexer tables;
   private final Channel channel;
   private final Set<Resource> resources = ConcurrentHashMap.newKeySet();
+  private final Map<String, KeyWriter> keyWriters = new ConcurrentHashMap<>();
   // Guarded by this.
   private @Nullable Failure closed;
 
@@ -130,6 +133,11 @@ public final class ClientCore implements QuorumClient {
             timeoutMs);
     resources(TopicProducer.class).forEach(producer -> producer.warnIfOutgrown(state));
     return state;
+  }
+
+  @Override
+  public KV kv(String topic) {
+    return new TopicKeys(this, Checks.name("topic", topic), OptionalInt.empty(), false, timeoutMs);
   }
 
   @Override
@@ -236,11 +244,15 @@ public final class ClientCore implements QuorumClient {
         });
   }
 
+  KeyWriter keyWriter(String topic) {
+    return keyWriters.computeIfAbsent(topic, name -> new KeyWriter(cluster));
+  }
+
   void forget(Resource resource) {
     resources.remove(resource);
   }
 
-  private <T extends Resource> T open(T resource, Consumer<T> opener) {
+  <T extends Resource> T open(T resource, Consumer<T> opener) {
     synchronized (this) {
       if (closed != null) {
         throw closed.toRefusal();

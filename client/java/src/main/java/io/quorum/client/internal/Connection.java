@@ -25,7 +25,7 @@ final class Connection {
   final Traffic traffic = new Traffic();
 
   /** The calls that fail if the node is found silent. */
-  final Set<Call<?, ?>> calls = new LinkedHashSet<>();
+  final Set<Watchdog> calls = new LinkedHashSet<>();
 
   /** 0 until the node has proved that it belongs to the cluster. */
   int nodeId;
@@ -91,7 +91,7 @@ final class Connection {
     }
   }
 
-  void forget(Call<?, ?> call) {
+  void forget(Watchdog call) {
     if (calls.remove(call) && retired) {
       retire();
     }
@@ -120,7 +120,7 @@ final class Connection {
     var request = DescribeClusterRequest.newBuilder().setNoForward(true).build();
     var call =
         Call.unary(this, AdminServiceGrpc.getDescribeClusterMethod(), request, onAnswer, onFailure);
-    calls.remove(call);
+    calls.remove(call.watchdog);
     call.expect(Time.NEVER, limitMs);
   }
 }

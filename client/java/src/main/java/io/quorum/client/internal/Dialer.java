@@ -4,6 +4,8 @@ import io.grpc.ManagedChannel;
 import io.grpc.Status;
 import java.lang.System.Logger.Level;
 import java.net.UnknownHostException;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.ServiceConfigurationError;
 import org.jspecify.annotations.Nullable;
 
@@ -12,6 +14,7 @@ final class Dialer {
   // This bounds the rate of handshakes.
   private static final long REDIAL_MS = 250;
   private static final long BACKGROUND_REDIAL_MS_MAX = 10_000;
+  private static final long HEDGE_MS = 500;
   private static final long CHECK_MS_FIRST = 5000;
   private static final long CHECK_MS_MAX = 20_000;
 
@@ -19,7 +22,9 @@ final class Dialer {
   private final Cluster cluster;
   private @Nullable Connection connection;
   private @Nullable Failure failure;
-  private boolean dialing;
+  // The connections whose node has not answered yet.
+  private final List<Connection> unverified = new ArrayList<>();
+  private boolean creating;
   private boolean discarded;
   private long dialedAt = -Time.NEVER;
   private long backgroundRedialMs = REDIAL_MS;
@@ -42,7 +47,7 @@ final class Dialer {
   }
 
   boolean isDialing() {
-    return dialing;
+    return creating || !unverified.isEmpty();
   }
 
   /** Whether the address was given, or has led into the client's cluster. */
@@ -50,7 +55,11 @@ final class Dialer {
     return familiar;
   }
 
-  /** Replaces a connection that was blamed, because its address may stand for several nodes. */
+  /**
+   * Replaces a connection that was blamed, because its address may stand for several nodes. For the
+   * same reason, a late dial gets another beside it. The late one goes on, because it may be merely
+   * slow.
+   */
   void redial() {
     if (connection != null
         && connection.blamed
@@ -58,7 +67,13 @@ final class Dialer {
         && Time.now() - connection.openedAt >= 2 * REDIAL_MS) {
       connection.retire();
     }
-    dial();
+    boolean late = !unverified.isEmpty() && Time.now() - dialedAt >= HEDGE_MS * unverified.size();
+    // The first dial of a process is slow because it loads classes.
+    if (late && !creating && !cluster.id().isEmpty()) {
+      begin();
+    } else {
+      dial();
+    }
   }
 
   /** Like {@link #dial}, with a growing pause, because no call depends on this address. */
@@ -74,11 +89,15 @@ final class Dialer {
     // A retry with a new token must not get the old answer.
     boolean rejected = failure != null && !failure.reason().isEmpty() && !failure.isOtherCluster();
     boolean early = failure != null && !rejected && Time.now() - dialedAt < REDIAL_MS;
-    if (dialing || discarded || probed || early || usable() != null) {
+    if (isDialing() || discarded || probed || early || usable() != null) {
       return;
     }
     retire();
-    dialing = true;
+    begin();
+  }
+
+  private void begin() {
+    creating = true;
     dialedAt = Time.now();
     cluster.loop.workers().execute(this::createChannel);
   }
@@ -86,6 +105,12 @@ final class Dialer {
   void discard() {
     discarded = true;
     retire();
+    closeUnverified();
+  }
+
+  private void closeUnverified() {
+    unverified.forEach(Connection::close);
+    unverified.clear();
   }
 
   private void retire() {
@@ -101,30 +126,50 @@ final class Dialer {
       ManagedChannel channel = cluster.credentials.newChannel(address);
       cluster.loop.execute(() -> verify(new Connection(cluster, address, channel)));
     } catch (UnknownHostException e) {
-      cluster.loop.execute(() -> finish(Failure.notSent(e.toString())));
+      cluster.loop.execute(() -> onNoChannel(Failure.notSent(e.toString())));
     } catch (RuntimeException | LinkageError | ServiceConfigurationError e) {
-      cluster.loop.execute(() -> finish(Failure.misconfigured(e)));
+      cluster.loop.execute(() -> onNoChannel(Failure.misconfigured(e)));
+    }
+  }
+
+  private void onNoChannel(Failure cause) {
+    creating = false;
+    if (connection == null) {
+      finish(cause);
     }
   }
 
   private void verify(Connection fresh) {
-    if (discarded) {
+    if (discarded || connection != null) {
       fresh.close();
-      finish(Failure.notSent("the address is no longer in use"));
+      onNoChannel(Failure.notSent("the address is no longer in use"));
       return;
     }
-    connection = fresh;
+    creating = false;
+    unverified.add(fresh);
     cluster.track(fresh);
     fresh.describe(
         checkMs,
         answer -> {
+          if (!unverified.contains(fresh)) {
+            return;
+          }
           Failure mismatch = cluster.learn(answer);
+          unverified.remove(fresh);
           if (mismatch == null) {
+            connection = fresh;
             fresh.verified(answer.getNodeId());
+            closeUnverified();
+          } else {
+            fresh.close();
           }
           finish(mismatch);
         },
         cause -> {
+          if (!unverified.remove(fresh)) {
+            return;
+          }
+          fresh.close();
           if (cause.code() == Status.Code.DEADLINE_EXCEEDED) {
             checkMs = Math.min(2 * checkMs, CHECK_MS_MAX);
           }
@@ -134,7 +179,6 @@ final class Dialer {
   }
 
   private void finish(@Nullable Failure cause) {
-    dialing = false;
     if (cause == null) {
       familiar = true;
       backgroundRedialMs = REDIAL_MS;
@@ -143,7 +187,6 @@ final class Dialer {
         Log.write(Level.WARNING, "ignoring " + address + ", which leads to " + cause.message());
       }
       backgroundRedialMs = Math.min(2 * backgroundRedialMs, BACKGROUND_REDIAL_MS_MAX);
-      retire();
     }
     failure = cause == null ? null : cause.with(Failure.Effect.NOT_SENT);
     cluster.onDialed(this);

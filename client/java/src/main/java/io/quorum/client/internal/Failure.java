@@ -7,6 +7,7 @@ import com.google.rpc.RetryInfo;
 import io.grpc.Metadata;
 import io.grpc.Status;
 import io.grpc.protobuf.StatusProto;
+import io.quorum.client.ConflictException;
 import io.quorum.client.FencedException;
 import io.quorum.client.MemberReplacedException;
 import io.quorum.client.QuorumException;
@@ -217,6 +218,7 @@ record Failure(
     return switch (reason) {
       case "PRODUCER_FENCED" -> new FencedException(toString(), code, reason, metadata);
       case "MEMBER_REPLACED" -> new MemberReplacedException(toString(), code, reason, metadata);
+      case "CONDITION_FAILED" -> new ConflictException(toString(), code, reason, metadata);
       default -> new RefusedException(toString(), code, reason, metadata);
     };
   }

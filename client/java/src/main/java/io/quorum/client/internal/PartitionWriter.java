@@ -2,7 +2,6 @@ package io.quorum.client.internal;
 
 import static java.util.Objects.requireNonNull;
 
-import io.grpc.Status;
 import io.quorum.client.Committed;
 import io.quorum.client.Header;
 import io.quorum.client.NewRecord;
@@ -19,8 +18,6 @@ import org.jspecify.annotations.Nullable;
 
 /** Hands the appends of users' threads to a {@link Sequencer}. Any thread may call this class. */
 final class PartitionWriter implements Writer {
-  // gRPC refuses a request above 16 MiB without a proof, which would make the outcome unknown.
-  private static final int APPEND_BYTES_MAX = (16 << 20) - (64 << 10);
   // The tag and the length of a record in a request.
   private static final int FRAME_BYTES = 5;
 
@@ -97,10 +94,7 @@ final class PartitionWriter implements Writer {
       encoded.add(one);
       bytes += FRAME_BYTES + Integer.toUnsignedLong(one.getSerializedSize());
     }
-    if (bytes > APPEND_BYTES_MAX) {
-      String text = "the append has " + bytes + " bytes, above the limit of " + APPEND_BYTES_MAX;
-      throw Failure.local(Status.Code.INVALID_ARGUMENT, "RECORD_TOO_LARGE", text).toRefusal();
-    }
+    Checks.requestSize("the append", bytes);
     var append = new Append(loop, encoded, (int) bytes, condition, timeoutMs, onDecided);
     // A callback would wait for room that only its own thread can make.
     buffer.admit(append, !loop.inCallback());

@@ -8,6 +8,7 @@ import org.jspecify.annotations.Nullable;
 /** The backoff and the attempt limits of one call; see docs/client-contract.md, "Retries". */
 final class Retry {
   static final long ATTEMPT_MS = 5000;
+  private static final long ATTEMPT_MS_MIN = 1000;
   // A node waits at most 30 s for anything.
   private static final long ATTEMPT_MS_MAX = 35_000;
   private static final long FORWARDED_ATTEMPT_MS = 500;
@@ -19,7 +20,8 @@ final class Retry {
 
   private final Cluster cluster;
   private final EventLoop.Timer timer;
-  private long attemptMs = ATTEMPT_MS;
+  private final long firstAttemptMs;
+  private long attemptMs;
   private long backoffMs = BACKOFF_MS_FIRST;
   private long failures;
   private boolean hurried;
@@ -28,8 +30,19 @@ final class Retry {
   private @Nullable Failure last;
 
   Retry(Cluster cluster) {
+    this(cluster, ATTEMPT_MS);
+  }
+
+  Retry(Cluster cluster, long firstAttemptMs) {
+    this.firstAttemptMs = firstAttemptMs;
+    attemptMs = firstAttemptMs;
     this.cluster = cluster;
     timer = cluster.loop.newTimer();
+  }
+
+  /** Returns a limit that leaves a call the time to try a second node. */
+  static long firstAttemptMs(long timeoutMs) {
+    return Math.max(ATTEMPT_MS_MIN, Math.min(timeoutMs / 3, ATTEMPT_MS));
   }
 
   /** Notes that the stream or member has worked, so that it outlasts an unknown signing key. */
@@ -39,7 +52,7 @@ final class Retry {
 
   /** Forgets all failures, after a success. */
   void reset() {
-    attemptMs = ATTEMPT_MS;
+    attemptMs = firstAttemptMs;
     backoffMs = BACKOFF_MS_FIRST;
     failures = 0;
     triedNewToken = false;

@@ -26,6 +26,8 @@ import org.jspecify.annotations.Nullable;
  * <p>One batch is in flight at a time, so batches cannot overtake each other.
  */
 final class Sequencer {
+  // A node takes 100,000 records in a batch.
+  private static final int BATCH_RECORDS_MAX = 50_000;
   private static final long INIT_TIMEOUT_MS = 30_000;
   private static final long NEW_ID_PAUSE_MS = 50;
 
@@ -199,6 +201,7 @@ final class Sequencer {
     var taken = new ArrayList<Append>();
     long now = Time.now();
     long bytes = 0;
+    long records = 0;
     while (!queue.isEmpty() && taken.size() < appendsMax) {
       Append next = queue.element();
       boolean alone = next.condition != null;
@@ -206,11 +209,12 @@ final class Sequencer {
         queue.remove().fail(retry.timeout().with(Failure.Effect.REFUSED));
         continue;
       }
-      if (!taken.isEmpty() && (alone || bytes + next.bytes > batchBytes)) {
+      bytes += next.bytes;
+      records += next.records.size();
+      if (!taken.isEmpty() && (alone || bytes > batchBytes || records > BATCH_RECORDS_MAX)) {
         break;
       }
       taken.add(queue.remove());
-      bytes += next.bytes;
       if (alone) {
         break;
       }

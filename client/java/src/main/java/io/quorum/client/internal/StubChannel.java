@@ -5,16 +5,18 @@ import static java.util.concurrent.TimeUnit.MILLISECONDS;
 import io.grpc.CallOptions;
 import io.grpc.Channel;
 import io.grpc.ClientCall;
-import io.grpc.ForwardingClientCall.SimpleForwardingClientCall;
-import io.grpc.ForwardingClientCallListener.SimpleForwardingClientCallListener;
 import io.grpc.Metadata;
 import io.grpc.MethodDescriptor;
 import io.grpc.Status;
 import io.quorum.client.QuorumException;
+import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /** Sends the calls of a user's stubs to the client's present node. Any thread may call this. */
 final class StubChannel extends Channel {
+  private static final Set<String> READS =
+      Set.of("quorum.v1.KeyService/Get", "quorum.v1.KeyService/List");
+
   private final ClientCore client;
   private final String authority;
 
@@ -35,37 +37,13 @@ final class StubChannel extends Channel {
       timeoutMs = Math.min(timeoutMs, options.getDeadline().timeRemaining(MILLISECONDS));
     }
     try {
+      long deadline = Time.now() + timeoutMs;
       Connection connection = client.awaitNode(timeoutMs);
-      CallOptions observed = connection.traffic.observe(options);
-      return new NodeCall<>(connection, connection.channel().newCall(method, observed));
+      return READS.contains(method.getFullMethodName())
+          ? new StubRead<>(client, connection, method, options, deadline)
+          : new StubCall<>(connection, method, options, Time.NEVER);
     } catch (QuorumException e) {
       return new FailedCall<>(e.code().toStatus().withDescription(e.getMessage()).withCause(e));
-    }
-  }
-
-  private final class NodeCall<Q, R> extends SimpleForwardingClientCall<Q, R> {
-    private final Connection connection;
-
-    NodeCall(Connection connection, ClientCall<Q, R> call) {
-      super(call);
-      this.connection = connection;
-    }
-
-    @Override
-    public void start(Listener<R> listener, Metadata headers) {
-      client.cluster.credentials.authorize(headers, client.loop.workers());
-      super.start(
-          new SimpleForwardingClientCallListener<>(listener) {
-            @Override
-            public void onClose(Status status, Metadata trailers) {
-              if (!status.isOk() && status.getCode() != Status.Code.CANCELLED) {
-                Failure failure = Failure.of(status, trailers);
-                client.loop.execute(() -> client.cluster.blame(connection, failure));
-              }
-              super.onClose(status, trailers);
-            }
-          },
-          headers);
     }
   }
 

@@ -5,7 +5,7 @@ import java.util.Set;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
-/** A call that is safe to repeat, with all its attempts. A subclass builds and reads messages. */
+/** A call with all its attempts. A subclass builds and reads messages. */
 abstract class UnaryCall<Q, R> {
   private final Cluster cluster;
   private final MethodDescriptor<Q, R> method;
@@ -15,14 +15,18 @@ abstract class UnaryCall<Q, R> {
   private Consumer<R> onAnswer = answer -> {};
   private Consumer<Failure> onFailure = failure -> {};
   private @Nullable Call<Q, R> attempt;
-  private boolean mayHaveEffect;
+  private boolean inDoubt;
   private boolean ended;
 
   /** Any thread may make the object. */
   UnaryCall(Cluster cluster, MethodDescriptor<Q, R> method) {
+    this(cluster, method, Retry.ATTEMPT_MS);
+  }
+
+  UnaryCall(Cluster cluster, MethodDescriptor<Q, R> method, long firstAttemptMs) {
     this.cluster = cluster;
     this.method = method;
-    retry = new Retry(cluster);
+    retry = new Retry(cluster, firstAttemptMs);
     timer = cluster.loop.newTimer();
   }
 
@@ -36,6 +40,24 @@ abstract class UnaryCall<Q, R> {
   /** Whether the call changes the cluster, so that its outcome can be unknown. */
   boolean isChange() {
     return false;
+  }
+
+  /** Whether an earlier attempt may have taken effect. */
+  final boolean isInDoubt() {
+    return inDoubt;
+  }
+
+  /** The answer to one attempt can also tell about the earlier ones. */
+  boolean isInDoubtAfter(Failure failure) {
+    return inDoubt
+        || (failure.effect() == Failure.Effect.UNKNOWN
+            && Set.of("", "REQUEST_TIMED_OUT", "COMMIT_UNKNOWN", "INTERNAL")
+                .contains(failure.reason()));
+  }
+
+  /** Whether another attempt is safe, and could settle the outcome. */
+  boolean mayRetry(Failure failure) {
+    return true;
   }
 
   /** Returns the partition's leader, 0 if it is unknown, or -1 if the call needs none. */
@@ -54,7 +76,7 @@ abstract class UnaryCall<Q, R> {
     this.onAnswer = onAnswer;
     this.onFailure = onFailure;
     deadline = Time.now() + timeoutMs;
-    timer.set(timeoutMs, () -> fail(retry.timeout()));
+    timer.set(timeoutMs, this::onTimeout);
     route();
   }
 
@@ -81,7 +103,7 @@ abstract class UnaryCall<Q, R> {
           if (failure != null) {
             onFailed.accept(failure);
           } else {
-            end();
+            cancel();
             onAnswer.accept(answer);
           }
         };
@@ -92,24 +114,30 @@ abstract class UnaryCall<Q, R> {
 
   private void onAttemptFailed(Failure failure) {
     attempt = null;
-    mayHaveEffect |=
-        failure.effect() == Failure.Effect.UNKNOWN
-            && Set.of("", "REQUEST_TIMED_OUT", "COMMIT_UNKNOWN", "INTERNAL")
-                .contains(failure.reason());
-    if (!ended && !retry.schedule(failure, this::route)) {
+    inDoubt = isInDoubtAfter(failure);
+    if (!ended && !(mayRetry(failure) && retry.schedule(failure, this::route))) {
       fail(failure);
     }
   }
 
+  private void onTimeout() {
+    // Otherwise, calls with a short timeout would all go to one frozen node behind a proxy.
+    if (attempt != null) {
+      cluster.blame(attempt.connection, Failure.timedOut());
+    }
+    fail(retry.timeout());
+  }
+
   private void fail(Failure cause) {
     if (!ended) {
-      boolean unknown = isChange() && (mayHaveEffect || attempt != null);
-      end();
+      boolean unknown = isChange() && (inDoubt || attempt != null);
+      cancel();
       onFailure.accept(cause.with(unknown ? Failure.Effect.UNKNOWN : Failure.Effect.REFUSED));
     }
   }
 
-  private void end() {
+  /** Ends the call without telling its consumers. */
+  final void cancel() {
     ended = true;
     timer.cancel();
     retry.cancel();

@@ -1,0 +1,146 @@
+package io.quorum.client;
+
+import static io.quorum.client.ScriptedKeys.failure;
+import static io.quorum.client.ScriptedKeys.start;
+import static io.quorum.client.ScriptedKeys.written;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import com.google.protobuf.ByteString;
+import io.grpc.Status;
+import io.quorum.v1.CommitRequest;
+import io.quorum.v1.CommitResponse;
+import io.quorum.v1.KeyEntry;
+import io.quorum.v1.ListResponse;
+import io.quorum.v1.ProducerStamp;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.Future;
+import org.junit.jupiter.api.Test;
+
+/** The stamps, outcomes and values of KV's calls. */
+class KeyCallsTest extends KeysFixture {
+  @Test
+  void retryKeepsItsStampAndEachWriteTakesTheNext() throws Exception {
+    var put = put();
+    expect("1/0").refuse("LEADER_NOT_AVAILABLE");
+    expect("1/0").fail(Status.UNAVAILABLE);
+    expect("1/0 retry").refuse("THROTTLED");
+    expect("1/0 retry").reply(committed(true));
+    assertEquals(new Token(3, 5), put.get().token());
+    assertEquals("v", put.get().value().toStringUtf8());
+    put = put();
+    var held = expect("1/1");
+    var beside = put();
+    expect("2/0").reply(committed(false));
+    beside.get();
+    held.refuse("ACCESS_DENIED");
+    failure(RefusedException.class, put);
+    put = put();
+    expect("1/2").reply(committed(false));
+    put.get();
+  }
+
+  @Test
+  void onlyFalseConditionSettlesUnknownAttempt() throws Exception {
+    for (String reason : List.of("TOPIC_REPLACED", "ACCESS_DENIED", "PRODUCER_FENCED")) {
+      var put = putInDoubt();
+      keys.commits.take().refuse(reason);
+      assertEquals(reason, failure(UnknownOutcomeException.class, put).reason());
+    }
+    var put = putInDoubt();
+    keys.commits.take().fail("COMMIT_UNKNOWN", Map.of("final", "true"));
+    failure(UnknownOutcomeException.class, put);
+    put = putInDoubt();
+    keys.commits.take().refuse("CONDITION_FAILED");
+    failure(ConflictException.class, put);
+  }
+
+  @Test
+  void idThatAnotherHasUsedIsDropped() throws Exception {
+    var put = put();
+    expect("1/0").reply(committed(true));
+    expect("2/0").refuse("PRODUCER_FENCED");
+    expect("3/0").reply(committed(false));
+    put.get();
+  }
+
+  @Test
+  void oldNodeGetsPlainTxnOnlyAfterRefusals() throws Exception {
+    var put = put();
+    keys.commits.take().fail(Status.UNIMPLEMENTED);
+    keys.txns.take().reply(written(5));
+    put.get();
+    put = putInDoubt();
+    keys.commits.take().fail(Status.UNIMPLEMENTED);
+    failure(UnknownOutcomeException.class, put);
+    assertTrue(keys.txns.isEmpty());
+  }
+
+  @Test
+  void writeWithoutProducerIdGoesUnstamped() throws Exception {
+    nodes.forEach(node -> node.refusesIds = true);
+    var put = put();
+    keys.txns.take().reply(written(5));
+    assertEquals(5, put.get().token().offset());
+  }
+
+  @Test
+  void registrationGoesAroundCutNodeButIsNeverRepeated() throws Exception {
+    var put = start(() -> kv.put("k", "v", WriteOptions.builder().ttl(WAIT).build()));
+    var cut = keys.txns.take();
+    assertTrue(cut.request().getTimeout().getSeconds() < 10, "one node has got all the time");
+    cut.refuse("LEADER_NOT_AVAILABLE");
+    var next = keys.txns.take();
+    assertNotEquals(cut.node(), next.node());
+    next.fail(Status.UNAVAILABLE);
+    failure(UnknownOutcomeException.class, put);
+    assertTrue(keys.txns.isEmpty() && keys.commits.isEmpty());
+  }
+
+  @Test
+  void listFollowsPagesAndReadsEitherField() throws Exception {
+    ByteString binary = ByteString.fromHex("ff00");
+    var list = start(() -> kv.list(""));
+    var first = ListResponse.newBuilder().setNextPageToken("a");
+    first.addEntriesBuilder().setKey("empty").setValue("");
+    first.addEntriesBuilder().setKey("text").setValue("d");
+    keys.lists.take().reply(first.build());
+    keys.lists.take().reply(ListResponse.newBuilder().setNextPageToken("b").build());
+    keys.lists.take().fail(Status.UNAVAILABLE);
+    var asked = keys.lists.take();
+    assertEquals("b", asked.request().getPageToken());
+    var last = KeyEntry.newBuilder().setBinaryKey(binary).setBinaryValue(binary);
+    asked.reply(ListResponse.newBuilder().addEntries(last).build());
+    assertEquals(
+        List.of(ByteString.EMPTY, ByteString.copyFromUtf8("d"), binary),
+        list.get().stream().map(KV.Entry::value).toList());
+    assertEquals(binary, list.get().get(2).key());
+  }
+
+  private Future<KV.Entry> put() {
+    return start(() -> kv.put("k", "v"));
+  }
+
+  private Future<KV.Entry> putInDoubt() throws InterruptedException {
+    var put = put();
+    keys.commits.take().fail(Status.UNAVAILABLE);
+    return put;
+  }
+
+  /** Takes the next attempt, and checks its id, its counter and its mark. */
+  private ScriptedKeys.Asked<CommitRequest, CommitResponse> expect(String summary)
+      throws InterruptedException {
+    var asked = keys.commits.take();
+    ProducerStamp stamp = asked.request().getProducer();
+    String mark = asked.request().getRetry() ? " retry" : "";
+    assertEquals(summary, stamp.getProducerId() + "/" + stamp.getProducerEpoch() + mark);
+    assertEquals(7, asked.request().getTxn().getTopicId());
+    return asked;
+  }
+
+  private static CommitResponse committed(boolean duplicate) {
+    return CommitResponse.newBuilder().setTxn(written(5)).setDuplicate(duplicate).build();
+  }
+}
