@@ -226,6 +226,9 @@ class Examples:
         self.output("javac", "-proc:none", "-cp", library, *folder.glob("*.java"))
         java = ["java", "-XX:TieredStopAtLevel=1", "-cp", f"{folder}:{library}"]
         self.assertEqual(self.output(*java, "Orders"), "tail: paid\ntable: paid\n")
+        if self.release.name == "2010ff4":
+            program = ROOT / "tests/releases/FurtherKey.java"
+            self.assertEqual(self.output(*java, program, cluster.addresses[1]), "true paid\n")
         for number in (1, 2):
             self.assertEqual(self.output(*java, "Visits"), f"visit {number}\n")
             member = self.spawn(*java, "Controller")

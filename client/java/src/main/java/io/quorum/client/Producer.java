@@ -57,9 +57,9 @@ public interface Producer extends AutoCloseable {
    * throws, and never deletes.
    *
    * @param also further records for the same batch in the state's partition; their keys must be
-   *     unchanged since that read too
-   * @throws IllegalArgumentException if the get has hashed its key, and a key of {@code also}
-   *     hashes to another partition
+   *     unchanged since that read too. If the get has hashed its key, and one of these hashes to
+   *     another partition, the producer warns once. A topic with {@code key.partitioner} refuses
+   *     that.
    * @throws ConflictException if nothing was written; get the key, and decide again
    * @throws UnknownOutcomeException if the update may still commit; deciding again could apply it
    *     twice

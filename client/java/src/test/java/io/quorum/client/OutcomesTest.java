@@ -21,6 +21,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutionException;
@@ -249,28 +250,41 @@ class OutcomesTest {
   }
 
   @Test
-  void alsoStaysInPartitionOfHashedKey() throws Exception {
+  void alsoOutsidePartitionOfHashedKeyWarnsOnce() throws Exception {
     Producer producer = client.producer("t");
     // The count of the get matters, and not that of the producer.
     node.partitions = 7;
     KeyState hashed = absentKey();
     var stray = NewRecord.of(key(hashed, false), "");
     var neighbour = NewRecord.of(key(hashed, true), "");
-    assertThrows(
-        IllegalArgumentException.class,
-        () -> producer.compareAndSet(hashed, "v", neighbour, stray));
-    assertThrows(IllegalArgumentException.class, () -> producer.compareAndDelete(hashed, stray));
-    var together = supplyAsync(() -> producer.compareAndSet(hashed, "v", neighbour));
-    node.expect("1/0/0 [k, " + key(hashed, true) + "]").commit(5);
-    together.get();
-
     var options = GetOptions.builder().partition(hashed.partition()).build();
     var named = supplyAsync(() -> client.get("t", hashed.key(), options));
     answerGet(null);
     assertEquals(Set.of(hashed), new HashSet<>(List.of(hashed, named.get())));
-    var placed = supplyAsync(() -> producer.compareAndSet(named.join(), "v", stray));
-    node.expect("1/0/2 [k, " + key(hashed, false) + "]").commit(7);
-    placed.get();
+    Producer quiet = client.producer("t");
+    List<Callable<Committed>> updates =
+        List.of(
+            () -> quiet.compareAndSet(hashed, "v", neighbour),
+            () -> quiet.compareAndSet(named.get(), "v", stray),
+            () -> producer.compareAndSet(hashed, "v", stray),
+            () -> producer.compareAndDelete(hashed, stray));
+    var warnings = new CopyOnWriteArrayList<String>();
+    Logger logger = Logger.getLogger("io.quorum.client");
+    logger.setFilter(
+        record -> !record.getMessage().contains("of also") || !warnings.add(record.getMessage()));
+    try {
+      for (var update : updates) {
+        var committed = ScriptedKeys.start(update);
+        var batch = node.next();
+        assertEquals(2, batch.sent().getRecordsCount());
+        batch.commit(5);
+        assertEquals(hashed.partition(), committed.get().partition());
+      }
+      client.close();
+    } finally {
+      logger.setFilter(null);
+    }
+    assertEquals(1, warnings.size(), warnings.toString());
   }
 
   @Test

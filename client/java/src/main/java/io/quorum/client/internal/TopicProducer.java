@@ -28,7 +28,8 @@ final class TopicProducer implements Producer, Resource {
   private final TopicDescription topic;
   private final AppendBuffer buffer = new AppendBuffer(BUFFER_BYTES);
   private final Map<Integer, Sequencer> sequencers = new ConcurrentHashMap<>();
-  private final AtomicBoolean warned = new AtomicBoolean();
+  private final AtomicBoolean warnedOfAlso = new AtomicBoolean();
+  private final AtomicBoolean warnedOfGrowth = new AtomicBoolean();
   private volatile boolean hashesKeys;
 
   TopicProducer(ClientCore client, TopicDescription topic) {
@@ -97,7 +98,7 @@ final class TopicProducer implements Producer, Resource {
     if (hashesKeys
         && state.position().topicId() == topic.getTopicId()
         && state.hashedOver() > partitions()
-        && !warned.getAndSet(true)) {
+        && !warnedOfGrowth.getAndSet(true)) {
       Log.write(
           Level.WARNING,
           ("topic %s has grown from %d to %d partitions; reopen its producer, because a get does"
@@ -106,15 +107,16 @@ final class TopicProducer implements Producer, Resource {
     }
   }
 
-  private static void checkAlso(KeyState state, NewRecord record) {
+  private void checkAlso(KeyState state, NewRecord record) {
     ByteString key = requireNonNull(record, "a record of also").key();
     if (key == null) {
       throw new IllegalArgumentException("each record of also needs a key");
     }
     if (state instanceof Values.Key read && read.hashedOver() > 0) {
       int home = Partitioner.partitionOf(key, read.hashedOver());
-      if (home != state.partition()) {
-        throw new IllegalArgumentException(
+      if (home != state.partition() && !warnedOfAlso.getAndSet(true)) {
+        Log.write(
+            Level.WARNING,
             ("a key of also belongs to partition %d, but the batch goes to %d, where a get would"
                     + " not find it; keep such keys in one partition, and name it in each get")
                 .formatted(home, state.partition()));
