@@ -359,6 +359,10 @@ class PythonStubKeysTest(stub_key_cases.Cases):
         BUILDS[self.language].result()
 
 
+class JavaStubKeysTest(PythonStubKeysTest):
+    language = "Java"
+
+
 class NodeStubKeysTest(PythonStubKeysTest):
     language = "Node.js"
 

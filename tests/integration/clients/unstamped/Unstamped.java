@@ -1,5 +1,7 @@
 package examples;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
 import io.grpc.StatusRuntimeException;
 import io.quorum.v1.AppendBatchRequest;
 import io.quorum.v1.AppendRequest;
@@ -17,7 +19,7 @@ final class Unstamped {
     var topic = batch.addTopicsBuilder();
     topic.addPartitionsBuilder().getProducerBuilder().setProducerId(1);
     topic.addPartitionsBuilder();
-    for (var lines = new Scanner(System.in); lines.hasNext(); ) {
+    for (var lines = new Scanner(System.in, UTF_8); lines.hasNext(); ) {
       try {
         if (lines.next().equals("Append")) {
           QuorumLog.retry(log::append, AppendRequest.getDefaultInstance());

@@ -28,7 +28,8 @@ public final class Member {
         .setValue(ByteString.copyFromUtf8(join.getMember() + " " + grant.getToken()));
     // The log refuses the append if this member was replaced meanwhile. Then `lost` follows.
     var log = LogServiceGrpc.newBlockingStub(channel);
-    ForkJoinPool.commonPool().submit(() -> QuorumLog.retry(log::append, append.build()));
+    var request = append.build();
+    var unused = ForkJoinPool.commonPool().submit(() -> QuorumLog.retry(log::append, request));
   }
 
   static void end(Holding held) {
@@ -76,7 +77,9 @@ public final class Member {
         revoked.forEach(held -> out.getReleaseBuilder().addPartitions(held));
         in.getStandby().getAddList().forEach(next -> out.getReadyBuilder().addPartitions(next));
         if (out.hasRelease() || out.hasReady()) call.write(out.build());
-      } catch (TimeoutException timeForAHeartbeat) {}
+      } catch (TimeoutException expected) {
+        // A heartbeat is due.
+      }
     }
   }
 

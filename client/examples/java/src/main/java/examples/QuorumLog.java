@@ -2,12 +2,14 @@ package examples;
 
 import com.google.protobuf.Duration;
 import com.google.protobuf.InvalidProtocolBufferException;
+import com.google.protobuf.Message;
 import com.google.rpc.ErrorInfo;
 import io.grpc.CallCredentials;
 import io.grpc.CallOptions;
 import io.grpc.ChannelCredentials;
 import io.grpc.ClientCall;
 import io.grpc.CompositeChannelCredentials;
+import io.grpc.ConnectivityState;
 import io.grpc.Context;
 import io.grpc.ForwardingClientCall.SimpleForwardingClientCall;
 import io.grpc.ForwardingClientCallListener.SimpleForwardingClientCallListener;
@@ -40,7 +42,6 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
-import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Function;
 
 /**
@@ -56,6 +57,10 @@ final class QuorumLog {
           Status.Code.DEADLINE_EXCEEDED,
           Status.Code.INTERNAL,
           Status.Code.UNKNOWN);
+
+  /** The names of the requests that may always arrive twice. */
+  private static final String REPEATABLE =
+      "(Describe|Get|HealthCheck|InitProducer|List|Metadata|Read|Tail|Watch).*";
 
   /** A Tail asks for a message every second, and leaves a node that sends none for so long. */
   private static final long SILENCE_SECONDS = 3;
@@ -142,12 +147,19 @@ final class QuorumLog {
   }
 
   /**
-   * Sends a request until it is answered or fails for good. The request must be one that may arrive
-   * twice: a read, InitProducer, or an append with a ProducerStamp. An append without a stamp gets
-   * one attempt, with no deadline.
+   * Sends a request until it is answered or fails for good, if it may arrive twice: a read,
+   * InitProducer, or an append with a ProducerStamp. Any other request, such as a write of keys,
+   * gets one attempt, with no deadline.
    */
   static <Q, A> A retry(Function<Q, A> call, Q request) throws InterruptedException {
-    if (lacksProducer(request)) return call.apply(request);
+    return isRepeatable(request) ? retryIdempotent(call, request) : call.apply(request);
+  }
+
+  /**
+   * Repeats any request. A write may then be stored twice, or fail its condition because an earlier
+   * attempt has won.
+   */
+  static <Q, A> A retryIdempotent(Function<Q, A> call, Q request) throws InterruptedException {
     long began = System.nanoTime();
     while (true) {
       // Short attempts leave a bad node soon. They grow, so that a slow call succeeds too.
@@ -166,14 +178,16 @@ final class QuorumLog {
     }
   }
 
-  /** Whether this is an append whose records a repeat would store again. */
-  private static boolean lacksProducer(Object request) {
+  private static boolean isRepeatable(Object request) {
     if (request instanceof AppendBatchRequest batch) {
       return batch.getTopicsList().stream()
           .flatMap(topic -> topic.getPartitionsList().stream())
-          .anyMatch(part -> !part.hasProducer());
+          .allMatch(part -> part.hasProducer());
     }
-    return request instanceof AppendRequest append && !append.hasProducer();
+    if (request instanceof AppendRequest append) return append.hasProducer();
+    // An argument that is no message belongs to a function of the caller, who must judge it.
+    return !(request instanceof Message message)
+        || message.getDescriptorForType().getName().matches(REPEATABLE);
   }
 
   /** Receives each committed record with its offset. Returns false to end the reading. */
@@ -348,34 +362,44 @@ final class QuorumLog {
 
   /**
    * A channel that calls one node until that fails, and then the next. Round robin would keep
-   * returning to a node that is frozen, or cut off from its peers.
+   * returning to a node that is frozen, or cut off from its peers. It returns to an address on a
+   * new connection, because a load balancer may have several nodes behind it.
    */
   static final class Nodes extends ManagedChannel {
     private final List<ManagedChannel> channels;
-    private final AtomicInteger current = new AtomicInteger();
+    // For each channel, how often it was left while it was still connecting.
+    private final int[] stalls;
+    private volatile long turn;
 
     private Nodes(List<ManagedChannel> channels) {
       this.channels = channels;
+      stalls = new int[channels.size()];
     }
 
     /** Sends new calls to the next node. Open streams stay. */
     void leave() {
-      leave(current.get());
+      leave(turn);
     }
 
-    private void leave(int node) {
-      int next = (node + 1) % channels.size();
+    private synchronized void leave(long failed) {
       // Many calls may fail at one node. Only the first moves on.
-      if (!current.compareAndSet(node, next)) return;
+      if (failed != turn) return;
+      int node = (int) (failed % channels.size());
+      var left = channels.get(node);
+      stalls[node] = left.getState(false) == ConnectivityState.CONNECTING ? stalls[node] + 1 : 0;
+      // Each new handshake gets twice as many calls, so that a slow one finishes too.
+      if (Integer.bitCount(stalls[node]) <= 1) left.enterIdle();
       // By default, gRPC tries an address that was dead for long only every two minutes.
-      channels.get(next).resetConnectBackoff();
+      channels.get((node + 1) % channels.size()).resetConnectBackoff();
+      turn = failed + 1;
     }
 
     @Override
     public <Q, A> ClientCall<Q, A> newCall(MethodDescriptor<Q, A> method, CallOptions options) {
       // gRPC would answer UNAVAILABLE, and retry would go on without end.
       if (isShutdown()) throw new IllegalStateException("the channel is shut down");
-      int node = current.get();
+      long began = turn;
+      int node = (int) (began % channels.size());
       return new SimpleForwardingClientCall<>(channels.get(node).newCall(method, options)) {
         @Override
         public void start(Listener<A> listener, Metadata headers) {
@@ -383,7 +407,7 @@ final class QuorumLog {
               new SimpleForwardingClientCallListener<>(listener) {
                 @Override
                 public void onClose(Status status, Metadata trailers) {
-                  if (PASSING.contains(status.getCode())) leave(node);
+                  if (PASSING.contains(status.getCode())) leave(began);
                   super.onClose(status, trailers);
                 }
               },
