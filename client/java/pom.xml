@@ -5,7 +5,7 @@
   <artifactId>quorum-client</artifactId>
   <version>0.6.0</version>
   <name>Quorum client</name>
-  <description>Producers, tails, tables and leader election for Quorum.</description>
+  <description>Keys, locks, producers, tails, tables and leader election for Quorum.</description>
 
   <licenses>
     <license>
@@ -54,11 +54,11 @@
       <version>5.13.4</version>
       <scope>test</scope>
     </dependency>
-    <!-- Judges the partitioner. -->
+    <!-- Judges the partitioner. The version is that of tests/bench, whose client gets linted. -->
     <dependency>
       <groupId>org.apache.kafka</groupId>
       <artifactId>kafka-clients</artifactId>
-      <version>4.1.1</version>
+      <version>4.4.0</version>
       <scope>test</scope>
     </dependency>
   </dependencies>
@@ -193,7 +193,7 @@
                 <arg>-Xdoclint/package:io.quorum.client,io.quorum.client.*</arg>
                 <arg>-XDcompilePolicy=simple</arg>
                 <arg>--should-stop=ifError=FLOW</arg>
-                <arg>-Xplugin:ErrorProne -XepExcludedPaths:.*/generated-sources/.* -Xep:NullAway:ERROR -XepOpt:NullAway:OnlyNullMarked=true</arg>
+                <arg>-Xplugin:ErrorProne -XepExcludedPaths:.*/(generated-sources/.*|examples/(Controller|QuorumLog).java) -Xep:DefaultPackage:OFF -Xep:NullAway:ERROR -XepOpt:NullAway:OnlyNullMarked=true</arg>
               </compilerArgs>
               <annotationProcessorPaths>
                 <path>
@@ -208,6 +208,22 @@
                 </path>
               </annotationProcessorPaths>
             </configuration>
+            <executions>
+              <!-- The repository's other Java files get the same linters, in the same JVM. -->
+              <execution>
+                <id>examples-and-tests</id>
+                <goals>
+                  <goal>testCompile</goal>
+                </goals>
+                <configuration>
+                  <compileSourceRoots>
+                    <root>${project.basedir}/../examples/java/src/main/java</root>
+                    <root>${project.basedir}/../../tests</root>
+                  </compileSourceRoots>
+                  <outputDirectory>${output}/other-classes</outputDirectory>
+                </configuration>
+              </execution>
+            </executions>
           </plugin>
         </plugins>
       </build>

@@ -267,7 +267,7 @@ final class Client {
     };
     for (int i = 0; i < records; i++) {
       byte[] key = KEYS[Math.floorMod(NUMBER.getAndIncrement(), KEYS.length)];
-      producer.send(new ProducerRecord<>(topic, partition, key, VALUE), callback);
+      var unused = producer.send(new ProducerRecord<>(topic, partition, key, VALUE), callback);
     }
   }
 }
