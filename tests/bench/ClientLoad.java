@@ -14,7 +14,8 @@ import java.util.stream.LongStream;
 
 /**
  * The Java library in the run {@code java} of ./dev bench. It has the arguments and the output of
- * client_load.go, and its clients "producer" and "copies".
+ * client_load.go, and its clients "producer" and "copies". The client "bulk" of the run {@code far}
+ * writes large values through its one address, and has the size of a batch as a further argument.
  */
 final class ClientLoad {
   private static volatile boolean begun;
@@ -30,8 +31,13 @@ final class ClientLoad {
         });
     int count = Integer.parseInt(words[3]);
     var writers = new ArrayList<Writer>();
-    if (words[2].equals("producer")) {
-      Producer producer = QuorumClient.builder(words[0]).connect().producer(words[1]);
+    boolean bulk = words[2].equals("bulk");
+    if (bulk || words[2].equals("producer")) {
+      var builder = QuorumClient.builder(words[0]);
+      if (bulk) {
+        builder.direct(true).batchBytes(Integer.parseInt(words[6]));
+      }
+      Producer producer = builder.connect().producer(words[1]);
       for (int i = 0; i < count; i++) {
         writers.add(producer.partition(i % producer.partitions()));
       }
@@ -40,7 +46,7 @@ final class ClientLoad {
         writers.add(own(QuorumClient.builder(words[0]).connect(), words[1], "java" + i));
       }
     }
-    measure(writers, millis(words[4]), millis(words[5]));
+    measure(writers, bulk ? 50_000 : 256, millis(words[4]), millis(words[5]));
     // The benchmark reads the costs of this process after "end", so the process must still exist.
     System.in.read();
   }
@@ -55,11 +61,11 @@ final class ClientLoad {
     return owned.join();
   }
 
-  private static void measure(List<Writer> writers, long warmupMs, long lengthMs)
+  private static void measure(List<Writer> writers, int valueBytes, long warmupMs, long lengthMs)
       throws InterruptedException {
-    // The keys and the size of the value are those of workload.h.
+    // The keys are those of workload.h.
     List<String> keys = IntStream.range(0, 10_000).mapToObj("k%07d"::formatted).toList();
-    var value = new byte[256];
+    var value = new byte[valueBytes];
     new Random().nextBytes(value);
     var loops = new ArrayList<Loop>();
     for (Writer writer : writers) {

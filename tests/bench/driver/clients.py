@@ -35,6 +35,17 @@ class Bench:
         self.members.build()
         lead.build_go("tests/bench/client_load.go", self.program)
 
+    def build_java(self) -> list[object]:
+        """Returns the command of tests/bench/ClientLoad.java."""
+        classes = self.session.place.folder / "java"
+        try:
+            library = subprocess.check_output(["tools/install/java_client.sh"], text=True).strip()
+            subprocess.run(["javac", "-proc:none", "-cp", library, "-d", classes,
+                            "tests/bench/ClientLoad.java"], check=True)
+        except subprocess.CalledProcessError:
+            raise Failure("the Java program could not be built (above)") from None
+        return ["java", "-cp", f"{classes}:{library}", "ClientLoad"]
+
     def build(self) -> None:
         self.build_go()
         done = subprocess.run(["tools/install/python_client_tools.sh"], stdout=subprocess.PIPE,

@@ -34,6 +34,11 @@ class OptionsTest(FolderTest):
         parsed = options.parse(["--kills=4", "--quick"])
         self.assertEqual((parsed.kills, parsed.seconds), (4, 1))
 
+    def test_cases_narrow_only_their_own_runs(self):
+        cases = set(options.parse(["--cases=hot,calls"]).cases)
+        self.assertEqual(cases & {"hot", "open", "calls", "watchers", "locks"},
+                         {"hot", "calls", "locks"})
+
     def test_save_takes_three_rounds_and_no_fewer(self):
         self.assertEqual((options.parse([]).rounds, options.parse(["--save"]).rounds), (1, 3))
         for flag in ("--rounds=2", "--kills=2", "--quick"):
@@ -43,7 +48,7 @@ class OptionsTest(FolderTest):
     def test_bad_values_are_refused_with_the_name_of_their_flag(self):
         for flag in ("--rounds=0", "--seconds=nan", "--runs=load,", "--shapes=1x129", "--report",
                      "--load=client=kafka", "--load=outstanding=0", "--rates=-1", "--systems=",
-                     "--writers-on=2"):
+                     "--writers-on=2", "--cases=get"):
             with self.subTest(flag), self.assertRaises(SystemExit):
                 options.parse([flag])
             self.assertIn(flag.split("=")[0], self.errors.getvalue().splitlines()[-1])

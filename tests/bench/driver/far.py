@@ -9,12 +9,14 @@ import math
 import socket
 import statistics
 import subprocess
+import sys
 import time
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, replace
 from pathlib import Path
 
+import clients
 import lead
 from clusters import NODES, OPEN_CALLS_MAX, Cluster, Load
 from far_cases import BULK_RATE, BULK_VALUE_BYTES, COMMITS, RATES, Case
@@ -31,6 +33,10 @@ LAG_RECORDS = 160
 NARROW_VALUE_BYTES, NARROW_BYTES_PER_SECOND = 3125, 1e6 / 8
 # A tenth of the lag, so that a leader reads from its disk.
 CATCH_UP_FLAGS = ("--cache-bytes=4MiB",)
+# The Java producer's default, and a larger size. Its writers queue several such batches.
+BATCH_KIB = (512, 2048)
+# The size is that of tests/bench/ClientLoad.java.
+JAVA_WRITERS, JAVA_VALUE_BYTES, JAVA_WARMUP_SECONDS = 160, 50_000, 3
 
 
 class _Floor(Cluster):
@@ -56,21 +62,22 @@ class _Floor(Cluster):
                     times.append(1000 * (time.monotonic() - began))
         return statistics.median(times)
 
-    def sync_ms(self, delays: Delays, command: Sequence[object]) -> float:
-        with self.spawn("fsync", delays.with_slow_syncs(command), True) as generator:
-            return float(self.follow(generator)["p50_ms"])
+    def sync_ms(self, delays: Delays) -> float:
+        command = [sys.executable, "-B", Path(__file__).with_name("time_fsync.py"), self.folder]
+        with self.spawn("fsync", delays.with_slow_syncs(command), True) as timer:
+            return float(timer.hear(self.silence_max))
 
 
 def _note(session: Session, delays: Delays, case: str, system: str, run: Run, text: str) -> None:
     run |= {"case": case, "rtt_ms": delays.rtt_ms, "fsync_ms": delays.fsync_ms}
-    session.note(f"far {delays.rtt_ms} ms {case}", system, run, f": {text}")
+    # A part of its own has one round-trip time, so a later one replaces it.
+    session.note(run.get("part", f"far {delays.rtt_ms} ms {case}"), system, run, f": {text}")
 
 
 def _floor(session: Session, delays: Delays) -> None:
     with _Floor("floor", session.place) as floor:
         trip = floor.round_trip_ms(delays)
-        sync = floor.sync_ms(
-            delays, floor.generator_command(session.sides[0].generator, "fsync", seconds=0.2))
+        sync = floor.sync_ms(delays)
     if trip < delays.rtt_ms or sync < delays.fsync_ms:
         raise Failure(f"the delays do not apply: a round trip takes {trip:.2f} ms, and an fsync "
                       f"{sync:.2f} ms")
@@ -234,6 +241,34 @@ def _narrow_catch_ups(session: Session, delays: Delays) -> None:
                       {"run": "far_catchup", "kb_per_second": rate}, f"{rate:.0f} kB/s")
 
 
+def _traffic(session: Session, delays: Delays) -> None:
+    case = COMMITS["hot"]
+    systems = [cluster for cluster in far_clusters(session, delays) if cluster.name != "nats"]
+    with _started(session, systems, [case], False) as clusters:
+        for cluster in clusters:
+            _commit(cluster, case, 0, 1)
+        for cluster in session.turns(clusters):
+            before = cluster.link_bytes()
+            calls = _commit(cluster, case, 0, session.options.seconds)["calls"]
+            size = (cluster.link_bytes() - before) / calls
+            _note(session, delays, "traffic", cluster.name,
+                  {"run": "traffic", "part": "traffic", "bytes": size}, f"{size:.0f} bytes")
+
+
+def _batches(session: Session, delays: Delays) -> None:
+    java = clients.Bench(session).build_java()
+    with _started(session, far_clusters(session, delays)[:1], [], True) as clusters:
+        for cluster, kib in session.turns([(one, kib) for one in clusters for kib in BATCH_KIB]):
+            command = [*java, cluster.address(1), "bulk", "bulk", JAVA_WRITERS, JAVA_WARMUP_SECONDS,
+                       session.options.seconds, kib << 10]
+            with cluster.spawn("java", command, True) as client:
+                run = cluster.follow(client)
+            rate = run["calls"] * JAVA_VALUE_BYTES / run["seconds"] / 1e6
+            _note(session, delays, "batches", cluster.name,
+                  {"run": f"batches_{kib}", "part": "batches", "mb_per_second": rate},
+                  f"{kib} KiB, {rate:.1f} MB/s")
+
+
 def build_tools(tools: Path) -> None:
     lead.build_go("tests/integration/harness/slow_link.go", tools / "slow_link")
     lead.build_go("tests/bench/slow_sync.go", tools / "slow_sync")
@@ -252,3 +287,8 @@ def far(session: Session) -> None:
             _catch_ups(session, delays)
         if "narrow" in options.cases and rtt_ms >= NEAR_MS:
             _narrow_catch_ups(session, delays)
+    farthest = Delays(max(options.rtt_ms), options.fsync_ms, tools)
+    if "traffic" in options.cases:
+        _traffic(session, farthest)
+    if "batches" in options.cases and "quorum" in options.systems:
+        _batches(session, farthest)

@@ -13,7 +13,7 @@ from report_far import floors, systems
 from tables import median, of_kind
 
 LABEL_WIDTH, PANEL_WIDTH, BAR_WIDTH_MAX, BAR_HEIGHT, TOP = 220, 345, 300, 12, 96
-COLOURS = {"quorum": OURS, "against": "#8fbcfb", "etcd": PEER, "nats": "#d29922"}
+COLOURS = {"quorum": OURS, "etcd": PEER, "nats": "#d29922"}
 
 
 def _panel(runs: Sequence[Run], left: int, rtt: int, tops: dict[str, int],

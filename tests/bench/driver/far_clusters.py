@@ -12,7 +12,7 @@ from pathlib import Path
 
 import clients
 from clusters import NODES, Cluster, Etcd, Load, Nats, Place, Programs, Quorum
-from processes import Failure, Process, Usage
+from processes import Failure, Process, Usage, sent_bytes
 from session import Session
 
 # The ports of one cluster. All systems run side by side.
@@ -59,6 +59,10 @@ class Far(Cluster):
     def usage(self, clients: Sequence[Process]) -> Usage:
         """The link counts as a client, so that its CPU time is not taken for a stranger's."""
         return super().usage([self._link, *self._clients.values()])
+
+    def link_bytes(self) -> int:
+        """The TCP payload between all nodes so far, in both directions."""
+        return sent_bytes(self._link.pid)
 
     def far_client(self) -> Sequence[object]:
         raise NotImplementedError

@@ -40,7 +40,7 @@ class ReportTest(unittest.TestCase):
                 {"run": "far_catchup", "row": "far", "rtt_ms": 60, "case": "catchup",
                  "mb_per_second": 35}]
         self.assertEqual(rows_of(runs, "far"), [
-            ["16 writers on 16 partitions", "1.50 / 3.0", "1.00", "1.50"],
+            ["16 writers on 16 partitions", "**1.50** / 3.0", "1.00", "1.50"],
             ["catch-up, MB/s", "35", "-", "-"]])
 
     def test_both_sides_are_compared_with_etcd_and_an_open_loop_shows_its_cpu_time(self):

@@ -32,15 +32,7 @@ class Bench(clients.Bench):
     def __init__(self, session: Session) -> None:
         super().__init__(session)
         self.build_go()
-        classes = session.place.folder / "java"
-        try:
-            library = subprocess.check_output(["tools/install/java_client.sh"], text=True).strip()
-            subprocess.run(["javac", "-proc:none", "-cp", library, "-d", classes,
-                            "tests/bench/ClientLoad.java"], check=True)
-        except subprocess.CalledProcessError:
-            raise Failure("the Java program could not be built (above)") from None
-        self.commands: dict[str, list[object]] = {
-            "java": ["java", "-cp", f"{classes}:{library}", "ClientLoad"], "go": [self.program]}
+        self.commands: dict[str, list[object]] = {"java": self.build_java(), "go": [self.program]}
 
     def rate(self, language: str, partitions: int) -> None:
         """Each language gets a new cluster and the same warm-up, so that the logs are as long."""

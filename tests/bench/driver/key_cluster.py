@@ -2,49 +2,53 @@
 
 import contextlib
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import replace
 
 import clients
 from clusters import Cluster, Etcd, Quorum
 from processes import Failure, Process, Run
+from secure import SecureQuorum
 from session import Session
 
 # A longer loop would show nothing new.
 LOOP_SECONDS_MAX = 3
 # The balancer would move leaders. Programs of 0.4.0 know this flag too.
 FLAGS = ("--balance-after-ms=0",)
+# The ports of six clusters fit between each other.
+PORT_SHIFTS = (0, 3, 6, 30, 33, 36)
 
 
-def build_client(session: Session) -> None:
-    words = ["go", "build", "-C", "tests/bench/keys_load", "-buildvcs=false", "-o",
-             f"{session.place.folder}/"]
+def _build_client(session: Session) -> None:
+    # etcd was built without cgo, so its packages are in Go's cache that way.
+    words = ["env", "CGO_ENABLED=0", "go", "build", "-C", "tests/bench/keys_load",
+             "-buildvcs=false", "-o", f"{session.place.folder}/"]
     if subprocess.run(words, check=False).returncode:
         raise Failure("tests/bench/keys_load could not be built (above)")
 
 
-def systems(session: Session) -> list[str]:
-    return [name for name in ("quorum", "etcd")
-            if name in session.options.systems and name in ("quorum", *session.peers)]
-
-
 class KeyCluster:
-    """A cluster of either system. Its figures belong to one row of the results."""
+    """A cluster of either system, in one case."""
 
-    def __init__(self, session: Session, cluster: Cluster, run: str) -> None:
-        self.session, self.cluster = session, cluster
+    def __init__(self, case: "Case", cluster: Cluster) -> None:
+        self.case, self.session, self.cluster = case, case.session, cluster
         self.is_quorum = isinstance(cluster, Quorum)
-        self.row = f"{run} of {cluster.name}"
-        self.seconds = min(LOOP_SECONDS_MAX, session.options.seconds)
+        self.is_secure = isinstance(cluster, SecureQuorum)
+        self.row = case.row(cluster.name)
+        self.seconds = min(LOOP_SECONDS_MAX, self.session.options.seconds)
+
+    def control(self, line: str) -> None:
+        """Does nothing in etcd, where a topic is only a prefix."""
+        if isinstance(self.cluster, Quorum):
+            line += f" --tls-dir={self.cluster.folder}/pki/admin" * self.is_secure
+            clients.Bench(self.session).control(self.cluster, line)
 
     def create(self, topic: str, flags: str) -> None:
-        """In etcd, a topic is only a prefix."""
-        if isinstance(self.cluster, Quorum):
-            clients.Bench(self.session).control(self.cluster,
-                                                f"topic create {topic} --replicas=3 {flags}")
+        self.control(f"topic create {topic} --replicas=3 {flags}")
 
     def client(self, topic: str, verb: str, *numbers: float) -> Process:
         return self.cluster.spawn(verb, [
+            "env", f"KEYS_LOAD_SECURE={self.cluster.folder if self.is_secure else ''}",
             self.session.place.folder / "keys_load", "quorum" if self.is_quorum else "etcd",
             self.cluster.addresses(0), topic, verb, *numbers], True)
 
@@ -59,25 +63,70 @@ class KeyCluster:
         self.cluster.start(node)
         self.cluster.await_ready(node)
 
-    def note(self, case: str, run: Run) -> None:
-        self.session.note(self.row, self.cluster.name, run | {"run": case}, f": {case}")
+    def note(self, kind: str, run: Run) -> None:
+        self.case.note(self.cluster.name, kind, run)
 
-    def measure(self, case: str, topic: str, verb: str, *numbers: float, **fields: int) -> None:
-        """Notes the result of a verb, with these fields. A failure loses no other case."""
-        with self.session.attempt(f"{self.row}, {case}"):
-            self.note(case, self.call(topic, verb, *numbers) | fields)
+    def measure(self, kind: str, topic: str, verb: str, *numbers: float, **fields: int) -> None:
+        """Notes the result of a verb, with these fields. A failure loses no other figure."""
+        with self.session.attempt(f"{self.row}, {kind}"):
+            self.note(kind, self.call(topic, verb, *numbers) | fields)
 
 
-@contextlib.contextmanager
-def started(session: Session, run: str, system: str, *flags: str,
-            port_shift: int = 0) -> Iterator[KeyCluster]:
-    """The system is etcd or the name of a side. The flags are those of Quorum's nodes."""
-    place = replace(session.place, base_port=session.place.base_port + port_shift)
-    cluster: Cluster
-    if system == "etcd":
-        cluster = Etcd(system, session.peers[system], place)
-    else:
-        side = next(one for one in session.sides if one.name == system)
-        cluster = Quorum(replace(side, flags=[*FLAGS, *flags, *side.flags]), place)
-    with cluster:
-        yield KeyCluster(session, cluster, run)
+class Case:
+    """One of --cases. Each of its systems has a row of the results."""
+
+    def __init__(self, session: Session, run: str, name: str) -> None:
+        self.session, self._run, self._name = session, run, name
+        self.sides = session.sides if "quorum" in session.options.systems else []
+        self.systems = [side.name for side in self.sides] + ["etcd"] * ("etcd" in session.peers)
+
+    def row(self, system: str) -> str:
+        return f"{self._run} {self._name} of {system}"
+
+    def note(self, system: str, kind: str, run: Run) -> None:
+        self.session.note(self.row(system), system, run | {"run": kind, "part": self._name},
+                          f": {kind}")
+
+    @contextlib.contextmanager
+    def started(self, system: str, *flags: str, port_shift: int = 0) -> Iterator[KeyCluster]:
+        """The system is etcd, the name of a side, or `secure`. The flags are for quorumd."""
+        session = self.session
+        place = replace(session.place, base_port=session.place.base_port + port_shift)
+        side = session.sides[system == "against"]
+        side = replace(side, flags=[*FLAGS, *flags, *side.flags])
+        cluster: Cluster
+        if system == "etcd":
+            cluster = Etcd(system, session.peers[system], place)
+        elif system == "secure":
+            cluster = SecureQuorum(side, place, session.options.quorumctl)
+        else:
+            cluster = Quorum(side, place)
+        with cluster:
+            yield KeyCluster(self, cluster)
+
+    @contextlib.contextmanager
+    def side_by_side(self, *systems: str, **topics: str) -> Iterator[list[KeyCluster]]:
+        """Starts clusters that can take turns, by default of all systems. Each gets the topics,
+        whose values are the flags of `topic create`."""
+        with contextlib.ExitStack() as stack:
+            clusters = [stack.enter_context(self.started(system, port_shift=PORT_SHIFTS[index]))
+                        for index, system in enumerate(systems or self.systems)]
+            for one in clusters:
+                for topic, flags in topics.items():
+                    one.create(topic, flags)
+            yield clusters
+
+    def alone(self, systems: Iterable[str], work: Callable[[KeyCluster], None],
+              *flags: str) -> None:
+        """Starts one cluster at a time, for work that would disturb the next turn."""
+        for system in systems:
+            with self.session.attempt(self.row(system)), self.started(system, *flags) as one:
+                work(one)
+
+
+def run_cases(session: Session, run: str, cases: Mapping[str, Callable[[Case], None]]) -> None:
+    _build_client(session)
+    for name, work in cases.items():
+        if name in session.options.cases:
+            with session.attempt(f"{run}, {name}"):
+                work(Case(session, run, name))

@@ -1,17 +1,19 @@
-"""The run `keys`: KeyService beside etcd, and LogService beside the programs of --against."""
+"""The run `keys`: KeyService beside etcd, and beside the programs of --against."""
 
-import contextlib
-import http.client
 import re
 import time
 
+import key_faults
 from clusters import NODES, Cluster
-from key_cluster import KeyCluster, build_client, started, systems
+from key_cluster import Case, KeyCluster, run_cases
 from processes import Failure, rss_bytes
 from session import Session
+from tables import RATE, figure
 
-CALLERS = 16
-WATCHERS = (100, 1000)
+CALLERS, MANY_CALLERS = 16, 64
+WATCHERS = 1000
+# Puts and Gets choose among so many keys.
+CALLED_KEYS = 10_000
 VALUE_BYTES = 256
 # Lists and scans have one key for so many of --keys. A scan refuses a million.
 FEWER_KEYS = 10
@@ -19,26 +21,65 @@ FEWER_KEYS = 10
 HASHED_PARTITIONS = 4
 
 
-def _small(one: KeyCluster) -> None:
-    listed = one.session.options.keys // FEWER_KEYS
-    for topic in ("listed", "updated", "watched"):
-        one.create(topic, "--keys")
-    for _ in one.session.turns([one]):
-        one.measure("update", "updated", "update", 1, one.seconds)
-        one.measure("updates", "updated", "update", CALLERS, one.seconds)
-        one.measure("contend", "updated", "contend", CALLERS, one.seconds)
-        for count in WATCHERS:
-            one.measure(f"watch_{count}", "watched", "watch", count)
-    one.call("listed", "fill", listed)
-    for _ in one.session.turns([one]):
-        one.measure("list", "listed", "list", listed, one.seconds, keys=listed)
+def _calls(case: Case) -> None:
+    with case.side_by_side(t="--keys") as clusters:
+        for one in clusters:
+            one.call("t", "fill", CALLED_KEYS)
+        for verb in ("get", "put"):
+            for callers in (1, MANY_CALLERS):
+                for one in case.session.turns(clusters):
+                    one.measure(f"{verb}_{callers}", "t", verb, CALLED_KEYS, callers, one.seconds)
+
+
+def _tls(case: Case) -> None:
+    if not case.sides:
+        return
+    # The client's grant covers this name.
+    topic = "bench-keys"
+    with case.side_by_side("quorum", "secure", **{topic: "--keys"}) as clusters:
+        for one in clusters:
+            one.call(topic, "fill", CALLED_KEYS)
+        for verb in case.session.turns(["get", "put"]):
+            plain, secured = (
+                figure(one.call(topic, verb, CALLED_KEYS, MANY_CALLERS, one.seconds), RATE)
+                for one in clusters)
+            case.note("quorum", f"tls_{verb}", {"ratio": secured / plain})
+
+
+def _updates(case: Case) -> None:
+    listed = case.session.options.keys // FEWER_KEYS
+    with case.side_by_side(listed="--keys", updated="--keys") as clusters:
+        for one in case.session.turns(clusters):
+            one.measure("update", "updated", "update", 1, one.seconds)
+            one.measure("updates", "updated", "update", CALLERS, one.seconds)
+            one.measure("contend", "updated", "contend", CALLERS, one.seconds)
+        for one in clusters:
+            one.call("listed", "fill", listed)
+        for one in case.session.turns(clusters):
+            one.measure("list", "listed", "list", listed, one.seconds, keys=listed)
+
+
+def _watch(one: KeyCluster, kind: str, count: int) -> None:
+    with one.session.attempt(f"{one.row}, {kind}"):
+        single, run = (one.call("t", "watch", watchers) for watchers in (1, count))
+        one.note(kind, run | {"watchers": count,
+                              "cpu_ratio": figure(run, "cpu_us") / figure(single, "cpu_us")})
+
+
+def _watchers(case: Case) -> None:
+    with case.side_by_side(t="--keys") as clusters:
+        for one in case.session.turns(clusters):
+            _watch(one, f"watch_{WATCHERS}", WATCHERS)
+            one.measure("fan_out", "t", "fan-out", WATCHERS, one.seconds)
+
+
+def _many_watchers(one: KeyCluster) -> None:
+    one.create("t", "--keys")
+    _watch(one, "watch_many", one.session.options.many)
 
 
 def _table_bytes(cluster: Cluster, node: int) -> float:
-    address = cluster.address(cluster.page_ports + node)
-    with contextlib.closing(http.client.HTTPConnection(address, timeout=30)) as connection:
-        connection.request("GET", "/metrics")
-        page = connection.getresponse().read().decode()
+    page = cluster.page(node, "/metrics")
     if not (found := re.search(r"(?m)^quorum_key_table_bytes\S* (\S+)", page)):
         raise Failure(f"node {node} has no metric quorum_key_table_bytes")
     return float(found[1])
@@ -51,10 +92,10 @@ def _large(one: KeyCluster) -> None:
     one.call("many", "fill", count)
     leader = one.leader("many")
     for _ in one.session.turns([one]):
-        run = one.call("many", "get", count, one.seconds) | {"keys": count}
+        run = one.call("many", "get", count, 1, one.seconds) | {"keys": count}
         run["rss_per_key"] = (rss_bytes(nodes[leader].pid) - empty[leader]) / count
         if one.is_quorum:
-            run["table_per_key"] = _table_bytes(one.cluster, leader) / count
+            one.note("table", {"table_per_key": _table_bytes(one.cluster, leader) / count})
         one.note("get", run)
     # The nodes that have served no read since their start, and so have no table.
     cold = set(NODES) - {leader}
@@ -91,14 +132,11 @@ def _log(one: KeyCluster) -> None:
 
 
 def keys(session: Session) -> None:
-    build_client(session)
-    for part in (_small, _large):
-        for system in systems(session):
-            with (session.attempt(f"keys, {system}"),
-                  started(session, "keys", system, "--table-memory=1GiB") as one):
-                part(one)
-    if "quorum" in systems(session):
-        for side in session.turns(session.sides):
-            with (session.attempt(f"keys, LogService, {side.name}"),
-                  started(session, "keys", side.name) as one):
-                _log(one)
+    run_cases(session, "keys", {
+        "calls": _calls, "tls": _tls, "updates": _updates, "watchers": _watchers,
+        "many-watchers": lambda case: case.alone(session.turns(case.systems), _many_watchers),
+        "failovers": key_faults.failovers, "counter": key_faults.counter,
+        "frozen-watch": key_faults.frozen_watch, "cut": key_faults.cut, "moved": key_faults.moved,
+        "large": lambda case: case.alone(case.systems, _large, "--table-memory=1GiB"),
+        "log": lambda case: case.alone((side.name for side in session.turns(case.sides)), _log),
+    })

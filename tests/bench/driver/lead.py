@@ -119,7 +119,9 @@ class Bench:
 
     def note(self, kind: str, system: str = "quorum", **figures: float) -> None:
         summary = ", ".join(f"{name} {value:,.4g}" for name, value in figures.items())
-        self.session.note("lead", system, {"run": f"lead_{kind}", **figures}, f" {kind}: {summary}")
+        part = "owner" if kind == "owner" else "lead"
+        self.session.note(f"{part} of {system}", system, {"run": f"lead_{kind}", **figures},
+                          f" {kind}: {summary}")
 
     def command(self, group: Group, manner: str) -> list[object]:
         return [self.program, group.cluster.addresses(0), group.topic, manner]
@@ -129,31 +131,39 @@ class Bench:
         cluster.spawn(topic, [*self.command(group, "create"), shards, megabytes]).succeed()
         return group
 
-    def kill(self, cluster: Quorum) -> None:
-        """The killed one of two members has one shard, or half of the topic's."""
-        for shards in (1, 2 * self.many):
-            group = self.create(cluster, f"kill{shards}", shards)
-            for number in range(self.kills + 1):
-                group.start(self.command(group, "once"), f"m{number}")
-                group.wait(group.is_even)
-                if number:
-                    self.note("kill", "quorum", **group.kill_owner())
-            group.close()
+    def _kill(self, kind: str, group: Group, command: list[object], kills: int,
+              **fields: int) -> None:
+        """etcd's elections do not balance their owners."""
+        system = group.cluster.name
+        for number in range(kills + 1):
+            group.start(command, f"m{number}")
+            group.wait(group.is_owned if system == "etcd" else group.is_even)
+            if number:
+                self.session.round = number
+                self.note(kind, system, **fields, **group.kill_owner())
+        group.close()
+
+    def kill_one(self, cluster: Quorum) -> None:
+        group = self.create(cluster, "one", 1)
+        self._kill("owner", group, self.command(group, "once"), self.kills)
+
+    def kill_many(self, cluster: Quorum) -> None:
+        """The killed one of two members has half of the shards."""
+        group = self.create(cluster, "many", 2 * self.many)
+        self._kill("kill", group, self.command(group, "once"), self.kills)
 
     def kill_etcd(self) -> None:
+        least, usual = ETCD_TTLS
+        loads = [("owner", least, 1, 3), ("handovers", least, self.many, 3),
+                 ("handovers", usual, 1, 2)]
         with self.session.peer("etcd") as cluster:
-            least, usual = ETCD_TTLS
-            cases = [(least, 1, 3), (least, self.many, 3), (usual, 1, 2)]
-            for ttl, shards, kills in cases[:2] if self.quick else cases:
-                group = Group(cluster, f"kill{ttl}-{shards}", shards)
-                command = [cluster.tools / "client", "etcd-election", cluster.addresses(0),
-                           group.topic, shards, ttl]
-                for number in range(1 + (1 if self.quick else kills)):
-                    group.start(command, f"m{number}")
-                    group.wait(group.is_owned)
-                    if number:
-                        self.note("kill", "etcd", ttl=ttl, **group.kill_owner())
-                group.close()
+            for case, ttl, shards, kills in loads[:2] if self.quick else loads:
+                if case in self.session.options.cases:
+                    group = Group(cluster, f"kill{ttl}-{shards}", shards)
+                    command: list[object] = [cluster.tools / "client", "etcd-election",
+                                             cluster.addresses(0), group.topic, shards, ttl]
+                    self._kill("owner" if case == "owner" else "kill", group, command,
+                               1 if self.quick else kills, ttl=ttl)
 
     def move(self, cluster: Quorum) -> None:
         """An owner leaves, and its successor has not read the shard before."""
@@ -232,7 +242,9 @@ def lead(session: Session) -> None:
     bench = Bench(session)
     if "quorum" in session.options.systems:
         bench.build()
-        for part in (bench.kill, bench.move, bench.join_and_restart):
+        parts = {"owner": [bench.kill_one],
+                 "handovers": [bench.kill_many, bench.move, bench.join_and_restart]}
+        for part in (one for case in session.options.cases for one in parts.get(case, ())):
             with (session.attempt(f"lead, {part.__name__}"),
                   Quorum(session.sides[0], session.place) as cluster):
                 part(cluster)

@@ -1,10 +1,10 @@
 """The run `leases`: keys that expire, beside the leases of etcd."""
 
-import contextlib
 import signal
 import time
 
-from key_cluster import KeyCluster, build_client, started, systems
+from key_cluster import Case, KeyCluster, run_cases
+from keys import MANY_CALLERS, WATCHERS
 from session import Session
 
 # In seconds. The first is the least that etcd grants with its default settings.
@@ -15,22 +15,38 @@ FAULTS = {"killed": signal.SIGKILL, "frozen": signal.SIGSTOP}
 MASS_SECONDS = 8
 # That of a leased key in tests/bench/keys_load.
 VALUE_BYTES = 16
-# The ports of six clusters fit between each other.
-PORT_SHIFTS = (0, 3, 6, 30, 33, 36)
 
 
-def _calls(one: KeyCluster) -> None:
+def _locks(case: Case) -> None:
+    with case.side_by_side(live="--leases", plain="--config=cleanup.policy=compact") as clusters:
+        for one in case.session.turns(clusters):
+            one.measure("lock", "live", "lock", one.seconds)
+            one.measure("renew", "live", "renew", 1, one.seconds)
+            one.measure("renewals", "live", "renew", MANY_CALLERS, one.seconds)
+            if one.is_quorum:
+                one.measure("append", "plain", "append", 1, VALUE_BYTES, 1, one.seconds)
+
+
+def _import(one: KeyCluster) -> None:
+    """One node leads both topics."""
+    one.create("live", "--leases")
+    one.create("imported", "--keys")
+    one.control(f"elect imported:0 --to={one.leader('live')}")
+    for watchers in one.session.turns([0, WATCHERS]):
+        with one.client("imported", "import", watchers) as importer:
+            importer.hear(one.cluster.silence_max)
+            run = one.call("live", "paced-renew")
+            if importer.popen.poll() is not None:
+                raise importer.failure("has ended")
+        one.note(f"import_{watchers}", run)
+
+
+def _expiry(one: KeyCluster) -> None:
+    """Each round needs a new cluster, because a mass expiry delays etcd's next ones."""
     count = one.session.options.many
     one.create("live", "--leases")
-    one.create("plain", "--config=cleanup.policy=compact")
-    for _ in one.session.turns([one]):
-        one.measure("lock", "live", "lock", one.seconds)
-        one.measure("renew", "live", "renew", one.seconds)
-        if one.is_quorum:
-            one.measure("append", "plain", "append", 1, VALUE_BYTES, 1, one.seconds)
-    for _ in one.session.turns([one]):
-        one.measure("expire", "live", "expire", SHORT_TTL)
-        one.measure("mass", "live", "mass", count, MASS_SECONDS, keys=count)
+    one.measure("expire", "live", "expire", SHORT_TTL)
+    one.measure("mass", "live", "mass", count, MASS_SECONDS, keys=count)
 
 
 def _idle(one: KeyCluster) -> None:
@@ -57,18 +73,16 @@ def _holders(session: Session, clusters: list[tuple[str, KeyCluster]]) -> None:
             one.restart(leader)
 
 
-def _waits(session: Session) -> None:
-    """These cases mostly wait, so they run at the same time, each in a cluster of its own."""
-    cases = [(case, system) for case in ("abandoned", *FAULTS) for system in systems(session)]
-    with contextlib.ExitStack() as stack:
-        clusters = [
-            (case, stack.enter_context(started(session, "leases", system, port_shift=shift)))
-            for (case, system), shift in zip(cases, PORT_SHIFTS, strict=False)]
-        for _, one in clusters:
-            one.create("live", "--leases")
+def _waits(case: Case) -> None:
+    """These loads mostly wait, so they run at the same time, each in a cluster of its own."""
+    session = case.session
+    systems = [system for system in case.systems if system != "against"]
+    kinds = [kind for kind in ("abandoned", *FAULTS) for _ in systems]
+    with case.side_by_side(*systems * (1 + len(FAULTS)), live="--leases") as started:
+        clusters = list(zip(kinds, started, strict=True))
         # Each round is one key.
         abandoned = [(one, one.client("live", "abandon", session.options.rounds, ABANDONED_TTL))
-                     for case, one in clusters if case == "abandoned"]
+                     for kind, one in clusters if kind == "abandoned"]
         for faulty in session.turns([[pair for pair in clusters if pair[0] in FAULTS]]):
             _holders(session, faulty)
         for one, client in abandoned:
@@ -79,11 +93,8 @@ def _waits(session: Session) -> None:
 
 
 def leases(session: Session) -> None:
-    build_client(session)
-    parts = [(_calls, system) for system in systems(session)]
-    if "quorum" in systems(session):
-        parts.append((_idle, "quorum"))
-    for part, system in parts:
-        with session.attempt(f"leases, {system}"), started(session, "leases", system) as one:
-            part(one)
-    _waits(session)
+    run_cases(session, "leases", {
+        "locks": _locks, "import": lambda case: case.alone(case.systems, _import),
+        "expiry": lambda case: case.alone(session.turns(case.systems), _expiry),
+        "idle-leases": lambda case: case.alone((side.name for side in case.sides), _idle),
+        "holders": _waits})

@@ -9,6 +9,7 @@ import signal
 import subprocess
 import sys
 import time
+from dataclasses import replace
 from pathlib import Path
 
 import backups
@@ -23,6 +24,7 @@ import keys
 import lead
 import leases
 import options as flags
+import pages
 import replays
 import report
 import report_far
@@ -77,14 +79,14 @@ def _program(path: str, *folders: Path) -> Path:
 
 def _sides(options: argparse.Namespace) -> list[Programs]:
     """Builds the programs that are not given."""
-    if not options.bin:
-        options.bin = Path("bazel-bin")
-        _output("tools/dev/build.sh", "--config=release", "//tests/bench:quorum_bench",
-                "//service/server:quorumd", "//tests/integration/harness:libstuck_sync.so",
-                "//client/quorumctl")
     # These runs have clients of their own.
     unused = set(options.runs) <= {"lead", "clients", "tables", "stubs", "java", "keys", "replays",
-                                   "backups", "leases", "disks"}
+                                   "backups", "leases", "disks", "far"}
+    if not options.bin:
+        options.bin = Path("bazel-bin")
+        _output("tools/dev/build.sh", "--config=release", "//service/server:quorumd",
+                "//tests/integration/harness:libstuck_sync.so", "//client/quorumctl",
+                *[] if unused else ["//tests/bench:quorum_bench"])
     generator = options.generator or (Path(GENERATOR) if unused else
                                       _program(GENERATOR, options.bin, Path("bazel-bin")))
     quorumd = _program("service/server/quorumd", options.bin)
@@ -94,12 +96,17 @@ def _sides(options: argparse.Namespace) -> list[Programs]:
         options.quorumctl = _program("client/quorumctl/quorumctl", options.bin)
         _output("tools/release/flavour.py", str(options.quorumctl))
     sides = [Programs("quorum", quorumd, generator.resolve(), options.quorumd)]
+    folders = [options.bin]
     if options.against:
         folder = options.against
         if not os.path.isdir(folder):
             folder = _output("tools/dev/programs_of.sh", options.against)
+        folders.append(Path(folder))
         sides.append(Programs("against", _program("service/server/quorumd", Path(folder)),
                               (options.against_generator or generator).resolve()))
+    if "keys" in options.runs and "cut" in options.cases:
+        sides = [replace(side, quorumctl=_program("client/quorumctl/quorumctl", folder))
+                 for side, folder in zip(sides, folders, strict=True)]
     return sides
 
 
@@ -111,6 +118,8 @@ def _install_peers(options: argparse.Namespace) -> tuple[dict[str, Path], list[s
             try:
                 peers[name] = Path(_output("tools/install/peer.sh", name))
             except Failure:
+                if options.save:
+                    raise Failure(f"--save needs {name}, which could not be installed") from None
                 print(f"dev: {name} could not be installed, and is left out", file=sys.stderr)
                 missing.append(name)
     return peers, missing
@@ -172,11 +181,10 @@ def _measure(options: argparse.Namespace) -> list[str]:
 
 def _save(measured: list[Run]) -> None:
     texts = {page: page.read_text("utf-8") for page in (PAGE, README)}
-    if few := report.too_few_rounds("".join(texts.values()), measured, flags.SAVED_ROUNDS_MIN):
-        raise Failure(f"nothing is saved, because these rows have fewer than "
-                      f"{flags.SAVED_ROUNDS_MIN} rounds: {'; '.join(few)}")
+    measured = pages.published("".join(texts.values()), measured)
+    pages.require_complete(measured, flags.SAVED_ROUNDS_MIN)
     for page, text in texts.items():
-        page.write_text(report.save(text, report.sections(measured)), "utf-8")
+        page.write_text(pages.save(text, measured), "utf-8")
         print(f"dev: saved in {page}", file=sys.stderr)
     for name, draw in CHARTS.items():
         if picture := draw(measured):
@@ -193,7 +201,7 @@ def main() -> int:
         measured = results.read(options.results)
         print(report.render(report.sections(measured)), end="")
         if options.save:
-            _save(report.published(measured))
+            _save(measured)
         if failures:
             failures.append(f"measure the missing rows with --results={options.results}")
     except (Failure, OSError) as failure:

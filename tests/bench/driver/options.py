@@ -7,8 +7,8 @@ import re
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
+from cases import ALL_CASES, CASES, selected
 from clusters import OPEN_CALLS_MAX, Load
-from far_cases import FAR_CASES
 from processes import Run
 
 SYSTEMS = ("quorum", "etcd", "nats", "kafka", "floors")
@@ -28,6 +28,8 @@ EXAMPLES = """\
   ./dev bench --quick                     short runs, whose figures are only rough
   ./dev bench --bin=NEW --against=OLD --load=client=producer,outstanding=16
                                           one load for two folders of programs, in turns
+  ./dev bench --bin=NEW --against=OLD --runs=keys --cases=calls
+                                          Put and Get, beside etcd and other programs
   ./dev bench --runs=far --rounds=3 --seconds=2
                                           with 2 and 60 ms between the nodes
   ./dev bench --results=FILE --runs=writers --systems=etcd
@@ -128,8 +130,9 @@ def _add_runs(add: Callable[..., object]) -> None:
         help="round-trip times between the nodes in far (default %(default)s)")
     add("--fsync-ms", type=_whole(0, 100), default=2, metavar="N",
         help="added to each fsync in far (default %(default)s)")
-    add("--cases", type=_names(FAR_CASES), default=FAR_CASES, metavar="LIST",
-        help=f"rows of far (default {','.join(FAR_CASES)})")
+    add("--cases", type=_names(ALL_CASES), default=[], metavar="LIST",
+        help="parts of a run; by default all. "
+             + "; ".join(f"{run}: {', '.join(own)}" for run, own in CASES.items()))
     add("--partitions", type=_whole(1, 9999), default=1000, metavar="N",
         help="partitions of spread, idle, install, the cold start of replays, and the idle case of "
         "leases (default 1000)")
@@ -143,10 +146,12 @@ def _add_runs(add: Callable[..., object]) -> None:
         help="records that a node lacks in catchup (default 500000)")
     add("--kills", type=_whole(1, 999), metavar="N",
         help="kills and freezes of a leader (default 5, and three times as many kills of Quorum's; "
-             "8 in idle, 100 in busy), or kills of a member (default 5)")
+             "8 in idle, 100 in busy; in keys 20, and half as many freezes), "
+             "or kills of a member (default 5)")
     add("--many", type=_whole(1, 10_000), metavar="N",
-        help="partitions of many, idle shards of tables, topics of catalog, and keys that expire "
-        "at once in leases; relayed has four fifths as many tails (default 10000)")
+        help="partitions of many, idle shards of tables, topics of catalog, watchers of "
+        "many-watchers, and keys that expire at once in leases; relayed has four fifths as many "
+        "tails (default 10000)")
     add("--settle", type=_seconds, metavar="S",
         help="scale of the pauses and of the idle times (default 10)")
     add("--starts", type=_whole(1, 999), metavar="N",
@@ -167,7 +172,7 @@ def parse(arguments: Sequence[str]) -> argparse.Namespace:
         help="quorum_bench (default: that of --bin, or else of bazel-bin)")
     add("--against", metavar="COMMIT|DIR",
         help="another quorumd for writers, kills, many, overload, spread, tails, catchup, "
-        "instructions, far, disks, keys, replays and --load")
+        "instructions, far, disks, keys, leases, replays and --load. Its figures are never saved")
     add("--against-generator", type=Path, metavar="FILE",
         help="another quorum_bench for that side, to compare two clients")
     add("--quorumd", type=str.split, default=[], metavar="FLAGS",
@@ -180,7 +185,8 @@ def parse(arguments: Sequence[str]) -> argparse.Namespace:
         help="each result is appended here (default: a new file in --dir)")
     add("--report", action="store_true", help="only makes the report of --results")
     add("--save", action="store_true",
-        help="also writes the measured parts of docs/benchmarks.md and README.md, and the charts")
+        help="also writes the measured parts of docs/benchmarks.md and README.md, and the charts. "
+             "It refuses a figure that lacks those of its peers")
     options = parser.parse_args(arguments)
     if options.report and not options.results:
         parser.error("--report needs --results=FILE")
@@ -192,6 +198,7 @@ def parse(arguments: Sequence[str]) -> argparse.Namespace:
         parser.error(f"--save needs --rounds and --kills of at least {SAVED_ROUNDS_MIN}, and does "
                      "not go with --quick")
     options.runs = ["pair"] if options.load else options.runs or DEFAULT_RUNS
+    options.cases = selected(options.cases)
     if "clients" in options.runs:
         options.runs += ["stubs", "java"]
     for name, values in DEFAULTS.items():

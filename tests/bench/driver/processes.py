@@ -109,6 +109,11 @@ def read_bytes(pid: int) -> int:
     return _fields(Path(f"/proc/{pid}/io"))["read_bytes"]
 
 
+def sent_bytes(pid: int) -> int:
+    """The bytes that a process has passed to write(2), also for sockets."""
+    return _fields(Path(f"/proc/{pid}/io"))["wchar"]
+
+
 def rss_bytes(pid: int) -> int:
     return _fields(Path(f"/proc/{pid}/status")).get("VmRSS", 0) * 1024
 

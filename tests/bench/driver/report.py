@@ -1,12 +1,9 @@
-"""Makes the sections of the report from the runs, and puts them into a page.
+"""Makes the sections of the report from the runs."""
 
-A measured section of the page stands between two markers. All other text stays.
-"""
-
-import re
 import textwrap
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from functools import partial
 
 import report_clients
 import report_disk
@@ -18,6 +15,7 @@ import report_page
 import report_scenarios
 import report_stubs
 import report_summary
+from cases import CASES, FAULT_CASES, KEY_CASES
 from processes import Run
 from tables import (
     CLIENTS,
@@ -28,11 +26,11 @@ from tables import (
     median,
     number,
     of_kind,
+    part,
     spread,
     table,
 )
 
-END = "<!-- end -->"
 # The name, the header and the digits of each figure of a load, after its rate.
 FIGURES = [("p50_ms", "p50 ms", 2), ("p99_ms", "p99 ms", 2), ("cpu_us", "CPU µs a call", 1),
            ("switches", "switches a call", 2), ("client_cpu_us", "client's CPU µs", 1),
@@ -132,7 +130,11 @@ def _syncs(runs: Sequence[Run]) -> list[str]:
         for who, (run, *_) in by_player(runs).items()))
 
 
-# The name of each section, its title, the first words of its rows, and the function for its lines.
+# The parts in each table of report_keys.py.
+_PARTS = {"keys": " ".join(case for case in KEY_CASES if case != "log"),
+          "leases": " ".join(CASES["leases"]), "faults": " ".join([*FAULT_CASES, "owner"]),
+          "links": "traffic batches"}
+# The name of each section, its title, its parts, and the function for its lines.
 SECTIONS: list[tuple[str, str, str, Callable[[Sequence[Run]], Iterable[str]]]] = [
     ("pair", "The load", "pair", _pair),
     ("writers", "Writers", "writers", report_page.writers),
@@ -145,13 +147,13 @@ SECTIONS: list[tuple[str, str, str, Callable[[Sequence[Run]], Iterable[str]]]] =
     ("catchup", "Catch-up", "catchup", _catchup),
     ("kills", "Failover", "kills", report_page.kills),
     ("far", "Zones and regions", "far", report_far.lines),
-    ("costs", "Idle cost and overload", "many tables relayed overload", report_page.costs),
-    ("keys", "Keys", "keys", report_keys.keys),
-    ("leases", "Leases", "leases", report_keys.leases),
+    ("costs", "Costs", "many tables relayed overload disks replays backups", report_page.costs),
+    *((name, "", parts, partial(report_keys.page_lines, name)) for name, parts in _PARTS.items()),
+    ("comparison", "Comparison", " ".join([*_PARTS.values(), "log"]), report_keys.comparison),
     ("disks", "Slow and full disks", "disks", report_disk.disks),
     ("replays", "Replays from disk", "replays", report_disk.replays),
     ("backups", "Frequent backups", "backups", report_disk.backups),
-    ("summary", "Summary", "writers kills", report_summary.lines),
+    ("summary", "", "writers kills calls watchers large", report_summary.lines),
     ("lead", "Lead", "lead", report_lead.lines),
     ("clients", "The Go and Python libraries", "clients", report_clients.lines),
     ("java", "The Java library", "java", report_java.lines),
@@ -204,11 +206,10 @@ def _paragraph(sentences: Iterable[str]) -> str:
 
 def sections(runs: Sequence[Run]) -> list[Section]:
     found = []
-    for name, title, rows, make_lines in SECTIONS:
-        own = [run for run in runs if run["row"].split()[0] in rows.split()]
+    for name, title, parts, make_lines in SECTIONS:
+        own = [run for run in runs if part(run) in parts.split()]
         if own and (lines := list(make_lines(own))):
             found.append(Section(name, title, "\n".join(lines).strip()))
-            found.append(Section(f"{name}_origin", "", _paragraph(_origin(own))))
     if runs:
         found.append(Section("origin", "Command and hardware", _paragraph(_origin(runs))))
     return found
@@ -216,33 +217,3 @@ def sections(runs: Sequence[Run]) -> list[Section]:
 
 def render(measured: Sequence[Section]) -> str:
     return "".join(f"\n## {one.title}\n\n{one.text}\n" for one in measured if one.title)
-
-
-def published(runs: Sequence[Run]) -> list[Run]:
-    """A page shows the programs of --against only in the sections that discuss them."""
-    return [run for run in runs if run["system"] != "against"
-            or run["row"].split()[0] in ("far", "disks", "keys", "replays")]
-
-
-def too_few_rounds(page: str, runs: Sequence[Run], rounds_min: int) -> list[str]:
-    """Returns the rows of the page that have a figure from fewer rounds."""
-    shown = {word for name, _, rows, _ in SECTIONS if f"<!-- measured: {name} -->" in page
-             for word in rows.split()}
-    rounds: dict[tuple[str, str], set[int]] = {}
-    for run in runs:
-        if run["row"].split()[0] in shown:
-            # These fields tell apart the figures that share a row.
-            case = [run.get(name) for name in ("run", "system", "load", "frozen", "timeout_ms",
-                                               "tables", "readers", "mark")]
-            rounds.setdefault((run["row"], str(case)), set()).add(run["round"])
-    return sorted({row for (row, _), seen in rounds.items() if len(seen) < rounds_min})
-
-
-def save(page: str, measured: Sequence[Section]) -> str:
-    """Replaces the sections that were measured. The others stay, so a page shows the command and
-    the hardware of each section, as NAME_origin."""
-    texts = {section.name: section.text for section in measured}
-    # A section whose end marker is lost must not take the next section with it.
-    return re.sub(rf"(?s)(<!-- measured: (\w+) -->)(?:(?!<!-- measured: ).)*?{END}",
-                  lambda old: f"{old[1]}\n\n{texts[old[2]]}\n\n{END}" if old[2] in texts
-                  else old[0], page)

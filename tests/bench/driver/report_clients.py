@@ -3,10 +3,9 @@
 from collections.abc import Iterator, Sequence
 
 from processes import Run
-from tables import by_load, by_player, cell, median, of_kind, spread, table
+from tables import RATE, by_load, by_player, cell, median, of_kind, spread, table
 
 PAUSES = {"clients_pause": "`Shard.Put`", "clients_machine_pause": "`Machine.Propose` or `Sync`"}
-RATE = "records_per_second"
 
 
 def _freezes(runs: Sequence[Run]) -> Iterator[list[str]]:

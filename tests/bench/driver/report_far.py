@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 
 from far_cases import BULK_MB_PER_SECOND, COMMITS, RATES
 from processes import Run
-from tables import NAMES, P99_SAMPLES_MIN, median, number, of_kind, table
+from tables import NAMES, P99_SAMPLES_MIN, marked, median, number, of_kind, table
 
 CHART = "latency.svg"
 # A system that carries less than this share of the bulk load has an easier case.
@@ -39,11 +39,20 @@ def _has_p99(group: Sequence[Run]) -> bool:
     return sum(int(run["calls"]) for run in group) >= P99_SAMPLES_MIN
 
 
-def _commit_cell(group: Sequence[Run], floor_ms: float) -> str:
+def _cell(group: Sequence[Run], rivals: Sequence[Sequence[Run]], name: str, digits: int = 0,
+          unit: float = 1) -> str:
     if not group:
         return "-"
-    text = number(median(group, "p50_ms") / floor_ms, 2)
-    text += f" / {median(group, 'p99_ms') / floor_ms:.1f}" if _has_p99(group) else ""
+    theirs = (median(one, name) / unit for one in rivals if group[0]["system"] == "quorum")
+    return marked(median(group, name) / unit, theirs, name, digits)
+
+
+def _commit_cell(group: Sequence[Run], floor_ms: float, rivals: Sequence[Sequence[Run]]) -> str:
+    if not group:
+        return "-"
+    text = _cell(group, rivals, "p50_ms", 2, floor_ms)
+    if _has_p99(group):
+        text += f" / {_cell(group, list(filter(_has_p99, rivals)), 'p99_ms', 1, floor_ms)}"
     if "bulk_mb_per_second" in group[0]:
         bulk = median(group, "bulk_mb_per_second")
         text += f" (beside {bulk:.0f} MB/s)" if bulk < BULK_SHARE_MIN * BULK_MB_PER_SECOND else ""
@@ -67,8 +76,9 @@ def _rows(runs: Sequence[Run], rtt: int, pairs: Sequence[tuple[str, str]]) -> It
                            for run in of_kind(runs, kind, rtt_ms=rtt, case=case, system=system)]
                   for system in systems(runs)}
         if any(groups.values()):
-            cells = [_commit_cell(group, floor_ms) if name == "p50_ms" else
-                     number(median(group, name) if group else None, 0) for group in groups.values()]
+            rivals = [groups[peer] for peer in ("etcd", "nats") if groups.get(peer)]
+            cells = [_commit_cell(group, floor_ms, rivals) if name == "p50_ms" else
+                     _cell(group, rivals, name) for group in groups.values()]
             yield [title, *cells, *(_ratio(groups[a], groups[b], name) for a, b in pairs)]
 
 

@@ -1,127 +1,144 @@
-"""The sections of the report for the runs `keys` and `leases`."""
+"""The tables that have one figure in each row, beside etcd's: keys, leases, faults and links."""
 
-from collections.abc import Sequence
+import statistics
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 
-from keys import CALLERS, WATCHERS
+from keys import CALLERS, MANY_CALLERS, WATCHERS
 from leases import ABANDONED_TTL, FAULTS, HOLDER_TTL, HOLDERS
 from processes import Run
-from tables import cell, median, number, of_kind, player, spread, table
-
-# The runs of one case and one system, and the name of their figure.
-Side = tuple[Sequence[Run], str]
+from tables import RATE, cell, figure, marked, number, of_kind, part, player, table
 
 
-def _side(runs: Sequence[Run], case: str, name: str, system: str = "quorum") -> Side:
-    group = of_kind(runs, case, system=system)
-    if name == "ms_per_call":
-        group = [run | {name: 1000 * run["seconds"] / run["calls"]} for run in group]
-    return group, name
+@dataclass(frozen=True)
+class Row:
+    # It may name fields of the runs in braces, and `count` for their number.
+    label: str
+    kind: str
+    figure: str
+    digits: int = 0
+    # A median would hide the failures of one round.
+    combine: Callable[[list[float]], float] = statistics.median
+    has_etcd: bool = True
+
+    def value(self, runs: Sequence[Run], system: str) -> float | None:
+        group = of_kind(runs, self.kind, system=system)
+        if not group or cell(group, self.figure, 0) == "-":
+            return None
+        return self.combine([figure(run, self.figure) for run in group])
+
+    def title(self, runs: Sequence[Run]) -> str:
+        first = of_kind(runs, self.kind)[0]
+        count = len(of_kind(runs, self.kind, system=first["system"]))
+        return self.label.format_map(first | {"count": count})
+
+    def cells(self, runs: Sequence[Run]) -> list[str]:
+        """Those of Quorum and of etcd."""
+        ours, theirs = self.value(runs, "quorum"), self.value(runs, "etcd")
+        return [marked(ours, [theirs], self.figure, self.digits), number(theirs, self.digits)]
 
 
-def _text(side: Side, digits: int) -> str:
-    return spread(*side, digits) if side[0] and cell(*side, digits) != "-" else "-"
+def _longest_life(lives: list[float]) -> float:
+    """A key that has outlived the run has the life 0."""
+    return float("inf") if 0 in lives else max(lives)
 
 
-def _judged(value: float | None, aim: float | None, digits: int = 2) -> list[str]:
-    """A value and its aim. A value that misses the aim is bold."""
-    text = number(value, digits)
-    missed = value is not None and aim is not None and value > aim
-    return [f"**{text}**" if missed else text, "" if aim is None else f"{aim:g}"]
+_CALLS = [(verb, f"{count} caller{'s' * (count > 1)}", f"{verb.lower()}_{count}")
+          for verb in ("Put", "Get") for count in (1, MANY_CALLERS)]
+RATES = [Row(f"{verb}s/s, {callers}", kind, RATE) for verb, callers, kind in _CALLS]
+WATCHES = [
+    Row(f"Watch, p99 ms, {WATCHERS:,} on distinct keys", f"watch_{WATCHERS}", "p99_ms", 1),
+    Row(f"Watch, p50 ms, last of {WATCHERS:,} on one key", "fan_out", "p50_ms", 1)]
+FIRST_GET = Row("failover to a Get among {keys:,} keys, ms", "failover", "ms")
+
+# The rows of the page, by their section.
+TABLES = {
+    "keys": [
+        *RATES,
+        *(Row(f"{verb}s/s with TLS and ACLs / without, {MANY_CALLERS} callers",
+              f"tls_{verb.lower()}", "ratio", 2, has_etcd=False) for verb in ("Put", "Get")),
+        Row("conditional Put, p50 ms", "update", "p50_ms", 2),
+        Row(f"the same, {CALLERS} callers on distinct keys, ms per update", "updates",
+            "ms_per_call", 3),
+        Row(f"the same, {CALLERS} callers on one key, ms per update", "contend", "ms_per_call", 2),
+        Row("List of 100 among {keys:,} keys, p50 ms", "list", "p50_ms", 2),
+        *WATCHES,
+        Row("Watch, p99 ms, {watchers:,} on distinct keys", "watch_many", "p99_ms", 1),
+        Row("Get among {keys:,} keys, p50 ms", "get", "p50_ms", 2),
+        FIRST_GET,
+        Row("the leader's RSS, bytes per key", "get", "rss_per_key"),
+        Row("`--table-memory`, bytes per key", "table", "table_per_key", has_etcd=False)],
+    "leases": [
+        Row("acquire and release a lock, p50 ms", "lock", "p50_ms", 2),
+        Row("CPU µs of a renewal", "renew", "cpu_us"),
+        Row(f"renewals/s, {MANY_CALLERS} callers", "renewals", RATE),
+        Row("renewal beside an import into another topic, p99 ms", "import_0", "p99_ms", 1),
+        Row(f"the same with {WATCHERS:,} watchers there", f"import_{WATCHERS}", "p99_ms", 1),
+        Row("deadline to the watcher's event, p99 ms", "expire", "p99_ms", 1),
+        Row("expiry of {keys:,} keys at once, ms", "mass", "ms"),
+        *(Row(f"of {HOLDERS:,} locks with a TTL of {HOLDER_TTL} s, lost when the leader is {fault}",
+              fault, "lost", combine=max) for fault in FAULTS),
+        Row(f"longest life of a key with a TTL of {ABANDONED_TTL} s and a new leader every "
+            f"{ABANDONED_TTL // 3} s, s", "abandoned", "life", combine=_longest_life),
+        Row("{partitions:,} idle partitions with leases, % of a core on the busiest node",
+            "idle_leases", "percent", 2, has_etcd=False)],
+    "faults": [
+        *(Row(f"failed or doubled Puts of {CALLERS} callers at a follower, in {{count}} {fault}s "
+              "of the leader", f"survive_{fault}", "wrong", combine=sum)
+          for fault in ("kill", "freeze")),
+        Row(f"error of {CALLERS} counters behind one address, in {{count}} kills of their node",
+            "counter", "uncounted", combine=sum),
+        Row("longest pause of a Go library's watch when its node freezes, ms", "frozen_watch", "ms",
+            combine=max),
+        Row("`quorumctl put` whose first node is cut from its peers, ms", "cut", "put_ms",
+            has_etcd=False),
+        Row("`quorumctl get` in that state, ms", "cut", "get_ms", has_etcd=False),
+        Row("failures of these commands", "cut", "failed", combine=sum, has_etcd=False),
+        Row("start of a node at a new address until it is ready, ms", "moved", "ms",
+            has_etcd=False),
+        Row("`kill -9` of a Lead owner to its successor, ms", "lead_owner", "all_ms")],
+    "links": [
+        Row("bytes between the nodes for each append of 256 bytes, at {rtt_ms} ms", "traffic",
+            "bytes"),
+        *(Row(f"MB/s of a Java producer with a deep queue at {{rtt_ms}} ms, batches of {size}",
+              f"batches_{kib}", "mb_per_second", 1, has_etcd=False)
+          for size, kib in (("512 KiB", 512), ("2 MiB", 2048)))],
+}
+ROWS = [row for rows in TABLES.values() for row in rows]
+# Only the terminal shows these.
+DETAILS = [
+    *(Row(f"CPU µs of a {verb}, {callers}", kind, "cpu_us") for verb, callers, kind in _CALLS),
+    *(Row("CPU of a Put with {watchers:,} watchers / with one", kind, "cpu_ratio", 2)
+      for kind in (f"watch_{WATCHERS}", "watch_many")),
+    *(Row(f"{fault}s: Puts {what}", f"survive_{fault}", name, combine=sum)
+      for fault in ("kill", "freeze") for name, what in (
+          ("failed", "failed or unknown"), ("refused", "falsely refused"), ("doubled", "doubled"))),
+    *(Row(f"{fault} of the leader to the next Put, ms", f"survive_{fault}", "ms")
+      for fault in ("kill", "freeze")),
+    Row("increments without an outcome", "counter", "failed", combine=sum),
+    Row("`put` / `get` at a cut node", "cut", "ratio", 2),
+    Row("CPU µs of an append as large as a renewal", "append", "cpu_us"),
+    Row("LogService: Get among {keys:,} keys, p50 ms", "first_get", "p50_ms", 2),
+    Row("LogService: first Get after a start, ms", "first_get", "first_ms"),
+    Row("LogService: CPU µs of an append", "append_plain", "cpu_us"),
+    Row("the same with a partitioner", "append_hashed", "cpu_us")]
 
 
-def _compare(label: str, ours: Side, other: Side, digits: int, aim: float | None) -> list[str]:
-    cells = [_text(ours, digits), _text(other, digits)]
-    ratio = median(*ours) / median(*other) if "-" not in cells and median(*other) > 0 else None
-    return [label, *cells, *_judged(ratio, aim)]
+def page_lines(section: str, runs: Sequence[Run]) -> list[str]:
+    return table(["", "Quorum", "etcd", "case"],
+                 ([row.title(runs), *row.cells(runs), part(own[0])]
+                  for row in TABLES[section] if (own := of_kind(runs, row.kind))))
 
 
-def _size(runs: Sequence[Run], case: str, name: str = "keys") -> str:
-    return number(next((run[name] for run in of_kind(runs, case)), None), 0)
+def comparison(runs: Sequence[Run]) -> list[str]:
+    """All rows, with Quorum's ratio to etcd and to the programs of --against."""
+    others = {run["system"]: player(run) for run in runs if run["system"] in ("etcd", "against")}
 
+    def cells(row: Row) -> list[str]:
+        ours, *theirs = (row.value(runs, system) for system in ("quorum", *others))
+        return [row.title(runs), *(number(value, row.digits) for value in (ours, *theirs)),
+                *(number(ours / value if value and ours is not None else None, 2)
+                  for value in theirs)]
 
-def _measured(header: Sequence[str], rows: Sequence[Sequence[str]]) -> list[str]:
-    """A table without the rows that have no figure."""
-    return [*table(header, [row for row in rows if set(row[1:3]) - {"-", ""}]), ""]
-
-
-def _beside_etcd(runs: Sequence[Run],
-                 rows: Sequence[tuple[str, str, str, int, float | None]]) -> list[str]:
-    """A row has its label, its case, its figure, the digits of that, and the aim of the ratio."""
-    return _measured(["", "Quorum", "etcd", "ratio", "aim, at most"], [
-        _compare(label, _side(runs, case, name), _side(runs, case, name, "etcd"), digits, aim)
-        for label, case, name, digits, aim in rows])
-
-
-def _log(runs: Sequence[Run]) -> list[str]:
-    other = next((player(run) for run in runs if run["system"] == "against"), "--against")
-    appends = _side(runs, "append_plain", "cpu_us", "against")
-    gets = _side(runs, "first_get", "p50_ms", "against")
-    return _measured(["LogService", "Quorum", other, "ratio", "aim, at most"], [
-        _compare(f"Get among {_size(runs, 'first_get')} keys, p50 ms",
-                 _side(runs, "first_get", "p50_ms"), gets, 2, None),
-        _compare("first Get after a start, beside that p50, ms",
-                 _side(runs, "first_get", "first_ms"), gets, 2, 5),
-        _compare("server CPU of an append, µs", _side(runs, "append_plain", "cpu_us"), appends,
-                 0, 1),
-        _compare("the same with a partitioner, µs", _side(runs, "append_hashed", "cpu_us"),
-                 appends, 0, 1.03)])
-
-
-def keys(runs: Sequence[Run]) -> list[str]:
-    few, many = WATCHERS
-    lines = _beside_etcd(runs, [
-        (f"Get among {_size(runs, 'get')} keys, p50 ms", "get", "p50_ms", 2, 1.3),
-        (f"List of 100 among {_size(runs, 'list')} keys, p50 ms", "list", "p50_ms", 2, 1.5),
-        ("conditional Put, p50 ms", "update", "p50_ms", 2, 1),
-        (f"{CALLERS} clients on distinct keys, ms per update", "updates", "ms_per_call", 3, 0.7),
-        (f"{CALLERS} clients on one key, ms per update", "contend", "ms_per_call", 2, None),
-        (f"write to event, {few:,} watchers, p99 ms", f"watch_{few}", "p99_ms", 1, 1.5),
-        (f"write to event, {many:,} watchers, p99 ms", f"watch_{many}", "p99_ms", 1, None),
-        (f"leader's kill to the first Get among {_size(runs, 'failover')} keys, ms", "failover",
-         "ms", 0, None),
-        ("growth of the leader's RSS, bytes per key", "get", "rss_per_key", 0, None)])
-    if (tables := _side(runs, "get", "table_per_key"))[0]:
-        lines += [f"The table takes {cell(*tables, 0)} bytes per key of `--table-memory`.", ""]
-    return lines + _log(runs)
-
-
-def _lost(runs: Sequence[Run], fault: str) -> list[str]:
-    """Shows the worst round, because a median would hide it."""
-    ours, theirs = (max((run["lost"] for run in of_kind(runs, fault, system=system)), default=None)
-                    for system in ("quorum", "etcd"))
-    text, aim = _judged(ours, 0, 0)
-    return [f"of {HOLDERS:,} holders with a TTL of {HOLDER_TTL} s, lost when the leader is {fault}",
-            text, number(theirs, 0), aim]
-
-
-def _life(runs: Sequence[Run], system: str, aim: float) -> str:
-    """Shows the longest life. A key that has outlived the run has the life 0."""
-    lives = [run["life"] for run in of_kind(runs, "abandoned", system=system)]
-    if 0 in lives:
-        return "**did not expire**" if system == "quorum" else "did not expire"
-    longest = max(lives) / ABANDONED_TTL if lives else None
-    return _judged(longest, aim if system == "quorum" else None)[0]
-
-
-def _limits(runs: Sequence[Run]) -> list[str]:
-    life_max, idle_max = 1.2, 3
-    renewals, appends = _side(runs, "renew", "cpu_us"), _side(runs, "append", "cpu_us")
-    _, _, append_us, ratio, aim = _compare("", renewals, appends, 0, 1.5)
-    idle = of_kind(runs, "idle_leases")
-    return _measured(["", "Quorum", "etcd", "aim, at most"], [
-        [f"server CPU of a renewal / of an append, which takes {append_us} µs", ratio, "", aim],
-        *(_lost(runs, fault) for fault in FAULTS),
-        [f"life of an abandoned key / its TTL of {ABANDONED_TTL} s, with a leader transfer every "
-         f"{ABANDONED_TTL // 3} s", _life(runs, "quorum", life_max), _life(runs, "etcd", life_max),
-         f"{life_max}"],
-        [f"{_size(runs, 'idle_leases', 'partitions')} idle partitions with leases, % of a core on "
-         "the busiest node", _judged(median(idle, "percent") if idle else None, idle_max)[0], "",
-         f"{idle_max}"]])
-
-
-def leases(runs: Sequence[Run]) -> list[str]:
-    return _beside_etcd(runs, [
-        ("acquire and release a lock, p50 ms", "lock", "p50_ms", 2, 1),
-        ("deadline to the watcher's event, p99 ms", "expire", "p99_ms", 1, 0.5),
-        (f"expiry of {_size(runs, 'mass')} keys at once, ms", "mass", "ms", 0, 0.2),
-        ("server CPU of a renewal, µs", "renew", "cpu_us", 0, None)]) + _limits(runs)
+    return table(["", "Quorum", *others.values(), *(f"/ {name}" for name in others.values())],
+                 (cells(row) for row in ROWS + DETAILS if of_kind(runs, row.kind)))

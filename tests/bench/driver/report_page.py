@@ -4,12 +4,24 @@ import statistics
 import textwrap
 from collections.abc import Iterable, Iterator, Sequence
 
+import report_disk
 from clusters import PEERS
 from processes import Run
 from report_summary import DEFAULT_TIMEOUTS_MS
-from tables import best, by_load, by_player, cell, median, number, of_kind, spread, table
+from tables import (
+    RATE,
+    by_load,
+    by_player,
+    cell,
+    marked,
+    median,
+    number,
+    of_kind,
+    part,
+    spread,
+    table,
+)
 
-RATE = "records_per_second"
 # The name, the header and the digits of each figure that is compared.
 FIGURES = [(RATE, "records/s", 0), ("p50_ms", "p50 ms", 1), ("p99_ms", "p99 ms", 1),
            ("record_cpu_us", "CPU µs", 0), ("rss_mib", "MiB", 0)]
@@ -20,15 +32,14 @@ def writers(runs: Sequence[Run]) -> list[str]:
     """A figure of Quorum is bold if a peer that also fsyncs has a better one."""
     rows = []
     for label, loads in by_load(runs).items():
-        peers = [run for run in loads if run["system"] in PEERS]
+        peers = by_player(run for run in loads if run["system"] in PEERS).values()
         for who, group in by_player(loads).items():
             cells = []
             for name, _, digits in FIGURES:
-                text, rival = cell(group, name, digits), best(peers, name)
-                if rival and group[0]["system"] == "quorum" and text != "-":
-                    ours = median(group, name)
-                    lost = ours < rival[0] if name == RATE else ours > rival[0]
-                    text = f"**{text}**" if lost else text
+                text = cell(group, name, digits)
+                if group[0]["system"] == "quorum" and text != "-":
+                    rivals = (median(one, name) for one in peers if cell(one, name, 0) != "-")
+                    text = marked(median(group, name), rivals, name, digits)
                 cells.append(text)
             rows.append([label, who, *cells])
             label = ""
@@ -75,6 +86,18 @@ def ratios(runs: Sequence[Run]) -> list[str]:
                   "p99 / --against", "/ Kafka", "/ own p50"], rows)
 
 
+def _failover(gaps: Sequence[Run], runs: Sequence[Run]) -> str:
+    """Quorum's median is bold if a peer is faster with its default timeout."""
+    if not gaps:
+        return "-"
+    name = "next_commit_ms"
+    peers = (of_kind(runs, "gap", system=peer, frozen=gaps[0]["frozen"],
+                     timeout_ms=DEFAULT_TIMEOUTS_MS[peer])
+             for peer in PEERS if gaps[0]["system"] == "quorum")
+    middle = marked(median(gaps, name), (median(one, name) for one in peers if one), name, 0)
+    return " ".join([middle, *spread(gaps, name).split()[1:]])
+
+
 def kills(runs: Sequence[Run]) -> list[str]:
     rows = []
     for who, group in by_player(runs).items():
@@ -82,9 +105,8 @@ def kills(runs: Sequence[Run]) -> list[str]:
             faults = [of_kind(group, "gap", timeout_ms=timeout, frozen=one)
                       for one in (False, True)]
             is_default = timeout == DEFAULT_TIMEOUTS_MS.get(group[0]["system"])
-            rows.append([who, f"{timeout:,}{' (default)' * is_default}", *(
-                f"{spread(gaps, 'next_commit_ms')}, n={len(gaps)}" if gaps else "-"
-                for gaps in faults)])
+            rows.append([who, f"{timeout:,}{' (default)' * is_default}",
+                         *(_failover(gaps, runs) for gaps in faults)])
     return table(["system", "timeout ms", "killed process, ms", "silent machine, ms"], rows)
 
 
@@ -121,7 +143,10 @@ def _costs(runs: Sequence[Run]) -> Iterator[tuple[str, str]]:
 
 
 def costs(runs: Sequence[Run]) -> list[str]:
-    sides = {who: dict(_costs(group)) for who, group in by_player(runs).items()}
-    cases = dict.fromkeys(case for side in sides.values() for case in side)
-    return table(["case", *sides],
-                 ([case, *(side.get(case, "-") for side in sides.values())] for case in cases))
+    sides = {who: {(label, name): text for name in dict.fromkeys(map(part, group))
+                   for rows in (_costs, report_disk.costs)
+                   for label, text in rows([run for run in group if part(run) == name])}
+             for who, group in by_player(runs).items()}
+    return table(["", *sides, "case"],
+                 ([label, *(side.get((label, name), "-") for side in sides.values()), name]
+                  for label, name in dict.fromkeys(row for side in sides.values() for row in side)))

@@ -2,54 +2,49 @@
 
 from collections.abc import Iterator, Sequence
 
+import report_keys
 from clusters import Etcd, Kafka, Nats
 from processes import Run
 from runs import FETCH_TIMEOUT_MS
-from tables import NAMES, by_load, cell, of_kind, table
+from tables import NAMES, RATE, marked, median, number, of_kind, table
 
+# The last one does not fsync, so it is no rival.
 SYSTEMS = ("quorum", "etcd", "nats", "kafka", "kafka-no-fsync")
-# Quorum's cell is that of the first of these clients that has run the load, not of the fastest.
-PRODUCERS = {"producer": "C++", "go-producer": "Go"}
-# Latency and memory are those under this load.
 FULL_LOAD = {"outstanding": 1000, "partitions": 1}
 DEFAULT_TIMEOUTS_MS = {"quorum": FETCH_TIMEOUT_MS, "etcd": Etcd.timeout_ms, "nats": Nats.timeout_ms,
                        "kafka": Kafka.timeout_ms}
 
 
-def _writers(runs: Sequence[Run], system: str, name: str, digits: int = 0) -> str:
-    own = of_kind(runs, "writers", system=system)
-    if system != "quorum":
-        return cell(own, name, digits) if own else "-"
-    for client, language in PRODUCERS.items():
-        if group := of_kind(own, "writers", client=client):
-            return f"{cell(group, name, digits)} ({language})"
-    return "-"
+def _row(label: str, runs: Sequence[Run], name: str) -> Iterator[list[str]]:
+    groups = [[run for run in runs if run["system"] == system] for system in SYSTEMS]
+    ours, *theirs = (median(group, name) if group else None for group in groups)
+    if ours is not None:
+        yield [label, marked(ours, theirs[:-1], name, 0), *(number(one, 0) for one in theirs)]
 
 
-def _failover(runs: Sequence[Run], system: str, frozen: bool, timeout_ms: int = 0) -> str:
-    gaps = of_kind(runs, "gap", system=system, frozen=frozen,
-                   timeout_ms=timeout_ms or DEFAULT_TIMEOUTS_MS.get(system))
-    return cell(gaps, "next_commit_ms", 0) if gaps else "-"
+def _writers(runs: Sequence[Run], client: str, **load: int) -> list[Run]:
+    return [run for run in of_kind(runs, "writers", **load)
+            if run["system"] != "quorum" or run["load"]["client"] == client]
+
+
+def _keys(runs: Sequence[Run], *rows: report_keys.Row) -> Iterator[list[str]]:
+    return ([row.title(runs), *row.cells(runs), "", "", ""]
+            for row in rows if of_kind(runs, row.kind))
 
 
 def _rows(runs: Sequence[Run]) -> Iterator[list[str]]:
-    for label, loads in by_load(of_kind(runs, "writers")).items():
-        yield [f"records/s, {label}",
-               *(_writers(loads, system, "records_per_second") for system in SYSTEMS)]
-    for label, loads in by_load(of_kind(runs, "writers", **FULL_LOAD)).items():
-        for what, name, digits in (("p99 ms", "p99_ms", 1), ("MiB per node", "rss_mib", 0)):
-            yield [f"{what}, {label}", *(_writers(loads, one, name, digits) for one in SYSTEMS)]
+    yield from _keys(runs, *report_keys.RATES, *report_keys.WATCHES)
+    yield from _row("Appends/s, 1,000 callers", _writers(runs, "append", **FULL_LOAD), RATE)
+    for label, load in (("1,000 outstanding", FULL_LOAD),
+                        ("1,000 partitions", {"partitions": 1000}),
+                        ("batches of 100", {"records": 100})):
+        yield from _row(f"Producer records/s, {label}", _writers(runs, "producer", **load), RATE)
     for frozen, what in ((False, "process"), (True, "machine")):
-        if of_kind(runs, "gap", frozen=frozen):
-            yield [f"failover in ms, if the {what} dies",
-                   *(_failover(runs, system, frozen) for system in SYSTEMS)]
-    if of_kind(runs, "gap", system="etcd", frozen=True, timeout_ms=FETCH_TIMEOUT_MS):
-        yield [f"the same with equal timeouts of {FETCH_TIMEOUT_MS / 1000:g} s",
-               *(_failover(runs, system, True, FETCH_TIMEOUT_MS) for system in SYSTEMS)]
+        gaps = [run for run in of_kind(runs, "gap", frozen=frozen)
+                if run["timeout_ms"] == DEFAULT_TIMEOUTS_MS.get(run["system"])]
+        yield from _row(f"failover if the {what} dies, ms", gaps, "next_commit_ms")
+    yield from _keys(runs, report_keys.FIRST_GET)
 
 
 def lines(runs: Sequence[Run]) -> list[str]:
-    """Has no lines unless both runs were made, so that --save never drops the rows of one."""
-    if not of_kind(runs, "writers") or not of_kind(runs, "gap"):
-        return []
     return table(["", *(NAMES[system] for system in SYSTEMS)], _rows(runs))

@@ -61,9 +61,10 @@ class PageTest(unittest.TestCase):
         gaps = [(1000, False, 10), (1000, False, 30), (1000, True, 900), (2000, True, 2100)]
         runs = [{"run": "gap", "timeout_ms": timeout, "frozen": frozen, "next_commit_ms": ms}
                 for timeout, frozen, ms in gaps]
+        runs.append(runs[2] | {"system": "etcd", "next_commit_ms": 1100})
         self.assertEqual([row[1:] for row in rows_of(runs, "kills")],
-                         [["1,000", "20 (10-30), n=2", "900, n=1"],
-                          ["2,000 (default)", "-", "2,100, n=1"]])
+                         [["1,000", "20 (10-30)", "900"], ["2,000 (default)", "-", "**2,100**"],
+                          ["1,000 (default)", "-", "1,100"]])
 
     def test_idle_memory_excludes_that_of_an_empty_node(self):
         run = {"run": "many", "partitions": 1024, "created_and_led_ms": 1,
@@ -96,54 +97,52 @@ class PageTest(unittest.TestCase):
         self.assertEqual([row[1:] for row in rows_of(runs, "method")],
                          [["Kafka", "4", "1", "2", "5"]])
 
-    def test_the_summary_has_a_column_for_each_system_and_default_and_equal_timeouts(self):
-        runs = [load("quorum", 1000, "writers", {"client": "go-producer"}),
-                load("quorum", 5000, "writers"), load("kafka", 2000, "writers"),
-                load("kafka-no-fsync", 3000, "writers")]
+    def test_the_summary_shows_stubs_and_producers_with_their_losses(self):
+        full = {"outstanding": 1000}
+        runs = [load("quorum", 2500, "writers", full | {"client": "producer"}),
+                load("quorum", 1000, "writers", full), load("kafka", 2000, "writers", full),
+                load("kafka-no-fsync", 3000, "writers", full)]
         runs += [{"run": "gap", "system": system, "timeout_ms": timeout, "frozen": True,
                   "next_commit_ms": timeout + 100} for system, timeout in (
-                      ("etcd", 1000), ("etcd", 2000), ("nats", 4000), ("kafka", 9000))]
+                      ("quorum", 600), ("quorum", 2000), ("etcd", 1000), ("etcd", 2000))]
         self.assertEqual([row[1:] for row in rows_of(runs, "summary")], [
-            ["1,000 (Go)", "-", "-", "2,000", "3,000"], ["-", "1,100", "4,100", "9,100", "-"],
-            ["-", "2,100", "-", "-", "-"]])
+            ["**1,000**", "-", "-", "2,000", "3,000"], ["2,500", "-", "-", "2,000", "3,000"],
+            ["**2,100**", "1,100", "-", "-", "-"]])
 
 
 class KeysTest(unittest.TestCase):
-    def cells(self, name, *runs):
-        return [row[1:] for row in rows_of([{"row": name} | run for run in runs], name)]
+    def cells(self, name, case, runs):
+        return [row[1:3] for row in rows_of([{"part": case} | run for run in runs], name)]
 
-    def test_a_ratio_to_etcd_is_bold_if_it_misses_its_aim(self):
-        runs = [{"run": case, "system": system, "keys": 9, "p50_ms": ms}
-                for case, ours in (("list", 3), ("update", 2.2))
-                for system, ms in (("quorum", ours), ("etcd", 2))]
-        self.assertEqual(self.cells("keys", *runs),
-                         [["3.00", "2.00", "1.50", "1.5"], ["2.20", "2.00", "**1.10**", "1"]])
+    def test_a_lower_rate_and_a_longer_time_than_etcd_has_are_bold(self):
+        runs = [load(system, rate, kind)
+                for kind, ours in (("put_1", 500), ("get_1", 4000), ("updates", 4000),
+                                   ("contend", 500))
+                for system, rate in (("quorum", ours), ("etcd", 1000))]
+        self.assertEqual([row[0] for row in self.cells("keys", "calls", runs)],
+                         ["**500**", "4,000", "0.250", "**2.00**"])
 
-    def test_many_clients_are_compared_by_their_time_per_update(self):
-        self.assertEqual(self.cells("keys", load("quorum", 4000, "updates"),
-                                    load("etcd", 1000, "updates")),
-                         [["0.250", "1.000", "0.25", "0.7"]])
+    def test_a_p99_needs_its_samples(self):
+        runs = [load(system, rate, "watch_1000", watchers=1000, cpu_ratio=1)
+                for system, rate in (("quorum", 500), ("etcd", 499))]
+        self.assertEqual(self.cells("keys", "watchers", runs), [["4.0", "-"]])
 
-    def test_a_ratio_needs_both_systems_and_a_p99_its_samples(self):
-        runs = [{"run": "watch_100", "system": system, "calls": calls, "p99_ms": 4}
-                for system, calls in (("quorum", 1000), ("etcd", 999))]
-        for some in (runs, runs[:1]):
-            self.assertEqual(self.cells("keys", *some), [["4.0", "-", "-", "1.5"]])
-
-    def test_the_first_get_and_the_partitioner_are_compared_with_the_usual_cost_before(self):
-        runs = [{"run": "first_get", "system": side, "keys": 9, "first_ms": first, "p50_ms": later}
-                for side, first, later in (("quorum", 60, 1), ("against", 40, 20))]
-        runs += [load("against", 1000, "append_plain"), load("quorum", 1500, "append_plain"),
-                 load("quorum", 750, "append_hashed")]
-        self.assertEqual([row[2] for row in self.cells("keys", *runs)],
-                         ["0.05", "3.00", "0.67", "**1.33**"])
+    def test_the_terminal_has_the_ratios_to_etcd_and_to_other_programs(self):
+        runs = [load(system, rate, "put_1", part="calls", load={})
+                for system, rate in (("quorum", 1000), ("against", 500), ("etcd", 4000))]
+        self.assertEqual([row[4:] for row in rows_of(runs, "comparison")],
+                         [["2.00", "0.25"], ["0.50", "4.00"]])
 
     def test_the_worst_round_of_holders_and_of_abandoned_keys_counts(self):
         runs = [{"run": "frozen", "lost": lost} for lost in (0, 7, 0)]
         runs += [{"run": "abandoned", "system": system, "life": life}
                  for system, life in (("quorum", 60), ("quorum", 66), ("etcd", 61), ("etcd", 0))]
-        self.assertEqual(self.cells("leases", *runs),
-                         [["**7**", "-", "0"], ["1.10", "did not expire", "1.2"]])
+        self.assertEqual(self.cells("leases", "holders", runs), [["7", "-"], ["66", "no end"]])
+
+    def test_the_errors_of_all_faults_are_added(self):
+        runs = [{"run": "counter", "uncounted": n, "failed": 0} for n in (0, 2, 0, 1, 0)]
+        self.assertEqual(self.cells("faults", "counter", runs), [["3", "-"]])
+        self.assertIn("in 5 kills", text_of(runs))
 
 
 class ClientsTest(unittest.TestCase):
@@ -240,37 +239,6 @@ class LoadsTest(unittest.TestCase):
         self.assertEqual(ours, 4 * theirs)
         self.assertIn("4,000", picture.itertext())
         self.assertEqual(chart.draw([]), "")
-
-
-class SaveTest(unittest.TestCase):
-    def test_each_figure_of_the_page_needs_its_rounds(self):
-        runs = complete([{"run": "gap", "frozen": frozen, "round": n}
-                         for frozen in (False, True) for n in (1, 2, 3)]
-                        + [{"run": "catchup", "round": 1}])
-        page = "<!-- measured: kills -->"
-        self.assertEqual(report.too_few_rounds(page, runs, 3), [])
-        self.assertEqual(report.too_few_rounds(page, runs[1:], 3), ["kills"])
-
-    def test_the_other_programs_are_saved_only_where_the_page_compares_them(self):
-        runs = [{"system": "against", "row": row} for row in ("writers 1", "replays cold", "keys")]
-        self.assertEqual(report.published(runs), runs[1:])
-
-    def test_only_the_measured_sections_change(self):
-        def page(*texts):
-            return "Prose.".join(f"<!-- measured: {name} -->\n\n{text}\n\n{report.END}"
-                                 for name, text in zip("ab", texts, strict=True))
-
-        new = [report.Section("a", "", "new \\1"), report.Section("c", "", "not on the page")]
-        self.assertEqual(report.save(page("old", "old"), new), page("new \\1", "old"))
-        self.assertIn("Prose.", report.save(page("old", "old").replace(report.END, "", 1), new))
-
-    def test_a_saved_section_names_only_its_own_origin(self):
-        runs = complete([load("quorum", 1, "writers"),
-                         load("quorum", 1, "open", facts=FACTS | {"machine": "another one"})])
-        page = report.save(f"<!-- measured: writers_origin -->{report.END}",
-                           report.sections(runs))
-        self.assertIn("a machine", page)
-        self.assertNotIn("another one", page)
 
 
 class ScenariosTest(unittest.TestCase):

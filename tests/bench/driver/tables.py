@@ -1,5 +1,6 @@
 """Selects runs, and writes their figures as text."""
 
+import math
 import statistics
 from collections.abc import Iterable, Sequence
 
@@ -12,6 +13,12 @@ CLIENTS = {"append": "Append", "producer": "C++ Producer", "batch": "AppendBatch
            "go-shard": "`Shard.Put`", "python-producer": "Python producer"}
 # A 99th percentile needs ten samples above it.
 P99_SAMPLES_MIN = 1000
+RATE = "records_per_second"
+
+
+def part(run: Run) -> str:
+    """The smallest unit that can be measured and saved alone: a run, or one of its cases."""
+    return str(run.get("part") or run["row"].split()[0])
 
 
 def of_kind(runs: Iterable[Run], kind: str, **wanted: object) -> list[Run]:
@@ -27,6 +34,7 @@ def figure(run: Run, name: str) -> float:
     calls, records = run["calls"] / run["seconds"], run["records"] / run["seconds"]
     return float({
         "records_per_second": records,
+        "ms_per_call": 1000 / calls,
         "cpu_us": sum(run["cpu_share_by_node"]) / calls * 1e6,
         "record_cpu_us": sum(run["cpu_share_by_node"]) / records * 1e6,
         "client_cpu_us": run["client_cpu_share"] / calls * 1e6,
@@ -40,7 +48,16 @@ def median(runs: Sequence[Run], name: str) -> float:
 
 
 def number(value: float | None, digits: int) -> str:
-    return "-" if value is None else f"{value:,.{digits}f}"
+    return "-" if value is None else "no end" if math.isinf(value) else f"{value:,.{digits}f}"
+
+
+def marked(ours: float | None, peers: Iterable[float | None], name: str, digits: int) -> str:
+    """Quorum's figure, in bold if a peer has a better one. Only rates are better if higher."""
+    sign = -1 if name.endswith("per_second") else 1
+    lost = ours is not None and any(
+        peer is not None and sign * round(peer, digits) < sign * round(ours, digits)
+        for peer in peers)
+    return f"**{number(ours, digits)}**" if lost else number(ours, digits)
 
 
 def spread(runs: Sequence[Run], name: str, digits: int = 0) -> str:
@@ -102,9 +119,3 @@ def by_load(runs: Iterable[Run]) -> dict[str, list[Run]]:
     for run in sorted(runs, key=lambda run: [run["load"][name] for name in order]):
         groups.setdefault(load_name(run["load"]), []).append(run)
     return groups
-
-
-def best(runs: Iterable[Run], name: str = "records_per_second") -> tuple[float, str] | None:
-    """The best median of a player, and that player. Only rates are better if they are higher."""
-    medians = [(median(group, name), who) for who, group in by_player(runs).items()]
-    return (max if name.endswith("per_second") else min)(medians, default=None)

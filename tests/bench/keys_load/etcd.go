@@ -129,3 +129,37 @@ func (e etcdStore) locker(ctx context.Context, key string) func() error {
 		return mutex.Unlock(ctx)
 	}
 }
+
+func (e etcdStore) writes(ctx context.Context, prefix string) (map[string]int, error) {
+	answer, err := e.client.Get(ctx, prefix, clientv3.WithPrefix())
+	if err != nil {
+		return nil, err
+	}
+	counts := map[string]int{}
+	for _, entry := range answer.Kvs {
+		counts[string(entry.Key)] = int(entry.Version)
+	}
+	return counts, nil
+}
+
+func (e etcdStore) committer(context.Context) writer {
+	return func(ctx context.Context, key, version string) (string, error) {
+		return untilOutcome(ctx, func(bool) (string, error) { return e.putIf(ctx, key, version) })
+	}
+}
+
+// libraryWatch has gRPC's shortest keepalive time. Without one, it never leaves a frozen node.
+func (etcdStore) libraryWatch(ctx context.Context, addresses []string, prefix string) func() error {
+	client := must(clientv3.New(clientv3.Config{Endpoints: addresses, Logger: zap.NewNop(),
+		DialKeepAliveTime: 10 * time.Second, DialKeepAliveTimeout: time.Second}))
+	messages := client.Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithCreatedNotify())
+	<-messages
+	return func() error {
+		for message := range messages {
+			if len(message.Events) > 0 {
+				return nil
+			}
+		}
+		return errors.New("the watch has ended")
+	}
+}

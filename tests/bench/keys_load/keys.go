@@ -51,8 +51,14 @@ func (b bench) loadTable(node store) {
 
 func (b bench) gets(n []float64) any {
 	b.loadTable(b.leader)
-	return closedLoop(1, n[1], func() error {
+	return closedLoop(int(n[1]), n[2], func() error {
 		return mustFind(b.ctx, b.leader, b.key(rand.IntN(int(n[0]))))
+	})
+}
+
+func (b bench) puts(n []float64) any {
+	return closedLoop(int(n[1]), n[2], func() error {
+		return b.leader.put(b.ctx, b.key(rand.IntN(int(n[0]))))
 	})
 }
 
@@ -98,19 +104,6 @@ func (b bench) contend(n []float64) any {
 			}
 		}
 	})
-}
-
-// watches sends each write to a random one of the watched prefixes.
-func (b bench) watches(n []float64) any {
-	watchers, common := int(n[0]), b.newPrefix()
-	prefix := func(watcher int) string { return fmt.Sprint(common, watcher, "/") }
-	return b.untilEvent(func(seen func(string)) {
-		each(watchers, 16, func(watcher int) {
-			b.leader.watch(b.ctx, prefix(watcher), func(key string, _ bool) { seen(key) })
-		})
-	}, func(number int) string {
-		return fmt.Sprint(prefix(rand.IntN(watchers)), number)
-	}, func(key string) error { return b.leader.put(b.ctx, key) })
 }
 
 // failover measures the time from the kill of the leader to the first read at another node.

@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"quorum/bench/loop"
 )
 
 // The TTL of the leases that must not expire while they are measured.
@@ -19,9 +21,26 @@ func (b bench) locks(n []float64) any {
 	return closedLoop(1, n[0], b.leader.locker(b.ctx, b.newPrefix()))
 }
 
+// renewers returns a function that renews one of so many leases, which no other caller renews.
+func (b bench) renewers(count int) func() error {
+	idle := make(chan func() error, count)
+	each(count, count, func(int) {
+		idle <- b.leader.renewer(b.ctx, must(b.leader.acquire(b.ctx, b.newPrefix(), longTTL)))
+	})
+	return func() error {
+		renew := <-idle
+		defer func() { idle <- renew }()
+		return renew()
+	}
+}
+
 func (b bench) renewals(n []float64) any {
-	held := must(b.leader.acquire(b.ctx, b.newPrefix(), longTTL))
-	return closedLoop(1, n[0], b.leader.renewer(b.ctx, held))
+	return closedLoop(int(n[0]), n[1], b.renewers(int(n[0])))
+}
+
+func (b bench) pacedRenewals([]float64) any {
+	return measure(loop.Load{Outstanding: openRate, Rate: openRate, Length: openLength},
+		b.renewers(openRate))
 }
 
 func (b bench) watchDeletions(prefix string, seen func(key string)) {
@@ -60,13 +79,7 @@ func (b bench) massExpiry(n []float64) any {
 		}
 		must(b.leader.acquire(b.ctx, fmt.Sprint(prefix, number), ttl))
 	})
-	for expired := range count {
-		select {
-		case <-events:
-		case <-b.ctx.Done():
-			log.Fatalf("only %d of %d keys have expired", expired, count)
-		}
-	}
+	b.awaitEvents(events, count)
 	return figures{"ms": time.Since(deadline).Seconds() * 1000}
 }
 

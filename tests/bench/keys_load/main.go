@@ -5,6 +5,9 @@
 // The addresses are those of the nodes 1, 2 and 3. All keys begin with the name of the topic. Calls
 // go to the leader, unless a verb says otherwise. The last line of the output is JSON. A verb that
 // repeats a call also prints "begin" and "end" around the measured part.
+//
+// With $KEYS_LOAD_SECURE, Quorum's calls use TLS and a JWT. It is the folder of a secured cluster
+// (tests/bench/driver/secure.py).
 package main
 
 import (
@@ -39,6 +42,13 @@ type store interface {
 	list(ctx context.Context, prefix string) (count int, err error)
 	// watch returns when every later change is sure to be reported.
 	watch(ctx context.Context, prefix string, changed func(key string, deleted bool))
+	// libraryWatch opens a watch through a new client of the system's library, which may change its
+	// node. The result waits for the next change.
+	libraryWatch(ctx context.Context, addresses []string, prefix string) func() error
+	// committer returns the system's safest way to repeat a conditional write.
+	committer(ctx context.Context) writer
+	// writes returns how often each key with the prefix was written.
+	writes(ctx context.Context, prefix string) (map[string]int, error)
 
 	// acquire writes a new key that expires.
 	acquire(ctx context.Context, key string, ttl time.Duration) (lease, error)
@@ -79,6 +89,9 @@ type bench struct {
 	topic  string
 	nodes  []store
 	leader store
+
+	addresses []string
+	connect   func(address, topic string, node int32) store
 }
 
 func must[T any](value T, err error) T {
@@ -125,6 +138,8 @@ func (b bench) findLeader() int {
 	})
 	return index
 }
+
+func (b bench) leaderNode([]float64) any { return figures{"node": b.findLeader() + 1} }
 
 // each calls a function with the numbers below count, from so many goroutines.
 func each(count, callers int, call func(number int)) {
@@ -187,23 +202,30 @@ var verbs = map[string]struct {
 	numbers string
 	run     func(b bench, n []float64) any
 }{
-	"leader":    {"", func(b bench, _ []float64) any { return figures{"node": b.findLeader() + 1} }},
-	"fill":      {"KEYS", bench.fill},
-	"get":       {"KEYS SECONDS", bench.gets},
-	"list":      {"KEYS SECONDS", bench.lists},
-	"update":    {"CALLERS SECONDS", bench.updates},
-	"contend":   {"CALLERS SECONDS", bench.contend},
-	"watch":     {"WATCHERS", bench.watches},
-	"failover":  {"LEADER_PID READER_NODE", bench.failover},
-	"lock":      {"SECONDS", bench.locks},
-	"renew":     {"SECONDS", bench.renewals},
-	"expire":    {"TTL", bench.expiries},
-	"mass":      {"KEYS SECONDS_AHEAD", bench.massExpiry},
-	"hold":      {"HOLDERS TTL LEADER_PID SIGNAL", bench.holders},
-	"abandon":   {"KEYS TTL", bench.abandon},
-	"append":    {"CALLERS VALUE_BYTES PARTITIONS SECONDS", bench.appends},
-	"log-fill":  {"KEYS", bench.logFill},
-	"first-get": {"KEYS NODE SECONDS", bench.firstGet},
+	"leader":       {"", bench.leaderNode},
+	"fill":         {"KEYS", bench.fill},
+	"get":          {"KEYS CALLERS SECONDS", bench.gets},
+	"put":          {"KEYS CALLERS SECONDS", bench.puts},
+	"list":         {"KEYS SECONDS", bench.lists},
+	"update":       {"CALLERS SECONDS", bench.updates},
+	"contend":      {"CALLERS SECONDS", bench.contend},
+	"watch":        {"WATCHERS", bench.watches},
+	"fan-out":      {"WATCHERS SECONDS", bench.fanOut},
+	"import":       {"WATCHERS", bench.importKeys},
+	"frozen-watch": {"PID WRITER_NODE", bench.frozenWatch},
+	"survive":      {"LEADER_PID SIGNAL WRITER_NODE", bench.survive},
+	"counter":      {"PID ITS_NODE", bench.counter},
+	"failover":     {"LEADER_PID READER_NODE", bench.failover},
+	"lock":         {"SECONDS", bench.locks},
+	"renew":        {"CALLERS SECONDS", bench.renewals},
+	"paced-renew":  {"", bench.pacedRenewals},
+	"expire":       {"TTL", bench.expiries},
+	"mass":         {"KEYS SECONDS_AHEAD", bench.massExpiry},
+	"hold":         {"HOLDERS TTL LEADER_PID SIGNAL", bench.holders},
+	"abandon":      {"KEYS TTL", bench.abandon},
+	"append":       {"CALLERS VALUE_BYTES PARTITIONS SECONDS", bench.appends},
+	"log-fill":     {"KEYS", bench.logFill},
+	"first-get":    {"KEYS NODE SECONDS", bench.firstGet},
 }
 
 func main() {
@@ -223,9 +245,10 @@ func main() {
 	rand.Read(value)
 	ctx, cancel := context.WithTimeout(context.Background(), timeMax)
 	defer cancel()
-	b := bench{ctx: ctx, topic: os.Args[3]}
-	for i, address := range strings.Split(os.Args[2], ",") {
-		b.nodes = append(b.nodes, connectors[os.Args[1]](address, b.topic, int32(i+1)))
+	b := bench{ctx: ctx, topic: os.Args[3], addresses: strings.Split(os.Args[2], ","),
+		connect: connectors[os.Args[1]]}
+	for i, address := range b.addresses {
+		b.nodes = append(b.nodes, b.connect(address, b.topic, int32(i+1)))
 	}
 	b.leader = b.nodes[b.findLeader()]
 	check(json.NewEncoder(os.Stdout).Encode(verb.run(b, numbers)))

@@ -2,11 +2,18 @@ package main
 
 import (
 	"context"
+	"errors"
+	"io"
+	"iter"
 	"log"
 	"math/rand/v2"
+	"os"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -17,17 +24,37 @@ import (
 
 // A quorumStore has bare stubs. Its leader is that of partition 0.
 type quorumStore struct {
-	topic string
-	node  int32
-	admin pb.AdminServiceClient
-	keys  pb.KeyServiceClient
-	log   pb.LogServiceClient
+	topic   string
+	node    int32
+	admin   pb.AdminServiceClient
+	keys    pb.KeyServiceClient
+	log     pb.LogServiceClient
+	commits pb.CommitServiceClient
+}
+
+type bearer string
+
+func (bearer) RequireTransportSecurity() bool { return true }
+
+func (b bearer) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
+	return map[string]string{"authorization": "Bearer " + string(b)}, nil
+}
+
+func security() []grpc.DialOption {
+	folder := os.Getenv("KEYS_LOAD_SECURE")
+	if folder == "" {
+		return []grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}
+	}
+	tls := must(credentials.NewClientTLSFromFile(folder+"/pki/ca/ca.crt", ""))
+	token := bearer(strings.TrimSpace(string(must(os.ReadFile(folder + "/token")))))
+	return []grpc.DialOption{grpc.WithTransportCredentials(tls), grpc.WithPerRPCCredentials(token)}
 }
 
 func connectQuorum(address, topic string, node int32) store {
-	channel := must(grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials())))
+	channel := must(grpc.NewClient(address, security()...))
 	return quorumStore{topic, node, pb.NewAdminServiceClient(channel),
-		pb.NewKeyServiceClient(channel), pb.NewLogServiceClient(channel)}
+		pb.NewKeyServiceClient(channel), pb.NewLogServiceClient(channel),
+		pb.NewCommitServiceClient(channel)}
 }
 
 func conditionError(err error) error {
@@ -68,14 +95,18 @@ func (q quorumStore) put(ctx context.Context, keys ...string) (err error) {
 		_, err = q.keys.Put(ctx, q.putRequest(keys[0]))
 		return err
 	}
+	_, err = q.keys.Txn(ctx, q.txnRequest(keys...))
+	return err
+}
+
+func (q quorumStore) txnRequest(keys ...string) *pb.TxnRequest {
 	request := &pb.TxnRequest{Topic: q.topic}
 	for _, key := range keys {
 		request.Puts = append(request.Puts, &pb.TxnRequest_Put{
 			KeyKind:   &pb.TxnRequest_Put_Key{Key: key},
 			ValueKind: &pb.TxnRequest_Put_BinaryValue{BinaryValue: value}})
 	}
-	_, err = q.keys.Txn(ctx, request)
-	return err
+	return request
 }
 
 func (q quorumStore) get(ctx context.Context, key string) (string, error) {
@@ -146,5 +177,63 @@ func (q quorumStore) locker(ctx context.Context, key string) func() error {
 			KeyKind:   &pb.DeleteRequest_Key{Key: key},
 			Condition: &pb.DeleteRequest_IfValue{IfValue: held.owner()}})
 		return err
+	}
+}
+
+// writes counts the records of the log, so the topic must be too small for a compaction.
+func (q quorumStore) writes(ctx context.Context, _ string) (map[string]int, error) {
+	stream := must(q.log.Tail(ctx, &pb.TailRequest{Topic: q.topic, Partition: new(uint32),
+		Start: &pb.TailRequest_Earliest{Earliest: true}, Linearizable: true,
+		End: &pb.TailRequest_UntilHighWatermark{UntilHighWatermark: true}}))
+	for counts := map[string]int{}; ; {
+		message, err := stream.Recv()
+		if errors.Is(err, io.EOF) {
+			return counts, nil
+		} else if err != nil {
+			return nil, err
+		}
+		for _, batch := range message.GetRecords().GetBatches() {
+			for _, record := range batch.Records {
+				counts[string(record.Key)]++
+			}
+		}
+	}
+}
+
+// committer sends plain Puts to a node without CommitService.
+func (q quorumStore) committer(ctx context.Context) writer {
+	stamp := &pb.ProducerStamp{ProducerEpoch: new(int32), BaseSequence: new(int64),
+		ProducerId: must(q.log.InitProducer(ctx, &pb.InitProducerRequest{})).ProducerId}
+	topicID := must(q.keys.List(ctx, &pb.ListRequest{Topic: q.topic, PageSize: 1})).TopicId
+	return func(ctx context.Context, key, version string) (string, error) {
+		*stamp.ProducerEpoch++
+		txn := q.txnRequest(key)
+		txn.TopicId = topicID
+		txn.Conditions = []*pb.TxnRequest_Condition{{KeyKind: &pb.TxnRequest_Condition_Key{Key: key},
+			Condition: &pb.TxnRequest_Condition_IfVersion{IfVersion: version}}}
+		return untilOutcome(ctx, func(retry bool) (string, error) {
+			answer, err := q.commits.Commit(ctx, &pb.CommitRequest{Txn: txn, Producer: stamp, Retry: retry})
+			if status.Code(err) == codes.Unimplemented {
+				return q.putIf(ctx, key, version)
+			} else if err != nil {
+				return "", conditionError(err)
+			}
+			return answer.Txn.Entries[0].Version, nil
+		})
+	}
+}
+
+func (q quorumStore) libraryWatch(ctx context.Context, addresses []string,
+	prefix string) func() error {
+	client := must(quorum.Connect(ctx, strings.Join(addresses, ",")))
+	next, _ := iter.Pull2(client.KV(q.topic).Watch(ctx, prefix))
+	_, err, _ := next()
+	check(err)
+	return func() error {
+		for {
+			if changes, err, _ := next(); err != nil || len(changes.Keys) > 0 {
+				return err
+			}
+		}
 	}
 }

@@ -1,6 +1,6 @@
 package main
 
-// The neighbour of the topic "small". Its own calls may fail, so it repeats each step until the step
+// The neighbour of the topic "small". Its own calls may fail, so it repeats each step until that
 // has had its effect. The seed fixes the order and the sizes of its loads, but not their timing.
 
 import (
@@ -100,7 +100,7 @@ func (n neighbour) write(prefix string, count, size int, deadline time.Time) {
 	}
 }
 
-// watch reads up to `synced`, and returns the token of that message. The stream lasts as long as ctx.
+// watch reads up to `synced`, and returns its token. The stream lasts as long as ctx.
 func (n neighbour) watch(ctx context.Context, prefix, token string) (pb.KeyService_WatchClient,
 	string) {
 	var stream pb.KeyService_WatchClient
@@ -224,7 +224,7 @@ func (n neighbour) outgrownTable() {
 	})
 }
 
-// fullLeases has enough partitions to reach the node's limit before that of a partition. Ever smaller
+// fullLeases has enough partitions to reach the node's limit before that of a partition. Smaller
 // values then take the last bytes.
 func (n neighbour) fullLeases() {
 	n.inOwnTopic(n.between(8, 12), true, func(n neighbour) {

@@ -1,0 +1,17 @@
+"""The names that --cases can select, by their run."""
+
+from collections.abc import Sequence
+
+from far_cases import FAR_CASES
+
+KEY_CASES = ("calls", "tls", "updates", "watchers", "many-watchers", "large", "log")
+FAULT_CASES = ("failovers", "counter", "frozen-watch", "cut", "moved")
+CASES = {"far": FAR_CASES, "keys": KEY_CASES + FAULT_CASES, "lead": ("owner", "handovers"),
+         "leases": ("locks", "import", "expiry", "idle-leases", "holders")}
+ALL_CASES = [case for own in CASES.values() for case in own]
+
+
+def selected(named: Sequence[str]) -> list[str]:
+    """A run of which no case is named has all its cases."""
+    return [case for own in CASES.values() for case in own
+            if case in named or set(own).isdisjoint(named)]
