@@ -16,6 +16,8 @@ import (
 	"log/slog"
 	"maps"
 	"os"
+	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -32,7 +34,7 @@ var (
 	counting, returning = make(chan struct{}), make(chan struct{})
 	// These get a value for each command.
 	syncs, bursts = make(chan struct{}, 1000), make(chan struct{}, 1000)
-	// The words of each command that has arguments. It is closed at the end of the input.
+	// The words of each other command. It is closed at the end of the input.
 	calls = make(chan []string, 1000)
 )
 
@@ -269,10 +271,91 @@ func keys(ctx context.Context, client *quorum.Client) error {
 	return nil
 }
 
-func sayOutcome(_ quorum.Committed, err error) {
+func keyValues(ctx context.Context, client *quorum.Client) error {
+	kv := client.KV(topic)
+	for words := range calls {
+		ttl, _ := time.ParseDuration(words[len(words)-1] + "ms")
+		switch words[0] {
+		case "get":
+			switch entry, found, err := kv.Get(ctx, words[1]); {
+			case err != nil:
+				say("done refused", err)
+			case found:
+				say("done ok", string(entry.Value), entry.Version)
+			default:
+				say("done ok - -")
+			}
+		case "put":
+			if words[2] == "-" {
+				sayOutcome(nil, kv.Delete(ctx, words[1], nil))
+			} else {
+				sayOutcome(kv.Put(ctx, words[1], []byte(words[2]), nil))
+			}
+		case "cas":
+			condition := &quorum.PutOptions{IfVersion: words[3]}
+			if words[3] == "-" {
+				condition = &quorum.PutOptions{IfAbsent: true}
+			}
+			sayOutcome(kv.Put(ctx, words[1], []byte(words[2]), condition))
+		case "lease":
+			sayOutcome(kv.Put(ctx, words[1], []byte(words[2]), &quorum.PutOptions{TTL: ttl}))
+		case "list":
+			if entries, err := kv.List(ctx, words[1]); err != nil {
+				say("done refused", err)
+			} else {
+				sayEntries("done ok", entries)
+			}
+		case "watch":
+			for changes, err := range kv.Watch(ctx, words[1]) {
+				if err != nil {
+					return err
+				}
+				sayEntries("map", slices.Collect(maps.Values(changes.Rows)))
+			}
+		case "lock":
+			sayOutcome(nil, kv.Lock(ctx, words[1], &quorum.LockOptions{TTL: ttl, Holder: name}, hold))
+		}
+	}
+	return nil
+}
+
+func sayEntries(line string, entries []quorum.KeyEntry) {
+	slices.SortFunc(entries, func(a, b quorum.KeyEntry) int { return strings.Compare(a.Key, b.Key) })
+	for _, entry := range entries {
+		line += fmt.Sprintf(" %s=%s", entry.Key, entry.Value)
+	}
+	say(line)
+}
+
+func hold(ctx context.Context, lock *quorum.Lock) error {
+	say("locked", lock.Token().Offset)
+	for words := range calls {
+		switch words[0] {
+		case "fenced":
+			puts := []quorum.Put{{Key: words[1], Value: []byte(words[2])}}
+			if _, err := lock.Txn(context.Background(), quorum.Txn{Puts: puts}); err != nil {
+				say("fenced failed", err)
+			} else {
+				say("fenced ok")
+			}
+		case "held":
+			say("held", lock.Held())
+		case "await-loss":
+			<-ctx.Done()
+			return nil
+		case "unlock":
+			return nil
+		}
+	}
+	return nil
+}
+
+func sayOutcome(_ any, err error) {
 	switch {
 	case err == nil:
 		say("done ok")
+	case errors.Is(err, quorum.ErrLost):
+		say("done lost")
 	case errors.Is(err, quorum.ErrConflict):
 		say("done conflict")
 	case errors.Is(err, quorum.ErrRefused):
@@ -384,7 +467,7 @@ func obey(stop context.CancelFunc) {
 			syncs <- struct{}{}
 		} else if lines.Text() == "burst" {
 			bursts <- struct{}{}
-		} else if words := strings.Fields(lines.Text()); len(words) > 1 {
+		} else if words := strings.Fields(lines.Text()); len(words) > 0 {
 			calls <- words
 		}
 	}
@@ -392,11 +475,14 @@ func obey(stop context.CancelFunc) {
 
 func run(ctx context.Context) error {
 	roles := map[string]func(context.Context, *quorum.Client) error{"member": member,
-		"machine": machine, "keys": keys,
+		"machine": machine, "keys": keys, "kv": keyValues,
 		"produce": produce, "tail": tail, "tail-many": tailMany, "table": table, "owners": owners}
 	dial := []grpc.DialOption{grpc.WithChainUnaryInterceptor(holdUpload)}
 	if has("direct") {
 		dial = append(dial, quorum.WithDirect())
+	}
+	if has("tls") {
+		dial = append(dial, quorum.WithTLSDir(filepath.Dir(os.Getenv("DRIVER_CA"))))
 	}
 	client, err := quorum.Connect(ctx, os.Args[2], dial...)
 	if err != nil {

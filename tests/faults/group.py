@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 import grpc
 from drivers import Driver, Grant
 from local_cluster import WAIT_SECONDS, wait_until
-from network import Cluster
+from network import Cluster, TlsCluster
 
 # No member is silent for so long by accident.
 PATIENT = {"lead.timeout.ms": "60000"}
@@ -53,6 +53,8 @@ class Group:
         words = [*program, role, self.nodes, self.topic, name, *self.options, *options]
         if role in ("produce", "tail-many"):
             words.append(f"partitions={self.partitions}")
+        if isinstance(self.cluster, TlsCluster):
+            words = [*self.cluster.driver_prefix, *words, "tls"]
         return self.adopt(Driver(words, name, f"{language} {role} {name}"))
 
     def adopt(self, driver: Driver) -> Driver:

@@ -13,6 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import grpc
+from group import Group
 from key_cases import ABSENT, CALLERS, KEYS, PARTITIONS, Call, check_history
 from key_stubs import OUTAGES, SMALL_SEGMENTS, KeyStubs, entry_of, info_of
 from network import DEFAULT_NODES
@@ -21,6 +22,15 @@ from scene import Scene, case
 # Shorter than a failover, so that each fault leaves writes in doubt.
 ATTEMPT_SECONDS = 1.5
 CONDITIONS = ("if_version", "if_value", "if_absent")
+
+
+def _write_of(key: str, value: str) -> dict[str, str]:
+    return {"key": key} if value == ABSENT else {"key": key, "value": value}
+
+
+def _txn_of(key: str, value: str, condition: dict[str, Any]) -> dict[str, Any]:
+    return {"conditions": [{"key": key, **condition}] if condition else [],
+            "deletes" if value == ABSENT else "puts": [_write_of(key, value)]}
 
 
 class _Caller:
@@ -107,11 +117,10 @@ class _Caller:
         return entry
 
     def _send(self, key: str, value: str, condition: dict[str, Any]) -> Any:
-        write = {"key": key} if value == ABSENT else {"key": key, "value": value}
         if self._random.random() < 0.7:
+            write = _write_of(key, value)
             return self._call("Delete" if value == ABSENT else "Put", **write, **condition).entry
-        (entry,) = self._call("Txn", conditions=[{"key": key, **condition}] if condition else [],
-                              **{"deletes" if value == ABSENT else "puts": [write]}).entries
+        (entry,) = self._call("Txn", **_txn_of(key, value, condition)).entries
         return entry
 
     def _write(self, key: str, value: str, expected: str = "", **condition: Any) -> None:
@@ -139,6 +148,49 @@ class _Caller:
             self.versions.add((value, (key, entry.version)))
 
 
+class _Committer(_Caller):
+    """Repeats each write with its stamp, until a node settles it or says that none can."""
+
+    def __init__(self, group: Group, stubs: KeyStubs, name: str) -> None:
+        super().__init__(stubs, name, 1)
+        self.duplicates = 0
+        self._group, self._counters = group, itertools.count()
+        self._id = group.ask("Log", "InitProducer").producer_id
+        topic_id = group.ask("Admin", "DescribeTopic", name=group.topic).topic.topic_id
+        self._topic = {"topic": group.topic, "topic_id": topic_id}
+
+    def _send(self, key: str, value: str, condition: dict[str, Any]) -> Any:
+        from quorum.v1 import commit_pb2
+
+        stamp = dict(producer_id=self._id, producer_epoch=next(self._counters), base_sequence=0)
+        request = commit_pb2.CommitRequest(
+            txn=self._topic | _txn_of(key, value, condition), producer=stamp)
+        entries: list[Any] = []
+
+        def commits() -> bool:
+            self._move()
+            try:
+                response = self._stubs.commits[self._node](request, ATTEMPT_SECONDS)
+            except grpc.RpcError as error:
+                metadata = info_of(error).metadata
+                if error.code() not in OUTAGES or metadata.get("final") == "true":
+                    assert not entries, f"the retry of the committed {request} has got {error}"
+                    assert error.code() not in OUTAGES or {"if_value", "if_absent"} & {*condition}
+                    raise
+                request.retry |= metadata.get("outcome") != "refused"
+                return False
+            assert request.retry or not response.duplicate, f"a false duplicate: {request}"
+            self.duplicates += response.duplicate
+            entries.extend(response.txn.entries)
+            # Faults seldom lose the response to a commit, so this caller also drops some.
+            request.retry = True
+            return self._random.random() < 0.8
+
+        self._group.wait(f"{self.name} commits", commits)
+        assert len({entry.version for entry in entries}) == 1, f"stored twice: {entries}"
+        return entries[0]
+
+
 @case(languages=(), together=True)
 def linearizable_key_service(scene: Scene) -> None:
     cluster = scene.cluster(relayed=True, timeouts=DEFAULT_NODES)
@@ -146,6 +198,8 @@ def linearizable_key_service(scene: Scene) -> None:
     group = scene.group(PARTITIONS, config, cluster, topic="keys")
     stubs, stop = KeyStubs(cluster, group.topic), threading.Event()
     writers = [_Caller(stubs, f"w{number}", 1 + number % 3) for number in range(CALLERS)]
+    committers = [_Committer(group, stubs, f"c{number}") for number in range(2)]
+    writers += committers
     readers = {node: _Caller(stubs, f"r{node}", node) for node in cluster.addresses}
     callers = [*writers, *readers.values()]
 
@@ -186,4 +240,5 @@ def linearizable_key_service(scene: Scene) -> None:
                           "values and versions do not name each other")
     calls = sorted((call for one in callers for call in one.calls), key=lambda call: call.began)
     scene.assertIn("unknown", {call.outcome for call in calls})
+    scene.assertTrue(all(one.duplicates for one in committers))
     check_history(calls, cluster.folder)

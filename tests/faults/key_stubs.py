@@ -1,4 +1,4 @@
-"""Bare stubs of KeyService for each node, and the details of their errors."""
+"""Bare stubs of KeyService and CommitService for each node, and the details of their errors."""
 
 import contextlib
 from typing import Any
@@ -15,17 +15,17 @@ OUTAGES = (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED,
 
 class KeyStubs(contextlib.ExitStack):
     def __init__(self, cluster: Cluster, topic: str) -> None:
-        from quorum.v1 import key_pb2_grpc
+        from quorum.v1 import commit_pb2_grpc, key_pb2_grpc
 
         super().__init__()
         self.cluster, self._topic = cluster, topic
         # By default, gRPC would avoid a restarted node for up to two minutes.
         options = [("grpc.use_local_subchannel_pool", 1), ("grpc.max_reconnect_backoff_ms", 500)]
-        self._stubs = {
-            node: key_pb2_grpc.KeyServiceStub(
-                self.enter_context(grpc.insecure_channel(address, options)))
-            for node, address in cluster.addresses.items()
-        }
+        channels = {node: self.enter_context(grpc.insecure_channel(address, options))
+                    for node, address in cluster.addresses.items()}
+        self._stubs = {node: key_pb2_grpc.KeyServiceStub(one) for node, one in channels.items()}
+        self.commits = {node: commit_pb2_grpc.CommitServiceStub(one).Commit
+                        for node, one in channels.items()}
 
     def call(self, node: int, method: str, seconds: float | None, **fields: Any) -> Any:
         """Makes one attempt."""

@@ -12,6 +12,7 @@ from collections import Counter
 
 import tcp_proxy
 from local_cluster import CLUSTER_ID, WAIT_SECONDS, LocalCluster, free_port, wait_until
+from secure_cluster import SecureCluster
 
 # The settings of HTTP/2 always pass a relay. A node gives up a connection if they are late, and the
 # search for its caller takes time.
@@ -47,6 +48,21 @@ class Cluster(LocalCluster):
         while (done := subprocess.run(words, capture_output=True, text=True)).returncode != 0:
             assert time.monotonic() < deadline, f"quorumctl {line}: {done.stdout}{done.stderr}"
             time.sleep(0.2)
+
+
+class TlsCluster(Cluster, SecureCluster):
+    """Has mTLS on all ports. Drivers need `driver_prefix` and the option `tls`."""
+
+    def __init__(self, quorumd, quorumctl, folder, nodes=3, cluster_id=CLUSTER_ID):
+        self.cluster_id = cluster_id
+        SecureCluster.__init__(self, quorumd, folder, nodes)
+        self.quorumctl = quorumctl
+        files = {"CA": "ca.crt", "CERT": "tls.crt", "KEY": "tls.key"}
+        self.driver_prefix = [
+            "env", *(f"DRIVER_{name}={self.admin_dir}/{file}" for name, file in files.items())]
+
+    def bootstrap(self, *nodes: int) -> str:
+        return ",".join(self.addresses[node] for node in nodes or self.addresses)
 
 
 def _callers_of(ports: list[int]) -> dict[tuple[int, int], int]:
@@ -191,17 +207,20 @@ class SlowLink:
 
 
 class Haproxy:
-    """An HTTP/2 proxy in front of all nodes, as a service mesh or a load balancer puts it there."""
+    """An HTTP/2 proxy in front of all nodes, as a service mesh or a load balancer puts it there.
+    With TLS it passes whole connections on, as a Service of Kubernetes does. No health check helps
+    the drivers."""
 
     def __init__(self, cluster: Cluster, idle_seconds: int = 600, rule: str = "") -> None:
         self._port = free_port()
         self.address = f"127.0.0.1:{self._port}"
         self._config = pathlib.Path(cluster.folder, f"haproxy{self._port}.cfg")
+        mode, h2 = ("tcp", "") if isinstance(cluster, TlsCluster) else ("http", "proto h2")
         self._config.write_text("\n".join([
             "global", " nbthread 1", " maxconn 200",
-            "listen quorum", " mode http", f" bind {self.address} proto h2", " timeout connect 5s",
+            "listen quorum", f" mode {mode}", f" bind {self.address} {h2}", " timeout connect 5s",
             f" timeout client {idle_seconds}s", f" timeout server {idle_seconds}s", f" {rule}",
-            *(f" server n{node} {at} proto h2" for node, at in cluster.addresses.items()), "",
+            *(f" server n{node} {at} {h2}" for node, at in cluster.addresses.items()), "",
         ]))
         self._start()
 

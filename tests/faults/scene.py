@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 
 from group import PATIENT, Group
 from local_cluster import CLUSTER_ID
-from network import PATIENT_NODES, Cluster, Haproxy, RelayedCluster, SlowLink
+from network import PATIENT_NODES, Cluster, Haproxy, RelayedCluster, SlowLink, TlsCluster
 
 LANGUAGES = ("cpp", "go", "java", "python")
 
@@ -69,10 +69,11 @@ class Scene(unittest.TestCase):
         relayed: bool = False,
         id: str = CLUSTER_ID,
         timeouts: Sequence[str] = PATIENT_NODES,
+        tls: bool = False,
     ) -> Cluster:
         """Starts a cluster for the faults of this run alone."""
         folder = self._owned.enter_context(tempfile.TemporaryDirectory())
-        kind = RelayedCluster if relayed else Cluster
+        kind = TlsCluster if tls else RelayedCluster if relayed else Cluster
         cluster = kind(self._calm.quorumd, self._calm.quorumctl, folder, nodes, id)
         cluster.timeouts = timeouts
         self._owned.enter_context(cluster).start()

@@ -8,7 +8,7 @@ import itertools
 import random
 import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
@@ -163,6 +163,7 @@ class _Watching:
             _Watcher(stubs, writer, 3, key=_mark(1), partition=1),
             # This one also leaves between `reset` and `synced`.
             _Watcher(stubs, writer, 3, hop=0.2),
+            *(_Watcher(stubs, writer, node) for node in group.cluster.addresses if node > 3),
         ]
         self.sleeper = _Watcher(stubs, writer, 1)
         self.runs = {one: pool.submit(one.run, self.stop) for one in self.watchers}
@@ -205,15 +206,20 @@ class _Watching:
         cluster = self._group.cluster
         faults = [(cluster.kill, lambda _: cluster.start(), node) for node in cluster.addresses]
         for begin, end, node in [*faults, (cluster.freeze, cluster.thaw, None)]:
-            node = node or self._group.leader(0)
-            acked, writes = dict(self.writer.acked), self._pool.submit(self.writer.change, 15)
-            while self.writer.acked == acked and not writes.done():
-                time.sleep(0.002)
+            self.through_fault(begin, end, node or self._group.leader(0))
+
+    def through_fault(self, begin: Callable[[int], Any], end: Callable[[int], Any],
+                      *nodes: int) -> None:
+        acked, writes = dict(self.writer.acked), self._pool.submit(self.writer.change, 15)
+        while self.writer.acked == acked and not writes.done():
+            time.sleep(0.002)
+        for node in nodes:
             begin(node)
-            writes.result()
-            self.writer.change(3)
+        writes.result()
+        self.writer.change(3)
+        for node in nodes:
             end(node)
-            self.settle()
+        self.settle()
 
     def through_restore(self) -> None:
         cluster, topic = self._group.cluster, self._group.topic
@@ -251,3 +257,26 @@ def watchers_mirror_keys(scene: Scene) -> None:
         for run in watching.runs.values():
             run.result()
     scene.assertTrue(any(one.resumptions for one in watching.watchers), "no token has resumed")
+
+
+@case(languages=(), together=True)
+def watchers_on_five_nodes(scene: Scene) -> None:
+    """Node 1 has no replica, and nodes 2 and 5 have one of the two. So watches are relayed."""
+    cluster = scene.cluster(5, relayed=True, timeouts=DEFAULT_NODES)
+    group = scene.group(len(PARTITIONS), SMALL_SEGMENTS, cluster, topic="watched")
+    group.place(0, 2, 3, 4)
+    group.place(1, 5, 3, 4)
+    with ThreadPoolExecutor(8) as pool, KeyStubs(cluster, group.topic) as stubs:
+        watching = _Watching(group, stubs, pool)
+        try:
+            watching.writer.fill()
+            for begin, end in ((cluster.cut_node, lambda _: cluster.heal()),
+                               (cluster.freeze, cluster.thaw),
+                               (cluster.kill, lambda _: cluster.start())):
+                watching.through_fault(begin, end, 2, 5)
+                watching.through_fault(begin, end, group.leader(0), 1)
+                watching.wake()
+        finally:
+            watching.stop.set()
+        for run in watching.runs.values():
+            run.result()
