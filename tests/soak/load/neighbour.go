@@ -224,21 +224,29 @@ func (n neighbour) outgrownTable() {
 	})
 }
 
-// fullLeases has enough partitions to reach the node's limit before that of a partition. Smaller
-// values then take the last bytes.
+// fullLeases has enough partitions to reach the node's limit before that of a partition. Permanent
+// values count too. Their size falls with each refusal, until even the smallest lease is refused.
 func (n neighbour) fullLeases() {
+	const sizeMax, leasedSizeMax = 256 << 10, 2 << 10
 	n.inOwnTopic(n.between(8, 12), true, func(n neighbour) {
-		for size := 256 << 10; size >= 4; size /= 16 {
-			insist("fill "+n.topic, func(ctx context.Context) (err error) {
-				for err == nil {
-					key := fmt.Sprint(n.random.Uint64())
-					_, err = n.keys.Put(ctx, &pb.PutRequest{Topic: n.topic,
-						KeyKind: &pb.PutRequest_Key{Key: key}, Ttl: durationpb.New(time.Hour),
-						ValueKind: &pb.PutRequest_BinaryValue{BinaryValue: valueOf(key, size)}})
+		insist("fill "+n.topic, func(ctx context.Context) error {
+			for size := sizeMax; size > 0; {
+				key := fmt.Sprint(n.random.Uint64())
+				request := &pb.PutRequest{Topic: n.topic, KeyKind: &pb.PutRequest_Key{Key: key},
+					ValueKind: &pb.PutRequest_BinaryValue{BinaryValue: valueOf(key, size)}}
+				if size <= leasedSizeMax {
+					request.Ttl = durationpb.New(time.Hour)
 				}
-				return exceeded(err)
-			})
-		}
+				if _, err := n.keys.Put(ctx, request); err == nil {
+					size = min(sizeMax, 2*size)
+				} else if exceeded(err) == nil {
+					size /= 2
+				} else {
+					return err
+				}
+			}
+			return nil
+		})
 		time.Sleep(peakTime)
 	})
 }
