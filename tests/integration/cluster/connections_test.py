@@ -215,7 +215,7 @@ class DialTest(QuorumctlCase):
             env=self.environment | variables, stderr=subprocess.DEVNULL))
         self.addCleanup(client.kill)
         wait_until("both dial again and again",
-                   lambda: len(for_client.connections) > 3 and len(for_node.connections) > 8)
+                   lambda: len(for_client.connections) > 3 and len(for_node.connections) > 8, 50)
         self.assertEqual(http_proxy.connections, [])
 
 

@@ -101,6 +101,8 @@ class HandshakeTest(unittest.TestCase):
                 connection.sendall(sent)
                 waiting.append((sent, connection))
         for sent, connection in waiting:
+            # gRPC's own limit of a handshake is 120 s.
+            connection.settimeout(100)
             answer = read_to_end(connection)
             if not sent.startswith(b"\x16"):
                 self.assertEqual(answer, b"")
