@@ -188,7 +188,7 @@ class SecuringTest(unittest.TestCase):
 
         for writer, reader in zip(self.writers, self.readers, strict=True):
             writer.stopping.set()
-            writer.join()
+            writer.stop()
             writer.await_count(1)
             reader.await_count(len(writer.records))
             self.assertEqual(reader.records, writer.records)

@@ -5,9 +5,11 @@ usage: upgrade_test.py OLD_QUORUMD OLD_QUORUMCTL QUORUMD QUORUMCTL [ROUND_TRIP_M
 
 The cluster rolls forward, back, forward again, and through `cluster upgrade`. Programs without
 format levels cannot run together with today's, so all their nodes stop at once, and never return.
+Programs of the same format level return once more at the end.
 Programs with TLS take the same way once more, as a secured cluster.
 """
 
+import collections
 import json
 import pathlib
 import shlex
@@ -20,9 +22,10 @@ import case_report
 import generated_stubs
 import grpc
 import operations_document
+from key_data import PREFIX, KeyTopic, map_of
 from local_cluster import WAIT_SECONDS, wait_until
 from mixed_cluster import BOOTSTRAP, NODES, MixedCluster, Programs, SecuredCluster, address
-from stamped import PASSING, Stamp, connect, disconnect, reason_of
+from stamped import PASSING, Stamp, connect, disconnect, info_of, open_channel, reason_of
 
 PATHS = [pathlib.Path(path).resolve() for path in sys.argv[1:5]]
 ROUND_TRIP_MS = int(sys.argv[5]) if sys.argv[5:] else 0
@@ -30,6 +33,8 @@ PARTITIONS = 3
 TABLE_KEYS = 20
 # Further writers of load:0. Their appends overlap, so a far leader sends ahead of acknowledgements.
 HOT_WRITERS = 3
+# Every second one names the version that it replaces.
+PUTTERS = 4
 
 
 def records_of(message):
@@ -55,6 +60,11 @@ class Client(threading.Thread):
                 self.step()
         except (grpc.RpcError, AssertionError) as failure:
             self.failure = failure
+
+    def stop(self):
+        self.stopping.set()
+        self.join(WAIT_SECONDS)
+        assert not self.is_alive(), f"{type(self).__name__} of {self.topic} hangs"
 
     def await_count(self, count):
         what = f"{type(self).__name__} of {self.topic}:{self.partition}"
@@ -92,6 +102,73 @@ class Reader(Client):
                 raise
 
 
+class Putter(Client):
+    """The only writer of its key. It sends each value once, so only a node can double one."""
+
+    def __init__(self, key, conditional, log, channel):
+        super().__init__("puts", 0, log)
+        self.key, self.conditional = key, conditional
+        self.keys = KeyTopic(self.topic, channel)
+        # For each value: the value that its condition has expected, and the ErrorInfo if it failed.
+        self.calls = {}
+        self.entry = None
+
+    def step(self):
+        from quorum.v1 import key_pb2
+
+        if self.entry is None:
+            self.entry = self.keys.call("Get", key=self.key).get("entry", {})
+        value, expected = f"{self.key} {len(self.calls):09}", self.entry.get("value", "")
+        condition = {"if_version": self.entry["version"]} if self.entry else {"if_absent": True}
+        request = key_pb2.PutRequest(topic=self.topic, key=self.key, value=value,
+                                     **(condition if self.conditional else {}))
+        try:
+            entry = self.keys.stub.Put(request, timeout=10).entry
+        except grpc.RpcError as error:
+            self.calls[value], self.entry = (expected, info_of(error)), None
+            if error.code() not in PASSING and reason_of(error) not in (
+                    "CONDITION_FAILED", "COMMIT_UNKNOWN"):
+                raise
+        else:
+            self.calls[value] = expected, None
+            self.entry = {"value": value, "version": entry.version}
+            self.records.append((entry.offset, value.encode()))
+
+    def check(self, log):
+        """Returns the number of unknown outcomes."""
+        assert not (lost := set(self.records) - set(log)), f"lost: {lost}"
+        stored = [value.decode() for _, value in log if value.startswith(self.key.encode())]
+        counts = collections.Counter(stored)
+        assert len(counts) == len(stored), f"stored twice: {counts.most_common(3)}"
+        successors = dict(zip(["", *stored], stored, strict=False))
+        unknown = 0
+        for value, (expected, error) in self.calls.items():
+            if self.conditional and value in counts:
+                assert successors[expected] == value, f"stored against its condition: {value}"
+            if error is None:
+                continue
+            if error.reason == "CONDITION_FAILED":
+                # Only an earlier Put of unknown outcome can have changed the key.
+                assert self.conditional and successors.get(expected, value) < value, (
+                    f"falsely refused: {value}")
+            if error.metadata.get("outcome") == "refused":
+                assert value not in counts, f"stored, but refused with {error.reason}: {value}"
+            else:
+                unknown += 1
+        return unknown
+
+
+class Watcher(Client):
+    """Resumes at the next node after each sync, so each build gets the tokens of the other."""
+
+    def __init__(self, log, channel):
+        super().__init__("puts", 0, log)
+        self.keys = KeyTopic(self.topic, channel)
+
+    def step(self):
+        self.records.append(self.keys.watch(*self.records[-1:]))
+
+
 class UpgradeTest(unittest.TestCase):
     def setUp(self):
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
@@ -102,10 +179,14 @@ class UpgradeTest(unittest.TestCase):
         self.cluster = MixedCluster(folder)
         self.topics = {}
         self.grants = []
+        self.putters = []
         self.addCleanup(disconnect)
 
+    def credentials(self, reader=False):
+        return None
+
     def connect(self, addresses=BOOTSTRAP, reader=False):
-        return connect(addresses)
+        return connect(addresses, self.credentials(reader))
 
     def start_load(self):
         self.old.output(f"quorumctl topic create load --partitions={PARTITIONS} --replicas=3")
@@ -124,13 +205,38 @@ class UpgradeTest(unittest.TestCase):
             self.clients.append(self.table)
         if self.old.has_lead:
             self.old.insist("quorumctl topic create owned --replicas=3")
+        if self.old.has_key_service:
+            self.start_keys(self.old)
+            self.add_putters()
         for client in self.clients:
             client.start()
-            self.addCleanup(client.join)
-            self.addCleanup(client.stopping.set)
+            self.addCleanup(client.stop)
+        self.addCleanup(lambda: [client.stopping.set() for client in self.clients])
 
-    def await_progress(self):
-        for client, count in [(client, len(client.records)) for client in self.clients]:
+    def add_putters(self):
+        # No compaction may hide a doubled record.
+        self.old.insist("quorumctl topic create puts --keys --replicas=3 "
+                        "--config=segment.bytes=1GiB")
+        log, channel = self.connect(), open_channel(credentials=self.credentials())
+        self.putters = [Putter(f"{PREFIX}{number}", number % 2 == 1, log, channel)
+                        for number in range(PUTTERS)]
+        self.watcher = Watcher(log, channel)
+        self.clients += [*self.putters, self.watcher]
+
+    def check_puts(self):
+        from quorum.v1 import log_pb2
+
+        request = log_pb2.TailRequest(topic="puts", partition=0, earliest=True, linearizable=True,
+                                      until_high_watermark=True)
+        messages = self.connect().Tail(request, timeout=WAIT_SECONDS)
+        log = [record for message in messages for record in records_of(message)]
+        unknown = sum(putter.check(log) for putter in self.putters)
+        self.watcher.step()
+        self.assertEqual(self.watcher.records[-1]["map"], map_of(self.watcher.keys.entries()))
+        print(f"\n  {len(log)} Puts stored, {unknown} outcomes unknown", end="")
+
+    def await_progress(self, clients=()):
+        for client, count in [(client, len(client.records)) for client in clients or self.clients]:
             client.await_count(count + 30)
 
     def work(self, step):
@@ -158,11 +264,15 @@ class UpgradeTest(unittest.TestCase):
     def roll(self, programs, direction, nodes, killed=None):
         for node in nodes:
             self.cluster.await_page(node, "/stoppable")
+            if self.putters:
+                # The other nodes are then forwarding Puts to the one that ends.
+                self.new.insist(f"quorumctl elect puts:0 --to={node}")
+                self.await_progress(self.putters)
             (self.cluster.kill if node == killed else self.cluster.stop)([node])
             self.await_progress()
             self.cluster.start(programs, [node])
             # The node leads the catalog and a partition, so that each build serves the other.
-            for partition in ("__metadata:0", "load:0"):
+            for partition in ["__metadata:0", "load:0"] + (["puts:0"] if self.putters else []):
                 self.new.insist(f"quorumctl elect {partition} --to={node}")
             self.work(f"node {node} {direction}")
 
@@ -194,10 +304,10 @@ class UpgradeTest(unittest.TestCase):
             if not command.startswith("topic"):
                 self.assertIn("quorumctl cluster upgrade", refused.stderr)
 
-    def start_keys(self):
-        self.new.insist("quorumctl topic create live --leases --partitions=2 --replicas=3")
-        self.new.insist("quorumctl put live abandoned value --ttl=1s")
-        self.new.output("quorumctl put live held value --ttl=1h --if-absent")
+    def start_keys(self, programs):
+        programs.insist("quorumctl topic create live --leases --partitions=2 --replicas=3")
+        programs.insist("quorumctl put live abandoned value --ttl=1s")
+        programs.output("quorumctl put live held value --ttl=24h --if-absent")
 
     def check_keys(self):
         """Tables also load the images and records that the old programs have written."""
@@ -266,24 +376,30 @@ class UpgradeTest(unittest.TestCase):
                 self.work("all nodes forward")
             self.new.insist("quorumctl cluster upgrade")
             self.work("cluster upgrade")
-            self.start_keys()
+            if not self.putters:
+                self.start_keys(self.new)
             self.roll(self.new, "restarted", NODES[:1], killed=1)
             for client in self.clients:
-                if isinstance(client, Writer):
-                    client.stopping.set()
-                    client.join()
+                if not isinstance(client, Reader):
+                    client.stop()
                     client.await_count(1)
             self.check_records()
             # A Tail of grpcio can hang beyond its deadline once all nodes have stopped.
             for reader in self.readers:
-                reader.stopping.set()
-                reader.join()
+                reader.stop()
             self.check_keys()
+            if self.putters:
+                self.check_puts()
             highest = {node["formatLevelMax"] for node in self.describe()["nodes"]}
             self.assertEqual({self.level()}, highest)
             raised = self.level() != level
             print(f"\n  format level {level or 0} to {self.level()}", end="")
             self.cluster.stop()
+            if not raised:
+                self.cluster.start(self.old)
+                self.check_records()
+                self.check_keys()
+                self.cluster.stop()
         if raised:
             refused = self.old.run(shlex.join(["quorumd", *self.cluster.serve_words(1)]))
             self.assertEqual(refused.returncode, 4, "the old program refuses the new level")
@@ -303,17 +419,18 @@ class SecuredUpgradeTest(UpgradeTest):
         self.old, self.new = map(SecuredCluster.as_admin, (self.old, self.new))
         self.cluster = SecuredCluster(self.old.folder)
 
-    def connect(self, addresses=BOOTSTRAP, reader=False):
+    def credentials(self, reader=False):
         root, key, certificate = ((self.old.folder / "pki/app" / name).read_bytes()
                                   for name in ("ca.crt", "tls.key", "tls.crt"))
         if not reader:
-            return connect(addresses, grpc.ssl_channel_credentials(root, key, certificate))
-        return connect(addresses, grpc.composite_channel_credentials(
-            grpc.ssl_channel_credentials(root), grpc.access_token_call_credentials(self.token)))
+            return grpc.ssl_channel_credentials(root, key, certificate)
+        return grpc.composite_channel_credentials(
+            grpc.ssl_channel_credentials(root), grpc.access_token_call_credentials(self.token))
 
     def start_load(self):
         self.token = self.old.output("quorumctl token create reader").strip()
-        for grant in ("cn:app fence load", "cn:app write table", "token:reader read load"):
+        for grant in ("cn:app fence load", "cn:app write table", "token:reader read load",
+                      "cn:app write puts", "cn:app read puts"):
             self.old.output(f"quorumctl access grant {grant}")
         super().start_load()
 
