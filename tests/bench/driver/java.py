@@ -51,9 +51,7 @@ class Bench(clients.Bench):
         """Node 1 fails. Both languages write to one partition, so they wait for one election."""
         with contextlib.ExitStack() as stack:
             cluster = stack.enter_context(CutCluster(self.session.sides[0].quorumd, folder))
-            for flags in cluster.flags.values():
-                flags += self.session.sides[0].flags
-            cluster.wait_seconds = lead.WAIT_SECONDS
+            cluster.flags += self.session.sides[0].flags
             cluster.start()
             cluster.create_topic("t")
             nodes = ",".join(cluster.addresses.values())

@@ -79,8 +79,7 @@ def _around_cut_node(side: Programs, folder: Path) -> Run:
     if not any(folder.iterdir()):
         generated_stubs.make(str(folder))
     with CutCluster(side.quorumd, tempfile.mkdtemp(dir=folder)) as cluster:
-        for flags in cluster.flags.values():
-            flags += side.flags
+        cluster.flags += side.flags
         cluster.start()
         cluster.create_topic("t", config={"cleanup.policy": "compact"})
         wait_until("node 2 leads", lambda: succeeds("elect t:0 --to=2") and succeeds("put t k v"))

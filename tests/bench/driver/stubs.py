@@ -59,9 +59,7 @@ def _measure(session: Session, fault: str, programs: dict[str, list[str]], folde
     """Node 1 fails. The controllers call it, because they reach the others only shortly before."""
     with contextlib.ExitStack() as stack:
         cluster = stack.enter_context(CutCluster(session.sides[0].quorumd, folder))
-        for flags in cluster.flags.values():
-            flags += session.sides[0].flags
-        cluster.wait_seconds = WAIT_SECONDS
+        cluster.flags += session.sides[0].flags
         cluster.start()
         reached: dict[int, str] = {}
         gates = [Proxy(lambda _, node=node: reached.get(node)) for node in (2, 3)]

@@ -95,7 +95,7 @@ class Cases(unittest.TestCase):
     def retry(self, address, *steps):
         """Passes each method to `retry`. Those with + between them run at the same time."""
         return subprocess.check_output([*self.caller(), address, *steps],
-                                       text=True, timeout=4 * WAIT_SECONDS).split()
+                                       text=True, timeout=WAIT_SECONDS).split()
 
     def assert_example_prints(self, address, line):
         program = Program([*self.words(), address, "cfg"])
