@@ -233,6 +233,7 @@ void Router::OnCall(ShardCall call) {
             writer_.Add(storage::ForgetReplica{c.partition});
           },
           [&](PolicyCall& c) { OnPolicy(c); },
+          [&](CompactCall& c) { OnCompact(c); },
           [&](PlanCall& c) { OnPlan(std::move(c)); },
           [&](CatalogViewCall& c) { OnCatalogView(c); },
           [&](RefillCall& c) { refills_.OnCall(c); },

@@ -149,6 +149,7 @@ class Router {
 
   // --- upkeep.cc
   void OnPolicy(const PolicyCall& call);
+  void OnCompact(const CompactCall& call);
   void SetPolicy(HostedReplica& hosted, const CleanupPolicy& policy, bool erase_now);
   void OnPlan(PlanCall call);
   void OnDiscovery(DiscoveryCall call);

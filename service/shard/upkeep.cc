@@ -66,6 +66,13 @@ void Router::OnPolicy(const PolicyCall& call) {
   PlanUpkeep(*hosted);
 }
 
+void Router::OnCompact(const CompactCall& call) {
+  HostedReplica* hosted = replicas_.Find(call.partition);
+  if (hosted == nullptr || !Leads(hosted->replica)) return;
+  hosted->fold_below = std::max(hosted->fold_below, call.below);
+  PlanUpkeep(*hosted);
+}
+
 void Router::SetPolicy(HostedReplica& hosted, const CleanupPolicy& policy, bool erase_now) {
   hosted.policy = policy;
   storage::ErasureRule rule{hosted.id, std::nullopt, erase_now};

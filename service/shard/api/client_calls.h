@@ -117,6 +117,12 @@ struct AppendCall {
   bool same_keys = false;
   // With `same_keys`: if there are any, these keys count instead of those of the draft.
   std::vector<std::string> checked_keys = {};
+  // An earlier attempt with the draft's stamp may be in the log. If a full table may have forgotten
+  // the producer, the call is refused with kUnknownProducer.
+  bool retry = false;
+  // The call appends nothing, so the draft needs only its stamp and its count. If the stamp is new,
+  // the leader refuses at once, with neither `error` nor `refusal`.
+  bool only_looks_up = false;
 };
 
 // --- InitProducer
@@ -453,6 +459,13 @@ struct PolicyCall {
   Offset fold_below = {};
 };
 
+// Asks the leader of a compacted partition to compact the records below an offset, even if the log
+// is short. Ignored by other replicas.
+struct CompactCall {
+  PartitionId partition;
+  Offset below;
+};
+
 // Tells a replica which voters its partition should have. A leader follows the plan. The call must
 // come only from format level kLevelOfVoterChanges on, and only after the partition was created.
 // The plan is not stored, so each start of the process must tell it again. A plan of a lower
@@ -545,6 +558,6 @@ using ShardCall =
                  BuryCall, CatalogPositionCall, DiscoveryCall, ShutdownCall, ResignAllCall,
                  DiskRoomCall, ReadImageCall, TrimCall, UploadCall, ForgetCall, PolicyCall,
                  CatalogViewCall, RefillCall, RecoveryCall, PlanCall, CutsCall, BindIfCall,
-                 WhoIsBoundCall, SubscribeCall>;
+                 WhoIsBoundCall, SubscribeCall, CompactCall>;
 
 }  // namespace quorum::shard

@@ -76,6 +76,8 @@ struct ReplicaStatus {
   Freshness freshness = {};
   // Only from the leader: when its leadership began.
   std::optional<MonoTime> leads_since = std::nullopt;
+  // Only from the leader: it refuses appends for lack of disk space.
+  bool storage_full = false;
 };
 
 }  // namespace quorum::shard

@@ -96,6 +96,10 @@ void Appends::OnCall(AppendCall call, MonoTime posted_at, Steps& steps) {
   if (judged.has_value()) {
     judged->token = token;
     Add(hosted, *std::move(judged));
+  } else if (call.only_looks_up) {
+    Settle(hosted, token,
+           Refused(Leads(hosted.replica) ? raft::RaftError::kNone
+                                         : raft::RaftError::kNotLeaderOrFollower));
   } else if (Leads(hosted.replica) && !rooms_.HasRoomForRecords(hosted)) {
     Settle(hosted, token, Refused(AppendRefusal::kStorageFull));
   } else {
@@ -217,12 +221,13 @@ std::optional<Appends::Judged> Appends::Judge(const HostedReplica& hosted, const
   if (verdict.has_value() && verdict->kind == ProducerVerdict::Kind::kDuplicate) {
     return Duplicate(hosted, *verdict);
   }
+  // A full table may have evicted the producer, together with the batch.
+  const bool may_be_evicted = verdict.has_value() &&
+                              producers.size() >= context_.config.producers.producers_max &&
+                              producers.Find(call.draft.producer->id) == nullptr;
+  if (may_be_evicted && call.retry) verdict->kind = ProducerVerdict::Kind::kUnknownProducer;
   const Epoch epoch = hosted.replica.election().epoch;
   if (call.leader_epoch.value_or(epoch) != epoch) {
-    // A full table may have evicted the producer, together with the batch.
-    const bool may_be_evicted = verdict.has_value() &&
-                                producers.Find(call.draft.producer->id) == nullptr &&
-                                producers.size() >= context_.config.producers.producers_max;
     const bool absent =
         verdict.has_value() && !may_be_evicted && IsAbsent(*verdict, *call.draft.producer);
     if (*call.leader_epoch > epoch || !absent) return std::nullopt;

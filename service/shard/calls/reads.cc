@@ -152,6 +152,7 @@ void Reads::FillStatus(const HostedReplica& hosted, ReplicaStatus* status) const
   status->hands_over = replica.hands_over();
   if (const auto* leader = std::get_if<raft::Leader>(&replica.state().role)) {
     status->leads_since = leader->since;
+    status->storage_full = !rooms_.HasRoomForRecords(hosted);
   }
   status->exposed = replica.exposed();
   status->high_watermark = replica.high_watermark();

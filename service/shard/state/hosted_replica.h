@@ -93,7 +93,7 @@ struct HostedReplica {
   bool election_damaged = false;
   // The leader has allowed a refill. The replica is replaced at the end of the round.
   std::optional<ElectionState> refill_with;
-  // From the last PolicyCall.
+  // From the last PolicyCall. A CompactCall raises the second.
   CleanupPolicy policy;
   Offset fold_below;
   // From the last PlanCall.
