@@ -276,7 +276,7 @@ class WatchStream final : public Reactor, public std::enable_shared_from_this<Wa
         if (!round->over) tail->OnSent();
       });
       if (added.bytes > 0) {
-        tables_.readers().feeds->NoteMessage(round->plan->lanes()[lane].maker.partition);
+        tables_.readers().feeds->NoteMessages(round->plan->lanes()[lane].maker.partition, 1);
       }
       if (caller_ != nullptr && message.size() > added.bytes) {
         caller_->NoteScanned(message.size() - added.bytes);

@@ -24,9 +24,6 @@ namespace quorum::transport {
 namespace {
 
 constexpr Duration kFailedReadPause = std::chrono::milliseconds(50);
-// A shard answers no call of a replica whose role is not fsynced, and a read may hang in the disk.
-// The time begins again while a read waits behind others that finish.
-constexpr Duration kShardAnswerMax = std::chrono::milliseconds(3'500);
 
 }  // namespace
 
@@ -130,6 +127,13 @@ void PartitionTail::Post(Call call, Done done) {
   }
 }
 
+void PartitionTail::PostBulk(std::function<void()> work) {
+  using Load = FairWorkers::Load;
+  const bool is_page = reader_->plan().start().page.has_value();
+  parts_.fair_workers.Post(partition_.topic, is_page ? Load::kCalls : Load::kStreams,
+                           std::move(work));
+}
+
 bool PartitionTail::MustEnd(bool checks_topic) {
   if (sink_->HasEnded()) return true;
   std::optional<CallError> error = RefuseCall(parts_, "");
@@ -175,7 +179,7 @@ void PartitionTail::ReadLog() {
     if (self->sink_->HasEnded()) return;
     const auto read = Share(SharedRead{std::move(result)});
     if (read->result.batches.empty()) return self->OnRead(*read);
-    self->parts_.workers.Post([self, read] { self->OnRead(*read); });
+    self->PostBulk([self, read] { self->OnRead(*read); });
   });
 }
 
@@ -211,7 +215,7 @@ void PartitionTail::ReadImage() {
   if (!Hold(cursor.pending_bytes() + call.max_bytes)) return;
   Post(std::move(call), [self = shared_from_this()](shard::ReadImageResult result) {
     if (self->sink_->HasEnded()) return;
-    self->parts_.workers.Post([self, read = Share(std::move(result))] {
+    self->PostBulk([self, read = Share(std::move(result))] {
       if (self->MustEnd(/*checks_topic=*/false)) return;
       if (self->Hold(self->reader_->plan().cursor().pending_bytes())) {
         self->Step(Reader::ImageRead{*read});
@@ -283,6 +287,11 @@ void PartitionTail::OnSent() {
     relay = relay_;
   }
   relay != nullptr ? relay->OnSent() : Step(Reader::Sent{});
+}
+
+bool PartitionTail::IsRelayed() {
+  MutexLock lock(&mutex_);
+  return relay_ != nullptr;
 }
 
 void PartitionTail::Close() {

@@ -15,6 +15,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 
@@ -58,6 +59,8 @@ class PartitionTail : public std::enable_shared_from_this<PartitionTail> {
 
   // Valid after Begin.
   const Reader& reader() const { return *reader_; }
+  // Whether the messages come from another node now.
+  bool IsRelayed();
 
  private:
   void Step(const Reader::Event& event) { Do(reader_->Step(event, parts_.clock.Now())); }
@@ -65,6 +68,7 @@ class PartitionTail : public std::enable_shared_from_this<PartitionTail> {
   // Ends the stream if the shard rejects the call. `done` does not run after a timeout.
   template <typename Call, typename Done>
   void Post(Call call, Done done);
+  void PostBulk(std::function<void()> work);
   void Describe();
   void Search();
   void ReadLog();

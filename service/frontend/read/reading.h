@@ -20,6 +20,9 @@ namespace quorum::transport {
 
 // How long a Read waits for a replica that does not advance, before it asks another one.
 inline constexpr Duration kPageWaitMax = std::chrono::seconds(2);
+// A shard answers no call of a replica whose role is not fsynced, and a read may hang in the disk.
+// The time begins again while a read waits behind others that finish.
+inline constexpr Duration kShardAnswerMax = std::chrono::milliseconds(3'500);
 // How often a relay wants to hear from the other node.
 inline constexpr Duration kRelayHeartbeat = std::chrono::seconds(1);
 

@@ -16,16 +16,24 @@ constexpr Duration kProbePause = std::chrono::seconds(1);
 constexpr int kUnansweredProbesMax = 3;
 
 struct Delivery {
+  TopicId topic;
   SharedRead read;
   std::map<uint64_t, TailFeeds::Done> waiters;
 };
 
-void Deliver(Workers& workers, const std::shared_ptr<Delivery>& delivery) {
+void DeliverLater(FairWorkers& workers, const std::shared_ptr<Delivery>& delivery);
+
+void Deliver(FairWorkers& workers, const std::shared_ptr<Delivery>& delivery) {
   std::map<uint64_t, TailFeeds::Done>& waiters = delivery->waiters;
   for (size_t i = 0; i < kTailsInOneGo && !waiters.empty(); ++i) {
     waiters.extract(waiters.begin()).mapped()(delivery->read);
   }
-  if (!waiters.empty()) workers.Post([&workers, delivery] { Deliver(workers, delivery); });
+  if (!waiters.empty()) DeliverLater(workers, delivery);
+}
+
+void DeliverLater(FairWorkers& workers, const std::shared_ptr<Delivery>& delivery) {
+  workers.Post(delivery->topic, FairWorkers::Load::kStreams,
+               [&workers, delivery] { Deliver(workers, delivery); });
 }
 
 shard::ReadResult FailedRead(raft::RaftError error) {
@@ -62,14 +70,15 @@ void TailFeeds::Leave(PartitionId partition, uint64_t tail) {
   if (feed->second.tails.empty()) feeds_.erase(feed);
 }
 
-void TailFeeds::NoteMessage(PartitionId partition) {
+void TailFeeds::NoteMessages(PartitionId partition, size_t count) {
   MutexLock lock(&mutex_);
   const auto feed = feeds_.find(partition);
-  if (feed != feeds_.end()) Pay(1, &feed->second);
+  if (feed != feeds_.end()) Pay(static_cast<int64_t>(count), &feed->second);
 }
 
 void TailFeeds::Pay(int64_t messages, Feed* feed) {
-  if (messages == 0 || feed->tails.size() <= kFewTails) return;
+  const size_t readers = std::max(feed->tails.size(), static_cast<size_t>(messages));
+  if (messages == 0 || readers <= kFewTails) return;
   const MonoTime now = parts_.clock.Now();
   paid_at_ = std::min(std::max(paid_at_, now) + message_cost_ * messages, now + kBurst + kPauseMax);
   feed->paused_until = paid_at_ - kBurst;
@@ -125,11 +134,12 @@ void TailFeeds::Post(const std::weak_ptr<Group>& weak) {
 // This is usually the thread of the shard, which has no time to encode records.
 void TailFeeds::Answer(const std::weak_ptr<Group>& weak, shard::ReadResult result) {
   const bool has_batches = !result.batches.empty();
-  const auto delivery = std::make_shared<Delivery>(Delivery{{std::move(result)}, {}});
+  const auto delivery = std::make_shared<Delivery>(Delivery{{}, {std::move(result)}, {}});
   {
     MutexLock lock(&mutex_);
     const std::shared_ptr<Group> group = weak.lock();
     if (group == nullptr || group->waiters.empty()) return;
+    delivery->topic = group->call.partition.topic;
     delivery->waiters.swap(group->waiters);
     Feed& feed = feeds_.at(group->call.partition);
     feed.groups.erase(group->read_key);
@@ -137,9 +147,7 @@ void TailFeeds::Answer(const std::weak_ptr<Group>& weak, shard::ReadResult resul
     if (has_batches)
       Pay(std::count_if(delivery->waiters.begin(), delivery->waiters.end(), sends), &feed);
   }
-  Workers& workers = parts_.workers;
-  if (!has_batches) return Deliver(workers, delivery);
-  workers.Post([&workers, delivery] { Deliver(workers, delivery); });
+  (has_batches ? DeliverLater : Deliver)(parts_.fair_workers, delivery);
 }
 
 void TailFeeds::ProbeLater() {

@@ -52,8 +52,9 @@ class TailFeeds : public std::enable_shared_from_this<TailFeeds> {
   // A tail joins before its first wait, and leaves when it has ended. Join returns its number.
   uint64_t Join(PartitionId partition, bool filters = false);
   void Leave(PartitionId partition, uint64_t tail);
-  // Counts a message of a tail that filters (TailSink::Filters) against the rate limit.
-  void NoteMessage(PartitionId partition);
+  // Counts messages against the rate limit, which a tail that filters (TailSink::Filters) has sent
+  // to so many clients.
+  void NoteMessages(PartitionId partition, size_t count);
 
   // Replaces the tail's last wait, unless that has a higher `ticket`. `call.seen` must be set, and
   // `call.done` not. The result is kThrottled if the shard's queue is full, and kRequestTimedOut if

@@ -35,7 +35,7 @@ class TailSink {
   virtual void End(const grpc::Status& status) = 0;
   virtual bool HasEnded() = 0;
 
-  // True if the sink drops most records. It then calls TailFeeds::NoteMessage for what it does
+  // True if the sink drops most records. It then calls TailFeeds::NoteMessages for what it does
   // send.
   virtual bool Filters() const { return false; }
 

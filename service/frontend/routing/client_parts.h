@@ -12,6 +12,7 @@
 
 #include "service/base/time.h"
 #include "service/controller/api/catalog_api.h"
+#include "service/frontend/routing/fair_workers.h"
 #include "service/frontend/routing/producer_ids.h"
 #include "service/rpc/address_book.h"
 #include "service/rpc/dispatch/memory_budget.h"
@@ -42,14 +43,17 @@ struct ClientLimits {
   size_t table_memory = size_t{1} << 30;
   // The limits below have no flags. Only tests change them.
 
-  // The most entries in a page of List, and in the first page of a Watch.
+  // The most entries in a page of List, and in a message of Watch unless one batch has more.
   size_t key_page_entries_max = 1'000;
+  // A watcher leaves the feed of a partition once so many bytes wait for it there.
+  size_t watch_backlog_bytes_max = size_t{1} << 20;
   // A partition with leases takes no new or larger record once its table has so many bytes.
   size_t lease_table_bytes_max = size_t{16} << 20;
   Duration lease_ttl_min = std::chrono::seconds(1);
   // Each replica with leases is looked at once in this time.
   Duration lease_sweep = std::chrono::seconds(2);
-  // A new leader expires no key before it has led for so long, or for the key's TTL.
+  // A new leader expires no key before it has led for so long, or for the key's TTL. The same
+  // time follows a full disk.
   Duration lease_grace_max = std::chrono::seconds(10);
 };
 
@@ -66,6 +70,8 @@ struct ClientParts {
   Scheduler& scheduler;
   ClientLimits limits;
   MemoryBudget memory{limits.memory_max};
+  // For small responses about keys, while other readers hold their share of `memory`.
+  MemoryBudget reserve{limits.memory_max / 8};
   // Producer ids that the controller has allocated to this process and that no client has yet.
   ProducerIds producer_ids{};
   // The open tails of all TailMany streams.
@@ -74,8 +80,8 @@ struct ClientParts {
   std::atomic<bool> shutting_down{false};
   // Declared last, so that it is destroyed first: its queued work uses the parts above.
   // Two threads, so that one long piece of work does not hold up all others.
-  const std::unique_ptr<Workers> worker_pool = scheduler.StartWorkers(2);
-  Workers& workers = *worker_pool;
+  FairWorkers fair_workers{scheduler, 2};
+  Workers& workers = fair_workers.direct();
 };
 
 }  // namespace quorum::transport
