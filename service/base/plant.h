@@ -230,6 +230,32 @@ enum class Plant {
   kRenewalMarkIsUnchecked,
   // A Put without a TTL leaves the lease of the key's earlier record.
   kPermanentPutKeepsLease,
+  // A watcher joins a feed that is ahead of it.
+  kFeedAdmitsLaggingWatcher,
+  // A watcher that a feed has dropped goes on behind the entries that it has missed.
+  kLeaverResumesAtFeed,
+  // A watcher's own tail goes on delivering after the watcher has joined a feed.
+  kSupersededTailDelivers,
+  // A token names the feed's position while entries below it still wait.
+  kHeartbeatOvertakesEntries,
+  // A watch is synced before its tail has reached the position of its last page.
+  kSyncedBeforeLastPage,
+  // A watch follows the log from its last page instead of its first.
+  kTailBeginsAtLastPage,
+  // A condition fails without a lookup of the write's stamp.
+  kStampIsNotLookedUp,
+  // The stamp is looked up before the refresh that makes the condition false.
+  kStampIsLookedUpEarly,
+  // An attempt on the node that has taken the write lacks the stamp.
+  kLocalAttemptIsUnstamped,
+  // A write goes to an older leader as a plain Txn after an attempt with an unknown outcome.
+  kFallbackAfterUnknown,
+  // A write of keys is reported as refused after an attempt with an unknown outcome.
+  kTxnRefusalHidesUnknown,
+  // Concurrent writes get the same stamp.
+  kSlotIsShared,
+  // A node that has repeated a Commit reports its own duplicate, so the client stamps it again.
+  kRelayKeepsDuplicateMark,
 };
 
 #ifdef QUORUM_PLANTS

@@ -118,6 +118,19 @@ constexpr NamedPlant kPlants[] = {
     {"ReloadRestartsLeases", Plant::kReloadRestartsLeases},
     {"RenewalMarkIsUnchecked", Plant::kRenewalMarkIsUnchecked},
     {"PermanentPutKeepsLease", Plant::kPermanentPutKeepsLease},
+    {"FeedAdmitsLaggingWatcher", Plant::kFeedAdmitsLaggingWatcher},
+    {"LeaverResumesAtFeed", Plant::kLeaverResumesAtFeed},
+    {"SupersededTailDelivers", Plant::kSupersededTailDelivers},
+    {"HeartbeatOvertakesEntries", Plant::kHeartbeatOvertakesEntries},
+    {"SyncedBeforeLastPage", Plant::kSyncedBeforeLastPage},
+    {"TailBeginsAtLastPage", Plant::kTailBeginsAtLastPage},
+    {"StampIsNotLookedUp", Plant::kStampIsNotLookedUp},
+    {"StampIsLookedUpEarly", Plant::kStampIsLookedUpEarly},
+    {"LocalAttemptIsUnstamped", Plant::kLocalAttemptIsUnstamped},
+    {"FallbackAfterUnknown", Plant::kFallbackAfterUnknown},
+    {"TxnRefusalHidesUnknown", Plant::kTxnRefusalHidesUnknown},
+    {"SlotIsShared", Plant::kSlotIsShared},
+    {"RelayKeepsDuplicateMark", Plant::kRelayKeepsDuplicateMark},
 };
 
 }  // namespace

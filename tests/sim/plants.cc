@@ -140,6 +140,19 @@ constexpr KnownPlant kKnownPlants[] = {
     {"ReloadRestartsLeases", kFirstKeySeed + 42},
     {"RenewalMarkIsUnchecked", kFirstKeySeed + 25},
     {"PermanentPutKeepsLease", kFirstKeySeed + 1},
+    {"FeedAdmitsLaggingWatcher", kFirstKeySeed + 1},
+    {"LeaverResumesAtFeed", kFirstKeySeed + 1},
+    {"SupersededTailDelivers", kFirstKeySeed + 1},
+    {"HeartbeatOvertakesEntries", kFirstKeySeed + 1},
+    {"SyncedBeforeLastPage", kFirstKeySeed + 1},
+    {"TailBeginsAtLastPage", kFirstKeySeed + 1},
+    {"StampIsNotLookedUp", kFirstKeySeed + 1},
+    {"StampIsLookedUpEarly", kFirstKeySeed + 1},
+    {"LocalAttemptIsUnstamped", kFirstKeySeed + 1},
+    {"FallbackAfterUnknown", kFirstKeySeed + 1},
+    {"TxnRefusalHidesUnknown", kFirstKeySeed + 1},
+    {"SlotIsShared", kFirstKeySeed + 1},
+    {"RelayKeepsDuplicateMark", kFirstKeySeed + 1},
 };
 
 }  // namespace

@@ -95,8 +95,9 @@ void Expiry::Visit(PartitionId id, const Hold& hold) {
 }
 
 void Expiry::OnRefreshed(PartitionId id, const Hold& hold, const Refreshed& refreshed) {
-  const bool leads = refreshed.status.ok() && refreshed.leads_since.has_value();
+  const bool leads = refreshed.status.ok() && refreshed.replica.leads_since.has_value();
   const MonoTime now = parts_.clock.Now();
+  const bool is_full = refreshed.replica.storage_full;
   std::vector<std::string> keys;
   MonoTime next = kNever;
   {
@@ -104,14 +105,17 @@ void Expiry::OnRefreshed(PartitionId id, const Hold& hold, const Refreshed& refr
     Replica& replica = replicas_.at(id);
     if (leads) {
       Leases& leases = refreshed.table->leases();
-      keys = leases.Overdue(now, *refreshed.leads_since, parts_.limits.lease_grace_max,
-                            replica.batch_keys);
+      if (std::exchange(replica.storage_full, is_full) && !is_full) replica.freed_at = now;
+      if (!is_full) {
+        keys = leases.Overdue(now, {*refreshed.replica.leads_since, replica.freed_at},
+                              parts_.limits.lease_grace_max, replica.batch_keys);
+      }
       next = leases.next_deadline();
     }
     replica.leased_keys = leads ? refreshed.table->leases().size() : 0;
     replica.next_deadline = next;
   }
-  if (keys.empty()) return EndVisit(id, next);
+  if (keys.empty()) return EndVisit(id, is_full ? kNever : next);
   RecordsBuilder builder;
   for (std::string& key : keys) {
     RecordFields tombstone{std::move(key), std::nullopt, {}, std::nullopt};
@@ -139,6 +143,7 @@ void Expiry::OnAppended(PartitionId id, size_t keys, const shard::AppendResult& 
   {
     MutexLock lock(&mutex_);
     size_t& batch_keys = replicas_.at(id).batch_keys;
+    if (result.refusal == shard::AppendRefusal::kStorageFull) replicas_.at(id).storage_full = true;
     if (committed) expiries_ += keys;
     if (committed) batch_keys = std::min(2 * batch_keys, kBatchKeysMax);
     // Late renewals of some keys must not starve the others.

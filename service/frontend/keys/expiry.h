@@ -52,6 +52,9 @@ class Expiry : public std::enable_shared_from_this<Expiry> {
     // When the next visit is due, besides those of the sweep.
     MonoTime due = kNever;
     size_t batch_keys = kBatchKeysMax;
+    // The disks refuse appends, and when they have last stopped doing so.
+    bool storage_full = false;
+    MonoTime freed_at = MonoTime::min();
     // Both are as of the last visit, and only for a leader.
     size_t leased_keys = 0;
     MonoTime next_deadline = kNever;

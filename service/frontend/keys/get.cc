@@ -15,6 +15,7 @@
 #include "service/frontend/keys/table_read.h"
 #include "service/frontend/read/reading.h"
 #include "service/frontend/read/text_records.h"
+#include "service/frontend/routing/leader_watermark.h"
 #include "service/frontend/routing/topic_ids.h"
 
 namespace quorum::transport {
@@ -52,8 +53,8 @@ std::optional<CallError> CheckTopicOfGet(const GetCall& call, const CallOptions&
   if (const auto* error = std::get_if<CallError>(&found)) return *error;
   if (std::get<FoundPartition>(found).policy != CleanupPolicy::Kind::kCompact) {
     return CallError(v1::ERROR_REASON_WRONG_CLEANUP_POLICY,
-                     "Get needs a topic with cleanup.policy=compact, because any other log would "
-                     "outgrow the limit of a scan: use Tail");
+                     "Get needs a topic with cleanup.policy=compact: create one with 'quorumctl "
+                     "topic create NAME --keys', or use Tail");
   }
   FoundPartition named = std::get<FoundPartition>(found);
   named.id.index = request.partition();
@@ -72,11 +73,7 @@ std::optional<CallError> CheckTopicOfGet(const GetCall& call, const CallOptions&
 }
 
 std::optional<v1::TextRecord> FindRecord(const Refreshed& refreshed, const std::string& key) {
-  if (refreshed.scan != nullptr) {
-    const v1::TextRecord* record = refreshed.scan->Find(key);
-    return record == nullptr ? std::nullopt : std::optional(*record);
-  }
-  const std::optional<RecordView> row = refreshed.table->Find(key);
+  const std::optional<RecordView> row = refreshed.Find(key);
   v1::Record record;
   if (!row.has_value()) return std::nullopt;
   CHECK(record.ParseFromArray(row->bytes.data(), static_cast<int>(row->bytes.size())));
@@ -94,20 +91,7 @@ RecordView ViewOf(const v1::TextRecord& record) {
 
 class RoutedGet final : public TableRead {
  public:
-  // Finds the partition of `start`, and its ReadIndex if `start` asks for one. `request` and
-  // `response` must live until `done` has run.
-  static void Run(KeyTables& tables, const CallOptions& options, const v1::GetRequest& request,
-                  const TailStart& start, v1::GetResponse* response, const StatusDone& done) {
-    LocateReader(
-        tables.parts(), options, request.topic(), start,
-        [=, &tables, &request](const grpc::Status& status, const TailStart& located) {
-          if (!status.ok()) return done(status);
-          const Target target{request.topic(), located.partition, located.min_offset,
-                              KeyIn(request)};
-          std::make_shared<RoutedGet>(tables, options, target, done, request, response)->Start();
-        });
-  }
-
+  // `request` and `response` must live until `done` has run.
   RoutedGet(KeyTables& tables, const CallOptions& options, Target target, StatusDone done,
             const v1::GetRequest& request, v1::GetResponse* response)
       : TableRead(tables, options, std::move(target), std::move(done)),
@@ -141,12 +125,57 @@ class RoutedGet final : public TableRead {
   v1::GetResponse& response_;
 };
 
-v1::KeyEntry EntryOfRecord(const FoundPartition& partition, const v1::TextRecord& record) {
-  LeaseMarks marks;
-  for (const v1::TextHeader& header : record.headers()) {
-    if (partition.leases_keys) ReadMark(header.name(), header.value(), &marks);
+// KeyService.Get. Other nodes get it as a Get of LogService, which can name an offset.
+class RoutedGetKey final : public TableRead {
+ public:
+  RoutedGetKey(KeyTables& tables, const CallOptions& options, Target target,
+               const ServedCall<v1::GetKeyRequest, v1::GetKeyResponse>& call)
+      : TableRead(tables, options, std::move(target),
+                  [answer = call.answer](const grpc::Status& status) { answer->Finish(status); }),
+        binary_(call.request.binary()),
+        response_(*call.response) {}
+
+ private:
+  bool Use(const Refreshed& refreshed) override {
+    const std::optional<RecordView> row = refreshed.Find(*target().scan_key);
+    return !row.has_value() || Take(*row, MarksOf(row->bytes));
   }
-  return EntryMaker{partition.id}.Make(ViewOf(record), marks);
+
+  void TryAt(NodeId /*target*/, const std::shared_ptr<PeerChannel>& channel) override {
+    v1::GetRequest request;
+    request.set_topic(target().topic);
+    request.set_binary_key(*target().scan_key);
+    Forward<v1::GetResponse>(*channel, std::move(request), [this](const v1::GetResponse& response) {
+      LeaseMarks marks;
+      for (const v1::TextHeader& header : response.record().headers()) {
+        ReadMark(header.name(), header.value(), &marks);
+      }
+      return !response.has_record() || Take(ViewOf(response.record()), marks);
+    });
+  }
+
+  bool Take(const RecordView& record, const LeaseMarks& marks) {
+    if (!Reserve(sizeof(v1::KeyEntry) + record.key->size() + record.value->size())) return false;
+    const EntryMaker maker{partition().id, partition().leases_keys, /*with_values=*/true, binary_};
+    *response_.mutable_entry() = maker.Make(record, maker.leases_keys ? marks : LeaseMarks());
+    return true;
+  }
+
+  const bool binary_;
+  v1::GetKeyResponse& response_;
+};
+
+void StartGet(KeyTables& tables, const GetCall& call, const CallOptions& options,
+              const TailStart& start) {
+  const auto read = [&tables, call, options](const grpc::Status& status, const TailStart& located) {
+    if (!status.ok()) return call.Finish(status);
+    const TableRead::Target target{call.request.topic(), located.partition, located.min_offset,
+                                   located.linearizable, KeyIn(call.request)};
+    const auto done = [answer = call.answer](const grpc::Status& end) { answer->Finish(end); };
+    std::make_shared<RoutedGet>(tables, options, target, done, call.request, call.response)
+        ->Start();
+  };
+  LocateReader(call.parts, options, call.request.topic(), start, read);
 }
 
 }  // namespace
@@ -162,8 +191,7 @@ void ServeGet(KeyTables& tables, const GetCall& call) {
                [&tables, call, start](const CallOptions& resolved) {
                  if (resolved.cancelled()) return call.Fail(RoutedCall::Cancelled());
                  if (const auto error = CheckTopicOfGet(call, resolved)) return call.Fail(*error);
-                 RoutedGet::Run(tables, resolved, call.request, start, call.response,
-                                [call](const grpc::Status& status) { call.Finish(status); });
+                 StartGet(tables, call, resolved, start);
                });
 }
 
@@ -171,29 +199,24 @@ void ServeGetKey(KeyTables& tables, const ClientCall<v1::GetKeyRequest, v1::GetK
   if (call.request.key_kind_case() == v1::GetKeyRequest::KEY_KIND_NOT_SET) {
     return call.Fail(InvalidField("key", "one of key and binary_key is required"));
   }
-  const auto get = [&tables, call](const KeyTopic& topic) {
-    const auto found = topic.PlaceOf(KeyIn(call.request));
-    if (const auto* error = std::get_if<CallError>(&found)) return call.Fail(*error);
-    const auto& partition = std::get<FoundPartition>(found);
-    const auto inner = std::make_shared<std::pair<v1::GetRequest, v1::GetResponse>>();
-    inner->first.set_topic(call.request.topic());
-    inner->first.set_binary_key(KeyIn(call.request));
-    TailStart start;
-    start.partition = partition.id;
-    start.topic_id = partition.id.topic;
-    start.linearizable = !call.request.stale_ok();
-    RoutedGet::Run(tables, topic.options, inner->first, start, &inner->second,
-                   [call, partition, inner](const grpc::Status& status) {
-                     if (inner->second.has_record()) {
-                       *call.response->mutable_entry() =
-                           EntryOfRecord(partition, inner->second.record());
-                     }
-                     call.response->set_topic_id(partition.id.topic.value());
-                     call.Finish(status);
-                   });
+  const ServedCall<v1::GetKeyRequest, v1::GetKeyResponse>& served = call;
+  const auto get = [&tables, served](const KeyTopic& topic) {
+    const auto found = topic.PlaceOf(KeyIn(served.request));
+    if (const auto* error = std::get_if<CallError>(&found)) return served.Fail(*error);
+    const PartitionId id = std::get<FoundPartition>(found).id;
+    served.response->set_topic_id(id.topic.value());
+    auto read = [&tables, served, id, options = topic.options](const grpc::Status& status,
+                                                               Offset read_index) {
+      if (!status.ok()) return served.Finish(status);
+      TableRead::Target target{served.request.topic(), id, read_index, !served.request.stale_ok(),
+                               KeyIn(served.request)};
+      std::make_shared<RoutedGetKey>(tables, options, std::move(target), served)->Start();
+    };
+    if (served.request.stale_ok()) return read(grpc::Status::OK, Offset(0));
+    AskLeaderWatermark(tables.parts(), topic.options, served.request.topic(), id, std::move(read));
   };
   FindKeyTopic(call.parts, call.options, TopicAskedBy(call.request), get,
-               [call](const CallError& error) { call.Fail(error); });
+               [answer = call.answer](const CallError& error) { answer->Finish(error.ToGrpc()); });
 }
 
 }  // namespace quorum::transport

@@ -65,6 +65,18 @@ void AddMarks(const LeaseMarks& marks, RecordFields* record) {
   if (marks.expired) record->headers.push_back({kExpiredHeader, std::nullopt});
 }
 
+void KeptRecord::Assign(const RecordView& record) {
+  // A new string, because the old one would keep the memory of a larger value.
+  std::string(record.bytes).swap(bytes);
+  offset = record.offset;
+  epoch = record.epoch;
+  timestamp_ms = record.timestamp_ms;
+}
+
+RecordView KeptRecord::View(absl::string_view key) const {
+  return {offset, epoch, timestamp_ms, key, ContentOfField(bytes, record_fields::kValue), bytes};
+}
+
 std::string VersionOf(TopicId topic, const RecordView& record) {
   return absl::StrCat(topic.value(), "-", record.epoch.value(), "-", record.offset.value());
 }
@@ -84,10 +96,10 @@ v1::KeyEntry EntryMaker::Make(const RecordView& record) const {
 
 v1::KeyEntry EntryMaker::Make(const RecordView& record, const LeaseMarks& marks) const {
   v1::KeyEntry entry;
-  (text::IsUtf8(*record.key) ? entry.mutable_key() : entry.mutable_binary_key())
+  (!binary && text::IsUtf8(*record.key) ? entry.mutable_key() : entry.mutable_binary_key())
       ->assign(record.key->data(), record.key->size());
   if (record.value.has_value() && with_values) {
-    (text::IsUtf8(*record.value) ? entry.mutable_value() : entry.mutable_binary_value())
+    (!binary && text::IsUtf8(*record.value) ? entry.mutable_value() : entry.mutable_binary_value())
         ->assign(record.value->data(), record.value->size());
   }
   entry.set_deleted(!record.value.has_value());
@@ -102,7 +114,9 @@ v1::KeyEntry EntryMaker::Make(const RecordView& record, const LeaseMarks& marks)
 
 std::optional<CallError> VisitKeys(absl::string_view message, const KeyVisitor& visit) {
   if (!ContentOfField(message, v1::TailResponse::kSnapshotPieceFieldNumber).empty()) {
-    return UploadedSnapshot();
+    return CallError(v1::ERROR_REASON_WRONG_CLEANUP_POLICY,
+                     "the log begins with a snapshot of an application, in which no key can be "
+                     "found: use Tail");
   }
   std::vector<RecordView> records;
   wire::Reader reader(ContentOfField(message, v1::TailResponse::kRecordsFieldNumber));
@@ -115,12 +129,6 @@ std::optional<CallError> VisitKeys(absl::string_view message, const KeyVisitor& 
     }
   }
   return std::nullopt;
-}
-
-CallError UploadedSnapshot() {
-  return CallError(v1::ERROR_REASON_WRONG_CLEANUP_POLICY,
-                   "the log begins with a snapshot of an application, in which no key can be "
-                   "found: use Tail");
 }
 
 }  // namespace quorum::transport

@@ -9,6 +9,7 @@
 
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <optional>
 #include <string>
@@ -52,6 +53,18 @@ const std::string& ValueIn(const Message& message) {
   return message.has_value() ? message.value() : message.binary_value();
 }
 
+// A copy of a record with a value.
+struct KeptRecord {
+  void Assign(const RecordView& record);
+  RecordView View(absl::string_view key) const;
+
+  // A serialized v1::Record.
+  std::string bytes;
+  Offset offset;
+  Epoch epoch;
+  int64_t timestamp_ms = 0;
+};
+
 // A restore or a recovery uses offsets again, so a version has the topic id and the epoch too.
 std::string VersionOf(TopicId topic, const RecordView& record);
 bool IsVersion(absl::string_view text);
@@ -61,6 +74,8 @@ struct EntryMaker {
   PartitionId partition;
   bool leases_keys = false;
   bool with_values = true;
+  // Keys and values are bytes even if they are UTF-8.
+  bool binary = false;
 
   // Takes the marks from `record.bytes`. The record must have a key.
   v1::KeyEntry Make(const RecordView& record) const;
@@ -71,7 +86,5 @@ struct EntryMaker {
 // for the first one of each batch.
 using KeyVisitor = std::function<void(const RecordView& record, bool begins_batch)>;
 std::optional<CallError> VisitKeys(absl::string_view message, const KeyVisitor& visit);
-
-CallError UploadedSnapshot();
 
 }  // namespace quorum::transport

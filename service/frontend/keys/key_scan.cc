@@ -1,34 +1,12 @@
 #include "service/frontend/keys/key_scan.h"
 
 #include <map>
-#include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/log/record_check.h"
-#include "service/base/wire.h"
-#include "service/frontend/keys/key_records.h"
 #include "service/frontend/read/reading.h"
-#include "service/frontend/read/text_records.h"
+#include "service/frontend/read/tail_codec.h"
 
 namespace quorum::transport {
-namespace {
-
-// The fields of a serialized batch that TextRecordOf needs.
-v1::RecordBatch PositionOfBatch(absl::string_view batch) {
-  v1::RecordBatch header;
-  wire::Reader reader(batch);
-  for (wire::Field field; reader.Next(&field);) {
-    const int64_t value = wire::ToSigned(field.value);
-    if (field.number == v1::RecordBatch::kBaseOffsetFieldNumber) header.set_base_offset(value);
-    if (field.number == v1::RecordBatch::kLeaderEpochFieldNumber) header.set_leader_epoch(value);
-    if (field.number == v1::RecordBatch::kBaseTimestampMsFieldNumber) {
-      header.set_base_timestamp_ms(value);
-    }
-  }
-  return header;
-}
-
-}  // namespace
 
 std::optional<CallError> KeyScan::Take(absl::string_view message) {
   scanned_bytes_ += message.size();
@@ -41,55 +19,29 @@ std::optional<CallError> KeyScan::Take(absl::string_view message) {
                             "set max.compaction.lag.ms"))
         .With("limit", absl::StrCat(bytes_max_));
   }
-  wire::Reader reader(message);
-  for (wire::Field field; reader.Next(&field);) {
-    switch (field.number) {
-      case v1::TailResponse::kResetFieldNumber:
-        for (auto& [key, match] : matches_) match = Match();
-        break;
-      case v1::TailResponse::kSnapshotPieceFieldNumber:
-        return UploadedSnapshot();
-      case v1::TailResponse::kRecordsFieldNumber:
-        return TakeRecords(field.content);
-      default:
-        break;
-    }
+  if (OutlineOf(message).has_reset()) {
+    for (auto& [key, match] : matches_) match.reset();
   }
-  return std::nullopt;
-}
-
-// Only the last record of a key in the message is parsed, because a hot key may have thousands.
-std::optional<CallError> KeyScan::TakeRecords(absl::string_view records) {
-  struct Place {
-    absl::string_view batch;
-    absl::string_view record;
+  // Only the last record of a key in the message is copied, because a hot key may have thousands.
+  std::map<absl::string_view, RecordView> last;
+  const auto note = [&](const RecordView& record, bool /*begins_batch*/) {
+    if (matches_.count(*record.key) > 0) last[*record.key] = record;
   };
-  std::map<absl::string_view, Place> last;
-  wire::Reader reader(records);
-  for (wire::Field batch; reader.Next(&batch);) {
-    if (batch.number != v1::TailResponse::Records::kBatchesFieldNumber) continue;
-    ForEachKey(batch.content, [&](absl::string_view key, absl::string_view record) {
-      if (matches_.count(key) > 0) last[key] = Place{batch.content, record};
-    });
-  }
-  for (const auto& [key, place] : last) {
-    Match& match = matches_.find(key)->second;
-    match = Match();
-    v1::Record record;
-    if (!record.ParseFromArray(place.record.data(), static_cast<int>(place.record.size()))) {
-      return Unreadable(Offset(PositionOfBatch(place.batch).base_offset()));
-    }
-    if (!record.has_value()) continue;
-    match.charge = memory_.Take(MemoryUse::kRecords, record.SpaceUsedLong());
-    if (!match.charge) return NoMemoryForReaders();
-    match.record = std::make_unique<v1::TextRecord>(
-        TextRecordOf(PositionOfBatch(place.batch), std::move(record)));
+  if (auto error = VisitKeys(message, note)) return error;
+  for (const auto& [key, record] : last) {
+    std::optional<Match>& match = matches_.find(key)->second;
+    match.reset();
+    if (!record.value.has_value()) continue;
+    match = Match{{}, TakeForResponse(parts_, record.bytes.size())};
+    if (!match->charge) return NoMemoryForReaders();
+    match->record.Assign(record);
   }
   return std::nullopt;
 }
 
-const v1::TextRecord* KeyScan::Find(const std::string& key) const {
-  return matches_.at(key).record.get();
+std::optional<RecordView> KeyScan::Find(const std::string& key) const {
+  const auto& [own_key, match] = *matches_.find(key);
+  return match.has_value() ? std::optional(match->record.View(own_key)) : std::nullopt;
 }
 
 }  // namespace quorum::transport

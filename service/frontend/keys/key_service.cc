@@ -29,7 +29,8 @@ void KeyService::AddWrite(const char* name) {
 KeyService::KeyService(const std::shared_ptr<KeyTables>& tables)
     : ClientService("quorum.v1.KeyService", tables->parts()),
       tables_(tables),
-      expiry_(std::make_shared<Expiry>(tables)) {
+      expiry_(std::make_shared<Expiry>(tables)),
+      watchers_(std::make_shared<Watchers>(tables->readers())) {
   AddCall<v1::GetKeyRequest, v1::GetKeyResponse>(
       "Get", [this](const auto& call) { ServeGetKey(*tables_, call); });
   AddWrite<v1::PutRequest, v1::PutResponse>("Put");
@@ -40,7 +41,7 @@ KeyService::KeyService(const std::shared_ptr<KeyTables>& tables)
   AddCall<v1::ListRequest, v1::ListResponse>(
       "List", [this](const auto& call) { ServeList(*tables_, call); });
   AddStream<v1::WatchRequest>("Watch", [this](const auto& request, const CallOptions& options) {
-    ServeWatch(*tables_, request, options);
+    ServeWatch(*tables_, *watchers_, request, options);
   });
 }
 
@@ -49,6 +50,7 @@ void KeyService::Start() { expiry_->Start(); }
 KeyStats KeyService::stats() const {
   KeyStats stats = tables_->stats();
   expiry_->AddStats(&stats);
+  watchers_->AddStats(&stats);
   return stats;
 }
 

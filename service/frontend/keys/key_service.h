@@ -14,6 +14,7 @@ namespace quorum::transport {
 
 class Expiry;
 class KeyTables;
+class Watchers;
 
 class KeyService : public ClientService {
  public:
@@ -30,6 +31,7 @@ class KeyService : public ClientService {
 
   const std::shared_ptr<KeyTables> tables_;
   const std::shared_ptr<Expiry> expiry_;
+  const std::shared_ptr<Watchers> watchers_;
 };
 
 }  // namespace quorum::transport

@@ -16,23 +16,26 @@
 
 #include "absl/strings/string_view.h"
 #include "service/base/ids.h"
+#include "service/base/log/record_batch.h"
 #include "service/base/log/record_image.h"
 #include "service/base/time.h"
+#include "service/frontend/keys/key_records.h"
 #include "service/frontend/keys/leases.h"
 #include "service/rpc/call_error.h"
+#include "service/rpc/scheduler.h"
 
 namespace quorum::transport {
 
 class KeyTable {
  public:
-  // Gets the rows that a reset has taken out, because a million rows take long to free.
-  using Discard = std::function<void(std::shared_ptr<void>)>;
-
-  KeyTable(bool leases_keys, Discard discard)
-      : leases_keys_(leases_keys), discard_(std::move(discard)) {}
+  // The workers free the rows after a reset, because a million take too long for a shard.
+  KeyTable(bool leases_keys, Workers& workers) : leases_keys_(leases_keys), workers_(workers) {}
 
   // Applies a serialized v1::TailResponse. After an error the table is useless.
   std::optional<CallError> Apply(absl::string_view message, const Clock& clock);
+  // Applies a batch of the log, and moves the position. Returns false, and changes nothing, if the
+  // batch is malformed or does not begin at the position.
+  bool Continue(const RecordBatch& batch, const Clock& clock);
   // Forgets the rows and the position.
   void Reset();
 
@@ -44,6 +47,7 @@ class KeyTable {
 
   bool leases_keys() const { return leases_keys_; }
   Leases& leases() { return leases_; }
+  size_t size() const { return rows_.size(); }
   // An estimate of its memory.
   size_t bytes() const { return bytes_ + leases_.bytes(); }
 
@@ -53,22 +57,14 @@ class KeyTable {
   std::optional<int64_t> generation;
 
  private:
-  struct Row {
-    // A serialized v1::Record.
-    std::string record;
-    Offset offset;
-    Epoch epoch;
-    int64_t timestamp_ms = 0;
-  };
-  using Rows = std::map<std::string, Row, std::less<>>;
+  using Rows = std::map<std::string, KeptRecord, std::less<>>;
   // The memory of a row, without its key and its record.
   static constexpr size_t kRowBytes = 128;
 
-  static RecordView ViewOf(const Rows::value_type& row);
   void Apply(const RecordView& record, const Clock& clock);
 
   const bool leases_keys_;
-  const Discard discard_;
+  Workers& workers_;
   Rows rows_;
   size_t bytes_ = 0;
   Leases leases_;

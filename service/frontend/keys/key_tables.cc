@@ -1,52 +1,42 @@
 #include "service/frontend/keys/key_tables.h"
 
 #include <algorithm>
-#include <atomic>
 #include <chrono>
 #include <iterator>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "service/base/generation.h"
-#include "service/base/plant.h"
-#include "service/frontend/read/tail_codec.h"
+#include "service/frontend/keys/table_rescue.h"
 #include "service/frontend/routing/routed_call.h"
 
 namespace quorum::transport {
 namespace {
 
 constexpr size_t kSlotsMax = 2;
-constexpr size_t kLightBytesMax = 16 << 10;
-constexpr uint64_t kBytesWithoutSlot = uint64_t{1} << 20;
-// A table that is idle for so long gives way to another one, and goes anyway after the second time.
-constexpr Duration kEvictableAfter = std::chrono::minutes(1);
+// More requests take too long for the thread of a shard.
+constexpr size_t kLightRequestsMax = 64;
 constexpr Duration kTableIdleMax = std::chrono::hours(1);
-constexpr Duration kReloadPause = std::chrono::minutes(1);
 constexpr Duration kTableSweepPause = std::chrono::seconds(10);
 
 // Moves the requests for which `leaves` is true.
 template <typename Leaves>
 void MoveRequests(std::vector<TableRequest>* from, std::vector<TableRequest>* to, Leaves leaves) {
-  const auto first = std::stable_partition(from->begin(), from->end(),
-                                           [&](const auto& request) { return !leaves(request); });
-  std::move(first, from->end(), std::back_inserter(*to));
-  from->erase(first, from->end());
-}
-
-// Whether the responses take too long to make for the thread of a shard.
-bool IsHeavy(const std::vector<TableRequest>& requests, const Refreshed& result) {
-  size_t bytes = 0;
-  for (const TableRequest& request : requests) {
-    if (request.heavy || result.scan != nullptr) return true;
-    if (!result.status.ok() || !request.scan_key.has_value()) continue;
-    if (const auto row = result.table->Find(*request.scan_key)) bytes += row->bytes.size();
+  size_t kept = 0;
+  for (TableRequest& request : *from) {
+    if (leaves(request)) {
+      to->push_back(std::move(request));
+    } else {
+      std::swap((*from)[kept++], request);
+    }
   }
-  return bytes > kLightBytesMax;
+  from->resize(kept);
 }
 
-CallError TableTimedOut() {
-  return CallError(v1::ERROR_REASON_REQUEST_TIMED_OUT,
-                   "the partition's keys were not read in time: retry, or allow more time");
+// A recovery uses offsets again. The hint's epoch is at least that of this node's replica.
+bool HasReached(const KeyTable& table, Offset read_index, const shard::LeaderHint& hint) {
+  return table.position.has_value() && table.position->offset >= read_index &&
+         table.generation == GenerationOf(hint.epoch);
 }
 
 CallError TableTooLarge(size_t limit) {
@@ -55,14 +45,6 @@ CallError TableTooLarge(size_t limit) {
                                 " bytes of --table-memory beside the others on this node: raise "
                                 "it, or delete keys"))
       .With("limit", absl::StrCat(limit));
-}
-
-// Dropping a table after these would turn overload into larger reads.
-bool IsTransient(const google::rpc::Status& error) {
-  return HasReason(error, v1::ERROR_REASON_THROTTLED) ||
-         HasReason(error, v1::ERROR_REASON_REPLICA_BEHIND) ||
-         HasReason(error, v1::ERROR_REASON_LEADER_NOT_AVAILABLE) ||
-         HasReason(error, v1::ERROR_REASON_REQUEST_TIMED_OUT);
 }
 
 }  // namespace
@@ -75,215 +57,173 @@ bool HasReplicaHere(const ClientParts& parts, const controller::TopicView& topic
   return has(topic.partitions[index].assignment) || has(topic.partitions[index].leaving);
 }
 
-// The sink of one PartitionTail, which owns it. That tail never waits for records, so each of its
-// steps soon sends a message or ends.
-class KeyTables::Refresh final : public TailSink, public std::enable_shared_from_this<Refresh> {
- public:
-  // Scans for the keys of the requests if `table` is null.
-  Refresh(KeyTables& tables, PartitionId partition, std::shared_ptr<KeyTable> table,
-          const Requests& requests, std::shared_ptr<void> hold)
-      : hold_(std::move(hold)),
-        tables_(tables.shared_from_this()),
-        parts_(tables.parts_),
-        partition_(partition),
-        table_(std::move(table)),
-        sent_at_(parts_.clock.Now()) {
-    if (table_ == nullptr) scan_.emplace(parts_.memory, parts_.limits.scan_bytes_max);
-    for (const TableRequest& request : requests) {
-      if (scan_.has_value()) scan_->AddKey(*request.scan_key);
-      deadline_ = std::max(deadline_, request.deadline);
-    }
-  }
-
-  void Start(const std::string& topic) {
-    v1::TailRequest request;
-    request.set_topic(topic);
-    request.set_no_forward(true);
-    const auto tail = std::make_shared<PartitionTail>(tables_->readers_, request, CallOptions(),
-                                                      shared_from_this());
-    tail_ = tail;
-    TailStart start;
-    start.partition = partition_;
-    start.page.emplace().whole_log = true;
-    if (table_ != nullptr && table_->position.has_value()) {
-      start.from = TailStart::From::kOffset;
-      start.offset = table_->position->offset;
-      start.last_epoch = table_->position->epoch;
-    }
-    tail->Begin(start);
-    has_begun_ = true;
-  }
-
-  void Send(std::shared_ptr<const TailMessage> message) override {
-    const std::shared_ptr<PartitionTail> tail = tail_.lock();
-    if (IsOutdated(*tail)) return Finish(grpc::Status::CANCELLED, Fate::kOutdated);
-    const std::string bytes = FlatBytes(message->bytes);
-    message.reset();
-    scanned_bytes_ += bytes.size();
-    sent_at_ = parts_.clock.Now();
-    const auto error = scan_.has_value() ? scan_->Take(bytes) : table_->Apply(bytes, parts_.clock);
-    if (error.has_value()) return Finish(error->ToGrpc(), Fate::kDropped);
-    if (table_ != nullptr && !tables_->Resize(partition_, table_->bytes())) {
-      return Finish(grpc::Status::CANCELLED, Fate::kTooLarge);
-    }
-    const bool wanted = tables_->EndAbandoned(partition_, scanned_bytes_);
-    if (scan_.has_value() && !wanted) return Finish(grpc::Status::CANCELLED, Fate::kStays);
-    const bool needs_slot = scanned_bytes_ >= kBytesWithoutSlot && !tail->reader().plan().ended() &&
-                            (table_ == nullptr || !table_->leases_keys());
-    if (!needs_slot || std::exchange(has_asked_for_slot_, true)) return tail->OnSent();
-    tables_->AwaitSlot(partition_, [this, tail] {
-      sent_at_ = parts_.clock.Now();
-      tail->OnSent();
-    });
-  }
-
-  void End(const grpc::Status& status) override {
-    if (ended_) return;
-    if (status.ok())
-      return Finish(status, IsOutdated(*tail_.lock()) ? Fate::kOutdated : Fate::kStays);
-    const google::rpc::Status error = RpcStatusOf(status);
-    if (HasReason(error, v1::ERROR_REASON_RECORDS_LOST)) return Finish(status, Fate::kOutdated);
-    Finish(status, IsTransient(error) ? Fate::kStays : Fate::kDropped);
-  }
-
-  // A replica whose reads fail is asked again and again, without a message in between.
-  bool HasEnded() override {
-    if (ended_) return true;
-    const MonoTime now = parts_.clock.Now();
-    // Before that, the tail has no reader that Finish could ask.
-    if (now < deadline_ || !has_begun_) return false;
-    tables_->EndAbandoned(partition_, scanned_bytes_);
-    if (scan_.has_value() || now >= sent_at_ + parts_.limits.wait_max)
-      End(TableTimedOut().ToGrpc());
-    return ended_;
-  }
-
- private:
-  // A position does not show a recovery, because an empty range is not checked against the log.
-  bool IsOutdated(const PartitionTail& tail) {
-    if (table_ == nullptr || Planted(Plant::kTableOutlivesRecovery)) return false;
-    const int64_t generation = GenerationOf(tail.reader().replica().hint.epoch);
-    return std::exchange(table_->generation, generation).value_or(generation) != generation;
-  }
-
-  void Finish(const grpc::Status& status, Fate fate) {
-    if (ended_.exchange(true)) return;
-    const std::shared_ptr<PartitionTail> tail = tail_.lock();
-    tail->Close();
-    const TailPlan& plan = tail->reader().plan();
-    Refreshed result{status,
-                     scanned_bytes_,
-                     table_.get(),
-                     scan_.has_value() ? &*scan_ : nullptr,
-                     {plan.next(), plan.last_epoch()},
-                     tail->reader().replica().leads_since};
-    if (table_ != nullptr && fate == Fate::kStays) {
-      if (plan.phase() == TailPlan::Phase::kLog) table_->position = result.end;
-      if (!table_->position.has_value()) table_->Reset();
-      if (status.ok()) table_->leases().EndLoad();
-    }
-    table_.reset();
-    tables_->Conclude(partition_, fate, result, shared_from_this());
-  }
-
-  // Declared first, so that it is released last.
-  const std::shared_ptr<void> hold_;
-  const std::shared_ptr<KeyTables> tables_;
-  ClientParts& parts_;
-  const PartitionId partition_;
-  std::shared_ptr<KeyTable> table_;
-  std::optional<KeyScan> scan_;
-  std::weak_ptr<PartitionTail> tail_;
-  uint64_t scanned_bytes_ = 0;
-  MonoTime sent_at_;
-  // The latest one of the requests.
-  MonoTime deadline_ = MonoTime::min();
-  bool has_asked_for_slot_ = false;
-  std::atomic<bool> has_begun_ = false;
-  std::atomic<bool> ended_ = false;
-};
-
 void KeyTables::Read(const std::string& topic, const FoundPartition& partition,
                      TableRequest request) {
+  const PartitionId id = partition.id;
+  Refreshed current;
   {
     MutexLock lock(&mutex_);
-    auto found = entries_.find(partition.id);
+    auto found = entries_.find(id);
     if (found == entries_.end()) {
-      found = entries_.emplace(partition.id, Entry{topic, partition.leases_keys}).first;
+      const auto timer = std::make_shared<ResponseTimer>(parts_.clock, parts_.scheduler);
+      found = entries_.emplace(id, Entry{topic, partition.leases_keys, timer}).first;
+      memory_.Add(id, partition.leases_keys);
       if (!std::exchange(sweeps_, true)) SweepLater();
     }
     Entry& entry = found->second;
-    entry.used_at = parts_.clock.Now();
-    entry.waiting.push_back(std::move(request));
-    if (std::exchange(entry.running, true)) return;
+    memory_.NoteUse(id, entry.NeedOf(request), parts_.clock.Now());
+    const bool was_running = std::exchange(entry.running, true);
+    if (!was_running && entry.table != nullptr &&
+        HasReached(*entry.table, request.read_index, parts_.hints.Find(id))) {
+      current.table = entry.table;
+      current.end = *entry.table->position;
+    } else {
+      entry.waiting.push_back(std::exchange(request, {}));
+      if (was_running) return;
+    }
   }
-  Start(partition.id);
+  if (current.table == nullptr) return Start(id, /*tries_news=*/true);
+  Requests one;
+  one.push_back(std::move(request));
+  Serve(id, std::move(one), current);
 }
 
-void KeyTables::Start(PartitionId partition) {
+bool KeyTables::Has(PartitionId partition) const {
+  MutexLock lock(&mutex_);
+  const auto found = entries_.find(partition);
+  return found != entries_.end() && found->second.table != nullptr;
+}
+
+void KeyTables::Start(PartitionId partition, bool tries_news) {
   const std::shared_ptr<void> hold = Hold();
-  std::shared_ptr<Refresh> refresh;
+  Refreshed target;
+  MonoTime deadline = MonoTime::min();
   std::string topic;
+  std::shared_ptr<ResponseTimer> timer;
   Requests refused;
   const size_t limit = parts_.limits.table_memory;
   {
     MutexLock lock(&mutex_);
     Entry& entry = entries_.at(partition);
-    const bool fits =
-        entry.leases_keys || (limit > 0 && parts_.clock.Now() >= entry.too_large_until);
-    entry.serving = std::exchange(entry.waiting, {});
+    if (entry.evicted) Drop(partition);
+    MoveRequests(&entry.waiting, &entry.serving, [](const auto&) { return true; });
+    bool fits = entry.table != nullptr;
+    for (const TableRequest& request : entry.serving) {
+      fits = fits || memory_.MayLoad(partition, entry.NeedOf(request), parts_.clock.Now());
+      deadline = std::max(deadline, request.deadline);
+    }
     MoveRequests(&entry.serving, &refused, [&](const TableRequest& request) {
       return hold == nullptr || (!fits && !request.scan_key.has_value());
     });
     entry.running = !entry.serving.empty();
-    if (entry.running) {
-      if (fits && entry.table == nullptr) {
-        entry.table = std::make_shared<KeyTable>(
-            entry.leases_keys, [this](std::shared_ptr<void> rows) { FreeLater(std::move(rows)); });
+    if (entry.running && !fits) {
+      target.scan = std::make_shared<KeyScan>(parts_);
+      for (const TableRequest& request : entry.serving) target.scan->AddKey(*request.scan_key);
+    } else if (entry.running) {
+      if (entry.table == nullptr) {
+        entry.table = std::make_shared<KeyTable>(entry.leases_keys, parts_.workers);
       }
-      refresh = std::make_shared<Refresh>(*this, partition, entry.table, entry.serving, hold);
-      topic = entry.topic;
+      target.table = entry.table;
     }
+    topic = entry.topic;
+    timer = entry.timer;
   }
-  if (refresh != nullptr) refresh->Start(topic);
+  const std::shared_ptr<KeyTables> self = shared_from_this();
+  if (tries_news && target.table != nullptr && target.table->position.has_value()) {
+    ReadNews(parts_, partition, target.table, timer, deadline,
+             [hold, self, partition](const std::optional<Refreshed>& result) {
+               if (!result.has_value()) return self->Start(partition, /*tries_news=*/false);
+               self->Conclude(partition, Fate::kStays, *result);
+             });
+  } else if (target.table != nullptr || target.scan != nullptr) {
+    std::make_shared<TableRefresh>(readers_, self, hold, partition, std::move(target), deadline)
+        ->Start(topic);
+  }
   for (const TableRequest& request : refused) {
     request.done({(hold == nullptr ? NodeShuttingDown() : TableTooLarge(limit)).ToGrpc()});
   }
 }
 
-void KeyTables::Conclude(PartitionId partition, Fate fate, const Refreshed& result,
-                         const std::shared_ptr<Refresh>& refresh) {
+void KeyTables::Conclude(PartitionId partition, Fate fate, const Refreshed& result) {
   Requests served;
   {
     MutexLock lock(&mutex_);
     Entry& entry = entries_.at(partition);
-    const bool repeats = fate == Fate::kOutdated || fate == Fate::kTooLarge;
-    MoveRequests(&entry.serving, repeats ? &entry.waiting : &served,
+    if (NoteScanSize(partition, result)) fate = Fate::kRepeats;
+    if (fate == Fate::kStays && entry.table != nullptr) {
+      if (!Fit(partition, entry.table->bytes(), /*complete=*/true)) fate = Fate::kRepeats;
+      entry.keys = entry.table->size();
+      entry.leases = entry.table->leases().size();
+      if (fate == Fate::kStays && result.status.ok()) entry.rescue.reset();
+    }
+    if (fate != Fate::kStays) {
+      Drop(partition);
+      if (entry.rescue == nullptr && memory_.IsTooLarge(partition, parts_.clock.Now())) {
+        StartRescue(partition, result.replica.image.end);
+      }
+    }
+    MoveRequests(&entry.serving, fate == Fate::kRepeats ? &entry.waiting : &served,
                  [](const auto&) { return true; });
-    if (fate == Fate::kTooLarge) entry.too_large_until = parts_.clock.Now() + kReloadPause;
-    if (fate != Fate::kStays) Drop(&entry);
-    if (entry.table != nullptr && !entry.evicted) SetBytes(&entry, entry.table->bytes());
     if (slots_.erase(partition) > 0 && !parked_.empty()) {
       slots_.insert(parked_.front().first);
       parts_.workers.Post(std::move(parked_.front().second));
       parked_.pop_front();
     }
   }
-  const size_t work = IsHeavy(served, result) ? SIZE_MAX : served.size();
-  parts_.workers.Run(work, [this, partition, result, refresh, served = std::move(served)] {
-    for (const TableRequest& request : served) request.done(result);
-    StartNext(partition);
-  });
+  Serve(partition, std::move(served), result);
+}
+
+bool KeyTables::NoteScanSize(PartitionId partition, const Refreshed& result) {
+  Entry& entry = entries_.at(partition);
+  const bool exceeds = result.scanned_bytes > parts_.limits.scan_bytes_max;
+  if (!exceeds && result.scan != nullptr && result.status.ok()) entry.exceeds_scan = false;
+  if (!exceeds || std::exchange(entry.exceeds_scan, true)) return false;
+  const MonoTime now = parts_.clock.Now();
+  memory_.NoteUse(partition, TableNeed::kRequired, now);
+  return result.scan != nullptr && memory_.MayLoad(partition, TableNeed::kRequired, now);
+}
+
+void KeyTables::Serve(PartitionId partition, Requests requests, const Refreshed& result) {
+  // The end of the last call may let the node shut down.
+  const std::shared_ptr<KeyTables> self = shared_from_this();
+  Requests heavy;
+  size_t bytes = 0;
+  for (size_t i = 0; i < requests.size(); ++i) {
+    TableRequest& request = requests[i];
+    if (result.status.ok() && request.scan_key.has_value()) {
+      if (const auto row = result.Find(*request.scan_key)) bytes += row->bytes.size();
+    }
+    if (request.heavy || bytes > kLightBytesMax || i >= kLightRequestsMax) {
+      heavy.push_back(std::move(request));
+    } else {
+      request.done(result);
+    }
+  }
+  if (heavy.empty()) return StartNext(partition);
+  std::reverse(heavy.begin(), heavy.end());
+  ServeHeavy(partition, Share(std::move(heavy)), result);
+}
+
+// One at a time, so that other topics get their turns in between.
+void KeyTables::ServeHeavy(PartitionId partition, const std::shared_ptr<Requests>& requests,
+                           const Refreshed& result) {
+  const auto serve = [self = shared_from_this(), partition, requests, result] {
+    requests->back().done(result);
+    requests->pop_back();
+    requests->empty() ? self->StartNext(partition) : self->ServeHeavy(partition, requests, result);
+  };
+  parts_.fair_workers.Post(partition.topic, FairWorkers::Load::kCalls, serve);
 }
 
 void KeyTables::StartNext(PartitionId partition) {
   MutexLock lock(&mutex_);
   Entry& entry = entries_.at(partition);
-  if (entry.evicted) Drop(&entry);
+  if (entry.evicted && !stopped_) Drop(partition);
   entry.running = !entry.waiting.empty();
+  if (!entry.running) return;
   // A refresh may end inside of Start, so a direct call could recurse without a limit.
-  if (entry.running)
-    parts_.workers.Post([self = shared_from_this(), partition] { self->Start(partition); });
+  parts_.workers.Post(
+      [self = shared_from_this(), partition] { self->Start(partition, /*tries_news=*/true); });
 }
 
 void KeyTables::AwaitSlot(PartitionId partition, std::function<void()> resume) {
@@ -298,7 +238,7 @@ void KeyTables::AwaitSlot(PartitionId partition, std::function<void()> resume) {
   resume();
 }
 
-bool KeyTables::EndAbandoned(PartitionId partition, uint64_t scanned_bytes) {
+bool KeyTables::EndAbandoned(PartitionId partition, const Refreshed& so_far) {
   Requests served;
   Requests others;
   bool wanted = false;
@@ -317,58 +257,51 @@ bool KeyTables::EndAbandoned(PartitionId partition, uint64_t scanned_bytes) {
       MoveRequests(&parked.waiting, &others, is_abandoned);
     }
   }
-  const auto end = [](const TableRequest& request, uint64_t bytes) {
-    request.done(
-        {(request.cancelled() ? RoutedCall::Cancelled() : TableTimedOut()).ToGrpc(), bytes});
+  const auto end = [](const TableRequest& request, Refreshed result) {
+    result.status = (request.cancelled() ? RoutedCall::Cancelled() : TableTimedOut()).ToGrpc();
+    request.done(result);
   };
-  for (const TableRequest& request : served) end(request, scanned_bytes);
-  for (const TableRequest& request : others) end(request, 0);
+  for (const TableRequest& request : served) end(request, so_far);
+  for (const TableRequest& request : others) end(request, {});
   return wanted;
 }
 
 bool KeyTables::Resize(PartitionId partition, size_t bytes) {
   MutexLock lock(&mutex_);
-  Entry& entry = entries_.at(partition);
+  return Fit(partition, bytes, /*complete=*/false);
+}
+
+bool KeyTables::Fit(PartitionId partition, size_t bytes, bool complete) {
+  const Entry& entry = entries_.at(partition);
   if (entry.evicted) return false;
-  const bool grows = bytes > entry.bytes;
-  SetBytes(&entry, bytes);
-  while (grows && bytes_ > parts_.limits.table_memory) {
-    Entry* const victim = ChooseVictim(entry);
-    if (victim == nullptr) return entry.leases_keys;
-    victim->evicted = true;
-    victim->running ? SetBytes(victim, 0) : Drop(victim);
+  for (const PartitionId victim : memory_.Resize(partition, bytes, complete, parts_.clock.Now())) {
+    entries_.at(victim).evicted = true;
+    if (!entries_.at(victim).running) Drop(victim);
   }
-  return true;
+  return !entry.evicted;
 }
 
-// Two busy tables of a similar size must not evict each other in turn.
-KeyTables::Entry* KeyTables::ChooseVictim(const Entry& growing) {
-  Entry* idlest = nullptr;
-  Entry* largest = nullptr;
-  for (auto& [id, entry] : entries_) {
-    if (&entry == &growing || entry.leases_keys || entry.bytes == 0) continue;
-    if (idlest == nullptr || entry.used_at < idlest->used_at) idlest = &entry;
-    if (largest == nullptr || entry.bytes > largest->bytes) largest = &entry;
-  }
-  if (idlest == nullptr || idlest->used_at + kEvictableAfter <= parts_.clock.Now()) return idlest;
-  return growing.leases_keys || largest->bytes >= 2 * growing.bytes ? largest : nullptr;
+void KeyTables::Drop(PartitionId partition) {
+  Entry& entry = entries_.at(partition);
+  memory_.NoteDropped(partition);
+  entry.evicted = false;
+  entry.keys = entry.leases = 0;
+  if (entry.table != nullptr) std::exchange(entry.table, nullptr)->Reset();
 }
 
-void KeyTables::SetBytes(Entry* entry, size_t bytes) {
-  bytes_ += bytes - entry->bytes;
-  if (entry->leases_keys) leased_bytes_ += bytes - entry->bytes;
-  entry->bytes = bytes;
-}
-
-void KeyTables::Drop(Entry* entry) {
-  SetBytes(entry, 0);
-  entry->evicted = false;
-  if (entry->table != nullptr) FreeLater(std::move(entry->table));
-}
-
-// A million rows take too long to free for the thread of a shard.
-void KeyTables::FreeLater(std::shared_ptr<void> rows) {
-  parts_.workers.Post([freed = std::move(rows)] {});
+void KeyTables::StartRescue(PartitionId partition, Offset image_end) {
+  const auto hold = [weak = weak_from_this()] {
+    const std::shared_ptr<KeyTables> self = weak.lock();
+    return self == nullptr ? nullptr : self->Hold();
+  };
+  const auto on_compacted = [this, partition] {
+    MutexLock lock(&mutex_);
+    if (entries_.count(partition) > 0) memory_.NoteCompacted(partition);
+  };
+  const auto rescue =
+      std::make_shared<TableRescue>(parts_, partition, image_end, hold, on_compacted);
+  entries_.at(partition).rescue = rescue;
+  rescue->Start();
 }
 
 void KeyTables::SweepLater() {
@@ -385,9 +318,12 @@ void KeyTables::Sweep() {
     auto& [id, entry] = *next;
     const auto topic = parts_.catalog.FindTopic(id.topic);
     const bool here = topic != nullptr && HasReplicaHere(parts_, *topic, id.index);
-    const bool idle = !entry.leases_keys && entry.used_at + kTableIdleMax <= now;
+    const bool idle = !entry.leases_keys && memory_.UsedAt(id) + kTableIdleMax <= now;
     const bool goes = !entry.running && (!here || idle);
-    if (goes) Drop(&entry);
+    if (goes) {
+      Drop(id);
+      memory_.Remove(id);
+    }
     next = goes ? entries_.erase(next) : std::next(next);
   }
   sweeps_ = !entries_.empty();
@@ -402,22 +338,50 @@ std::shared_ptr<void> KeyTables::Hold() {
 void KeyTables::Stop() {
   MutexLock lock(&mutex_);
   stopped_ = true;
+  for (const auto& [id, entry] : entries_) entry.timer->Stop();
 }
 
-size_t KeyTables::leased_bytes() const {
-  MutexLock lock(&mutex_);
-  return leased_bytes_;
+// Followers keep whatever is committed, so only the leader can bound their memory.
+std::optional<CallError> KeyTables::FindLackOfLeaseRoom(PartitionId partition,
+                                                        const Caller* caller) const {
+  std::optional<KeyLimit> limit;
+  std::string largest;
+  {
+    MutexLock lock(&mutex_);
+    limit = memory_.FindLackOfLeaseRoom(partition);
+    if (!limit.has_value()) return std::nullopt;
+    largest = entries_.lower_bound({memory_.LargestLeaseTopic(), 0})->second.topic;
+  }
+  const bool is_half = limit->limit_bytes == parts_.limits.table_memory / 2;
+  const std::string text =
+      limit->kind == KeyLimit::Kind::kPartitionLeases
+          ? absl::StrCat("the keys of a partition with leases may take ", limit->limit_bytes,
+                         " bytes: delete keys, or use a topic with more partitions")
+          : absl::StrCat("keys with leases may take ", is_half ? "half" : "three quarters",
+                         " of --table-memory, which is ", limit->limit_bytes, " bytes, and ",
+                         IsShown(caller, largest) ? "the topic " + largest : "another topic",
+                         " has the most: delete keys, or use more memory");
+  return CallError(v1::ERROR_REASON_QUOTA_EXCEEDED, text)
+      .With("limit", absl::StrCat(limit->limit_bytes));
 }
 
 KeyStats KeyTables::stats() const {
   MutexLock lock(&mutex_);
   KeyStats stats;
-  stats.table_bytes = bytes_;
+  stats.table_bytes = memory_.bytes();
   stats.table_bytes_max = parts_.limits.table_memory;
   const MonoTime now = parts_.clock.Now();
+  const std::map<TopicId, KeyLimit> limits = memory_.NearestLimits(now);
   for (const auto& [id, entry] : entries_) {
+    const bool too_large = memory_.IsTooLarge(id, now);
     if (entry.table != nullptr) ++stats.tables;
-    if (now < entry.too_large_until) ++stats.too_large;
+    if (too_large) ++stats.too_large;
+    if (entry.table == nullptr && !too_large) continue;
+    if (stats.topics.empty() || stats.topics.back().id != id.topic) {
+      stats.topics.push_back({id.topic, entry.topic, {}, 0, limits.at(id.topic)});
+    }
+    stats.topics.back().partitions.push_back(
+        {id.index, entry.keys, memory_.BytesOf(id), entry.leases, too_large});
   }
   return stats;
 }

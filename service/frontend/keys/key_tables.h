@@ -1,24 +1,22 @@
-// KeyTables: a node's tables of keys (key_table.h), within --table-memory.
+// KeyTables: a node's key tables (key_table.h), and the requests that wait for them.
 //
-// A request waits for the next *refresh* of its partition: a tail of the local replica from the
-// table's position to the end of the log. All requests that wait share it. None joins a running
-// one, so each result is at least as new as the replica was when its request arrived. They are
-// served one after the other when it ends. So rows need no lock, and nobody sees half a batch.
+// A request waits for the next *refresh* of its partition (table_refresh.h). All requests that wait
+// share it. None joins a running one, so each result is at least as new as the replica was when its
+// request arrived. They are served one after the other when it ends. So rows need no lock, and
+// nobody sees half a batch.
 //
+//   * A request whose ReadIndex an idle table has reached is served at once.
 //   * The first refresh loads the table. It outlives its requests, or short ones would never end
 //   it.
-//   * A refresh needs one of two slots after its first MiB. So loads leave room for all other work,
-//     and a small refresh never waits for one.
-//   * If a table does not fit, its Gets share a scan that keeps only their keys (key_scan.h), and
-//     other requests fail. A load is tried again after a minute.
-//   * A table with leases is never evicted, displaces others, and needs no slot.
+//   * A refresh needs one of two slots after its first MiB, unless its table has leases. So loads
+//     leave room for all other work, and a small refresh never waits for one.
+//   * If a table does not fit (table_memory.h), its Gets share a scan that keeps only their keys
+//     (key_scan.h), and other requests fail.
 //
 // Lifecycle: owned by shared_ptr. `parts` must live until Stop, and while a Hold exists. Thread:
 // any.
 
 #pragma once
-
-#include <grpcpp/support/status.h>
 
 #include <cstddef>
 #include <cstdint>
@@ -29,6 +27,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
@@ -36,24 +35,13 @@
 #include "service/base/mutex.h"
 #include "service/base/time.h"
 #include "service/controller/api/catalog_api.h"
-#include "service/frontend/keys/key_scan.h"
-#include "service/frontend/keys/key_table.h"
-#include "service/frontend/read/partition_tail.h"
+#include "service/frontend/keys/table_memory.h"
+#include "service/frontend/keys/table_refresh.h"
 #include "service/rpc/key_stats.h"
 
 namespace quorum::transport {
 
-struct Refreshed {
-  grpc::Status status;
-  uint64_t scanned_bytes = 0;
-  // With OK, exactly one of the two is set. It is valid until the callback returns.
-  KeyTable* table = nullptr;
-  const KeyScan* scan = nullptr;
-  // With OK: it has all records below this offset. The epoch is 0 if there are none.
-  OffsetAndEpoch end = {};
-  // With OK, if the replica leads: since when.
-  std::optional<MonoTime> leads_since = std::nullopt;
-};
+class TableRescue;
 
 struct TableRequest {
   MonoTime deadline;
@@ -64,18 +52,27 @@ struct TableRequest {
   bool heavy = false;
   // The only key that the request needs, if a scan can serve it.
   std::optional<std::string> scan_key = std::nullopt;
+  // A table that has reached this offset needs no refresh.
+  Offset read_index = kOffsetLimit;
 };
 
 // Whether the metadata log gives this node a replica of the partition.
 bool HasReplicaHere(const ClientParts& parts, const controller::TopicView& topic, uint32_t index);
 
-class KeyTables : public std::enable_shared_from_this<KeyTables> {
+class KeyTables final : public TableRefresh::Owner, public std::enable_shared_from_this<KeyTables> {
  public:
   // See ReadParts.
   KeyTables(ClientParts& parts, size_t messages_per_second)
-      : readers_(parts, messages_per_second), parts_(parts) {}
+      : readers_(parts, messages_per_second),
+        parts_(parts),
+        memory_(parts.limits.table_memory, parts.limits.lease_table_bytes_max) {}
 
   void Read(const std::string& topic, const FoundPartition& partition, TableRequest request);
+  // Whether the table is loaded, or being loaded.
+  bool Has(PartitionId partition) const;
+  // The error for a new or larger key in a partition with leases, if it has no room. Call this from
+  // the `done` of a request.
+  std::optional<CallError> FindLackOfLeaseRoom(PartitionId partition, const Caller* caller) const;
 
   // Keeps `parts` alive for work that belongs to no call. Null once the node shuts down.
   std::shared_ptr<void> Hold();
@@ -83,58 +80,61 @@ class KeyTables : public std::enable_shared_from_this<KeyTables> {
 
   ReadParts& readers() { return readers_; }
   ClientParts& parts() { return parts_; }
-  // The memory of all tables with leases.
-  size_t leased_bytes() const;
-  // Without the fields about leases.
+  // Only the fields about tables.
   KeyStats stats() const;
 
  private:
-  class Refresh;
+  using Fate = TableRefresh::Fate;
   using Requests = std::vector<TableRequest>;
   struct Entry {
     std::string topic;
     bool leases_keys = false;
-    // While `running`, only the refresh may use it.
+    std::shared_ptr<ResponseTimer> timer;
+    // While `running`, only the refresh and its requests may use it.
     std::shared_ptr<KeyTable> table = nullptr;
-    size_t bytes = 0;
-    MonoTime used_at = {};
-    MonoTime too_large_until = MonoTime::min();
     bool running = false;
-    // Another table has taken its bytes while it was running. It goes when its refresh is over.
+    // It has lost its memory while it was running, and goes when that is over.
     bool evicted = false;
+    // The partition has more bytes than a scan may read, so Gets need the table too.
+    bool exceeds_scan = false;
+    // From a failed load to the next successful one.
+    std::shared_ptr<TableRescue> rescue = nullptr;
+    // As of the last refresh.
+    size_t keys = 0;
+    size_t leases = 0;
     // The requests of the running refresh, and those of the next one.
     Requests serving = {};
     Requests waiting = {};
-  };
-  // What a refresh leaves of its table.
-  enum class Fate {
-    kStays,
-    kDropped,
-    // These two also drop it, and the requests wait for another refresh.
-    kOutdated,
-    kTooLarge,
+
+    TableNeed NeedOf(const TableRequest& request) const {
+      return request.scan_key.has_value() && !exceeds_scan ? TableNeed::kOptional
+                                                           : TableNeed::kRequired;
+    }
   };
 
-  // The entry must be `running`.
-  void Start(PartitionId partition);
-  void Conclude(PartitionId partition, Fate fate, const Refreshed& result,
-                const std::shared_ptr<Refresh>& refresh);
+  // The entry must be `running` for these four.
+  void Start(PartitionId partition, bool tries_news);
+  void Serve(PartitionId partition, Requests requests, const Refreshed& result);
+  void ServeHeavy(PartitionId partition, const std::shared_ptr<Requests>& requests,
+                  const Refreshed& result);
   void StartNext(PartitionId partition);
 
-  // Notes the size of a running table, and evicts others. Returns false if it does not fit.
-  bool Resize(PartitionId partition, size_t bytes);
-  Entry* ChooseVictim(const Entry& growing) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  void SetBytes(Entry* entry, size_t bytes) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  void Drop(Entry* entry) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  void FreeLater(std::shared_ptr<void> rows);
+  bool Resize(PartitionId partition, size_t bytes) override;
+  // Also those of the partitions that wait for its slot.
+  bool EndAbandoned(PartitionId partition, const Refreshed& so_far) override;
+  void AwaitSlot(PartitionId partition, std::function<void()> resume) override;
+  void Conclude(PartitionId partition, Fate fate, const Refreshed& result) override;
+
+  // Returns false if the table has lost its memory.
+  bool Fit(PartitionId partition, size_t bytes, bool complete)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // Returns true if a load may serve the Gets of a scan that was too long.
+  bool NoteScanSize(PartitionId partition, const Refreshed& result)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void StartRescue(PartitionId partition, Offset image_end) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void Drop(PartitionId partition) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void SweepLater() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Sweep();
-
-  // Runs `resume` when the partition has a slot, which Conclude frees.
-  void AwaitSlot(PartitionId partition, std::function<void()> resume);
-  // Ends the abandoned requests of the partition, and of those that wait for a slot. Returns
-  // whether its running refresh still has one.
-  bool EndAbandoned(PartitionId partition, uint64_t scanned_bytes);
 
   ReadParts readers_;
   ClientParts& parts_;
@@ -142,8 +142,7 @@ class KeyTables : public std::enable_shared_from_this<KeyTables> {
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
   bool sweeps_ ABSL_GUARDED_BY(mutex_) = false;
   std::map<PartitionId, Entry> entries_ ABSL_GUARDED_BY(mutex_);
-  size_t bytes_ ABSL_GUARDED_BY(mutex_) = 0;
-  size_t leased_bytes_ ABSL_GUARDED_BY(mutex_) = 0;
+  TableMemory memory_ ABSL_GUARDED_BY(mutex_);
   std::set<PartitionId> slots_ ABSL_GUARDED_BY(mutex_);
   std::deque<std::pair<PartitionId, std::function<void()>>> parked_ ABSL_GUARDED_BY(mutex_);
 };

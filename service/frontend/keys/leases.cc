@@ -39,21 +39,22 @@ void Leases::EndLoad() {
   }
 }
 
-std::vector<std::string> Leases::Overdue(MonoTime now, MonoTime leads_since, Duration grace_max,
+std::vector<std::string> Leases::Overdue(MonoTime now, const Outages& outages, Duration grace_max,
                                          size_t count) {
   std::vector<std::string> keys;
   for (auto next = order_.begin();
        next != order_.end() && next->first <= now && keys.size() < count;) {
     const auto due = next++;
     Lease& lease = leases_.at(due->second);
-    const MonoTime grace_end = leads_since + std::min(lease.ttl, grace_max);
-    if (lease.extended || grace_end <= now) {
+    for (size_t kind = 0; kind < outages.size() && lease.deadline <= now; ++kind) {
+      const MonoTime grace_end = outages[kind] + std::min(lease.ttl, grace_max);
+      if (grace_end > now && !std::exchange(lease.extended[kind], true)) lease.deadline = grace_end;
+    }
+    if (lease.deadline <= now) {
       keys.push_back(lease.key);
       continue;
     }
-    lease.extended = true;
-    lease.deadline = grace_end;
-    order_.emplace(grace_end, due->second);
+    order_.emplace(lease.deadline, due->second);
     order_.erase(due);
   }
   return keys;

@@ -7,6 +7,7 @@
 
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <map>
 #include <set>
@@ -30,10 +31,12 @@ class Leases {
   void Reset();
   void EndLoad();
 
-  // Returns up to `count` keys whose deadlines have passed, the oldest first. Holders could not
-  // renew before `leads_since`. So each lease is extended once, to `grace_max` or its TTL after
-  // that.
-  std::vector<std::string> Overdue(MonoTime now, MonoTime leads_since, Duration grace_max,
+  // Holders could not renew before these times: the election of the leader, and the end of a full
+  // disk.
+  using Outages = std::array<MonoTime, 2>;
+  // Returns up to `count` keys whose deadlines have passed, the oldest first. Each lease is
+  // extended once for each kind of outage, to `grace_max` or its TTL after its end.
+  std::vector<std::string> Overdue(MonoTime now, const Outages& outages, Duration grace_max,
                                    size_t count);
   // kNever if there is none.
   MonoTime next_deadline() const { return order_.empty() ? kNever : order_.begin()->first; }
@@ -46,7 +49,7 @@ class Leases {
     Epoch epoch;
     Duration ttl;
     MonoTime deadline;
-    bool extended = false;
+    std::array<bool, std::tuple_size_v<Outages>> extended = {};
     bool loaded = true;
   };
   // The memory of a lease, without its key.

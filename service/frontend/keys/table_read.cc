@@ -1,12 +1,13 @@
 #include "service/frontend/keys/table_read.h"
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 
 namespace quorum::transport {
 namespace {
 
-// In the metadata of an error, so that a node that has forwarded the call can charge the quota.
-constexpr char kScannedBytesKey[] = "scanned_bytes";
+// Lets a node that has forwarded the call charge the quota.
+constexpr char kScannedBytesTrailer[] = "quorum-scanned-bytes";
 
 // Waits for the end of a tail whose range is empty.
 class EndSink final : public TailSink {
@@ -66,43 +67,60 @@ std::variant<FoundPartition, CallError> TableRead::Find() const {
 }
 
 void TableRead::TryHere() {
+  has_waited_ = false;
+  // A scan or a load of a replica that is behind would be in vain.
+  tables_.Has(target_.partition) ? ReadTable() : Wait();
+}
+
+void TableRead::ReadTable() {
+  tables_.Read(target_.topic, partition(),
+               {options().deadline, options().cancelled, Then(&TableRead::OnRefreshed),
+                /*heavy=*/!target_.scan_key.has_value(), target_.scan_key,
+                target_.has_read_index ? target_.min_offset : kOffsetLimit});
+}
+
+void TableRead::Wait() {
+  has_waited_ = true;
   AwaitReplica(tables_.readers(), options(), target_.topic, target_.partition, target_.min_offset,
                Then(&TableRead::OnReplicaReady));
 }
 
 void TableRead::OnReplicaReady(const grpc::Status& status) {
-  if (!status.ok()) return EndAttempt(status, 0);
-  tables_.Read(target_.topic, partition(),
-               {options().deadline, options().cancelled, Then(&TableRead::OnRefreshed),
-                /*heavy=*/!target_.scan_key.has_value(), target_.scan_key});
+  status.ok() ? ReadTable() : EndAttempt(status);
 }
 
 void TableRead::OnRefreshed(const Refreshed& refreshed) {
-  grpc::Status status = refreshed.status;
-  // The replica may have been rebuilt since it had the offset.
-  if (status.ok() && refreshed.end.offset < target_.min_offset) {
-    status =
-        RetrySoon(v1::ERROR_REASON_REPLICA_BEHIND, "this node's replica is behind: retry").ToGrpc();
+  if (refreshed.scan != nullptr) scanned_bytes_ += refreshed.scanned_bytes;
+  if (!refreshed.status.ok()) return EndAttempt(refreshed.status);
+  if (refreshed.end.offset >= target_.min_offset) {
+    return EndAttempt(Use(refreshed) ? grpc::Status::OK : NoMemoryForReaders().ToGrpc());
   }
-  if (status.ok() && !Use(refreshed)) status = NoMemoryForReaders().ToGrpc();
-  EndAttempt(status, refreshed.scanned_bytes);
+  if (!has_waited_) return Wait();
+  // The replica may have been rebuilt since it had the offset.
+  EndAttempt(
+      RetrySoon(v1::ERROR_REASON_REPLICA_BEHIND, "this node's replica is behind: retry").ToGrpc());
 }
 
 // The response is in memory twice until gRPC has sent it: as a message, and as its bytes.
 bool TableRead::Reserve(size_t bytes) {
-  MemoryBudget::Charge charge = parts_.memory.Take(MemoryUse::kRecords, 2 * bytes);
+  if (options().context == nullptr) return true;
+  MemoryBudget::Charge charge = TakeForResponse(parts_, 2 * bytes);
   if (!charge) return false;
   options().context->Keep(Share(std::move(charge)));
   return true;
 }
 
-uint64_t TableRead::ScannedBytesIn(const grpc::Status& status) {
-  const int64_t bytes = MetadataNumber(RpcStatusOf(status), kScannedBytesKey).value_or(0);
-  return static_cast<uint64_t>(std::max<int64_t>(bytes, 0));
+void TableRead::OnForwarded(const grpc::Status& status) {
+  uint64_t bytes = 0;
+  if (absl::SimpleAtoi(trailers_[kScannedBytesTrailer], &bytes)) scanned_bytes_ += bytes;
+  EndAttempt(status);
 }
 
-void TableRead::EndAttempt(const grpc::Status& status, uint64_t scanned_bytes) {
-  scanned_bytes_ += scanned_bytes;
+void TableRead::EndAttempt(const grpc::Status& status) {
+  if (status.ok()) {
+    status_ = status;
+    return Ended(AttemptResult::kDone);
+  }
   const google::rpc::Status error = RpcStatusOf(status);
   // That node has no replica, which says less than the error of another node.
   if (HasReason(error, v1::ERROR_REASON_NOT_LEADER)) return Ended(AttemptResult::kElsewhere);
@@ -113,20 +131,28 @@ void TableRead::EndAttempt(const grpc::Status& status, uint64_t scanned_bytes) {
       parts_.clock.Now() < options().deadline) {
     return Ended(AttemptResult::kUnknown);
   }
-  Ended(status.ok() ? AttemptResult::kDone : ResultOfRepeatable(error));
+  // The leader may have room for the table, and only it can ask for a compaction.
+  if (HasReason(error, v1::ERROR_REASON_QUOTA_EXCEEDED) && options().may_forward &&
+      !std::exchange(has_met_full_node_, true) &&
+      parts_.hints.Find(target_.partition).leader != parts_.self.self) {
+    return Ended(AttemptResult::kElsewhere);
+  }
+  Ended(ResultOfRepeatable(error));
 }
 
 void TableRead::Answer() {
-  if (const auto& caller = options().context->caller()) caller->NoteScanned(scanned_bytes_);
+  if (scanned_bytes_ > 0 && options().context != nullptr) {
+    ServerCall& call = *options().context;
+    if (call.caller() != nullptr) call.caller()->NoteScanned(scanned_bytes_);
+    if (options().forwarded) call.AddTrailer(kScannedBytesTrailer, absl::StrCat(scanned_bytes_));
+  }
   // The deadline of a forwarded call has passed before the other node's answer came.
   if (status_.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED &&
       !ErrorInfoOf(RpcStatusOf(status_)).has_value()) {
     status_ = CallError(v1::ERROR_REASON_REQUEST_TIMED_OUT, "the replica has not answered in time")
                   .ToGrpc();
   }
-  const bool tells_bytes = options().forwarded && !status_.ok() && scanned_bytes_ > 0;
-  done_(tells_bytes ? WithMetadata(status_, kScannedBytesKey, absl::StrCat(scanned_bytes_))
-                    : status_);
+  done_(status_);
 }
 
 // A table needs no leader, so the error of a replica says more than one about the leader.

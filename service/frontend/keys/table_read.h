@@ -1,8 +1,8 @@
 // TableRead: a read of one partition's table, at any replica.
 //
-// The call waits until this node's replica has reached `min_offset`, and then queues for a refresh.
-// It waits first, because a refresh is shared. If that replica cannot serve it, the call is
-// forwarded.
+// The call reads this node's table. If that is below `min_offset`, it waits for the replica and
+// reads again; the refresh does not wait, because it is shared. If that replica cannot serve it,
+// the call is forwarded.
 //
 // Thread: as RoutedCall.
 
@@ -40,12 +40,14 @@ class TableRead : public RoutedCall {
     std::string topic;
     PartitionId partition;
     Offset min_offset;
+    // `min_offset` covers a ReadIndex of the call, so the table need not be any newer.
+    bool has_read_index = false;
     // See TableRequest. A read without it is heavy.
     std::optional<std::string> scan_key = std::nullopt;
   };
 
  protected:
-  // `options.context` must be set. `done` gets the outcome.
+  // `done` gets the outcome.
   TableRead(KeyTables& tables, const CallOptions& options, Target target, StatusDone done);
 
   // Fills the response from this node's replica. Returns false if Reserve has failed.
@@ -63,24 +65,26 @@ class TableRead : public RoutedCall {
     ForwardCall<Response>(
         parts_, options().caller.get(), channel, std::move(request), deadline,
         [this, self = shared_from_this(), take](const grpc::Status& status, Response response) {
-          if (!status.ok()) return EndAttempt(status, ScannedBytesIn(status));
-          const uint64_t scanned = response.scanned_bytes();
-          EndAttempt(take(std::move(response)) ? status : NoMemoryForReaders().ToGrpc(), scanned);
-        });
+          const bool lacks_memory = status.ok() && !take(std::move(response));
+          OnForwarded(lacks_memory ? NoMemoryForReaders().ToGrpc() : status);
+        },
+        &trailers_);
   }
 
-  // Charges a part of the response until the call ends. Returns false if there is no room.
+  // Charges a part of the response until the call ends. Returns false if there is no room. Without
+  // `options.context`, the caller does that.
   bool Reserve(size_t bytes);
   const Target& target() const { return target_; }
 
  private:
-  static uint64_t ScannedBytesIn(const grpc::Status& status);
-
   std::variant<FoundPartition, CallError> Find() const override;
   void TryHere() override;
+  void ReadTable();
+  void Wait();
   void OnReplicaReady(const grpc::Status& status);
   void OnRefreshed(const Refreshed& refreshed);
-  void EndAttempt(const grpc::Status& status, uint64_t scanned_bytes);
+  void OnForwarded(const grpc::Status& status);
+  void EndAttempt(const grpc::Status& status);
   void Answer() override;
   void Refuse(const CallError& error) override;
 
@@ -88,7 +92,12 @@ class TableRead : public RoutedCall {
   const Target target_;
   const StatusDone done_;
   Duration attempt_time_ = 2 * kPageWaitMax;
+  Trailers trailers_;
+  // The bytes of the scans for this call, which its quota pays. A table serves all callers.
   uint64_t scanned_bytes_ = 0;
+  // This attempt has waited for the replica.
+  bool has_waited_ = false;
+  bool has_met_full_node_ = false;
 };
 
 }  // namespace quorum::transport

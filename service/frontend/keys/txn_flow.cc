@@ -23,21 +23,6 @@ namespace {
 // A larger Txn is not encoded on the thread of a shard.
 constexpr size_t kLightTxnBytesMax = 16 << 10;
 
-// Followers keep whatever is committed, so only the leader can bound their memory.
-std::optional<CallError> FindLackOfLeaseRoom(const KeyTables& tables, const KeyTable& table,
-                                             const ClientLimits& limits) {
-  const bool partition_is_full = table.bytes() >= limits.lease_table_bytes_max;
-  const size_t limit = partition_is_full ? limits.lease_table_bytes_max : limits.table_memory / 2;
-  if (!partition_is_full && tables.leased_bytes() < limit) return std::nullopt;
-  return CallError(v1::ERROR_REASON_QUOTA_EXCEEDED,
-                   absl::StrCat(partition_is_full
-                                    ? "the keys of a partition with leases may take "
-                                    : "keys with leases may take half of --table-memory, which is ",
-                                limit, " bytes: delete keys, or use ",
-                                partition_is_full ? "more partitions" : "more memory"))
-      .With("limit", absl::StrCat(limit));
-}
-
 class TxnFlow final : public RoutedCall {
  public:
   TxnFlow(KeyTables& tables, Expiry& expiry, const CallOptions& options, PartitionId id,
@@ -78,7 +63,7 @@ class TxnFlow final : public RoutedCall {
 
   void OnRefreshed(const Refreshed& refreshed) {
     if (!refreshed.status.ok()) return EndUnsent(refreshed.status);
-    if (!refreshed.leads_since.has_value()) return Ended(AttemptResult::kElsewhere);
+    if (!refreshed.replica.leads_since.has_value()) return Ended(AttemptResult::kElsewhere);
     // An append cannot name the position of an empty log.
     if (refreshed.end.epoch == Epoch(0)) return CatchUp();
     const KeyTable& table = *refreshed.table;
@@ -88,14 +73,16 @@ class TxnFlow final : public RoutedCall {
       return proven ? EndUnsent(verdict) : CatchUp();
     }
     if (table.leases_keys() && txn_->Grows(table)) {
-      if (auto error = FindLackOfLeaseRoom(tables_, table, parts_.limits)) return Refuse(*error);
+      if (auto error = tables_.FindLackOfLeaseRoom(id_, options().caller.get()))
+        return Refuse(*error);
     }
     Append(&refreshed);
   }
 
   // Without a refresh, the append has no condition and marks no renewal.
   void Append(const Refreshed* refreshed) {
-    auto encoded = txn_->Encode(refreshed == nullptr ? nullptr : refreshed->table, parts_.limits);
+    auto encoded =
+        txn_->Encode(refreshed == nullptr ? nullptr : refreshed->table.get(), parts_.limits);
     if (const auto* error = std::get_if<CallError>(&encoded)) return Refuse(*error);
     Txn::Batch& batch = std::get<Txn::Batch>(encoded);
     shard::AppendCall call;

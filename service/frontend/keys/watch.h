@@ -1,7 +1,5 @@
-// Serves Watch. The call takes a ReadIndex of its partitions, and then follows each with a tail of
-// its own. A tail begins at the position of a token, or behind a page from this node's table.
-// Otherwise it begins at the earliest offset: reading a snapshot delays the trim, while a long
-// listing would not, and could start over forever. WatchPlan makes the messages.
+// Serves Watch. The call takes a ReadIndex of its partitions, and writes what its WatchSources
+// fetch. It ends a client that has stopped reading if others need the memory.
 //
 // Thread: a poller, and then any.
 
@@ -9,10 +7,12 @@
 
 #include "quorum/v1/key.pb.h"
 #include "service/frontend/keys/key_tables.h"
+#include "service/frontend/keys/watchers.h"
 #include "service/frontend/routing/call_options.h"
 
 namespace quorum::transport {
 
-void ServeWatch(KeyTables& tables, const v1::WatchRequest& request, const CallOptions& options);
+void ServeWatch(KeyTables& tables, Watchers& watchers, const v1::WatchRequest& request,
+                const CallOptions& options);
 
 }  // namespace quorum::transport

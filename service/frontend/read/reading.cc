@@ -68,6 +68,13 @@ size_t MessageBytesMax(const ClientParts& parts) {
   return std::min(parts.limits.tail_bytes_max, (share - held) / 8);
 }
 
+MemoryBudget::Charge TakeForResponse(ClientParts& parts, size_t bytes) {
+  constexpr size_t kSmallBytesMax = 64 << 10;
+  MemoryBudget::Charge charge = parts.memory.Take(MemoryUse::kRecords, bytes);
+  if (charge || bytes > kSmallBytesMax) return charge;
+  return parts.reserve.Take(MemoryUse::kRecords, bytes);
+}
+
 Duration RelaySilenceMax(size_t last_bytes) {
   // The time of one byte at 1 Mbit/s.
   constexpr Duration kSlowByteTime = std::chrono::microseconds(8);

@@ -36,6 +36,10 @@ Duration ProgressIntervalOf(const v1::TailRequest& request);
 // messages. Each read returns at least one batch, so a reader makes progress even if this is 0.
 size_t MessageBytesMax(const ClientParts& parts);
 
+// Charges a response about keys. A small one may use the reserve, so that large readers cannot stop
+// locks. The charge is empty if there is no room.
+MemoryBudget::Charge TakeForResponse(ClientParts& parts, size_t bytes);
+
 // Finds the partition of a reader, and raises `min_offset` to the leader's watermark if the reader
 // is linearizable. The topic id is fixed first, so that watermark and records belong to the same
 // topic. After `options.cancelled` has returned true, `parts` is not used.

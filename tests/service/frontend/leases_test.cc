@@ -23,10 +23,11 @@ class LeasesTest : public testing::Test {
     leases_.Add({Offset(offset), Epoch(epoch), 0, key, "value", {}}, seconds(ttl), At(now));
   }
   std::vector<std::string> Overdue(int64_t now, int64_t leads_since = -100, size_t count = 100) {
-    return leases_.Overdue(At(now), At(leads_since), seconds(10), count);
+    return leases_.Overdue(At(now), {At(leads_since), freed_at_}, seconds(10), count);
   }
 
   Leases leases_;
+  MonoTime freed_at_ = MonoTime::min();
 };
 
 TEST_F(LeasesTest, KeysAreOverdueByTheirDeadlinesUntilTheLogRemovesThem) {
@@ -57,6 +58,15 @@ TEST_F(LeasesTest, AnElectionExtendsEachLeaseOnlyOnce) {
   EXPECT_THAT(Overdue(30, /*leads_since=*/29), IsEmpty());
   EXPECT_THAT(Overdue(38, 29), ElementsAre("brief")) << "its grace is its TTL";
   EXPECT_THAT(Overdue(39, /*leads_since=*/38), ElementsAre("brief", "key"));
+}
+
+TEST_F(LeasesTest, AFullDiskExtendsEachLeaseOnceMore) {
+  Add("key", 1, 0);
+  EXPECT_THAT(Overdue(30, /*leads_since=*/29), IsEmpty());
+  freed_at_ = At(50);
+  EXPECT_THAT(Overdue(59, 29), IsEmpty());
+  freed_at_ = At(58);
+  EXPECT_THAT(Overdue(60, 29), ElementsAre("key")) << "a disk that flaps keeps no lease forever";
 }
 
 }  // namespace

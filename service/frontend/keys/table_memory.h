@@ -1,0 +1,100 @@
+// TableMemory decides which key tables a node keeps within --table-memory, and whether a topic with
+// leases may grow (docs/internals/keys.md, "Memory").
+//
+// Guarantees:
+//   1. A table with leases is never evicted or refused.
+//   2. Unless those alone exceed the limit, the tables fit it between their refreshes. Refreshes
+//      under way get an eighth more, so that most know their full size before they evict.
+//   3. A table that a call has needed within a minute gives way only to leases, or to a needed
+//   table
+//      of at most half its size. So two tables never evict each other in turn.
+//   4. A Get that can scan evicts only idle tables, and its failed load refuses no other call.
+//
+// Thread: a plain value, without a clock.
+
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "service/base/ids.h"
+#include "service/base/time.h"
+#include "service/rpc/key_stats.h"
+
+namespace quorum::transport {
+
+enum class TableNeed {
+  // A scan could serve the call.
+  kOptional,
+  kRequired,
+};
+
+class TableMemory {
+ public:
+  // A table that is unused for so long is idle. A load that has failed waits as long for room.
+  static constexpr Duration kIdleAfter = std::chrono::minutes(1);
+
+  TableMemory(size_t limit, size_t lease_table_bytes_max)
+      : limit_(limit), lease_table_bytes_max_(lease_table_bytes_max) {}
+
+  // The other functions take only partitions between these two calls.
+  void Add(PartitionId id, bool leases_keys);
+  void Remove(PartitionId id);
+
+  void NoteUse(PartitionId id, TableNeed need, MonoTime now);
+  bool MayLoad(PartitionId id, TableNeed need, MonoTime now) const;
+  // Notes the size of a table during a refresh, or with `complete` at its end. Returns the tables
+  // that must go, whose bytes no longer count. `id` is among them if it does not fit.
+  std::vector<PartitionId> Resize(PartitionId id, size_t bytes, bool complete, MonoTime now);
+  void NoteDropped(PartitionId id);
+  // The partition was compacted, so its last failure says nothing about the next load.
+  void NoteCompacted(PartitionId id);
+
+  // The limit at which the partition takes no new or larger key now, if there is one.
+  std::optional<KeyLimit> FindLackOfLeaseRoom(PartitionId id) const;
+  // Some topic must have leases.
+  TopicId LargestLeaseTopic() const;
+  std::map<TopicId, KeyLimit> NearestLimits(MonoTime now) const;
+
+  size_t bytes() const { return total_.current; }
+  size_t BytesOf(PartitionId id) const { return tables_.at(id).size.current; }
+  MonoTime UsedAt(PartitionId id) const { return tables_.at(id).used_at; }
+  bool IsTooLarge(PartitionId id, MonoTime now) const;
+
+ private:
+  struct Size {
+    size_t current = 0;
+    // As of the last complete refresh.
+    size_t settled = 0;
+  };
+  struct Table {
+    bool leases_keys = false;
+    Size size = {};
+    // Its last full size, or the size at which its last load has failed. It outlives the rows.
+    size_t known_bytes = 0;
+    MonoTime used_at = MonoTime::min();
+    MonoTime required_at = MonoTime::min();
+    // The last failed load, and the last one of a required table.
+    MonoTime failed_at = MonoTime::min();
+    MonoTime refused_at = MonoTime::min();
+  };
+
+  std::optional<PartitionId> ChooseVictim(const Table& growing, size_t Size::*measure,
+                                          MonoTime now) const;
+  void SetSize(PartitionId id, Size size);
+  // The node's limit for leases, for a topic with so many bytes.
+  KeyLimit NodeLeaseLimit(size_t topic_bytes) const;
+
+  const size_t limit_;
+  const size_t lease_table_bytes_max_;
+  std::map<PartitionId, Table> tables_;
+  Size total_;
+  // The bytes of each topic with leases, and their sum.
+  std::map<TopicId, size_t> lease_topics_;
+  size_t leased_bytes_ = 0;
+};
+
+}  // namespace quorum::transport

@@ -1,0 +1,52 @@
+#include "service/frontend/keys/watch_memory.h"
+
+#include <utility>
+
+namespace quorum::transport {
+
+std::shared_ptr<const WatchEntries> WatchMemory::Keep(const std::string& bytes, size_t count) {
+  // The objects around the bytes, which matter for single small entries.
+  constexpr size_t kOverheadBytes = 256;
+  const size_t size = kOverheadBytes + bytes.size();
+  bytes_ += size;
+  const auto free = [self = shared_from_this(), size](const WatchEntries* entries) {
+    delete entries;
+    self->bytes_ -= size;
+    self->Resume();
+  };
+  return {
+      new WatchEntries{grpc::Slice(bytes), count, parts_.memory.Hold(MemoryUse::kRecords, size)},
+      free};
+}
+
+bool WatchMemory::IsUnderPressure() const {
+  const MemoryBudget& memory = parts_.memory;
+  return !HasRoom() || memory.Held(MemoryUse::kRecords) > memory.ShareOf(MemoryUse::kRecords) / 2;
+}
+
+void WatchMemory::WhenRoom(std::function<void()> read) {
+  if (HasRoom()) return read();
+  {
+    MutexLock lock(&mutex_);
+    waiting_.push_back(std::move(read));
+  }
+  Resume();
+}
+
+// One at a time, and behind the results of the earlier ones, which may take the room again.
+void WatchMemory::Resume() {
+  MutexLock lock(&mutex_);
+  if (waiting_.empty() || !HasRoom() || std::exchange(resuming_, true)) return;
+  auto resume = [self = shared_from_this(), read = std::move(waiting_.front())] {
+    read();
+    {
+      MutexLock lock(&self->mutex_);
+      self->resuming_ = false;
+    }
+    self->Resume();
+  };
+  waiting_.pop_front();
+  parts_.fair_workers.Post(topic_, FairWorkers::Load::kStreams, std::move(resume));
+}
+
+}  // namespace quorum::transport
