@@ -34,6 +34,7 @@ template <typename Request>
 v1::TxnRequest TxnWithoutWrites(const Request& request) {
   v1::TxnRequest txn;
   txn.set_topic(request.topic());
+  txn.set_binary(request.binary());
   if (request.has_partition()) txn.set_partition(request.partition());
   if (request.has_topic_id()) txn.set_topic_id(request.topic_id());
   if (request.condition_case() == Request::CONDITION_NOT_SET) return txn;
@@ -52,10 +53,15 @@ std::optional<Duration> TtlOf(const v1::TxnRequest::Put& put) {
   return std::chrono::ceil<std::chrono::milliseconds>(*ttl);
 }
 
-// Why the key cannot be written; null if it can.
-const char* FindKeyFault(const std::string& key) {
-  if (key.empty()) return "is required, and must not be empty";
-  return key.size() > kWrittenKeyBytesMax ? "has more than 4096 bytes" : nullptr;
+// Why a request cannot name this key; null if it can. An append may have written any key, so only a
+// put has limits.
+template <typename Message>
+const char* FindKeyFault(const Message& message) {
+  return message.has_key() || message.has_binary_key() ? nullptr : "is required";
+}
+const char* FindKeyFault(const v1::TxnRequest::Put& put) {
+  if (KeyIn(put).empty()) return "is required, and must not be empty";
+  return KeyIn(put).size() > kWrittenKeyBytesMax ? "has more than 4096 bytes" : nullptr;
 }
 
 bool Holds(const Condition& condition, const std::optional<RecordView>& row, TopicId topic) {
@@ -105,7 +111,7 @@ std::optional<CallError> Txn::CheckConditions() const {
     const auto refuse = [&](const char* field, const char* why) {
       return InvalidField(Field("conditions", i, field), why);
     };
-    if (const char* fault = FindKeyFault(KeyIn(condition))) return refuse("key", fault);
+    if (const char* fault = FindKeyFault(condition)) return refuse("key", fault);
     switch (condition.condition_case()) {
       case Condition::CONDITION_NOT_SET:
         return refuse("condition", "one of if_version, if_value and if_absent is required");
@@ -126,15 +132,15 @@ std::optional<CallError> Txn::CheckConditions() const {
 std::optional<CallError> Txn::CheckWrites(const ClientLimits& limits) const {
   std::set<absl::string_view> written;
   const auto check_key = [&](const char* list, int index,
-                             const std::string& key) -> std::optional<CallError> {
-    const char* fault = FindKeyFault(key);
-    if (fault == nullptr && !written.insert(key).second) fault = "is written twice";
+                             const auto& write) -> std::optional<CallError> {
+    const char* fault = FindKeyFault(write);
+    if (fault == nullptr && !written.insert(KeyIn(write)).second) fault = "is written twice";
     if (fault == nullptr) return std::nullopt;
     return InvalidField(Field(list, index, "key"), fault);
   };
   for (int i = 0; i < request_.puts_size(); ++i) {
     const v1::TxnRequest::Put& put = request_.puts(i);
-    if (auto error = check_key("puts", i, KeyIn(put))) return error;
+    if (auto error = check_key("puts", i, put)) return error;
     if (put.value_kind_case() == v1::TxnRequest::Put::VALUE_KIND_NOT_SET) {
       return InvalidField(Field("puts", i, "value"), "is required; Delete removes a key");
     }
@@ -150,7 +156,7 @@ std::optional<CallError> Txn::CheckWrites(const ClientLimits& limits) const {
     }
   }
   for (int i = 0; i < request_.deletes_size(); ++i) {
-    if (auto error = check_key("deletes", i, KeyIn(request_.deletes(i)))) return error;
+    if (auto error = check_key("deletes", i, request_.deletes(i))) return error;
   }
   return std::nullopt;
 }
@@ -195,9 +201,9 @@ grpc::Status Txn::Judge(const KeyTable& table, PartitionId partition) const {
                                  ", so nothing was written"));
     error.With("condition", i);
     if (!row.has_value()) return error.ToGrpc();
-    v1::KeyEntry entry =
-        EntryMaker{partition, table.leases_keys(), row->value->size() <= kDetailBytesMax}.Make(
-            *row);
+    v1::KeyEntry entry = EntryMaker{partition, table.leases_keys(),
+                                    row->value->size() <= kDetailBytesMax, request_.binary()}
+                             .Make(*row);
     if (row->key->size() > kDetailBytesMax) entry.clear_key_kind();
     google::rpc::Status status = error.With("version", entry.version()).ToRpc();
     CHECK(status.add_details()->PackFrom(entry));
@@ -249,7 +255,7 @@ v1::TxnResponse Txn::Response(PartitionId partition, OffsetAndEpoch base) const 
                        const LeaseMarks& marks) {
     const RecordView record{base.offset + response.entries_size(), base.epoch, 0, key, value, {}};
     *response.add_entries() =
-        EntryMaker{partition, true, /*with_values=*/false}.Make(record, marks);
+        EntryMaker{partition, true, /*with_values=*/false, request_.binary()}.Make(record, marks);
   };
   for (const auto& put : request_.puts()) add(KeyIn(put), ValueIn(put), {TtlOf(put)});
   for (const auto& deletion : request_.deletes()) add(KeyIn(deletion), std::nullopt, {});

@@ -106,7 +106,10 @@ std::variant<BatchDraft, CallError> EncodeRecords(const AppendEntry& entry,
     const size_t before = builder.size_bytes();
     builder.Add(record);
     const size_t size = builder.size_bytes() - before;
-    if (size > limits.record_bytes_max) {
+    // A Put counts only key and value, and its record must survive an export and an import.
+    const bool is_like_put = compacted && record.headers.empty() && record.value.has_value();
+    const size_t counted = is_like_put ? record.key->size() + record.value->size() : size;
+    if (counted > limits.record_bytes_max) {
       return RecordsTooLarge("a record", limits.record_bytes_max, size);
     }
     if (builder.size_bytes() > limits.batch_bytes_max) {
