@@ -1,6 +1,6 @@
 #include "service/frontend/keys/key_service.h"
 
-#include <utility>
+#include <type_traits>
 
 #include "quorum/v1/key.pb.h"
 #include "service/frontend/keys/expiry.h"
@@ -12,32 +12,34 @@
 
 namespace quorum::transport {
 
-// For Put and Delete.
 template <typename Request, typename Response>
 void KeyService::AddWrite(const char* name) {
   AddCall<Request, Response>(name, [this](const ClientCall<Request, Response>& call) {
-    StartTxn(*tables_, *expiry_, call.options, Txn(call.request),
-             [call](const grpc::Status& status, v1::TxnResponse done) {
-               if (!done.entries().empty())
-                 call.response->mutable_entry()->Swap(done.mutable_entries(0));
-               call.response->set_topic_id(done.topic_id());
-               call.Finish(status);
-             });
+    const auto done = [answer = call.answer, response = call.response](const grpc::Status& status,
+                                                                       v1::CommitResponse result) {
+      v1::TxnResponse& txn = *result.mutable_txn();
+      response->set_topic_id(txn.topic_id());
+      if constexpr (std::is_same_v<Response, v1::TxnResponse>) {
+        response->mutable_entries()->Swap(txn.mutable_entries());
+      } else if (!txn.entries().empty()) {
+        response->mutable_entry()->Swap(txn.mutable_entries(0));
+      }
+      answer->Finish(status);
+    };
+    StartTxn(*writes_, call.options, {Txn(call.request), done});
   });
 }
 
 KeyService::KeyService(const std::shared_ptr<KeyTables>& tables)
     : ClientService("quorum.v1.KeyService", tables->parts()),
       tables_(tables),
-      expiry_(std::make_shared<Expiry>(tables)),
+      writes_(std::make_shared<TxnParts>(tables)),
       watchers_(std::make_shared<Watchers>(tables->readers())) {
   AddCall<v1::GetKeyRequest, v1::GetKeyResponse>(
       "Get", [this](const auto& call) { ServeGetKey(*tables_, call); });
   AddWrite<v1::PutRequest, v1::PutResponse>("Put");
   AddWrite<v1::DeleteRequest, v1::DeleteResponse>("Delete");
-  AddCall<v1::TxnRequest, v1::TxnResponse>("Txn", [this](const auto& call) {
-    StartTxn(*tables_, *expiry_, call.options, Txn(call.request), call.Reply());
-  });
+  AddWrite<v1::TxnRequest, v1::TxnResponse>("Txn");
   AddCall<v1::ListRequest, v1::ListResponse>(
       "List", [this](const auto& call) { ServeList(*tables_, call); });
   AddStream<v1::WatchRequest>("Watch", [this](const auto& request, const CallOptions& options) {
@@ -45,11 +47,13 @@ KeyService::KeyService(const std::shared_ptr<KeyTables>& tables)
   });
 }
 
-void KeyService::Start() { expiry_->Start(); }
+void KeyService::Start() { writes_->expiry->Start(); }
 
 KeyStats KeyService::stats() const {
   KeyStats stats = tables_->stats();
-  expiry_->AddStats(&stats);
+  stats.repeated_writes = writes_->repeated_writes;
+  stats.unstamped_writes = writes_->unstamped_writes;
+  writes_->expiry->AddStats(&stats);
   watchers_->AddStats(&stats);
   return stats;
 }

@@ -12,9 +12,9 @@
 
 namespace quorum::transport {
 
-class Expiry;
 class KeyTables;
 class Watchers;
+struct TxnParts;
 
 class KeyService : public ClientService {
  public:
@@ -24,13 +24,14 @@ class KeyService : public ClientService {
   // Begins to expire keys. That ends when the node shuts down.
   void Start();
   KeyStats stats() const;
+  TxnParts& writes() { return *writes_; }
 
  private:
   template <typename Request, typename Response>
   void AddWrite(const char* name);
 
   const std::shared_ptr<KeyTables> tables_;
-  const std::shared_ptr<Expiry> expiry_;
+  const std::shared_ptr<TxnParts> writes_;
   const std::shared_ptr<Watchers> watchers_;
 };
 

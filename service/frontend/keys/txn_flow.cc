@@ -1,9 +1,5 @@
 #include "service/frontend/keys/txn_flow.h"
 
-#include <algorithm>
-#include <cstddef>
-#include <memory>
-#include <optional>
 #include <string>
 #include <utility>
 #include <variant>
@@ -11,186 +7,234 @@
 #include "absl/strings/str_cat.h"
 #include "service/base/plant.h"
 #include "service/frontend/keys/key_topic.h"
-#include "service/frontend/keys/table_read.h"
+#include "service/frontend/keys/txn_attempt.h"
 #include "service/frontend/routing/forward_call.h"
-#include "service/frontend/routing/leader_watermark.h"
+#include "service/frontend/routing/forwarded_attempt.h"
 #include "service/frontend/routing/routed_call.h"
-#include "service/frontend/write/append_result.h"
+#include "service/frontend/write/init_producer.h"
 
 namespace quorum::transport {
 namespace {
 
-// A larger Txn is not encoded on the thread of a shard.
-constexpr size_t kLightTxnBytesMax = 16 << 10;
+// In the metadata of COMMIT_UNKNOWN.
+constexpr char kFinalKey[] = "final";
+
+bool RefusesProducer(const google::rpc::Status& error) {
+  return HasReason(error, v1::ERROR_REASON_PRODUCER_FENCED) ||
+         HasReason(error, v1::ERROR_REASON_OUT_OF_ORDER_SEQUENCE) ||
+         HasReason(error, v1::ERROR_REASON_UNKNOWN_PRODUCER);
+}
+
+// For an error that does not prove a refusal.
+bool MayPass(const grpc::Status& status, const google::rpc::Status& error) {
+  if (MetadataText(error, kFinalKey).has_value()) return false;
+  return status.error_code() == grpc::StatusCode::UNAVAILABLE ||
+         status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED ||
+         !ErrorInfoOf(error).has_value();
+}
 
 class TxnFlow final : public RoutedCall {
  public:
-  TxnFlow(KeyTables& tables, Expiry& expiry, const CallOptions& options, PartitionId id,
-          std::shared_ptr<const Txn> txn, UnaryDone<v1::TxnResponse> done)
-      : RoutedCall(tables.parts(), options,
-                   {/*may_wait=*/!options.forwarded, MayRepeat<v1::TxnRequest>()}),
-        tables_(tables),
-        expiry_(expiry),
+  TxnFlow(TxnParts& shared, const CallOptions& options, PartitionId id,
+          std::shared_ptr<const KeyWrite> write)
+      : RoutedCall(shared.tables.parts(), options,
+                   {/*may_wait=*/!options.forwarded, /*may_repeat=*/true}),
+        shared_(shared),
         id_(id),
-        txn_(std::move(txn)),
-        done_(std::move(done)) {}
+        write_(std::move(write)) {}
 
  private:
-  const std::string& topic() const { return txn_->request().topic(); }
-  bool has_conditions() const { return !txn_->request().conditions().empty(); }
+  const v1::TxnRequest& request() const { return write_->txn.request(); }
+  std::optional<ProducerStamp> stamp() const {
+    return slot_.has_value() ? slot_->stamp : write_->stamp;
+  }
+  // An attempt of this node or of its client may have committed.
+  bool IsInDoubt() const { return has_unknown_ || write_->retry; }
 
   std::variant<FoundPartition, CallError> Find() const override {
-    return FindToAppend(parts_, options(), topic(), id_.index, id_.topic);
+    return FindToAppend(parts_, options(), request().topic(), id_.index, id_.topic);
+  }
+
+  void BeginAttempt() {
+    // A call that this node may not forward, it does not repeat either.
+    if (stamp().has_value() || !options().may_forward) return;
+    slot_ = shared_.slots.Take(id_);
+    if (!slot_.has_value() || slot_->stamp.epoch == 0) StockProducerIds(parts_);
+  }
+
+  void ReleaseSlot(bool spoiled) {
+    if (slot_.has_value()) shared_.slots.Release(id_, *std::exchange(slot_, std::nullopt), spoiled);
   }
 
   void TryHere() override {
-    const bool puts_beside_leases = partition().leases_keys && !txn_->request().puts().empty();
-    if (!has_conditions() && !puts_beside_leases) return Append(nullptr);
-    // A follower must not load a table for nothing.
-    PostOrRefuse(shard::DescribeCall{id_, Then(&TxnFlow::OnDescribed)});
+    BeginAttempt();
+    StartAttempt(shared_.tables,
+                 {options(), partition(), write_->txn,
+                  Planted(Plant::kLocalAttemptIsUnstamped) ? write_->stamp : stamp(), IsInDoubt(),
+                  Then(&TxnFlow::OnLocalAnswer)});
   }
 
-  void OnDescribed(const shard::PartitionDescription& own) {
-    Note(own.hint);
-    own.leads_since.has_value() ? Refresh() : Ended(AttemptResult::kElsewhere);
-  }
-
-  void Refresh() {
-    tables_.Read(topic(), partition(),
-                 {options().deadline, options().cancelled, Then(&TxnFlow::OnRefreshed),
-                  txn_->request().ByteSizeLong() > kLightTxnBytesMax});
-  }
-
-  void OnRefreshed(const Refreshed& refreshed) {
-    if (!refreshed.status.ok()) return EndUnsent(refreshed.status);
-    if (!refreshed.replica.leads_since.has_value()) return Ended(AttemptResult::kElsewhere);
-    // An append cannot name the position of an empty log.
-    if (refreshed.end.epoch == Epoch(0)) return CatchUp();
-    const KeyTable& table = *refreshed.table;
-    if (const grpc::Status verdict = txn_->Judge(table, id_); !verdict.ok()) {
-      const bool proven = refreshed.end.offset >= read_index_.value_or(kOffsetLimit) ||
-                          Planted(Plant::kConditionFailsWithoutReadIndex);
-      return proven ? EndUnsent(verdict) : CatchUp();
+  void OnLocalAnswer(const grpc::Status& status, v1::CommitResponse response) {
+    if (status.ok() && write_->txn.HasTtl()) {
+      shared_.expiry->NoteLeasedPut(request().topic(), partition());
     }
-    if (table.leases_keys() && txn_->Grows(table)) {
-      if (auto error = tables_.FindLackOfLeaseRoom(id_, options().caller.get()))
-        return Refuse(*error);
+    OnAnswer(status, std::move(response));
+  }
+
+  v1::TxnRequest PlacedRequest() const {
+    v1::TxnRequest placed = request();
+    placed.set_partition(id_.index);
+    placed.set_topic_id(id_.topic.value());
+    return placed;
+  }
+
+  void TryAt(NodeId target, const std::shared_ptr<PeerChannel>& channel) override {
+    BeginAttempt();
+    const std::optional<ProducerStamp> sent = stamp();
+    if (!sent.has_value()) return ForwardPlain(*channel);
+    v1::CommitRequest commit;
+    *commit.mutable_txn() = PlacedRequest();
+    commit.mutable_producer()->set_producer_id(sent->id);
+    commit.mutable_producer()->set_producer_epoch(sent->epoch);
+    commit.mutable_producer()->set_base_sequence(0);
+    commit.set_retry(IsInDoubt());
+    const Duration timeout = MarkForwarded(parts_, options().deadline, commit.mutable_txn());
+    const auto attempt =
+        std::make_shared<ForwardedAttempt>(parts_, id_, target, Then(&TxnFlow::OnLeaderReplaced));
+    attempt->Start();
+    // A write that is answered elsewhere must not stay in memory until this attempt times out.
+    const auto done = [this, weak = weak_from_this(), attempt, target, channel](
+                          const grpc::Status& status, v1::CommitResponse response) {
+      const std::shared_ptr<RoutedCall> self = weak.lock();
+      if (!attempt->Claim()) return;
+      if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED)
+        return OnOlderNode(target, *channel);
+      OnAnswer(status, std::move(response));
+    };
+    CallUnary<v1::CommitResponse>(*channel, PrincipalOf(options().caller.get()), commit, timeout,
+                                  done);
+  }
+
+  void ForwardPlain(PeerChannel& channel) {
+    ForwardCall<v1::TxnResponse>(parts_, options().caller.get(), channel, PlacedRequest(),
+                                 options().deadline, Then(&TxnFlow::OnPlainAnswer));
+  }
+
+  void OnPlainAnswer(const grpc::Status& status, v1::TxnResponse response) {
+    v1::CommitResponse wrapped;
+    *wrapped.mutable_txn() = std::move(response);
+    OnAnswer(status, std::move(wrapped));
+  }
+
+  // Only the creator of the stamp knows that no attempt is under way.
+  void OnOlderNode(NodeId target, PeerChannel& channel) {
+    if (slot_.has_value() && (!has_unknown_ || Planted(Plant::kFallbackAfterUnknown))) {
+      ReleaseSlot(/*spoiled=*/false);
+      return ForwardPlain(channel);
     }
-    Append(&refreshed);
+    status_ = {grpc::StatusCode::UNIMPLEMENTED,
+               "Commit needs quorumd 0.6.0 or later on the leader"};
+    // That node may only have been asked for the leader, which may still settle the outcome.
+    const std::optional<ReplicaKey> leader = parts_.hints.Find(id_).leader;
+    const bool goes_on = IsInDoubt() && (!leader.has_value() || leader->id != target);
+    Ended(goes_on ? AttemptResult::kElsewhere : AttemptResult::kRefused);
   }
 
-  // Without a refresh, the append has no condition and marks no renewal.
-  void Append(const Refreshed* refreshed) {
-    auto encoded =
-        txn_->Encode(refreshed == nullptr ? nullptr : refreshed->table.get(), parts_.limits);
-    if (const auto* error = std::get_if<CallError>(&encoded)) return Refuse(*error);
-    Txn::Batch& batch = std::get<Txn::Batch>(encoded);
-    shard::AppendCall call;
-    call.partition = id_;
-    call.draft = std::move(batch.draft);
-    call.deadline = options().deadline;
-    call.done = Then(&TxnFlow::OnAppended);
-    if (refreshed != nullptr && !batch.checked_keys.empty()) {
-      call.leader_epoch = refreshed->end.epoch;
-      call.expected_offset = refreshed->end.offset;
-      call.same_keys = true;
-      call.checked_keys = std::move(batch.checked_keys);
-    }
-    PostOrRefuse(std::move(call));
+  void OnLeaderReplaced() {
+    OnAnswer({grpc::StatusCode::UNAVAILABLE, "the leader was replaced before it answered"}, {});
   }
 
-  void OnAppended(const shard::AppendResult& result) {
-    Note(result.hint);
-    if (result.outcome == shard::AppendResult::Outcome::kCommitted) {
-      status_ = grpc::Status::OK;
-      response_ = txn_->Response(id_, {result.base_offset, result.epoch});
-      if (txn_->HasTtl()) expiry_.NoteLeasedPut(topic(), partition());
-      return Ended(AttemptResult::kDone);
-    }
-    const bool mismatch = result.refusal == shard::AppendRefusal::kOffsetMismatch;
-    if (!mismatch && result.error != raft::RaftError::kFencedLeaderEpoch &&
-        result.error != raft::RaftError::kUnknownLeaderEpoch) {
-      status_ = StatusOf(ErrorOf(parts_, result, parts_.clock.Now() >= options().deadline));
-      return Ended(transport::ResultOf(result));
-    }
-    // Only the mark of a renewal was checked. N writers of one key would need N²/2 attempts for it.
-    if (!has_conditions()) return Append(nullptr);
-    // A mismatch comes with the proof of a ReadIndex.
-    mismatch ? OnReadIndex(grpc::Status::OK, result.committed_end) : CatchUp();
-  }
-
-  void CatchUp() {
-    AskLeaderWatermark(parts_, options(), topic(), id_, Then(&TxnFlow::OnReadIndex));
-  }
-
-  void OnReadIndex(const grpc::Status& status, Offset read_index) {
-    if (!status.ok()) return EndUnsent(status);
-    if (parts_.clock.Now() >= options().deadline) {
-      return Refuse(CallError(v1::ERROR_REASON_REQUEST_TIMED_OUT,
-                              "other writes changed the keys until the timeout expired: nothing "
-                              "was written, so retry"));
-    }
-    read_index_ = std::min(read_index, read_index_.value_or(read_index));
-    // A leader that was deposed meanwhile may never reach the offset.
-    CallOptions impatient = options();
-    impatient.may_forward = true;
-    AwaitReplica(tables_.readers(), impatient, topic(), id_, read_index,
-                 Then(&TxnFlow::OnCaughtUp));
-  }
-
-  void OnCaughtUp(const grpc::Status& status) { status.ok() ? Refresh() : EndUnsent(status); }
-
-  // Ends an attempt on this node that has appended nothing.
-  void EndUnsent(const grpc::Status& status) {
-    status_ = WithMetadata(status, kOutcomeKey, kOutcomeRefused);
-    Ended(ResultOf(RpcStatusOf(status_), /*proven=*/true));
-  }
-
-  void TryAt(NodeId /*target*/, const std::shared_ptr<PeerChannel>& channel) override {
-    v1::TxnRequest request = txn_->request();
-    request.set_partition(id_.index);
-    request.set_topic_id(id_.topic.value());
-    ForwardCall<v1::TxnResponse>(parts_, options().caller.get(), *channel, std::move(request),
-                                 options().deadline, Then(&TxnFlow::OnForwarded));
-  }
-
-  void OnForwarded(const grpc::Status& status, v1::TxnResponse response) {
+  void OnAnswer(const grpc::Status& status, v1::CommitResponse response) {
     status_ = status;
     response_ = std::move(response);
-    if (status.ok()) return Ended(AttemptResult::kDone);
     const google::rpc::Status error = RpcStatusOf(status);
-    Ended(ResultOf(error, IsRefused(error)));
+    if (slot_.has_value() && !has_unknown_ && (response_.duplicate() || RefusesProducer(error))) {
+      // Readers see the ids, and somebody else has used this one.
+      ReleaseSlot(/*spoiled=*/true);
+      return Ended(AttemptResult::kElsewhere);
+    }
+    if (status.ok()) return Ended(AttemptResult::kDone);
+    AttemptResult result = ResultOf(error, IsRefused(error));
+    if (result == AttemptResult::kUnknown) {
+      if (!stamp().has_value() || !MayPass(status, error)) return Ended(AttemptResult::kRefused);
+      has_unknown_ = true;
+      if (options().may_forward) ++shared_.repeated_writes;
+    } else if (has_unknown_ && (HasReason(error, v1::ERROR_REASON_THROTTLED) ||
+                                HasReason(error, v1::ERROR_REASON_REQUEST_TIMED_OUT))) {
+      result = AttemptResult::kUnknown;
+    }
+    Ended(result);
   }
 
-  void Answer() override { done_(status_, std::move(response_)); }
-  // No attempt follows one whose outcome is unknown.
-  void Refuse(const CallError& error) override { done_(CallError(error).Refused().ToGrpc(), {}); }
+  void Answer() override {
+    if (!stamp().has_value() && options().may_forward && status_.ok()) ++shared_.unstamped_writes;
+    ReleaseSlot(/*spoiled=*/false);
+    // The duplicate is this node's own, so the client must not take it for another write.
+    if (has_unknown_ && !Planted(Plant::kRelayKeepsDuplicateMark)) response_.clear_duplicate();
+    const bool is_certain = status_.ok() || !IsInDoubt() || Planted(Plant::kTxnRefusalHidesUnknown);
+    write_->done(is_certain ? status_ : ErrorInDoubt(), std::move(response_));
+  }
 
-  KeyTables& tables_;
-  Expiry& expiry_;
+  void Refuse(const CallError& error) override {
+    status_ = CallError(error).Refused().ToGrpc();
+    Answer();
+  }
+
+  grpc::Status ErrorInDoubt() const {
+    const google::rpc::Status error = RpcStatusOf(status_);
+    const bool is_false = HasReason(error, v1::ERROR_REASON_CONDITION_FAILED);
+    const int64_t index = MetadataNumber(error, "condition").value_or(-1);
+    // A version never returns. Any other condition may hold again when a delayed attempt arrives.
+    if (is_false && index >= 0 && index < request().conditions_size() &&
+        request().conditions(static_cast<int>(index)).has_if_version()) {
+      return status_;
+    }
+    const bool is_final = is_false || RefusesProducer(error);
+    // A client knows of its own earlier attempts.
+    if (!is_final && (!has_unknown_ || HasReason(error, v1::ERROR_REASON_COMMIT_UNKNOWN))) {
+      return status_;
+    }
+    CallError unknown(
+        v1::ERROR_REASON_COMMIT_UNKNOWN,
+        absl::StrCat("an attempt got no answer, so the write may be stored. The last one failed: ",
+                     is_false ? "a condition is false now" : status_.error_message()));
+    if (parts_.clock.Now() < options().deadline) unknown.WithCode(grpc::StatusCode::UNAVAILABLE);
+    if (is_final) unknown.With(kFinalKey, "true");
+    return unknown.ToGrpc();
+  }
+
+  TxnParts& shared_;
   const PartitionId id_;
-  const std::shared_ptr<const Txn> txn_;
-  const UnaryDone<v1::TxnResponse> done_;
-  // The first ReadIndex of this call.
-  std::optional<Offset> read_index_;
-  v1::TxnResponse response_;
+  const std::shared_ptr<const KeyWrite> write_;
+  std::optional<StampSlots::Taken> slot_;
+  // A stamped attempt of this node has an unknown outcome.
+  bool has_unknown_ = false;
+  v1::CommitResponse response_;
 };
 
 }  // namespace
 
-void StartTxn(KeyTables& tables, Expiry& expiry, const CallOptions& options, Txn txn,
-              UnaryDone<v1::TxnResponse> done) {
-  const auto refuse = [done](CallError error) { done(error.Refused().ToGrpc(), {}); };
-  if (const auto error = txn.Check(tables.parts().limits)) return refuse(*error);
-  const std::shared_ptr<const Txn> checked = Share(std::move(txn));
-  const auto start = [&tables, &expiry, checked, refuse, done](const KeyTopic& topic) {
-    const auto found = topic.PlaceOf(checked->first_key());
+TxnParts::TxnParts(const std::shared_ptr<KeyTables>& key_tables)
+    : tables(*key_tables),
+      expiry(std::make_shared<Expiry>(key_tables)),
+      slots([&parts = tables.parts()] { return parts.producer_ids.Take(); },
+            [&parts = tables.parts()](TopicId id) {
+              return parts.catalog.FindTopic(id) != nullptr;
+            }) {}
+
+void StartTxn(TxnParts& shared, const CallOptions& options, KeyWrite write) {
+  const std::shared_ptr<const KeyWrite> kept = Share(std::move(write));
+  const auto refuse = [kept](CallError error) { kept->done(error.Refused().ToGrpc(), {}); };
+  ClientParts& parts = shared.tables.parts();
+  if (const auto error = kept->txn.Check(parts.limits)) return refuse(*error);
+  const auto start = [&shared, kept, refuse](const KeyTopic& topic) {
+    const auto found = topic.PlaceOf(kept->txn.first_key());
     if (const auto* error = std::get_if<CallError>(&found)) return refuse(*error);
     const auto& partition = std::get<FoundPartition>(found);
-    if (const auto error = checked->Check(partition)) return refuse(*error);
-    std::make_shared<TxnFlow>(tables, expiry, topic.options, partition.id, checked, done)->Start();
+    if (const auto error = kept->txn.Check(partition)) return refuse(*error);
+    std::make_shared<TxnFlow>(shared, topic.options, partition.id, kept)->Start();
   };
-  FindKeyTopic(tables.parts(), options, TopicAskedBy(checked->request()), start, refuse);
+  FindKeyTopic(parts, options, TopicAskedBy(kept->txn.request()), start, refuse);
 }
 
 }  // namespace quorum::transport

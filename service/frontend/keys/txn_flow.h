@@ -1,28 +1,49 @@
-// Executes a Txn at the leader of its partition:
+// Gets a write of keys committed at most once, whichever nodes lead meanwhile
+// (docs/internals/keys.md, "Stamps").
 //
-//   1. Refresh the table, and check the conditions.
-//   2. If they hold, append on condition that their keys are unchanged since the table's position.
-//      The commit proves that, so a success needs no ReadIndex.
-//   3. If they do not hold, or the log refuses the append, catch up with a ReadIndex and begin
-//   again.
-//   4. A condition that is false at or above a ReadIndex of this call has failed.
-//
-// So no refusal is spurious. An append whose outcome is unknown is never repeated.
+// A write has the stamp of its client, or one of this node. Only a stamped attempt is repeated
+// after an unknown outcome, or left behind at a replaced leader. From then on, the only refusal is
+// a version that has changed. Any other error is reported as unknown.
 //
 // Thread: a poller, and then any, one step at a time.
 
 #pragma once
 
-#include "quorum/v1/key.pb.h"
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <optional>
+
+#include "quorum/v1/commit.pb.h"
 #include "service/frontend/keys/expiry.h"
 #include "service/frontend/keys/key_tables.h"
+#include "service/frontend/keys/stamp_slots.h"
 #include "service/frontend/keys/txn.h"
 #include "service/frontend/routing/call_options.h"
 #include "service/rpc/peer_calls.h"
 
 namespace quorum::transport {
 
-void StartTxn(KeyTables& tables, Expiry& expiry, const CallOptions& options, Txn txn,
-              UnaryDone<v1::TxnResponse> done);
+// The objects that all writes of keys on a node share. Must outlive the gRPC server.
+struct TxnParts {
+  explicit TxnParts(const std::shared_ptr<KeyTables>& key_tables);
+
+  KeyTables& tables;
+  const std::shared_ptr<Expiry> expiry;
+  StampSlots slots;
+  // See KeyStats.
+  std::atomic<uint64_t> repeated_writes = 0;
+  std::atomic<uint64_t> unstamped_writes = 0;
+};
+
+struct KeyWrite {
+  Txn txn;
+  UnaryDone<v1::CommitResponse> done;
+  // Only for a Commit.
+  std::optional<ProducerStamp> stamp = std::nullopt;
+  bool retry = false;
+};
+
+void StartTxn(TxnParts& shared, const CallOptions& options, KeyWrite write);
 
 }  // namespace quorum::transport

@@ -76,12 +76,7 @@ class ClientService : public Service {
         });
   }
 
-  ClientParts& parts_;
-
- private:
-  // Smaller requests are not charged, because gRPC holds about as much for each open call.
-  static constexpr size_t kFreeBytesMax = 64 << 10;
-
+  // The checks of AddCall, for a request that has its options in an inner message.
   template <typename Request>
   std::optional<CallError> Enter(ServerCall& context, const Request& request, size_t parsed_bytes,
                                  CallOptions* options) {
@@ -95,6 +90,12 @@ class ClientService : public Service {
     context.Keep(Share(std::move(charge)));
     return std::nullopt;
   }
+
+  ClientParts& parts_;
+
+ private:
+  // Smaller requests are not charged, because gRPC holds about as much for each open call.
+  static constexpr size_t kFreeBytesMax = 64 << 10;
 };
 
 }  // namespace quorum::transport

@@ -74,6 +74,8 @@ class WatermarkQuestion : public RoutedCall {
       Note(HintIn(parts_, answer.error()).value_or(shard::LeaderHint{}));
       return Ended(AttemptResult::kElsewhere);
     }
+    if (answer.has_leader_id())
+      NoteAnswered(NodeId(answer.leader_id()), Epoch(answer.leader_epoch()));
     watermark_ = Offset(answer.latest_offset());
     Ended(AttemptResult::kDone);
   }

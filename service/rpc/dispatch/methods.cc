@@ -60,6 +60,12 @@ constexpr Rights kKeyWriting = Needs(Right::kWrite)
                                    .Unaudited();
 constexpr Rights kTxn = kKeyWriting.ReadingBy(
     "conditions.if_version conditions.if_value conditions.if_binary_value conditions.if_absent");
+constexpr Rights kCommit = kKeyWriting.On("txn.topic")
+                               .ReadingBy(
+                                   "txn.conditions.if_version txn.conditions.if_value "
+                                   "txn.conditions.if_binary_value txn.conditions.if_absent")
+                               .Exempting("txn.topic_id")
+                               .SentBy("txn.forwarded_by");
 // A member whose appends use up its quota must not lose its partitions for lack of heartbeats.
 constexpr Rights kLeading =
     Needs(Right::kFence)
@@ -117,6 +123,8 @@ constexpr Method kMethods[] = {
     {"/quorum.v1.KeyService/List", kKeyReading.Exempting("topic_id page_token"), kPlain,
      Repeat::kAlways},
     {"/quorum.v1.KeyService/Watch", kReading, kPlain, Repeat::kAlways},
+
+    {"/quorum.v1.CommitService/Commit", kCommit, kPlain, Repeat::kIfMarked},
 
     {"/quorum.v1.LeadService/Lead", kLeading, kPlain, Repeat::kAlways},
     {"/quorum.v1.LeadService/DescribeOwners", kOwners, kName, Repeat::kAlways},

@@ -16,6 +16,7 @@
 #include "service/base/time.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/frontend/admin/admin_service.h"
+#include "service/frontend/keys/commit_service.h"
 #include "service/frontend/keys/key_service.h"
 #include "service/frontend/lead/bindings.h"
 #include "service/frontend/lead/lead_service.h"
@@ -106,6 +107,7 @@ class Front {
   transport::BindingService binding_service_;
   transport::LogService log_service_;
   transport::KeyService key_service_;
+  transport::CommitService commit_service_{key_service_};
   // Null without TLS.
   const std::unique_ptr<transport::ConnectionAges> ages_;
   transport::LeadService lead_service_;

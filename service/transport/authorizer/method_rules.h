@@ -54,7 +54,7 @@ class MethodRules {
     return streams_responses() &&
            (!streams_requests() || rights().naming == Rights::Naming::kParts);
   }
-  // The method belongs to LogService, KeyService, LeadService or AdminService.
+  // The method belongs to one of the services for clients.
   bool is_for_clients() const { return is_for_clients_; }
 
   // Returns the nodes that the request names as its sender.

@@ -1,0 +1,51 @@
+#include "service/frontend/keys/commit_service.h"
+
+#include <cstddef>
+#include <optional>
+
+#include "quorum/v1/commit.pb.h"
+#include "service/base/log/control_record.h"
+#include "service/frontend/keys/txn_flow.h"
+
+namespace quorum::transport {
+namespace {
+
+std::optional<CallError> CheckCommit(const v1::CommitRequest& request) {
+  if (!request.txn().has_topic_id()) {
+    return InvalidField("txn.topic_id", "is required: take it from any response about the topic");
+  }
+  const v1::ProducerStamp& stamp = request.producer();
+  // Otherwise a writer could act as the owner of a name without the role `fence`.
+  if (!stamp.has_producer_id() || stamp.producer_id() < 0 ||
+      stamp.producer_id() >= kNamedProducerIds) {
+    return InvalidField("producer.producer_id", "must be from InitProducer without a name");
+  }
+  if (!stamp.has_producer_epoch() || stamp.producer_epoch() < 0) {
+    return InvalidField("producer.producer_epoch",
+                        "is required: begin with 0, and raise it for each new write");
+  }
+  if (!stamp.has_base_sequence() || stamp.base_sequence() != 0) {
+    return InvalidField("producer.base_sequence", "is required, and must be 0");
+  }
+  return std::nullopt;
+}
+
+}  // namespace
+
+CommitService::CommitService(KeyService& keys)
+    : ClientService("quorum.v1.CommitService", keys.writes().tables.parts()) {
+  using Served = ServedCall<v1::CommitRequest, v1::CommitResponse>;
+  const auto serve = [this, &writes = keys.writes()](const Served& served, size_t parsed_bytes) {
+    const v1::CommitRequest& request = served.request;
+    ClientCall<v1::CommitRequest, v1::CommitResponse> call{served, parts_, {}};
+    auto error = Enter(served.context, request.txn(), parsed_bytes, &call.options);
+    if (!error.has_value()) error = CheckCommit(request);
+    if (error.has_value()) return served.Fail(error->Refused());
+    const ProducerStamp stamp{request.producer().producer_id(), request.producer().producer_epoch(),
+                              0};
+    StartTxn(writes, call.options, {Txn(request.txn()), call.Reply(), stamp, request.retry()});
+  };
+  AddUnary<v1::CommitRequest, v1::CommitResponse>("Commit", serve);
+}
+
+}  // namespace quorum::transport
