@@ -136,7 +136,11 @@ void PartitionTail::PostBulk(std::function<void()> work) {
 
 bool PartitionTail::MustEnd(bool checks_topic) {
   if (sink_->HasEnded()) return true;
-  std::optional<CallError> error = RefuseCall(parts_, "");
+  // A page answers a unary call.
+  const bool in_grace =
+      parts_.in_grace.load() && reader_ && reader_->plan().start().page.has_value();
+  std::optional<CallError> error =
+      in_grace ? RefuseOtherCluster(parts_, "") : RefuseCall(parts_, "");
   // Looked up by id, because a new topic may have the same name.
   if (!error.has_value() && checks_topic && parts_.catalog.FindTopic(partition_.topic) == nullptr) {
     const auto found =

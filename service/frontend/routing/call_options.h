@@ -34,7 +34,7 @@ struct CallOptions {
   bool forwarded = false;
   // The time by which the call must be answered.
   MonoTime deadline = kNever;
-  // Returns true once the client has gone or this node stops. Then no further attempt begins.
+  // Returns true once the client has gone or this node gives up. Then no further attempt begins.
   std::function<bool()> cancelled;
   // This node's catalog has every change that was committed before the call (topic_ids.h).
   bool catalog_current = false;
@@ -73,7 +73,10 @@ struct IsForwardable<Request, std::void_t<decltype(std::declval<Request>().forwa
 template <typename Request>
 std::optional<CallError> ReadOptions(const ClientParts& parts, ServerCall& context,
                                      const Request& request, CallOptions* options) {
-  if (std::optional<CallError> error = RefuseCall(parts, request.cluster_id())) return error;
+  // gRPC turns new calls away during the grace period. One that arrives here was already on its
+  // way.
+  if (parts.GivesUp()) return NodeShuttingDown();
+  if (auto error = RefuseOtherCluster(parts, request.cluster_id())) return error;
   if (const auto theirs = context.Header(kFoundingHeader); theirs.has_value() && !theirs->empty()) {
     const std::string own = FoundingTextOf(parts.self.founding);
     if (!own.empty() && own != *theirs) return OtherCluster(parts.self.cluster_id);
@@ -96,9 +99,7 @@ std::optional<CallError> ReadOptions(const ClientParts& parts, ServerCall& conte
   }
   options->context = &context;
   options->caller = context.caller();
-  options->cancelled = [&parts, &context] {
-    return parts.shutting_down.load() || context.IsCancelled();
-  };
+  options->cancelled = [&parts, &context] { return parts.GivesUp() || context.IsCancelled(); };
   return std::nullopt;
 }
 

@@ -59,6 +59,9 @@ struct ClientLimits {
 
 // Lives as long as the gRPC server that the services are registered with.
 struct ClientParts {
+  // True once unary calls are refused, and those that wait must give up.
+  bool GivesUp() const { return shutting_down.load() && !in_grace.load(); }
+
   Receiver self;
   shard::ShardDirectory& shards;
   const controller::CatalogView& catalog;
@@ -76,8 +79,10 @@ struct ClientParts {
   ProducerIds producer_ids{};
   // The open tails of all TailMany streams.
   std::atomic<size_t> many_tails{0};
-  // Set when the node begins to shut down: new calls are refused, waiting ones give up.
+  // Set when the node begins to shut down: streams and background work end.
   std::atomic<bool> shutting_down{false};
+  // Set before `shutting_down`, for as long as unary calls may still finish.
+  std::atomic<bool> in_grace{false};
   // Declared last, so that it is destroyed first: its queued work uses the parts above.
   // Two threads, so that one long piece of work does not hold up all others.
   FairWorkers fair_workers{scheduler, 2};

@@ -150,6 +150,11 @@ std::optional<shard::LeaderHint> HintIn(const ClientParts& parts,
 
 std::optional<CallError> RefuseCall(const ClientParts& parts, const std::string& cluster_id) {
   if (parts.shutting_down.load()) return NodeShuttingDown();
+  return RefuseOtherCluster(parts, cluster_id);
+}
+
+std::optional<CallError> RefuseOtherCluster(const ClientParts& parts,
+                                            const std::string& cluster_id) {
   if (!cluster_id.empty() && cluster_id != parts.self.cluster_id) {
     return OtherCluster(parts.self.cluster_id);
   }

@@ -80,7 +80,10 @@ std::optional<shard::LeaderHint> HintIn(const ClientParts& parts,
 // Returns the key under which the node is registered, or nothing if it is not.
 std::optional<ReplicaKey> KeyOfNode(const controller::CatalogView& catalog, NodeId node);
 
-// Returns an error if the call is for another cluster, or if this node is shutting down or a stray.
+// Returns an error if the call is for another cluster, or if this node is a stray.
+std::optional<CallError> RefuseOtherCluster(const ClientParts& parts,
+                                            const std::string& cluster_id);
+// The same, and also if this node is shutting down. For streams, which get no grace period.
 std::optional<CallError> RefuseCall(const ClientParts& parts, const std::string& cluster_id);
 
 }  // namespace quorum::transport

@@ -1,7 +1,11 @@
 #include "service/server/node/front.h"
 
+#include <google/protobuf/descriptor.h>
 #include <google/protobuf/util/time_util.h>
 
+#include <algorithm>
+#include <atomic>
+#include <chrono>
 #include <cstddef>
 #include <memory>
 #include <string>
@@ -10,6 +14,8 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "absl/strings/match.h"
+#include "absl/strings/str_replace.h"
 #include "service/access/jwt.h"
 #include "service/access/key_set.h"
 #include "service/frontend/write/init_producer.h"
@@ -28,6 +34,23 @@
 
 namespace quorum::server {
 namespace {
+
+// An idle stream may not notice a stop, so it is cancelled after this part of the grace period.
+constexpr Duration kStreamGrace = std::chrono::seconds(1);
+// Waiting calls give up this long before they are cancelled, so that their clients learn whether
+// anything was written.
+constexpr Duration kGiveUpTime = std::chrono::milliseconds(250);
+constexpr Duration kGracePoll = std::chrono::milliseconds(20);
+
+// Fetches are left out, because they wait for records that this node no longer gets.
+bool HasOpenUnaryCall(const std::vector<transport::MethodReading>& calls) {
+  return std::any_of(calls.begin(), calls.end(), [](const transport::MethodReading& row) {
+    if (row.open == 0 || absl::StartsWith(row.method, "quorum.v1.ObserverService/")) return false;
+    const auto* method = google::protobuf::DescriptorPool::generated_pool()->FindMethodByName(
+        absl::StrReplaceAll(row.method, {{"/", "."}}));
+    return method != nullptr && !method->client_streaming() && !method->server_streaming();
+  });
+}
 
 transport::Receiver ReceiverOf(const Front::Parts& parts) {
   return transport::Receiver{parts.node.cluster_id, parts.node.key(), parts.node.lanes,
@@ -204,23 +227,34 @@ Front::~Front() { Shutdown(Duration::zero()); }
 
 void Front::Shutdown(Duration grace) {
   if (server_ == nullptr) return;
-  Drain();
+  client_parts_.in_grace = grace > kGiveUpTime;
+  client_parts_.shutting_down = true;
   const Clock& clock = client_parts_.clock;
+  const MonoTime began = clock.Now();
+  std::atomic<bool> over{false};
+  const auto extend = [&over] { return !over.load(); };
   Waker answered;
   {
     // A call may wait for the answer of another node. It ends when that node answers or the grace
     // period is over.
     const storage::WorkerThread cancel("front-stop", [&] {
-      answered.WaitUntil(clock.Now() + grace, clock);
+      for (MonoTime now = began; now < began + grace; now = clock.Now()) {
+        if (now >= began + grace - kGiveUpTime) client_parts_.in_grace = false;
+        if (now >= began + kStreamGrace && !HasOpenUnaryCall(calls_.Read())) break;
+        if (answered.WaitUntil(now + kGracePoll, clock)) break;
+      }
+      client_parts_.in_grace = false;
+      over = true;
       peers_.Shutdown();
     });
     {
       // Both ports share the grace period.
       std::optional<storage::WorkerThread> peer_stop;
       if (peer_server_ != nullptr) {
-        peer_stop.emplace("peer-port-stop", [&] { peer_server_->Shutdown(grace); });
+        peer_stop.emplace("peer-port-stop",
+                          [&] { peer_server_->Shutdown(Duration::zero(), extend); });
       }
-      server_->Shutdown(grace);
+      server_->Shutdown(Duration::zero(), extend);
     }
     answered.Wake();
   }

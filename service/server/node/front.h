@@ -1,7 +1,7 @@
 // Front: the part of a node that answers gRPC calls: the listener, our own services, health and
 // reflection.
 //
-// Thread: Start, Drain and Shutdown from the owner's; SetHealth and AddStats from any.
+// Thread: Start and Shutdown from the owner's; SetHealth and AddStats from any.
 
 #pragma once
 
@@ -82,11 +82,8 @@ class Front {
   // Adds the calls, their errors and memory, and the credentials.
   NodeStats AddStats(NodeStats stats) const;
 
-  // From now on, new calls of clients are refused, and calls that wait give up.
-  void Drain() { client_parts_.shutting_down = true; }
-
-  // Takes no new calls, and cancels those that run longer than `grace`. Returns when the last call
-  // has been answered, so the shards and the controller must still run.
+  // Takes no new calls, and ends the streams. Unary calls of clients get up to `grace` to finish.
+  // Returns when the last call has been answered, so the shards and the controller must still run.
   void Shutdown(Duration grace);
 
  private:

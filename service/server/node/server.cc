@@ -77,8 +77,9 @@ constexpr Duration kHousekeepingPeriodInHaste = std::chrono::milliseconds(50);
 // Readiness takes several checks in a row, which a small node would spend most of its start on.
 constexpr Duration kQuickStartPeriod = std::chrono::milliseconds(20);
 constexpr Duration kQuickStartTime = std::chrono::seconds(1);
-// After the hand-over, running calls get this long to end.
-constexpr Duration kDrainGrace = std::chrono::milliseconds(1000);
+// After the hand-over, running calls get half of the remaining time to end, within these bounds.
+constexpr Duration kDrainGraceMin = std::chrono::seconds(1);
+constexpr Duration kDrainGraceMax = std::chrono::seconds(4);
 // The least time for a stop. A hand-over also leaves up to this much of the time-out to the later
 // steps.
 constexpr Duration kStopTimeMin = std::chrono::milliseconds(2000);
@@ -559,7 +560,8 @@ bool Server::serves() const { return node_->health.serves(); }
 Server::~Server() {
   Node& node = *node_;
   const Duration limit = std::max(node.config.shutdown_timeout, kStopTimeMin);
-  StopGuard guard(node.clock, node.clock.Now() + limit, [&node] { node.GiveUpStop(); });
+  const MonoTime deadline = node.clock.Now() + limit;
+  StopGuard guard(node.clock, deadline, [&node] { node.GiveUpStop(); });
   // First, because UpdateHealth below must not run in two threads.
   node.housekeeping_thread.Stop();
   node.draining = true;
@@ -570,10 +572,8 @@ Server::~Server() {
       std::make_unique<storage::WorkerThread>("http-stop", [&node] { node.pages.reset(); });
   node.HandOver(&guard);
   guard.WaitFor([&node] { return DescribeCalls(*node.shards); });
-  if (node.front != nullptr) {
-    node.front->Drain();
-    node.front->Shutdown(kDrainGrace);
-  }
+  const Duration half = (deadline - node.clock.Now()) / 2;
+  if (node.front != nullptr) node.front->Shutdown(std::clamp(half, kDrainGraceMin, kDrainGraceMax));
   guard.WaitFor([] { return "answers of other nodes"; });
   node.controller_thread.Stop();
   node.health_watch->Shutdown();

@@ -135,9 +135,9 @@ bool GrpcServer::ServeSecured(const SecuredPort& secured, ConnectionAges* ages,
 
 GrpcServer::~GrpcServer() = default;
 
-void GrpcServer::Shutdown(Duration grace) {
+void GrpcServer::Shutdown(Duration grace, const std::function<bool()>& extend) {
   acceptor_.reset();
-  server_->Shutdown(grace);
+  server_->Shutdown(grace, extend);
 }
 
 }  // namespace quorum::transport

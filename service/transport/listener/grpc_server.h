@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -70,8 +71,8 @@ class GrpcServer {
 
   // Refuses new calls, and cancels the calls that run longer than `grace`. Returns when the last
   // call has been answered, so the threads that answer them must still run. The destructor
-  // does the same without grace.
-  void Shutdown(Duration grace);
+  // does the same without grace. The grace period goes on while `extend` returns true.
+  void Shutdown(Duration grace, const std::function<bool()>& extend = nullptr);
 
  private:
   GrpcServer() = default;

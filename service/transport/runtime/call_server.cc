@@ -106,12 +106,14 @@ bool CallServer::AddPort(grpc_server* server) {
   return port_ != 0;
 }
 
-void CallServer::Shutdown(Duration grace) {
+void CallServer::Shutdown(Duration grace, const std::function<bool()>& extend) {
   if (server_ == nullptr) return;
   for (const std::unique_ptr<PollerCalls>& calls : poller_calls_) calls->StopCalls();
   grpc_server_shutdown_and_notify(server_, Poller::Near().queue()->cq(), shut_down_.tag());
-  for (Duration wait = grace; !AwaitEnd(wait); wait = std::chrono::seconds(1)) {
-    grpc_server_cancel_all_calls(server_);
+  for (Duration wait = grace; !AwaitEnd(wait);) {
+    const bool extended = extend != nullptr && extend();
+    if (!extended) grpc_server_cancel_all_calls(server_);
+    wait = std::chrono::milliseconds(extended ? 20 : 1000);
   }
   grpc_server_destroy(std::exchange(server_, nullptr));
 }

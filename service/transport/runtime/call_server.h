@@ -62,7 +62,8 @@ class CallServer {
   int port() const { return port_; }
 
   // Refuses new calls, and cancels those that run longer than `grace`. Returns when all have ended.
-  void Shutdown(Duration grace);
+  // The grace period goes on while `extend` returns true.
+  void Shutdown(Duration grace, const std::function<bool()>& extend = nullptr);
 
  private:
   class PollerCalls;

@@ -390,6 +390,15 @@ TEST_F(AppendTest, IfTheLeaderIsDownAnotherReplicaIsTried) {
   EXPECT_EQ(response_.base_offset(), 30);
 }
 
+TEST_F(AppendTest, ACallFindsItsLeaderDuringTheGracePeriod) {
+  LeadAtTwo([](const shard::AppendCall& call) { call.done(Committed(1, 2)); });
+  one_.parts.in_grace = true;
+  one_.parts.shutting_down = true;
+  EXPECT_TRUE(Append(Request()).ok());
+  one_.parts.in_grace = false;
+  ExpectRefused(Append(Request()), v1::ERROR_REASON_SHUTTING_DOWN);
+}
+
 TEST_F(AppendTest, ANodeThatShutsDownRefuses) {
   one_.parts.shutting_down.store(true);
   const grpc::Status status = Append(Request());
