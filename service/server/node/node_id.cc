@@ -17,7 +17,7 @@
 #include "service/server/process/exit.h"
 #include "service/transport/peers/controller_codec.h"
 #include "service/transport/peers/envelope_codec.h"
-#include "service/transport/runtime/peer_channels.h"
+#include "service/transport/runtime/fresh_channels.h"
 #include "service/transport/runtime/principal_header.h"
 
 namespace quorum::server {
@@ -44,13 +44,16 @@ v1::RegisterBrokerRequest MakeRequest(const storage::NodeIdentity& node) {
   return request;
 }
 
-Answer Ask(const std::string& address, NodeId callee, const v1::RegisterBrokerRequest& request) {
+Answer Ask(transport::FreshChannels& dials, const std::string& address, NodeId callee,
+           const v1::RegisterBrokerRequest& request) {
   grpc::ClientContext context;
   transport::AddPrincipalHeader({}, &context);
   context.set_deadline(gpr_time_from_nanos(kTimeout.count(), GPR_TIMESPAN));
   v1::RegisterBrokerResponse response;
-  const grpc::Status status = v1::ObserverService::NewStub(transport::ConnectAgain(address, callee))
-                                  ->RegisterBroker(&context, request, &response);
+  const transport::FreshChannels::Dial dial = dials.Take(address, callee);
+  const grpc::Status status =
+      v1::ObserverService::NewStub(dial.channel)->RegisterBroker(&context, request, &response);
+  dials.OnDone(dial, status);
   Answer answer;
   if (!status.ok()) {
     answer.result.error = ControllerError::kOutcomeUnknown;
@@ -82,13 +85,14 @@ std::optional<FatalError> ObtainNodeId(const std::vector<std::string>& bootstrap
   }
   const v1::RegisterBrokerRequest request = MakeRequest(*node);
   std::set<std::string> reported;
+  transport::FreshChannels dials;
   Duration wait = kPauseMin;
   for (size_t turn = 0;; ++turn) {
     std::string address = bootstrap[turn % bootstrap.size()];
-    Answer answer = Ask(address, NodeId(0), request);
+    Answer answer = Ask(dials, address, NodeId(0), request);
     if (answer.result.error == ControllerError::kNotController && answer.controller.has_value()) {
       address = answer.controller->address;
-      answer = Ask(address, answer.controller->key.id, request);
+      answer = Ask(dials, address, answer.controller->key.id, request);
     }
     const controller::ControllerResult& result = answer.result;
     if (result.error == ControllerError::kNone && result.node >= NodeId(1)) {

@@ -30,15 +30,12 @@ constexpr char kTlsHandshakeByte = 22;
 constexpr uint64_t kStopNumber = 0;
 constexpr Duration kPlaintextWarningPeriod = std::chrono::seconds(10);
 constexpr int kPauseWithoutResourcesMs = 10;
-// Linux also counts the time for which a slow proxy keeps its window closed. Keepalive pings find a
-// dead client sooner.
-constexpr int kClientUnansweredMs = 60'000;
 
 // gRPC sets these only on the sockets that it accepts itself.
 void TuneSocket(int socket, bool of_client) {
   const int on = 1;
   setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
-  const int unanswered_ms = of_client ? kClientUnansweredMs : kServerKeepaliveTimeoutMs;
+  const int unanswered_ms = of_client ? Acceptor::kClientUnansweredMs : kServerKeepaliveTimeoutMs;
   setsockopt(socket, IPPROTO_TCP, TCP_USER_TIMEOUT, &unanswered_ms, sizeof(unanswered_ms));
 }
 
@@ -115,7 +112,8 @@ void Acceptor::AcceptFrom(int listener) {
   }
   if (options_.handshake_limiter.has_value() && DropIfOverClientShare(socket)) return;
   TuneSocket(socket, options_.handshake_limiter.has_value());
-  waiting_[next_number_] = {listener, socket, clock_.Now() + kWaitMax};
+  const Duration wait = options_.handshake_limiter.has_value() ? kWaitMax : kHandshakeTimeMax;
+  waiting_[next_number_] = {listener, socket, clock_.Now() + wait};
   Watch(EPOLL_CTL_ADD, socket, EPOLLIN, next_number_++);
 }
 

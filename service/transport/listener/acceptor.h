@@ -29,6 +29,12 @@ namespace quorum::transport {
 class Acceptor {
  public:
   static constexpr Duration kWaitMax = std::chrono::seconds(5);
+  // For the handshake itself, and for the first byte of a peer. With a shorter limit, a starved
+  // process would begin the same work again and again.
+  static constexpr Duration kHandshakeTimeMax = std::chrono::seconds(20);
+  // TCP_USER_TIMEOUT. Linux also counts the time for which a slow proxy keeps its window closed.
+  // Keepalive pings find a dead client sooner.
+  static constexpr int kClientUnansweredMs = 60'000;
 
   // Takes over the socket, from which nothing has been read.
   using Take = std::function<void(int listener, int socket)>;

@@ -46,7 +46,7 @@ void Listen(grpc::ChannelArguments* arguments) {
   // These pings find clients that have gone without closing their connection, and end their
   // streams.
   arguments->SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, 30'000);
-  arguments->SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, kServerKeepaliveTimeoutMs);
+  arguments->SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, Acceptor::kClientUnansweredMs);
   arguments->SetInt(grpc_version::kPingTimeoutMsArgument, kServerKeepaliveTimeoutMs);
 }
 
@@ -56,7 +56,8 @@ int MillisecondsArgument(Duration time) {
 
 // Only a handshake verifies a certificate, so the age bounds how long an expired one works.
 void LimitTimes(const SecuredPort& secured, grpc::ChannelArguments* arguments) {
-  arguments->SetInt(GRPC_ARG_SERVER_HANDSHAKE_TIMEOUT_MS, MillisecondsArgument(Acceptor::kWaitMax));
+  arguments->SetInt(GRPC_ARG_SERVER_HANDSHAKE_TIMEOUT_MS,
+                    MillisecondsArgument(Acceptor::kHandshakeTimeMax));
   if (secured.port != Port::kClient) return;
   arguments->SetInt(GRPC_ARG_MAX_CONNECTION_AGE_MS,
                     MillisecondsArgument(secured.config.connection_age));

@@ -78,10 +78,12 @@ void DialBackServer::Answer(
   v1::MetadataRequest question;
   question.mutable_envelope()->set_cluster_id(cluster_id_);
   // With the scheme, the address cannot name a local socket or a list of hosts.
+  const FreshChannels::Dial dial =
+      dials_.Take(absl::StrCat("dns:///", claimed.address), claimed.key.id);
   StartUnary<v1::MetadataResponse>(
-      calls_, ConnectAgain(absl::StrCat("dns:///", claimed.address), claimed.key.id),
-      std::move(question), kTimeout,
-      [this, claimed, call](const grpc::Status& status, const v1::MetadataResponse& answer) {
+      calls_, dial.channel, std::move(question), kTimeout,
+      [this, claimed, call, dial](const grpc::Status& status, const v1::MetadataResponse& answer) {
+        dials_.OnDone(dial, status);
         call.response->set_dial_back_failure(FindFault(claimed, status, answer));
         call.response->set_dialed_back(call.response->dial_back_failure().empty());
         if (call.response->dialed_back()) addresses_.Learn(claimed);

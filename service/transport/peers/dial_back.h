@@ -27,6 +27,7 @@
 #include "service/rpc/address_book.h"
 #include "service/rpc/dispatch/service.h"
 #include "service/shard/api/peer_messages.h"
+#include "service/transport/runtime/fresh_channels.h"
 #include "service/transport/runtime/outstanding_calls.h"
 #include "service/transport/runtime/peer_channels.h"
 
@@ -76,6 +77,7 @@ class DialBackServer {
 
   const std::string cluster_id_;
   AddressBook& addresses_;
+  FreshChannels dials_;
   Mutex mutex_;
   std::set<ReplicaKey> testing_ ABSL_GUARDED_BY(mutex_);
   // The last member, because its destructor waits for the completions.

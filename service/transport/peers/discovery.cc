@@ -20,7 +20,9 @@
 namespace quorum::transport {
 namespace {
 
-constexpr Duration kTimeout = std::chrono::milliseconds(1000);
+// After this time the next node is asked. The question stays open, because its handshake may be
+// slow.
+constexpr Duration kAnswerWait = std::chrono::milliseconds(1000);
 // The limit for attempts to introduce this node to one address. Without it, a node that no longer
 // exists would be asked endlessly, because it stays in the lists of the others.
 constexpr int kIntroductionsMax = 40;
@@ -172,35 +174,42 @@ std::optional<std::string> Discovery::Next() {
 
 MonoTime Discovery::Round() {
   std::optional<std::string> address;
+  uint64_t question = 0;
+  MonoTime next = kNever;
   {
     MutexLock lock(&mutex_);
     const MonoTime now = parts_.clock.Now();
-    if (asking_) return kNever;
     if (now < ask_at_) return ask_at_;
     // Calls to a dead node fail about once a second, which must not count as a new search.
     if (ask_at_ < now - 4 * kPauseMax) passes_ = 0;
     address = Next();
     if (!address.has_value()) return kNever;
-    asking_ = true;
+    question = ++question_;
+    next = ask_at_ = now + kAnswerWait + NextPause();
+    const auto unheard = unheard_.find(*address);
+    if (unheard != unheard_.end() && unheard->second < kIntroductionsMax) ++unheard->second;
   }
   // A new connection, because the name may lead to another machine by now.
   StartUnary<v1::DiscoverBrokersResponse>(
-      calls_, ConnectAgain(*address), MakeRequest(), kTimeout,
-      [this, asked = *address](const grpc::Status& status,
-                               const v1::DiscoverBrokersResponse& response) {
+      calls_, ConnectPatiently(*address), MakeRequest(), kPatientConnectTime,
+      [this, question, asked = *address](const grpc::Status& status,
+                                         const v1::DiscoverBrokersResponse& response) {
         OnStatus(status, asked);
         if (status.ok()) OnAnswer(response, asked);
-        EndQuestion();
+        EndQuestion(question);
       });
-  return kNever;
+  return next;
 }
 
-void Discovery::EndQuestion() {
+Duration Discovery::NextPause() {
+  const Duration pause = std::min(kPauseMin * (1 << passes_), kPauseMax);
+  return prng_.Between(pause / 2, pause);
+}
+
+void Discovery::EndQuestion(uint64_t question) {
   {
     MutexLock lock(&mutex_);
-    asking_ = false;
-    const Duration pause = std::min(kPauseMin * (1 << passes_), kPauseMax);
-    ask_at_ = parts_.clock.Now() + prng_.Between(pause / 2, pause);
+    if (question == question_) ask_at_ = parts_.clock.Now() + NextPause();
   }
   parts_.wake();
 }
@@ -217,7 +226,6 @@ void Discovery::OnStatus(const grpc::Status& status, const std::string& asked) {
     unheard_.erase(unheard);
     return;
   }
-  unheard->second = std::min(unheard->second + 1, kIntroductionsMax);
   LOG_FIRST_N(WARNING, 10) << "the bootstrap node at " << asked
                            << " does not answer: " << status.error_message();
 }

@@ -6,10 +6,10 @@
 // while its replica of `__metadata` hears from no leader, and while the address of a peer is
 // unknown, or a call to it fails or times out.
 //
-// One question is out at a time, and each tells this node's own address. A pass asks the bootstrap
-// nodes, and then some of the known addresses. The pause between two questions doubles with each
-// pass. The address book and the replica get the answers. The replica then fetches from the nodes
-// that were named, and believes them, until one of them names the leader.
+// One question is awaited at a time, and each tells this node's own address. A pass asks the
+// bootstrap nodes, and then some of the known addresses. The pause between two questions doubles
+// with each pass. The address book and the replica get the answers. The replica then fetches from
+// the nodes that were named, and believes them, until one of them names the leader.
 //
 // Thread: Round from one thread, Observe from any; completions run on gRPC's. `parts` outlive the
 // object.
@@ -91,7 +91,7 @@ class Discovery {
   // Asks the next node if that is due. Returns at once, with the latest time for the next round.
   MonoTime Round();
 
-  // Cancels the current call. Asks nobody afterwards.
+  // Cancels the open calls. Asks nobody afterwards.
   void Shutdown() { calls_.CancelAndWait(); }
 
  private:
@@ -104,7 +104,8 @@ class Discovery {
   v1::DiscoverBrokersRequest MakeRequest() const;
   void OnStatus(const grpc::Status& status, const std::string& asked);
   void OnAnswer(const v1::DiscoverBrokersResponse& response, const std::string& asked);
-  void EndQuestion();
+  Duration NextPause() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void EndQuestion(uint64_t question);
 
   const std::string cluster_id_;
   const KnownAddress self_;
@@ -117,7 +118,8 @@ class Discovery {
   bool lost_ ABSL_GUARDED_BY(mutex_) = true;
   // The leader whose log the replica holds; absent while it is lost.
   std::optional<ReplicaKey> leader_ ABSL_GUARDED_BY(mutex_);
-  bool asking_ ABSL_GUARDED_BY(mutex_) = false;
+  // The number of the newest question.
+  uint64_t question_ ABSL_GUARDED_BY(mutex_) = 0;
   MonoTime ask_at_ ABSL_GUARDED_BY(mutex_) = MonoTime::min();
   // The passes since the node last had no reason to ask.
   int passes_ ABSL_GUARDED_BY(mutex_) = 0;

@@ -30,7 +30,7 @@ std::chrono::milliseconds ConnectTime() {
 // be slow. A relay finds a frozen node by its own heartbeats.
 constexpr int kTailsPingTimeoutMs = 20'000;
 
-grpc::ChannelArguments Arguments(ChannelUse use) {
+grpc::ChannelArguments Arguments(ChannelUse use, Duration connect_time) {
   const int ping_timeout_ms = use == ChannelUse::kTails ? kTailsPingTimeoutMs : kPeerKeepaliveMs;
   grpc::ChannelArguments arguments;
   arguments.SetMaxReceiveMessageSize(kPeerMessageBytesMax);
@@ -44,7 +44,8 @@ grpc::ChannelArguments Arguments(ChannelUse use) {
   // So this node connects again soon, and repeats a successful look-up of the name each time.
   arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, 100);
   // Despite its name, this is the limit of an attempt.
-  arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, static_cast<int>(ConnectTime().count()));
+  arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS,
+                   static_cast<int>(connect_time / std::chrono::milliseconds(1)));
   arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, 1'000);
   arguments.SetInt(GRPC_ARG_DNS_MIN_TIME_BETWEEN_RESOLUTIONS_MS, 1'000);
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
@@ -73,7 +74,13 @@ bool WasUnreachable(const grpc::Status& status) {
 
 std::shared_ptr<grpc::Channel> ConnectAgain(const std::string& target, NodeId callee,
                                             ChannelUse use) {
-  return grpc::CreateCustomChannel(target, PeerCredentials(callee), Arguments(use));
+  return grpc::CreateCustomChannel(target, PeerCredentials(callee), Arguments(use, ConnectTime()));
+}
+
+std::shared_ptr<grpc::Channel> ConnectPatiently(const std::string& target, NodeId callee,
+                                                ChannelUse use) {
+  return grpc::CreateCustomChannel(target, PeerCredentials(callee),
+                                   Arguments(use, kPatientConnectTime));
 }
 
 std::shared_ptr<PeerRoute> PeerChannels::Find(NodeId node, ChannelUse use) {
@@ -133,14 +140,17 @@ std::optional<PeerChannels::Slot> PeerChannels::Renewed(const Key& key, const Sl
   if (state == GRPC_CHANNEL_IDLE && slot.files_version != PeerTlsFilesVersion()) {
     return NewSlot(key, route.address);
   }
+  if (slot.route_is_patient && state != GRPC_CHANNEL_READY) return NewSlot(key, route.address);
   Duration life = kFailedSuccessorLife;
   if (slot.successor != nullptr) {
     if (state == GRPC_CHANNEL_READY)
       return Slot{slot.route, nullptr, slot.made_at, slot.files_version};
     const grpc_connectivity_state tried = slot.successor->GetState(/*try_to_connect=*/false);
-    if (tried == GRPC_CHANNEL_READY) {
-      Slot next{std::make_shared<PeerRoute>(route.address, slot.successor), nullptr, slot.made_at,
+    const auto& best = tried == GRPC_CHANNEL_READY ? slot.successor : slot.patient;
+    if (best->GetState(/*try_to_connect=*/false) == GRPC_CHANNEL_READY) {
+      Slot next{std::make_shared<PeerRoute>(route.address, best), nullptr, slot.made_at,
                 slot.files_version};
+      next.route_is_patient = best == slot.patient;
       next.route->failures.store(route.failures.load());
       return next;
     }
@@ -149,9 +159,15 @@ std::optional<PeerChannels::Slot> PeerChannels::Renewed(const Key& key, const Sl
   if (state != GRPC_CHANNEL_TRANSIENT_FAILURE) return std::nullopt;
   const MonoTime now = clock_.Now();
   if (now < slot.made_at + life) return std::nullopt;
-  Slot next{slot.route, ConnectAgain(route.address, key.first, key.second), now,
-            slot.files_version};
+  Slot next{slot.route,   ConnectAgain(route.address, key.first, key.second),
+            now,          slot.files_version,
+            slot.patient, slot.patient_since};
   next.successor->GetState(/*try_to_connect=*/true);
+  if (next.patient == nullptr || now >= next.patient_since + kPatientConnectTime) {
+    next.patient = ConnectPatiently(route.address, key.first, key.second);
+    next.patient_since = now;
+  }
+  next.patient->GetState(/*try_to_connect=*/true);
   return next;
 }
 

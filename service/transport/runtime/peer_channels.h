@@ -6,6 +6,9 @@
 // second one, which takes over once it has connected. Calls stay on the old channel until then,
 // because they fail at once there.
 //
+// Both give up an attempt soon, to find a node that has moved. A slow handshake would then never
+// end, so a third, patient channel is tried too. It serves only until its connection breaks.
+//
 // A channel keeps the certificates with which it was made. New ones replace it only while it is not
 // connected, so that a wrong rotation cuts no connection that works.
 //
@@ -23,6 +26,7 @@
 #include <grpcpp/support/status.h>
 
 #include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -63,6 +67,12 @@ inline std::shared_ptr<grpc::Channel> ChannelOf(const std::shared_ptr<PeerRoute>
 std::shared_ptr<grpc::Channel> ConnectAgain(const std::string& target, NodeId callee = NodeId(0),
                                             ChannelUse use = ChannelUse::kControl);
 
+// The same, but an attempt to connect may take kPatientConnectTime, which is gRPC's default.
+inline constexpr Duration kPatientConnectTime = std::chrono::seconds(20);
+std::shared_ptr<grpc::Channel> ConnectPatiently(const std::string& target,
+                                                NodeId callee = NodeId(0),
+                                                ChannelUse use = ChannelUse::kControl);
+
 class PeerChannels {
  public:
   // `addresses` must outlive this.
@@ -94,6 +104,10 @@ class PeerChannels {
     MonoTime made_at;
     // The route has these certificates or newer ones (PeerTlsFilesVersion).
     uint64_t files_version = 0;
+    // The patient channel beside a failing route, if any, and when it was made.
+    std::shared_ptr<grpc::Channel> patient = nullptr;
+    MonoTime patient_since = {};
+    bool route_is_patient = false;
   };
   // By address. There may be several, because AddressBook tries the addresses of a node in turn.
   using Routes = std::map<std::string, Slot>;
