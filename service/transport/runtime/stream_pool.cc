@@ -8,6 +8,7 @@
 
 #include "absl/base/thread_annotations.h"
 #include "service/base/mutex.h"
+#include "service/base/system_clock.h"
 #include "service/transport/runtime/grpc_stream.h"
 #include "service/transport/runtime/poller.h"
 #include "service/transport/runtime/principal_header.h"
@@ -126,8 +127,8 @@ class StreamPool::Pool : public std::enable_shared_from_this<Pool> {
     HasMore has_more;
   };
 
-  Pool(std::shared_ptr<grpc::Channel> channel, std::string path)
-      : channel_(std::move(channel)), path_(std::move(path)) {}
+  Pool(std::shared_ptr<grpc::Channel> channel, std::string path, Duration idle_max)
+      : channel_(std::move(channel)), path_(std::move(path)), idle_max_(idle_max) {}
 
   void Start(const std::shared_ptr<Call>& call) {
     if (lacks_streams_) return StartAlone(call);
@@ -145,16 +146,21 @@ class StreamPool::Pool : public std::enable_shared_from_this<Pool> {
 
   // If `for_good`, no stream becomes idle any more.
   void EndIdle(bool for_good) {
-    std::vector<std::shared_ptr<PooledStream>> ended;
+    std::vector<Idle> ended;
     {
       MutexLock lock(&mutex_);
       closed_ = closed_ || for_good;
       ended.swap(idle_);
     }
-    for (const std::shared_ptr<PooledStream>& idle : ended) idle->stream().Cancel();
+    for (const Idle& idle : ended) idle.pooled->stream().Cancel();
   }
 
  private:
+  struct Idle {
+    std::shared_ptr<PooledStream> pooled;
+    MonoTime since;
+  };
+
   bool StartOn(const std::shared_ptr<PooledStream>& stream, const std::shared_ptr<Call>& call) {
     return stream->Call(call->request, call->timeout, call->has_more,
                         [self = shared_from_this(), stream, call](
@@ -187,30 +193,36 @@ class StreamPool::Pool : public std::enable_shared_from_this<Pool> {
   std::shared_ptr<PooledStream> TakeIdle() {
     MutexLock lock(&mutex_);
     if (idle_.empty()) return nullptr;
-    std::shared_ptr<PooledStream> newest = std::move(idle_.back());
+    std::shared_ptr<PooledStream> newest = std::move(idle_.back().pooled);
     idle_.pop_back();
     return newest;
   }
 
   void PutIdle(const std::shared_ptr<PooledStream>& stream) {
+    const MonoTime now = SystemClock().Now();
+    std::shared_ptr<PooledStream> ended;
     {
       MutexLock lock(&mutex_);
-      if (!closed_) return idle_.push_back(stream);
+      idle_.push_back({stream, now});
+      if (!closed_ && now - idle_.front().since <= idle_max_) return;
+      ended = std::move(idle_.front().pooled);
+      idle_.erase(idle_.begin());
     }
-    stream->stream().Cancel();
+    ended->stream().Cancel();
   }
 
   const std::shared_ptr<grpc::Channel> channel_;
   const std::string path_;
+  const Duration idle_max_;
   std::atomic<bool> lacks_streams_{false};
   Mutex mutex_;
   bool closed_ ABSL_GUARDED_BY(mutex_) = false;
   // Bounded by the calls that were outstanding at one time.
-  std::vector<std::shared_ptr<PooledStream>> idle_ ABSL_GUARDED_BY(mutex_);
+  std::vector<Idle> idle_ ABSL_GUARDED_BY(mutex_);
 };
 
-StreamPool::StreamPool(std::shared_ptr<grpc::Channel> channel, std::string path)
-    : pool_(std::make_shared<Pool>(std::move(channel), std::move(path))) {}
+StreamPool::StreamPool(std::shared_ptr<grpc::Channel> channel, std::string path, Duration idle_max)
+    : pool_(std::make_shared<Pool>(std::move(channel), std::move(path), idle_max)) {}
 
 StreamPool::~StreamPool() { pool_->EndIdle(/*for_good=*/true); }
 

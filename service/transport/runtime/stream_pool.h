@@ -10,6 +10,7 @@
 #include <grpcpp/support/byte_buffer.h>
 #include <grpcpp/support/status.h>
 
+#include <chrono>
 #include <functional>
 #include <memory>
 #include <string>
@@ -27,8 +28,10 @@ class StreamPool {
   // Whether another response to the same request follows.
   using HasMore = bool (*)(const grpc::ByteBuffer& answer);
 
-  // `path` is that of the unary method. The streaming method has the suffix "Stream".
-  StreamPool(std::shared_ptr<grpc::Channel> channel, std::string path);
+  // `path` is that of the unary method. The streaming method has the suffix "Stream". Each
+  // finished call ends one stream that has been idle for `idle_max`.
+  StreamPool(std::shared_ptr<grpc::Channel> channel, std::string path,
+             Duration idle_max = std::chrono::minutes(1));
   // Ends the idle streams. The others end after their call.
   ~StreamPool();
   StreamPool(const StreamPool&) = delete;

@@ -38,16 +38,20 @@ class ScriptedNode : public v1::ObserverService::Service {
       const std::string& order = request.envelope().cluster_id();
       if (order == "refuse") return Refusal();
       if (order == "end") break;
+      if (order == "hold" && !released.Wait()) break;
       v1::FetchResponse interim;
       interim.set_more(true);
       for (int i = 0; i < request.max_bytes(); ++i) stream->Write(interim);
       if (order != "ignore") stream->Write(v1::FetchResponse());
     }
+    one_ended.Set();
     return grpc::Status::OK;
   }
 
   static grpc::Status Refusal() { return {grpc::StatusCode::ABORTED, "no"}; }
 
+  Latch released;
+  Latch one_ended;
   std::atomic<bool> old{false};
   std::atomic<int> streams{0};
   std::atomic<int> unary_calls{0};
@@ -144,6 +148,18 @@ TEST_F(StreamPoolTest, NoCallIsMadeAfterTheShutdown) {
   EXPECT_EQ(Call("answer"), grpc::StatusCode::OK);
   calls_.CancelAndWait();
   EXPECT_EQ(Call("answer"), grpc::StatusCode::CANCELLED);
+}
+
+TEST_F(StreamPoolTest, AStreamThatStaysIdleIsEnded) {
+  StreamPool pool(route_->channel, "/quorum.v1.ObserverService/Fetch", Duration::zero());
+  v1::FetchRequest request;
+  request.mutable_envelope()->set_cluster_id("hold");
+  pool.Call(calls_, Serialized(request), std::chrono::hours(1), [](const auto&...) {});
+  request.mutable_envelope()->set_cluster_id("answer");
+  pool.Call(calls_, Serialized(request), std::chrono::hours(1),
+            [this](const auto&...) { node_.released.Set(); });
+  EXPECT_TRUE(node_.one_ended.Wait());
+  EXPECT_EQ(node_.streams, 2);
 }
 
 }  // namespace
