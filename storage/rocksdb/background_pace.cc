@@ -21,6 +21,8 @@ void BackgroundPace::SetHeadroom(uint64_t bytes) {
 }
 
 // RocksDB gives flushes IO_HIGH, compactions IO_LOW, and either IO_USER when writes wait for it.
+// A flush keeps the priority of its start. Its pacing still ends soon after writes stop, because
+// the measured load falls to 0.
 void BackgroundPace::Request(int64_t bytes, rocksdb::Env::IOPriority priority) {
   if (priority == rocksdb::Env::IO_USER) return;
   const uint64_t pause =
