@@ -88,7 +88,10 @@ void NodeHealth::JudgeStart(const HealthInputs& inputs, std::vector<std::string>
 
 void NodeHealth::JudgeWeakness(const HealthInputs& inputs, std::vector<std::string>* why) const {
   if (inputs.disk_full) why->push_back("the disk is full, so this node takes no records");
-  const bool weak = inputs.weak > 0 && (!ready_ || inputs.weak_for >= kWeakMax);
+  const bool one_accuser =
+      inputs.weakness == raft::Soundness::kUnreachable && inputs.not_reached_by.size() <= 1;
+  const Duration patience = one_accuser ? kAccusedByOneMax : kWeakMax;
+  const bool weak = inputs.weak > 0 && (!ready_ || inputs.weak_for >= patience);
   if (weak || !was_ready_) {
     for (const NodeId& node : inputs.not_reached_by) {
       why->push_back(absl::StrCat("node ", node.value(),

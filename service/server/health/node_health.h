@@ -119,6 +119,9 @@ class NodeHealth {
   // A ready node stays so until its voters have been weak for this long, because one slow call
   // between two nodes must not send all clients away.
   static constexpr Duration kWeakMax = std::chrono::seconds(5);
+  // The same if only one node cannot reach this one. That node may be losing packets, and needs two
+  // keepalive periods to replace a stuck connection.
+  static constexpr Duration kAccusedByOneMax = std::chrono::seconds(20);
 
   // Called for each health name at first, and whenever its answer changes. Any thread may call it.
   using Publish = std::function<void(const std::string& service, bool serving)>;

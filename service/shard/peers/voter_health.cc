@@ -1,6 +1,7 @@
 #include "service/shard/peers/voter_health.h"
 
 #include <algorithm>
+#include <cstddef>
 #include <optional>
 #include <variant>
 
@@ -71,12 +72,29 @@ raft::Soundness VoterHealthChecker::JudgeFollower(const HostedReplica& hosted,
   return lags ? raft::Soundness::kBehind : raft::Soundness::kSound;
 }
 
-// The word of a silent voter does not count, because the fault is probably its own.
+// One end of each cut is blamed, so that the healthy voters can elect a leader. That is the callee,
+// unless the caller is a follower with more cuts. The leader trusts its own calls, because it gets
+// no reports from the nodes that it cannot reach. The word of a silent voter does not count,
+// because the fault is probably its own.
 bool VoterHealthChecker::IsCutOff(const HostedReplica& hosted, NodeId node) const {
   if (cuts_.empty()) return false;
-  const VoterSet& voters = hosted.replica.voters().Latest();
-  return std::any_of(voters.begin(), voters.end(), [&](const Voter& voter) {
-    return cuts_.count(std::make_pair(voter.key.id, node)) > 0 && Hears(hosted, voter.key);
+  std::vector<NodeId> heard;
+  for (const Voter& voter : hosted.replica.voters().Latest()) {
+    if (Hears(hosted, voter.key)) heard.push_back(voter.key.id);
+  }
+  const auto cut = [this](NodeId from, NodeId to) { return cuts_.count(std::make_pair(from, to)); };
+  const auto cuts_of = [&](NodeId end) {
+    size_t count = 0;
+    for (const NodeId other : heard) count += cut(end, other) + cut(other, end);
+    return count;
+  };
+  const auto blames_caller = [&](NodeId from, NodeId to) {
+    return from != context_.config.self.id && cuts_of(from) > cuts_of(to);
+  };
+  const bool votes = std::count(heard.begin(), heard.end(), node) > 0;
+  return std::any_of(heard.begin(), heard.end(), [&](NodeId other) {
+    return (cut(other, node) > 0 && !blames_caller(other, node)) ||
+           (votes && cut(node, other) > 0 && blames_caller(node, other));
   });
 }
 

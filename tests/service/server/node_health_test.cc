@@ -249,5 +249,21 @@ TEST_F(NodeHealthTest, ALoadingOrRefillingReplicaTakesReadinessButNotTheService)
   }
 }
 
+TEST_F(NodeHealthTest, OneAccuserEndsReadinessLaterThanTwo) {
+  const auto stays_ready = [this](const std::vector<NodeId>& accusers, Duration time) {
+    HealthInputs inputs = Settled();
+    (void)health_.Update(inputs);
+    inputs.weak = 1;
+    inputs.weakness = raft::Soundness::kUnreachable;
+    inputs.not_reached_by = accusers;
+    inputs.weak_for = time;
+    (void)health_.Update(inputs);
+    return health_.ready();
+  };
+  EXPECT_TRUE(stays_ready({NodeId(2)}, NodeHealth::kWeakMax));
+  EXPECT_FALSE(stays_ready({NodeId(2), NodeId(3)}, NodeHealth::kWeakMax));
+  EXPECT_FALSE(stays_ready({NodeId(2)}, NodeHealth::kAccusedByOneMax));
+}
+
 }  // namespace
 }  // namespace quorum::server

@@ -94,5 +94,15 @@ TEST_F(SoundnessJudgeTest, ACutCountsOnlyIfAVoterThatIsHeardReportsIt) {
   EXPECT_EQ(Of(3), Soundness::kSound);
 }
 
+TEST_F(SoundnessJudgeTest, AFollowerThatAccusesAllOthersIsBlamedItself) {
+  CutsCall call;
+  for (const int32_t to : {1, 3}) call.cuts.emplace(NodeId(2), NodeId(to));
+  ASSERT_TRUE(cluster_.shard(1).Post(ShardCall(call)));
+  cluster_.Advance(Ms(600));
+  EXPECT_EQ(Of(1), Soundness::kSound);
+  EXPECT_EQ(Of(2), Soundness::kUnreachable);
+  EXPECT_EQ(Of(3), Soundness::kSound);
+}
+
 }  // namespace
 }  // namespace quorum::shard
