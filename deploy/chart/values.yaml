@@ -14,6 +14,11 @@ profile: production
 # regions: the default timeouts, fewer messages for many active partitions, and one rack per region.
 tuning: default
 
+# default: a pod stays ready without its peers, so that a lone survivor serves stale reads.
+# connected: a pod that is cut off from its peers leaves the client Services after about 15 s. After
+#   the loss of a majority no pod is ready, and unready pods block drains. Needs version 0.6.0.
+readiness: default
+
 # auto: pod 1 bootstraps a new cluster only if its volume is empty, no peer has ever joined one,
 #   and the ConfigMap NAME-founded is absent.
 # never: empty volumes only join. Set this after the first start, because it is the only guard that

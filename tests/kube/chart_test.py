@@ -32,6 +32,7 @@ WRONG = [
     ("replicaCount", {"replicaCount": 3}),
     ("profile", {"profile": "tiny"}),
     ("tuning", {"tuning": "zone"}),
+    ("readiness", {"readiness": "strict"}),
     ("founding", {"founding": False}),
     ("recovery", {"recovery": "yes"}),
     ("mark/apiServer", {"mark": {"apiServer": "http://10.0.0.1"}}),
@@ -324,6 +325,14 @@ class TuningTest(unittest.TestCase):
         default, args = (node_pod(given)["spec"]["containers"][0]["args"] for given in ({}, values))
         self.assertEqual(args[:len(default)], default)
         return list(args[len(default):])
+
+    def test_the_stricter_readiness_is_a_choice(self) -> None:
+        for value, name, path in ((None, "readiness", "/readyz"),
+                                  ("connected", "connected", "/readyz/connected")):
+            plain, secured = (node_pod({"readiness": value, "tls": tls})["spec"]["containers"][0]
+                              for tls in ({}, SECRET))
+            self.assertEqual(plain["readinessProbe"]["grpc"]["service"], name)
+            self.assertEqual(secured["readinessProbe"]["httpGet"]["path"], path)
 
     def test_the_flags_are_those_of_sizing(self) -> None:
         page = (manual.ROOT / "docs/operations/sizing.md").read_text()

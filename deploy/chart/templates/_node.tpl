@@ -147,7 +147,7 @@ livenessProbe:
   failureThreshold: 6
 # Succeeds when the node has caught up. Rolling updates and evictions wait for that.
 readinessProbe:
-  {{ include "quorum.probe" (list . "readiness" "/readyz") }}
+  {{ include "quorum.probe" (eq (toString .Values.readiness) "connected" | ternary (list . "connected" "/readyz/connected") (list . "readiness" "/readyz")) }}
   periodSeconds: 2
   timeoutSeconds: 3
   failureThreshold: 3

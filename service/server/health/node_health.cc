@@ -105,6 +105,17 @@ void NodeHealth::JudgeWeakness(const HealthInputs& inputs, std::vector<std::stri
   why->push_back(std::move(text));
 }
 
+void NodeHealth::JudgeConnection(const HealthInputs& inputs, std::vector<std::string> why) {
+  if (inputs.cut_off.empty()) {
+    cut_off_since_.reset();
+  } else {
+    cut_off_since_ = cut_off_since_.value_or(inputs.now);
+    if (inputs.now - *cut_off_since_ >= kCutOffMax) why.push_back(inputs.cut_off);
+  }
+  why_not_connected_.Set(Lines(why));
+  connected_ = why.empty();
+}
+
 bool NodeHealth::Update(const HealthInputs& inputs) {
   live_ = inputs.oldest_round < kStandstill;
   std::vector<std::string> why;
@@ -119,6 +130,7 @@ bool NodeHealth::Update(const HealthInputs& inputs) {
   }
   JudgeWeakness(inputs, &why);
   JudgeStart(inputs, &why);
+  JudgeConnection(inputs, why);
   const std::string keeps = JudgeStop(inputs);
   ready_ = why.empty();
   stoppable_ = keeps.empty();
@@ -131,6 +143,7 @@ bool NodeHealth::Update(const HealthInputs& inputs) {
   Say("liveness", live_);
   Say("startup", true);
   Say("readiness", ready_);
+  Say("connected", connected_);
   Say("stoppable", stoppable_);
   Say("quorum.v1.LogService", serves);
   Say("quorum.v1.KeyService", serves);

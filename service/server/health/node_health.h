@@ -30,6 +30,7 @@
 //   ""  liveness     the loops run
 //   startup          the data directory is open and served
 //   readiness        the node serves and is sound, and the next node may be restarted
+//   connected        ready, and not cut off from its peers; for load balancers
 //   stoppable        no partition loses its majority when this node stops
 //   no-stop-*        see stop_notice.h
 //   quorum.v1.*      LogService, LeadService and AdminService: the node can serve. VoterService,
@@ -105,6 +106,8 @@ struct HealthInputs {
   uint32_t weak = 0;
   std::optional<raft::Soundness> weakness;
   Duration weak_for = Duration::zero();
+  // See transport::WhyCutOff.
+  std::string cut_off;
 };
 
 class NodeHealth {
@@ -122,6 +125,8 @@ class NodeHealth {
   // The same if only one node cannot reach this one. That node may be losing packets, and needs two
   // keepalive periods to replace a stuck connection.
   static constexpr Duration kAccusedByOneMax = std::chrono::seconds(20);
+  // A node counts as connected until it has been cut off for this long.
+  static constexpr Duration kCutOffMax = std::chrono::seconds(8);
 
   // Called for each health name at first, and whenever its answer changes. Any thread may call it.
   using Publish = std::function<void(const std::string& service, bool serving)>;
@@ -139,11 +144,13 @@ class NodeHealth {
   bool ready() const { return ready_; }
   // True from the first moment of readiness on.
   bool was_ready() const { return was_ready_; }
+  bool connected() const { return connected_; }
   bool stoppable() const { return stoppable_; }
   // The reasons why the node is not ready, or should not be stopped, one per line. Empty if there
   // is none.
   std::string WhyNotReady() const { return why_not_ready_.Get(); }
   std::string WhyNotStoppable() const { return why_not_stoppable_.Get(); }
+  std::string WhyNotConnected() const { return why_not_connected_.Get(); }
   StopNotice& stop_notice() { return stop_notice_; }
 
  private:
@@ -151,6 +158,8 @@ class NodeHealth {
   void JudgeServing(const HealthInputs& inputs, std::vector<std::string>* why);
   void JudgeStart(const HealthInputs& inputs, std::vector<std::string>* why) const;
   void JudgeWeakness(const HealthInputs& inputs, std::vector<std::string>* why) const;
+  // `why` has the reasons against readiness.
+  void JudgeConnection(const HealthInputs& inputs, std::vector<std::string> why);
   void Say(const std::string& service, bool serving);
 
   const Publish publish_;
@@ -161,12 +170,15 @@ class NodeHealth {
   bool was_in_step_ = false;
   bool was_ready_ = false;
   bool lags_ = false;
+  std::optional<MonoTime> cut_off_since_;
+  std::atomic<bool> connected_{false};
   std::atomic<bool> live_{true};
   std::atomic<bool> serves_{false};
   std::atomic<bool> ready_{false};
   std::atomic<bool> stoppable_{false};
   Board<std::string> why_not_ready_;
   Board<std::string> why_not_stoppable_;
+  Board<std::string> why_not_connected_;
 };
 
 }  // namespace quorum::server

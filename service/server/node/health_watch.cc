@@ -100,6 +100,15 @@ Successions CountSuccessions(const controller::CatalogView& view, const ReplicaK
   return found;
 }
 
+// Leaves out drained nodes, which may have stopped permanently.
+std::set<NodeId> PeersInService(const controller::CatalogView& view, NodeId self) {
+  std::set<NodeId> peers;
+  for (const controller::NodeView& node : view.Nodes()) {
+    if (node.key.id != self && !node.drained()) peers.insert(node.key.id);
+  }
+  return peers;
+}
+
 }  // namespace
 
 std::string TopicName(const controller::CatalogView& catalog, TopicId id) {
@@ -145,6 +154,8 @@ bool HealthWatch::Update(HealthInputs inputs) {
   AddLostFiles(&inputs);
   const Heard heard = ExchangeReports(now, census);
   TellCuts(heard);
+  inputs.cut_off =
+      transport::WhyCutOff(heard, self_.key.id, PeersInService(parts_.catalog, self_.key.id));
   AddMargin(now, census, heard, &inputs);
   const bool became_ready = parts_.health.Update(inputs);
   if (became_ready) pace_.NoteReady();
@@ -328,6 +339,9 @@ HttpPages::Pages HealthPages(NodeHealth& health, bool secured) {
     return answer(health.live(), "an event loop of the process hangs\n");
   };
   pages["/readyz"] = [&health, answer] { return answer(health.ready(), health.WhyNotReady()); };
+  pages["/readyz/connected"] = [&health, answer] {
+    return answer(health.connected(), health.WhyNotConnected());
+  };
   pages["/stoppable"] = [&health, answer] {
     return answer(health.stoppable(), health.WhyNotStoppable());
   };

@@ -4,6 +4,8 @@
 #include <iterator>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
+
 namespace quorum::transport {
 namespace {
 
@@ -86,6 +88,27 @@ MarginAnswers::Heard MarginAnswers::Collect(const std::set<NodeId>& wanted, Mono
     }
   }
   return heard;
+}
+
+std::string WhyCutOff(const MarginAnswers::Heard& heard, NodeId self,
+                      const std::set<NodeId>& peers) {
+  const auto count_missed = [&](const std::map<NodeId, std::optional<MonoTime>>& reached) {
+    return static_cast<size_t>(std::count_if(reached.begin(), reached.end(), [&](const auto& row) {
+      return !row.second.has_value() && (row.first == self || peers.count(row.first) > 0);
+    }));
+  };
+  const size_t missed = count_missed(heard.reached);
+  if (missed == 0) return "";
+  std::string why =
+      absl::StrCat("this node cannot reach ", missed, " of its ", peers.size(), " peers");
+  if (missed == peers.size() || 2 * missed > peers.size() + 1) return why;
+  for (const auto& [node, report] : heard.reports) {
+    // An earlier version does not say which nodes it reaches.
+    if (peers.count(node) == 0 || report.reached.empty()) continue;
+    if (count_missed(report.reached) >= missed) continue;
+    return absl::StrCat(why, ", and node ", node.value(), " reaches more");
+  }
+  return "";
 }
 
 }  // namespace quorum::transport

@@ -16,6 +16,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <string>
 #include <vector>
 
 #include "service/base/ids.h"
@@ -86,5 +87,12 @@ class MarginAnswers {
   // One per node, so the size of the cluster bounds it.
   std::map<NodeId, Answer> answers_;
 };
+
+// Why clients are better served by another node; empty if they are not. Only `peers` count. A node
+// is cut off if it reaches none of them, only a minority of the cluster, or fewer than one of them
+// does. So a node that is down counts against nobody, and cut links never rule out all nodes of a
+// majority.
+std::string WhyCutOff(const MarginAnswers::Heard& heard, NodeId self,
+                      const std::set<NodeId>& peers);
 
 }  // namespace quorum::transport

@@ -265,5 +265,23 @@ TEST_F(NodeHealthTest, OneAccuserEndsReadinessLaterThanTwo) {
   EXPECT_FALSE(stays_ready({NodeId(2)}, NodeHealth::kAccusedByOneMax));
 }
 
+TEST_F(NodeHealthTest, ALastingCutEndsOnlyTheConnectedCheck) {
+  (void)health_.Update(HealthInputs());
+  EXPECT_FALSE(said_.at("connected"));
+  HealthInputs inputs = Settled();
+  inputs.cut_off = "no peer";
+  (void)health_.Update(inputs);
+  EXPECT_TRUE(said_.at("connected"));
+  const int before = messages_;
+  inputs.now += NodeHealth::kCutOffMax;
+  (void)health_.Update(inputs);
+  EXPECT_FALSE(said_.at("connected"));
+  EXPECT_EQ(messages_, before + 1);
+  EXPECT_EQ(health_.WhyNotConnected(), "no peer\n");
+  inputs.cut_off.clear();
+  (void)health_.Update(inputs);
+  EXPECT_TRUE(said_.at("connected"));
+}
+
 }  // namespace
 }  // namespace quorum::server
