@@ -135,6 +135,20 @@ void AddRows(TopicQuorums topic, std::vector<StatusRow>* rows) {
   }
 }
 
+void AddLeaders(std::vector<StatusRow> second, std::vector<StatusRow>* rows) {
+  std::map<PartitionName, StatusRow*> led;
+  for (StatusRow& row : second) {
+    if (row.state != StatusRow::State::kLeaderless) led[row.partition] = &row;
+  }
+  for (StatusRow& row : *rows) {
+    const auto found = led.find(row.partition);
+    if (row.state == StatusRow::State::kLeaderless && found != led.end()) {
+      row = std::move(*found->second);
+    }
+  }
+  SortRows(rows);
+}
+
 void TopicSize::AddTo(Json* topic) const {
   if (!bytes.has_value()) return;
   (*topic)["sizeBytes"] = absl::StrCat(*bytes);

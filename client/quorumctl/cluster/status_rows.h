@@ -66,6 +66,14 @@ std::optional<Error> AddAssignments(const Admin& admin, const CallOptions& call,
 
 void AddRows(TopicQuorums topic, std::vector<StatusRow>* rows);
 
+// Takes the rows of `second` for the partitions in which only it knows a leader.
+void AddLeaders(std::vector<StatusRow> second, std::vector<StatusRow>* rows);
+
+// `rows` must be sorted.
+inline bool HasLeaderless(const std::vector<StatusRow>& rows) {
+  return !rows.empty() && rows.front().state == StatusRow::State::kLeaderless;
+}
+
 // The logs and snapshots of a topic, counted on the leader of each partition.
 struct TopicSize {
   // Empty if a partition reports no size: it has no leader, or one of an older version.

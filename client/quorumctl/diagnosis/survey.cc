@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <future>
 #include <set>
 #include <utility>
 
@@ -11,13 +12,14 @@
 #include "client/calls.h"
 #include "client/quorumctl/cli/certificate_text.h"
 #include "client/quorumctl/cli/node_views.h"
+#include "client/quorumctl/cli/waiting.h"
 #include "client/waiter.h"
 #include "service/base/system_clock.h"
 
 namespace quorum::client::quorumctl {
 namespace {
 
-// Each further node that is asked for the partitions may take seconds.
+// Each further node that is asked for the partitions asks all their leaders.
 constexpr size_t kViewsOfPartitionsMax = 5;
 // Each topic takes a call, and so many are enough to find the nodes at fault.
 constexpr size_t kLeaderlessTopicsMax = 50;
@@ -96,21 +98,6 @@ void AddAnswerOfBootstrap(SurveyedNode answer, const std::string& cluster_id, bo
   nodes->push_back(std::move(answer));
 }
 
-// Takes the rows of `second` for the partitions in which only it knows a leader.
-void AddLeaders(std::vector<StatusRow> second, std::vector<StatusRow>* rows) {
-  std::map<PartitionName, StatusRow*> led;
-  for (StatusRow& row : second) {
-    if (row.state != StatusRow::State::kLeaderless) led[row.partition] = &row;
-  }
-  for (StatusRow& row : *rows) {
-    const auto found = led.find(row.partition);
-    if (row.state == StatusRow::State::kLeaderless && found != led.end()) {
-      row = std::move(*found->second);
-    }
-  }
-  SortRows(rows);
-}
-
 std::set<int32_t> ReachedBy(const SurveyedNode& node) {
   std::set<int32_t> reached = {node.entry.node_id()};
   if (!node.report.has_value()) return reached;
@@ -118,6 +105,19 @@ std::set<int32_t> ReachedBy(const SurveyedNode& node) {
     if (peer.reached()) reached.insert(peer.node_id());
   }
   return reached;
+}
+
+// The nodes that answer, those that reach most first. A tenant gets no report, but its own topics.
+std::vector<const SurveyedNode*> BestConnected(const Survey& survey) {
+  std::vector<const SurveyedNode*> nodes;
+  for (const SurveyedNode& node : survey.nodes) {
+    const bool denied = node.error.has_value() && IsDenial(*node.error);
+    if (node.report.has_value() || node.IsOfEarlierRelease() || denied) nodes.push_back(&node);
+  }
+  std::stable_sort(nodes.begin(), nodes.end(), [](const SurveyedNode* a, const SurveyedNode* b) {
+    return ReachedBy(*a).size() > ReachedBy(*b).size();
+  });
+  return nodes;
 }
 
 }  // namespace
@@ -138,6 +138,7 @@ Survey Surveyor::Take(const SurveyOptions& options) {
   }
   survey.cluster = cluster_;
   survey.nodes = AskNodes(options);
+  AskControllerAgain(options, &survey);
   if (options.with_partitions) AskPartitions(options, &survey);
   return survey;
 }
@@ -191,44 +192,58 @@ std::vector<SurveyedNode> Surveyor::AskNodes(const SurveyOptions& options) {
   return nodes;
 }
 
+// The node that has described the cluster may be cut off from the controller.
+void Surveyor::AskControllerAgain(const SurveyOptions& options, Survey* survey) {
+  if (survey->cluster_error.has_value() || IsFromController(cluster_)) return;
+  const std::vector<const SurveyedNode*> nodes = BestConnected(*survey);
+  if (nodes.empty() || nodes.front()->entry.node_id() == cluster_.node_id()) return;
+  const Result<ClusterDescription> again =
+      Admin(ClientOf(nodes.front()->address)).DescribeCluster({options.timeout, nullptr});
+  if (again.ok() && IsFromController(again.value())) survey->cluster = cluster_ = again.value();
+}
+
 // A node shows a partition as leaderless if it does not reach the leader. So the node that reaches
-// most is asked first, and the nodes that it does not reach may contradict it.
+// most is asked first, and others may contradict it. That includes those that it reaches, because
+// its probes may pass where its calls do not.
 void Surveyor::AskPartitions(const SurveyOptions& options, Survey* survey) {
-  std::vector<std::pair<std::set<int32_t>, const SurveyedNode*>> views;
-  for (const SurveyedNode& node : survey->nodes) {
-    if (node.report.has_value() || node.IsOfEarlierRelease()) {
-      views.emplace_back(ReachedBy(node), &node);
-    }
-  }
-  std::stable_sort(views.begin(), views.end(),
-                   [](const auto& a, const auto& b) { return a.first.size() > b.first.size(); });
-  std::vector<StatusRow>& rows = survey->partitions;
-  std::set<int32_t> covered;
-  const auto take = [&](const QuorumClient& client) {
-    Result<std::vector<StatusRow>> read = ReadRows(Admin(client), {}, {options.timeout, nullptr});
-    if (read.ok() && rows.empty()) {
-      rows = std::move(read.value());
-      // A failure only leaves the nodes at fault unnamed.
-      AddAssignments(Admin(client), {options.timeout, nullptr}, kLeaderlessTopicsMax, &rows);
-      survey->partitions_error.reset();
-    } else if (read.ok()) {
-      AddLeaders(std::move(read.value()), &rows);
-    } else if (rows.empty()) {
-      survey->partitions_error = read.error();
-    }
-    return read.ok();
+  using Rows = Result<std::vector<StatusRow>>;
+  const CallOptions call{options.timeout, nullptr};
+  const auto read = [&](const QuorumClient* client) {
+    return ReadRows(Admin(*client), options.topic, call);
   };
-  if (views.empty()) {
+  std::vector<StatusRow>& rows = survey->partitions;
+  const auto take = [&](const QuorumClient* client, Rows got) {
+    if (got.ok() && rows.empty()) {
+      rows = std::move(got.value());
+      // A failure only leaves the nodes at fault unnamed.
+      AddAssignments(Admin(*client), call, kLeaderlessTopicsMax, &rows);
+      survey->partitions_error.reset();
+    } else if (got.ok()) {
+      AddLeaders(std::move(got.value()), &rows);
+    } else if (rows.empty()) {
+      survey->partitions_error = got.error();
+    }
+  };
+  std::vector<const SurveyedNode*> nodes = BestConnected(*survey);
+  if (nodes.empty()) {
     survey->partitions_error = survey->cluster_error;
-    if (!survey->cluster_error.has_value()) take(client_);
+    if (!survey->cluster_error.has_value()) take(&client_, read(&client_));
+    return;
   }
-  size_t asked = 0;
-  for (const auto& [reached, node] : views) {
-    if (covered.count(node->entry.node_id()) > 0) continue;
-    if (take(ClientOf(node->address))) covered.insert(reached.begin(), reached.end());
-    const bool all_led = !rows.empty() && rows.front().state != StatusRow::State::kLeaderless;
-    if (all_led || ++asked == kViewsOfPartitionsMax) return;
+  const QuorumClient* first = &ClientOf(nodes.front()->address);
+  take(first, read(first));
+  if (!rows.empty() && !HasLeaderless(rows)) return;
+  const std::set<int32_t> reached = ReachedBy(*nodes.front());
+  std::stable_partition(nodes.begin() + 1, nodes.end(), [&reached](const SurveyedNode* node) {
+    return reached.count(node->entry.node_id()) == 0;
+  });
+  // In parallel, because each node waits seconds for a missing leader.
+  std::vector<std::pair<const QuorumClient*, std::future<Rows>>> views;
+  for (size_t i = 1; i < std::min(nodes.size(), kViewsOfPartitionsMax); ++i) {
+    const QuorumClient* client = &ClientOf(nodes[i]->address);
+    views.emplace_back(client, std::async(std::launch::async, read, client));
   }
+  for (auto& [client, view] : views) take(client, view.get());
 }
 
 }  // namespace quorum::client::quorumctl

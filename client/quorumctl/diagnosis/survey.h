@@ -74,6 +74,8 @@ struct SurveyOptions {
   bool with_partitions = true;
   // See DescribeNodeRequest.
   bool with_details = false;
+  // Limits `partitions` to one topic.
+  std::optional<std::string> topic = std::nullopt;
 };
 
 // Keeps its connections from one survey to the next.
@@ -86,6 +88,7 @@ class Surveyor {
  private:
   const QuorumClient& ClientOf(const std::string& address);
   std::vector<SurveyedNode> AskNodes(const SurveyOptions& options);
+  void AskControllerAgain(const SurveyOptions& options, Survey* survey);
   void AskPartitions(const SurveyOptions& options, Survey* survey);
 
   const ClientOptions options_;

@@ -17,6 +17,8 @@
 #include "client/quorumctl/cli/waiting.h"
 #include "client/quorumctl/cluster/moves.h"
 #include "client/quorumctl/cluster/status_rows.h"
+#include "client/quorumctl/diagnosis/checks.h"
+#include "client/quorumctl/diagnosis/survey.h"
 #include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
@@ -91,14 +93,33 @@ constexpr size_t kOtherLines = 7;
 struct Look {
   ClusterDescription cluster;
   std::vector<StatusRow> rows;
+  // The cut links that may explain why a node knows no leader.
+  Findings cuts = {};
 };
+
+// The node that has answered may be cut off, so a partition is leaderless only if the others agree.
+void AskOtherNodes(const StatusCommand& command, const Session& session, Look* look) {
+  SurveyOptions options;
+  options.timeout = std::min(options.timeout, session.timeout);
+  options.topic = command.topic;
+  // The first release does not say which nodes it reaches.
+  const auto report =
+      session.admin.DescribeNode(/*with_details=*/false, {options.timeout, nullptr});
+  if (!report.ok() && report.error().code == google::rpc::UNIMPLEMENTED) return;
+  Survey survey = Surveyor(session.options).Take(options);
+  CheckLinks(survey, &look->cuts);
+  AddLeaders(std::move(survey.partitions), &look->rows);
+  if (IsFromController(survey.cluster)) look->cluster = std::move(survey.cluster);
+}
 
 Result<Look> LookAt(const StatusCommand& command, const Session& session) {
   Result<ClusterDescription> cluster = session.admin.DescribeCluster(session.Call());
   if (!cluster.ok()) return cluster.error();
   Result<std::vector<StatusRow>> rows = ReadRows(session.admin, command.topic, session.Call());
   if (!rows.ok()) return rows.error();
-  return Look{std::move(cluster.value()), std::move(rows.value())};
+  Look look{std::move(cluster.value()), std::move(rows.value())};
+  if (HasLeaderless(look.rows)) AskOtherNodes(command, session, &look);
+  return look;
 }
 
 using State = StatusRow::State;
@@ -265,9 +286,8 @@ ExitCode ShowOnce(const StatusCommand& command, Session& session) {
                                                 session.streams.out_has_colour))
                       << std::flush;
   WarnOfExpiringCertificates(look.value().cluster, session);
-  const auto& rows = look.value().rows;
-  const bool leaderless = !rows.empty() && rows.front().state == StatusRow::State::kLeaderless;
-  return leaderless ? ExitCode::kUnhealthy : ExitCode::kDone;
+  for (const Finding& cut : look.value().cuts) session.Warn(cut.summary + "; run quorumctl doctor");
+  return HasLeaderless(look.value().rows) ? ExitCode::kUnhealthy : ExitCode::kDone;
 }
 
 ExitCode StatusCommand::Run(Session& session) {
