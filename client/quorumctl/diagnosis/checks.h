@@ -40,6 +40,7 @@ void CheckRestoredDisks(const Survey& survey, Findings* found);
 // checks_of_links.cc
 void CheckReachability(const Survey& survey, Findings* found);
 void CheckLinks(const Survey& survey, Findings* found);
+void CheckLargePackets(const Survey& survey, Findings* found);
 void CheckPacketLoss(const Survey& survey, Findings* found);
 
 // checks_of_partitions.cc

@@ -187,6 +187,34 @@ void CheckLinks(const Survey& survey, Findings* found) {
          "for a network partition", found);
 }
 
+void CheckLargePackets(const Survey& survey, Findings* found) {
+  using Report = v1::DescribeNodeResponse;
+  size_t named = 0;
+  for (const SurveyedNode& node : survey.nodes) {
+    if (!node.report.has_value()) continue;
+    const int32_t own = node.entry.node_id();
+    for (const auto outcome : {Report::LARGE_PROBE_LOST, Report::LARGE_PROBE_NOT_CONNECTED}) {
+      std::set<int32_t> peers;
+      for (const auto& peer : node.report->peers()) {
+        if (peer.large_probe() == outcome) peers.insert(peer.node_id());
+      }
+      if (peers.empty() || ++named > kNamedLinksMax) continue;
+      const bool lost = outcome == Report::LARGE_PROBE_LOST;
+      AddFinding(
+          found, Severity::kWarning, "links",
+          absl::StrCat("node ", own, " reaches ", NodesNamed(peers),
+                       lost ? " with small packets, but not with large ones: an MTU black hole"
+                            : ", but gets no new connection within 2 s"),
+          {own})
+          .Advise(
+              lost ? "lower the MTU of its interface to that of the path, or let ICMP pass"
+                   : "check the firewall and CPU load; with TLS, also look for an MTU black hole",
+              "ip link show", "Large packets are lost");
+      if (peers.size() == 1) found->back().nodes.push_back(*peers.begin());
+    }
+  }
+}
+
 // A lost packet delays the calls of both directions, so these are judged together. A node with
 // several such links is the likely cause of them.
 void CheckPacketLoss(const Survey& survey, Findings* found) {

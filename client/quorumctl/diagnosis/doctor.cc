@@ -105,6 +105,7 @@ ExitCode Doctor::Run(Session& session) {
   SurveyOptions options;
   options.timeout = session.wait_limit.value_or(options.timeout);
   options.with_details = bundle.has_value();
+  options.with_large_probes = true;
   Survey survey = TakeSettledSurvey(options, session);
   session.ClearProgress();
   if (survey.cluster_error.has_value() && survey.nodes.empty()) {

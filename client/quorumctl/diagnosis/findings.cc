@@ -16,9 +16,9 @@ std::vector<Finding> Diagnose(const Survey& survey) {
   Findings found;
   // Causes come before their effects.
   for (const auto check :
-       {CheckReachability, CheckLinks, CheckPacketLoss, CheckDiskSpace, CheckKeyTables, CheckFsyncs,
-        CheckCertificates, CheckClocks, CheckLogTimes, CheckVersions, CheckPartitions,
-        CheckReplication, CheckRacks, CheckReadiness, CheckRestoredDisks}) {
+       {CheckReachability, CheckLinks, CheckLargePackets, CheckPacketLoss, CheckDiskSpace,
+        CheckKeyTables, CheckFsyncs, CheckCertificates, CheckClocks, CheckLogTimes, CheckVersions,
+        CheckPartitions, CheckReplication, CheckRacks, CheckReadiness, CheckRestoredDisks}) {
     check(survey, &found);
   }
   std::stable_sort(found.begin(), found.end(),

@@ -34,10 +34,11 @@ ClientOptions WithShortAttempts(ClientOptions options) {
 
 // Gives `answered` a node without its entry.
 void AskForReport(const QuorumClient& client, const std::string& address,
-                  const SurveyOptions& options, Waiter<SurveyedNode>* answered) {
+                  const SurveyOptions& options, bool probe, Waiter<SurveyedNode>* answered) {
   using Report = v1::DescribeNodeResponse;
   v1::DescribeNodeRequest request;
-  request.set_with_details(options.with_details);
+  request.set_with_details(options.with_details && !probe);
+  request.set_with_large_probes(probe);
   CallSettings settings{CallKind::kRead, std::nullopt, {options.timeout, nullptr}};
   // A dead node must not cost the whole time-out. The first attempt may meet an old connection.
   settings.may_repeat = [repeated = false]() mutable { return !std::exchange(repeated, true); };
@@ -139,6 +140,7 @@ Survey Surveyor::Take(const SurveyOptions& options) {
   survey.cluster = cluster_;
   survey.nodes = AskNodes(options);
   AskControllerAgain(options, &survey);
+  if (options.with_large_probes) ProbeLinks(options, &survey);
   if (options.with_partitions) AskPartitions(options, &survey);
   return survey;
 }
@@ -159,7 +161,7 @@ std::vector<SurveyedNode> Surveyor::AskNodes(const SurveyOptions& options) {
     std::map<std::string, Waiter<SurveyedNode>> calls;
     for (const std::string& address : addresses) {
       if (address.empty() || !answers.try_emplace(address).second) continue;
-      AskForReport(ClientOf(address), address, options, &calls[address]);
+      AskForReport(ClientOf(address), address, options, /*probe=*/false, &calls[address]);
     }
     for (auto& [address, call] : calls) answers[address] = call.Take();
   };
@@ -190,6 +192,21 @@ std::vector<SurveyedNode> Surveyor::AskNodes(const SurveyOptions& options) {
     kept = answer.address.empty() || misled ? node_clients_.erase(kept) : std::next(kept);
   }
   return nodes;
+}
+
+// A call of its own, because its duration would blur the clocks, and its failure must lose no
+// report.
+void Surveyor::ProbeLinks(const SurveyOptions& options, Survey* survey) {
+  std::map<SurveyedNode*, Waiter<SurveyedNode>> calls;
+  for (SurveyedNode& node : survey->nodes) {
+    if (!node.report.has_value() || node.report->peers().empty()) continue;
+    AskForReport(ClientOf(node.address), node.address, options, /*probe=*/true, &calls[&node]);
+  }
+  for (auto& [node, call] : calls) {
+    const SurveyedNode probed = call.Take();
+    if (!probed.report.has_value() || probed.report->node_id() != node->entry.node_id()) continue;
+    *node->report->mutable_peers() = probed.report->peers();
+  }
 }
 
 // The node that has described the cluster may be cut off from the controller.

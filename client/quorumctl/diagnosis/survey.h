@@ -74,6 +74,7 @@ struct SurveyOptions {
   bool with_partitions = true;
   // See DescribeNodeRequest.
   bool with_details = false;
+  bool with_large_probes = false;
   // Limits `partitions` to one topic.
   std::optional<std::string> topic = std::nullopt;
 };
@@ -89,6 +90,7 @@ class Surveyor {
   const QuorumClient& ClientOf(const std::string& address);
   std::vector<SurveyedNode> AskNodes(const SurveyOptions& options);
   void AskControllerAgain(const SurveyOptions& options, Survey* survey);
+  void ProbeLinks(const SurveyOptions& options, Survey* survey);
   void AskPartitions(const SurveyOptions& options, Survey* survey);
 
   const ClientOptions options_;

@@ -271,18 +271,14 @@ AdminService::AdminService(ClientParts& parts) : ClientService("quorum.v1.AdminS
 }
 
 // Not a ClientCall, because a node that stops or is a stray refuses those, and must still say why.
-void AdminService::AddDescribeNode(std::function<v1::DescribeNodeResponse(bool)> report) {
-  using Call = ServedCall<v1::DescribeNodeRequest, v1::DescribeNodeResponse>;
+void AdminService::AddDescribeNode(std::function<void(const NodeCall&)> report) {
   AddUnary<v1::DescribeNodeRequest, v1::DescribeNodeResponse>(
-      "DescribeNode", [this, report = std::move(report)](const Call& call, size_t) {
+      "DescribeNode", [this, report = std::move(report)](const NodeCall& call, size_t) {
         const std::string& meant = call.request.cluster_id();
         if (!meant.empty() && meant != parts_.self.cluster_id) {
           return call.Fail(OtherCluster(parts_.self.cluster_id));
         }
-        parts_.workers.Post([call, report] {
-          *call.response = report(call.request.with_details());
-          call.Finish(grpc::Status::OK);
-        });
+        parts_.workers.Post([call, report] { report(call); });
       });
 }
 

@@ -19,8 +19,10 @@ class AdminService : public ClientService {
   // `parts` must outlive the gRPC server.
   explicit AdminService(ClientParts& parts);
 
-  // Adds DescribeNode, whose facts only the layer above knows. `report` runs on a worker.
-  void AddDescribeNode(std::function<v1::DescribeNodeResponse(bool with_details)> report);
+  // Adds DescribeNode, whose facts only the layer above knows. `report` runs on a worker, and
+  // finishes the call.
+  using NodeCall = ServedCall<v1::DescribeNodeRequest, v1::DescribeNodeResponse>;
+  void AddDescribeNode(std::function<void(const NodeCall&)> report);
   // The same for SetStopNotice. `set` runs on a poller.
   void AddSetStopNotice(std::function<void(v1::SetStopNoticeRequest::Stage)> set);
 };

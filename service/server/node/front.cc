@@ -114,6 +114,7 @@ void AddCounts(const transport::Authorizer& authorizer, CredentialStats* stats) 
 
 Front::Front(const ServeConfig& config, const Parts& parts)
     : peers_(parts.channels, &parts.founding),
+      large_probes_(parts.clock, parts.channels.addresses()),
       client_parts_{ReceiverOf(parts),
                     parts.shards,
                     parts.catalog,
@@ -143,9 +144,12 @@ Front::Front(const ServeConfig& config, const Parts& parts)
       reflection_v1alpha_(transport::ServiceNames()),
       security_(parts.security),
       authorizer_(MakeAuthorizer(parts)) {
-  admin_service_.AddDescribeNode([this, config, stats = parts.stats](bool with_details) {
-    return Describe(config, AddStats(stats()), with_details);
-  });
+  admin_service_.AddDescribeNode(
+      [this, config, stats = parts.stats](const transport::AdminService::NodeCall& call) {
+        *call.response = Describe(config, AddStats(stats()), call.request.with_details());
+        if (!call.request.with_large_probes()) return call.Finish(grpc::Status::OK);
+        large_probes_.Run(call.response, [call] { call.Finish(grpc::Status::OK); });
+      });
   admin_service_.AddSetStopNotice(
       [&notice = parts.stop_notice](auto stage) { notice.Set(StageOf(stage)); });
   if (authorizer_ == nullptr) return;
@@ -229,6 +233,7 @@ void Front::Shutdown(Duration grace) {
   if (server_ == nullptr) return;
   client_parts_.in_grace = grace > kGiveUpTime;
   client_parts_.shutting_down = true;
+  large_probes_.Shutdown();
   const Clock& clock = client_parts_.clock;
   const MonoTime began = clock.Now();
   std::atomic<bool> over{false};

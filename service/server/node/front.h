@@ -28,6 +28,7 @@
 #include "service/server/health/metrics.h"
 #include "service/server/health/stop_notice.h"
 #include "service/server/node/kube_keys.h"
+#include "service/server/node/large_probes.h"
 #include "service/server/node/node_security.h"
 #include "service/server/node/server_config.h"
 #include "service/shard/api/shard_api.h"
@@ -97,6 +98,7 @@ class Front {
   // they share outlive the services.
   transport::ErrorCounts errors_;
   transport::GrpcPeers peers_;
+  LargeProbes large_probes_;
   transport::ClientParts client_parts_;
   transport::VoterService voter_service_;
   transport::ObserverService observer_service_;

@@ -477,5 +477,15 @@ TEST(LatenciesTest, PercentilesAreAtMostOnePercentTooHigh) {
   EXPECT_EQ(latencies.Milliseconds(1), 1010);
 }
 
+TEST_F(FindingsTest, LostLargeProbesNameTheirSender) {
+  auto& peers = *Node(2).report->mutable_peers();
+  for (Report::Peer& peer : peers) peer.set_large_probe(Report::LARGE_PROBE_ANSWERED);
+  EXPECT_EQ(Found(), Lines());
+  peers[0].set_large_probe(Report::LARGE_PROBE_NOT_CONNECTED);
+  EXPECT_EQ(Found(), Lines{"warning links 2,1"});
+  for (Report::Peer& peer : peers) peer.set_large_probe(Report::LARGE_PROBE_LOST);
+  EXPECT_EQ(Found(), Lines{"warning links 2"});
+}
+
 }  // namespace
 }  // namespace quorum::client::quorumctl

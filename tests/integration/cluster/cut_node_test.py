@@ -4,11 +4,14 @@ usage: cut_node_test.py QUORUMD QUORUMCTL
 """
 
 import json
+import tempfile
+import threading
 
 import case_report
 from cut_cluster import CutCluster
 from gate_support import must
 from local_cluster import wait_until
+from proxied_cluster import ProxiedCluster
 from quorumctl_case import QUORUMD, QuorumctlCase
 
 
@@ -48,6 +51,22 @@ class CutNodeTest(QuorumctlCase):
             del self.channels[node]
         self.await_connected()
         self.assertIn("4 leaderless", self.ctl("status", 10).stdout)
+
+    def test_doctor_finds_a_link_that_loses_large_packets(self):
+        def blamed():
+            findings = json.loads(self.ctl("doctor -o json", None).stdout)["findings"]
+            return [found["nodeIds"] for found in findings if "large ones" in found["summary"]]
+
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        cluster = self.enterContext(ProxiedCluster(QUORUMD, folder))
+        cluster.start()
+        self.environment["QUORUM_BOOTSTRAP"] = cluster.addresses[1]
+        self.assertEqual(blamed(), [])
+        repaired = threading.Event()
+        cluster.proxies[3].watch = lambda port, data: len(data) > 4000 and repaired.wait()
+        self.assertEqual(blamed(), [[1, 3], [2, 3]])
+        repaired.set()
+        self.assertEqual(blamed(), [])
 
 
 if __name__ == "__main__":
