@@ -257,6 +257,14 @@ groups:
         annotations:
           summary: "Keys take {{ $value | humanizePercentage }} of --table-memory on {{ $labels.instance }}."
           runbook: docs/operations/troubleshooting.md, "Keys do not fit the memory"
+      - alert: QuorumKeyLimitNear
+        # One alert for a node, because all its topics may share the limit.
+        expr: max by (job, instance) (quorum_key_limit_used_ratio{job=~".*quorum.*"}) > 0.8
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Keys or leases use {{ $value | humanizePercentage }} of a limit on {{ $labels.instance }}. quorumctl doctor names the topic."
+          runbook: docs/operations/troubleshooting.md, "Keys do not fit the memory"
       - alert: QuorumKeysDoNotFit
         expr: |-
           max_over_time(quorum_key_tables_too_large{job=~".*quorum.*"}[5m]) > 0

@@ -196,18 +196,26 @@ void ServeListTopics(const ClientCall<v1::ListTopicsRequest, v1::ListTopicsRespo
       });
 }
 
-void ServeDescribeTopic(
-    const ClientCall<v1::DescribeTopicRequest, v1::DescribeTopicResponse>& call) {
+void ServeDescribeTopic(const ClientCall<v1::DescribeTopicRequest, v1::DescribeTopicResponse>& call,
+                        const std::function<void(v1::TopicKeyUsage*)>& report_keys) {
   AwaitCatalog(
       call.parts, call.options,
       [call] { return call.parts.catalog.FindTopic(call.request.name()) != nullptr; },
-      [call] {
+      [call, report_keys] {
         const std::shared_ptr<const controller::TopicView> view =
             call.parts.catalog.FindTopic(call.request.name());
         if (view == nullptr) return call.Fail(UnknownTopic(call.parts, call.request.name()));
         EncodeTopic(*view, call.response->mutable_topic());
         EncodePartitions(*view, call.parts.hints, call.response->mutable_topic());
-        call.Finish(grpc::Status::OK);
+        if (!call.request.with_keys()) return call.Finish(grpc::Status::OK);
+        v1::TopicKeyUsage* keys = call.response->mutable_keys();
+        keys->set_topic(view->name);
+        keys->set_topic_id(view->id.value());
+        keys->set_node_id(call.parts.self.self.id.value());
+        call.parts.workers.Post([call, report_keys, keys] {
+          report_keys(keys);
+          call.Finish(grpc::Status::OK);
+        });
       });
 }
 
@@ -251,7 +259,8 @@ AdminService::AdminService(ClientParts& parts) : ClientService("quorum.v1.AdminS
   Add("AlterTopic", ServeAlterTopic);
   Add("TrimTopic", ServeTrimTopic);
   Add("ListTopics", ServeListTopics);
-  Add("DescribeTopic", ServeDescribeTopic);
+  AddCall<v1::DescribeTopicRequest, v1::DescribeTopicResponse>(
+      "DescribeTopic", [this](const auto& call) { ServeDescribeTopic(call, report_keys_); });
   Add("DescribeQuorum", ServeDescribeQuorum);
   Add("AlterQuorum", ServeAlterQuorum);
   Add("AddVoter", ServeAddVoter);

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <functional>
+#include <utility>
 
 #include "quorum/v1/admin.pb.h"
 #include "service/frontend/routing/client_parts.h"
@@ -25,6 +26,13 @@ class AdminService : public ClientService {
   void AddDescribeNode(std::function<void(const NodeCall&)> report);
   // The same for SetStopNotice. `set` runs on a poller.
   void AddSetStopNotice(std::function<void(v1::SetStopNoticeRequest::Stage)> set);
+  // `report` completes the `keys` of DescribeTopic, which name the topic. It runs on a worker.
+  void SetKeyReport(std::function<void(v1::TopicKeyUsage*)> report) {
+    report_keys_ = std::move(report);
+  }
+
+ private:
+  std::function<void(v1::TopicKeyUsage*)> report_keys_ = [](v1::TopicKeyUsage*) {};
 };
 
 }  // namespace quorum::transport

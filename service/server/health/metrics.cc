@@ -18,6 +18,7 @@
 #include "service/base/format_level.h"
 #include "service/base/meters/histogram.h"
 #include "service/base/text/shown.h"
+#include "service/server/health/key_report.h"
 #include "service/server/process/version.h"
 
 namespace quorum::server {
@@ -186,6 +187,30 @@ void AddKeys(const transport::KeyStats& keys, Page* page) {
       "quorum_key_expiry_delay_seconds",
       "How long the oldest key of the partitions that this node leads has outlived its TTL.");
   page->Row(std::chrono::duration<double>(keys.overdue).count());
+  page->Counter("quorum_stalled_watches_total",
+                "Watches ended because their clients had stopped reading.");
+  page->Row(keys.stalled_watches);
+  page->Counter("quorum_repeated_key_writes_total",
+                "Attempts of writes of keys that followed an unknown outcome.");
+  page->Row(keys.repeated_writes);
+  page->Counter("quorum_unstamped_key_writes_total",
+                "Writes of keys that got no producer stamp, and so could not be repeated.");
+  page->Row(keys.unstamped_writes);
+}
+
+void AddKeysByTopic(const NodeStats& stats, Page* page) {
+  const std::vector<KeyTotals> rows = KeyTotalsByTopic(stats.keys, stats.key_topics_max);
+  page->Gauge("quorum_topic_keys", "Keys in this node's tables.");
+  for (const KeyTotals& row : rows) page->Row(row.keys, {{"topic", row.name}});
+  page->Gauge("quorum_topic_key_bytes", "Memory of this node's tables.");
+  for (const KeyTotals& row : rows) page->Row(row.bytes, {{"topic", row.name}});
+  page->Gauge("quorum_topic_leased_keys", "Keys with a TTL in this node's tables.");
+  for (const KeyTotals& row : rows) page->Row(row.leases, {{"topic", row.name}});
+  page->Gauge("quorum_key_watchers", "Open Watch calls.");
+  for (const KeyTotals& row : rows) page->Row(row.watchers, {{"topic", row.name}});
+  page->Gauge("quorum_key_limit_used_ratio",
+              "Use of the fullest limit on table memory or leases; calls fail at 1.");
+  for (const KeyTotals& row : rows) page->Row(row.ratio, {{"topic", row.name}});
 }
 
 void AddTraffic(const NodeStats& stats, Page* page) {
@@ -496,6 +521,7 @@ std::string MetricsPage(const NodeStats& stats) {
   AddLatencies(stats, &page);
   AddTraffic(stats, &page);
   AddKeys(stats.keys, &page);
+  AddKeysByTopic(stats, &page);
   AddDisk(stats, &page);
   AddStarts(stats, &page);
   AddState(stats, &page);

@@ -58,6 +58,8 @@ struct NodeStats {
   uint64_t many_tails = 0;
   transport::LeadStats lead;
   transport::KeyStats keys;
+  // So many topics of `keys` get series of their own.
+  size_t key_topics_max = 0;
   // See HealthWatch::reachable.
   std::map<NodeId, transport::PeerReach> reachable;
   // See HealthWatch::CountUnreached.

@@ -14,7 +14,7 @@
 
 namespace quorum::server {
 
-// Leaves the fields for the time, the rack and the details to the caller.
+// Leaves the fields for the time, the rack, the keys by topic and the details to the caller.
 v1::DescribeNodeResponse NodeReport(const NodeStats& stats);
 
 v1::DescribeNodeResponse::Details NodeDetails(const NodeStats& stats,

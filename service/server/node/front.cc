@@ -21,6 +21,7 @@
 #include "service/frontend/write/init_producer.h"
 #include "service/rpc/dispatch/methods.h"
 #include "service/rpc/receiver.h"
+#include "service/server/health/key_report.h"
 #include "service/server/health/metrics.h"
 #include "service/server/health/node_health.h"
 #include "service/server/health/node_report.h"
@@ -35,6 +36,7 @@
 namespace quorum::server {
 namespace {
 
+constexpr int kReportedKeyTopicsMax = 1000;
 // An idle stream may not notice a stop, so it is cancelled after this part of the grace period.
 constexpr Duration kStreamGrace = std::chrono::seconds(1);
 // Waiting calls give up this long before they are cancelled, so that their clients learn whether
@@ -150,6 +152,13 @@ Front::Front(const ServeConfig& config, const Parts& parts)
         if (!call.request.with_large_probes()) return call.Finish(grpc::Status::OK);
         large_probes_.Run(call.response, [call] { call.Finish(grpc::Status::OK); });
       });
+  admin_service_.SetKeyReport([this](v1::TopicKeyUsage* usage) {
+    const transport::KeyStats keys = key_service_.stats();
+    for (const transport::TopicKeyStats& topic : keys.topics) {
+      if (topic.id != TopicId(usage->topic_id())) continue;
+      ReportTopicKeys(topic, client_parts_.self.self, client_parts_.hints, usage);
+    }
+  });
   admin_service_.AddSetStopNotice(
       [&notice = parts.stop_notice](auto stage) { notice.Set(StageOf(stage)); });
   if (authorizer_ == nullptr) return;
@@ -196,6 +205,11 @@ v1::DescribeNodeResponse Front::Describe(const ServeConfig& config, const NodeSt
                                          bool with_details) const {
   v1::DescribeNodeResponse report = NodeReport(stats);
   report.set_rack(config.controller.rack);
+  for (const transport::TopicKeyStats* topic : RankKeyTopics(stats.keys)) {
+    if (report.key_tables().topics_size() == kReportedKeyTopicsMax) break;
+    ReportTopicKeys(*topic, stats.self, client_parts_.hints,
+                    report.mutable_key_tables()->add_topics());
+  }
   if (with_details) {
     *report.mutable_details() = NodeDetails(stats, config.flags, LastWarnings::OfProcess().Read());
   }

@@ -489,6 +489,7 @@ NodeStats Server::Node::Stats() const {
   stats.incarnation = identity().incarnation;
   stats.started_at = static_cast<double>(started_wall_ms) / 1000;
   stats.shards = shards->stats();
+  stats.key_topics_max = config.metrics_partitions_max;
   stats.writer = store->writer()->counts();
   stats.recent_syncs = recent_syncs.Read();
   stats.meters = shards->meters().Read(NamesIn(controller->view()));

@@ -274,6 +274,16 @@ tests:
     promql_expr_test:
       - {eval_time: 14m, expr: &KeyMemoryLow 'count by (job, instance) (ALERTS{alertname="QuorumKeyMemoryLow",alertstate="firing"})'}
       - {eval_time: 15m, expr: *KeyMemoryLow, exp_samples: [{labels: '{job="quorum",instance="bad"}', value: 1}]}
+  - name: QuorumKeyLimitNear
+    interval: 1m
+    input_series:
+      - {series: 'quorum_key_limit_used_ratio{job="quorum",instance="bad",topic="a"}', values: 0.81+0x40}
+      - {series: 'quorum_key_limit_used_ratio{job="quorum",instance="bad",topic="b"}', values: 0.81+0x40}
+      - {series: 'quorum_key_limit_used_ratio{job="quorum",instance="good",topic="a"}', values: 0.8+0x40}
+      - {series: 'quorum_key_limit_used_ratio{job="quorum",instance="good",topic="b"}', values: 0.8+0x40}
+    promql_expr_test:
+      - {eval_time: 1m, expr: &KeyLimitNear 'count by (job, instance) (ALERTS{alertname="QuorumKeyLimitNear",alertstate="firing"})'}
+      - {eval_time: 2m, expr: *KeyLimitNear, exp_samples: [{labels: '{job="quorum",instance="bad"}', value: 1}]}
   - name: QuorumKeysDoNotFit
     interval: 1m
     input_series:

@@ -199,5 +199,24 @@ TEST_F(MetricsTest, AlarmsAndHoldersHaveARowEachAndTheSlowestScrubCounts) {
   EXPECT_EQ(Row("quorum_stored_bytes{holder=\"garbage\"}"), "70");
 }
 
+TEST_F(MetricsTest, OnlyTheTopicsNearestToAKeyLimitAreNamed) {
+  for (const uint64_t used : {1u, 3u, 2u}) {
+    transport::TopicKeyStats& topic = stats_.keys.topics.emplace_back();
+    topic.name = absl::StrCat("tenant", used);
+    topic.partitions = {{0, 10, 100, 1, false}, {1, 20, 200, 2, false}};
+    topic.watchers = 4;
+    topic.nearest_limit.used_bytes = used;
+    topic.nearest_limit.limit_bytes = 4;
+  }
+  EXPECT_FALSE(absl::StrContains(MetricsPage(stats_), "tenant"));
+  stats_.key_topics_max = 1;
+  EXPECT_EQ(Row("quorum_key_limit_used_ratio{topic=\"tenant3\"}"), "0.75");
+  EXPECT_EQ(Row("quorum_key_limit_used_ratio{topic=\"(other)\"}"), "0.5");
+  EXPECT_EQ(Row("quorum_topic_keys{topic=\"tenant3\"}"), "30");
+  EXPECT_EQ(Row("quorum_topic_key_bytes{topic=\"(other)\"}"), "600");
+  EXPECT_EQ(Row("quorum_topic_leased_keys{topic=\"(other)\"}"), "6");
+  EXPECT_EQ(Row("quorum_key_watchers{topic=\"(other)\"}"), "8");
+}
+
 }  // namespace
 }  // namespace quorum::server
