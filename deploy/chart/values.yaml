@@ -134,6 +134,9 @@ drainTimeout: 30m
 
 # For a node's containers. Default: set by the profile.
 resources: {}
+# Each node's memory for keys and leases, such as 256Mi. Default: an eighth of its memory limit.
+# Raise that limit by as much as you add here.
+tableMemory: ""
 # For the containers that run quorumctl.
 jobResources:
   requests: {cpu: 50m, memory: 128Mi}

@@ -33,6 +33,7 @@ WRONG = [
     ("profile", {"profile": "tiny"}),
     ("tuning", {"tuning": "zone"}),
     ("readiness", {"readiness": "strict"}),
+    ("tableMemory", {"tableMemory": "256m"}),
     ("founding", {"founding": False}),
     ("recovery", {"recovery": "yes"}),
     ("mark/apiServer", {"mark": {"apiServer": "http://10.0.0.1"}}),
@@ -333,6 +334,10 @@ class TuningTest(unittest.TestCase):
                               for tls in ({}, SECRET))
             self.assertEqual(plain["readinessProbe"]["grpc"]["service"], name)
             self.assertEqual(secured["readinessProbe"]["httpGet"]["path"], path)
+
+    def test_table_memory_takes_the_sizes_of_kubernetes_and_of_quorumd(self) -> None:
+        for size in ("256Mi", "256MiB"):
+            self.assertEqual(self.flags({"tableMemory": size}), ["--table-memory=256MiB"])
 
     def test_the_flags_are_those_of_sizing(self) -> None:
         page = (manual.ROOT / "docs/operations/sizing.md").read_text()

@@ -69,6 +69,9 @@ all pods at each scaling.
     {{- with include "quorum.tuningFlags" . }}
     {{- . | nindent 4 }}
     {{- end }}
+    {{- with .Values.tableMemory }}
+    - --table-memory={{ trimSuffix "B" . }}B
+    {{- end }}
     {{- range .Values.extraFlags }}
     - {{ quote . }}
     {{- end }}
