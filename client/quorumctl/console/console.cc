@@ -15,6 +15,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/quorumctl/cli/roles.h"
 #include "client/quorumctl/cli/verb.h"
+#include "client/quorumctl/cluster/key_usage.h"
 #include "client/quorumctl/cluster/moves.h"
 #include "client/quorumctl/cluster/status_rows.h"
 #include "client/quorumctl/console/server.h"
@@ -118,6 +119,8 @@ std::string ConsoleState(const Console& command, const Survey& survey) {
     Json entry = {{"nodeId", node.entry.node_id()}};
     if (node.report.has_value()) {
       entry["report"] = ToJson(*node.report);
+      // The page gets them merged.
+      entry["report"].erase("keyTables");
       any_report = true;
     } else {
       entry["error"] = node.error.has_value()
@@ -142,6 +145,7 @@ std::string ConsoleState(const Console& command, const Survey& survey) {
                 {"moves", std::move(moves)},
                 {"moveCount", move_count},
                 {"connection", command.connection}};
+  for (const KeyUsage& usage : KeyUsageIn(survey)) state["keys"].push_back(KeyUsageJson(usage));
   // A cluster always has the partition of its metadata log.
   if (!survey.partitions.empty()) state["topics"] = ConsoleTopics(survey.partitions);
   return ConsoleValue(std::move(state));

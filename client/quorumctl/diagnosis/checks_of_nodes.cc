@@ -305,31 +305,6 @@ NodeSpace SpaceOfNodes(const Survey& survey) {
   return space;
 }
 
-void CheckKeyTables(const Survey& survey, Findings* found) {
-  for (const SurveyedNode& node : survey.nodes) {
-    if (!node.report.has_value()) continue;
-    const v1::DescribeNodeResponse::KeyTables& tables = node.report->key_tables();
-    const auto size = static_cast<double>(tables.size_bytes());
-    const auto limit = static_cast<double>(tables.limit_bytes());
-    if (tables.too_large_count() > 0 && limit > 0) {
-      AddAbout(node, Severity::kWarning, "room",
-               absl::StrCat("the keys of ", Counted(tables.too_large_count(), "partition"),
-                            " do not fit its --table-memory of ", RoughSize(limit),
-                            ", so Get scans, and List and conditions fail"),
-               found);
-    } else if (size > 0.8 * limit) {
-      AddAbout(node, Severity::kWarning, "room",
-               absl::StrCat("its tables of keys take ", RoughSize(size), ", and --table-memory is ",
-                            RoughSize(limit)),
-               found);
-    } else {
-      continue;
-    }
-    found->back().Advise("raise --table-memory, or delete keys", "quorumctl topic list --sizes",
-                         "Keys do not fit the memory");
-  }
-}
-
 void CheckDiskSpace(const Survey& survey, Findings* found) {
   for (const SurveyedNode& node : survey.nodes) {
     if (!node.report.has_value()) continue;

@@ -17,8 +17,9 @@ std::vector<Finding> Diagnose(const Survey& survey) {
   // Causes come before their effects.
   for (const auto check :
        {CheckReachability, CheckLinks, CheckLargePackets, CheckPacketLoss, CheckDiskSpace,
-        CheckKeyTables, CheckFsyncs, CheckCertificates, CheckClocks, CheckLogTimes, CheckVersions,
-        CheckPartitions, CheckReplication, CheckRacks, CheckReadiness, CheckRestoredDisks}) {
+        CheckKeyTables, CheckLeases, CheckFsyncs, CheckCertificates, CheckClocks, CheckLogTimes,
+        CheckVersions, CheckPartitions, CheckReplication, CheckRacks, CheckReadiness,
+        CheckRestoredDisks}) {
     check(survey, &found);
   }
   std::stable_sort(found.begin(), found.end(),

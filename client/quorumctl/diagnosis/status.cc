@@ -15,6 +15,7 @@
 #include "client/quorumctl/cli/table.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/cli/waiting.h"
+#include "client/quorumctl/cluster/key_usage.h"
 #include "client/quorumctl/cluster/moves.h"
 #include "client/quorumctl/cluster/status_rows.h"
 #include "client/quorumctl/diagnosis/checks.h"
@@ -95,6 +96,7 @@ struct Look {
   std::vector<StatusRow> rows;
   // The cut links that may explain why a node knows no leader.
   Findings cuts = {};
+  std::vector<KeyUsage> keys = {};
 };
 
 // The node that has answered may be cut off, so a partition is leaderless only if the others agree.
@@ -119,6 +121,7 @@ Result<Look> LookAt(const StatusCommand& command, const Session& session) {
   if (!rows.ok()) return rows.error();
   Look look{std::move(cluster.value()), std::move(rows.value())};
   if (HasLeaderless(look.rows)) AskOtherNodes(command, session, &look);
+  look.keys = ReadKeyUsage(command.topic, session);
   return look;
 }
 
@@ -218,9 +221,9 @@ std::map<int32_t, int64_t> CountOrphans(const Look& look) {
   return counts;
 }
 
-// One line for each node that is drained, held or missed, and for each partition that moves, in any
-// state. At most `lines_max` of them, and one for the remainder.
-std::vector<std::string> MoveLines(const Look& look, size_t lines_max) {
+// One line for each node that is drained, held or missed, for each partition that moves, and for
+// each topic with keys. At most `lines_max` of them, and one for the remainder.
+std::vector<std::string> FootLines(const Look& look, size_t lines_max) {
   std::vector<std::string> lines;
   for (const auto& node : look.cluster.nodes()) {
     std::string line = IsSwitchedOff(node)
@@ -236,6 +239,7 @@ std::vector<std::string> MoveLines(const Look& look, size_t lines_max) {
   for (const StatusRow& row : look.rows) {
     if (row.quorum.moving()) lines.push_back(MoveLine(row.partition.topic, row.quorum));
   }
+  for (const KeyUsage& usage : look.keys) lines.push_back(KeyUsageLine(usage));
   if (lines.size() <= lines_max) return lines;
   const size_t more = lines.size() - lines_max;
   lines.resize(lines_max);
@@ -245,7 +249,7 @@ std::vector<std::string> MoveLines(const Look& look, size_t lines_max) {
 
 // Fits a terminal of `screen` lines, of which the moves get a third. 0 means no limit.
 std::string TextOf(const Look& look, size_t screen, bool has_colour) {
-  const std::vector<std::string> moves = MoveLines(look, screen == 0 ? SIZE_MAX : screen / 3);
+  const std::vector<std::string> moves = FootLines(look, screen == 0 ? SIZE_MAX : screen / 3);
   const size_t other = kOtherLines + (moves.empty() ? 0 : 1 + moves.size());
   const size_t rows_max = screen == 0 ? SIZE_MAX : screen - std::min(screen - 1, other);
   std::string text = absl::StrCat(Summary(look), "\n", RowsTable(look, rows_max, has_colour),
@@ -270,6 +274,7 @@ std::string JsonOf(const Look& look) {
       absl::c_count_if(look.rows, [](const StatusRow& row) { return row.quorum.moving(); });
   json["cluster"] = ToJson(look.cluster);
   json["partitions"] = std::move(partitions);
+  for (const KeyUsage& usage : look.keys) json["keys"].push_back(KeyUsageJson(usage));
   return Line(json);
 }
 

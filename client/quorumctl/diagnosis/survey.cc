@@ -123,6 +123,16 @@ std::vector<const SurveyedNode*> BestConnected(const Survey& survey) {
 
 }  // namespace
 
+std::vector<KeyUsage> KeyUsageIn(const Survey& survey) {
+  std::vector<v1::TopicKeyUsage> reports;
+  for (const SurveyedNode& node : survey.nodes) {
+    if (!node.report.has_value()) continue;
+    const auto& own = node.report->key_tables().topics();
+    reports.insert(reports.end(), own.begin(), own.end());
+  }
+  return MergeKeyUsage(reports);
+}
+
 Surveyor::Surveyor(ClientOptions options)
     : options_(std::move(options)), client_(WithShortAttempts(options_)) {}
 

@@ -21,6 +21,7 @@
 #include "client/client_options.h"
 #include "client/error.h"
 #include "client/quorum_client.h"
+#include "client/quorumctl/cluster/key_usage.h"
 #include "client/quorumctl/cluster/status_rows.h"
 #include "service/base/time.h"
 #include "service/base/tls/certificate.h"
@@ -66,6 +67,9 @@ struct Survey {
   // The validity periods of the certificates in the caller's own TLS directory.
   tls::Validities own_certificates;
 };
+
+// The keys that the nodes of the survey report.
+std::vector<KeyUsage> KeyUsageIn(const Survey& survey);
 
 struct SurveyOptions {
   // For each of the three steps: the cluster, the nodes together, and each call for partitions.

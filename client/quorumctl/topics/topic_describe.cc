@@ -1,9 +1,11 @@
 #include <string>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "client/quorumctl/cli/entries.h"
 #include "client/quorumctl/cli/table.h"
 #include "client/quorumctl/cli/verb.h"
+#include "client/quorumctl/cluster/key_usage.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -37,7 +39,17 @@ struct TopicDescribe : Command {
     const std::string title =
         absl::StrCat(topic.name(), " (topic id ", topic.topic_id(), ")", SettingsOf(topic),
                      topic.origins().empty() ? "" : "  (from a backup)");
-    return session.Show(ToJson(topic), title + "\n\n" + table.ToString());
+    Json json = ToJson(topic);
+    std::string lines = title + "\n\n" + table.ToString();
+    std::vector<KeyUsage> keys;
+    if (IsCompactedTopic(topic)) keys = ReadKeyUsage(name, session);
+    if (!keys.empty()) {
+      absl::StrAppend(&lines, "\n", KeyUsageLine(keys.front()), "\n");
+      json["keys"] = KeyUsageJson(keys.front());
+      Json& loaded = json["keys"]["partitions"] = Json::array();
+      for (const auto& entry : keys.front().partitions) loaded.push_back(ToJson(entry.second));
+    }
+    return session.Show(json, lines);
   }
 };
 

@@ -487,5 +487,36 @@ TEST_F(FindingsTest, LostLargeProbesNameTheirSender) {
   EXPECT_EQ(Found(), Lines{"warning links 2"});
 }
 
+TEST_F(FindingsTest, EachLimitOnKeysNamesItsTopicAboveEightyPercent) {
+  using Usage = v1::TopicKeyUsage;
+  const auto fill = [this](Usage::LimitKind kind, uint64_t used) {
+    for (const int32_t id : {1, 2}) {
+      Report::KeyTables& tables = *Node(id).report->mutable_key_tables();
+      tables.Clear();
+      tables.set_limit_bytes(kind == Usage::LIMIT_KIND_TABLE_MEMORY ? 100 : 1000);
+      tables.set_size_bytes(used);
+      Usage& usage = *tables.add_topics();
+      usage.set_topic("live");
+      usage.set_node_id(id);
+      usage.add_partitions()->set_size_bytes(used);
+      usage.mutable_nearest_limit()->set_kind(kind);
+      usage.mutable_nearest_limit()->set_used_bytes(used);
+      usage.mutable_nearest_limit()->set_limit_bytes(100);
+    }
+  };
+  const auto expect = [&](Usage::LimitKind kind, const Lines& lines, const char* words) {
+    fill(kind, 80);
+    EXPECT_EQ(Found(), Lines());
+    fill(kind, 81);
+    ASSERT_EQ(Found(), lines);
+    const Finding finding = Diagnose(survey_).front();
+    EXPECT_TRUE(absl::StrContains(finding.summary, words)) << finding.summary;
+    EXPECT_EQ(finding.command, "quorumctl topic describe live");
+  };
+  expect(Usage::LIMIT_KIND_PARTITION_LEASES, {"warning room"}, "for leases in live:0");
+  expect(Usage::LIMIT_KIND_NODE_LEASES, {"warning room 1"}, "for leases on node 1");
+  expect(Usage::LIMIT_KIND_TABLE_MEMORY, {"warning room 1", "warning room 2"}, "topic is live");
+}
+
 }  // namespace
 }  // namespace quorum::client::quorumctl

@@ -277,6 +277,12 @@ class ConsoleTest(QuorumctlCase):
         self.see_problem("certificates", "node 3: the certificate .* expires in")
         self.see("[data-node='3']", "Certificate 23 h left")
 
+    def test_08_keys_and_their_nearest_limit(self) -> None:
+        self.insist("topic create live --leases")
+        self.addCleanup(self.insist, "topic delete live")
+        self.insist("put live a 1 --ttl=1h")
+        self.see("#key-usage tbody", r"\blive 1 [\d.]+ (Ki)?B 1 0 0% of the ")
+
     def test_09_a_leader_is_killed(self) -> None:
         self.choose("orders:0")
         victim = int(self.see("#partition tbody", r"(\d) leader")[1])

@@ -7,6 +7,7 @@
  * @property {{nodeId: number, report?: Report, error?: string}[]} nodes
  * @property {Finding[]} findings The worst first.
  * @property {Topic[]} [topics] Absent if the partitions could not be read.
+ * @property {KeyUsage[]} [keys] Those nearest to a limit first.
  * @property {Move[]} moves The first of them.
  * @property {number} moveCount
  * @property {string} connection The options that name this cluster, each after a blank.
@@ -64,6 +65,14 @@
  * @property {number[]} leaders By partition; 0 if there is none.
  * @property {string} [sizeBytes] Logs and snapshots of one replica; absent if unknown.
  * @property {boolean} [sizeEstimated]
+ *
+ * @typedef {object} KeyUsage The keys of a topic that the nodes have in memory.
+ * @property {string} topic
+ * @property {string} keyCount
+ * @property {string} sizeBytes
+ * @property {string} leaseCount
+ * @property {string} watcherCount
+ * @property {{ratio: number, text: string}} nearestLimit
  *
  * @typedef {{partition: string, route: string, reason: string, wait: string}} Move
  *

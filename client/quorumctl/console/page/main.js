@@ -6,6 +6,7 @@ import { showCharts } from './charts.js';
 import { fill, make, part, setConnection } from './dom.js';
 import { clock, counted } from './format.js';
 import { History } from './history.js';
+import { showKeys } from './keys.js';
 import { drawMap, markChosen, showMap } from './map.js';
 import { showMoves } from './moves.js';
 import { showNodes } from './nodes.js';
@@ -53,6 +54,7 @@ function showState(state) {
   showProblems(findings);
   showNodes(state);
   showMoves(state);
+  showKeys(state.keys ?? []);
   showMap(topics);
   followAddress();
 }

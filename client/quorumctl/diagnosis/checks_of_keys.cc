@@ -1,0 +1,100 @@
+// The checks of the limits on keys and leases. Each finding names the topic to look at.
+
+#include <algorithm>
+#include <cstddef>
+#include <map>
+
+#include "absl/strings/str_cat.h"
+#include "client/quorumctl/cli/messages.h"
+#include "client/quorumctl/cluster/key_usage.h"
+#include "client/quorumctl/diagnosis/checks.h"
+
+namespace quorum::client::quorumctl {
+namespace {
+
+// As in the alert QuorumKeyLimitNear.
+constexpr double kKeyLimitNear = 0.8;
+constexpr size_t kFullLeaseTopicsMax = 10;
+constexpr char kKeysHeading[] = "Keys do not fit the memory";
+
+// Adds the partitions that do not fit, or else the largest topic. An older node reports neither.
+void NameKeyTopic(const v1::DescribeNodeResponse::KeyTables& tables, Finding* finding) {
+  std::string name;
+  uint64_t most = 0;
+  for (const v1::TopicKeyUsage& topic : tables.topics()) {
+    uint64_t bytes = 0;
+    for (const auto& table : topic.partitions()) {
+      bytes += table.size_bytes();
+      if (table.too_large()) finding->partitions.push_back({topic.topic(), table.partition()});
+    }
+    if (bytes > most) name = topic.topic();
+    most = std::max(most, bytes);
+  }
+  if (!finding->partitions.empty()) {
+    name = finding->partitions.front().topic;
+    absl::StrAppend(&finding->summary, " in ", finding->partitions.front().ToString(),
+                    finding->partitions.size() > 1 ? " and others" : "");
+  } else if (!name.empty()) {
+    absl::StrAppend(&finding->summary, "; the largest topic is ", name, " with ",
+                    RoughSize(static_cast<double>(most)));
+  }
+  if (!name.empty()) finding->command = "quorumctl topic describe " + name;
+}
+
+Finding& AddFullLeases(const KeyUsage& usage, const char* advice, Findings* found) {
+  return AddFinding(found, Severity::kWarning, "room",
+                    absl::StrCat("topic ", usage.topic, " has ",
+                                 RoughSize(static_cast<double>(usage.Total().size_bytes())),
+                                 " of keys, and ", usage.LimitText(),
+                                 " are used; at the limit, new keys and locks are refused"))
+      .Advise(advice, "quorumctl topic describe " + usage.topic, kKeysHeading);
+}
+
+}  // namespace
+
+void CheckKeyTables(const Survey& survey, Findings* found) {
+  for (const SurveyedNode& node : survey.nodes) {
+    if (!node.report.has_value()) continue;
+    const v1::DescribeNodeResponse::KeyTables& tables = node.report->key_tables();
+    const auto size = static_cast<double>(tables.size_bytes());
+    const auto limit = static_cast<double>(tables.limit_bytes());
+    const int32_t id = node.entry.node_id();
+    std::string summary = absl::StrCat("node ", id, ": ");
+    if (tables.too_large_count() > 0 && limit > 0) {
+      absl::StrAppend(&summary, "the keys of ", Counted(tables.too_large_count(), "partition"),
+                      " do not fit its --table-memory of ", RoughSize(limit),
+                      ", so Get scans, and List and conditions fail");
+    } else if (size > kKeyLimitNear * limit) {
+      absl::StrAppend(&summary, "its tables of keys take ", RoughSize(size),
+                      ", and --table-memory is ", RoughSize(limit));
+    } else {
+      continue;
+    }
+    AddFinding(found, Severity::kWarning, "room", summary, {id})
+        .Advise("raise --table-memory, or delete keys", "quorumctl topic list --sizes",
+                kKeysHeading);
+    NameKeyTopic(tables, &found->back());
+  }
+}
+
+void CheckLeases(const Survey& survey, Findings* found) {
+  // Topics share a node's limit, so only the largest is named.
+  std::map<int32_t, KeyUsage> largest;
+  size_t named = 0;
+  for (const KeyUsage& usage : KeyUsageIn(survey)) {
+    if (usage.Ratio() <= kKeyLimitNear || usage.Total().too_large()) continue;
+    if (usage.limit.kind() == v1::TopicKeyUsage::LIMIT_KIND_NODE_LEASES) {
+      KeyUsage& known = largest[usage.limit_node];
+      if (usage.Total().size_bytes() >= known.Total().size_bytes()) known = usage;
+    } else if (usage.limit.kind() == v1::TopicKeyUsage::LIMIT_KIND_PARTITION_LEASES &&
+               ++named <= kFullLeaseTopicsMax) {
+      AddFullLeases(usage, "delete keys, or use a topic with more partitions", found)
+          .partitions.push_back({usage.topic, usage.limit.partition()});
+    }
+  }
+  for (const auto& [node, usage] : largest) {
+    AddFullLeases(usage, "raise --table-memory, or delete keys", found).nodes.push_back(node);
+  }
+}
+
+}  // namespace quorum::client::quorumctl

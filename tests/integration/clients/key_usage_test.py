@@ -1,0 +1,76 @@
+"""Operators and tenants see the keys, leases and watchers of topics, and their nearest limit.
+
+usage: key_usage_test.py QUORUMD QUORUMCTL
+"""
+
+import json
+
+import case_report
+from gate_support import alter_access, call, grant
+from key_case import KEYS, KIB, LEASES, KeyCase, Keys
+from quorumctl_case import QUORUMD, QuorumctlCase
+from secure_cluster import SecureCluster
+
+HOUR = {"seconds": 3600}
+
+
+class KeyUsageTest(KeyCase):
+    flags = ("--table-memory=256MiB",)
+
+    def test_keys_count_once_and_watchers_on_each_node(self):
+        nodes = self.create("live", replicas=3, config=LEASES)
+        nodes[0].put("permanent", "v")
+        nodes[0].fill({"a": "1", "b": "2"}, ttl=HOUR)
+        for keys in nodes:
+            keys.map()
+            self.watch(keys).sync()
+        for line in ("topic describe live", "status live", "status"):
+            self.assertRegex(self.ctl(line).stdout,
+                             "keys of live: 3 in 1 loaded partition, .* leases 2, watchers 3;")
+        usage = self.json("topic describe live")["keys"]
+        self.assertEqual((usage["keyCount"], usage["partitions"][0]["leading"]), ("3", True))
+
+    def test_looking_loads_no_table(self):
+        home = self.create("cold")[0]
+        home.put("a", "1")
+        self.restart(*self.flags)
+        for line in ("status", "doctor", "topic describe cold"):
+            self.ctl(line, None)
+        self.assertNotIn("keys", self.json("topic describe cold"))
+        self.at(home.node, "cold").map()
+        self.assertEqual(self.json("topic describe cold")["keys"]["keyCount"], "1")
+
+    def test_doctor_and_the_gauge_warn_while_locks_still_work(self):
+        home = self.create("full", config=LEASES)[0]
+        for number in range(56):
+            home.put(f"k{number}", "v" * 256 * KIB, ttl=HOUR)
+        home.put("lock", "me", ttl=HOUR, if_absent=True)
+        findings = json.loads(self.ctl("doctor -o json", 10).stdout)["findings"]
+        self.assertEqual([found["partitions"] for found in findings
+                          if "leases" in found["summary"]], [["full:0"]])
+        gauge = 'quorum_key_limit_used_ratio{topic="full"}'
+        self.assertGreater(self.cluster.metric(home.node, gauge), 0.8)
+
+
+class TenantTest(QuorumctlCase):
+    def test_a_tenant_sees_only_its_own_keys(self):
+        cluster = self.enterContext(SecureCluster(QUORUMD, str(self.folder), 1))
+        cluster.start()
+        for topic in ("mine", "theirs"):
+            cluster.create_topic(topic, 1, 1, KEYS)
+            keys = Keys(self.enterContext(cluster.channel(1)), topic, 1)
+            keys.put("a", "1")
+            keys.map()
+        alter_access(cluster, put_grants=[grant("cn:shop", "read", "mine")])
+        shop = cluster.authority.issue("shop")
+        connection = f"--bootstrap={cluster.addresses[1]} --tls-dir={shop}"
+        self.assertIn("keys of mine: 1 ", self.ctl(f"topic describe mine {connection}").stdout)
+        self.assertNotIn("theirs", self.ctl(f"status {connection}").stdout)
+        with cluster.channel(1, shop) as channel:
+            for outcome in (call(channel, "DescribeTopic", name="theirs", with_keys=True),
+                            call(channel, "DescribeNode")):
+                self.assertEqual(outcome.reason, "ACCESS_DENIED")
+
+
+if __name__ == "__main__":
+    case_report.main()
