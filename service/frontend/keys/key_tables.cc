@@ -332,7 +332,7 @@ void KeyTables::Sweep() {
 
 std::shared_ptr<void> KeyTables::Hold() {
   MutexLock lock(&mutex_);
-  return stopped_ || parts_.shutting_down ? nullptr : parts_.peers.Hold();
+  return stopped_ || parts_.GivesUp() ? nullptr : parts_.peers.Hold();
 }
 
 void KeyTables::Stop() {
