@@ -21,10 +21,12 @@ ImageThreads::ImageThreads(const std::string& directory, const ImageOptions& opt
                                   },
                                   [this](const ReadTurn& turn, std::function<void()> task) {
                                     reads_.Post(turn, std::move(task));
-                                  }}) {}
+                                  },
+                                  [this](uint64_t bytes) { pace_.Grow(bytes); }}) {}
 
 void ImageThreads::Stop() {
   keeper_.BeginClose();
+  pace_.Stop();
   // The lane of changes ends last, because the others pass their results to it.
   reads_.Stop();
   for (TaskQueue& lane : lanes_) lane.Stop();

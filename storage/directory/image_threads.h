@@ -13,6 +13,7 @@
 
 #include "service/base/system_clock.h"
 #include "storage/api/log_writer.h"
+#include "storage/directory/fold_pace.h"
 #include "storage/directory/image_folder.h"
 #include "storage/directory/read_queue.h"
 #include "storage/directory/worker_thread.h"
@@ -34,11 +35,13 @@ class ImageThreads {
 
   ImageKeeper& keeper() { return keeper_; }
   ImageFolder& folder() { return folder_; }
+  FoldPace& pace() { return pace_; }
 
  private:
   ImageFolder folder_;
   ImageKeeper keeper_;
   const SystemClock clock_{};
+  FoldPace pace_{clock_};
   // The queues are bounded by ImageKeeper::kReadsMax, and by the calls that the shards have out.
   ReadQueue reads_{clock_, "image-reads", 1};
   // In the order of ImageLane.

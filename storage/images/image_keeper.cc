@@ -1,5 +1,6 @@
 #include "storage/images/image_keeper.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -96,7 +97,12 @@ absl::StatusOr<ImageKeeper::Folded> ImageKeeper::BuildFold(const FoldRequest& re
   };
   // FoldRequest::bytes_max is not used. A full disk needs the fold most, and most folds are far
   // smaller than that estimate.
-  fold.expect = [&writer](uint64_t bytes) { return writer.CheckRoom(bytes); };
+  fold.expect = [&](uint64_t bytes) {
+    // The base is a file of its own, whose space returns with the adoption.
+    const uint64_t covered = std::max(writer.size(), request.base.size);
+    if (writer.size() + bytes > covered) seams_.pace_fold(writer.size() + bytes - covered);
+    return writer.CheckRoom(bytes);
+  };
   // For the caller, DATA_LOSS means that the log is damaged.
   const auto of_file = [](const absl::Status& status) {
     return absl::IsDataLoss(status) ? absl::UnavailableError(status.message()) : status;

@@ -55,6 +55,8 @@ struct ImageSeams {
   std::function<void(ImageLane, std::function<void()>)> post;
   // The same for the lane of reads, whose order follows their turns.
   std::function<void(const ReadTurn&, std::function<void()>)> post_read;
+  // A fold is about to outgrow its base by so many more bytes. This may block.
+  std::function<void(uint64_t)> pace_fold = [](uint64_t /*bytes*/) {};
 };
 
 class ImageKeeper : public ImageStore {

@@ -318,6 +318,8 @@ std::optional<double> GarbageCollector::NextCutoff(bool settled) {
   size_t count = 0;
   uint64_t moved = 0;
   while (count < worth && moved < wanted && moved + files[count].live <= room) {
+    // Only a single file may take the disk below its low-water mark.
+    if (moved > 0 && headroom > 0 && moved + files[count].live > headroom / 2) break;
     moved += files[count++].live;
   }
   LOG_IF(WARNING, count == 0 && to_erase > 0) << "The disk lacks the free space to erase deleted "

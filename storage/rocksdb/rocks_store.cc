@@ -140,6 +140,12 @@ uint64_t RocksStore::ImageBytes() const { return images_->keeper().bytes(); }
 
 void RocksStore::KeepFreeOfImages(uint64_t bytes) { images_->folder().KeepFree(bytes); }
 
+void RocksStore::SetHeadroom(uint64_t bytes) {
+  collector_->SetHeadroom(bytes);
+  database_->pace().SetHeadroom(bytes);
+  images_->pace().SetHeadroom(bytes);
+}
+
 std::optional<DiskSpace> RocksStore::WatchDisk() {
   reserve_->Restore();
   DiskSpace space;

@@ -92,10 +92,7 @@ class RocksStore {
   // from time to time. Absent if the space cannot be measured.
   std::optional<DiskSpace> WatchDisk();
   // As GarbageCollector::SetHeadroom. Any thread may call it.
-  void SetHeadroom(uint64_t bytes) {
-    collector_->SetHeadroom(bytes);
-    database_->pace().SetHeadroom(bytes);
-  }
+  void SetHeadroom(uint64_t bytes);
 
   // Lists folders on the disk, so it may block. Any thread may call it.
   DiskUse MeasureUse() const;
