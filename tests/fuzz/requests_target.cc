@@ -22,6 +22,7 @@
 #include "grpc/reflection/v1/reflection.pb.h"
 #include "grpc/reflection/v1alpha/reflection.pb.h"
 #include "quorum/v1/admin.pb.h"
+#include "quorum/v1/commit.pb.h"
 #include "quorum/v1/key.pb.h"
 #include "quorum/v1/lead.pb.h"
 #include "quorum/v1/log.pb.h"
@@ -281,6 +282,7 @@ void LinkSchemas() {
   (void)grpc::health::v1::HealthCheckRequest::descriptor();
   (void)grpc::reflection::v1::ServerReflectionRequest::descriptor();
   (void)grpc::reflection::v1alpha::ServerReflectionRequest::descriptor();
+  (void)v1::CommitRequest::descriptor();
   (void)v1::CreateTopicRequest::descriptor();
   (void)v1::FetchRequest::descriptor();
   (void)v1::LeadRequest::descriptor();

@@ -10,11 +10,13 @@
 #include "service/rpc/call_deadline.h"
 #include "service/rpc/call_error.h"
 #include "service/rpc/peer_calls.h"
+#include "tests/sim/oracles/oracle_clients.h"
 
 namespace quorum::sim {
 namespace {
 
-constexpr size_t kWatchers = 2;
+constexpr size_t kWatchers = 3;
+constexpr int kCommitAttemptsMax = 4;
 
 // Such a cluster may commit more slowly than the users write. A renewal in its backlog then holds
 // back the expiry for any time.
@@ -46,6 +48,12 @@ KeyUsers::KeyUsers(World* world, size_t nodes, Prng prng)
   }
   for (int i = 0; i < world_.options.keys.users; ++i) Think();
   Poll();
+  world_.calls.SetDelay([this](NodeId /*from*/, NodeId /*to*/, const std::string& path) {
+    const bool is_late = !abandons_ && path == transport::PathOf<v1::CommitRequest>() &&
+                         prng_.Chance(world_.options.keys.late_commit_ppm);
+    return is_late ? prng_.Between(Duration::zero(), 4 * world_.options.raft.election_timeout)
+                   : Duration::zero();
+  });
 }
 
 // An early expiry shows only if the log is looked at soon.
@@ -91,7 +99,7 @@ void KeyUsers::Call(const Request& request, Done done) {
   const NodeId node(static_cast<int32_t>(1 + prng_.Below(nodes_)));
   world_.tracer.Note(node, TextOf(request));
   const Duration timeout = 2 * transport::kHopSlack +
-                           prng_.Between(Duration(1), 4 * world_.options.raft.election_timeout);
+                           prng_.Between(Duration(1), 8 * world_.options.raft.election_timeout);
   transport::CallUnary<Response>(
       *world_.calls.Dial(node), "", request, timeout,
       [this, node, done, recoveries = recoveries_](const grpc::Status& status,
@@ -165,10 +173,63 @@ void KeyUsers::Write(const controller::Topic& topic) {
   if (other != key && prng_.Chance(300'000)) AddWrite(topic, other, &txn.request);
   if (other != key && prng_.Chance(300'000)) AddCondition(partition, other, &txn.request);
   oracle_.OnSent(txn);
+  prng_.Chance(400'000) ? Commit(txn) : SendPlain(txn);
+}
+
+void KeyUsers::SendPlain(const KeyOracle::Txn& txn) {
   Call<v1::TxnResponse>(txn.request,
                         [this, txn](const grpc::Status& status, const v1::TxnResponse& response) {
                           oracle_.OnAnswer(txn, status, response);
                         });
+}
+
+void KeyUsers::Commit(const KeyOracle::Txn& txn) {
+  if (free_stamps_.empty()) free_stamps_.push_back({kKeyStampIds + stamp_ids_++, -1, 0});
+  const auto write = std::make_shared<Stamped>(Stamped{txn, free_stamps_.back()});
+  free_stamps_.pop_back();
+  ++write->stamp.epoch;
+  Attempt(write);
+}
+
+void KeyUsers::Attempt(const std::shared_ptr<Stamped>& write) {
+  v1::CommitRequest request;
+  *request.mutable_txn() = write->txn.request;
+  request.mutable_producer()->set_producer_id(write->stamp.id);
+  request.mutable_producer()->set_producer_epoch(write->stamp.epoch);
+  request.mutable_producer()->set_base_sequence(0);
+  request.set_retry(write->in_doubt);
+  const int attempt = ++write->attempts;
+  Call<v1::CommitResponse>(request, [this, write, attempt](const grpc::Status& status,
+                                                           const v1::CommitResponse& response) {
+    if (attempt == write->attempts) OnAttempt(write, status, response);
+  });
+  if (!prng_.Chance(300'000)) return;
+  // The user loses its connection, and the node does not notice.
+  const Duration most = world_.options.raft.election_timeout / (prng_.Chance(500'000) ? 1 : 50);
+  world_.queue.After(prng_.Between(Duration::zero(), most),
+                     [this, write, attempt, recoveries = recoveries_] {
+                       if (attempt != write->attempts || recoveries != recoveries_) return;
+                       OnAttempt(write, {grpc::StatusCode::UNAVAILABLE, ""}, {});
+                     });
+}
+
+// Follows the rules of commit.proto.
+void KeyUsers::OnAttempt(const std::shared_ptr<Stamped>& write, const grpc::Status& status,
+                         const v1::CommitResponse& response) {
+  const google::rpc::Status error = transport::RpcStatusOf(status);
+  const bool lacks_commit = status.error_code() == grpc::StatusCode::UNIMPLEMENTED;
+  write->in_doubt |= !status.ok() && !lacks_commit && !transport::IsRefused(error);
+  const bool is_certain = !write->in_doubt || status.ok() ||
+                          transport::HasReason(error, v1::ERROR_REASON_CONDITION_FAILED);
+  if (!is_certain && !abandons_ && write->attempts < kCommitAttemptsMax &&
+      !transport::MetadataText(error, "final").has_value()) {
+    return Attempt(write);
+  }
+  write->attempts = 0;
+  if (response.duplicate() && !write->in_doubt) return Commit(write->txn);
+  free_stamps_.push_back(write->stamp);
+  if (!is_certain || (lacks_commit && abandons_)) return;
+  lacks_commit ? SendPlain(write->txn) : oracle_.OnAnswer(write->txn, status, response.txn());
 }
 
 // Most conditions hold when they are sent.

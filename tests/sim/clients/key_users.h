@@ -15,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "quorum/v1/commit.pb.h"
 #include "quorum/v1/key.pb.h"
 #include "service/base/prng.h"
 #include "service/controller/catalog/catalog.h"
@@ -52,6 +53,14 @@ class KeyUsers {
     KeyOracle::Map entries;
   };
 
+  struct Stamped {
+    KeyOracle::Txn txn;
+    ProducerStamp stamp;
+    // Only the answer to the last attempt counts. Zero once the write is over.
+    int attempts = 0;
+    bool in_doubt = false;
+  };
+
   void Poll();
   void Think();
   void Act();
@@ -60,6 +69,11 @@ class KeyUsers {
   void List(const controller::Topic& topic);
   void ListNext(const std::shared_ptr<Listing>& listing);
   void Write(const controller::Topic& topic);
+  void SendPlain(const KeyOracle::Txn& txn);
+  void Commit(const KeyOracle::Txn& txn);
+  void Attempt(const std::shared_ptr<Stamped>& write);
+  void OnAttempt(const std::shared_ptr<Stamped>& write, const grpc::Status& status,
+                 const v1::CommitResponse& response);
   void AddCondition(PartitionId partition, const std::string& key, v1::TxnRequest* request);
   void AddWrite(const controller::Topic& topic, const std::string& key, v1::TxnRequest* request);
   // Calls `done(status, response)`, unless a recovery has come between.
@@ -71,6 +85,8 @@ class KeyUsers {
   Prng prng_;
   KeyOracle oracle_;
   std::vector<std::unique_ptr<KeyWatcher>> watchers_;
+  std::vector<ProducerStamp> free_stamps_;
+  int64_t stamp_ids_ = 0;
   uint64_t values_ = 0;
   int recoveries_ = 0;
   size_t calls_ = 0;

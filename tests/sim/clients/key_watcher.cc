@@ -60,7 +60,8 @@ void KeyWatcher::Connect() {
   for (uint32_t index = 0; index < topic->partition_count; ++index) {
     from_.push_back(oracle_.Acknowledged({topic->id, index}));
   }
-  const NodeId node(static_cast<int32_t>(1 + prng_.Below(nodes_)));
+  // Watchers share a feed only on the same node.
+  const NodeId node(static_cast<int32_t>(1 + prng_.Below(prng_.Chance(500'000) ? 1 : nodes_)));
   world_.tracer.Note(node, TextOf(request_));
   stream_ = world_.calls.Dial(node)->NewStream(transport::PathOf<v1::WatchRequest>(), "");
   CHECK(stream_->Start(
@@ -85,7 +86,11 @@ void KeyWatcher::Connect() {
 
 void KeyWatcher::OnMessage(const v1::WatchResponse& message) {
   if (message.reset()) map_.clear();
+  const auto before = synced_ && !message.reset() ? Positions() : std::vector<OffsetAndEpoch>();
   for (const v1::KeyEntry& entry : message.entries()) {
+    if (!before.empty() && Offset(entry.offset()) < before.at(entry.partition()).offset) {
+      world_.failure.Report("watch", entry.key(), " comes with a write below the last token");
+    }
     map_[{entry.partition(), entry.key()}] = entry;
     if (entry.deleted()) map_.erase({entry.partition(), entry.key()});
   }
@@ -100,7 +105,13 @@ void KeyWatcher::OnMessage(const v1::WatchResponse& message) {
       world_.failure.Report("watch", ToText(partition), " is synced too early");
     oracle_.CheckWatched(partition, request_.prefix(), positions[index].offset, map_);
   }
-  !synced_ && !healed_ && prng_.Chance(150'000) ? Reconnect() : stream_->Read();
+  if (!synced_ && !healed_ && prng_.Chance(100'000)) return Reconnect();
+  if (healed_ || !prng_.Chance(100'000)) return stream_->Read();
+  // It stops reading, so that it falls behind its feed or its first page.
+  world_.queue.After(world_.options.raft.election_timeout * prng_.Between(1, 10),
+                     [this, life = life_] {
+                       if (life == life_) stream_->Read();
+                     });
 }
 
 std::vector<OffsetAndEpoch> KeyWatcher::Positions() const {

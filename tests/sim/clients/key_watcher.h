@@ -1,5 +1,5 @@
 // KeyWatcher: a client of KeyService.Watch that follows the three rules of key.proto. It often
-// reconnects, also between `reset` and `synced`.
+// stalls or reconnects, also between `reset` and `synced`.
 //
 // Thread: the simulator's only one.
 

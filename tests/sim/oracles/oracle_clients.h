@@ -60,6 +60,11 @@ inline constexpr int64_t kOneShotIds = kNamedProducerIds / 2;
 inline bool IsOneShot(const ProducerStamp& stamp) {
   return stamp.id >= kOneShotIds && stamp.id < kOneShotIds + 1'000;
 }
+// Those of KeyService and its users begin here. The KeyOracle checks their batches.
+inline constexpr int64_t kKeyStampIds = kOneShotIds + 1'000;
+inline bool IsKeyStamp(const ProducerStamp& stamp) {
+  return stamp.id >= kKeyStampIds && stamp.id < kNamedProducerIds;
+}
 
 class ClientOracle {
  public:

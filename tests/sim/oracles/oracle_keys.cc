@@ -216,6 +216,10 @@ void KeyOracle::CheckRecord(PartitionId partition, const DecodedRecord& record) 
   };
   if (const auto sent = unique_.find(record.fields.value.value_or("")); sent != unique_.end()) {
     if (sent->second.refused) return report(" was refused");
+    if (std::exchange(sent->second.stored_at, record.offset).value_or(record.offset) !=
+        record.offset) {
+      return report(" is stored twice");
+    }
     CheckCommitted(sent->second, record.offset);
   }
   const State before = StatesOf(partition, *record.fields.key, record.offset).front();

@@ -2,7 +2,7 @@
 //
 //   * A read shows a state that its key had at some moment of the call.
 //   * The conditions of a committed Txn held just below its offset. A failed one was false at some
-//     moment of the call, and a refused Txn is never in the log.
+//     moment of the call, and a refused Txn is never in the log. No Txn is there twice.
 //   * A synced watcher has the fold of the log at its token.
 //   * Only a lease expires, and not within 0.9 TTL of the sending of its Put. So two holders of a
 //     lock never overlap.
@@ -58,6 +58,7 @@ class KeyOracle {
     Offset from;
     WorldTime sent_at;
     bool refused = false;
+    std::optional<Offset> stored_at = std::nullopt;
   };
   // If its first value begins with "unique", the Txn is recognised in the log, whatever its answer.
   void OnSent(const Txn& txn);

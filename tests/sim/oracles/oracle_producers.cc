@@ -122,7 +122,8 @@ void ProducerOracle::Take(PartitionId partition, Model& model, const RecordBatch
   }
   model.timestamp_ms = std::max(model.timestamp_ms, header->base_timestamp_ms);
   if (header->producer.has_value()) {
-    if (!IsOneShot(*header->producer)) CheckMade(partition, batch);
+    if (!IsOneShot(*header->producer) && !IsKeyStamp(*header->producer))
+      CheckMade(partition, batch);
     TakeStamp(partition, model, *header);
   }
   for (const auto& [offset, binding] : header->bindings) {

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "service/base/check.h"
+#include "service/frontend/keys/commit_service.h"
 #include "service/frontend/keys/key_service.h"
 #include "service/frontend/lead/bindings.h"
 #include "service/frontend/lead/lead_service.h"
@@ -13,6 +14,7 @@
 #include "service/frontend/routing/client_parts.h"
 #include "service/rpc/dispatch/service.h"
 #include "service/shard/api/shard_api.h"
+#include "tests/sim/oracles/oracle_clients.h"
 
 namespace quorum::sim {
 namespace {
@@ -79,6 +81,10 @@ class FrontendSeams final : public shard::ShardDirectory, public transport::Peer
 transport::ClientLimits FrontendLimits(const SimOptions& options) {
   transport::ClientLimits limits;
   limits.tail_bytes_max = options.fetch_bytes_max;
+  limits.memory_max = options.keys.memory_max;
+  limits.scan_bytes_max = options.keys.scan_bytes_max;
+  limits.lease_table_bytes_max = options.keys.lease_table_bytes_max;
+  limits.watch_backlog_bytes_max = options.keys.backlog_bytes_max;
   limits.table_memory = options.keys.table_memory;
   limits.key_page_entries_max = options.keys.page_entries_max;
   limits.lease_ttl_min = std::chrono::milliseconds(1);
@@ -101,11 +107,12 @@ struct SimFrontend::Services {
   transport::ClientParts parts;
   transport::LogService log_service{parts};
   transport::KeyService key_service{log_service.tables()};
+  transport::CommitService commit_service{key_service};
   transport::BindingService binding_service{parts};
   transport::LeadService lead_service{parts, /*ages=*/nullptr,
                                       [this](const auto& step) { seams.OnLeadStep(step); }};
-  const std::vector<const transport::Service*> all{&log_service, &key_service, &binding_service,
-                                                   &lead_service};
+  const std::vector<const transport::Service*> all{&log_service, &key_service, &commit_service,
+                                                   &binding_service, &lead_service};
 };
 
 SimFrontend::SimFrontend(World* world, const Parts& parts, Prng prng)
@@ -113,18 +120,32 @@ SimFrontend::SimFrontend(World* world, const Parts& parts, Prng prng)
       id_(parts.self.self.id),
       scheduler_(std::make_shared<SimScheduler>(&world->queue, &parts.clock, &parts.paused_until,
                                                 world->options.round_cost, prng)),
-      services_(std::make_unique<Services>(world, scheduler_.get(), parts)) {
+      services_(std::make_unique<Services>(world, scheduler_.get(), parts)),
+      lacks_commit_(prng.Fork("commit").Chance(world->options.keys.without_commit_ppm)) {
+  // The stock never runs low, because no simulated service allocates ids. The users have block 0.
+  constexpr uint32_t kIds = 1 << 20;
+  const auto block = static_cast<int64_t>(1 + prng.Fork("ids").Below(uint64_t{1} << 40));
+  services_->parts.producer_ids.Add(kKeyStampIds + block * kIds, kIds);
   if (world->options.keys.leases) services_->key_service.Start();
 }
 
 SimFrontend::~SimFrontend() = default;
 
 void SimFrontend::Serve(const std::string& path, transport::ServerCall& call) {
+  if (lacks_commit_ && services_->commit_service.handlers().count(path) > 0) {
+    return call.Finish({grpc::StatusCode::UNIMPLEMENTED, ""});
+  }
   for (const transport::Service* service : services_->all) {
     const auto handler = service->handlers().find(path);
     if (handler != service->handlers().end()) return handler->second(call);
   }
   LOG(FATAL) << "No simulated service has " << path;
+}
+
+transport::KeyStats SimFrontend::key_stats() const { return services_->key_service.stats(); }
+
+size_t SimFrontend::reader_bytes() const {
+  return services_->parts.memory.Held(transport::MemoryUse::kRecords);
 }
 
 void SimFrontend::Stop() {

@@ -18,6 +18,7 @@
 #include "service/controller/api/catalog_api.h"
 #include "service/frontend/lead/lead_driver.h"
 #include "service/rpc/address_book.h"
+#include "service/rpc/key_stats.h"
 #include "service/rpc/leader_hints.h"
 #include "service/rpc/receiver.h"
 #include "service/shard/api/client_calls.h"
@@ -52,6 +53,10 @@ class SimFrontend final : public CallListener {
   SimScheduler& scheduler() override { return *scheduler_; }
   void Serve(const std::string& path, transport::ServerCall& call) override;
 
+  transport::KeyStats key_stats() const;
+  // The memory that readers hold.
+  size_t reader_bytes() const;
+
   // Begins a graceful shutdown. The answers that it causes at once still leave.
   void Stop();
   // Follows SimCalls::OnEnded. No completion of a shard or the controller may run afterwards.
@@ -64,6 +69,7 @@ class SimFrontend final : public CallListener {
   const NodeId id_;
   const std::shared_ptr<SimScheduler> scheduler_;
   const std::unique_ptr<Services> services_;
+  const bool lacks_commit_;
 };
 
 }  // namespace quorum::sim

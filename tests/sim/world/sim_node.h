@@ -178,6 +178,8 @@ class SimNode : public NetworkHost,
   const Clock& HostClock() const override { return clock_; }
   std::function<void(const shard::LaneResponse&)> Watch(const shard::LaneRequest& request) override;
   void ProveCatalog(Duration timeout, std::function<void(std::optional<Offset>)> done) override;
+  // The process must run.
+  SimFrontend& Frontend();
   // Null while the process does not run.
   controller::NodeController* controller() { return controller_.get(); }
   // Returns false if the process does not run, or if the mailbox of the shard is full. Clients also
@@ -217,7 +219,6 @@ class SimNode : public NetworkHost,
   bool HasMissedRecovery(PartitionId partition) const;
   void OpenShards(const storage::RecoveredStore& store);
   // Makes the frontend of this process, unless it has one.
-  SimFrontend& Frontend();
   // Cancels the calls to and from this process.
   void CancelCalls(bool power_cut);
   // Ends the process. `outcome` says which of its open writes survive on the disk.

@@ -243,7 +243,14 @@ struct KeyOptions {
   // Whether most topics have leases, and the longest TTL.
   bool leases = false;
   Duration ttl_max = Duration::zero();
+  // How often a process lacks Commit, as one of 0.5.0, and how often a Commit arrives late.
+  uint64_t without_commit_ppm = 0;
+  uint64_t late_commit_ppm = 0;
   // See ClientLimits.
+  size_t memory_max = size_t{1} << 30;
+  size_t scan_bytes_max = size_t{256} << 20;
+  size_t lease_table_bytes_max = size_t{16} << 20;
+  size_t backlog_bytes_max = size_t{1} << 20;
   size_t table_memory = size_t{1} << 30;
   size_t page_entries_max = 1'000;
   Duration sweep = Duration::zero();

@@ -101,6 +101,12 @@ void DrawKeyUsers(Prng prng, SimOptions* options) {
   }
   MakeMostSeedsCheap(prng.Fork("cheap"), options);
   options->safety_length = options->safety_length * 3 / 4;
+  if (prng.Chance(600'000)) keys.backlog_bytes_max = 1 + prng.Below(600);
+  if (prng.Chance(100'000)) keys.memory_max = 16 * (5'000 + prng.Below(5'000));
+  if (prng.Chance(200'000)) keys.without_commit_ppm = 400'000;
+  if (prng.Chance(500'000)) keys.late_commit_ppm = 300'000;
+  // Stamps rely on a partition that remembers them for longer than a call takes.
+  options->producers.expiry = std::chrono::hours(24);
 }
 
 }  // namespace quorum::sim

@@ -62,11 +62,13 @@ std::string Describe(const SimOptions& options) {
         lead.late_bind_ppm > 0 ? " late-binds" : "");
   }
   if (const KeyOptions& keys = options.keys; keys.users > 0) {
-    absl::StrAppend(&text, " users=", keys.users, keys.leases ? " leases" : "",
-                    " ttl<=", ms(keys.ttl_max), " sweep=", ms(keys.sweep),
-                    " tables=", keys.table_memory, " key_writes=", options.key_writes_max,
-                    " in_flight=", options.raft.appends_in_flight_max,
-                    " page=", keys.page_entries_max);
+    absl::StrAppend(
+        &text, " users=", keys.users, keys.leases ? " leases" : "", " ttl<=", ms(keys.ttl_max),
+        " sweep=", ms(keys.sweep), " tables=", keys.table_memory,
+        " key_writes=", options.key_writes_max, " in_flight=", options.raft.appends_in_flight_max,
+        " page=", keys.page_entries_max, " backlog=", keys.backlog_bytes_max,
+        " memory=", keys.memory_max, keys.without_commit_ppm > 0 ? " without-commit" : "",
+        keys.late_commit_ppm > 0 ? " late-commits" : "");
   }
   absl::StrAppend(&text, " faults:");
   if (options.beyond_tolerance) absl::StrAppend(&text, " BEYOND-TOLERANCE");

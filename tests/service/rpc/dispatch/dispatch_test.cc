@@ -21,6 +21,7 @@
 #include "grpc/reflection/v1/reflection.pb.h"
 #include "grpc/reflection/v1alpha/reflection.pb.h"
 #include "quorum/v1/admin.pb.h"
+#include "quorum/v1/commit.pb.h"
 #include "quorum/v1/key.pb.h"
 #include "quorum/v1/lead.pb.h"
 #include "quorum/v1/log.pb.h"
@@ -45,7 +46,8 @@ std::vector<const MethodDescriptor*> DeclaredMethods() {
   std::vector<const MethodDescriptor*> methods;
   for (const Descriptor* message :
        {v1::AppendRequest::descriptor(), v1::CreateTopicRequest::descriptor(),
-        v1::LeadRequest::descriptor(), v1::PutRequest::descriptor(), v1::VoteRequest::descriptor(),
+        v1::LeadRequest::descriptor(), v1::PutRequest::descriptor(),
+        v1::CommitRequest::descriptor(), v1::VoteRequest::descriptor(),
         v1::FetchRequest::descriptor(), v1::ReportPlansRequest::descriptor(),
         grpc::health::v1::HealthCheckRequest::descriptor(),
         grpc::reflection::v1::ServerReflectionRequest::descriptor(),
