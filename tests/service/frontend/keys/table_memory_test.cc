@@ -1,0 +1,150 @@
+#include "service/frontend/keys/table_memory.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <chrono>
+#include <map>
+#include <vector>
+
+#include "service/base/prng.h"
+
+namespace quorum::transport {
+namespace {
+
+constexpr size_t kLimit = 1'000;
+
+// Tables that are loaded in steps, with a check of the guarantees at each one.
+class MemoryModel {
+ public:
+  static PartitionId IdOf(uint64_t topic) { return {TopicId(topic), 0}; }
+
+  void Add(uint64_t topic, bool leases) {
+    memory.Add(IdOf(topic), leases);
+    tables_[IdOf(topic)].leases = leases;
+  }
+
+  // Returns whether the table is in memory afterwards.
+  bool Use(uint64_t topic, size_t full, TableNeed need) {
+    const PartitionId id = IdOf(topic);
+    Table& table = tables_.at(id);
+    memory.NoteUse(id, need, now);
+    table.used_at = now;
+    if (need == TableNeed::kRequired) table.required_at = now;
+    if (table.bytes == 0 && !memory.MayLoad(id, need, now)) return false;
+    loads += table.bytes == 0 ? 1 : 0;
+    do {
+      table.bytes = std::min(table.bytes + 20, full);
+      const bool complete = table.bytes == full;
+      for (const PartitionId gone : memory.Resize(id, table.bytes, complete, now)) {
+        CheckEviction(table, tables_.at(gone));
+        tables_.at(gone).bytes = 0;
+      }
+      CheckSum(complete || table.bytes == 0 ? kLimit : kLimit + kLimit / 8);
+    } while (table.bytes != 0 && table.bytes != full);
+    return table.bytes == full;
+  }
+
+  TableMemory memory{kLimit, /*lease_table_bytes_max=*/600};
+  MonoTime now;
+  int loads = 0;
+
+ private:
+  struct Table {
+    bool leases = false;
+    size_t bytes = 0;
+    MonoTime used_at = MonoTime::min();
+    MonoTime required_at = MonoTime::min();
+  };
+
+  bool IsRecent(MonoTime time) const { return now < time + TableMemory::kIdleAfter; }
+
+  void CheckEviction(const Table& winner, const Table& victim) const {
+    EXPECT_FALSE(victim.leases);
+    if (&winner == &victim || winner.leases) return;
+    EXPECT_TRUE(IsRecent(winner.required_at) || !IsRecent(victim.used_at));
+    EXPECT_TRUE(!IsRecent(victim.required_at) || victim.bytes >= 2 * winner.bytes);
+  }
+
+  void CheckSum(size_t limit) const {
+    size_t all = 0;
+    size_t leased = 0;
+    for (const auto& [id, table] : tables_) {
+      all += table.bytes;
+      leased += table.leases ? table.bytes : 0;
+    }
+    EXPECT_EQ(memory.bytes(), all);
+    EXPECT_LE(all, std::max(limit, leased));
+  }
+
+  std::map<PartitionId, Table> tables_;
+};
+
+TEST(TableMemoryTest, RandomUsesKeepTheGuaranteesAndATinyTable) {
+  for (uint64_t seed = 0; seed < 100 && !HasFailure(); ++seed) {
+    SCOPED_TRACE(seed);
+    Prng prng(seed);
+    MemoryModel model;
+    for (uint64_t topic = 0; topic < 7; ++topic) model.Add(topic, /*leases=*/topic < 2);
+    for (int step = 0; step < 100; ++step) {
+      const uint64_t topic = prng.Below(6);
+      const size_t size = 10 + prng.Below(topic < 2 ? 360 : 1 + prng.Below(1'500));
+      const bool is_required = prng.Chance(500'000);
+      const bool fits =
+          model.Use(topic, size, is_required ? TableNeed::kRequired : TableNeed::kOptional);
+      EXPECT_TRUE(fits || topic >= 2);
+      EXPECT_TRUE(model.Use(6, 5, TableNeed::kRequired));
+      model.now += std::chrono::seconds(prng.Below(20));
+    }
+  }
+}
+
+TEST(TableMemoryTest, TwoTablesOfAnySizesStopEvictingEachOther) {
+  for (size_t first = 50; first <= kLimit; first += 50) {
+    for (size_t second = 50; second <= kLimit; second += 50) {
+      MemoryModel model;
+      model.Add(1, false);
+      model.Add(2, false);
+      for (int i = 0; i < 10; ++i) {
+        const bool has_first = model.Use(1, first, TableNeed::kRequired);
+        EXPECT_TRUE(model.Use(2, second, TableNeed::kRequired) || has_first);
+      }
+      EXPECT_LE(model.loads, 3) << first << " and " << second;
+    }
+  }
+}
+
+TEST(TableMemoryTest, AGetNeitherKeepsNorBansWhatAListNeeds) {
+  MemoryModel model;
+  model.Add(1, false);
+  model.Add(2, false);
+  EXPECT_TRUE(model.Use(1, 400, TableNeed::kOptional));
+  EXPECT_FALSE(model.Use(2, 780, TableNeed::kOptional));
+  EXPECT_TRUE(model.Use(2, 780, TableNeed::kRequired));
+  EXPECT_FALSE(model.Use(1, 400, TableNeed::kOptional));
+}
+
+TEST(TableMemoryTest, AWarningPrecedesEachRefusalOfLeasesAndAnEqualShareIsAdmitted) {
+  for (uint64_t seed = 0; seed < 100 && !HasFailure(); ++seed) {
+    Prng prng(seed);
+    MemoryModel model;
+    std::vector<size_t> sizes(1 + prng.Below(4));
+    for (uint64_t topic = 0; topic < sizes.size(); ++topic) model.Add(topic, /*leases=*/true);
+    for (int step = 0; step < 300; ++step) {
+      const uint64_t topic = prng.Below(1 + prng.Below(1 + prng.Below(sizes.size())));
+      const PartitionId id = MemoryModel::IdOf(topic);
+      if (model.memory.FindLackOfLeaseRoom(id).has_value()) {
+        const bool is_modest = sizes[topic] < kLimit / 2 / sizes.size();
+        EXPECT_GE(model.memory.bytes(), is_modest ? kLimit * 3 / 4 : kLimit / 2);
+        continue;
+      }
+      const double before = model.memory.NearestLimits(model.now).at(id.topic).ratio();
+      model.Use(topic, sizes[topic] += 5, TableNeed::kRequired);
+      EXPECT_TRUE(before >= 0.8 || !model.memory.FindLackOfLeaseRoom(id).has_value());
+    }
+    EXPECT_LE(model.memory.bytes(), kLimit * 3 / 4);
+  }
+}
+
+}  // namespace
+}  // namespace quorum::transport
