@@ -43,7 +43,7 @@ class KeyUsageTest(KeyCase):
     def test_doctor_and_the_gauge_warn_while_locks_still_work(self):
         home = self.create("full", config=LEASES)[0]
         for number in range(56):
-            home.put(f"k{number}", "v" * 256 * KIB, ttl=HOUR)
+            home.put(f"k{number}", "v" * 256 * KIB)
         home.put("lock", "me", ttl=HOUR, if_absent=True)
         findings = json.loads(self.ctl("doctor -o json", 10).stdout)["findings"]
         self.assertEqual([found["partitions"] for found in findings
