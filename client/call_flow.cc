@@ -19,6 +19,10 @@ constexpr int kDoublingsMax = 6;
 constexpr Duration kHurryTime = std::chrono::seconds(10);
 constexpr Duration kHurriedAttempt = std::chrono::milliseconds(500);
 
+bool HasOneWay(const ClientOptions& options) {
+  return options.direct && options.bootstrap.size() == 1;
+}
+
 }  // namespace
 
 CallFlow::CallFlow(ClientCore& core, CallSettings settings)
@@ -65,8 +69,7 @@ void CallFlow::Leave(Error why) {
 }
 
 void CallFlow::ProbeNode() {
-  const bool has_one_way = core_.options.direct && core_.options.bootstrap.size() == 1;
-  if (state_ == State::kSending && !has_one_way) core_.pool.Probe(address_);
+  if (state_ == State::kSending && !HasOneWay(core_.options)) core_.pool.Probe(address_);
 }
 
 bool CallFlow::IsRelayedToKnownLeader() const {
@@ -141,6 +144,7 @@ void CallFlow::OnConnected(NodeStubs* node) {
   }
   state_ = State::kSending;
   ++attempts_;
+  sent_at_ = core_.loop.Now();
   hurried_ = settings_.partition.has_value() &&
              core_.pool.silence_at() + kHurryTime > core_.loop.Now() &&
              address_ != core_.cache.LeaderAddress(*settings_.partition);
@@ -162,6 +166,8 @@ void CallFlow::AttemptFailed(Error error) {
   const bool lost =
       left_for.has_value() || (timed_out && error.origin == Error::Origin::kTransport);
   if (lost && settings_.may_transfer && ++lost_attempts_ == 2) transfers_ = has_left_ = true;
+  // No second node can show that this one is silent.
+  if (lost && HasOneWay(core_.options)) core_.pool.Reconnect(address_, sent_at_);
   if (state_ == State::kSending) LearnFrom(error);
   const std::optional<Duration> delay = DelayAfter(error);
   const bool may_repeat = !settings_.may_repeat || settings_.may_repeat();

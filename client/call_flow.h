@@ -180,6 +180,7 @@ class CallFlow : public std::enable_shared_from_this<CallFlow> {
   size_t next_candidate_ = 0;
   // The node of the current or the last attempt.
   std::string address_;
+  MonoTime sent_at_;
   // Ends kWaiting. In kSending it probes the node.
   EventLoop::TimerId timer_;
 };

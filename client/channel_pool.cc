@@ -25,6 +25,8 @@ constexpr Duration kFailedChannelLife = std::chrono::milliseconds(500);
 // Calls wait for such a replacement only until it has this age. The machine may be down and silent,
 // and they have other nodes to try.
 constexpr Duration kReplacementWait = std::chrono::milliseconds(100);
+// A longer handshake is slow.
+constexpr Duration kHandshakePatience = std::chrono::seconds(1);
 // A node has at least this time for a probe. One that answers within kSlowProbeMax is only slow.
 constexpr Duration kProbePatienceMin = std::chrono::milliseconds(750);
 constexpr Duration kSlowProbeMax = std::chrono::seconds(5);
@@ -55,7 +57,8 @@ grpc::ChannelArguments Arguments() {
   arguments.SetInt(grpc_version::kPingTimeoutMsArgument, 20'000);
   arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
   arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, 100);
-  arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, 1'000);
+  // Despite its name, this is the timeout of a handshake.
+  arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, 20'000);
   arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, 1'000);
   arguments.SetInt(GRPC_ARG_DNS_MIN_TIME_BETWEEN_RESOLUTIONS_MS, 1'000);
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
@@ -107,33 +110,54 @@ bool ChannelPool::IsReady(const std::string& address) {
 
 ChannelPool::Node& ChannelPool::NodeAt(const std::string& address) {
   Node& node = nodes_[address];
-  NodeStubs& stubs = node.stubs;
-  if (stubs.channel != nullptr) {
-    const grpc_connectivity_state state = stubs.channel->GetState(/*try_to_connect=*/false);
-    if (state != GRPC_CHANNEL_READY) node.checked = false;
-    // The name of a stranger may have another IP address by now.
-    const bool fails = (state == GRPC_CHANNEL_TRANSIENT_FAILURE || node.IsRejected()) &&
-                       node.probe_call == nullptr &&
-                       loop_.Now() >= node.made_at + kFailedChannelLife;
-    const bool ended = credentials_ != nullptr && node.was_ready && state == GRPC_CHANNEL_IDLE;
-    if (!fails && !ended) return node;
-    node.in_doubt = fails;
+  if (node.stubs.channel == nullptr) {
+    node.address = address;
+    UseChannel(&node, nullptr);
+    return node;
   }
-  node.address = address;
-  node.was_ready = false;
-  stubs.channel = MakeChannel(address, credentials_.get(), Arguments());
-  stubs.log = v1::LogService::NewStub(stubs.channel);
-  stubs.admin = v1::AdminService::NewStub(stubs.channel);
-  stubs.lead = v1::LeadService::NewStub(stubs.channel);
-  node.made_at = loop_.Now();
+  const grpc_connectivity_state state = node.stubs.channel->GetState(/*try_to_connect=*/false);
+  if (state != GRPC_CHANNEL_READY) node.checked = false;
+  if (node.slow != nullptr && state != GRPC_CHANNEL_READY && node.probe_call == nullptr) {
+    const grpc_connectivity_state slow_state = node.slow->GetState(/*try_to_connect=*/false);
+    if (slow_state == GRPC_CHANNEL_READY) {
+      node.in_doubt = false;
+      UseChannel(&node, std::exchange(node.slow, nullptr));
+      return node;
+    }
+    if (slow_state != GRPC_CHANNEL_CONNECTING) node.slow = nullptr;
+  }
+  const bool is_slow = IsSlow(node, state);
+  // The name of a stranger may have another IP address by now.
+  const bool fails = (state == GRPC_CHANNEL_TRANSIENT_FAILURE || is_slow || node.IsRejected()) &&
+                     node.probe_call == nullptr && loop_.Now() >= node.made_at + kFailedChannelLife;
+  const bool ended = credentials_ != nullptr && node.was_ready && state == GRPC_CHANNEL_IDLE;
+  if (!fails && !ended) return node;
+  if (is_slow && node.was_checked) LearnAddresses();
+  if (is_slow && node.slow == nullptr) node.slow = node.stubs.channel;
+  node.in_doubt = fails;
+  UseChannel(&node, nullptr);
   return node;
+}
+
+void ChannelPool::UseChannel(Node* node, std::shared_ptr<grpc::Channel> channel) {
+  if (channel == nullptr) channel = MakeChannel(node->address, credentials_.get(), Arguments());
+  node->stubs = {channel, v1::LogService::NewStub(channel), v1::AdminService::NewStub(channel),
+                 v1::LeadService::NewStub(channel)};
+  node->was_ready = node->checked = false;
+  node->made_at = node->dialed_at = loop_.Now();
+}
+
+bool ChannelPool::IsSlow(const Node& node, grpc_connectivity_state state) const {
+  return state == GRPC_CHANNEL_CONNECTING && loop_.Now() >= node.dialed_at + kHandshakePatience;
 }
 
 void ChannelPool::Advance(Node* node) {
   if (closed_) return Serve(node, false);
   const std::shared_ptr<grpc::Channel> channel = node->stubs.channel;
   const grpc_connectivity_state state = channel->GetState(/*try_to_connect=*/true);
+  if (state == GRPC_CHANNEL_IDLE) node->dialed_at = loop_.Now();
   if (state == GRPC_CHANNEL_READY) {
+    node->slow = nullptr;
     node->in_doubt = false;
     node->was_ready = true;
     if (node->checked) return Serve(node, true);
@@ -142,7 +166,8 @@ void ChannelPool::Advance(Node* node) {
     return;
   }
   node->checked = false;
-  const bool failed = state == GRPC_CHANNEL_TRANSIENT_FAILURE || state == GRPC_CHANNEL_SHUTDOWN;
+  const bool failed = state == GRPC_CHANNEL_TRANSIENT_FAILURE || state == GRPC_CHANNEL_SHUTDOWN ||
+                      IsSlow(*node, state);
   if (failed) node->wrong_cluster.reset();
   if (failed && node->was_checked) LearnAddresses();
   if (failed || node->silent) return Serve(node, false);
@@ -172,6 +197,13 @@ void ChannelPool::Probe(const std::string& address) {
 }
 
 void ChannelPool::Doubt(const std::string& address) { nodes_.at(address).checked = false; }
+
+void ChannelPool::Reconnect(const std::string& address, MonoTime sent_at) {
+  Node& node = nodes_.at(address);
+  if (closed_ || node.made_at > sent_at) return;
+  if (node.probe_call != nullptr) node.probe_call->context.TryCancel();
+  UseChannel(&node, nullptr);
+}
 
 void ChannelPool::Ask(Node* node) {
   if (node->probe_call != nullptr) return;

@@ -12,6 +12,10 @@
 // failed look-up after ever longer pauses, up to two minutes. So a channel that fails is replaced
 // by a new one, which looks the name up at once.
 //
+// A handshake that takes long may wait for a machine that is gone, or may be about to succeed, as
+// behind a tunnel. So its channel counts as failed, but goes on beside the replacements. The first
+// one that connects is used.
+//
 // A channel keeps the TLS files from which it was made. So one whose connection has ended is
 // replaced too, and the next connection presents a renewed certificate.
 //
@@ -90,6 +94,9 @@ class ChannelPool {
   // A call has failed without an answer. gRPC or a proxy may have connected to another process
   // since, so the address is checked again.
   void Doubt(const std::string& address);
+  // A call that was sent at this time got no response. Later calls get a new connection, which a
+  // load balancer may give to another node.
+  void Reconnect(const std::string& address, MonoTime sent_at);
 
   // INCONSISTENT_CLUSTER_ID if the address led to another cluster at its last check.
   std::optional<Error> StrangerAt(const std::string& address) const;
@@ -107,6 +114,10 @@ class ChannelPool {
     std::string address;
     NodeStubs stubs;
     MonoTime made_at;
+    // When the channel last began to connect.
+    MonoTime dialed_at;
+    // A replaced channel whose handshake goes on. May be null.
+    std::shared_ptr<grpc::Channel> slow;
     // The channel replaces one that has failed, and has not connected yet.
     bool in_doubt = false;
     bool was_ready = false;
@@ -128,6 +139,9 @@ class ChannelPool {
   };
 
   Node& NodeAt(const std::string& address);
+  // Null stands for a new channel.
+  void UseChannel(Node* node, std::shared_ptr<grpc::Channel> channel);
+  bool IsSlow(const Node& node, grpc_connectivity_state state) const;
   void Advance(Node* node);
   void Serve(Node* node, bool usable);
   void Ask(Node* node);

@@ -201,6 +201,20 @@ TEST_F(NodeChoiceTest, ChangeAtASilentNode_IsNotSentTwice) {
   EXPECT_TRUE(two_.delete_topic.requests().empty());
 }
 
+TEST_F(NodeChoiceTest, TimeoutAtTheOnlyAddress_OpensANewConnection) {
+  one_.list_topics.Then([this](grpc::ServerContext* first, auto...) {
+    one_.list_topics.Always([frozen = first->peer()](grpc::ServerContext* context, auto...) {
+      return context->peer() == frozen ? Hang(context) : grpc::Status::OK;
+    });
+    Hang(first);
+    return grpc::Status(grpc::StatusCode::DEADLINE_EXCEEDED, "");
+  });
+  options_.direct = true;
+  options_.attempt_timeout = std::chrono::milliseconds(200);
+  const QuorumClient client(options_);
+  EXPECT_TRUE(Admin(client).ListTopics().ok());
+}
+
 TEST_F(NodeChoiceTest, StreamThatAProxyEnds_IsResumed) {
   SetAnswer(one_.probe, ClusterOf());
   one_.tail.Then(TailOf(0, grpc::Status(grpc::StatusCode::INTERNAL, "RST_STREAM")));
