@@ -27,13 +27,14 @@ Result<Response> Read(const std::shared_ptr<ClientCore>& core, Request request, 
                                  StepsOf<Request, Response>());
 }
 
-// Also tells the server how long it may take.
+// Also tells the server how long it may take. `partition` is set if its leader makes the change.
 template <typename Response, typename Request>
 Result<Response> Send(const std::shared_ptr<ClientCore>& core, const Request& request,
-                      CallOptions options, CallKind kind = CallKind::kChange) {
+                      CallOptions options, CallKind kind = CallKind::kChange,
+                      const std::optional<PartitionName>& partition = std::nullopt) {
   auto steps = StepsOf<Request, Response>();
   steps.set_timeout = &SetTimeout<Request>;
-  return Call<Request, Response>(core, {kind, std::nullopt, std::move(options)}, request, steps);
+  return Call<Request, Response>(core, {kind, partition, std::move(options)}, request, steps);
 }
 
 // Sends a change, and returns one field of the response.
@@ -300,7 +301,8 @@ Result<Leadership> Admin::ElectLeader(const PartitionName& partition, std::optio
   v1::ElectLeaderRequest request;
   auto* asked = AddEntry(partition, &request);
   if (node.has_value()) asked->set_node_id(node->value());
-  const auto result = Send<v1::ElectLeaderResponse>(core_, request, std::move(options));
+  const auto result = Send<v1::ElectLeaderResponse>(core_, request, std::move(options),
+                                                    CallKind::kChange, partition);
   if (!result.ok()) return result.error();
   const v1::ElectLeaderResponse& response = result.value();
   if (response.topics_size() != 1 || response.topics(0).partitions_size() != 1) return Incomplete();
@@ -313,7 +315,8 @@ Result<std::vector<Result<Leadership>>> Admin::ElectPreferredLeaders(
   if (partitions.empty()) return leaderships;
   v1::ElectLeaderRequest request;
   for (const PartitionName& partition : partitions) AddEntry(partition, &request);
-  const auto result = Send<v1::ElectLeaderResponse>(core_, request, std::move(options));
+  const auto result = Send<v1::ElectLeaderResponse>(core_, request, std::move(options),
+                                                    CallKind::kChange, partitions.front());
   if (!result.ok()) return result.error();
   for (const auto& topic : result.value().topics()) {
     for (const auto& entry : topic.partitions()) leaderships.push_back(LeadershipIn(entry));
@@ -355,7 +358,8 @@ Result<Offset> Admin::Trim(const PartitionName& partition, Offset before,
   auto* asked = AddEntry(partition, &request);
   asked->set_before_offset(before.value());
   if (topic_id.has_value()) asked->set_topic_id(*topic_id);
-  const auto result = Send<v1::TrimTopicResponse>(core_, request, std::move(options));
+  const auto result =
+      Send<v1::TrimTopicResponse>(core_, request, std::move(options), CallKind::kChange, partition);
   if (!result.ok()) return result.error();
   const v1::TrimTopicResponse& response = result.value();
   if (response.topics_size() != 1 || response.topics(0).partitions_size() != 1) return Incomplete();

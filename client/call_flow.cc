@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "client/deadline.h"
+#include "client/leader_check.h"
 #include "service/base/check.h"
 
 namespace quorum::client {
@@ -18,6 +19,11 @@ constexpr int kDoublingsMax = 6;
 // after a silence, an attempt that may be forwarded gets only kHurriedAttempt.
 constexpr Duration kHurryTime = std::chrono::seconds(10);
 constexpr Duration kHurriedAttempt = std::chrono::milliseconds(500);
+// The timeout of one leader check, and the longest time for which its pass counts.
+constexpr Duration kLeaderCheckTime = std::chrono::seconds(1);
+constexpr Duration kLeaderCheckPause = std::chrono::milliseconds(50);
+// All checks of a call together outlast an election.
+constexpr Duration kLeaderChecksMax = std::chrono::seconds(6);
 
 bool HasOneWay(const ClientOptions& options) {
   return options.direct && options.bootstrap.size() == 1;
@@ -34,6 +40,7 @@ void CallFlow::Start() {
   deadline_ = DeadlineAfter(core_.loop.Now(), settings_.options.timeout);
   const Duration contact_time = core_.options.contact_time_max.value_or(kTimeMax);
   contact_deadline_ = std::min(deadline_, DeadlineAfter(core_.loop.Now(), contact_time));
+  leader_checks_end_ = core_.loop.Now() + std::min(settings_.options.timeout / 2, kLeaderChecksMax);
   if (core_.closing) {
     const Error error = NotSentError("the client is closing");
     return Conclude(&error);
@@ -139,6 +146,12 @@ void CallFlow::OnConnected(NodeStubs* node) {
   }
   core_.cache.NoteReachable(address_);
   core_.reached = true;
+  if (NeedsLeaderCheck()) {
+    return CheckLeaderReach(
+        core_.loop, *node, settings_.partition,
+        std::min(kLeaderCheckTime, leader_checks_end_ - core_.loop.Now()),
+        [self = shared_from_this()](bool passed) { self->OnLeaderChecked(passed); });
+  }
   if (Left() < SendTimeMin()) {
     return AttemptFailed(NotSentError("the deadline was too close to send the call"));
   }
@@ -150,6 +163,38 @@ void CallFlow::OnConnected(NodeStubs* node) {
              address_ != core_.cache.LeaderAddress(*settings_.partition);
   ExpectAnswer(core_.loop.Now());
   Send(*node);
+}
+
+bool CallFlow::NeedsLeaderCheck() const {
+  if (settings_.kind != CallKind::kChange || HasOneWay(core_.options)) return false;
+  const MonoTime now = core_.loop.Now();
+  // A check must leave the time to send the change.
+  if (now >= leader_checks_end_ || deadline_ - leader_checks_end_ < 2 * SendTimeMin()) return false;
+  const bool has_passed = now < core_.leader_paths_until &&
+                          core_.leader_paths.count({address_, settings_.partition}) > 0;
+  return core_.pool.has_several_nodes() && !has_passed;
+}
+
+void CallFlow::OnLeaderChecked(bool passed) {
+  if (state_ == State::kDone) return;
+  const MonoTime now = core_.loop.Now();
+  if (passed) {
+    if (now >= core_.leader_paths_until) {
+      core_.leader_paths.clear();
+      core_.leader_paths_until = now + kLeaderCheckTime;
+    }
+    core_.leader_paths.emplace(address_, settings_.partition);
+    // The connection may have ended meanwhile.
+    --next_candidate_;
+    return TryCandidate();
+  }
+  core_.pool.LearnAddresses();
+  // For long enough that each other node gets its turn.
+  core_.cache.NoteUnreachable(address_, now + kLeaderChecksMax);
+  if (settings_.partition.has_value()) core_.cache.ForgetLeader(*settings_.partition);
+  state_ = State::kWaiting;
+  timer_ =
+      core_.loop.RunAfter(kLeaderCheckPause, [self = shared_from_this()] { self->BeginRound(); });
 }
 
 void CallFlow::AttemptFailed(Error error) {

@@ -138,6 +138,9 @@ class CallFlow : public std::enable_shared_from_this<CallFlow> {
   void BeginRound();
   void TryCandidate();
   void OnConnected(NodeStubs* node);
+  // A change goes to a node that reaches its leader (leader_check.h).
+  bool NeedsLeaderCheck() const;
+  void OnLeaderChecked(bool passed);
   // The error of a round in which no node could be used.
   Error Unreached() const;
   // The wait before the next attempt; empty: give up.
@@ -154,6 +157,8 @@ class CallFlow : public std::enable_shared_from_this<CallFlow> {
   MonoTime deadline_;
   // At most deadline_; see ClientOptions::contact_time_max.
   MonoTime contact_deadline_;
+  // From then on, a change goes to any node, which waits for a leader or explains the outage.
+  MonoTime leader_checks_end_;
   State state_ = State::kConnecting;
   bool cancelled_ = false;
   int attempts_ = 0;

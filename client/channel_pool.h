@@ -102,6 +102,10 @@ class ChannelPool {
   std::optional<Error> StrangerAt(const std::string& address) const;
   // True once a node has accepted the credentials and has described its cluster.
   bool was_accepted() const { return answer_.has_value(); }
+  // Whether that description has several nodes.
+  bool has_several_nodes() const { return answer_.has_value() && answer_->nodes_size() > 1; }
+  // Makes their addresses candidates, because a node is lost, late or cut off.
+  void LearnAddresses();
   // When a node last became silent.
   MonoTime silence_at() const { return silence_at_; }
 
@@ -145,7 +149,6 @@ class ChannelPool {
   void Advance(Node* node);
   void Serve(Node* node, bool usable);
   void Ask(Node* node);
-  void LearnAddresses();
   void OnOverdue(Node* node);
   void OnAnswer(Node* node, const ProbeCall& probe_call);
   // Returns whether the waiting calls may use the connection.

@@ -66,6 +66,9 @@ struct ClientCore {
   bool reached = false;
   // The earliest time for the next DescribeCluster that asks for the leaders' addresses.
   MonoTime refresh_after = MonoTime::min();
+  // The recent passes of CheckLeaderReach, by address. All expire together.
+  std::set<std::pair<std::string, std::optional<PartitionName>>> leader_paths;
+  MonoTime leader_paths_until = MonoTime::min();
 };
 
 }  // namespace quorum::client

@@ -201,6 +201,40 @@ TEST_F(NodeChoiceTest, ChangeAtASilentNode_IsNotSentTwice) {
   EXPECT_TRUE(two_.delete_topic.requests().empty());
 }
 
+TEST_F(NodeChoiceTest, NodeThatIsCutFromTheController_GetsNoChange) {
+  v1::DescribeClusterResponse view = ClusterOf();
+  view.set_controller_id(2);
+  view.set_node_id(1);
+  SetAnswer(one_.describe_cluster, view);
+  view.set_node_id(2);
+  SetAnswer(two_.describe_cluster, view);
+  SetAnswer(two_.delete_topic, v1::DeleteTopicResponse());
+  const QuorumClient client(options_);
+  EXPECT_TRUE(Admin(client).DeleteTopic("orders", std::nullopt).ok());
+  EXPECT_TRUE(one_.delete_topic.requests().empty());
+}
+
+TEST_F(NodeChoiceTest, NodeThatIsCutFromALeader_GetsNoChangeOfItsPartition) {
+  one_.list_offsets.Always([](grpc::ServerContext* context, auto...) { return Hang(context); });
+  SetAnswer(two_.list_offsets, v1::ListOffsetsResponse());
+  v1::ElectLeaderResponse elected;
+  elected.add_topics()->add_partitions()->set_leader_id(2);
+  SetAnswer(two_.elect_leader, elected);
+  const QuorumClient client(options_);
+  EXPECT_TRUE(Admin(client).ElectLeader(kOrders, std::nullopt).ok());
+  EXPECT_TRUE(one_.elect_leader.requests().empty());
+}
+
+TEST_F(NodeChoiceTest, ChangeWithoutAnyLeader_IsStillSentOnce) {
+  for (FakeNode* node : {&one_, &two_}) {
+    node->describe_cluster.Always(FailWith(grpc::StatusCode::UNAVAILABLE));
+    SetAnswer(node->delete_topic, v1::DeleteTopicResponse());
+  }
+  const QuorumClient client(options_);
+  EXPECT_TRUE(Admin(client).DeleteTopic("orders", std::nullopt).ok());
+  EXPECT_EQ(one_.delete_topic.requests().size() + two_.delete_topic.requests().size(), 1u);
+}
+
 TEST_F(NodeChoiceTest, TimeoutAtTheOnlyAddress_OpensANewConnection) {
   one_.list_topics.Then([this](grpc::ServerContext* first, auto...) {
     one_.list_topics.Always([frozen = first->peer()](grpc::ServerContext* context, auto...) {
