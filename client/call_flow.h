@@ -53,6 +53,8 @@ struct CallSettings {
   bool transfers = false;
   // The response is rarely large. The call becomes a transfer when it has lost two attempts.
   bool may_transfer = false;
+  // No attempt follows an error that fails ProvesRefusal.
+  bool repeats_only_refusals = false;
 };
 
 class CallFlow : public std::enable_shared_from_this<CallFlow> {

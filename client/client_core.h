@@ -13,6 +13,7 @@
 
 #include "client/channel_pool.h"
 #include "client/client_options.h"
+#include "client/commit_slots.h"
 #include "client/event_loop.h"
 #include "client/metadata_cache.h"
 #include "client/option_checks.h"
@@ -53,6 +54,8 @@ struct ClientCore {
   MetadataCache cache;
   EventLoop loop;
   ChannelPool pool;
+  // Any thread may use it.
+  CommitSlots commit_slots;
 
   // The calls that have not finished, so that the client's end can cancel them.
   std::set<std::shared_ptr<CallFlow>> flows;

@@ -5,7 +5,7 @@
 //   const grpc::Status status = stub.value()->Put(&context, request, &response);
 //
 // The stub is a plain one: it calls one node, and repeats nothing. So give each call a deadline,
-// and ask for a new stub after UNAVAILABLE or DEADLINE_EXCEEDED.
+// and ask for a new stub after UNAVAILABLE or DEADLINE_EXCEEDED. KV (kv.h) fails over by itself.
 //
 // Thread: any, but not in a callback of the client.
 

@@ -56,6 +56,8 @@ bool PointsAtLeader(const Error& error) {
 
 bool RetryPolicy::MayRepeat(CallKind kind, const Error& error) {
   if (error.origin == Error::Origin::kNotSent) return true;
+  // No retry can settle this outcome (commit.proto).
+  if (error.Detail("final") == "true") return false;
   if (error.origin == Error::Origin::kServer) return IsTransient(kind, error.reason);
   return kind != CallKind::kChange && IsLostConnection(error.code);
 }

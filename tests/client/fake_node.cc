@@ -170,10 +170,50 @@ class FakeNode::Coordinator : public v1::LeadService::Service {
   FakeNode& node_;
 };
 
+class FakeNode::Keys : public v1::KeyService::Service {
+ public:
+  explicit Keys(FakeNode& node) : node_(node) {}
+
+  grpc::Status Get(grpc::ServerContext* context, const v1::GetKeyRequest* request,
+                   v1::GetKeyResponse* response) override {
+    return node_.get_key.Run(context, *request, response);
+  }
+  grpc::Status List(grpc::ServerContext* context, const v1::ListRequest* request,
+                    v1::ListResponse* response) override {
+    return node_.list.Run(context, *request, response);
+  }
+  grpc::Status Txn(grpc::ServerContext* context, const v1::TxnRequest* request,
+                   v1::TxnResponse* response) override {
+    return node_.txn.Run(context, *request, response);
+  }
+  grpc::Status Watch(grpc::ServerContext* context, const v1::WatchRequest* request,
+                     grpc::ServerWriter<v1::WatchResponse>* response) override {
+    return node_.watch.Run(context, *request, response);
+  }
+
+ private:
+  FakeNode& node_;
+};
+
+class FakeNode::Commits : public v1::CommitService::Service {
+ public:
+  explicit Commits(FakeNode& node) : node_(node) {}
+
+  grpc::Status Commit(grpc::ServerContext* context, const v1::CommitRequest* request,
+                      v1::CommitResponse* response) override {
+    return node_.commit.Run(context, *request, response);
+  }
+
+ private:
+  FakeNode& node_;
+};
+
 FakeNode::FakeNode()
     : log_(std::make_unique<Log>(*this)),
       admin_(std::make_unique<Admin>(*this)),
-      lead_(std::make_unique<Coordinator>(*this)) {
+      lead_(std::make_unique<Coordinator>(*this)),
+      keys_(std::make_unique<Keys>(*this)),
+      commits_(std::make_unique<Commits>(*this)) {
   SetAnswer(probe, ClusterOf());
   init_producer.Always(
       [id = std::make_shared<std::atomic<int64_t>>(100)](
@@ -190,6 +230,8 @@ FakeNode::FakeNode()
   builder.RegisterService(log_.get());
   builder.RegisterService(admin_.get());
   builder.RegisterService(lead_.get());
+  builder.RegisterService(keys_.get());
+  builder.RegisterService(commits_.get());
   server_ = builder.BuildAndStart();
   CHECK(server_ != nullptr) << "no port for the fake node";
   address_ = absl::StrCat("127.0.0.1:", port);

@@ -1,5 +1,5 @@
-// FakeNode: a gRPC server on 127.0.0.1 whose answers a test scripts. It serves LogService,
-// AdminService and LeadService. A call without a script gets UNIMPLEMENTED, without our ErrorInfo.
+// FakeNode: a gRPC server on 127.0.0.1 whose answers a test scripts. It serves the services
+// for clients. A call without a script gets UNIMPLEMENTED, without our ErrorInfo.
 // InitProducer needs no script: it gives each caller a new id. Neither do probes: all nodes show
 // one cluster.
 //
@@ -22,6 +22,8 @@
 #include "google/rpc/code.pb.h"
 #include "google/rpc/status.pb.h"
 #include "quorum/v1/admin.grpc.pb.h"
+#include "quorum/v1/commit.grpc.pb.h"
+#include "quorum/v1/key.grpc.pb.h"
 #include "quorum/v1/lead.grpc.pb.h"
 #include "quorum/v1/log.grpc.pb.h"
 #include "service/base/mutex.h"
@@ -136,15 +138,24 @@ class FakeNode {
   Script<v1::TrimTopicRequest, v1::TrimTopicResponse*> trim_topic;
   Script<v1::UpgradeClusterRequest, v1::UpgradeClusterResponse*> upgrade_cluster;
   Script<v1::RefillReplicaRequest, v1::RefillReplicaResponse*> refill_replica;
+  Script<v1::GetKeyRequest, v1::GetKeyResponse*> get_key;
+  Script<v1::ListRequest, v1::ListResponse*> list;
+  Script<v1::TxnRequest, v1::TxnResponse*> txn;
+  Script<v1::WatchRequest, grpc::ServerWriter<v1::WatchResponse>*> watch;
+  Script<v1::CommitRequest, v1::CommitResponse*> commit;
 
  private:
   class Log;
   class Admin;
   class Coordinator;
+  class Keys;
+  class Commits;
 
   const std::unique_ptr<Log> log_;
   const std::unique_ptr<Admin> admin_;
   const std::unique_ptr<Coordinator> lead_;
+  const std::unique_ptr<Keys> keys_;
+  const std::unique_ptr<Commits> commits_;
   std::unique_ptr<grpc::Server> server_;
   std::string address_;
 };

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
+#include <filesystem>
 #include <iostream>
 #include <map>
 #include <optional>
@@ -23,6 +24,7 @@
 #include "client/consumer.h"
 #include "client/get.h"
 #include "client/keyed_table.h"
+#include "client/kv.h"
 #include "client/lead.h"
 #include "client/owners_watch.h"
 #include "client/partitioner.h"
@@ -296,6 +298,99 @@ std::optional<Error> PlayKeys(const Run& run) {
   return std::nullopt;
 }
 
+std::string FailureOf(const Error& error) {
+  if (IsLockLost(error)) return "lost";
+  if (IsConflict(error)) return "conflict";
+  return (IsRefused(error) ? "refused " : "unknown ") + error.ToString();
+}
+
+std::string PairsOf(const std::map<std::string, KeyEntry>& rows) {
+  std::string text;
+  for (const auto& [key, entry] : rows) absl::StrAppend(&text, " ", key, "=", entry.value);
+  return text;
+}
+
+void HoldLock(const KeyLock& lock) {
+  Print(stdout, "locked ", lock.token().value());
+  for (std::string line; std::getline(std::cin, line) && line != "unlock";) {
+    if (line == "await-loss" && lock.AwaitLoss()) return;
+    if (line == "held") {
+      Print(stdout, "held ", lock.Held() ? "true" : "false");
+      continue;
+    }
+    const std::vector<std::string> words = absl::StrSplit(line, ' ');
+    KeyTxn txn;
+    txn.puts.push_back({words.at(1), words.at(2)});
+    const auto result = lock.Txn(txn);
+    Print(stdout, "fenced ", result.ok() ? "ok" : "failed " + result.error().ToString());
+  }
+}
+
+std::string ObeyKV(const Run& run, const KV& kv, const std::vector<std::string>& words) {
+  const std::string& verb = words[0];
+  const std::string& key = words.at(1);
+  if (verb == "get") {
+    const auto got = kv.Get(key);
+    if (!got.ok()) return "refused " + got.error().ToString();
+    const std::optional<KeyEntry>& entry = got.value();
+    return entry.has_value() ? absl::StrCat("ok ", entry->value, " ", entry->version) : "ok - -";
+  }
+  if (verb == "list") {
+    const auto listed = kv.List(key);
+    if (!listed.ok()) return "refused " + listed.error().ToString();
+    std::map<std::string, KeyEntry> rows;
+    for (const KeyEntry& entry : listed.value()) rows[entry.key] = entry;
+    return "ok" + PairsOf(rows);
+  }
+  const auto ttl = [&words] { return milliseconds(std::atoi(words.back().c_str())); };
+  if (verb == "lock") {
+    const std::optional<Error> error = kv.Lock(key, {ttl(), run.name}, HoldLock);
+    return error.has_value() ? FailureOf(*error) : "ok";
+  }
+  PutOptions options;
+  if (verb == "cas") options.condition = words.at(3) == "-" ? IfAbsent() : IfVersion(words[3]);
+  if (verb == "lease") options.ttl = ttl();
+  const Result<KeyEntry> result =
+      words.at(2) == "-" ? kv.Delete(key, options.condition) : kv.Put(key, words[2], options);
+  return result.ok() ? "ok" : FailureOf(result.error());
+}
+
+std::optional<Error> ShowWatch(const Run& run, KeyWatch watch) {
+  std::thread([&commands = run.commands] { commands.ReadAll(); }).detach();
+  while (!run.commands.Await(kEnd) && !watch.error().has_value()) {
+    if (watch.Next(kLook)) Print(stdout, "map", PairsOf(watch.rows()));
+  }
+  return watch.error();
+}
+
+std::optional<Error> PlayKV(const Run& run) {
+  KVOptions options;
+  options.call.on_retry = LogRetry;
+  const KV kv(run.client, run.topic, options);
+  const std::set<std::string> of_lock = {"fenced", "held", "await-loss", "unlock"};
+  for (std::string line; std::getline(std::cin, line);) {
+    const std::vector<std::string> words = absl::StrSplit(line, ' ');
+    if (words[0] == "watch") return ShowWatch(run, kv.Watch(words.at(1)));
+    if (of_lock.count(words[0]) == 0) Print(stdout, "done ", ObeyKV(run, kv, words));
+  }
+  return std::nullopt;
+}
+
+// The library takes a folder, so the files get links in one beside them.
+std::shared_ptr<Credentials> LoadTlsFiles() {
+  CredentialOptions files;
+  files.tls_dir = absl::StrCat(std::getenv("DRIVER_CERT"), ".links");
+  // Another driver may have made them. Load reports any other failure.
+  std::error_code ignored;
+  std::filesystem::create_directory(files.tls_dir, ignored);
+  const std::map<std::string, const char*> variables = {
+      {"/ca.crt", "DRIVER_CA"}, {"/tls.crt", "DRIVER_CERT"}, {"/tls.key", "DRIVER_KEY"}};
+  for (const auto& [name, variable] : variables) {
+    std::filesystem::create_symlink(std::getenv(variable), files.tls_dir + name, ignored);
+  }
+  return Credentials::Load(files).value();
+}
+
 std::optional<Error> Play(const std::vector<std::string>& words, Commands& commands) {
   std::map<std::string, int> options;
   for (size_t i = 5; i < words.size(); ++i) {
@@ -305,6 +400,7 @@ std::optional<Error> Play(const std::vector<std::string>& words, Commands& comma
   ClientOptions client_options;
   client_options.bootstrap = ParseBootstrap(words.at(2)).value();
   client_options.direct = options.count("direct") > 0;
+  if (options.count("tls") > 0) client_options.credentials = LoadTlsFiles();
   const QuorumClient client(client_options);
   const Run run{client, words.at(3), words.at(4), options, commands};
   const std::string& role = words[1];
@@ -313,14 +409,15 @@ std::optional<Error> Play(const std::vector<std::string>& words, Commands& comma
   if (role == "tail" || role == "tail-many") return PlayTails(run, role == "tail-many");
   if (role == "table") return PlayTable(run);
   if (role == "keys") return PlayKeys(run);
+  if (role == "kv") return PlayKV(run);
   if (role == "owners") return PlayOwners(run);
   return ClientError(google::rpc::INVALID_ARGUMENT, "there is no role " + role);
 }
 
 [[noreturn]] void Drive(const std::vector<std::string>& words) {
   Commands commands;
-  // The role `keys` reads its commands in order.
-  if (words.at(1) != "keys") std::thread([&commands] { commands.ReadAll(); }).detach();
+  const bool reads_in_order = words.at(1) == "keys" || words[1] == "kv";
+  if (!reads_in_order) std::thread([&commands] { commands.ReadAll(); }).detach();
   const std::optional<Error> error = Play(words, commands);
   if (!error.has_value()) {
     Print(stdout, "exit ok");

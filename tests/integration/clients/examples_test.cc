@@ -10,6 +10,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "client/admin.h"
+#include "client/kv.h"
+#include "client/quorum_client.h"
 #include "tests/integration/harness/cluster.h"
 #include "tests/integration/harness/process.h"
 
@@ -73,8 +76,27 @@ TEST(ExamplesTest, AppendAndReadWhileTheLeaderIsKilled) {
   EXPECT_THAT(late.output, HasSubstr("up to date: "));
 }
 
+TEST(ExamplesTest, Lock_WritesItsKeyAndIsReleased) {
+  Cluster cluster{ClusterOptions()};
+  ASSERT_TRUE(cluster.Start());
+  client::ClientOptions options;
+  options.bootstrap = {cluster.node(1).address()};
+  const client::QuorumClient connection(options);
+  client::TopicSpec spec;
+  spec.name = "live";
+  spec.partitions = 1;
+  spec.config = {
+      {"cleanup.policy", "compact"}, {"key.partitioner", "murmur2"}, {"key.leases", "true"}};
+  ASSERT_TRUE(client::Admin(connection).CreateTopic(spec).ok());
+  const ProgramResult result = RunProgram({ExamplePath("lock"), BootstrapOf(&cluster), "live"});
+  EXPECT_EQ(result.exit_code, 0) << result.error;
+  const std::vector<client::KeyEntry> left = client::KV(connection, "live").List("").value();
+  ASSERT_EQ(left.size(), 1u);
+  EXPECT_EQ(left[0].key + "=" + left[0].value, "release=v2");
+}
+
 TEST(ExamplesTest, WrongArguments_ShowTheUsage) {
-  for (const char* name : {"admin", "consumer", "producer"}) {
+  for (const char* name : {"admin", "consumer", "lock", "producer"}) {
     const ProgramResult result = RunProgram({ExamplePath(name), "nonsense"});
     EXPECT_EQ(result.exit_code, 2) << name;
     EXPECT_THAT(result.error, HasSubstr("usage: ")) << name;

@@ -1,0 +1,262 @@
+#include "client/key_calls.h"
+
+#include <grpcpp/generic/generic_stub.h>
+
+#include <algorithm>
+#include <chrono>
+
+#include "client/append_spec.h"
+#include "client/calls.h"
+#include "client/commit_slots.h"
+#include "client/deadline.h"
+#include "client/partitioner.h"
+#include "quorum/v1/commit.pb.h"
+
+namespace quorum::client {
+namespace {
+
+constexpr char kTxnMethod[] = "/quorum.v1.KeyService/Txn";
+// A write gets a new stamp if its topic was replaced, or if somebody else has used its id.
+constexpr int kStampsMax = 3;
+
+template <typename Request, typename Response>
+typename UnaryCall<Request, Response>::Steps StepsOfMethod(
+    const char* method, std::function<void(Request*, Duration)> set_timeout) {
+  typename UnaryCall<Request, Response>::Steps steps;
+  steps.prepare = [name = std::string(method)](NodeStubs& node, grpc::ClientContext* context,
+                                               const Request& sent, grpc::CompletionQueue* queue) {
+    return grpc::TemplatedGenericStub<Request, Response>(node.channel)
+        .PrepareUnaryCall(context, name, sent, queue);
+  };
+  steps.set_timeout = std::move(set_timeout);
+  return steps;
+}
+
+template <typename Response, typename Request>
+Result<Response> CallKeyMethod(const std::shared_ptr<ClientCore>& core, const char* method,
+                               const CallSettings& settings, Request request) {
+  Result<Response> result =
+      Call<Request, Response>(core, settings, std::move(request),
+                              StepsOfMethod<Request, Response>(method, &SetTimeout<Request>));
+  if (!result.ok()) return OfKeyService(result.error());
+  return result;
+}
+
+// The error of a read that has kept a write from being sent.
+Error AsUnwritten(Error error) {
+  if (error.origin == Error::Origin::kTransport) error.origin = Error::Origin::kNotSent;
+  error.metadata["outcome"] = "refused";
+  error.earlier_unproven = false;
+  return error;
+}
+
+std::optional<CommitSlots::Slot> TakeCommitSlot(const std::shared_ptr<ClientCore>& core,
+                                                CallOptions options) {
+  if (auto slot = core->commit_slots.Take()) return slot;
+  // The write can do without an id, so it keeps half of its time.
+  options.timeout /= 2;
+  auto steps = StepsOf<v1::InitProducerRequest, v1::InitProducerResponse>();
+  steps.set_timeout = &SetTimeout<v1::InitProducerRequest>;
+  const auto result = Call<v1::InitProducerRequest, v1::InitProducerResponse>(
+      core, {CallKind::kIdempotent, std::nullopt, options}, {}, std::move(steps));
+  if (!result.ok() || !result.value().has_producer_id()) return std::nullopt;
+  return CommitSlots::Slot{result.value().producer_id(), 0};
+}
+
+// Sets `retried` if an attempt follows one whose outcome is unknown.
+Result<v1::CommitResponse> CallCommit(const std::shared_ptr<ClientCore>& core,
+                                      v1::CommitRequest request, const CallOptions& options,
+                                      bool* retried) {
+  CallSettings settings{CallKind::kIdempotent, std::nullopt, options};
+  settings.transfers = request.ByteSizeLong() > kTransferBytesMin;
+  settings.options.on_retry = [retried, &options](const RetryNotice& notice) {
+    if (!ProvesRefusal(notice.error)) *retried = true;
+    if (options.on_retry) options.on_retry(notice);
+  };
+  const auto prepare_attempt = [retried](v1::CommitRequest* attempt, Duration timeout) {
+    SetTimeout(attempt->mutable_txn(), timeout);
+    attempt->set_retry(*retried);
+  };
+  return Call<v1::CommitRequest, v1::CommitResponse>(
+      core, std::move(settings), std::move(request),
+      StepsOfMethod<v1::CommitRequest, v1::CommitResponse>("/quorum.v1.CommitService/Commit",
+                                                           prepare_attempt));
+}
+
+bool ShowsUsedStamp(const Result<v1::CommitResponse>& result) {
+  if (result.ok()) return result.value().duplicate();
+  const v1::ErrorReason reason = result.error().reason;
+  return ProvesRefusal(result.error()) && (reason == v1::ERROR_REASON_PRODUCER_FENCED ||
+                                           reason == v1::ERROR_REASON_OUT_OF_ORDER_SEQUENCE ||
+                                           reason == v1::ERROR_REASON_UNKNOWN_PRODUCER);
+}
+
+}  // namespace
+
+const std::string& KeyOf(const v1::KeyEntry& entry) {
+  return entry.has_key() ? entry.key() : entry.binary_key();
+}
+
+const std::string& ValueOf(const v1::KeyEntry& entry) {
+  return entry.has_value() ? entry.value() : entry.binary_value();
+}
+
+void SetTtl(Duration ttl, v1::TxnRequest::Put* put) {
+  put->mutable_ttl()->set_seconds(ttl / std::chrono::seconds(1));
+  put->mutable_ttl()->set_nanos(static_cast<int32_t>((ttl % std::chrono::seconds(1)).count()));
+}
+
+Error OfKeyService(Error error) {
+  if (error.code != google::rpc::UNIMPLEMENTED) return error;
+  error.origin = Error::Origin::kServer;
+  error.reason = v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW;
+  error.metadata["outcome"] = "refused";
+  error.message = "KeyService needs quorumd 0.5.0 or later on all nodes";
+  return error;
+}
+
+// The calls of one write share its timeout.
+struct KeyCalls::TimeLimit {
+  const Clock& clock;
+  const CallOptions& options;
+  MonoTime deadline;
+
+  CallOptions Rest() const { return {deadline - clock.Now(), options.on_retry}; }
+};
+
+Result<v1::GetKeyResponse> KeyCalls::Get(v1::GetKeyRequest request,
+                                         const CallOptions& options) const {
+  CallSettings settings{CallKind::kRead, std::nullopt, options};
+  settings.may_transfer = true;
+  return CallKeyMethod<v1::GetKeyResponse>(core_, "/quorum.v1.KeyService/Get", settings,
+                                           Addressed(std::move(request)));
+}
+
+std::optional<Error> KeyCalls::List(
+    v1::ListRequest request, const CallOptions& options,
+    const std::function<bool(const v1::ListResponse&)>& take) const {
+  CallSettings settings{CallKind::kRead, std::nullopt, options};
+  // Behind one address, only a timeout leads away from a frozen node.
+  settings.may_transfer = core_->options.direct && core_->options.bootstrap.size() == 1;
+  settings.transfers = !settings.may_transfer;
+  do {
+    const auto page = CallKeyMethod<v1::ListResponse>(core_, "/quorum.v1.KeyService/List", settings,
+                                                      Addressed(request));
+    if (!page.ok()) return page.error();
+    if (!take(page.value())) break;
+    request.set_page_token(page.value().next_page_token());
+  } while (!request.page_token().empty());
+  return std::nullopt;
+}
+
+Result<v1::TxnResponse> KeyCalls::Write(v1::TxnRequest request, Stamper stamper,
+                                        const CallOptions& options) {
+  v1::TxnRequest txn = Addressed(std::move(request));
+  const int writes = txn.puts_size() + txn.deletes_size();
+  if (writes == 0) {
+    return NotSentError(google::rpc::INVALID_ARGUMENT, "a Txn needs at least one put or delete");
+  }
+  // gRPC would fail such a message too, but its error would not prove that nothing was sent.
+  if (txn.ByteSizeLong() > kAppendBytesMax) {
+    return NotSentError(google::rpc::INVALID_ARGUMENT, "a write of keys may have at most 2 MiB");
+  }
+  const TimeLimit limit{core_->clock, options, DeadlineAfter(core_->clock.Now(), options.timeout)};
+  std::optional<Result<v1::TxnResponse>> result;
+  if (stamper == Stamper::kClient) result = Commit(txn, limit);
+  if (!result.has_value()) result = SendOnce(std::move(txn), limit);
+  if (result->ok() && result->value().entries_size() != writes) {
+    return ClientError(google::rpc::DATA_LOSS, "malformed response: entries are missing");
+  }
+  return *std::move(result);
+}
+
+Result<KeyCalls::KnownTopic> KeyCalls::Describe(const TimeLimit& limit) {
+  {
+    MutexLock lock(&mutex_);
+    if (known_.has_value()) return *known_;
+  }
+  v1::DescribeTopicRequest request;
+  request.set_name(topic_);
+  const auto result = Call<v1::DescribeTopicRequest, v1::DescribeTopicResponse>(
+      core_, {CallKind::kRead, std::nullopt, limit.Rest()}, std::move(request),
+      StepsOf<v1::DescribeTopicRequest, v1::DescribeTopicResponse>());
+  if (!result.ok()) return result.error();
+  const auto& topic = result.value().topic();
+  MutexLock lock(&mutex_);
+  known_ = KnownTopic{topic.topic_id(), std::max<uint32_t>(topic.partition_count(), 1)};
+  return *known_;
+}
+
+std::optional<Result<v1::TxnResponse>> KeyCalls::Commit(const v1::TxnRequest& txn,
+                                                        const TimeLimit& limit) {
+  using Outcome = Result<v1::TxnResponse>;
+  for (int stamps = 0; stamps < kStampsMax; ++stamps) {
+    v1::CommitRequest request;
+    *request.mutable_txn() = txn;
+    if (!txn.has_topic_id()) {
+      const Result<KnownTopic> topic = Describe(limit);
+      if (!topic.ok() && !RetryPolicy::MayRepeat(CallKind::kRead, topic.error())) break;
+      if (!topic.ok()) return Outcome(AsUnwritten(topic.error()));
+      request.mutable_txn()->set_topic_id(topic.value().id);
+    }
+    const std::optional<CommitSlots::Slot> slot = TakeCommitSlot(core_, limit.Rest());
+    if (!slot.has_value()) break;
+    request.mutable_producer()->set_producer_id(slot->producer_id);
+    request.mutable_producer()->set_producer_epoch(slot->counter);
+    request.mutable_producer()->set_base_sequence(0);
+    bool retried = false;
+    const auto result = CallCommit(core_, std::move(request), limit.Rest(), &retried);
+    if (!retried && ShowsUsedStamp(result)) continue;
+    core_->commit_slots.Return(*slot);
+    if (result.ok()) return Outcome(result.value().txn());
+    Error error = result.error();
+    if (!retried && error.code == google::rpc::UNIMPLEMENTED) break;
+    if (error.reason == v1::ERROR_REASON_TOPIC_REPLACED && !txn.has_topic_id()) {
+      MutexLock lock(&mutex_);
+      known_.reset();
+      if (!retried && ProvesRefusal(error)) continue;
+    }
+    // The node gives this answer to a retry only if no attempt can commit.
+    if (error.reason == v1::ERROR_REASON_CONDITION_FAILED) error.earlier_unproven = false;
+    return Outcome(std::move(error));
+  }
+  return std::nullopt;
+}
+
+Result<v1::TxnResponse> KeyCalls::SendOnce(v1::TxnRequest request, const TimeLimit& limit) {
+  // The partition only chooses the node. So the Txn itself reports a missing topic or role.
+  std::optional<PartitionName> partition;
+  if (request.has_partition()) {
+    partition = PartitionName{topic_, request.partition()};
+  } else if (const Result<KnownTopic> topic = Describe(limit); topic.ok()) {
+    const std::string& key =
+        request.puts().empty() ? request.deletes(0).binary_key() : request.puts(0).binary_key();
+    partition = PartitionName{topic_, PartitionOfKey(key, topic.value().partition_count)};
+  } else if (RetryPolicy::MayRepeat(CallKind::kRead, topic.error())) {
+    return AsUnwritten(topic.error());
+  }
+  CallSettings settings{CallKind::kChange, partition, limit.Rest()};
+  settings.transfers = request.ByteSizeLong() > kTransferBytesMin;
+  // A node that has repeated the write may fail with a transient error that is no refusal.
+  settings.repeats_only_refusals = true;
+  return CallKeyMethod<v1::TxnResponse>(core_, kTxnMethod, settings, std::move(request));
+}
+
+void KeyCalls::StartRepeatable(v1::TxnRequest request, const CallOptions& options,
+                               Duration attempt_time, std::function<bool()> may_repeat,
+                               std::function<void(Result<v1::TxnResponse>, MonoTime)> done) const {
+  const auto sent_at = std::make_shared<MonoTime>();
+  auto steps = StepsOfMethod<v1::TxnRequest, v1::TxnResponse>(
+      kTxnMethod, [sent_at, clock = &core_->clock](v1::TxnRequest* attempt, Duration timeout) {
+        SetTimeout(attempt, timeout);
+        *sent_at = clock->Now();
+      });
+  steps.done = [sent_at, done = std::move(done)](Result<v1::TxnResponse> result) {
+    done(std::move(result), *sent_at);
+  };
+  StartCall<v1::TxnRequest, v1::TxnResponse>(
+      core_, {CallKind::kIdempotent, std::nullopt, options, attempt_time, std::move(may_repeat)},
+      Addressed(std::move(request)), std::move(steps));
+}
+
+}  // namespace quorum::client

@@ -1,0 +1,86 @@
+// KeyCalls: the unary calls on the keys of one topic, with the client's retries. KV and quorumctl
+// are built on it. It sets the topic and the partition of each request.
+//
+// Thread: any. Only StartRepeatable may run on the event loop's.
+
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "absl/base/thread_annotations.h"
+#include "client/client_options.h"
+#include "client/error.h"
+#include "quorum/v1/key.pb.h"
+#include "service/base/mutex.h"
+
+namespace quorum::client {
+
+struct ClientCore;
+
+// A node of 0.5.0 chooses the field by the bytes.
+const std::string& KeyOf(const v1::KeyEntry& entry);
+const std::string& ValueOf(const v1::KeyEntry& entry);
+void SetTtl(Duration ttl, v1::TxnRequest::Put* put);
+// The error, with a message that helps if the node lacks KeyService.
+Error OfKeyService(Error error);
+
+class KeyCalls {
+ public:
+  // Who stamps a write. With kNode, its outcome is unknown if that node is lost.
+  enum class Stamper { kClient, kNode };
+
+  KeyCalls(std::shared_ptr<ClientCore> core, std::string topic, std::optional<uint32_t> partition)
+      : core_(std::move(core)), topic_(std::move(topic)), partition_(partition) {}
+
+  Result<v1::GetKeyResponse> Get(v1::GetKeyRequest request, const CallOptions& options) const;
+
+  // Passes each page to `take`, until that returns false. The timeout is that of one page.
+  std::optional<Error> List(v1::ListRequest request, const CallOptions& options,
+                            const std::function<bool(const v1::ListResponse&)>& take) const;
+
+  // Commits at most once. A response has one entry for each put and delete. Keys must be in the
+  // fields `binary_key`.
+  Result<v1::TxnResponse> Write(v1::TxnRequest request, Stamper stamper,
+                                const CallOptions& options);
+
+  // Starts a Txn that does no harm if it commits twice. `done` runs on the event loop's thread, and
+  // also gets the time at which the last attempt was sent. `may_repeat` is that of CallSettings.
+  void StartRepeatable(v1::TxnRequest request, const CallOptions& options, Duration attempt_time,
+                       std::function<bool()> may_repeat,
+                       std::function<void(Result<v1::TxnResponse>, MonoTime)> done) const;
+
+  template <typename Request>
+  Request Addressed(Request request) const {
+    request.set_topic(topic_);
+    if (partition_.has_value()) request.set_partition(*partition_);
+    request.set_binary(true);
+    return request;
+  }
+
+  const std::shared_ptr<ClientCore>& core() const { return core_; }
+
+ private:
+  struct KnownTopic {
+    uint64_t id = 0;
+    uint32_t partition_count = 0;
+  };
+  struct TimeLimit;
+
+  Result<KnownTopic> Describe(const TimeLimit& limit);
+  // Empty: nothing was written, and the request must be sent as a plain Txn.
+  std::optional<Result<v1::TxnResponse>> Commit(const v1::TxnRequest& txn, const TimeLimit& limit);
+  Result<v1::TxnResponse> SendOnce(v1::TxnRequest request, const TimeLimit& limit);
+
+  const std::shared_ptr<ClientCore> core_;
+  const std::string topic_;
+  const std::optional<uint32_t> partition_;
+  Mutex mutex_;
+  std::optional<KnownTopic> known_ ABSL_GUARDED_BY(mutex_);
+};
+
+}  // namespace quorum::client

@@ -1,0 +1,308 @@
+// KV against scripted nodes.
+
+#include "client/kv.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <chrono>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "client/client_core.h"
+#include "client/key_stub.h"
+#include "client/quorum_client.h"
+#include "client/waiter.h"
+#include "service/base/mutex.h"
+#include "tests/client/fake_node.h"
+
+namespace quorum::client {
+namespace {
+
+class KVTest : public testing::Test {
+ protected:
+  KVTest() {
+    SetTopicId(7);
+    written_.set_topic_id(7);
+    written_.add_entries()->set_offset(40);
+    SetAnswer(node_.txn, written_);
+    node_.commit.Always(Commits(/*duplicate=*/false));
+  }
+
+  static ClientOptions OptionsOfNode(const FakeNode& node) {
+    ClientOptions options;
+    options.bootstrap = {node.address()};
+    return options;
+  }
+
+  void SetTopicId(uint64_t id) {
+    v1::DescribeTopicResponse described;
+    described.mutable_topic()->set_topic_id(id);
+    SetAnswer(node_.describe_topic, described);
+  }
+
+  static Script<v1::CommitRequest, v1::CommitResponse*>::Handler Commits(bool duplicate) {
+    return [duplicate](auto*, const auto&, v1::CommitResponse* response) {
+      response->mutable_txn()->add_entries();
+      response->set_duplicate(duplicate);
+      return grpc::Status::OK;
+    };
+  }
+
+  // "ID.COUNTER" of each Commit, with "r" for a retry.
+  std::string Stamps() {
+    std::string text;
+    for (const v1::CommitRequest& request : node_.commit.requests()) {
+      text += std::to_string(request.producer().producer_id()) + "." +
+              std::to_string(request.producer().producer_epoch()) + (request.retry() ? "r " : " ");
+    }
+    return text;
+  }
+
+  // Serves one stream with a message for each word: reset, synced, KEY=VALUE, or a deleted KEY.
+  void ServeWatch(const std::vector<std::string>& words, bool breaks = false) {
+    node_.watch.Then([words, breaks](grpc::ServerContext* context, const auto&, auto* writer) {
+      for (const std::string& word : words) {
+        v1::WatchResponse message;
+        message.set_resume_token(word);
+        message.set_reset(word == "reset");
+        message.set_synced(word == "synced");
+        if (!message.reset() && !message.synced()) {
+          v1::KeyEntry& entry = *message.add_entries();
+          entry.set_key(word.substr(0, 1));
+          word.size() == 1 ? entry.set_deleted(true) : entry.set_value(word.substr(2));
+        }
+        writer->Write(message);
+      }
+      return breaks ? grpc::Status(grpc::StatusCode::UNAVAILABLE, "") : HangUntilCancelled(context);
+    });
+  }
+
+  // The rows of the next step, and its changed keys.
+  static std::string NextStep(KeyWatch& watch) {
+    if (!watch.Next()) return watch.error()->ReasonName();
+    std::string text;
+    for (const auto& [key, entry] : watch.rows()) text += key + "=" + entry.value + " ";
+    for (const std::string& key : watch.changed()) text += key;
+    return text;
+  }
+
+  static void MustNotRun(const KeyLock&) { ADD_FAILURE() << "the function ran without the lock"; }
+
+  const FakeError conflict_ = AsRefused({google::rpc::ABORTED, "CONDITION_FAILED"});
+  const FakeError replaced_ = AsRefused({google::rpc::FAILED_PRECONDITION, "TOPIC_REPLACED"});
+  v1::TxnResponse written_;
+  FakeNode node_;
+  const QuorumClient client_{OptionsOfNode(node_)};
+  const KV kv_{client_, "live"};
+};
+
+TEST_F(KVTest, Get_TellsAbsentFromEmptyAndReadsBothFields) {
+  v1::GetKeyResponse response;
+  node_.get_key.Then(FailWith(grpc::StatusCode::UNAVAILABLE));
+  SetAnswer(node_.get_key, response);
+  EXPECT_FALSE(kv_.Get("k").value().has_value());
+  for (const std::string& value : std::vector<std::string>{"", "text", "\xff"}) {
+    v1::KeyEntry& entry = *response.mutable_entry();
+    value == "\xff" ? entry.set_binary_value(value) : entry.set_value(value);
+    SetAnswer(node_.get_key, response);
+    EXPECT_EQ(kv_.Get("k").value().value().value, value);
+  }
+}
+
+TEST_F(KVTest, List_FollowsAnEmptyPage) {
+  node_.list.Always([](auto*, const v1::ListRequest& request, v1::ListResponse* page) {
+    if (request.page_token() != "x") page->add_entries();
+    if (request.page_token() != "xx") page->set_next_page_token(request.page_token() + "x");
+    return grpc::Status::OK;
+  });
+  EXPECT_EQ(kv_.List("").value().size(), 2u);
+}
+
+TEST_F(KVTest, Write_KeepsItsStampAndIsARetryOnlyAfterAnUnknownAttempt) {
+  node_.commit.Then(FailWith(AsRefused({google::rpc::UNAVAILABLE, "SHUTTING_DOWN"})));
+  node_.commit.Then(FailWith(grpc::StatusCode::UNAVAILABLE));
+  node_.commit.Then(Commits(/*duplicate=*/true));
+  EXPECT_TRUE(kv_.Put("k", "v").ok());
+  EXPECT_TRUE(KV(client_, "live").Delete("k").ok());
+  EXPECT_EQ(Stamps(), "100.0 100.0 100.0r 100.1 ");
+}
+
+TEST_F(KVTest, IdThatOthersHaveUsed_IsDropped) {
+  node_.commit.Then(Commits(/*duplicate=*/true));
+  node_.commit.Then(FailWith(AsRefused({google::rpc::FAILED_PRECONDITION, "PRODUCER_FENCED"})));
+  EXPECT_TRUE(kv_.Put("k", "v").ok());
+  EXPECT_EQ(Stamps(), "100.0 101.0 102.0 ");
+}
+
+TEST_F(KVTest, AfterAnUnknownAttempt_OnlyAConflictIsARefusal) {
+  const std::vector<FakeError> answers = {
+      conflict_,
+      replaced_,
+      AsRefused({google::rpc::FAILED_PRECONDITION, "PRODUCER_FENCED"}),
+      AsRefused({google::rpc::UNIMPLEMENTED, "NOT_IMPLEMENTED"}),
+      {google::rpc::UNAVAILABLE, "COMMIT_UNKNOWN", "", {{"final", "true"}}}};
+  for (const FakeError& answer : answers) {
+    node_.commit.Then(FailWith(grpc::StatusCode::UNAVAILABLE));
+    node_.commit.Then(FailWith(answer));
+    const Result<KeyEntry> result = kv_.Put("k", "v", {IfVersion("1")});
+    ASSERT_FALSE(result.ok()) << answer.reason;
+    EXPECT_EQ(IsRefused(result.error()), answer.reason == "CONDITION_FAILED") << answer.reason;
+  }
+}
+
+TEST_F(KVTest, NodeWithoutCommit_GetsAPlainTxn) {
+  node_.commit.Always(FailWith(grpc::StatusCode::UNIMPLEMENTED));
+  EXPECT_TRUE(kv_.Put("k", "v").ok());
+  EXPECT_EQ(node_.txn.requests().size(), 1u);
+}
+
+TEST_F(KVTest, ReplacedTopic_IsLookedUpAgain) {
+  ASSERT_TRUE(kv_.Put("k", "v").ok());
+  SetTopicId(8);
+  node_.commit.Then(FailWith(replaced_));
+  ASSERT_TRUE(kv_.Put("k", "v").ok());
+  EXPECT_EQ(node_.commit.requests().back().txn().topic_id(), 8u);
+}
+
+TEST_F(KVTest, PutWithOnlyATtl_TakesNoIdAndIsNotRepeatedWithoutARefusal) {
+  node_.txn.Then(FailWith({google::rpc::UNAVAILABLE, "SHUTTING_DOWN"}));
+  const Result<KeyEntry> result = kv_.Put("k", "v", {std::nullopt, std::chrono::seconds(5)});
+  ASSERT_FALSE(result.ok());
+  EXPECT_FALSE(IsRefused(result.error()));
+  EXPECT_TRUE(node_.init_producer.requests().empty());
+}
+
+TEST_F(KVTest, NodeThatIsCutFromTheLeader_GetsNoPlainTxn) {
+  FakeNode other;
+  SetAnswer(node_.probe, ClusterOf({node_.address(), other.address()}));
+  node_.list_offsets.Always(FailWith({google::rpc::UNAVAILABLE, "LEADER_NOT_AVAILABLE"}));
+  SetAnswer(other.txn, written_);
+  KVOptions options;
+  options.short_lived = true;
+  EXPECT_TRUE(KV(client_, "live", options).Put("k", "v").ok());
+  EXPECT_EQ(other.txn.requests().size(), 1u);
+}
+
+TEST_F(KVTest, NewStub_AvoidsAFrozenNode) {
+  FakeNode other;
+  SetAnswer(node_.probe, ClusterOf({node_.address(), other.address()}));
+  SetAnswer(other.get_key, v1::GetKeyResponse());
+  ASSERT_TRUE(NewKeyStub(client_).ok());
+  node_.probe.Always([](grpc::ServerContext* call, auto...) { return HangUntilCancelled(call); });
+  grpc::ClientContext context;
+  v1::GetKeyResponse response;
+  EXPECT_TRUE(NewKeyStub(client_).value()->Get(&context, v1::GetKeyRequest(), &response).ok());
+}
+
+TEST_F(KVTest, Watch_ShowsOnlySyncedStatesAndTheDeletionsThatAResetHides) {
+  ServeWatch({"reset", "a=old", "a=1", "b=2", "x", "synced", "c=3"}, /*breaks=*/true);
+  ServeWatch({"c=old", "c=4", "synced", "reset", "a=1", "c=5", "synced", "a"});
+  KeyWatch watch = kv_.Watch("");
+  for (const char* step : {"a=1 b=2 ab", "a=1 b=2 c=3 c", "a=1 b=2 c=4 c", "a=1 c=5 bc", "c=5 a"}) {
+    ASSERT_EQ(NextStep(watch), step);
+  }
+  EXPECT_EQ(node_.watch.requests().back().resume_token(), "c=3");
+}
+
+TEST_F(KVTest, Watch_HasAnEmptyFirstStateAndEndsAtItsMemoryLimit) {
+  ServeWatch({"reset", "synced", "a=1", "a=2", "b=3"});
+  KeyWatch watch = kv_.Watch("", {/*one_key=*/false, /*bytes_max=*/400});
+  for (const char* step : {"", "a=1 a", "a=2 a", "RESOURCE_EXHAUSTED", "RESOURCE_EXHAUSTED"}) {
+    ASSERT_EQ(NextStep(watch), step);
+  }
+}
+
+TEST_F(KVTest, Lock_SettlesAnUnknownOutcomeAndFencesAllItsWrites) {
+  node_.txn.Then(FailWith(grpc::StatusCode::UNAVAILABLE));
+  std::string value;
+  const auto error = kv_.Lock("k", {std::chrono::hours(1), "me"}, [&value](const KeyLock& lock) {
+    value = lock.value();
+    EXPECT_TRUE(lock.Held());
+    EXPECT_EQ(lock.token().value(), 40);
+    KeyTxn txn;
+    txn.deletes.push_back("other");
+    EXPECT_TRUE(lock.Txn(txn).ok());
+  });
+  ASSERT_FALSE(error.has_value());
+  EXPECT_EQ(HolderOf(value), "me");
+  const std::vector<v1::TxnRequest> sent = node_.txn.requests();
+  ASSERT_EQ(sent.size(), 3u);
+  EXPECT_EQ(sent[0].puts(0).binary_value(), value);
+  EXPECT_EQ(sent[1].conditions(0).if_binary_value(), value);
+  EXPECT_EQ(sent[2].conditions(0).if_binary_value(), value);
+  EXPECT_EQ(sent[2].deletes_size(), 1);
+  EXPECT_EQ(node_.commit.requests().at(0).txn().conditions(0).if_binary_value(), value);
+}
+
+TEST_F(KVTest, Waiter_SeesTheHolderAndTriesAgainWithANewValue) {
+  node_.txn.Then(FailWith(conflict_));
+  ServeWatch({"reset", "k=" + std::string(32, 'f') + "-host-1", "synced", "k"});
+  std::string seen;
+  LockOptions options;
+  options.on_wait = [&seen](const std::string& holder) { seen += holder; };
+  ASSERT_FALSE(kv_.Lock("k", options, [](const KeyLock&) {}).has_value());
+  EXPECT_EQ(seen, "host-1");
+  const std::vector<v1::TxnRequest> sent = node_.txn.requests();
+  EXPECT_NE(sent.at(0).puts(0).binary_value(), sent.at(1).puts(0).binary_value());
+}
+
+TEST_F(KVTest, LockWithoutAWait_TriesOnce) {
+  node_.txn.Then(FailWith(conflict_));
+  LockOptions options;
+  options.wait_max = Duration(0);
+  EXPECT_TRUE(IsConflict(kv_.Lock("k", options, MustNotRun).value()));
+}
+
+TEST_F(KVTest, BadLockOption_IsNamed) {
+  EXPECT_THAT(kv_.Lock("k", {Duration(1)}, MustNotRun).value().message, testing::HasSubstr("ttl"));
+  EXPECT_THAT(kv_.Lock("k", {std::chrono::hours(1), "a b"}, MustNotRun).value().message,
+              testing::HasSubstr("holder"));
+}
+
+TEST_F(KVTest, RefusedRenewal_LosesTheLock) {
+  const auto error = kv_.Lock("k", {std::chrono::seconds(6)}, [this](const KeyLock& lock) {
+    node_.txn.Then(FailWith(conflict_));
+    EXPECT_TRUE(lock.AwaitLoss());
+  });
+  EXPECT_TRUE(IsLockLost(error.value()));
+  EXPECT_FALSE(IsConflict(error.value()));
+}
+
+// The client's thread stands still from the sending of a renewal until after the loss.
+TEST_F(KVTest, LateResponseToARenewal_RevivesNoLock) {
+  Waiter<bool> lost;
+  SetAnswer(node_.get_key, v1::GetKeyResponse());
+  const auto error = kv_.Lock("k", {std::chrono::seconds(3)}, [&](const KeyLock& lock) {
+    node_.txn.Then([&](auto*, const auto&, auto*) {
+      client_.core()->loop.Post([&lost] { lost.Take(); });
+      return grpc::Status::OK;
+    });
+    EXPECT_TRUE(lock.AwaitLoss());
+    lost.Give(true);
+    EXPECT_TRUE(kv_.Get("k").ok());
+    EXPECT_FALSE(lock.Held());
+  });
+  EXPECT_TRUE(IsLockLost(error.value()));
+}
+
+TEST_F(KVTest, LockThatWasGrantedLate_IsRenewedBeforeItsFunction) {
+  node_.txn.Then([this](auto*, const auto&, v1::TxnResponse* response) {
+    client_.core()->loop.Post([] {
+      Mutex mutex;
+      CondVar never;
+      MutexLock held(&mutex);
+      while (never.WaitFor(&mutex, std::chrono::milliseconds(1100))) {
+      }
+    });
+    *response = written_;
+    return grpc::Status::OK;
+  });
+  node_.txn.Always(FailWith(replaced_));
+  EXPECT_EQ(kv_.Lock("k", {std::chrono::seconds(3)}, MustNotRun).value().reason_name,
+            "TOPIC_REPLACED");
+}
+
+}  // namespace
+}  // namespace quorum::client
