@@ -80,6 +80,7 @@ int Main(const std::vector<std::string>& words) {
   streams.err_is_terminal = isatty(STDERR_FILENO) == 1;
   streams.in_is_terminal = isatty(STDIN_FILENO) == 1;
   streams.out_is_terminal = isatty(STDOUT_FILENO) == 1;
+  streams.out_descriptor = STDOUT_FILENO;
   streams.out_has_colour = HasColour(STDOUT_FILENO);
   streams.err_has_colour = HasColour(STDERR_FILENO);
   streams.typed = IsTyped();

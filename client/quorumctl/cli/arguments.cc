@@ -44,10 +44,17 @@ std::optional<uint64_t> ParseNumber(const std::string& text, uint64_t min, uint6
 }
 
 std::optional<Duration> ParseTimeout(const std::string& text) {
+  const std::optional<Duration> time = ParseTimeoutOrZero(text);
+  if (time == Duration(0)) return std::nullopt;
+  return time;
+}
+
+std::optional<Duration> ParseTimeoutOrZero(const std::string& text) {
   double seconds = 0;
   const absl::Duration parsed = absl::SimpleAtod(text, &seconds)
                                     ? absl::Seconds(seconds)
-                                    : text::ParseDuration(text).value_or(absl::ZeroDuration());
+                                    : text::ParseDuration(text).value_or(absl::InfiniteDuration());
+  if (parsed == absl::ZeroDuration()) return Duration(0);
   if (parsed < absl::Milliseconds(1) || parsed > absl::Hours(24)) return std::nullopt;
   return absl::ToChronoNanoseconds(parsed);
 }

@@ -36,6 +36,7 @@ std::optional<uint64_t> ParseNumber(const std::string& text, uint64_t min, uint6
 
 // Reads "30s", "500ms", "1m30s", or a plain number of seconds, from 1 ms to 24 h.
 std::optional<Duration> ParseTimeout(const std::string& text);
+std::optional<Duration> ParseTimeoutOrZero(const std::string& text);
 
 // Reads a list of distinct node ids, such as "1,2,4".
 std::optional<std::vector<NodeId>> ParseNodes(const std::string& list);

@@ -1,5 +1,9 @@
 #include "client/quorumctl/cli/session.h"
 
+#include <poll.h>
+
+#include <csignal>
+
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "client/quorumctl/cli/handshake.h"
@@ -146,6 +150,16 @@ CallOptions Session::Call() const {
     };
   }
   return call;
+}
+
+bool Session::FlushToReader() const {
+  if (!streams.out.flush()) return false;
+  // Without requested events, poll reports only errors and hangups.
+  pollfd output = {streams.out_descriptor, 0, 0};
+  if (poll(&output, 1, 0) <= 0) return true;
+  std::raise(SIGPIPE);
+  streams.out.setstate(std::ios::badbit);
+  return false;
 }
 
 void Session::ClearProgress() const {

@@ -8,6 +8,7 @@
 
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <istream>
@@ -48,7 +49,12 @@ struct Streams {
   // Replaces `in` in the real program, because a wait for a stream cannot be ended. May be null.
   text::ByteSource* in_source = nullptr;
   bool out_is_terminal = false;
+  // The file that `out` writes to; -1 if there is none.
+  int out_descriptor = -1;
 };
+
+// How often a verb that waits for more output calls Session::FlushToReader.
+inline constexpr Duration kReaderLook = std::chrono::milliseconds(200);
 
 struct Session {
   QuorumClient& client;
@@ -84,6 +90,10 @@ struct Session {
 
   // The options for a call: the timeout, and progress if `err` is a terminal.
   CallOptions Call() const;
+
+  // Flushes `out`, and returns false if it has failed. A pipe whose reader has left raises SIGPIPE
+  // as the next write would, so call this only if more output is due.
+  bool FlushToReader() const;
 
   // Erases the progress line.
   void ClearProgress() const;

@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
-#include <cstring>
 #include <optional>
 #include <random>
 #include <string>
@@ -18,6 +17,7 @@
 #include "client/quorumctl/cli/waiting.h"
 #include "client/quorumctl/keys/key_calls.h"
 #include "client/quorumctl/keys/key_watch.h"
+#include "client/quorumctl/lead/job.h"
 #include "client/quorumctl/lead/supervised_command.h"
 #include "service/base/system_clock.h"
 
@@ -49,24 +49,18 @@ After SIGTERM, SIGINT or SIGHUP, quorumctl releases the lock and then dies of th
 struct LockCommand : Command {
   Target target;
   std::string key;
-  // The program and its arguments.
-  std::vector<std::string> words;
+  Job job;
   Duration ttl = Duration(0);
-  Duration kill_after = Duration(0);
-  std::optional<Duration> give_up_after;
 
   void Declare(Options& options) override {
     options.Topic(&target.topic, "A topic with leases").Required();
     options.NonEmpty("KEY", &key, "The name of the lock").Required();
-    options.Text("COMMAND", &words, "The program and its arguments, after --").Required();
+    job.Declare(options);
     options.Time("--ttl", &ttl, "The lock outlives a dead holder by this time").Default("15s");
-    options.Time("--kill-after", &kill_after, "The time between SIGTERM and SIGKILL").Default("5s");
-    options.Time("--give-up-after", &give_up_after,
-                 "Exit if others hold the lock for this long; default: wait");
   }
   std::string Check(const Globals&) override {
     if (ttl < std::chrono::seconds(1)) return "--ttl must be at least 1s";
-    return words.front().empty() ? "the command is empty" : "";
+    return job.Check();
   }
   Need Needs() const override { return {v1::ACCESS_ROLE_WRITE, target.topic}; }
   ExitCode Run(Session& session) override;
@@ -100,8 +94,9 @@ class LockRun {
  private:
   // Returns the exit code if it gives up.
   std::optional<ExitCode> Acquire() {
-    const MonoTime give_up_at =
-        command_.give_up_after.has_value() ? clock_.Now() + *command_.give_up_after : kNever;
+    const MonoTime give_up_at = command_.job.give_up_after.has_value()
+                                    ? clock_.Now() + *command_.job.give_up_after
+                                    : kNever;
     MonoTime answered_at = clock_.Now();
     // The last attempt to acquire may have committed.
     bool in_doubt = false;
@@ -163,18 +158,19 @@ class LockRun {
   }
 
   ExitCode RunCommand() {
+    command_.job.WarnOfUnreadInput(session_);
     SupervisedCommand kept(
-        command_.words,
+        command_.job.words,
         {"QUORUM_LOCK_TOPIC=" + command_.target.topic, "QUORUM_LOCK_KEY=" + command_.key,
          "QUORUM_LOCK_VALUE=" + value_, absl::StrCat("QUORUM_LOCK_EPOCH=", granted_.leader_epoch()),
          absl::StrCat("QUORUM_LOCK_TOKEN=", granted_.offset())},
-        lease_end());
+        lease_end(), command_.job.kill_after, command_.job.passes_input);
     MonoTime kill_at = kNever;
     std::optional<Error> error;
     std::optional<SupervisedCommand::End> end;
     while (!(end = kept.Await(kLockLook)).has_value()) {
       if (signals_.came()) {
-        kill_at = std::min(kill_at, clock_.Now() + command_.kill_after);
+        kill_at = std::min(kill_at, clock_.Now() + command_.job.kill_after);
         kept.Terminate();
       }
       if (clock_.Now() >= sent_at_ + command_.ttl / 3) error = Put(/*held=*/true);
@@ -185,11 +181,8 @@ class LockRun {
       }
       kept.KillAt(std::min(kill_at, lease_end()));
     }
-    if (end->start_error != 0) {
-      session_.Explain(what() + ": the command did not start",
-                       absl::StrCat(command_.words.front(), ": ", std::strerror(end->start_error)),
-                       "pass an executable; for a shell command, use sh -c '...'");
-    } else if (end->stopped && !signals_.came()) {
+    command_.job.Report(session_, what(), *end);
+    if (end->stopped && !signals_.came()) {
       return session_.Abort(
           ExitCode::kUnknown, what() + ": the lock is lost, so the command was killed",
           error.has_value() ? WhyLine(*error) : "it was not renewed within its TTL",

@@ -1,4 +1,3 @@
-#include <chrono>
 #include <ostream>
 #include <string>
 #include <vector>
@@ -49,8 +48,8 @@ struct WatchKeys : KeyOrPrefixCommand {
       by_prefix() ? request.set_binary_prefix(*key) : request.set_binary_key(*key);
     request.set_resume_token(resume_token);
     KeyWatch watch(session, request);
-    while (session.streams.out.flush()) {
-      const auto next = watch.Next(std::chrono::hours(1));
+    while (session.FlushToReader()) {
+      const auto next = watch.Next(kReaderLook);
       if (!next.has_value()) continue;
       if (!next->ok())
         return FailRead(session, "watch " + target.ToString(), next->error(), target);

@@ -5,7 +5,6 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
-#include <cstring>
 #include <optional>
 #include <set>
 #include <string>
@@ -16,6 +15,7 @@
 #include "client/lead.h"
 #include "client/quorumctl/cli/stop_signals.h"
 #include "client/quorumctl/lead/group_options.h"
+#include "client/quorumctl/lead/job.h"
 #include "client/quorumctl/lead/supervised_command.h"
 #include "service/base/mutex.h"
 #include "service/base/system_clock.h"
@@ -27,7 +27,7 @@ namespace {
 constexpr char kLeadHelp[] = R"(Run a command for each partition that this member owns.
 
 Examples:
-  quorumctl lead backups -- ./nightly.sh
+  quorumctl lead scheduler -- ./scheduler
   quorumctl lead orders --member=pod-1 -- sh -c 'exec ./worker "$QUORUM_LEAD_PARTITION"'
   quorumctl lead backups --give-up-after=10s --hold=1m -- ./nightly.sh
 
@@ -35,7 +35,7 @@ Instances on several machines form a group, and share the topic's partitions. Wi
 this is leader election: one machine runs the command, and the others wait. The last example suits
 cron, because the others give up.
 
-The command gets no input, and these variables:
+The command gets input only with --stdin, which needs a topic of one partition. Its variables are:
   QUORUM_LEAD_TOPIC, QUORUM_LEAD_PARTITION, QUORUM_LEAD_MEMBER
   QUORUM_LEAD_EPOCH, QUORUM_LEAD_TOKEN
       the fencing token: the pair (epoch, token) increases with each new owner
@@ -44,35 +44,29 @@ The command gets no input, and these variables:
       append --producer with the group's name, because that fences this owner
 
 The command gets SIGTERM if its partition is revoked or quorumctl is asked to stop, and SIGKILL
-after --kill-after. It gets SIGKILL at once if its partition is lost or quorumctl is killed. None of
-its child processes outlives it.
+after --kill-after. It gets SIGKILL at once if its partition is lost or quorumctl is killed.
+After the command's exit, the partition stays owned until all descendants have ended. Those that
+still run after --kill-after get SIGKILL, with a warning.
 
 The exit code is 0 if all commands succeed, and otherwise that of the first one that fails. After
---give-up-after it is 5, or 6 if a command had to be stopped earlier.)";
+--give-up-after it is 5, or 6 if a command had to be stopped earlier. With --stdin, a stopped
+command does not start again, and the exit code is 6.)";
 
 struct LeadCommand : GroupCommand {
-  // The program and its arguments.
-  std::vector<std::string> words;
+  Job job;
   std::string member;
   std::string address;
-  Duration kill_after = Duration(0);
-  std::optional<Duration> give_up_after;
   Duration hold = Duration(0);
 
   void Declare(Options& options) override {
     GroupCommand::Declare(options);
-    options.Text("COMMAND", &words, "The program and its arguments, after --").Required();
+    job.Declare(options);
     ShortText(options, "--member", &member, 255,
               "The member id, which fences an older member with that id; default: random");
     ShortText(options, "--address", &address, 1024, "The address that quorumctl owners shows");
-    options.Time("--kill-after", &kill_after, "The time between SIGTERM and SIGKILL").Default("5s");
-    options.Time("--give-up-after", &give_up_after,
-                 "Exit if others own all partitions for this long; default: wait");
     options.Time("--hold", &hold, "After a success, keep the partitions this long from the start");
   }
-  std::string Check(const Globals&) override {
-    return words.front().empty() ? "the command is empty" : "";
-  }
+  std::string Check(const Globals&) override { return job.Check(); }
   Need Needs() const override { return {v1::ACCESS_ROLE_FENCE, topic}; }
   ExitCode Run(Session& session) override;
 };
@@ -145,25 +139,30 @@ void LeadRun::Own(Shard& shard) {
   const PartitionName& partition = shard.grant().partition;
   {
     MutexLock lock(&mutex_);
+    if (!first_start_.has_value()) {
+      first_start_ = clock_.Now();
+      command_.job.WarnOfUnreadInput(session_);
+    } else if (command_.job.passes_input) {
+      // A second command would get the rest of the input, or nothing, and might report success.
+      return;
+    }
     ++running_;
-    if (!first_start_.has_value()) first_start_ = clock_.Now();
   }
   SupervisedCommand::End end = RunCommand(shard);
   // The keeper may have reached its deadline just before it heard that the lease was renewed.
-  while (end.stopped && !stopping_ && shard.state() == Shard::State::kOwned) {
+  while (end.stopped && !stopping_ && !command_.job.passes_input &&
+         shard.state() == Shard::State::kOwned) {
     end = RunCommand(shard);
   }
   {
     MutexLock lock(&mutex_);
     --running_;
-    if (end.start_error != 0) {
-      if (failure_.has_value()) return;
-      session_.Explain(absl::StrCat("lead ", command_.topic, ": the command did not start"),
-                       absl::StrCat(command_.words.front(), ": ", std::strerror(end.start_error)),
-                       "pass an executable; for a shell command, use sh -c '...'");
-    } else if (end.stopped) {
+    if (end.start_error != 0 && failure_.has_value()) return;
+    command_.job.Report(session_, "lead " + command_.topic, end);
+    if (end.stopped) {
       has_stopped_ = true;
       if (stopping_) return;
+      if (command_.job.passes_input) failure_ = static_cast<int>(ExitCode::kUnknown);
       return session_.Warn(absl::StrCat(
           partition.ToString(), shard.state() == Shard::State::kRevoked ? " moves" : " is lost",
           ", so its command was stopped"));
@@ -181,7 +180,8 @@ void LeadRun::Own(Shard& shard) {
 }
 
 SupervisedCommand::End LeadRun::RunCommand(Shard& shard) {
-  SupervisedCommand kept(command_.words, VariablesOf(shard.grant()), shard.lease_end());
+  SupervisedCommand kept(command_.job.words, VariablesOf(shard.grant()), shard.lease_end(),
+                         command_.job.kill_after, command_.job.passes_input);
   MonoTime kill_at = kNever;
   for (;;) {
     if (const auto end = kept.Await(kLeadLook)) return *end;
@@ -189,7 +189,7 @@ SupervisedCommand::End LeadRun::RunCommand(Shard& shard) {
     if (state == Shard::State::kLost) {
       kill_at = std::min(kill_at, clock_.Now());
     } else if (state == Shard::State::kRevoked || stopping_) {
-      kill_at = std::min(kill_at, clock_.Now() + command_.kill_after);
+      kill_at = std::min(kill_at, clock_.Now() + command_.job.kill_after);
       kept.Terminate();
     }
     kept.KillAt(std::min(kill_at, shard.lease_end()));
@@ -210,9 +210,9 @@ std::optional<ExitCode> LeadRun::Verdict() {
     }
     idle_since_ = idle_since_.value_or(now);
     if (succeeded_.empty() && (has_stopped_ || !has_succeeded_)) {
-      if (!command_.give_up_after.has_value()) return std::nullopt;
+      if (!command_.job.give_up_after.has_value()) return std::nullopt;
       code = has_stopped_ ? ExitCode::kUnknown : ExitCode::kRefused;
-      due = *idle_since_ + *command_.give_up_after;
+      due = *idle_since_ + *command_.job.give_up_after;
     } else {
       due = std::max(*idle_since_, *first_start_ + command_.hold);
     }
@@ -254,6 +254,17 @@ ExitCode LeadRun::Run(const StopSignals& signals) {
 }
 
 ExitCode LeadCommand::Run(Session& session) {
+  if (job.passes_input) {
+    const auto owners = session.admin.DescribeOwners(topic, name, session.Call());
+    if (!owners.ok()) {
+      return session.Fail(CallKind::kRead, "lead " + topic, owners.error(), "quorumctl status");
+    }
+    if (owners.value().partition_count() > 1) {
+      return session.Abort(ExitCode::kUsage, "lead " + topic,
+                           "--stdin feeds one command, but the topic has several partitions",
+                           "let each command open its input: sh -c './job <FILE'");
+    }
+  }
   // Nothing waits for this input, so a signal has nobody to wake.
   text::StreamSource unread(session.streams.in);
   const StopSignals signals(unread);

@@ -34,6 +34,9 @@ struct KeeperOrder {
   bool terminate = false;
 };
 
+// A subreaper gets no signal when it adopts an orphan, so it must look for new ones.
+constexpr Duration kOrphanLook = std::chrono::milliseconds(100);
+
 int ShellCodeOf(int status) {
   return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
 }
@@ -57,7 +60,8 @@ int PollMilliseconds(Duration time) {
 }
 
 // Returns false if the keeper has no children, or the kernel does not list them.
-bool KillChildren() {
+template <typename Visit>
+bool ForEachChild(Visit visit) {
   std::array<char, 4096> list = {};
   const int file = open("/proc/thread-self/children", O_RDONLY);
   const ssize_t size = read(file, list.data(), list.size());
@@ -68,35 +72,94 @@ bool KillChildren() {
     if (list[i] != ' ') {
       child = 10 * child + (list[i] - '0');
     } else if (child > 0) {
-      kill(std::exchange(child, 0), SIGKILL);
+      visit(std::exchange(child, 0));
     }
   }
   return size > 0;
 }
 
-// Reaps orphans that have ended. The command stays a zombie, so that its number is not given away.
-bool HasCommandEnded(pid_t command) {
-  for (;;) {
-    siginfo_t ended = {};
-    if (waitid(P_ALL, 0, &ended, WEXITED | WNOHANG | WNOWAIT) != 0) return true;
-    if (ended.si_pid == 0 || ended.si_pid == command) return ended.si_pid == command;
-    waitpid(ended.si_pid, nullptr, 0);
-  }
-}
+// The keeper's view of the command and its descendants.
+class ProcessTree {
+ public:
+  explicit ProcessTree(pid_t command) : command_(command) {}
 
-// Returns when the command has ended or must be killed. The result is End::stopped.
-bool ObeyOrders(pid_t command, int child_signals, KeeperOrder order) {
+  // Empty while the command runs.
+  std::optional<int> code() const { return code_; }
+
+  // Reaps the processes that have ended. Returns false if none is left.
+  bool Reap() {
+    pid_t ended = 0;
+    while ((ended = ReapOne(WNOHANG)) > 0) {
+    }
+    return ended == 0;
+  }
+
+  // Each group gets one SIGTERM, because many programs skip their cleanup after a second one.
+  void Terminate() {
+    if (HasChildInCommandGroup()) TerminateGroup(command_);
+    if (code_.has_value()) ForEachChild([this](pid_t child) { TerminateGroup(getpgid(child)); });
+  }
+
+  void Kill() {
+    if (HasChildInCommandGroup()) kill(-command_, SIGKILL);
+    if (!code_.has_value()) kill(command_, SIGKILL);
+    const auto kill_child = [](pid_t child) { kill(child, SIGKILL); };
+    while ((ForEachChild(kill_child) || !code_.has_value()) && ReapOne(0) > 0) {
+    }
+  }
+
+ private:
+  pid_t ReapOne(int flags) {
+    int status = 0;
+    const pid_t ended = waitpid(-1, &status, flags);
+    if (ended == command_ && !code_.has_value()) code_ = ShellCodeOf(status);
+    return ended;
+  }
+
+  // Without such a child, the kernel may have given the group's number to an unrelated process.
+  bool HasChildInCommandGroup() const {
+    siginfo_t unused = {};
+    return waitid(P_PGID, static_cast<id_t>(command_), &unused, WEXITED | WNOHANG | WNOWAIT) == 0;
+  }
+
+  void TerminateGroup(pid_t group) {
+    if (group <= 1) return;
+    for (pid_t& known : terminated_) {
+      if (known == 0) {
+        known = group;
+        kill(-group, SIGTERM);
+      }
+      if (known == group) return;
+    }
+  }
+
+  const pid_t command_;
+  std::optional<int> code_;
+  // Further groups get only SIGKILL.
+  std::array<pid_t, 1024> terminated_ = {};
+};
+
+// Returns when all processes have ended or must be killed. The result is End::stopped.
+bool ObeyOrders(ProcessTree& tree, int child_signals, KeeperOrder order, Duration linger) {
+  MonoTime linger_end = kNever;
   bool terminated = false;
-  while (!HasCommandEnded(command)) {
-    std::array<pollfd, 2> sources = {{{kKeeperSocket, POLLIN, 0}, {child_signals, POLLIN, 0}}};
+  while (tree.Reap()) {
     const MonoTime now = SystemClock().Now();
+    if (tree.code().has_value()) linger_end = std::min(linger_end, now + linger);
+    if (now >= linger_end) break;
+    MonoTime wake_at = std::min(order.kill_at, linger_end);
+    if (order.terminate) {
+      tree.Terminate();
+      terminated = true;
+      wake_at = std::min(wake_at, now + kOrphanLook);
+    }
+    std::array<pollfd, 2> sources = {{{kKeeperSocket, POLLIN, 0}, {child_signals, POLLIN, 0}}};
     const int ready =
-        poll(sources.data(), sources.size(), PollMilliseconds(std::max(order.kill_at, now) - now));
+        poll(sources.data(), sources.size(), PollMilliseconds(std::max(wake_at, now) - now));
     if (ready == 0 && SystemClock().Now() >= order.kill_at) return true;
     signalfd_siginfo unused;
     if (sources[1].revents != 0 && read(child_signals, &unused, sizeof(unused)) < 0) return true;
     if (sources[0].revents != 0 && recv(kKeeperSocket, &order, sizeof(order), 0) <= 0) return true;
-    if (order.terminate && !std::exchange(terminated, true)) kill(-command, SIGTERM);
   }
   return terminated;
 }
@@ -114,10 +177,11 @@ void CloseFrom(int first) {
 }
 
 // The connections to the nodes must end with quorumctl, because that tells them of its end.
-void KeepOnlyOwnFiles(int socket) {
+void KeepOnlyOwnFiles(int socket, bool passes_input) {
   dup3(socket, kKeeperSocket, 0);
   fcntl(kKeeperSocket, F_SETFD, FD_CLOEXEC);
   CloseFrom(kKeeperSocket + 1);
+  if (passes_input) return;
   close(STDIN_FILENO);
   // Takes the number that has just become free.
   open("/dev/null", O_RDONLY);
@@ -125,12 +189,12 @@ void KeepOnlyOwnFiles(int socket) {
 
 // All signals are blocked.
 [[noreturn]] void BecomeKeeper(char* const* words, char* const* variables, int socket,
-                               MonoTime kill_at) {
+                               MonoTime kill_at, Duration linger, bool passes_input) {
   // A signal for quorumctl by its group, its terminal or its name must not reach the keeper.
   setsid();
   prctl(PR_SET_NAME, "lead-keeper");
   prctl(PR_SET_CHILD_SUBREAPER, 1);
-  KeepOnlyOwnFiles(socket);
+  KeepOnlyOwnFiles(socket, passes_input);
   std::signal(SIGCHLD, SIG_DFL);
   sigset_t of_children;
   sigemptyset(&of_children);
@@ -145,14 +209,11 @@ void KeepOnlyOwnFiles(int socket) {
     close(errors[1]);
     // Returns after the exec, so the process group exists from here on.
     [[maybe_unused]] const ssize_t got = read(errors[0], &end.start_error, sizeof(end.start_error));
-    end.stopped = ObeyOrders(command, child_signals, {kill_at});
-    kill(-command, SIGKILL);
-    kill(command, SIGKILL);
-    int status = 0;
-    waitpid(command, &status, 0);
-    end.code = ShellCodeOf(status);
-    while (KillChildren() && wait(nullptr) > 0) {
-    }
+    ProcessTree tree(command);
+    end.stopped = ObeyOrders(tree, child_signals, {kill_at}, linger);
+    end.killed_descendants = tree.Reap() && tree.code().has_value();
+    tree.Kill();
+    end.code = tree.code().value_or(128 + SIGKILL);
   }
   send(kKeeperSocket, &end, sizeof(end), MSG_NOSIGNAL);
   // A socket that is closed with unread orders would reset the connection, and lose that message.
@@ -183,7 +244,8 @@ std::vector<std::string> WithOwnVariables(const std::vector<std::string>& added)
 }  // namespace
 
 SupervisedCommand::SupervisedCommand(std::vector<std::string> words,
-                                     std::vector<std::string> variables, MonoTime kill_at)
+                                     std::vector<std::string> variables, MonoTime kill_at,
+                                     Duration linger, bool passes_input)
     : kill_at_(kill_at) {
   variables = WithOwnVariables(variables);
   const std::vector<char*> word_pointers = PointersTo(&words);
@@ -199,7 +261,8 @@ SupervisedCommand::SupervisedCommand(std::vector<std::string> words,
   pthread_sigmask(SIG_SETMASK, &all, &before);
   keeper_ = ForkWithoutHandlers();
   if (keeper_ == 0) {
-    BecomeKeeper(word_pointers.data(), variable_pointers.data(), sockets[1], kill_at);
+    BecomeKeeper(word_pointers.data(), variable_pointers.data(), sockets[1], kill_at, linger,
+                 passes_input);
   }
   if (keeper_ < 0) start_error_ = errno;
   pthread_sigmask(SIG_SETMASK, &before, nullptr);

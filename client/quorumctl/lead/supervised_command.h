@@ -1,4 +1,4 @@
-// SupervisedCommand runs the child command of `quorumctl lead`, so that none of its processes
+// SupervisedCommand runs the command of `lock` and `lead`, so that none of its processes
 // outlives the lease under which it runs.
 //
 // quorumctl may be killed or paused, and can then kill nothing. So a small watchdog process, the
@@ -26,26 +26,30 @@ class SupervisedCommand {
     // The exit code, as in a shell: 128 plus the signal, 127 if there is no such program, 126 if it
     // cannot run.
     int code = 0;
-    // The keeper has ended the command, after Terminate or at a deadline.
+    // The keeper has ended the command or its descendants, after Terminate or at a deadline.
     bool stopped = false;
     // The errno with which the program did not start; 0 if it did.
     int start_error = 0;
+    // Descendants outlived the command, and got SIGKILL.
+    bool killed_descendants = false;
   };
 
   // `words` is the argv. `variables` are NAME=VALUE, and are added to the environment of this
-  // process. The command's stdin is /dev/null.
+  // process. Descendants may outlive the command by `linger`, but never the deadline. Without
+  // `passes_input`, the command's stdin is /dev/null.
   SupervisedCommand(std::vector<std::string> words, std::vector<std::string> variables,
-                    MonoTime kill_at);
+                    MonoTime kill_at, Duration linger, bool passes_input);
   // Kills the command if it runs, and waits until all its processes are gone.
   ~SupervisedCommand();
   SupervisedCommand(const SupervisedCommand&) = delete;
   SupervisedCommand& operator=(const SupervisedCommand&) = delete;
 
-  // Sends SIGTERM to the command's process group, once.
+  // Sends SIGTERM to the command's process group, once. Orphans in other groups get it after the
+  // command's exit, because the command may need them until then.
   void Terminate();
   // Replaces the deadline, which is a time of SystemClock.
   void KillAt(MonoTime time);
-  // Waits up to `time_max` for the command to exit. With a result, all its processes are gone.
+  // Waits up to `time_max` until the command and all its descendants are gone.
   std::optional<End> Await(Duration time_max);
 
  private:

@@ -1,0 +1,49 @@
+#include "client/quorumctl/lead/job.h"
+
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#include <cstring>
+
+#include "absl/strings/str_cat.h"
+#include "client/quorumctl/cli/arguments.h"
+
+namespace quorum::client::quorumctl {
+
+void Job::Declare(Options& options) {
+  options.Text("COMMAND", &words, "The program and its arguments, after --").Required();
+  options.Flag("--stdin", &passes_input, "Pass standard input on to the command");
+  options
+      .Time("--kill-after", &kill_after,
+            "The time from SIGTERM, or from the command's exit, to SIGKILL")
+      .Default("5s");
+  Option& give_up =
+      options.Value("--give-up-after", &give_up_after, ParseTimeoutOrZero,
+                    "0 or a time of 1ms to 24h, such as 30s",
+                    "Exit after waiting this long for others; 0 tries once; default: wait");
+  give_up.type = "DURATION";
+}
+
+void Job::WarnOfUnreadInput(const Session& session) const {
+  if (passes_input || session.streams.in_is_terminal) return;
+  int unread = 0;
+  if (ioctl(STDIN_FILENO, FIONREAD, &unread) != 0 || unread == 0) return;
+  session.Warn(
+      "the command does not get the data on standard input; add --stdin to pass it on, or "
+      "</dev/null if it is for another program");
+}
+
+void Job::Report(const Session& session, const std::string& what,
+                 const SupervisedCommand::End& end) const {
+  if (end.start_error != 0) {
+    session.Explain(what + ": the command did not start",
+                    absl::StrCat(words.front(), ": ", std::strerror(end.start_error)),
+                    "pass an executable; for a shell command, use sh -c '...'");
+  } else if (end.killed_descendants) {
+    session.Warn(what +
+                 ": processes that outlived the command were killed, so their work may be "
+                 "incomplete; let the command wait for them, or raise --kill-after");
+  }
+}
+
+}  // namespace quorum::client::quorumctl

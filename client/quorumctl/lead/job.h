@@ -1,0 +1,38 @@
+// Job: the options and messages that `lock` and `lead` share for the command that they run.
+//
+// Thread: one at a time.
+
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "client/quorumctl/cli/options.h"
+#include "client/quorumctl/cli/session.h"
+#include "client/quorumctl/lead/supervised_command.h"
+#include "service/base/time.h"
+
+namespace quorum::client::quorumctl {
+
+struct Job {
+  // The program and its arguments.
+  std::vector<std::string> words;
+  Duration kill_after = Duration(0);
+  // Zero means one attempt.
+  std::optional<Duration> give_up_after;
+  bool passes_input = false;
+
+  // Must follow the verb's own arguments.
+  void Declare(Options& options);
+  // Returns the usage error, or "".
+  std::string Check() const { return words.front().empty() ? "the command is empty" : ""; }
+
+  // Warns if standard input has data that the command will not get.
+  void WarnOfUnreadInput(const Session& session) const;
+  // Explains a failed start, and warns of killed descendants.
+  void Report(const Session& session, const std::string& what,
+              const SupervisedCommand::End& end) const;
+};
+
+}  // namespace quorum::client::quorumctl
