@@ -4,7 +4,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
-#include "client/quorumctl/keys/key_calls.h"
 #include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
@@ -12,20 +11,6 @@ namespace {
 
 // The value of a bare --prefix.
 constexpr char kPrefixIsKey[] = "<KEY>";
-
-void PrintListed(const Session& session, const v1::KeyEntry& entry, bool keys_only) {
-  std::ostream& out = session.streams.out;
-  if (session.json) {
-    out << Line(JsonOfEntry(entry, session.json_bytes));
-  } else if (session.raw) {
-    out << (keys_only ? KeyOf(entry) : ValueOf(entry)) << "\n";
-  } else if (keys_only) {
-    out << text::Escaped(KeyOf(entry)) << "\n";
-  } else {
-    out << absl::StrFormat("%-12s  %s\n", text::Escaped(KeyOf(entry)),
-                           text::Escaped(ValueOf(entry)));
-  }
-}
 
 }  // namespace
 
@@ -43,12 +28,8 @@ std::string KeyOrPrefixCommand::Check(const Globals&) {
   return "";
 }
 
-const std::string& KeyOf(const v1::KeyEntry& entry) {
-  return entry.has_key() ? entry.key() : entry.binary_key();
-}
-
-const std::string& ValueOf(const v1::KeyEntry& entry) {
-  return entry.has_value() ? entry.value() : entry.binary_value();
+KeyCalls KeyCallsOf(const Session& session, const Target& target) {
+  return KeyCalls(session.client.core(), target.topic, target.partition);
 }
 
 Json JsonOfEntry(const v1::KeyEntry& entry, JsonBytes form) {
@@ -67,18 +48,56 @@ Json JsonOfEntry(const v1::KeyEntry& entry, JsonBytes form) {
   return json;
 }
 
+void PrintListed(const Session& session, const v1::KeyEntry& entry, bool keys_only) {
+  std::ostream& out = session.streams.out;
+  if (session.json) {
+    out << Line(JsonOfEntry(entry, session.json_bytes));
+  } else if (session.raw) {
+    out << (keys_only ? KeyOf(entry) : ValueOf(entry)) << "\n";
+  } else if (keys_only) {
+    out << text::Escaped(KeyOf(entry)) << "\n";
+  } else {
+    out << absl::StrFormat("%-12s  %s\n", text::Escaped(KeyOf(entry)),
+                           text::Escaped(ValueOf(entry)));
+  }
+}
+
 ExitCode PrintEntries(const Session& session, const Target& target, const std::string& prefix,
                       bool keys_only, bool stale_ok) {
-  auto request = RequestFor<v1::ListRequest>(target);
+  v1::ListRequest request;
   request.set_binary_prefix(prefix);
   request.set_keys_only(keys_only);
   request.set_stale_ok(stale_ok);
-  const auto error = ListPages(session, request, [&](const v1::ListResponse& page) {
+  const KeyCalls calls = KeyCallsOf(session, target);
+  const auto error = calls.List(request, session.Call(), [&](const v1::ListResponse& page) {
+    session.ClearProgress();
     for (const v1::KeyEntry& entry : page.entries()) PrintListed(session, entry, keys_only);
     return session.streams.out.good();
   });
   if (!error.has_value()) return ExitCode::kDone;
   return FailRead(session, "list " + target.ToString(), *error, target);
+}
+
+ExitCode FailWrite(const Session& session, const std::string& what, const Error& error,
+                   const Target& target) {
+  ExitCode code = ExitCodeOf(AppendOutcome(Refused{error}));
+  if (!ProvesRefusal(error) && !IsDenial(error)) {
+    code = ExitCode::kUnknown;
+  } else if (error.reason == v1::ERROR_REASON_CONDITION_FAILED) {
+    code = ExitCode::kConditionFailed;
+  } else if (error.code == google::rpc::UNAVAILABLE ||
+             error.code == google::rpc::DEADLINE_EXCEEDED) {
+    code = ExitCode::kUnreachable;
+  }
+  const char* look =
+      code == ExitCode::kUnreachable ? "quorumctl quorum describe " : "quorumctl list ";
+  return session.Report(what, error, code, look + target.ToString());
+}
+
+ExitCode FailRead(const Session& session, const std::string& what, const Error& error,
+                  const Target& target) {
+  return session.Fail(CallKind::kRead, what, error,
+                      "quorumctl quorum describe " + target.ToString());
 }
 
 }  // namespace quorum::client::quorumctl

@@ -1,4 +1,4 @@
-// What the verbs on keys share: their arguments, and the ways to print an entry.
+// What the verbs on keys share: their arguments, and the ways to print an entry or a failure.
 //
 // Thread: the main thread.
 
@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 
+#include "client/key_calls.h"
 #include "client/quorumctl/cli/json.h"
 #include "client/quorumctl/cli/verb.h"
 #include "quorum/v1/key.pb.h"
@@ -26,12 +27,20 @@ struct KeyOrPrefixCommand : Command {
   bool by_prefix() const { return prefix_option.has_value(); }
 };
 
-const std::string& KeyOf(const v1::KeyEntry& entry);
-const std::string& ValueOf(const v1::KeyEntry& entry);
+KeyCalls KeyCallsOf(const Session& session, const Target& target);
+
 Json JsonOfEntry(const v1::KeyEntry& entry, JsonBytes form);
+void PrintListed(const Session& session, const v1::KeyEntry& entry, bool keys_only);
 
 // Prints the entries with this prefix, as the verb `list` does.
 ExitCode PrintEntries(const Session& session, const Target& target, const std::string& prefix,
                       bool keys_only, bool stale_ok);
+
+// Explains a failed write, and returns its exit code.
+ExitCode FailWrite(const Session& session, const std::string& what, const Error& error,
+                   const Target& target);
+// The same for a read.
+ExitCode FailRead(const Session& session, const std::string& what, const Error& error,
+                  const Target& target);
 
 }  // namespace quorum::client::quorumctl

@@ -22,11 +22,14 @@ const Verb<ListKeys> kListKeys("list", R"(Show the keys that begin with a prefix
 
 Examples:
   quorumctl list cfg
-  quorumctl list cfg --prefix=web/ --keys-only
+  quorumctl list cfg --prefix=web/ --keys-only -o raw
   quorumctl list cfg web/ -o json-text
 
 KEY is always a prefix here. The keys are sorted within each partition, and include every write that
-was acknowledged before the command. The exit code is 0 also if there is none.)");
+was acknowledged before the command. The exit code is 0 also if there is none.
+
+Pipe keys into other commands with -o raw, because the default output escapes backslashes and
+control characters.)");
 
 }  // namespace
 }  // namespace quorum::client::quorumctl

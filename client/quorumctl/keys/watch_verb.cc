@@ -3,9 +3,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "client/quorumctl/keys/key_calls.h"
+#include "client/key_stream.h"
+#include "client/quorumctl/keys/folded_state.h"
 #include "client/quorumctl/keys/key_command.h"
-#include "client/quorumctl/keys/key_watch.h"
 #include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
@@ -43,17 +43,19 @@ struct WatchKeys : KeyOrPrefixCommand {
   }
 
   ExitCode Run(Session& session) override {
-    auto request = RequestFor<v1::WatchRequest>(target);
+    v1::WatchRequest request;
     if (key.has_value())
       by_prefix() ? request.set_binary_prefix(*key) : request.set_binary_key(*key);
     request.set_resume_token(resume_token);
-    KeyWatch watch(session, request);
+    KeyStream watch(KeyCallsOf(session, target), request, {session.timeout, {}});
+    FoldedState state;
     while (session.FlushToReader()) {
-      const auto next = watch.Next(kReaderLook);
+      auto next = watch.Next(kReaderLook);
       if (!next.has_value()) continue;
       if (!next->ok())
         return FailRead(session, "watch " + target.ToString(), next->error(), target);
-      PrintEvents(session, next->value());
+      v1::WatchResponse& message = next->value().message;
+      if (state.Pass(&message)) PrintEvents(session, message);
     }
     return ExitCode::kDone;
   }
@@ -74,7 +76,8 @@ Each line is an event:
   synced         the keys are current now; comes again after each reconnection
 
 Without KEY, all keys are watched. The command reconnects by itself, and exits with code 4 if no
-node serves it for --timeout.)");
+node serves it for --timeout. It also ends when the reader of its output has left, so a pipe into
+grep -m 1 ^put waits for a key.)");
 
 }  // namespace
 }  // namespace quorum::client::quorumctl

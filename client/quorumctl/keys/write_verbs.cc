@@ -1,23 +1,22 @@
-// `quorumctl put` and `quorumctl delete`. Each sends a Txn.
+// `quorumctl put` and `quorumctl delete`. Each sends a Txn, which the node stamps. A producer id
+// for each run would evict other producers.
 
 #include <cstddef>
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "client/quorumctl/cli/messages.h"
-#include "client/quorumctl/keys/key_calls.h"
 #include "client/quorumctl/keys/key_command.h"
+#include "client/quorumctl/keys/prefix_deletion.h"
 
 namespace quorum::client::quorumctl {
 namespace {
 
-// The limits of a Txn (key.proto).
+// The limit of a Txn (key.proto).
 constexpr size_t kValueBytesMax = size_t{2} << 20;
-constexpr int kTxnOperationsMax = 128;
 
 struct WriteConditions {
   std::optional<std::string> version;
@@ -37,8 +36,8 @@ struct WriteConditions {
   }
   bool any() const { return version.has_value() || value.has_value() || absent; }
 
-  v1::TxnRequest TxnOn(const Target& target, const std::string& key) const {
-    auto request = RequestFor<v1::TxnRequest>(target);
+  v1::TxnRequest TxnOn(const std::string& key) const {
+    v1::TxnRequest request;
     if (topic_id.has_value()) request.set_topic_id(*topic_id);
     if (!any()) return request;
     v1::TxnRequest::Condition& condition = *request.add_conditions();
@@ -52,7 +51,8 @@ struct WriteConditions {
 
 ExitCode WriteKey(const Session& session, const std::string& what, const Target& target,
                   v1::TxnRequest request) {
-  const auto result = CallTxn(session, std::move(request), CallKind::kChange, session.Call());
+  KeyCalls calls = KeyCallsOf(session, target);
+  const auto result = calls.Write(std::move(request), KeyCalls::Stamper::kNode, session.Call());
   if (!result.ok()) return FailWrite(session, what, result.error(), target);
   for (const v1::KeyEntry& entry : result.value().entries()) {
     session.Tell(Merged(JsonOfEntry(entry, session.json_bytes),
@@ -113,7 +113,7 @@ struct PutKey : Command {
       }
       value = *std::move(input);
     }
-    v1::TxnRequest request = conditions.TxnOn(target, key);
+    v1::TxnRequest request = conditions.TxnOn(key);
     v1::TxnRequest::Put& put = *request.add_puts();
     put.set_binary_key(key);
     put.set_binary_value(*value);
@@ -124,11 +124,13 @@ struct PutKey : Command {
 
 struct DeleteKeys : KeyOrPrefixCommand {
   bool all = false;
+  bool dry_run = false;
   WriteConditions conditions;
 
   void Declare(Options& options) override {
     KeyOrPrefixCommand::Declare(options);
     options.Flag("--all", &all, "Delete every key").Excludes("--key").Excludes("--prefix");
+    options.Flag("--dry-run", &dry_run, "Only show the keys that --prefix or --all would delete");
     conditions.Declare(options);
   }
   std::string Check(const Globals& globals) override {
@@ -137,53 +139,22 @@ struct DeleteKeys : KeyOrPrefixCommand {
       return "name a key or a prefix, or pass --all; for the topic itself use quorumctl topic "
              "delete";
     }
+    if (dry_run && !all && !by_prefix()) return "--dry-run needs --prefix or --all";
     return conditions.any() && (all || by_prefix()) ? "a condition belongs to one key" : "";
   }
-  Need Needs() const override { return {v1::ACCESS_ROLE_WRITE, target.topic}; }
+  bool HasRawOutput() const override { return dry_run; }
+  Need Needs() const override {
+    return {dry_run ? v1::ACCESS_ROLE_READ : v1::ACCESS_ROLE_WRITE, target.topic};
+  }
 
   ExitCode Run(Session& session) override {
     const std::string what = "delete from " + target.ToString();
-    if (all || by_prefix()) return DeleteListed(session, what);
-    v1::TxnRequest request = conditions.TxnOn(target, *key);
+    if (all || by_prefix()) {
+      return DeletePrefix(session, {target, key.value_or(""), conditions.topic_id, dry_run});
+    }
+    v1::TxnRequest request = conditions.TxnOn(*key);
     request.add_deletes()->set_binary_key(*key);
     return WriteKey(session, what, target, std::move(request));
-  }
-
-  ExitCode DeleteListed(const Session& session, const std::string& what) const {
-    auto list = RequestFor<v1::ListRequest>(target);
-    if (conditions.topic_id.has_value()) list.set_topic_id(*conditions.topic_id);
-    list.set_binary_prefix(key.value_or(""));
-    list.set_keys_only(true);
-    list.set_page_size(kTxnOperationsMax);
-    int64_t deleted = 0;
-    std::optional<Error> write_error;
-    const auto read_error = ListPages(session, list, [&](const v1::ListResponse& page) {
-      std::map<uint32_t, v1::TxnRequest> txns;
-      for (const v1::KeyEntry& entry : page.entries()) {
-        const auto empty = RequestFor<v1::TxnRequest>({target.topic, entry.partition()});
-        txns.try_emplace(entry.partition(), empty)
-            .first->second.add_deletes()
-            ->set_binary_key(KeyOf(entry));
-      }
-      for (auto& [partition, txn] : txns) {
-        txn.set_topic_id(page.topic_id());
-        const auto result = CallTxn(session, txn, CallKind::kChange, session.Call());
-        if (!result.ok()) write_error = result.error();
-        if (!result.ok()) return false;
-        deleted += txn.deletes_size();
-      }
-      return true;
-    });
-    const std::optional<Error>& error = write_error.has_value() ? write_error : read_error;
-    if (!error.has_value()) {
-      return session.Done(Json{{"deleted", absl::StrCat(deleted)}},
-                          absl::StrCat("deleted ", deleted));
-    }
-    if (deleted == 0)
-      return (write_error.has_value() ? FailWrite : FailRead)(session, what, *error, target);
-    session.Explain(absl::StrCat(what, ": stopped after ", deleted, " keys"), *error,
-                    "run the command again");
-    return ExitCode::kUnknown;
   }
 };
 
@@ -207,12 +178,17 @@ const Verb<DeleteKeys> kDeleteKeys("delete", R"(Delete a key, or all keys with a
 Examples:
   quorumctl delete cfg web/color
   quorumctl delete cfg web/color --if-value=red
+  quorumctl delete cfg --prefix=web/ --dry-run
   quorumctl delete cfg --prefix=web/
 
 Without a condition, an absent key is no error. The exit codes are those of put.
 
 --prefix and --all list the keys, and delete 128 at a time. So they are not atomic, and a key that
-is written meanwhile may stay. If only a part was deleted, the exit code is 6.)");
+is written meanwhile may stay. If only a part was deleted, the exit code is 6. They also work if
+the keys exceed the nodes' --table-memory.
+
+The prefix web also matches web-dev/, so look first with --dry-run. Compaction may erase deleted
+values within seconds, and then only a backup has them.)");
 
 }  // namespace
 }  // namespace quorum::client::quorumctl

@@ -98,6 +98,7 @@ class KeyCommandsTest(CommandCase):
             ("delete strict --prefix=", 2, "--all"),
             ("delete strict --prefix=k --if-value=v", 2, "one key"),
             ("delete strict k --all", 2, "--all"),
+            ("delete strict k --dry-run", 2, "--prefix"),
             ("list strict k --prefix=k", 2, "once"),
             ("watch strict --resume-token=x", 1, "resume_token"),
             ("put plain k v", 5, "--keys"),
@@ -161,6 +162,23 @@ class KeyCommandsTest(CommandCase):
         self.assertEqual(set(self.table("list many")), {f"b/{number}" for number in range(1100)})
         self.assertEqual(self.json("delete many --all"), {"deleted": "1100"})
         self.assertEqual(self.out("list many"), "")
+
+    def test_a_dry_run_shows_the_keys_and_deletes_none(self):
+        (keys,) = self.create("kept")
+        values = {"app-dev/a": "1", "app\\b": "2", "web": "3"}
+        keys.fill(values)
+        self.assertEqual(self.out("delete kept --prefix=app --dry-run -o raw"),
+                         "app-dev/a\napp\\b\n")
+        self.assertEqual(self.table("delete kept --all --dry-run"), dict.fromkeys(values))
+        self.assertEqual(keys.map(), values)
+
+    def test_delete_takes_any_key_that_an_append_has_written(self):
+        self.ctl("topic create odd --keys")
+        names = ["", "a", *(letter * 700_000 for letter in "bcde")]
+        self.ctl("append odd --key-separator== --batch=1",
+                 stdin="".join(f"{name}=v\n" for name in names))
+        self.assertEqual(self.out("delete odd --all"), "deleted 6\n")
+        self.assertEqual(self.out("list odd"), "")
 
     def test_watch_prints_each_event_at_once_and_resumes_at_its_token(self):
         self.ctl("topic create live --leases")
@@ -227,6 +245,20 @@ class KeyCommandsTest(CommandCase):
         self.ctl(f"put named:{1 - hashed} k v")
         self.refuses("get named k", 3, f"named:{hashed}")
         self.assertEqual(self.out(f"get named:{1 - hashed} k"), "v\n")
+
+
+class OutgrownTest(CommandCase):
+    node_count = 1
+    flags = ("--table-memory=2MiB",)
+
+    def test_a_prefix_is_deleted_although_list_fails(self):
+        (keys,) = self.create("cfg")
+        keys.fill({f"tmp/{number}": "v" * 1000 for number in range(3000)} | {"color": "blue"})
+        self.ctl("delete cfg tmp/0")
+        self.refuses("list cfg", 1, "QUOTA_EXCEEDED")
+        self.assertEqual(self.out("delete cfg --prefix=tmp/"), "deleted 2999\n")
+        self.assertEqual(self.lines(self.follow("watch cfg"), 3),
+                         ["reset", "put color blue", "synced"])
 
 
 class OutageTest(CommandCase):

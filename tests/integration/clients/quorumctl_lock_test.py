@@ -94,6 +94,7 @@ class LockTest(LockCase):
         entry = self.keys.must("Get", key="job").entry
         self.assertEqual((entry.value, (entry.leader_epoch, entry.offset), entry.ttl.seconds),
                          (first.value, first.token, 3600))
+        self.assertRegex(first.value, rf"^[0-9a-f]{{32}}-[\w.-]+-{holder.pid}$")
         fenced = {"conditions": [{"key": "job", "if_value": first.value}],
                   "puts": [{"key": "result", "value": "v"}]}
         self.keys.must("Txn", **fenced)

@@ -1,0 +1,68 @@
+// The verbs on keys, against a node that replays its log.
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <string>
+
+#include "tests/client/quorumctl/quorumctl_fixture.h"
+
+namespace quorum::client::quorumctl {
+namespace {
+
+class KeyVerbsTest : public QuorumctlTest {
+ protected:
+  // The state is a=new and c=3. The watch then fails.
+  KeyVerbsTest() {
+    node_.watch.Always([](auto*, const auto&, auto* writer) {
+      for (const std::string word : {"a=old", "b=2", "a=new", "b", "c=3"}) {
+        v1::WatchResponse message;
+        message.set_reset(word == "a=old");
+        message.set_synced(word == "c=3");
+        v1::KeyEntry& entry = *message.add_entries();
+        entry.set_key(word.substr(0, 1));
+        word.size() == 1 ? entry.set_deleted(true) : entry.set_value(word.substr(2));
+        writer->Write(message);
+      }
+      return ToStatus({google::rpc::NOT_FOUND, "UNKNOWN_TOPIC_OR_PARTITION"});
+    });
+  }
+};
+
+TEST_F(KeyVerbsTest, Watch_PrintsNoOldValue) {
+  EXPECT_EQ(Run({"watch", "cfg"}).out, "reset\nput a new\nput c 3\nsynced\n");
+}
+
+TEST_F(KeyVerbsTest, DryRunThatLosesItsListHalfway_PrintsEachKeyOnce) {
+  node_.list.Then([](auto*, const auto&, v1::ListResponse* page) {
+    page->add_entries()->set_key("a");
+    page->set_next_page_token("more");
+    return grpc::Status::OK;
+  });
+  Fail(node_.list, {google::rpc::FAILED_PRECONDITION, "QUOTA_EXCEEDED"});
+  const Output output = Run({"delete", "cfg", "--all", "--dry-run"});
+  EXPECT_EQ(output.code, ExitCode::kDone);
+  EXPECT_EQ(output.out, "a\nc\n");
+  EXPECT_TRUE(node_.txn.requests().empty());
+}
+
+TEST_F(KeyVerbsTest, Lock_NamesTheHolderOnlyAtATerminal) {
+  Fail(node_.txn, AsRefused({google::rpc::ABORTED, "CONDITION_FAILED"}));
+  v1::GetKeyResponse held;
+  held.mutable_entry()->set_value(std::string(32, '0') + "-web1-77");
+  SetAnswer(node_.get_key, held);
+  const auto lock = [this](const std::string& option) {
+    return RunAsGiven(
+        {"lock", "live", "a", "--bootstrap=" + node_.address(), option, "--", "true"});
+  };
+  EXPECT_EQ(lock("--give-up-after=0").err, "");
+  err_is_terminal_ = true;
+  EXPECT_THAT(lock("--give-up-after=0").err, testing::HasSubstr("held by web1-77\n"));
+  node_.txn.Then(FailWith(AsRefused({google::rpc::ABORTED, "CONDITION_FAILED"})));
+  Fail(node_.txn, AsRefused({google::rpc::NOT_FOUND, "UNKNOWN_TOPIC_OR_PARTITION"}));
+  EXPECT_THAT(lock("--ttl=1h").err,
+              testing::HasSubstr("waiting for the lock, which is held by new"));
+}
+
+}  // namespace
+}  // namespace quorum::client::quorumctl
