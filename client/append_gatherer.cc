@@ -1,13 +1,18 @@
 #include "client/append_gatherer.h"
 
+#include <google/protobuf/io/coded_stream.h>
+
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <iterator>
 #include <set>
+#include <string>
 #include <string_view>
 #include <utility>
 
 #include "client/calls.h"
+#include "service/base/check.h"
 
 namespace quorum::client {
 namespace {
@@ -32,14 +37,39 @@ bool HaveOneTopic(const v1::AppendRequest& a, const v1::AppendRequest& b) {
          a.topic_id() == b.topic_id();
 }
 
-// Lends the records of `from` to the entry.
-void FillEntry(v1::AppendRequest* from, v1::AppendBatchRequest::Partition* entry) {
-  entry->set_partition(from->partition());
-  if (from->has_leader_epoch()) entry->set_leader_epoch(from->leader_epoch());
-  if (from->has_expected_offset()) entry->set_expected_offset(from->expected_offset());
-  entry->set_same_keys(from->same_keys());
-  *entry->mutable_producer() = from->producer();
-  entry->mutable_records()->Swap(from->mutable_records());
+void AddMessageField(int number, const std::string& message, std::string* out) {
+  std::array<uint8_t, 5> size = {};
+  const uint8_t* const end = google::protobuf::io::CodedOutputStream::WriteVarint32ToArray(
+      static_cast<uint32_t>(message.size()), size.data());
+  out->push_back(MessageTag(number));
+  out->append(reinterpret_cast<const char*>(size.data()), static_cast<size_t>(end - size.data()));
+  out->append(message);
+}
+
+// Adds the batch to an encoded AppendBatchRequest.Topic.
+void AddBatchEntry(const ProducerBatch& batch, std::string* topic) {
+  using Entry = v1::AppendBatchRequest::Partition;
+  const v1::AppendRequest& from = batch.request;
+  Entry entry;
+  entry.set_partition(from.partition());
+  if (from.has_leader_epoch()) entry.set_leader_epoch(from.leader_epoch());
+  if (from.has_expected_offset()) entry.set_expected_offset(from.expected_offset());
+  entry.set_same_keys(from.same_keys());
+  *entry.mutable_producer() = from.producer();
+  std::string bytes = entry.SerializeAsString();
+  const size_t begin = bytes.size();
+  bytes.reserve(begin + batch.record_bytes);
+  for (const PendingAppendPointer& append : batch.appends) bytes += append->encoded;
+  // Records have another field number here.
+  char* const records = bytes.data() + begin;
+  google::protobuf::io::CodedInputStream input(reinterpret_cast<const uint8_t*>(records),
+                                               static_cast<int>(bytes.size() - begin));
+  for (int64_t i = 0; i < batch.record_count; ++i) {
+    records[input.CurrentPosition()] = MessageTag(Entry::kRecordsFieldNumber);
+    int size = 0;
+    CHECK(input.Skip(1) && input.ReadVarintSizeAsInt(&size) && input.Skip(size));
+  }
+  AddMessageField(v1::AppendBatchRequest::Topic::kPartitionsFieldNumber, bytes, topic);
 }
 
 Result<v1::AppendResponse> ResultOfEntry(const BatchResponse::Partition& entry) {
@@ -122,11 +152,11 @@ AppendGatherer::Appends AppendGatherer::TakeRequest() {
   for (; !queue_.empty() && taken.size() < kRequestBatchesMax; queue_.pop_front()) {
     std::shared_ptr<GatheredAppend>& next = queue_.front();
     if (!next->done) continue;
-    if (!named.emplace(next->request->partition(), next->request->topic()).second) {
+    if (!named.emplace(next->batch->request.partition(), next->batch->request.topic()).second) {
       left.push_back(std::move(next));
       continue;
     }
-    bytes += next->request->ByteSizeLong();
+    bytes += next->batch->request_bytes();
     if (bytes > kRequestBytesMax && !taken.empty()) break;
     taken.push_back(std::move(next));
   }
@@ -136,32 +166,30 @@ AppendGatherer::Appends AppendGatherer::TakeRequest() {
 
 void AppendGatherer::Send(Appends appends) {
   std::stable_sort(appends.begin(), appends.end(), [](const auto& a, const auto& b) {
-    return a->request->topic() < b->request->topic();
+    return a->batch->request.topic() < b->batch->request.topic();
   });
   v1::AppendBatchRequest request;
   // The node gets a little less time, so that its own answer still arrives.
   SetTimeout(&request, timeout_ - std::min<Duration>(timeout_ / 10, std::chrono::seconds(1)));
-  std::vector<v1::AppendBatchRequest::Partition*> entries;
-  v1::AppendBatchRequest::Topic* topic = nullptr;
-  for (size_t i = 0; i < appends.size(); ++i) {
-    v1::AppendRequest* const from = appends[i]->request;
-    if (i == 0 || !HaveOneTopic(*from, *appends[i - 1]->request)) {
-      topic = request.add_topics();
-      topic->set_topic(from->topic());
-      if (from->has_topic_id()) topic->set_topic_id(from->topic_id());
+  std::string bytes = request.SerializeAsString();
+  for (size_t i = 0; i < appends.size();) {
+    const v1::AppendRequest& first = appends[i]->batch->request;
+    v1::AppendBatchRequest::Topic topic;
+    topic.set_topic(first.topic());
+    if (first.has_topic_id()) topic.set_topic_id(first.topic_id());
+    std::string topic_bytes = topic.SerializeAsString();
+    for (; i < appends.size() && HaveOneTopic(first, appends[i]->batch->request); ++i) {
+      AddBatchEntry(*appends[i]->batch, &topic_bytes);
+      appends[i]->sent = true;
     }
-    FillEntry(from, entries.emplace_back(topic->add_partitions()));
-    appends[i]->sent = true;
+    AddMessageField(v1::AppendBatchRequest::kTopicsFieldNumber, topic_bytes, &bytes);
   }
   const std::shared_ptr<AppendStream> stream = TakeStream();
   const uint64_t number = ++requests_;
   busy_[number] = {stream, loop_.Now()};
-  stream->Send(request, timeout_, [self = shared_from_this(), number, appends](const auto& result) {
+  stream->Send(bytes, timeout_, [self = shared_from_this(), number, appends](const auto& result) {
     self->OnAnswer(number, appends, result);
   });
-  for (size_t i = 0; i < appends.size(); ++i) {
-    appends[i]->request->mutable_records()->Swap(entries[i]->mutable_records());
-  }
 }
 
 std::shared_ptr<AppendStream> AppendGatherer::TakeStream() {
@@ -191,7 +219,7 @@ void AppendGatherer::OnAnswer(uint64_t number, const Appends& appends,
   for (size_t i = 0; i < appends.size(); ++i) {
     if (!appends[i]->done) continue;
     const bool fits = entries.size() == appends.size() &&
-                      entries[i]->partition() == appends[i]->request->partition();
+                      entries[i]->partition() == appends[i]->batch->request.partition();
     Deliver(appends[i].get(),
             fits ? ResultOfEntry(*entries[i])
                  : ClientError(google::rpc::INTERNAL, "malformed response: wrong partitions"));

@@ -20,6 +20,7 @@
 #include "client/channel_pool.h"
 #include "client/error.h"
 #include "client/event_loop.h"
+#include "client/producer_batch.h"
 #include "quorum/v1/log.pb.h"
 
 namespace quorum::client {
@@ -27,7 +28,7 @@ namespace quorum::client {
 // One attempt of one batch.
 struct GatheredAppend {
   // Valid while `done` is set.
-  v1::AppendRequest* request = nullptr;
+  const ProducerBatch* batch = nullptr;
   // Gets the outcome, or nothing if the batch was not executed and must be retried as a unary
   // Append. To cancel, the caller sets it to null.
   std::function<void(std::optional<Result<v1::AppendResponse>>)> done;

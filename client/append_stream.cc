@@ -27,9 +27,8 @@ class CoreTag final : public grpc::internal::CompletionQueueTag {
   void* const tag_;
 };
 
-grpc_byte_buffer* BufferOf(const v1::AppendBatchRequest& request) {
-  grpc_slice bytes = grpc_slice_malloc(request.ByteSizeLong());
-  (void)request.SerializeWithCachedSizesToArray(GRPC_SLICE_START_PTR(bytes));
+grpc_byte_buffer* BufferOf(const std::string& request) {
+  grpc_slice bytes = grpc_slice_from_copied_buffer(request.data(), request.size());
   grpc_byte_buffer* const buffer = grpc_raw_byte_buffer_create(&bytes, 1);
   grpc_slice_unref(bytes);
   return buffer;
@@ -62,7 +61,7 @@ std::shared_ptr<AppendStream> AppendStream::Open(EventLoop& loop, NodeStubs& nod
 
 // Writes and reads in one batch, which only the C API can do. gRPC sends a packet of its own for a
 // read that begins by itself.
-void AppendStream::Send(const v1::AppendBatchRequest& request, Duration timeout, Done done) {
+void AppendStream::Send(const std::string& request, Duration timeout, Done done) {
   done_ = std::move(done);
   SetTimer(timeout);
   request_ = BufferOf(request);

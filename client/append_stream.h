@@ -11,6 +11,7 @@
 
 #include <functional>
 #include <memory>
+#include <string>
 
 #include "client/channel_pool.h"
 #include "client/error.h"
@@ -27,8 +28,8 @@ class AppendStream : public std::enable_shared_from_this<AppendStream> {
   static std::shared_ptr<AppendStream> Open(EventLoop& loop, NodeStubs& node);
   explicit AppendStream(EventLoop& loop) : loop_(loop) {}
 
-  // Sends the request before it returns. `done` runs once, later, unless Abandon comes first.
-  void Send(const v1::AppendBatchRequest& request, Duration timeout, Done done);
+  // Sends an encoded AppendBatchRequest. `done` runs once, later, unless Abandon comes first.
+  void Send(const std::string& request, Duration timeout, Done done);
   // Closes an unused stream to test for support: `done` gets UNIMPLEMENTED from an older node.
   void Probe(Duration timeout, std::function<void(grpc::StatusCode)> done);
   // Cancels the stream. It starts no further gRPC operation, so the event loop may shut down.

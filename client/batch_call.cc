@@ -1,6 +1,11 @@
 #include "client/batch_call.h"
 
+#include <grpcpp/generic/generic_stub.h>
+#include <grpcpp/support/byte_buffer.h>
+#include <grpcpp/support/slice.h>
+
 #include <optional>
+#include <string>
 #include <utility>
 
 #include "client/calls.h"
@@ -8,13 +13,24 @@
 namespace quorum::client {
 namespace {
 
-// The steps send the batch's own request, so that its records are not copied.
+grpc::ByteBuffer EncodeBatchRequest(const ProducerBatch& batch) {
+  auto* const bytes = new std::string(batch.request.SerializeAsString());
+  bytes->reserve(bytes->size() + batch.record_bytes);
+  for (const PendingAppendPointer& append : batch.appends) bytes->append(append->encoded);
+  const auto destroy = [](void* owned) { delete static_cast<std::string*>(owned); };
+  const grpc::Slice slice(bytes->data(), bytes->size(), destroy, bytes);
+  return grpc::ByteBuffer(&slice, 1);
+}
+
+// The steps send the batch instead of the call's own request.
 BatchCall::Steps BatchSteps(ProducerBatch* batch,
                             std::function<void(Result<v1::AppendResponse>)> done) {
   BatchCall::Steps steps;
   steps.prepare = [batch](NodeStubs& node, grpc::ClientContext* context, const v1::AppendRequest&,
                           grpc::CompletionQueue* queue) {
-    return PrepareCall(node, context, batch->request, queue);
+    static const auto* const method = new std::string("/quorum.v1.LogService/Append");
+    return grpc::TemplatedGenericStub<grpc::ByteBuffer, v1::AppendResponse>(node.channel)
+        .PrepareUnaryCall(context, *method, EncodeBatchRequest(*batch), queue);
   };
   steps.set_timeout = [batch](v1::AppendRequest*, Duration timeout) {
     SetTimeout(&batch->request, timeout);
@@ -45,7 +61,7 @@ bool BatchCall::Gather(NodeStubs& node) {
   std::shared_ptr<AppendGatherer>& gatherer = (*gatherers)[&node];
   if (gatherer == nullptr) gatherer = std::make_shared<AppendGatherer>(core().loop, node, timeout);
   auto append = std::make_shared<GatheredAppend>();
-  append->request = &batch_->request;
+  append->batch = batch_.get();
   append->done = [self = SharedAs<BatchCall>(),
                   &node](std::optional<Result<v1::AppendResponse>> result) {
     self->gathered_.reset();

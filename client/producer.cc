@@ -152,6 +152,8 @@ void Producer::Append(AppendSpec spec, Done done) {
     return refuse(google::rpc::RESOURCE_EXHAUSTED,
                   "the producer's buffer is full (ProducerOptions::buffer_bytes_max)");
   }
+  // On the caller's thread, whose cache and allocator still have the records.
+  append->encoded = TakeEncodedRecords(wire_bytes, &spec);
   append->spec = std::move(spec);
   append->share.emplace(core_->budget, memory);
   append->done = std::move(done);

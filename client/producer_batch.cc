@@ -1,5 +1,7 @@
 #include "client/producer_batch.h"
 
+#include <google/protobuf/io/coded_stream.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -10,10 +12,8 @@ namespace {
 constexpr size_t kRecordOverhead = 16;
 
 void AddTo(const PendingAppendPointer& append, ProducerBatch* batch) {
-  for (v1::Record& record : append->spec.records) {
-    *batch->request.add_records() = std::move(record);
-  }
-  append->spec.records.clear();
+  batch->record_count += static_cast<int64_t>(append->record_count);
+  batch->record_bytes += append->encoded.size();
   batch->deadline = std::max(batch->deadline, append->deadline);
   batch->appends.push_back(append);
 }
@@ -24,6 +24,20 @@ size_t WireBytes(const AppendSpec& spec) {
   size_t bytes = 0;
   for (const v1::Record& record : spec.records) bytes += record.ByteSizeLong() + kRecordOverhead;
   return bytes;
+}
+
+std::string TakeEncodedRecords(size_t wire_bytes, AppendSpec* spec) {
+  std::string encoded(wire_bytes, '\0');
+  auto* const begin = reinterpret_cast<uint8_t*>(encoded.data());
+  uint8_t* at = begin;
+  for (const v1::Record& record : std::exchange(spec->records, {})) {
+    *at++ = static_cast<uint8_t>(MessageTag(v1::AppendRequest::kRecordsFieldNumber));
+    at = google::protobuf::io::CodedOutputStream::WriteVarint32ToArray(
+        static_cast<uint32_t>(record.GetCachedSize()), at);
+    at = record.SerializeWithCachedSizesToArray(at);
+  }
+  encoded.resize(static_cast<size_t>(at - begin));
+  return encoded;
 }
 
 ProducerBatchPointer TakeBatch(size_t bytes_max, std::deque<PendingAppendPointer>* queue) {
@@ -72,16 +86,8 @@ size_t LoneBatchBytesMax(size_t bytes_max, const std::deque<PendingAppendPointer
 void PutBack(const std::deque<ProducerBatchPointer>& batches,
              std::deque<PendingAppendPointer>* queue) {
   for (auto batch = batches.rbegin(); batch != batches.rend(); ++batch) {
-    int position = (*batch)->request.records_size();
     for (auto append = (*batch)->appends.rbegin(); append != (*batch)->appends.rend(); ++append) {
-      PendingAppend& pending = **append;
-      position -= static_cast<int>(pending.record_count);
-      if (pending.decided) continue;
-      for (size_t i = 0; i < pending.record_count; ++i) {
-        pending.spec.records.push_back(
-            std::move(*(*batch)->request.mutable_records(position + static_cast<int>(i))));
-      }
-      queue->push_front(*append);
+      if (!(*append)->decided) queue->push_front(*append);
     }
   }
 }

@@ -9,6 +9,7 @@
 #include <deque>
 #include <memory>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "client/append_spec.h"
@@ -22,7 +23,10 @@ namespace quorum::client {
 
 // One append, from Append to its outcome.
 struct PendingAppend {
+  // Without its records.
   AppendSpec spec;
+  // The records, as fields of an AppendRequest.
+  std::string encoded;
   Producer::Done done;
   MonoTime deadline;
   std::optional<BudgetShare> share;
@@ -54,8 +58,10 @@ struct ProducerBatch {
   };
   State state = State::kCalling;
   std::vector<PendingAppendPointer> appends;
-  // Holds the records of all appends.
+  // Without the records, which stay in the appends.
   v1::AppendRequest request;
+  int64_t record_count = 0;
+  size_t record_bytes = 0;
   // The number of the batch in this partition, counted from 0.
   int64_t number = 0;
   // The latest deadline of its appends.
@@ -73,7 +79,8 @@ struct ProducerBatch {
   std::weak_ptr<CallFlow> call;
 
   int64_t base_sequence() const { return request.producer().base_sequence(); }
-  int64_t next_sequence() const { return base_sequence() + request.records_size(); }
+  int64_t next_sequence() const { return base_sequence() + record_count; }
+  size_t request_bytes() const { return request.ByteSizeLong() + record_bytes; }
 };
 using ProducerBatchPointer = std::shared_ptr<ProducerBatch>;
 
@@ -86,12 +93,18 @@ ProducerBatchPointer TakeBatch(size_t bytes_max, std::deque<PendingAppendPointer
 // turn.
 size_t LoneBatchBytesMax(size_t bytes_max, const std::deque<PendingAppendPointer>& queue);
 
-// Moves the batches' records back to their appends, and the undecided appends to the front of the
-// queue.
+// Moves the batches' undecided appends to the front of the queue.
 void PutBack(const std::deque<ProducerBatchPointer>& batches,
              std::deque<PendingAppendPointer>* queue);
 
 // An estimate of the append's size on the wire.
 size_t WireBytes(const AppendSpec& spec);
+
+// The protobuf tag of a field that is a message. It is one byte for a number below 16.
+constexpr char MessageTag(int field_number) { return static_cast<char>(field_number << 3 | 2); }
+
+// Takes the records out of the spec, for PendingAppend::encoded. It needs the result of WireBytes,
+// and the sizes that this has cached in the records.
+std::string TakeEncodedRecords(size_t wire_bytes, AppendSpec* spec);
 
 }  // namespace quorum::client

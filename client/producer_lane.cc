@@ -248,7 +248,7 @@ void ProducerLane::StartCall(const ProducerBatchPointer& batch) {
   CallSettings settings{CallKind::kIdempotent, partition_, CallOptions()};
   settings.options.timeout = batch->deadline - core_.loop.Now();
   settings.options.on_retry = options_.on_retry;
-  settings.transfers = batch->request.ByteSizeLong() > kTransferBytesMin;
+  settings.transfers = batch->request_bytes() > kTransferBytesMin;
   // The other batches are parked instead. Otherwise a loaded cluster would get all of them again.
   settings.may_repeat = [self = shared_from_this(), batch] {
     return batch == self->outstanding_.front();
@@ -433,10 +433,11 @@ void ProducerLane::DecideAll(const ProducerBatchPointer& batch,
   batch->state = State::kDecided;
   outstanding_.erase(std::remove(outstanding_.begin(), outstanding_.end(), batch),
                      outstanding_.end());
-  // clear_records would keep their memory, and the destructor would visit them again.
-  google::protobuf::RepeatedPtrField<v1::Record>().Swap(batch->request.mutable_records());
   // Before the callbacks run, so that there is room if they append again.
-  for (const PendingAppendPointer& append : batch->appends) append->share.reset();
+  for (const PendingAppendPointer& append : batch->appends) {
+    std::string().swap(append->encoded);
+    append->share.reset();
+  }
   int64_t records_before = 0;
   for (const PendingAppendPointer& append : batch->appends) {
     Decide(append, outcome(records_before));

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <deque>
 #include <memory>
+#include <string>
 
 namespace quorum::client {
 namespace {
@@ -22,6 +23,14 @@ TEST(ProducerBatchTest, OnlyALargeQueueThatFitsIntoOneBatchIsHalved) {
   EXPECT_EQ(LoneBatchOf(258), 129u);
   EXPECT_EQ(LoneBatchOf(512), 256u);
   EXPECT_EQ(LoneBatchOf(2'000), 512u);
+}
+
+TEST(ProducerBatchTest, EncodedRecordsAreThoseOfProtobuf) {
+  AppendSpec spec{{"orders", 0}, {v1::Record(), RecordOf("k", std::string(20'000, 'v'))}};
+  v1::AppendRequest request;
+  for (const v1::Record& record : spec.records) *request.add_records() = record;
+  EXPECT_EQ(TakeEncodedRecords(WireBytes(spec), &spec), request.SerializeAsString());
+  EXPECT_TRUE(spec.records.empty());
 }
 
 }  // namespace
