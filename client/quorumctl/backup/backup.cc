@@ -48,8 +48,9 @@ matches the base is copied in full, and standard error says why.
 
 --into adds a directory named after the time in UTC, with the newest backup there as its base. An
 interrupted backup is removed. After a success, --keep removes the oldest backups of this cluster,
-and nothing else. It keeps the last backup of a topic that ACLs may hide. If the volume is full, it
-prunes first, and tries once more. A cluster without topics gets no backup; the exit code is 0.)";
+and nothing else. It keeps a backup that is being read, and the last backup of a topic that ACLs may
+hide. If the volume is full, it prunes first, and tries once more. A cluster without topics gets no
+backup; the exit code is 0.)";
 
 struct BackupCommand : Command {
   std::vector<std::string> topics;
@@ -168,6 +169,9 @@ Result<size_t> Prune(const BackupCommand& command, const File& folder, const Ser
           path, " is kept, because it is the last backup of topics that ACLs may hide: ", last));
     } else if (const auto files = ListBackupFiles(path); !files.ok()) {
       session.Warn(files.error().message);
+    } else if (const Result<File> old = File::Open(path, File::Mode::kFolder);
+               old.ok() && old.value().Lock().has_value()) {
+      session.Note(path + " is kept until a later run, because another command is reading it");
     } else {
       if (auto error = RenameBackup(folder, path, path + kPartialSuffix)) return *error;
       if (auto error = RemovePartial(path + kPartialSuffix)) return *error;

@@ -10,6 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/quorumctl/backup/backup_folder.h"
+#include "client/quorumctl/backup/backup_series.h"
 #include "client/quorumctl/cli/file.h"
 #include "client/read.h"
 #include "service/base/digest.h"
@@ -255,13 +256,14 @@ class PartitionReuse {
 }  // namespace
 
 Result<BackupBase> BackupBase::Open(const std::string& folder) {
+  BackupBase base;
+  base.pin_ = PinBackup(folder);
   Result<BackupManifest> manifest = ReadManifest(folder);
   if (!manifest.ok()) return manifest.error();
   if (!manifest.value().complete()) {
     return ClientError(google::rpc::FAILED_PRECONDITION,
                        absl::StrCat(folder, " holds a backup that has not finished"));
   }
-  BackupBase base;
   base.folder_ = folder;
   base.cluster_id_ = manifest.value().cluster_id;
   for (const BackupTopic& topic : manifest.value().topics) base.topics_[topic.name] = topic;

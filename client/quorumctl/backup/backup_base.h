@@ -18,10 +18,12 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 
 #include "client/error.h"
+#include "client/quorumctl/cli/file.h"
 #include "client/quorumctl/cli/session.h"
 #include "service/base/backup/manifest.h"
 
@@ -42,6 +44,7 @@ class BackupBase {
                                            const Session& session) const;
 
  private:
+  std::shared_ptr<const File> pin_;
   std::string folder_;
   std::string cluster_id_;
   std::map<std::string, BackupTopic> topics_;

@@ -1,15 +1,18 @@
 #include "client/quorumctl/backup/backup_series.h"
 
 #include <algorithm>
+#include <chrono>
 #include <filesystem>
 #include <optional>
 #include <set>
 #include <system_error>
+#include <utility>
 
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
 #include "absl/time/time.h"
 #include "client/quorumctl/backup/backup_folder.h"
+#include "client/quorumctl/cli/waiting.h"
 #include "service/base/cluster/founding_number.h"
 
 namespace quorum::client::quorumctl {
@@ -17,6 +20,11 @@ namespace {
 
 // Without colons, which some file systems and `kubectl cp` refuse.
 constexpr char kDatedForm[] = "%E4Y-%m-%dT%H%M%SZ";
+
+// Pruning renames a backup right after locking it. A lock that lasts longer belongs to a wrapper
+// such as flock(1), and keeps pruning away too.
+constexpr Duration kPinWaitMax = std::chrono::seconds(30);
+constexpr Duration kPinPause = std::chrono::milliseconds(50);
 
 std::string DatedName(absl::Time time) {
   return absl::FormatTime(kDatedForm, time, absl::UTCTimeZone());
@@ -96,6 +104,19 @@ void NameMissingTopics(const std::string& folder, const BackupManifest& newest,
       session.Warn("it lacks " + absl::StrJoin(missing, ", ") + "; the newest copy is in " + path);
     if (!older.value().lacks_topics) return;
   }
+}
+
+std::shared_ptr<const File> PinBackup(const std::string& folder) {
+  std::error_code failure;
+  const std::string name = std::filesystem::canonical(folder, failure).filename().string();
+  if (!TimeOfName(name).has_value()) return nullptr;
+  Result<File> opened = File::Open(folder, File::Mode::kFolder);
+  if (!opened.ok()) return nullptr;
+  for (Duration waited(0); !opened.value().LockShared() && waited < kPinWaitMax;
+       waited += kPinPause) {
+    PauseFor(kPinPause);
+  }
+  return std::make_shared<File>(std::move(opened.value()));
 }
 
 std::string ChooseBackup(const std::string& folder, const Session& session) {

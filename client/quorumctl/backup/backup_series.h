@@ -11,10 +11,12 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <vector>
 
 #include "client/error.h"
+#include "client/quorumctl/cli/file.h"
 #include "client/quorumctl/cli/session.h"
 #include "service/base/backup/manifest.h"
 
@@ -42,6 +44,11 @@ bool Supersedes(const BackupManifest& newer, const BackupManifest& older);
 // the older backups that have them.
 void NameMissingTopics(const std::string& folder, const BackupManifest& newest,
                        const Session& session);
+
+// Keeps --keep from pruning this backup while the result exists. It is a shared flock on the
+// folder, so it writes nothing and ends with the process. Call it before reading the manifest,
+// which is missing if pruning came first. Null if the folder is missing or belongs to no series.
+std::shared_ptr<const File> PinBackup(const std::string& folder);
 
 // The newest backup if `folder` is a series (noted on standard error). Otherwise `folder`.
 std::string ChooseBackup(const std::string& folder, const Session& session);

@@ -184,9 +184,17 @@ ExitCode BackupSource::Open(const std::string& verb, const std::vector<std::stri
   std::error_code failure;
   const std::filesystem::file_status kind = std::filesystem::status(path, failure);
   const bool stream = path == "-" || is_regular_file(kind) || is_fifo(kind);
-  const Result<std::string> found = stream ? staging.Create() : ChooseBackup(path, session);
-  if (!found.ok()) return session.GiveUp(verb, found.error(), "choose another --temp-dir");
-  folder = found.value();
+  if (stream) {
+    const Result<std::string> staged = staging.Create();
+    if (!staged.ok()) return session.GiveUp(verb, staged.error(), "choose another --temp-dir");
+    folder = staged.value();
+  } else {
+    // With --keep=1, a newer backup may replace the chosen one before it is pinned.
+    do {
+      folder = ChooseBackup(path, session);
+      pin = PinBackup(folder);
+    } while (folder != path && !std::filesystem::exists(folder, failure) && !failure);
+  }
   Result<BackupManifest> read =
       stream ? ReceiveBackup(path, folder, session) : ReadManifest(folder);
   if (!read.ok()) {

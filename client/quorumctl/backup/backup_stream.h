@@ -5,12 +5,14 @@
 
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <ostream>
 #include <string>
 #include <vector>
 
 #include "client/error.h"
+#include "client/quorumctl/cli/file.h"
 #include "client/quorumctl/cli/options.h"
 #include "client/quorumctl/cli/session.h"
 #include "service/base/backup/manifest.h"
@@ -53,6 +55,8 @@ struct BackupSource {
   Staging staging;
   std::string folder;
   BackupManifest manifest;
+  // See PinBackup.
+  std::shared_ptr<const File> pin;
 };
 
 }  // namespace quorum::client::quorumctl

@@ -108,7 +108,11 @@ std::optional<Error> File::Publish(const std::string& path) const {
 std::optional<Error> File::Lock() const {
   // Some network file systems have no locks. That must not prevent a backup.
   if (flock(descriptor_, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK) return std::nullopt;
-  return Cannot("lock", path_, "another command is writing to it");
+  return Cannot("lock", path_, "another command is using it");
+}
+
+bool File::LockShared() const {
+  return flock(descriptor_, LOCK_SH | LOCK_NB) == 0 || errno != EWOULDBLOCK;
 }
 
 Result<std::string> File::Read(uint64_t position, size_t count) const {

@@ -43,6 +43,8 @@ class File {
   [[nodiscard]] std::optional<Error> Publish(const std::string& path) const;
   // Fails if another process has the lock. The lock ends with this object.
   [[nodiscard]] std::optional<Error> Lock() const;
+  // Takes a lock that excludes only Lock. Returns false if another process has that one.
+  [[nodiscard]] bool LockShared() const;
 
   // Returns exactly `count` bytes.
   Result<std::string> Read(uint64_t position, size_t count) const;

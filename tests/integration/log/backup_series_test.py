@@ -6,12 +6,15 @@ With OLD_QUORUMCTL, of an earlier release, that program begins a series, and QUO
 """
 
 import contextlib
+import fcntl
 import os
 import subprocess
 import sys
+from pathlib import Path
 
 import case_report
 from backup_case import BackupCase
+from local_cluster import wait_until
 
 OLD_QUORUMCTL = [os.path.abspath(path) for path in sys.argv[3:]]
 RUNS = 24
@@ -105,6 +108,38 @@ class SeriesTest(SeriesCase):
             if run % 8 == 7:
                 self.check_all_restore()
         self.assertGreater(kills, 0)
+
+
+class ReaderTest(SeriesCase):
+    @contextlib.contextmanager
+    def paused(self, line):
+        """A full pipe holds the command at its first output."""
+        reading, writing = os.pipe()
+        os.write(writing, b"x" * fcntl.fcntl(writing, fcntl.F_SETPIPE_SZ, 4096))
+        process = self.spawn(line, stdout=writing)
+        os.close(writing)
+        wait_until("the command waits for the pipe",
+                   lambda: "pipe_write" in Path(f"/proc/{process.pid}/wchan").read_text())
+        yield
+        with open(reading, "rb") as output:
+            output.read()
+        self.assertEqual(process.wait(), 0, line)
+
+    def test_pruning_spares_a_backup_until_its_reader_has_ended(self):
+        self.write()
+        self.back_up()
+        for line in ("verify {}", "verify series", "backup --all --to=next --base={}/",
+                     "rewrite events --from={} --to=new --partitions=4",
+                     "restore events --from={} --as=copy"):
+            (read,) = self.names()
+            with self.paused(line.format(f"series/{read}")):
+                for _ in range(2):
+                    self.back_up("--keep=1")
+                self.assertEqual(self.names()[:-1], [read], line)
+                self.ctl(f"verify series/{read}")
+            self.back_up("--keep=1")
+            self.assertNotIn(read, self.names())
+        self.assertEqual(self.records("copy"), self.saved[read])
 
 
 if OLD_QUORUMCTL:
