@@ -82,7 +82,11 @@ FatalError HoldsOtherFiles(const std::string& folder) {
 std::optional<FatalError> ContinueRescue(const std::string& folder, BackupManifest* manifest) {
   if (auto error = storage::MakeDirectory(folder)) return error;
   std::error_code failure;
-  if (std::filesystem::is_empty(folder, failure)) return std::nullopt;
+  std::filesystem::directory_iterator entry(folder, failure);
+  const std::filesystem::directory_iterator end;
+  // A new volume counts as empty.
+  if (entry != end && entry->path().filename() == "lost+found") entry.increment(failure);
+  if (entry == end && !failure) return std::nullopt;
   std::ostringstream text;
   text << std::ifstream(absl::StrCat(folder, "/", kManifestName)).rdbuf();
   const absl::StatusOr<BackupManifest> earlier = ParseManifest(text.str());

@@ -134,6 +134,14 @@ class KilledNodeTest(RescueCase):
         for topic in self.ids:
             self.assertIn(f"topic={topic} ", printed)
 
+    def test_a_new_volume_counts_as_empty(self) -> None:
+        for volume in ("new-volume", "used-volume"):
+            (self.folder / volume / "lost+found").mkdir(parents=True)
+        (self.folder / "used-volume" / "notes").touch()
+        self.rescue("--to=new-volume")
+        self.assertEqual(self.topics_in("new-volume"), sorted(self.ids))
+        self.assertIn("holds other files", self.dump("backup --to=used-volume", 2).stderr)
+
     def test_a_stream_restores_every_topic(self) -> None:
         said = self.stream("")
         for topic in self.ids:
