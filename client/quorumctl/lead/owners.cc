@@ -1,8 +1,10 @@
 // `quorumctl owners`.
 
 #include <cstdint>
+#include <cstdlib>
 #include <optional>
 #include <string>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -10,6 +12,7 @@
 #include "client/owners_watch.h"
 #include "client/quorumctl/cli/json.h"
 #include "client/quorumctl/cli/table.h"
+#include "client/quorumctl/cli/waiting.h"
 #include "client/quorumctl/lead/group_options.h"
 #include "service/base/mutex.h"
 #include "service/base/text/shown.h"
@@ -81,16 +84,31 @@ std::optional<Error> FollowOwners(const ShowOwners& command, Session& session, s
     if (std::exchange(warned, true)) return;
     session.Warn(absl::StrCat("the owners may be stale; retrying: ", notice.error.ToString()));
   });
-  for (;;) {
+  std::optional<Error> error;
+  const auto ended = [&] { return error.has_value() || session.streams.out.fail(); };
+  // Nothing can interrupt Next, so another thread ends the process when the reader has left.
+  std::thread reader_check([&] {
+    for (;; PauseFor(kReaderLook)) {
+      MutexLock lock(&output);
+      if (ended()) return;
+      if (!session.FlushToReader()) std::_Exit(0);
+    }
+  });
+  for (bool more = true; more;) {
     const Result<v1::Owners> owners = watch.Next();
-    if (!owners.ok()) return owners.error();
-    const std::string text = OwnersText(command, owners.value(), session.json);
     MutexLock lock(&output);
     warned = false;
-    if (text == shown) continue;
-    shown = text;
-    if (!(session.streams.out << (session.json ? "" : "\n") << text).flush()) return std::nullopt;
+    if (!owners.ok()) {
+      error = owners.error();
+    } else if (const std::string text = OwnersText(command, owners.value(), session.json);
+               text != shown) {
+      shown = text;
+      (session.streams.out << (session.json ? "" : "\n") << text).flush();
+    }
+    more = !ended();
   }
+  reader_check.join();
+  return error;
 }
 
 ExitCode ShowOwners::Run(Session& session) {

@@ -167,7 +167,7 @@ ExitCode ShowTable::Run(Session& session) {
   }
   GrowthWatch growth(target.topic, listed.value().topic_id(),
                      static_cast<uint32_t>(listed.value().partitions_size()));
-  while (watch && session.streams.out.flush()) {
+  while (watch && session.FlushToReader()) {
     if (!target.partition.has_value()) {
       for (const uint32_t index : growth.TakeAdded(session)) printer.Open(listed.value(), index);
     }

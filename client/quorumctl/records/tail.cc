@@ -214,10 +214,12 @@ class TailRun {
     return std::nullopt;
   }
 
+  bool HasKnownEnd() const {
+    return command_.until_end || (command_.until_ms.has_value() && !awaited_ms_.has_value());
+  }
+
   void FollowGrowth() {
-    const bool has_end =
-        command_.until_end || (command_.until_ms.has_value() && !awaited_ms_.has_value());
-    if (!growth_.has_value() || has_end) return;
+    if (!growth_.has_value() || HasKnownEnd()) return;
     for (const uint32_t index : growth_->TakeAdded(session_)) {
       AddPart(index);
       parts_.at(index).added = true;
@@ -228,6 +230,8 @@ class TailRun {
     FollowGrowth();
     if (const auto failed = OpenMore()) return failed;
     if (parts_.empty()) return ExitCode::kDone;
+    // With a known end, the reader may have left because it has got every record.
+    if (!HasKnownEnd() && !session_.FlushToReader()) return ExitCode::kDone;
     const MonoTime began = clock_.Now();
     if (began >= silence_end_) return EndOfSilence();
     std::optional<ConsumerEvent> next = consumer_.Next(WaitMax(began));

@@ -73,6 +73,19 @@ class OutputTest(unittest.TestCase):
                 done = self.shell(command, before, writing)
                 self.assertEqual((done.returncode, done.stderr), (code, ""), done.args)
 
+    def test_a_pipeline_ends_when_its_reader_has_left(self) -> None:
+        self.shell("topic create quiet --keys").check_returncode()
+        self.addCleanup(self.shell, "topic delete quiet")
+        self.shell("put quiet state ready").check_returncode()
+        for command, last in (("watch quiet", "synced"), ("tail quiet", "ready"),
+                              ("tail quiet --max=2", "ready"), ("table quiet --watch", "ready"),
+                              ("owners quiet --watch", "unowned")):
+            for before, code in (("", 128 + signal.SIGPIPE), ("trap '' PIPE", 0)):
+                done = self.shell(f"{command} | grep -q {last}", f"set -o pipefail; {before}")
+                self.assertEqual((done.returncode, done.stderr), (code, ""), done.args)
+        for end in ("--max=1", "--until-end"):
+            self.shell(f"tail quiet {end} | grep -q ready", "set -o pipefail").check_returncode()
+
     def test_closed_input_and_messages_do_not_disturb_the_output(self) -> None:
         done = self.shell("topic list -o raw <&- 2>&-")
         self.assertEqual((done.returncode, done.stdout), (0, "t\n"))
