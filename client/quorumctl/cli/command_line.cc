@@ -244,6 +244,14 @@ std::variant<CommandLine, ExitCode> Parser::Parse(const std::vector<std::string>
   LineScan scan(globals_, words);
   const bool no_verb = scan.command == nullptr && scan.awaiting == nullptr;
   if (scan.command == nullptr && !scan.arguments.empty()) return UnknownVerb(scan);
+  const std::string remedy =
+      scan.option_in_command.empty()
+          ? "if it is an argument, put \"--\" before the first argument"
+          : "put \"--\" before the command, and quorumctl's options before that";
+  if (!scan.false_help.empty()) {
+    return UsageError(absl::StrCat("\"", scan.false_help, "\" is ambiguous here; ", remedy),
+                      scan.verb->path);
+  }
   if (scan.given.count("--version") > 0) {
     streams_.out << "quorumctl " << kVersion << " (commit " << BuildCommit() << ")\n";
     return ExitCode::kDone;
@@ -251,6 +259,10 @@ std::variant<CommandLine, ExitCode> Parser::Parse(const std::vector<std::string>
   if (no_verb || scan.given.count("--help") > 0) {
     streams_.out << Help(scan);
     return ExitCode::kDone;
+  }
+  if (!scan.option_in_command.empty() && !scan.options_after_end) {
+    streams_.err << "warning: \"" << text::Shown(scan.option_in_command)
+                 << "\" is read as an option of quorumctl, not of the command; " << remedy << "\n";
   }
   // Without a verb this fails, because the last option lacks its value.
   std::string fault = StoreValues(scan);

@@ -55,6 +55,7 @@ LineScan::LineScan(const Options& global_options, const std::vector<std::string>
       if (!options_over || !arguments.empty()) continue;
       value_start = kNoValue;
     } else if (!options_over && word.size() > 1 && word.front() == '-') {
+      if (option_in_command.empty() && IsInCommand()) option_in_command = word;
       value_start = word[1] == '-' ? ReadLongOption(word) : ReadShortOptions(word);
     } else if (word == "help" && command == nullptr) {
       given["--help"] = "";
@@ -77,6 +78,7 @@ size_t LineScan::ReadLongOption(const std::string& word) {
   const size_t equals = word.find('=');
   const Option* option = Find(word.substr(0, equals));
   if (option == nullptr) return kNoValue;
+  if ((option->name == "--help" || option->name == "--version") && IsInCommand()) false_help = word;
   const bool attached = equals != std::string::npos;
   given[option->name] = attached ? word.substr(equals + 1) : "";
   if (option->needs_value() && !attached) awaiting = option;
@@ -88,6 +90,7 @@ size_t LineScan::ReadShortOptions(const std::string& word) {
   for (size_t i = 1; i < word.size(); ++i) {
     const Option* option = Find(std::string{'-', word[i]});
     if (option == nullptr) break;
+    if (option->name == "--help" && (i + 1 < word.size() || IsInCommand())) false_help = word;
     given[option->name] = option->take ? word.substr(i + 1) : "";
     if (!option->take) continue;
     if (i + 1 < word.size()) return i + 1;
@@ -116,6 +119,11 @@ bool LineScan::HasEveryArgument() const {
     return !option.argument.empty() && given.count(option.name) == 0;
   };
   return absl::c_count_if(options.all(), missing) <= static_cast<std::ptrdiff_t>(arguments.size());
+}
+
+bool LineScan::IsInCommand() const {
+  const auto is_command = [](const Option& option) { return option.argument == "COMMAND"; };
+  return absl::c_any_of(options.all(), is_command) && HasEveryArgument();
 }
 
 std::string Unmarked(const std::string& value) {

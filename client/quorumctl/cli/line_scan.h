@@ -42,6 +42,11 @@ class LineScan {
   const Option* awaiting = nullptr;
   // True if only global options followed a "--" after the arguments. They count as options.
   bool options_after_end = false;
+  // The first option after the argument COMMAND has begun. It may be meant for that command.
+  std::string option_in_command;
+  // A word that looks like a request for help or the version, but is probably data. Exit code 0
+  // would tell a script that its work is done.
+  std::string false_help;
   // The words for CLI11, with a marker byte before each value.
   std::vector<std::string> marked;
 
@@ -51,6 +56,7 @@ class LineScan {
   size_t ReadShortOptions(const std::string& word);
   size_t ReadVerbOrArgument(const std::string& word);
   bool HasEveryArgument() const;
+  bool IsInCommand() const;
 };
 
 // A value of LineScan::marked as the user typed it.
