@@ -1,10 +1,12 @@
 #include "client/quorumctl/cli/quorumctl.h"
 
+#include <optional>
 #include <variant>
 
 #include "client/quorum_client.h"
 #include "client/quorumctl/cli/command_line.h"
 #include "client/quorumctl/cli/messages.h"
+#include "client/quorumctl/cli/terminal_filter.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -36,9 +38,16 @@ int RunQuorumctl(const std::vector<std::string>& words, Streams& streams) {
   options.spread = false;
   const bool interactive = streams.typed || line.completes;
   if (interactive && !globals.timeout.has_value()) options.contact_time_max = kContactTimeMax;
+  const bool json = globals.format == Format::kJson || globals.format == Format::kJsonText;
+  std::optional<TerminalFilter> filter;
+  if (streams.out_is_terminal) {
+    using Content = TerminalFilter::Content;
+    const Content plain = line.command->HasRawOutput() ? Content::kData : Content::kReport;
+    filter.emplace(streams.out, json ? Content::kJson : plain);
+  }
   QuorumClient client(options);
   Session session{client, Admin(client), streams, line.timeout};
-  session.json = globals.format == Format::kJson || globals.format == Format::kJsonText;
+  session.json = json;
   session.raw = globals.format == Format::kRaw;
   if (globals.format == Format::kJsonText) session.json_bytes = JsonBytes::kText;
   session.options = options;

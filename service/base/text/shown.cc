@@ -81,7 +81,8 @@ std::string Shown(absl::string_view bytes) {
   while (!bytes.empty()) {
     if (out.size() >= kShownBytesMax) return out + "...";
     const Character first = FirstCharacter(bytes);
-    if (IsInvisible(first.code)) {
+    // U+061C is a mark of direction too, but names may have it.
+    if (IsInvisible(first.code) || first.code == 0x61c) {
       absl::StrAppend(&out, "\\u", absl::Hex(first.code, absl::kZeroPad4));
       bytes.remove_prefix(first.size);
     } else {

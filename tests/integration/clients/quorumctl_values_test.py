@@ -3,6 +3,7 @@
 usage: quorumctl_values_test.py QUORUMD QUORUMCTL
 """
 
+import json
 import pty
 import subprocess
 import tty
@@ -32,15 +33,18 @@ class ValuesTest(OperatorCase):
         cls.ctl("append settings --key=deleted value")
         cls.ctl("append settings --key=deleted --tombstone")
 
-    def get(self, line, out=subprocess.PIPE):
-        return subprocess.run([QUORUMCTL, "get", "settings", *line.split()], stdout=out, check=True,
+    def output(self, line, out=subprocess.PIPE):
+        return subprocess.run([QUORUMCTL, *line.split()], stdout=out, check=True,
                               cwd=self.folder, env=self.environment, timeout=WAIT_SECONDS).stdout
+
+    def get(self, line):
+        return self.output(f"get settings {line}")
 
     def on_terminal(self, line):
         near, far = pty.openpty()
         with open(near, "rb") as screen, open(far, "wb", buffering=0) as terminal:
             tty.setraw(far)
-            self.get(line, far)
+            self.output(line, far)
             terminal.write(b"end\n")
             return b"".join(iter(screen.readline, b"end\n"))
 
@@ -69,8 +73,22 @@ class ValuesTest(OperatorCase):
                 self.assertTrue(self.get(f"{key} {option}") == value + b"\n", f"{key} {option}")
 
     def test_a_terminal_gets_escapes(self):
-        self.assertEqual(self.on_terminal("lines"), rb"one\r\ntwo\n\n" + b"\n")
-        self.assertEqual(self.on_terminal("json"), VALUES["json"].replace(b"\\", b"\\\\") + b"\n")
+        self.assertEqual(self.on_terminal("get settings lines"), rb"one\r\ntwo\n\n" + b"\n")
+        self.assertEqual(self.on_terminal("get settings json"),
+                         VALUES["json"].replace(b"\\", b"\\\\") + b"\n")
+
+    def test_no_format_lets_stored_text_control_a_terminal(self):
+        text = "\x1b[2J\x07\x7f\x9b\u202e\u2066\u061c\u200f-\xe9\U0001f600"
+        self.ctl("topic create marks --keys")
+        self.ctl(f"put marks {text} {text}")
+        for verb in (f"get marks {text}", "list marks", "list marks --keys-only", "table marks",
+                     "read marks:0", "tail marks --until-end"):
+            for form in ("table", "raw", "json-text"):
+                shown = self.on_terminal(f"{verb} -o {form}").decode()
+                self.assertTrue(shown.removesuffix("\n").isprintable(), ascii((verb, form, shown)))
+                self.assertIn(text[-3:], shown)
+            self.assertEqual(json.loads(shown)["keyText"], text)
+            self.assertEqual(self.output(f"{verb} -o raw").decode(), text + "\n")
 
     def test_several_lines_under_one_key_get_one_warning(self):
         self.ctl("topic create lines")
