@@ -33,10 +33,34 @@ Examples:
   quorumctl status --watch)";
 
 const VerbGroup kProgram("", kProgramHelp,
-                         "topic append tail read get put delete list watch lock table offsets lead "
-                         "owners snapshot backup "
-                         "verify restore rewrite recover quorum node cluster replica elect doctor "
-                         "console bench certs access token quota context status completion");
+                         "topic append tail read table offsets snapshot "
+                         "get put delete list watch "
+                         "lock lead owners "
+                         "backup verify restore rewrite "
+                         "status doctor console bench "
+                         "quorum node cluster replica elect recover "
+                         "certs access token quota "
+                         "context completion");
+
+// The heading above each verb that begins a task.
+constexpr std::pair<const char*, const char*> kTaskHeadings[] = {
+    {"topic", "Topics and records"},
+    {"get", "Keys (list asks a node for a prefix; table reads the whole log of any topic)"},
+    {"lock", "Jobs (lock runs each caller in turn; lead elects one owner for each partition)"},
+    {"backup", "Backups"},
+    {"status", "Diagnosis"},
+    {"quorum", "Nodes and replicas"},
+    {"certs", "Security"},
+    {"context", "Setup"}};
+
+// Scripts read the verbs up to the first blank line, so CLI11's own groups do not fit.
+std::string WithTaskHeadings(std::string help) {
+  for (const auto& [verb, heading] : kTaskHeadings) {
+    const size_t line = help.find(absl::StrCat("\n  ", verb, " "));
+    if (line != std::string::npos) help.insert(line, absl::StrCat("\n ", heading, ":"));
+  }
+  return help;
+}
 
 constexpr char kExitCodesHelp[] =
     R"(Data goes to standard output, everything else to standard error.
@@ -175,7 +199,7 @@ std::string Parser::Help(const LineScan& scan) {
   formatter.label("POSITIONALS", "Positionals");
   formatter.label("SUBCOMMAND", "VERB");
   const std::string help = formatter.make_help(app, "Usage: " + call, CLI::AppFormatMode::Normal);
-  return absl::StrReplaceAll(help, {{"\n\n\n", "\n\n"}});
+  return absl::StrReplaceAll(app == &app_ ? WithTaskHeadings(help) : help, {{"\n\n\n", "\n\n"}});
 }
 
 std::string Parser::StoreValues(const LineScan& scan) {
