@@ -243,7 +243,7 @@ std::string Parser::CheckLine() {
   if (std::string fault = line_.command->Check(globals); !fault.empty()) return fault;
   if (std::string fault = TakeConnection(); !fault.empty()) return fault;
   if (globals.format != Format::kRaw || line_.command->HasRawOutput()) return "";
-  return "-o raw works only with tail, read, table and topic list; use -o json";
+  return "-o raw works only with tail, read, table, get, put, list and topic list; use -o json";
 }
 
 ExitCode Parser::UsageError(const std::string& why, const std::string& verb) {
@@ -290,6 +290,7 @@ std::variant<CommandLine, ExitCode> Parser::Parse(const std::vector<std::string>
   }
   // Without a verb this fails, because the last option lacks its value.
   std::string fault = StoreValues(scan);
+  line_.verb = scan.verb->path;
   line_.command = std::move(scan.command);
   line_.globals.given = scan.given;
   if (fault.empty()) fault = CheckLine();

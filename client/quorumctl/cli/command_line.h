@@ -17,6 +17,7 @@
 namespace quorum::client::quorumctl {
 
 struct CommandLine {
+  std::string verb;
   std::unique_ptr<Command> command;
   Globals globals;
   // That of --timeout, or the default.

@@ -51,6 +51,7 @@ int RunQuorumctl(const std::vector<std::string>& words, Streams& streams) {
   session.raw = globals.format == Format::kRaw;
   if (globals.format == Format::kJsonText) session.json_bytes = JsonBytes::kText;
   session.options = options;
+  session.verb = line.verb;
   session.need = line.command->Needs();
   session.wait_limit = globals.timeout;
   const ExitCode code = line.command->Run(session);

@@ -79,7 +79,11 @@ std::string DenialAdvice(const Error& error, const Need& need, bool has_token) {
   v1::AccessGrant grant;
   grant.set_principal(error.Detail("principal"));
   if (grant.principal().empty()) grant.set_principal("PRINCIPAL");
-  grant.set_role(RankOf(named) > RankOf(need.role) ? named : need.role);
+  // A denied description names read too, although any role would do. Only the message differs.
+  const bool lacks_read =
+      absl::StrContains(error.message, "lacks the role read") &&
+      (need.role == v1::ACCESS_ROLE_WRITE || need.role == v1::ACCESS_ROLE_FENCE);
+  grant.set_role(lacks_read || RankOf(named) > RankOf(need.role) ? named : need.role);
   if (grant.role() == v1::ACCESS_ROLE_UNSPECIFIED) grant.set_role(v1::ACCESS_ROLE_OBSERVE);
   if (access::IsTopicRole(static_cast<access::Role>(grant.role()))) {
     grant.set_topic(error.Detail("topic"));

@@ -35,15 +35,42 @@ std::string Verdict(ExitCode code) {
   }
 }
 
+// The advice that names an option of this verb, or "".
+std::string OptionAdvice(const Error& error, const std::string& look, const std::string& verb) {
+  const bool sizes_topic = verb == "topic create" || verb == "topic alter" || verb == "bench";
+  const v1::ErrorReason reason = error.reason;
+  if (reason == v1::ERROR_REASON_RECORD_TOO_LARGE && verb == "append") {
+    return "send smaller records, or lower --batch";
+  }
+  if (reason == v1::ERROR_REASON_OFFSET_MISMATCH && verb == "append") {
+    return "read the new records, then use the new end as --expected-offset: " + look;
+  }
+  if (reason == v1::ERROR_REASON_OFFSET_OUT_OF_RANGE && (verb == "tail" || verb == "read")) {
+    return "use an offset within the log, or read with --from=earliest: " + look;
+  }
+  if (reason == v1::ERROR_REASON_MEMBER_REPLACED && verb == "lead") {
+    return "give each instance its own --member; see the others: " + look;
+  }
+  if (reason == v1::ERROR_REASON_NOT_ENOUGH_NODES && (sizes_topic || verb == "restore")) {
+    return "lower --replicas, or see which nodes are live: quorumctl cluster describe";
+  }
+  if (reason == v1::ERROR_REASON_QUOTA_EXCEEDED && sizes_topic && !error.Detail("quota").empty()) {
+    return "lower --partitions, or raise the quota with quorumctl quota set --topic";
+  }
+  return "";
+}
+
 }  // namespace
 
-std::string Advice(const Error& error, ExitCode code, const std::string& look) {
+std::string Advice(const Error& error, ExitCode code, const std::string& look,
+                   const std::string& verb) {
   if (code == ExitCode::kUnreachable && error.origin == Error::Origin::kNotSent) {
     return "nothing was sent; check --bootstrap, and that the nodes are up";
   }
   if (code == ExitCode::kUnknown) {
     return absl::StrCat("check the outcome before you retry: ", look);
   }
+  if (std::string own = OptionAdvice(error, look, verb); !own.empty()) return own;
   switch (error.reason) {
     case v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION:
       return "see which topics exist: quorumctl topic list";
@@ -55,9 +82,7 @@ std::string Advice(const Error& error, ExitCode code, const std::string& look) {
     case v1::ERROR_REASON_STORAGE_FULL:
       return "free disk space on the partition's nodes; quorumctl doctor shows how";
     case v1::ERROR_REASON_RECORD_TOO_LARGE:
-      return "send smaller records, or lower --batch";
-    case v1::ERROR_REASON_OFFSET_OUT_OF_RANGE:
-      return absl::StrCat("use an offset within the log, or read with --from=earliest: ", look);
+      return "stay within that limit; split a large value, or store it elsewhere";
     case v1::ERROR_REASON_TOPIC_REPLACED:
       return "discard the offsets and the state that came from the old topic, and start over";
     case v1::ERROR_REASON_RECORDS_LOST:
@@ -68,29 +93,24 @@ std::string Advice(const Error& error, ExitCode code, const std::string& look) {
       return "upgrade quorumd on all nodes, then run quorumctl cluster upgrade";
     case v1::ERROR_REASON_WRONG_CLEANUP_POLICY:
       return "see the topic's cleanup.policy with quorumctl topic describe TOPIC";
-    case v1::ERROR_REASON_OFFSET_MISMATCH:
-      return absl::StrCat("read the new records, then use the new end as --expected-offset: ",
-                          look);
     case v1::ERROR_REASON_CONDITION_FAILED:
       return absl::StrCat("read the key, and decide again: ", look);
     case v1::ERROR_REASON_SCAN_LIMIT_EXCEEDED:
       return "read the key with quorumctl table TOPIC --key=KEY";
     case v1::ERROR_REASON_PRODUCER_FENCED:
       return absl::StrCat("a newer producer with this name has fenced it; see its records: ", look);
-    case v1::ERROR_REASON_MEMBER_REPLACED:
-      return absl::StrCat("give each instance its own --member; see the others: ", look);
     case v1::ERROR_REASON_TOPIC_ALREADY_EXISTS:
       return absl::StrCat("see the existing topic: ", look);
     case v1::ERROR_REASON_NOT_ENOUGH_NODES:
-      return "lower --replicas, or see which nodes are live: quorumctl cluster describe";
     case v1::ERROR_REASON_UNKNOWN_NODE:
     case v1::ERROR_REASON_NODE_UNFIT:
       return "see the nodes and their states: quorumctl cluster describe";
     case v1::ERROR_REASON_NODE_IN_USE:
       return "move its replicas away first: quorumctl node drain NODE --wait";
     case v1::ERROR_REASON_QUOTA_EXCEEDED:
-      if (error.Detail("quota").empty()) return "delete keys, or raise the nodes' --table-memory";
-      return "lower --partitions, or raise the quota with quorumctl quota set --topic";
+      // Keys have several limits, and only the node knows which one was reached.
+      if (error.Detail("quota").empty()) return "follow the node's advice above";
+      return "raise the quota with quorumctl quota set --topic";
     case v1::ERROR_REASON_INVALID_REQUEST:
       return "correct the request; the verb's --help lists its rules";
     case v1::ERROR_REASON_INTERNAL_TOPIC:
@@ -197,7 +217,7 @@ void Session::Warn(const std::string& warning) const { Note("warning: " + warnin
 ExitCode Session::Report(const std::string& what, const Error& error, ExitCode code,
                          const std::string& look, std::string advice) const {
   const std::string verdict = absl::StrCat(what, ": ", Verdict(code));
-  if (advice.empty()) advice = Advice(error, code, look);
+  if (advice.empty()) advice = Advice(error, code, look, verb);
   // A missing ACL entry matters less than an attempt that may have been executed.
   Explain(verdict, code == ExitCode::kUnknown ? Error() : error, advice, WhyLine(error));
   return code;

@@ -71,6 +71,8 @@ struct Session {
   // Those of `client`.
   ClientOptions options = {};
   Need need = {};
+  // Such as "topic create".
+  std::string verb = {};
 
   // The options for a client that calls only this address, with the same credentials.
   ClientOptions OptionsFor(const std::string& address) const;
@@ -136,7 +138,9 @@ struct Session {
 // One line with the reason, the message, the leader if one is named, and the number of attempts.
 std::string WhyLine(const Error& error);
 
-// The advice after a failed call. `look` is the command that shows more.
-std::string Advice(const Error& error, ExitCode code, const std::string& look);
+// The advice after a failed call. `look` is the command that shows more. The advice names only
+// options that `verb` has.
+std::string Advice(const Error& error, ExitCode code, const std::string& look,
+                   const std::string& verb = "");
 
 }  // namespace quorum::client::quorumctl

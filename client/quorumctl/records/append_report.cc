@@ -226,7 +226,7 @@ void AppendReport::Explain(const Failure& failure) {
   const std::string lines =
       one ? absl::StrCat("line ", facts.first_line)
           : absl::StrCat("the batch from line ", facts.first_line, " to line ", facts.last_line);
-  std::string advice = Advice(error, code, look);
+  std::string advice = Advice(error, code, look, session_.verb);
   if (code == ExitCode::kRefused && error.code == google::rpc::INVALID_ARGUMENT) {
     advice = one ? "correct or remove that line" : "use --batch=1, which finds a wrong line";
   }

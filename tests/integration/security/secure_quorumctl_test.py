@@ -94,6 +94,18 @@ class RightsTest(QuorumctlCase):
                 self.ctl(" ".join(shlex.split(advice.replace("TOPIC", "applied"))))
                 self.assertIn(self.ctl(line, None).returncode, (0, 10))
 
+    def test_a_writer_whose_condition_is_denied_is_advised_to_get_read(self) -> None:
+        self.ctl("topic create locks --leases")
+        self.ctl("certs client locker --dir=own")
+        self.ctl("access grant cn:locker write locks")
+        lines = [f"--tls-dir=own/locker {line}"
+                 for line in ("lock locks job -- true", "put locks k v --if-absent")]
+        for line in lines:
+            self.refuses(line, 7, "do:  quorumctl access grant cn:locker read locks")
+        self.ctl("access grant cn:locker read locks")
+        for line in lines:
+            self.ctl(line)
+
     def test_a_deleted_token_ends_a_tail_unless_its_file_has_a_new_one(self) -> None:
         """Case 13."""
         self.ctl("topic create rotated")
