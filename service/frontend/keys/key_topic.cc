@@ -61,10 +61,11 @@ bool MayBeOutdated(const ClientParts& parts, const AskedTopic& asked) {
 std::variant<FoundPartition, CallError> KeyTopic::PlaceOf(absl::string_view key) const {
   const auto count = static_cast<uint32_t>(view->partitions.size());
   if (!partition.has_value() && count > 1 && !view->policy.hashes_keys) {
-    return InvalidField("partition",
-                        absl::StrCat("is required, because the topic has ", count,
-                                     " partitions and no key.partitioner: name one, or create a "
-                                     "topic with 'quorumctl topic create NAME --keys'"));
+    return InvalidField(
+        "partition",
+        absl::StrCat("is required, because the topic has ", count,
+                     " partitions and no key.partitioner: name one, as in ", view->name,
+                     ":0, or use a topic of 'quorumctl topic create NAME --keys'"));
   }
   const uint32_t index = partition.value_or(PartitionOfHash(KeyHash(key), count));
   auto found = LookUp(parts, options, view->name, index, view->id);
