@@ -61,9 +61,9 @@ Unless --keep-bytes is given, Windows line endings and byte order marks are stri
 refused. With --key-separator or --input=json, blank lines are skipped. A line may have 16 MiB, or
 50 MiB of JSON.
 
-With --input=json, each line is an object as tail prints it: key and value in base64, or keyText
-and valueText as text; headers, each with a name and a value or valueText; and timestampMs. A record
-without a value is a tombstone. --producer fences earlier producers of the same name on the
+With --input=json, each line is an object as tail or list prints it: key and value in base64, or
+keyText and valueText as text; headers, each with a name and a value or valueText; and timestampMs.
+A record without a value is a tombstone. --producer fences earlier producers of the same name on the
 partitions that get records.
 
 The command prints the offsets of the records: for standard input one line per partition, or with

@@ -12,6 +12,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "client/quorumctl/cli/arguments.h"
 #include "service/base/json/json_check.h"
 #include "service/base/text/base64_names.h"
 #include "service/base/text/shown.h"
@@ -32,14 +33,17 @@ enum class Member {
   kPartition,
   kOffset,
   kLeaderEpoch,
+  // From `list`.
+  kVersion,
+  kTtl,
   // Only in a header.
   kName,
 };
 
 // In the order of Member.
-constexpr std::array<absl::string_view, 12> kMemberNames = {
-    "key",   "keyText", "value",     "valueText", "headers",     "timestampMs",
-    "reset", "topic",   "partition", "offset",    "leaderEpoch", "name"};
+constexpr std::array<absl::string_view, 14> kMemberNames = {
+    "key",   "keyText",   "value",  "valueText",   "headers", "timestampMs", "reset",
+    "topic", "partition", "offset", "leaderEpoch", "version", "ttl",         "name"};
 
 // A double holds every whole number up to this one.
 constexpr double kExactDoubleMax = 0x1p53;
@@ -59,6 +63,11 @@ class RecordEvents final : public nlohmann::json_sax<nlohmann::json> {
  public:
   absl::StatusOr<JsonRecord> Finish() && {
     if (!fault_.empty()) return absl::InvalidArgumentError(fault_);
+    if (has_version_ && !read_.record.has_value()) {
+      return absl::InvalidArgumentError(
+          "it has a \"version\" but no value, so it would delete its key; list the keys with their "
+          "values");
+    }
     // The bytes of a line that `tail` has printed are meant, however they look.
     if (!from_tail_ && !word_.empty()) {
       read_.warning =
@@ -103,6 +112,11 @@ class RecordEvents final : public nlohmann::json_sax<nlohmann::json> {
       header_->set_name(std::move(text));
     } else if (At(Member::kReset)) {
       read_.reset = true;
+    } else if (At(Member::kVersion)) {
+      has_version_ = true;
+    } else if (At(Member::kTtl)) {
+      read_.ttl = ParseTimeout(text);
+      return read_.ttl.has_value() || Other();
     } else {
       return Other();
     }
@@ -207,6 +221,12 @@ class RecordEvents final : public nlohmann::json_sax<nlohmann::json> {
       case Member::kName:
       case Member::kReset:
         return FailMember("is not a string; jq makes one with tojson");
+      case Member::kVersion:
+        return FailMember(
+            "is not one of quorumctl list; docs/operations/import.md converts the exports of other "
+            "tools");
+      case Member::kTtl:
+        return FailMember("is not a time of at most 24h, such as \"15s\"");
       case Member::kHeaders:
         return FailMember("is not a list");
       case Member::kTimestamp:
@@ -275,6 +295,7 @@ class RecordEvents final : public nlohmann::json_sax<nlohmann::json> {
   std::optional<Member> header_value_from_;
   // Other tools print offsets too, but only `tail` prints a leader epoch as a string.
   bool from_tail_ = false;
+  bool has_version_ = false;
   // The first base64 that looks like a word.
   std::string word_;
 };

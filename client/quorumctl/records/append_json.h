@@ -14,6 +14,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
 #include "quorum/v1/record.pb.h"
+#include "service/base/time.h"
 
 namespace quorum::client::quorumctl {
 
@@ -27,6 +28,8 @@ struct JsonRecord {
   bool reset = false;
   // The partition that `tail` has read the line from.
   std::optional<uint64_t> partition;
+  // The TTL of a key that `list` has printed.
+  std::optional<Duration> ttl;
   // A warning if the line is valid but probably a mistake; empty otherwise.
   std::string warning;
 };

@@ -108,6 +108,9 @@ absl::StatusOr<std::optional<v1::Record>> LineParser::ParseJson(const text::Line
   if (IsBlankLine(line)) return std::nullopt;
   absl::StatusOr<JsonRecord> read = ParseJsonRecord(line.text);
   if (!read.ok()) return read.status();
+  if (read->ttl.has_value()) {
+    return absl::InvalidArgumentError("it has a \"ttl\", and append would make the key permanent");
+  }
   const size_t source = std::min<uint64_t>(read->partition.value_or(kSourcesMax), kSourcesMax);
   if (read->reset) {
     if (read->record.ByteSizeLong() > 0) {

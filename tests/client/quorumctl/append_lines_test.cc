@@ -110,6 +110,7 @@ TEST(LineParserTest, NullMarker_MakesTombstones) {
 TEST(LineParserTest, Json_TakesTheFormsOfProtobufAndText) {
   const std::vector<std::pair<std::string, std::string>> lines = {
       {"{}", "-|-"},
+      {R"({"key":"YQ==","value":"","version":"v"})", "a|"},
       {R"({"key":"","value":""})", "|"},
       {R"({"key":"YQ==","value":null,"headers":null,"timestampMs":null})", "a|-"},
       {R"({"keyText":"\u00e9\n","key":null,"value":"Yg=="})", "\xC3\xA9\n|b"},
@@ -133,6 +134,10 @@ TEST(LineParserTest, Json_NamesItsFault) {
       {"[", "jq -c '.[]'"},
       {"{", "jq -c ."},
       {"null", "it is not a JSON object"},
+      {R"({"key":"YQ==","version":"v"})", "would delete its key"},
+      {R"({"key":"YQ==","value":"","version":1})", "import.md"},
+      {R"({"key":"YQ==","value":"","ttl":"15s"})", "permanent"},
+      {R"({"key":"YQ==","value":"","ttl":"soon"})", "is not a time"},
       {"{}{}", "more text follows"},
       {std::string("{}\0{}", 5), "byte 3 is a zero byte"},
       {"{\"valueText\":\"caf\xE9\"}", "UTF-8"},
