@@ -109,7 +109,8 @@ absl::StatusOr<std::optional<v1::Record>> LineParser::ParseJson(const text::Line
   absl::StatusOr<JsonRecord> read = ParseJsonRecord(line.text);
   if (!read.ok()) return read.status();
   if (read->ttl.has_value()) {
-    return absl::InvalidArgumentError("it has a \"ttl\", and append would make the key permanent");
+    return absl::InvalidArgumentError(
+        "it has a \"ttl\", and append would make the key permanent; use quorumctl import");
   }
   const size_t source = std::min<uint64_t>(read->partition.value_or(kSourcesMax), kSourcesMax);
   if (read->reset) {

@@ -4,6 +4,7 @@
 #include <utility>
 #include <variant>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "client/get.h"
 #include "service/base/overloaded.h"
@@ -229,6 +230,7 @@ void AppendReport::Explain(const Failure& failure) {
   std::string advice = Advice(error, code, look, session_.verb);
   if (code == ExitCode::kRefused && error.code == google::rpc::INVALID_ARGUMENT) {
     advice = one ? "correct or remove that line" : "use --batch=1, which finds a wrong line";
+    if (absl::StrContains(WhyLine(error), "key.leases")) advice = "use quorumctl import";
   }
   if (code == ExitCode::kUnknown) {
     session_.Explain(absl::StrCat(what, ": ", lines, ": outcome unknown"), WhyLine(error), advice);
