@@ -110,6 +110,7 @@ class Parser {
   CommandLine line_;
   Options globals_;
   std::string output_;
+  bool prints_help_ = false;
   CLI::App app_{"", "quorumctl"};
   // CLI11 needs variables, although Option::take stores the values.
   std::string unused_;
@@ -152,6 +153,8 @@ void Parser::Add(const Options& options, CLI::App* app) {
       own->check([&option](const std::string& value) { return option.take(Unmarked(value)); });
       own->type_name(option.type)->default_str(option.default_value);
       if (!option.needs_value()) own->expected(0, 1)->default_str(option.implicit);
+      // A placeholder such as <KEY> is no value that a user could give.
+      if (prints_help_ && option.implicit.rfind('<', 0) == 0) own->default_str("");
     }
     added.push_back(own->required(option.required)->envname(option.variable));
   }
@@ -176,6 +179,7 @@ CLI::App* Parser::AddVerb(const LineScan& scan) {
 std::string Parser::Help(const LineScan& scan) {
   const std::string call =
       absl::StrCat("quorumctl", scan.verb->path.empty() ? "" : " ", scan.verb->path);
+  prints_help_ = true;
   CLI::App* const app = AddVerb(scan);
   if (scan.given.count("--help") == 0) {
     app->description(scan.verb->Summary());
