@@ -60,6 +60,15 @@ std::unique_ptr<Appender> ClientOf(std::vector<std::string> bootstrap,
   return std::make_unique<Appender>(options, producer_options);
 }
 
+// Only an error moves this client from one node to the other, and no pause of the machine does.
+std::unique_ptr<Appender> PatientClientOf(const FakeNode& first, const FakeNode& second) {
+  ClientOptions options;
+  options.bootstrap = {first.address(), second.address()};
+  options.spread = false;
+  options.connect_timeout = options.attempt_timeout = options.avoid_time = seconds(30);
+  return std::make_unique<Appender>(options, ProducerOptions());
+}
+
 TEST(AppendTest, Committed_HasTheOffset) {
   FakeNode node;
   node.append.Always(CommitAt(17, 1, 3));
@@ -239,7 +248,7 @@ TEST(AppendTest, ErrorsWithoutProof_AreRepeatedUnderTheSameStamp) {
     FakeNode other;
     node.append.Always([error](auto...) { return error; });
     other.append.Always(CommitAt(0));
-    const AppendOutcome outcome = ClientOf({node.address(), other.address()})->Append();
+    const AppendOutcome outcome = PatientClientOf(node, other)->Append();
     EXPECT_TRUE(std::holds_alternative<Committed>(outcome)) << error.error_message();
     ASSERT_EQ(node.append.requests().size(), 1u);
     ASSERT_EQ(other.append.requests().size(), 1u);
@@ -256,7 +265,7 @@ TEST(AppendTest, ErrorsWithoutProofThatNoRetryCures_AreUnknown) {
   node.append.Then(FailWith(grpc::StatusCode::UNIMPLEMENTED));
   node.append.Then([](auto...) { return grpc::Status::OK; });
   for (size_t i = 1; i <= 3; ++i) {
-    const AppendOutcome outcome = ClientOf({node.address(), other.address()})->Append();
+    const AppendOutcome outcome = PatientClientOf(node, other)->Append();
     EXPECT_TRUE(std::holds_alternative<Unknown>(outcome)) << i;
     EXPECT_EQ(node.append.requests().size(), i);
   }
@@ -315,7 +324,7 @@ TEST(AppendTest, NodeThatDiesBeforeItsAnswer_IsReplacedByAnother) {
   node.append.Always(
       [](grpc::ServerContext* context, auto...) { return HangUntilCancelled(context); });
   other.append.Always(CommitAt(1));
-  const auto client = ClientOf({node.address(), other.address()});
+  const auto client = PatientClientOf(node, other);
   Mutex mutex;
   CondVar changed;
   std::optional<AppendOutcome> result;

@@ -18,7 +18,7 @@
 namespace quorum::integration {
 
 // The longest wait of any test.
-inline constexpr Duration kWaitMax = std::chrono::seconds(30);
+inline constexpr Duration kWaitMax = std::chrono::minutes(5);
 
 // Returns what is still missing; empty if the condition holds.
 using Condition = std::function<std::string()>;

@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include <atomic>
+#include <chrono>
 #include <memory>
 #include <string>
 #include <utility>
@@ -29,7 +30,7 @@ class AdminTest : public testing::Test {
 
   grpc::Status Create(const v1::CreateTopicRequest& request) {
     grpc::ClientContext context;
-    context.set_deadline(gpr_time_from_millis(3'000, GPR_TIMESPAN));
+    context.set_deadline(gpr_time_from_seconds(300, GPR_TIMESPAN));
     return one_.admin().CreateTopic(&context, request, &created_);
   }
 
@@ -146,15 +147,11 @@ TEST_F(AdminTest, WithoutControllerTheWaitIsBounded) {
   one_.controller.result.error = ControllerError::kNotController;
   two_.controller.result.error = ControllerError::kNotController;
   v1::CreateTopicRequest request = Request();
-  request.mutable_timeout()->set_nanos(200'000'000);
-  // A forward that is in flight at the deadline has an unknown outcome.
-  grpc::Status status = Create(request);
-  for (int i = 0; i < 5 && !HasReason(RpcStatusOf(status), v1::ERROR_REASON_LEADER_NOT_AVAILABLE);
-       ++i) {
-    ASSERT_FALSE(status.ok());
-    status = Create(request);
-  }
-  EXPECT_TRUE(HasReason(RpcStatusOf(status), v1::ERROR_REASON_LEADER_NOT_AVAILABLE));
+  request.mutable_timeout()->set_seconds(24);
+  one_.clock.Stop();
+  two_.controller.before_answer = [this] { one_.clock.Advance(std::chrono::seconds(12)); };
+  EXPECT_TRUE(HasReason(RpcStatusOf(Create(request)), v1::ERROR_REASON_LEADER_NOT_AVAILABLE));
+  EXPECT_EQ(two_.controller.creations.size(), 2u);
 }
 
 TEST_F(AdminTest, EachErrorOfTheControllerHasItsStatus) {

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <atomic>
+#include <chrono>
 #include <functional>
 #include <string>
 #include <utility>
@@ -268,22 +269,19 @@ TEST_F(AppendTest, AnAppendOutlastsALeaderThatRefusesWhileItHandsOver) {
 
 TEST_F(AppendTest, OneHopOnly) {
   std::atomic<int> at_two{0};
+  one_.clock.Stop();
   OnAppend(&one_, [](const shard::AppendCall& call) { call.done(NotLeaderResult(2)); });
   OnAppend(&two_, [&](const shard::AppendCall& call) {
     ++at_two;
+    one_.clock.Advance(std::chrono::seconds(12));
     call.done(NotLeaderResult(0));
   });
   v1::AppendRequest request = Request();
-  request.mutable_timeout()->set_nanos(300'000'000);
-  grpc::Status status = Append(request);
-  // A forward that is in flight at the deadline is rightly unknown.
-  for (int i = 0; i < 5 && (at_two == 0 || !IsRefused(RpcStatusOf(status))); ++i) {
-    ASSERT_FALSE(status.ok());
-    status = Append(request);
-  }
+  request.mutable_timeout()->set_seconds(24);
+  const grpc::Status status = Append(request);
   EXPECT_EQ(status.error_code(), grpc::StatusCode::UNAVAILABLE);
   ExpectRefused(status, v1::ERROR_REASON_LEADER_NOT_AVAILABLE);
-  EXPECT_GT(at_two.load(), 0);
+  EXPECT_EQ(at_two.load(), 2);
 }
 
 TEST_F(AppendTest, AForwardedAppendIsAnsweredWithAHintAtOnce) {

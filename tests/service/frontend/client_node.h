@@ -6,6 +6,7 @@
 #include <grpc/support/time.h>
 #include <grpcpp/channel.h>
 
+#include <atomic>
 #include <memory>
 #include <string>
 
@@ -28,10 +29,22 @@
 
 namespace quorum::transport {
 
-// Real time, with a fixed wall time.
+// Real time until the test stops it, with a fixed wall time. Timers still fire in real time, but no
+// deadline passes while the clock is stopped.
 class GrpcClock : public SystemClock {
  public:
+  MonoTime Now() const override {
+    const Duration::rep stopped_at = stopped_at_.load();
+    return stopped_at == 0 ? SystemClock::Now() : MonoTime(Duration(stopped_at));
+  }
   int64_t WallTimeMs() const override { return 1'700'000'000'000; }
+
+  void Stop() { Advance(Duration::zero()); }
+  // Also stops the clock.
+  void Advance(Duration time) { stopped_at_.store((Now() + time).time_since_epoch().count()); }
+
+ private:
+  std::atomic<Duration::rep> stopped_at_{0};
 };
 
 class ClientNode {

@@ -129,6 +129,8 @@ TEST_F(StalledTailTest, ACutOffNodeSendsWhatItHas_SaysSo_AndEnds) {
 }
 
 TEST_F(StalledTailTest, AFullNodeRelaysTheRest) {
+  // The search for a relay ends after a second, which a busy machine may need to connect.
+  one_.clock.Stop();
   follower_.stall = shard::Stall::kDiskFull;
   EXPECT_EQ(Tail(), "(disk_full) 0 1 () 2 3 OK");
   request_.set_no_forward(true);
@@ -157,6 +159,7 @@ TEST_F(StalledTailTest, ANodeWithoutAReplicaPassesTheStallOn) {
 }
 
 TEST_F(StalledTailTest, AWaitForMinOffsetLeavesToo) {
+  one_.clock.Stop();
   follower_.stall = shard::Stall::kBehind;
   request_.set_min_offset(3);
   EXPECT_EQ(Tail(), "(behind) () 0 1 2 3 OK");

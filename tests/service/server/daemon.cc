@@ -23,7 +23,7 @@
 namespace quorum::server {
 namespace {
 
-constexpr Duration kWaitMax = std::chrono::seconds(30);
+constexpr Duration kWaitMax = std::chrono::minutes(5);
 
 std::string ProgramPath() {
   return absl::StrCat(getenv("TEST_SRCDIR"), "/", getenv("TEST_WORKSPACE"),

@@ -134,6 +134,8 @@ class FakeController : public controller::ControllerApi {
  public:
   // The answer to every call.
   controller::ControllerResult result;
+  // Runs before each answer to a client, if set.
+  std::function<void()> before_answer;
   std::vector<controller::TopicCreation> creations;
   std::vector<controller::TopicRemoval> removals;
   std::vector<controller::TopicAlteration> alterations;
@@ -164,6 +166,7 @@ class FakeController : public controller::ControllerApi {
             },
         },
         request);
+    if (before_answer) before_answer();
     done(answer);
   }
   void ServeNode(controller::NodeRequest request, controller::ControllerDone done) override {
