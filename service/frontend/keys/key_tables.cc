@@ -151,7 +151,8 @@ void KeyTables::Conclude(PartitionId partition, Fate fate, const Refreshed& resu
     Entry& entry = entries_.at(partition);
     if (NoteScanSize(partition, result)) fate = Fate::kRepeats;
     if (fate == Fate::kStays && entry.table != nullptr) {
-      if (!Fit(partition, entry.table->bytes(), /*complete=*/true)) fate = Fate::kRepeats;
+      if (!Fit(partition, entry.table->bytes(), /*complete=*/result.status.ok()))
+        fate = Fate::kRepeats;
       entry.keys = entry.table->size();
       entry.leases = entry.table->leases().size();
       if (fate == Fate::kStays && result.status.ok()) entry.rescue.reset();
@@ -188,19 +189,21 @@ void KeyTables::Serve(PartitionId partition, Requests requests, const Refreshed&
   const std::shared_ptr<KeyTables> self = shared_from_this();
   Requests heavy;
   size_t bytes = 0;
-  for (size_t i = 0; i < requests.size(); ++i) {
-    TableRequest& request = requests[i];
+  size_t light = 0;
+  for (TableRequest& request : requests) {
     if (result.status.ok() && request.scan_key.has_value()) {
       if (const auto row = result.Find(*request.scan_key)) bytes += row->bytes.size();
     }
-    if (request.heavy || bytes > kLightBytesMax || i >= kLightRequestsMax) {
+    if (request.heavy || bytes > kLightBytesMax || ++light > kLightRequestsMax) {
       heavy.push_back(std::move(request));
     } else {
       request.done(result);
     }
   }
   if (heavy.empty()) return StartNext(partition);
+  // They are served from the back, and pages last.
   std::reverse(heavy.begin(), heavy.end());
+  std::stable_partition(heavy.begin(), heavy.end(), [](const auto& one) { return one.heavy; });
   ServeHeavy(partition, Share(std::move(heavy)), result);
 }
 
@@ -208,11 +211,24 @@ void KeyTables::Serve(PartitionId partition, Requests requests, const Refreshed&
 void KeyTables::ServeHeavy(PartitionId partition, const std::shared_ptr<Requests>& requests,
                            const Refreshed& result) {
   const auto serve = [self = shared_from_this(), partition, requests, result] {
+    const bool was_page = requests->back().heavy && result.status.ok();
     requests->back().done(result);
     requests->pop_back();
+    if (was_page) self->GiveWay(partition, requests.get());
     requests->empty() ? self->StartNext(partition) : self->ServeHeavy(partition, requests, result);
   };
   parts_.fair_workers.Post(partition.topic, FairWorkers::Load::kCalls, serve);
+}
+
+// A renewal must not wait for the pages of a thousand watchers.
+void KeyTables::GiveWay(PartitionId partition, Requests* rest) {
+  MutexLock lock(&mutex_);
+  Requests& waiting = entries_.at(partition).waiting;
+  const auto is_heavy = [](const TableRequest& request) { return request.heavy; };
+  if (std::all_of(waiting.begin(), waiting.end(), is_heavy)) return;
+  waiting.insert(waiting.begin(), std::make_move_iterator(rest->rbegin()),
+                 std::make_move_iterator(rest->rend()));
+  rest->clear();
 }
 
 void KeyTables::StartNext(PartitionId partition) {

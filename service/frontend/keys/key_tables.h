@@ -112,11 +112,12 @@ class KeyTables final : public TableRefresh::Owner, public std::enable_shared_fr
     }
   };
 
-  // The entry must be `running` for these four.
+  // The entry must be `running` for these five.
   void Start(PartitionId partition, bool tries_news);
   void Serve(PartitionId partition, Requests requests, const Refreshed& result);
   void ServeHeavy(PartitionId partition, const std::shared_ptr<Requests>& requests,
                   const Refreshed& result);
+  void GiveWay(PartitionId partition, Requests* rest);
   void StartNext(PartitionId partition);
 
   bool Resize(PartitionId partition, size_t bytes) override;

@@ -1,6 +1,8 @@
 #include "service/frontend/keys/table_memory.h"
 
 #include <algorithm>
+#include <tuple>
+#include <utility>
 
 #include "service/base/check.h"
 
@@ -34,7 +36,8 @@ bool TableMemory::MayLoad(PartitionId id, TableNeed need, MonoTime now) const {
   if (table.leases_keys) return true;
   const bool waits =
       IsRecent(need == TableNeed::kRequired ? table.refused_at : table.failed_at, now);
-  return limit_ > 0 && (!waits || total_.current + table.known_bytes <= limit_);
+  return limit_ > 0 && (!waits || total_.current + table.known_bytes <= limit_ ||
+                        (need == TableNeed::kRequired && MayReclaim(id)));
 }
 
 std::vector<PartitionId> TableMemory::Resize(PartitionId id, size_t bytes, bool complete,
@@ -47,37 +50,84 @@ std::vector<PartitionId> TableMemory::Resize(PartitionId id, size_t bytes, bool 
   SetSize(id, {bytes, complete ? bytes : table.size.settled});
   table.known_bytes = complete ? bytes : std::max(table.known_bytes, bytes);
   if (complete) table.failed_at = table.refused_at = MonoTime::min();
+  const bool is_required = table.leases_keys || IsRecent(table.required_at, now);
+  const bool can_fit = table.leases_keys || bytes + leased_bytes_ <= limit_;
   std::vector<PartitionId> evicted;
   while (grows && total_.*measure > limit_ + (complete ? 0 : limit_ / 8)) {
-    const std::optional<PartitionId> victim = ChooseVictim(table, measure, now);
+    std::optional<PartitionId> victim = can_fit ? FindIdleVictim(id, measure, now) : std::nullopt;
+    if (!victim.has_value() && can_fit && is_required) {
+      victim = FindBusyVictim(id, measure);
+      if (victim.has_value() && !table.leases_keys && !MayReclaim(id) &&
+          victim->topic != id.topic && tables_.at(*victim).size.settled > 0) {
+        tables_.at(*victim).displaced_by = id.topic;
+      }
+    }
     if (!victim.has_value() && table.leases_keys) break;
     NoteDropped(evicted.emplace_back(victim.value_or(id)));
     if (victim.has_value()) continue;
     table.failed_at = now;
-    if (IsRecent(table.required_at, now)) table.refused_at = now;
-    break;
+    if (is_required) table.refused_at = now;
+    if (is_required && MayReclaim(id)) table.displaced_by.reset();
+    return evicted;
   }
+  if (complete) table.displaced_by.reset();
   return evicted;
 }
 
-std::optional<PartitionId> TableMemory::ChooseVictim(const Table& growing, size_t Size::*measure,
-                                                     MonoTime now) const {
-  const bool is_required = growing.leases_keys || IsRecent(growing.required_at, now);
-  // It would fail anyway.
-  if (!growing.leases_keys && growing.size.current + leased_bytes_ > limit_) return std::nullopt;
-  const std::pair<const PartitionId, Table>* idlest = nullptr;
-  const std::pair<const PartitionId, Table>* largest = nullptr;
-  for (const auto& entry : tables_) {
-    const Table& table = entry.second;
-    if (&table == &growing || table.leases_keys || table.size.*measure == 0) continue;
-    const bool yields = !IsRecent(is_required ? table.required_at : table.used_at, now);
-    if (yields && (idlest == nullptr || table.used_at < idlest->second.used_at)) idlest = &entry;
-    if (largest == nullptr || table.size.*measure > largest->second.size.*measure) largest = &entry;
+// To a required table, one that only Gets use is idle too.
+std::optional<PartitionId> TableMemory::FindIdleVictim(PartitionId growing, Measure measure,
+                                                       MonoTime now) const {
+  const bool is_required = IsRecent(tables_.at(growing).required_at, now);
+  std::optional<PartitionId> idlest;
+  MonoTime used_at = kNever;
+  for (const auto& [id, table] : tables_) {
+    if (id == growing || table.leases_keys || table.size.*measure == 0) continue;
+    if (IsRecent(is_required ? table.required_at : table.used_at, now)) continue;
+    if (table.used_at < used_at) std::tie(idlest, used_at) = std::pair(id, table.used_at);
   }
-  if (idlest != nullptr) return idlest->first;
-  if (largest == nullptr || !is_required) return std::nullopt;
-  const bool wins = growing.leases_keys || largest->second.size.*measure >= 2 * growing.known_bytes;
-  return wins ? std::optional(largest->first) : std::nullopt;
+  return idlest;
+}
+
+// Topics are compared as a whole, or one with many small partitions would beat any other.
+std::optional<PartitionId> TableMemory::FindBusyVictim(PartitionId growing, Measure measure) const {
+  struct Rival {
+    size_t bytes = 0;
+    std::pair<size_t, uint32_t> largest_table;
+  };
+  std::map<TopicId, Rival> rivals;
+  for (const auto& [id, table] : tables_) {
+    if (id == growing || table.leases_keys || table.size.*measure == 0) continue;
+    Rival& rival = rivals[id.topic];
+    rival.bytes += table.size.*measure;
+    rival.largest_table = std::max(rival.largest_table, {table.size.*measure, id.index});
+  }
+  const Table& own = tables_.at(growing);
+  const size_t own_bytes = own.leases_keys ? 0 : KnownBytesOf(growing.topic);
+  const bool reclaims = MayReclaim(growing);
+  std::optional<PartitionId> victim;
+  size_t most = 0;
+  for (const auto& [topic, rival] : rivals) {
+    const bool yields = topic == growing.topic ? rival.largest_table.first >= 2 * own.known_bytes
+                                               : rival.bytes >= 2 * own_bytes ||
+                                                     (reclaims && topic == own.displaced_by);
+    if (!yields || rival.bytes <= most) continue;
+    victim = PartitionId{topic, rival.largest_table.second};
+    most = rival.bytes;
+  }
+  return victim;
+}
+
+bool TableMemory::MayReclaim(PartitionId id) const {
+  const std::optional<TopicId>& by = tables_.at(id).displaced_by;
+  return by.has_value() && 2 * KnownBytesOf(*by) > KnownBytesOf(id.topic);
+}
+
+size_t TableMemory::KnownBytesOf(TopicId topic) const {
+  size_t bytes = 0;
+  auto next = tables_.lower_bound({topic, 0});
+  for (; next != tables_.end() && next->first.topic == topic; ++next)
+    bytes += next->second.known_bytes;
+  return bytes;
 }
 
 void TableMemory::NoteDropped(PartitionId id) { SetSize(id, {}); }

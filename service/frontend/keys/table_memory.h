@@ -5,9 +5,9 @@
 //   1. A table with leases is never evicted or refused.
 //   2. Unless those alone exceed the limit, the tables fit it between their refreshes. Refreshes
 //      under way get an eighth more, so that most know their full size before they evict.
-//   3. A table that a call has needed within a minute gives way only to leases, or to a needed
-//   table
-//      of at most half its size. So two tables never evict each other in turn.
+//   3. A table that a call has needed within a minute gives way only to leases, or to a topic of at
+//      most half the size of its own. It takes its room back if that topic turns out to be larger.
+//      Sizes are remembered, so two topics do not evict each other in turn.
 //   4. A Get that can scan evicts only idle tables, and its failed load refuses no other call.
 //
 // Thread: a plain value, without a clock.
@@ -80,10 +80,17 @@ class TableMemory {
     // The last failed load, and the last one of a required table.
     MonoTime failed_at = MonoTime::min();
     MonoTime refused_at = MonoTime::min();
+    // The topic that has evicted it by being smaller.
+    std::optional<TopicId> displaced_by = std::nullopt;
   };
 
-  std::optional<PartitionId> ChooseVictim(const Table& growing, size_t Size::*measure,
-                                          MonoTime now) const;
+  using Measure = size_t Size::*;
+
+  std::optional<PartitionId> FindIdleVictim(PartitionId growing, Measure measure,
+                                            MonoTime now) const;
+  std::optional<PartitionId> FindBusyVictim(PartitionId growing, Measure measure) const;
+  bool MayReclaim(PartitionId id) const;
+  size_t KnownBytesOf(TopicId topic) const;
   void SetSize(PartitionId id, Size size);
   // The node's limit for leases, for a topic with so many bytes.
   KeyLimit NodeLeaseLimit(size_t topic_bytes) const;

@@ -89,8 +89,13 @@ void WatchFeed::Leave(uint64_t number) {
   tail->Close();
 }
 
-// The tail ends by itself at a stall.
+// The tail ends by itself at a stall, but would wait for a replica that loads a snapshot.
 bool WatchFeed::CanFollow(const v1::TailResponse& outline) const {
+  const v1::TailResponse::Progress& progress = outline.progress();
+  if (progress.has_stalled() &&
+      progress.stalled().reason() != ReasonName(v1::ERROR_REASON_LEADER_NOT_AVAILABLE)) {
+    return false;
+  }
   const auto topic = parts_.catalog.FindTopic(maker_.partition.topic);
   return !outline.has_reset() && topic != nullptr && topic->partitions.size() == partition_count_;
 }

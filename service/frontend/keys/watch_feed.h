@@ -60,6 +60,8 @@ class WatchFeed final : public TailSink, public std::enable_shared_from_this<Wat
   std::optional<uint64_t> Join(Watcher watcher);
   News Take(uint64_t number);
   void Leave(uint64_t number);
+  // That of the topic when the feed began.
+  size_t partition_count() const { return partition_count_; }
 
   void Send(std::shared_ptr<const TailMessage> message) override;
   void End(const grpc::Status& /*status*/) override { DropAll(); }

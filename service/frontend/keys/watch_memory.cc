@@ -24,8 +24,7 @@ bool WatchMemory::IsUnderPressure() const {
   return !HasRoom() || memory.Held(MemoryUse::kRecords) > memory.ShareOf(MemoryUse::kRecords) / 2;
 }
 
-void WatchMemory::WhenRoom(std::function<void()> read) {
-  if (HasRoom()) return read();
+void WatchMemory::WhenRoom(Read read) {
   {
     MutexLock lock(&mutex_);
     waiting_.push_back(std::move(read));
@@ -33,20 +32,19 @@ void WatchMemory::WhenRoom(std::function<void()> read) {
   Resume();
 }
 
-// One at a time, and behind the results of the earlier ones, which may take the room again.
 void WatchMemory::Resume() {
+  constexpr int kTurnsMax = 4;
   MutexLock lock(&mutex_);
-  if (waiting_.empty() || !HasRoom() || std::exchange(resuming_, true)) return;
-  auto resume = [self = shared_from_this(), read = std::move(waiting_.front())] {
-    read();
-    {
-      MutexLock lock(&self->mutex_);
-      self->resuming_ = false;
-    }
-    self->Resume();
-  };
-  waiting_.pop_front();
-  parts_.fair_workers.Post(topic_, FairWorkers::Load::kStreams, std::move(resume));
+  for (; !waiting_.empty() && turns_ < kTurnsMax && HasRoom(); waiting_.pop_front()) {
+    ++turns_;
+    auto run = [self = shared_from_this(), read = std::move(waiting_.front())] {
+      read({self.get(), [self](void* /*unused*/) {
+              --self->turns_;
+              self->Resume();
+            }});
+    };
+    parts_.fair_workers.Post(topic_, FairWorkers::Load::kStreams, std::move(run));
+  }
 }
 
 }  // namespace quorum::transport

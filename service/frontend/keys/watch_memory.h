@@ -39,8 +39,11 @@ class WatchMemory : public std::enable_shared_from_this<WatchMemory> {
   bool HasRoom() const { return bytes_ < parts_.memory.ShareOf(MemoryUse::kRecords) / 4; }
   // Whether this topic or the node would gain if a stalled watch were ended.
   bool IsUnderPressure() const;
-  // Runs `read` at once, or on a worker when there is room again.
-  void WhenRoom(std::function<void()> read);
+  // A read of backlog takes memory before anything is known of its entries. So only a few hold a
+  // *turn* at a time.
+  using Read = std::function<void(std::shared_ptr<void> turn)>;
+  // Runs `read` on a worker, when there is room and a turn.
+  void WhenRoom(Read read);
 
  private:
   void Resume();
@@ -48,9 +51,9 @@ class WatchMemory : public std::enable_shared_from_this<WatchMemory> {
   ClientParts& parts_;
   const TopicId topic_;
   std::atomic<size_t> bytes_ = 0;
+  std::atomic<int> turns_ = 0;
   Mutex mutex_;
-  std::deque<std::function<void()>> waiting_ ABSL_GUARDED_BY(mutex_);
-  bool resuming_ ABSL_GUARDED_BY(mutex_) = false;
+  std::deque<Read> waiting_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace quorum::transport

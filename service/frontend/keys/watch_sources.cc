@@ -33,12 +33,16 @@ class WatchSources::Sink final : public TailSink {
   bool Filters() const override { return true; }
 
   void AwaitReservation(const std::function<void()>& read) override {
-    sources_->memory_->WhenRoom([sources = sources_, index = index_, read] {
-      sources->UseWindow([&](TailWindow& window) { window.Ask(index, kKeyPageBytes, read); });
-    });
+    const auto await_turn = [sources = sources_, index = index_, read] {
+      sources->memory_->WhenRoom([sources, index, read](std::shared_ptr<void> turn) {
+        if (sources->KeepTurn(index, std::move(turn))) read();
+      });
+    };
+    sources_->UseWindow(index_,
+                        [&](TailWindow& window) { window.Ask(index_, kKeyPageBytes, await_turn); });
   }
   void GiveUpReservation() override {
-    sources_->UseWindow([this](TailWindow& window) { window.GiveUp(index_); });
+    sources_->UseWindow(index_, [this](TailWindow& window) { window.GiveUp(index_); });
   }
   bool TakesRecords() override {
     MutexLock lock(&sources_->mutex_);
@@ -115,6 +119,7 @@ void WatchSources::ReadPage(size_t index, const std::string& from) {
   FillPage(tables_, options,
            {spec_.topic->name, MakerOf(index).partition, min_offset, /*has_read_index=*/true},
            page.get(), [hold, self, index, from, page](const grpc::Status& status) {
+             self->KeepTurn(index, nullptr);
              const bool has_position = page->end.has_value() && page->end->epoch > Epoch(0);
              if (!status.ok() || !has_position) return self->OnPageFailed(index, from.empty());
              self->OnPage(index, from, page.get());
@@ -126,7 +131,9 @@ void WatchSources::OnPage(size_t index, const std::string& from, KeyPage* page) 
   v1::WatchResponse listed;
   listed.mutable_entries()->Swap(&page->entries);
   if (page->bytes > kLightBytesMax && !memory_->HasRoom()) {
-    return memory_->WhenRoom([self, index, from] { self->ReadPage(index, from); });
+    return memory_->WhenRoom([self, index, from](const std::shared_ptr<void>& turn) {
+      if (self->KeepTurn(index, turn)) self->ReadPage(index, from);
+    });
   }
   WatchPiece piece;
   if (!listed.entries().empty() && spec_.filter.Matches(KeyIn(listed.entries(0)))) {
@@ -220,6 +227,7 @@ void WatchSources::OnTailMessage(size_t index, const std::string& message,
     }
     pieces.push_back({nullptr, end});
     window_.GiveUp(index);
+    sources_[index].turn.reset();
 
     const auto topic = parts_.catalog.FindTopic(spec_.topic->id);
     const bool has_grown = topic != nullptr && !spec_.filter.partition.has_value() &&
@@ -262,6 +270,8 @@ void WatchSources::JoinFeed(size_t index, const controller::TopicView& topic,
   const shard::ReplicaStatus& replica = source.tail->reader().replica();
   if (replica.freshness.stall != shard::Stall::kNone || replica.loading) return;
   std::shared_ptr<WatchFeed> feed = watchers_.FeedOf(topic, spec_.partitions[index]);
+  // The topic may have grown this moment.
+  if (feed->partition_count() != topic.partitions.size()) return;
   const auto member = feed->Join({spec_.filter, spec_.binary, position, hooks_.on_news});
   if (!member.has_value()) return;
   if (!Planted(Plant::kSupersededTailDelivers)) source.tail->Close();
@@ -294,12 +304,22 @@ std::optional<WatchPlan::Message> WatchSources::Next(bool heartbeat,
   return message;
 }
 
+bool WatchSources::KeepTurn(size_t index, std::shared_ptr<void> turn) {
+  MutexLock lock(&mutex_);
+  if (closed_) return false;
+  // Another node may take any time.
+  Source& source = sources_[index];
+  if (source.tail == nullptr || !source.tail->IsRelayed()) source.turn = std::move(turn);
+  return true;
+}
+
 template <typename Change>
-void WatchSources::UseWindow(Change change) {
+void WatchSources::UseWindow(size_t index, Change change) {
   std::vector<TailWindow::Work> reads;
   {
     MutexLock lock(&mutex_);
     if (closed_) return;
+    sources_[index].turn.reset();
     change(window_);
     reads = GiveReservations();
   }
@@ -324,7 +344,7 @@ void WatchSources::Close() {
   plan_.reset();
   window_ = TailWindow();
   admission_.charge.Release();
-  watchers_.Leave(spec_.topic->id);
+  watchers_.Leave(spec_.topic->id, spec_.partitions.size());
 }
 
 }  // namespace quorum::transport

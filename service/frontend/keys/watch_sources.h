@@ -70,6 +70,8 @@ class WatchSources : public std::enable_shared_from_this<WatchSources> {
     std::shared_ptr<PartitionTail> tail;
     std::shared_ptr<WatchFeed> feed;
     uint64_t member = 0;
+    // While it reads backlog (WatchMemory::Read).
+    std::shared_ptr<void> turn = nullptr;
   };
 
   EntryMaker MakerOf(size_t index) const;
@@ -88,8 +90,11 @@ class WatchSources : public std::enable_shared_from_this<WatchSources> {
   void JoinFeed(size_t index, const controller::TopicView& topic, OffsetAndEpoch position)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void TakeFromFeed(size_t index) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // Returns false after Close.
+  bool KeepTurn(size_t index, std::shared_ptr<void> turn);
+  // Also ends the turn of the source.
   template <typename Change>
-  void UseWindow(Change change);
+  void UseWindow(size_t index, Change change);
   std::vector<TailWindow::Work> GiveReservations() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   KeyTables& tables_;

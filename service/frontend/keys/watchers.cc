@@ -6,7 +6,7 @@ namespace quorum::transport {
 namespace {
 
 // The memory of a watch for each partition.
-constexpr size_t kWatchedPartitionBytes = 2 << 10;
+constexpr size_t kWatchedPartitionBytes = 1 << 10;
 // A topic with more watches leaves the reserve to the others.
 constexpr size_t kFewWatches = 16;
 
@@ -21,15 +21,18 @@ Watchers::Admission Watchers::Enter(const controller::TopicView& topic, size_t p
     watched.memory = std::make_shared<WatchMemory>(parts, topic.id);
   }
   const size_t bytes = partitions * kWatchedPartitionBytes;
+  watched.bytes += bytes;
+  if (watched.bytes > parts.memory.ShareOf(MemoryUse::kRecords) / 2) return {watched.memory, {}};
   return {watched.memory, watched.watches <= kFewWatches
                               ? TakeForResponse(parts, bytes)
                               : parts.memory.Take(MemoryUse::kRecords, bytes)};
 }
 
-void Watchers::Leave(TopicId topic) {
+void Watchers::Leave(TopicId topic, size_t partitions) {
   // Its waiting reads are destroyed after the lock is released.
   std::map<TopicId, Topic>::node_type unwatched;
   MutexLock lock(&mutex_);
+  topics_.at(topic).bytes -= partitions * kWatchedPartitionBytes;
   if (--topics_.at(topic).watches == 0) unwatched = topics_.extract(topic);
 }
 

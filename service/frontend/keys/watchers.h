@@ -30,9 +30,9 @@ class Watchers {
     // For the watch itself. If it is empty, there was no room, and the watch must leave.
     MemoryBudget::Charge charge;
   };
-  // Leave must follow.
+  // The watches of a topic get half of the readers' memory. Leave must follow.
   Admission Enter(const controller::TopicView& topic, size_t partitions);
-  void Leave(TopicId topic);
+  void Leave(TopicId topic, size_t partitions);
   // For a watch that has entered.
   std::shared_ptr<WatchFeed> FeedOf(const controller::TopicView& topic, uint32_t index);
 
@@ -43,6 +43,7 @@ class Watchers {
   struct Topic {
     std::string name;
     size_t watches = 0;
+    size_t bytes = 0;
     std::shared_ptr<WatchMemory> memory;
     std::map<uint32_t, std::weak_ptr<WatchFeed>> feeds;
   };

@@ -17,7 +17,11 @@ constexpr size_t kLimit = 1'000;
 // Tables that are loaded in steps, with a check of the guarantees at each one.
 class MemoryModel {
  public:
-  static PartitionId IdOf(uint64_t topic) { return {TopicId(topic), 0}; }
+  // The numbers from 100 on are the partitions of one topic.
+  static PartitionId IdOf(uint64_t number) {
+    const uint64_t topic = std::min<uint64_t>(number, 100);
+    return {TopicId(topic), static_cast<uint32_t>(number - topic)};
+  }
 
   void Add(uint64_t topic, bool leases) {
     memory.Add(IdOf(topic), leases);
@@ -37,7 +41,7 @@ class MemoryModel {
       table.bytes = std::min(table.bytes + 20, full);
       const bool complete = table.bytes == full;
       for (const PartitionId gone : memory.Resize(id, table.bytes, complete, now)) {
-        CheckEviction(table, tables_.at(gone));
+        CheckEviction(id, gone);
         tables_.at(gone).bytes = 0;
       }
       CheckSum(complete || table.bytes == 0 ? kLimit : kLimit + kLimit / 8);
@@ -55,15 +59,26 @@ class MemoryModel {
     size_t bytes = 0;
     MonoTime used_at = MonoTime::min();
     MonoTime required_at = MonoTime::min();
+    TopicId evicted_by;
   };
 
   bool IsRecent(MonoTime time) const { return now < time + TableMemory::kIdleAfter; }
 
-  void CheckEviction(const Table& winner, const Table& victim) const {
+  size_t BytesOf(TopicId topic) const {
+    size_t bytes = 0;
+    for (const auto& [id, table] : tables_) bytes += id.topic == topic ? table.bytes : 0;
+    return bytes;
+  }
+
+  void CheckEviction(PartitionId by, PartitionId gone) {
+    const Table& winner = tables_.at(by);
+    Table& victim = tables_.at(gone);
     EXPECT_FALSE(victim.leases);
     if (&winner == &victim || winner.leases) return;
     EXPECT_TRUE(IsRecent(winner.required_at) || !IsRecent(victim.used_at));
-    EXPECT_TRUE(!IsRecent(victim.required_at) || victim.bytes >= 2 * winner.bytes);
+    EXPECT_TRUE(!IsRecent(victim.required_at) || BytesOf(gone.topic) >= 2 * BytesOf(by.topic) ||
+                winner.evicted_by == gone.topic);
+    victim.evicted_by = by.topic;
   }
 
   void CheckSum(size_t limit) const {
@@ -107,9 +122,22 @@ TEST(TableMemoryTest, TwoTablesOfAnySizesStopEvictingEachOther) {
       model.Add(2, false);
       for (int i = 0; i < 10; ++i) {
         const bool has_first = model.Use(1, first, TableNeed::kRequired);
-        EXPECT_TRUE(model.Use(2, second, TableNeed::kRequired) || has_first);
+        const bool has_second = model.Use(2, second, TableNeed::kRequired);
+        EXPECT_TRUE(first >= 2 * second ? has_second : has_first) << first << " and " << second;
       }
-      EXPECT_LE(model.loads, 3) << first << " and " << second;
+      EXPECT_LE(model.loads, 4) << first << " and " << second;
+    }
+  }
+}
+
+TEST(TableMemoryTest, ManySmallPartitionsTakeNoTableOfASmallerTopic) {
+  for (const size_t size : {15, 50, 400}) {
+    MemoryModel model;
+    model.Add(1, false);
+    for (uint64_t number = 100; number < 164; ++number) model.Add(number, false);
+    for (size_t i = 0; i < 200; ++i) {
+      EXPECT_TRUE(model.Use(1, size < 100 ? size + i : size, TableNeed::kRequired)) << size;
+      model.Use(100 + i % 64, 20, TableNeed::kRequired);
     }
   }
 }
