@@ -24,6 +24,8 @@ constexpr Duration kLeaderCheckTime = std::chrono::seconds(1);
 constexpr Duration kLeaderCheckPause = std::chrono::milliseconds(50);
 // All checks of a call together outlast an election.
 constexpr Duration kLeaderChecksMax = std::chrono::seconds(6);
+// A closed port or a wrong certificate fails sooner, so such a handshake is probably in progress.
+constexpr Duration kPendingHandshakeMin = std::chrono::milliseconds(750);
 
 bool HasOneWay(const ClientOptions& options) {
   return options.direct && options.bootstrap.size() == 1;
@@ -118,8 +120,17 @@ void CallFlow::TryCandidate() {
     return AttemptFailed(Unreached());
   }
   address_ = candidates_[next_candidate_++];
-  core_.pool.Connect(address_, std::min(left, core_.options.connect_timeout),
-                     [self = shared_from_this()](NodeStubs* node) { self->OnConnected(node); });
+  const auto connected = [this, self = shared_from_this(),
+                          began = core_.loop.Now()](NodeStubs* node) {
+    // A handshake in progress gets the connect timeout, even if the contact time is shorter.
+    if (!core_.reached && core_.loop.Now() - began >= kPendingHandshakeMin) {
+      const MonoTime start = deadline_ - std::min(settings_.options.timeout, kTimeMax);
+      const MonoTime end = std::min(deadline_, DeadlineAfter(start, core_.options.connect_timeout));
+      contact_deadline_ = std::max(contact_deadline_, end);
+    }
+    self->OnConnected(node);
+  };
+  core_.pool.Connect(address_, std::min(left, core_.options.connect_timeout), connected);
 }
 
 Error CallFlow::Unreached() const {

@@ -14,6 +14,8 @@ namespace {
 // A user who mistyped a port should not have to wait for the whole timeout. A script gets the whole
 // timeout, because it may have started the nodes a moment ago.
 constexpr Duration kContactTimeMax = std::chrono::milliseconds(1500);
+// A handshake in progress gets longer, although it looks like a firewall that drops packets.
+constexpr Duration kTypedHandshakeMax = std::chrono::seconds(10);
 
 }  // namespace
 
@@ -38,6 +40,8 @@ int RunQuorumctl(const std::vector<std::string>& words, Streams& streams) {
   options.spread = false;
   const bool interactive = streams.typed || line.completes;
   if (interactive && !globals.timeout.has_value()) options.contact_time_max = kContactTimeMax;
+  if (options.contact_time_max.has_value() && !line.completes)
+    options.connect_timeout = kTypedHandshakeMax;
   const bool json = globals.format == Format::kJson || globals.format == Format::kJsonText;
   std::optional<TerminalFilter> filter;
   if (streams.out_is_terminal) {
