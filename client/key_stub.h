@@ -4,8 +4,9 @@
 //   if (!stub.ok()) return stub.error();
 //   const grpc::Status status = stub.value()->Put(&context, request, &response);
 //
-// The stub is a plain one: it calls one node, and repeats nothing. So give each call a deadline,
-// and ask for a new stub after UNAVAILABLE or DEADLINE_EXCEEDED. KV (kv.h) fails over by itself.
+// The stub is a plain one: gRPC retries Get and List, but no write, and can fail over only among
+// some addresses (docs/clients/cpp.md). So give each call a deadline, and ask for a new stub after
+// UNAVAILABLE or DEADLINE_EXCEEDED. Each stub opens a connection. KV (kv.h) always fails over.
 //
 // Thread: any, but not in a callback of the client.
 

@@ -196,6 +196,35 @@ TEST_F(KVTest, NewStub_AvoidsAFrozenNode) {
   EXPECT_TRUE(NewKeyStub(client_).value()->Get(&context, v1::GetKeyRequest(), &response).ok());
 }
 
+TEST_F(KVTest, Stub_RetriesOnlyReadsAndFailsOverWithinItsCluster) {
+  FakeNode stranger;
+  v1::DescribeClusterResponse foreign = ClusterOf();
+  foreign.set_cluster_id("another");
+  SetAnswer(stranger.probe, foreign);
+  FakeNode other;
+  ClientOptions options;
+  options.bootstrap = {node_.address(), stranger.address(), other.address()};
+  options.spread = false;
+  options.connect_timeout = std::chrono::seconds(30);
+  const QuorumClient client(options);
+  const auto stub = NewKeyStub(client);
+  ASSERT_TRUE(stub.ok());
+
+  for (FakeNode* node : {&node_, &other}) node->txn.Always(FailWith(grpc::StatusCode::UNAVAILABLE));
+  grpc::ClientContext writing;
+  v1::TxnResponse written;
+  EXPECT_FALSE(stub.value()->Txn(&writing, v1::TxnRequest(), &written).ok());
+  EXPECT_EQ(node_.txn.requests().size() + other.txn.requests().size(), 1u);
+
+  other.get_key.Then(FailWith(grpc::StatusCode::UNAVAILABLE));
+  SetAnswer(other.get_key, v1::GetKeyResponse());
+  node_.Kill();
+  grpc::ClientContext reading;
+  v1::GetKeyResponse read;
+  EXPECT_TRUE(stub.value()->Get(&reading, v1::GetKeyRequest(), &read).ok());
+  EXPECT_TRUE(stranger.get_key.requests().empty());
+}
+
 TEST_F(KVTest, Watch_ShowsOnlySyncedStatesAndTheDeletionsThatAResetHides) {
   ServeWatch({"reset", "a=old", "a=1", "b=2", "x", "synced", "c=3"}, /*breaks=*/true);
   ServeWatch({"c=old", "c=4", "synced", "reset", "a=1", "c=5", "synced", "a"});
