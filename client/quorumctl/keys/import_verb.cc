@@ -137,7 +137,7 @@ class KeyImport {
     }
   }
 
-  std::optional<Error> Write(size_t first, size_t count) const {
+  std::optional<Error> Write(size_t first, size_t count) {
     v1::TxnRequest request;
     request.set_topic_id(topic_.topic_id());
     for (size_t i = first; i < first + count; ++i) {
@@ -151,8 +151,7 @@ class KeyImport {
       condition.set_binary_key(listed.record.key());
       condition.set_if_absent(true);
     }
-    KeyCalls calls = KeyCallsOf(session_, command_.target);
-    const auto result = calls.Write(std::move(request), KeyCalls::Stamper::kNode, session_.Call());
+    const auto result = calls_.Write(std::move(request), KeyCalls::Stamper::kNode, session_.Call());
     if (result.ok()) return std::nullopt;
     return result.error();
   }
@@ -162,6 +161,7 @@ class KeyImport {
   const ImportKeys& command_;
   const Topic& topic_;
   const Session& session_;
+  KeyCalls calls_ = KeyCallsOf(session_, command_.target);
   std::vector<Listed> batch_;
   size_t bytes_ = 0;
   size_t imported_ = 0;
