@@ -30,13 +30,14 @@ _GATE = [
 # Such a test reads the whole clone, so ./dev lint runs it, outside of the sandbox.
 LINT = ["external", "lint", "local", "no-cache"]
 
-def python_tests(names, programs = [QUORUMD, QUORUMCTL], tags = SANDBOXED):
+def python_tests(names, programs = [QUORUMD, QUORUMCTL], tags = SANDBOXED, data = []):
     """Makes a test of each script NAME.py in this folder.
 
     Args:
       names: of the scripts, without `.py`.
       programs: labels. The scripts get their paths as arguments, in this order.
       tags: as in sh_test.
+      data: further files that the scripts read.
     """
     folder = native.package_name().split("/")[-1]
     for name in names:
@@ -46,7 +47,7 @@ def python_tests(names, programs = [QUORUMD, QUORUMCTL], tags = SANDBOXED):
             timeout = "eternal",
             srcs = ["//tests/integration:run.sh"],
             args = ["%s/%s.py" % (folder, name)] + ["$(location %s)" % program for program in programs],
-            data = programs + [name + ".py"] + native.glob(["*.py"], exclude = ["*_test.py"], allow_empty = True) + [
+            data = programs + data + [name + ".py"] + native.glob(["*.py"], exclude = ["*_test.py"], allow_empty = True) + [
                 "//:manual",
                 "//client:service_config.json",
                 "//client/examples/python",

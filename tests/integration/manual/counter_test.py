@@ -1,10 +1,9 @@
-"""Runs the script of docs/api.md, "Increment a counter", as it is written, on three real nodes.
+"""Runs the counter that users have copied from the manual of 0.5.0, on three real nodes.
 
 usage: counter_test.py QUORUMD GRPCURL
 """
 
 import os
-import re
 import signal
 import subprocess
 import sys
@@ -21,8 +20,7 @@ from keyed_calls import COMPACT, get, put, value_of
 from local_cluster import WAIT_SECONDS, LocalCluster, wait_until
 
 QUORUMD, GRPCURL = (os.path.abspath(path) for path in sys.argv[1:3])
-PAGE = Path(generated_stubs.ROOT, "docs/api.md").read_text(encoding="utf-8")
-RECIPE = re.search(r"### Increment a counter\n.*?```bash\n(.*?)```", PAGE, re.DOTALL)[1]
+RECIPE = Path(generated_stubs.ROOT, "tests/releases/recipes/counter.txt").read_text()
 
 
 class Script:
@@ -69,9 +67,6 @@ class CounterTest(unittest.TestCase):
 
     def script(self, *arguments):
         return self.enterContext(Script(self.cluster, *arguments))
-
-    def test_the_recipe_has_at_most_12_lines(self):
-        self.assertLessEqual(len(RECIPE.splitlines()), 12)
 
     def test_an_unknown_outcome_counts_once_and_twice_with_a_new_stamp(self):
         self.start(replicas=1)

@@ -229,7 +229,7 @@ class QuotesTest(unittest.TestCase):
             return "\n".join(line.strip() for line in text.splitlines())
 
         for page, program in (("README.md", "lead"), ("docs/tutorial.md", "scheduler"),
-                              ("docs/machine.md", "locks")):
+                              ("docs/start.md", "deploy"), ("docs/machine.md", "locks")):
             files = glob.glob(f"client/examples/go/{program}/*.go", root_dir=ROOT)
             blocks = re.findall(r"(?s)```go\n(.*?)```", read(page))
             self.assertTrue(blocks)
@@ -258,6 +258,11 @@ class OperationsTest(unittest.TestCase):
         # `get` would look for the key in the partition of its hash.
         for page in ["README.md", *pages("docs/operations/"), "docs/start.md", "docs/tutorial.md"]:
             self.assertEqual(re.findall(r"append [\w.-]+:\d+ .*--key.*", read(page)), [], page)
+
+    def test_the_pages_install_this_version(self):
+        version = re.search(r'"(\d+\.\d+\.\d+)"', read("client/version.h"))[1]
+        named = r"(?:quorum[-:]|quorum-client[-:]|Status:\*\* version )(\d+\.\d+\.\d+)"
+        self.assertEqual(set(re.findall(named, "".join(map(read, manual())))), {version})
 
     def test_flags_exist(self):
         text = read("service/server/cli/flags.cc")

@@ -1,4 +1,4 @@
-"""Runs the script of docs/keys.md, "A lock with grpcurl", as it is written, on three real nodes.
+"""Runs the lock that users have copied from the manual of 0.5.0, on three real nodes.
 
 usage: lock_test.py QUORUMD QUORUMCTL GRPCURL
 """
@@ -13,11 +13,12 @@ from pathlib import Path
 import case_report
 import operations_document
 from gate_support import new_folder
+from generated_stubs import ROOT
 from key_case import LEASES, KeyCase
 from local_cluster import LocalCluster, wait_until
 
 GRPCURL = Path(sys.argv[3]).resolve()
-RECIPE = operations_document.sections("../keys.md")["A lock with grpcurl"][0].commands
+RECIPE = Path(ROOT, "tests/releases/recipes/lock.txt").read_text()
 # The kernel keeps the flock until the command has ended, however it ends. So it shows any overlap.
 JOB = """
 exec 9>>inside
@@ -79,9 +80,6 @@ class LockTest(KeyCase):
 
         before = wait_until("a holder", version, pause=0.5)
         wait_until("a write", lambda: version() not in (None, "", before), pause=0.5)
-
-    def test_the_recipe_has_at_most_12_lines(self):
-        self.assertLessEqual(len(RECIPE.splitlines()), 12)
 
     def test_eight_copies_never_overlap_under_kills_and_freezes(self):
         self.create("live", replicas=3, config=LEASES)

@@ -2,7 +2,7 @@
 
 usage: recipes_test.py QUORUMD QUORUMCTL
 
-operations_test.py runs the same recipes without a failure, and counter_test.py has the counter.
+operations_test.py runs the pages without a failure, and counter_test.py has the counter.
 """
 
 import os
@@ -15,12 +15,13 @@ from pathlib import Path
 
 import case_report
 import operations_document
+from generated_stubs import ROOT
 
 QUORUMD, QUORUMCTL = (os.path.abspath(path) for path in sys.argv[1:3])
 SECTIONS = operations_document.sections()
 # A script that stops at a failure, and a terminal, which goes on.
 SHELLS = ["set -euo pipefail", ""]
-READS = ["get", "offsets", "read", "tail", "access list"]
+READS = ["get", "list", "offsets", "read", "tail", "access list"]
 
 # Notes each step, and each write that succeeds. The step that $FAILS names ends with a code that
 # also means "not found", after $BYTES bytes of its output.
@@ -41,11 +42,13 @@ quorumctl() {{
 }}
 """
 
-CAS = SECTIONS["Compare-and-set a key"][0].commands
-CREATE = SECTIONS["Create a key if it is absent"][0].commands
+# Users have copied these two from the manual of 0.5.0.
+CAS = Path(ROOT, "tests/releases/recipes/compare_and_set.txt").read_text()
+CREATE = Path(ROOT, "tests/releases/recipes/create.txt").read_text()
 CREATE_FUNCTION = CREATE[:CREATE.index("\n}\n") + 3]
 UPLOAD = SECTIONS["Replace old records with a snapshot of your own"][1].commands
 EXPORT = SECTIONS["Export records"][0].commands
+DELETE, UNDELETE = (block.commands for block in SECTIONS["Bring deleted keys back"])
 SAVE_ACLS, = (block.commands for block in SECTIONS["Roles"] if "access list" in block.commands)
 
 
@@ -87,9 +90,10 @@ class RecipesTest(unittest.TestCase):
                         self.bash(recipe, options, step, size)
                         self.assertIn(step, self.noted("steps"))
                         self.assertEqual(self.noted("writes"), [])
-        self.must(recipe)
+        printed = self.must(recipe)
         self.assertCountEqual(set(self.noted("steps")), steps)
         self.assertTrue(self.noted("writes"))
+        return printed
 
     def compacted(self, topic):
         self.must(f"quorumctl topic create {topic} --config=cleanup.policy=compact\n"
@@ -97,12 +101,12 @@ class RecipesTest(unittest.TestCase):
 
     def test_compare_and_set(self):
         self.compacted("swapped")
-        self.check(CAS.replace("owners", "swapped"), ["get", "jq"])
+        self.assertIn("exit code 5", self.check(CAS.replace("owners", "swapped"), ["get", "jq"]))
         self.assertEqual(self.must("quorumctl get swapped shard-2"), "node-b\n")
 
     def test_create_if_absent(self):
         self.compacted("created")
-        self.check(CREATE.replace("owners", "created"), ["get", "jq"])
+        self.assertIn("exit code 5", self.check(CREATE.replace("owners", "created"), ["get", "jq"]))
         self.assertEqual(self.must("quorumctl get created shard-3"), "node-a\n")
 
     def test_one_of_several_rivals_creates_each_key(self):
@@ -127,6 +131,11 @@ class RecipesTest(unittest.TestCase):
         self.must("quorumctl topic create users --partitions=3; quorumctl append users --key=k v")
         self.check(EXPORT, ["tail"])
 
+    def test_bring_deleted_keys_back(self):
+        restore, copy, _ = UNDELETE.splitlines()
+        self.must(f"{DELETE}\n{restore}")
+        self.check(copy, ["list"])
+
     def test_a_failed_listing_keeps_the_saved_acls(self):
         saved = self.folder / "access.json"
         saved.write_text("saved")
@@ -138,7 +147,7 @@ class RecipesTest(unittest.TestCase):
         saves = rf"\$\(quorumctl (?:{'|'.join(READS)}) |quorumctl (?:{'|'.join(READS)}) [^\n]* >"
         found = [block.commands for blocks in SECTIONS.values() for block in blocks
                  if re.search(saves, block.commands)]
-        self.assertCountEqual(found, [CAS, CREATE, UPLOAD, EXPORT, SAVE_ACLS])
+        self.assertCountEqual(found, [UPLOAD, EXPORT, UNDELETE, SAVE_ACLS])
 
 
 if __name__ == "__main__":

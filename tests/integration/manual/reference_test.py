@@ -46,6 +46,9 @@ class FlagsTest(unittest.TestCase):
         for verb in ([], ["serve"], ["format"], ["dump"], ["verify"], ["recover"]):
             text = subprocess.check_output([QUORUMD, *verb, "--help"], text=True)
             defaults.update(re.findall(r'^  (--[a-z-]+) \(\w+, default "?(.*?)"?\)$', text, re.M))
+        # The help keeps this released default, but an unset flag follows the machine's memory.
+        self.assertEqual(defaults["--table-memory"], plain("1GiB"))
+        defaults["--table-memory"] = ""
         self.assertEqual(documented_defaults("flag"), defaults)
 
 
