@@ -25,6 +25,7 @@ import health_pb2  # noqa: E402
 from google.rpc import error_details_pb2, status_pb2  # noqa: E402
 from quorum.v1 import (  # noqa: E402
     admin_pb2,
+    commit_pb2,
     key_pb2,
     lead_pb2,
     log_pb2,
@@ -39,8 +40,8 @@ METHODS = {
     ("Key." if module is key_pb2 else "") + method.name: (
         f"/{service.full_name}/{method.name}", getattr(module, method.input_type.name),
         getattr(module, method.output_type.name))
-    for module in (admin_pb2, key_pb2, lead_pb2, log_pb2, node_pb2, observer_pb2, voter_pb2,
-                   health_pb2)
+    for module in (admin_pb2, commit_pb2, key_pb2, lead_pb2, log_pb2, node_pb2, observer_pb2,
+                   voter_pb2, health_pb2)
     for service in module.DESCRIPTOR.services_by_name.values()
     for method in service.methods
 }
@@ -71,6 +72,18 @@ def batch(*topics: str) -> dict[str, Any]:
     """The fields of an AppendBatch with one record for partition 0 of each topic."""
     entry = {"partition": 0, "records": [{"value": b"x"}]}
     return {"topics": [{"topic": topic, "partitions": [entry]} for topic in topics]}
+
+
+def commit(producer_id: int, counter: int = 0, **txn: Any) -> dict[str, Any]:
+    """The fields of a Commit."""
+    return {"txn": txn,
+            "producer": {"producer_id": producer_id, "producer_epoch": counter, "base_sequence": 0}}
+
+
+def new_commit(channel: grpc.Channel, topic: str, **txn: Any) -> dict[str, Any]:
+    """The fields of the first Commit of a new producer."""
+    topic_id = must(channel, "DescribeTopic", name=topic).topic.topic_id
+    return commit(must(channel, "InitProducer").producer_id, topic=topic, topic_id=topic_id, **txn)
 
 
 class Outcome:

@@ -24,6 +24,10 @@ def value_in(entry: Any) -> str | bytes | None:
     return getattr(entry, kind) if kind else None
 
 
+def puts(*keys: str, value: str = "v") -> list[dict[str, str]]:
+    return [{"key": key, "value": value} for key in keys]
+
+
 class Watcher:
     """Mirrors the keys by the three rules of key.proto."""
 
@@ -90,9 +94,9 @@ class Keys:
 
     def fill(self, values: dict[str, str], **fields: Any) -> None:
         """For a topic of one partition. Each put gets the fields."""
-        puts = [{"key": key, "value": value, **fields} for key, value in values.items()]
-        for first in range(0, len(puts), TXN_OPERATIONS_MAX):
-            self.must("Txn", puts=puts[first:first + TXN_OPERATIONS_MAX])
+        writes = [{"key": key, "value": value, **fields} for key, value in values.items()]
+        for first in range(0, len(writes), TXN_OPERATIONS_MAX):
+            self.must("Txn", puts=writes[first:first + TXN_OPERATIONS_MAX])
 
     def pages(self, **fields: Any) -> list[Any]:
         pages = [self.must("List", **fields)]
@@ -144,6 +148,10 @@ class KeyCase(QuorumctlCase):
             self.cluster.kill(node)
         self.cluster.flags = flags
         self.cluster.start()
+
+    def total(self, name: str) -> float:
+        """The sum of a series over the running nodes."""
+        return sum(self.cluster.metric(node, name) for node in self.cluster.processes)
 
     def await_metric(self, node: int, name: str, value: float) -> None:
         wait_until(f"{name} is {value}", lambda: self.cluster.metric(node, name) == value,

@@ -23,13 +23,13 @@ SCRATCH = tempfile.TemporaryDirectory()
 generated_stubs.make(os.path.join(SCRATCH.name, "stubs"))
 
 import health_pb2  # noqa: E402
-from quorum.v1 import admin_pb2, key_pb2, lead_pb2, log_pb2, node_pb2  # noqa: E402
+from quorum.v1 import admin_pb2, commit_pb2, key_pb2, lead_pb2, log_pb2, node_pb2  # noqa: E402
 from quorum.v1 import observer_pb2, voter_pb2  # noqa: E402
 
 METHODS = {
     f"/{service.full_name}/{method.name}": method
-    for schema in (admin_pb2, key_pb2, lead_pb2, log_pb2, node_pb2, observer_pb2, voter_pb2,
-                   health_pb2)
+    for schema in (admin_pb2, commit_pb2, key_pb2, lead_pb2, log_pb2, node_pb2, observer_pb2,
+                   voter_pb2, health_pb2)
     for service in schema.DESCRIPTOR.services_by_name.values()
     for method in service.methods
 }
@@ -118,6 +118,17 @@ class RequestTest(unittest.TestCase):
                 code, _ = call(channel, path, b"\xff\xff\xff")
                 self.assertEqual(code.name, "OK" if path == DESCRIBE_CALLER else "INVALID_ARGUMENT",
                                  path)
+
+    def test_each_service_has_a_health_status_and_a_schema_by_reflection(self):
+        services = {path.split("/")[1].encode() for path in METHODS if path.startswith("/quorum")}
+        with cluster_of(1) as cluster, cluster.channel(1) as channel:
+            for name in services:
+                self.assertEqual(call(channel, "/grpc.health.v1.Health/Check", field(1, name)),
+                                 (grpc.StatusCode.OK, field(1, 1)), name)
+                for path in REFLECTION:
+                    self.assertIn(name, call(channel, path, field(7, b""))[1])
+                    self.assertIn(field(1, name.split(b".")[-1]),
+                                  call(channel, path, field(4, name))[1])
 
     def test_no_long_list_of_any_method_exceeds_the_budget(self):
         unknown = [("unknown fields", filled(field(1000, b"")))]

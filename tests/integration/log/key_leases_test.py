@@ -27,8 +27,7 @@ class LeaseCase(KeyCase):
         wait_until(f"{key} expires", is_absent, 60, pause=0.1)
 
     def expiries(self):
-        return sum(self.cluster.metric(node, "quorum_key_expiries_total")
-                   for node in self.cluster.processes)
+        return self.total("quorum_key_expiries_total")
 
 
 class LeaseTest(LeaseCase):
@@ -247,7 +246,7 @@ class LeaseMemoryTest(LeaseCase):
                 break
         return outcome, number * 64 * len(self.VALUE)
 
-    def test_a_full_partition_or_node_refuses_only_what_grows(self):
+    def test_a_full_partition_or_node_refuses_only_what_grows_in_the_large_topic(self):
         for topic, memory, limit, text in (("partition", "64MiB", 16 * MIB, "more partitions"),
                                            ("node", "4MiB", 2 * MIB, "--table-memory")):
             self.restart(f"--table-memory={memory}")
@@ -263,9 +262,11 @@ class LeaseMemoryTest(LeaseCase):
             keys.put("0/0", self.VALUE, ttl=HOUR)
             keys.put("0/1", "smaller", ttl=SECOND)
             self.await_absence(keys, "0/1")
+            self.create(f"beside-{topic}")[0].put("lock", "v", ttl=HOUR, if_absent=True)
             self.ctl(f"delete {topic} --prefix=1/")
             keys.put("new", "v", ttl=HOUR)
-            self.ctl(f"topic delete {topic}")
+            for name in (topic, f"beside-{topic}"):
+                self.ctl(f"topic delete {name}")
 
     def test_leases_go_on_after_a_restart_with_too_little_memory(self):
         self.restart()

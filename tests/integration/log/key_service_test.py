@@ -7,8 +7,8 @@ import hashlib
 from concurrent.futures import ThreadPoolExecutor
 
 import case_report
-from gate_support import call, end_of, must
-from key_case import KEYS, KIB, MIB, KeyCase, key_of, value_in
+from gate_support import call, end_of, must, new_commit
+from key_case import KEYS, KIB, MIB, KeyCase, key_of, puts, value_in
 from keyed_calls import COMPACT
 from local_cluster import wait_until
 
@@ -23,10 +23,6 @@ REQUESTS = {
 }
 WRITES = ("Put", "Delete", "Txn")
 OFTEN = {"nanos": 100_000_000}
-
-
-def puts(*keys, value="v"):
-    return [{"key": key, "value": value} for key in keys]
 
 
 class KeyServiceTest(KeyCase):
@@ -69,6 +65,65 @@ class KeyServiceTest(KeyCase):
         other.must("Delete", binary_key=b"\xff\0a", if_binary_value=b"\xfe\0")
         other.must("Delete", key="Grüße", if_binary_value=b"text")
         self.assertEqual(home.map(), dict(expected[2:]))
+
+    def test_with_binary_every_entry_has_only_bytes(self):
+        for keys in self.create("bytes"):
+            asked = {"key": "k", "binary": True}
+            txn = {"puts": puts("k"), "binary": True}
+            absent = {"conditions": [{"key": "k", "if_absent": True}]}
+            written = [
+                keys.must("Delete", **asked).entry,
+                keys.must("Put", **asked, value="v").entry,
+                *keys.must("Txn", **txn).entries,
+                *must(keys.channel, "Commit",
+                      **new_commit(keys.channel, "bytes", **txn)).txn.entries,
+            ]
+            self.assertEqual([key_of(entry) for entry in written], [b"k"] * 4)
+            binary, text = self.watch(keys, **asked), self.watch(keys, key="k")
+            self.assertEqual((binary.sync(), text.sync()), ({b"k": b"v"}, {"k": "v"}))
+            keys.put("k", "w")
+            read = [
+                *binary.changes(),
+                keys.must("Get", **asked).entry,
+                *keys.entries(binary=True),
+                keys.call("Put", **asked, value="v", if_absent=True).entry,
+                keys.call("Delete", **asked, if_absent=True).entry,
+                keys.call("Txn", **txn, **absent).entry,
+                call(keys.channel, "Commit",
+                     **new_commit(keys.channel, "bytes", **txn, **absent)).entry,
+                *text.changes(),
+            ]
+            self.assertEqual([(key_of(entry), value_in(entry)) for entry in read],
+                             [(b"k", b"w")] * 7 + [("k", "w")])
+
+    def test_delete_and_conditions_take_any_key_that_an_append_has_written(self):
+        odd = ("", "k" * 64 * KIB)
+        appended = {"topic": "odd", "partition": 0, "text_records": puts(*odd)}
+        for keys in self.create("odd"):
+            must(keys.channel, "Append", **appended)
+            for key in odd:
+                outcome = keys.call("Delete", key=key, if_absent=True)
+                self.assert_refused(outcome, "CONDITION_FAILED")
+                keys.must("Delete", key=key, if_version=outcome.entry.version)
+            self.assertEqual(keys.map(), {})
+        must(keys.channel, "Append", **appended)
+        self.ctl("delete odd --all")
+        self.assertEqual(keys.map(), {})
+
+    def test_the_largest_value_of_a_put_fits_an_append_to_a_compacted_topic(self):
+        keys = self.create("largest", replicas=1)[0]
+        self.create("uncompacted", replicas=1, config={})
+        largest = {"key": "k", "value": "v" * (MIB - 1)}
+        keys.must("Put", **largest)
+        for topic, change, reason in [
+            ("largest", {}, "OK"),
+            ("largest", {"key": "kk"}, "RECORD_TOO_LARGE"),
+            ("largest", {"headers": [{"name": "h"}]}, "RECORD_TOO_LARGE"),
+            ("uncompacted", {}, "RECORD_TOO_LARGE"),
+        ]:
+            outcome = call(keys.channel, "Append", topic=topic, partition=0,
+                           text_records=[largest | change])
+            self.assertEqual(outcome.reason, reason, (topic, change))
 
     def test_each_condition_holds_only_when_it_should(self):
         for keys in self.create("conditions"):
@@ -179,7 +234,8 @@ class KeyServiceTest(KeyCase):
         self.assert_invalid(keys.call("Get"), "key")
         for method in ("Put", "Delete"):
             for field, value, named in [
-                ("key", None, "key"), ("key", "", "key"), ("key", long, "key"),
+                ("key", None, "key"),
+                *([("key", "", "key"), ("key", long, "key")] if method == "Put" else []),
                 ("if_version", "", "if_version"), ("if_version", "null", "if_version"),
                 ("if_value", "", "if_value"), ("if_binary_value", b"", "if_value"),
                 ("if_absent", False, "if_absent"),
@@ -196,8 +252,7 @@ class KeyServiceTest(KeyCase):
             ("Txn", {"puts": puts("a"), "deletes": [{"binary_key": b"a"}]}, "deletes[0].key"),
             ("Txn", {"puts": [{"key": "a"}]}, "puts[0].value"),
             ("Txn", {"puts": puts("a"), "conditions": [{"key": "a"}]}, "conditions[0].condition"),
-            ("Txn", {"puts": puts("a"), "conditions": [{"key": long, "if_absent": True}]},
-             "conditions[0].key"),
+            ("Txn", {"puts": puts("a"), "conditions": [{"if_absent": True}]}, "conditions[0].key"),
             ("List", {"page_size": -1}, "page_size"),
             ("List", {"page_size": 1001}, "page_size"),
             ("List", {"min_offset": 1}, "min_offset"),
@@ -311,6 +366,18 @@ class KeyServiceTest(KeyCase):
         entries[0].value = "v"
         self.assertEqual([watcher.changes() for watcher in by_prefix + by_key],
                          [entries[::2]] * 3 + [entries[2:]] * 3)
+
+    def test_a_watch_of_several_pages_begins_without_the_history(self):
+        nodes = self.create("history")
+        for value in ("old", "new"):
+            nodes[0].fill({f"k{number}": value for number in range(1001)})
+        for keys in nodes:
+            watcher = self.watch(keys)
+            messages = [watcher.next()]
+            while not messages[-1].synced:
+                messages.append(watcher.next())
+            self.assertEqual([entry.value for message in messages for entry in message.entries],
+                             ["new"] * 1001)
 
     def test_a_watch_resumes_at_any_node_with_only_the_changes_since(self):
         nodes = self.create("resumed", partitions=3)

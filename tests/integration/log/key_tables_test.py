@@ -3,10 +3,13 @@
 usage: key_tables_test.py QUORUMD QUORUMCTL
 """
 
+from concurrent.futures import ThreadPoolExecutor
 
 import case_report
+import grpc
 from gate_support import end_of, must
-from key_case import KIB, MIB, KeyCase
+from key_case import KIB, MIB, KeyCase, Keys
+from local_cluster import wait_until
 
 
 class TableCase(KeyCase):
@@ -89,6 +92,49 @@ class TableMemoryTest(TableCase):
         self.assertEqual([len(keys.map(keys_only=True)) for keys in (first, second)], [90, 20])
         self.await_metric(1, "quorum_key_tables", 1)
         self.assertEqual(first.get("k1"), "v" * 10 * KIB)
+
+
+class StalledWatcherTest(KeyCase):
+    node_count = 1
+    flags = ("--memory-max=64MiB",)
+    HELD = 'quorum_call_memory_bytes{use="records"}'
+    # A quarter of the readers' quarter.
+    TOPIC_SHARE = 4 * MIB
+
+    def test_a_stalled_watch_is_ended_frees_its_memory_and_can_be_resumed(self):
+        (keys,), (other,) = self.create("stalled"), self.create("other")
+        # Otherwise the client's window would grow, and take all entries.
+        channel = self.enterContext(grpc.insecure_channel(self.cluster.addresses[1],
+                                                          [("grpc.http2.bdp_probe", 0)]))
+        # Watchers of the same keys would share their entries.
+        watchers = [self.watch(Keys(channel, "stalled", 1), prefix=name) for name in "abcdef"]
+        for watcher in watchers:
+            watcher.sync()
+        value = "v" * 900 * KIB
+        for key in (name + digit for digit in "012" for name in "abcdef"):
+            keys.put(key, value)
+        other.put("k", value)
+        self.assertTrue(other.map() == {"k": value})
+        wait_until("a watch is ended", lambda: self.total("quorum_stalled_watches_total"), pause=1)
+        wait_until("memory returns", lambda: self.total(self.HELD) < self.TOPIC_SHARE, pause=1)
+
+        def catch_up(watcher):
+            try:
+                while len(watcher.map) < 3:
+                    watcher.next()
+            except grpc.RpcError as error:
+                watcher.resume(keys)
+                return error.code().name
+            return None
+
+        with ThreadPoolExecutor(len(watchers)) as pool:
+            codes = [code for code in pool.map(catch_up, watchers) if code]
+        self.assertEqual(len(codes), self.total("quorum_stalled_watches_total"))
+        self.assertLessEqual(set(codes), {"CANCELLED", "UNAVAILABLE"})
+        for watcher in watchers:
+            self.assertTrue(list(watcher.map.values()) == [value] * 3)
+            watcher.stream.cancel()
+        self.await_metric(1, self.HELD, 0)
 
 
 class ManyPartitionsTest(KeyCase):

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 import case_report
-from gate_support import audit_lines, call, must
+from gate_support import audit_lines, call, commit, must, new_commit
 from local_cluster import wait_until
 from secured_case import SecuredCase
 
@@ -56,9 +56,13 @@ class AuditTest(SecuredCase):
             must(channel, "Key.Txn", topic="keys", puts=[hidden],
                  conditions=[{"key": "hidden", "if_value": "hidden"}])
             call(channel, "Key.Delete", topic="keys", key="hidden", if_value="not hidden")
+            must(channel, "Commit", **new_commit(channel, "keys", puts=[hidden], conditions=[
+                {"key": "hidden", "if_value": "hidden"}]))
             must(channel, "Key.List", topic="keys")
         self.assertEqual([self.line(method)["outcome"] for method in ("Put", "Txn", "Delete")],
                          ["OK", "OK", "CONDITION_FAILED"])
+        self.assertEqual([self.line("Commit")[name] for name in ("topic", "outcome")],
+                         ["keys", "OK"])
         self.assertEqual(self.line("Append")["outcome"], "OK")
         self.assertEqual(self.line("AppendBatch")["failed"],
                          ["topic none partition 0 refused=UNKNOWN_TOPIC_OR_PARTITION"])
@@ -68,12 +72,16 @@ class AuditTest(SecuredCase):
         self.make().start()
         self.ctl("topic create cfg --keys")
         self.ctl("access grant token:app write cfg")
-        app = self.bearing(self.ctl("token create app").stdout)
+        token = self.ctl("token create app").stdout.strip()
+        app = self.bearing(token)
+        with self.cluster.channel(1, token=token) as channel:
+            call(channel, "Commit",
+                 **commit(1, topic="cfg", conditions=[{"key": "k", "if_value": "hidden"}]))
         self.ctl(f"put cfg k hidden {app}")
         for line in ("put cfg k hidden --if-value=hidden", "list cfg", "watch cfg",
                      "lock cfg k -- true"):
             self.refuses(line.replace("cfg", f"cfg {app}"), 7, "role read")
-        for method in ("Txn", "List", "Watch"):
+        for method in ("Commit", "Txn", "List", "Watch"):
             line = self.line(method)
             self.assertEqual((line["principal"], line["outcome"]), ("token:app", "ACCESS_DENIED"))
         self.assertNotIn("hidden", Path(self.cluster.log(1)).read_text(encoding="utf-8"))

@@ -22,6 +22,7 @@ from gate_support import (
     end_of,
     grant,
     must,
+    new_commit,
     new_folder,
     new_token,
     open_stream,
@@ -56,7 +57,8 @@ class ClusterTest(unittest.TestCase):
 class EnforcingTest(ClusterTest):
     @classmethod
     def setUpClass(cls) -> None:
-        cls.cluster = cls.enterClassContext(SecureCluster(QUORUMD, new_folder(), nodes=2))
+        cls.cluster = cls.enterClassContext(
+            SecureCluster(QUORUMD, new_folder(), nodes=2, flags=["--table-memory=8MiB"]))
         cls.cluster.start()
         cls.cluster.create_topic("orders", replicas=1)
         alter_access(cls.cluster, put_grants=[grant("jwt:app-*", "manage", "*")])
@@ -120,51 +122,69 @@ class EnforcingTest(ClusterTest):
         alter_access(self.cluster, put_quotas=[{"principal": f"jwt:{subject}", **rates}])
         return self.channel(subject, node)
 
-    def test_a_get_is_charged_for_the_bytes_that_it_scans(self) -> None:
-        """The response is tiny, so only the scan can exhaust the quota."""
+    def put_large(self, topic: str, key: str = "large") -> None:
+        must(self.channel("app-filler"), "Key.Put", topic=topic, key=key, value="v" * 900 * KIB)
+
+    def assert_has_read_too_much(self, channel: grpc.Channel) -> None:
+        outcome = call(channel, "Read", topic="orders")
+        self.assertEqual(outcome.reason, "THROTTLED")
+        self.assertGreater(outcome.retry_seconds, 1)
+
+    def test_a_read_of_keys_is_charged_for_its_result_and_not_for_the_table(self) -> None:
         self.create_keys("keyed")
-        place = {"topic": "keyed", "partition": 0}
-        reads = {"Get": {"key": "k"}, "Key.Get": {"key": "k"}, "Key.List": {"prefix": "k"}}
+        reads = {"Get": "key", "Key.Get": "key", "Key.List": "prefix"}
         # One of the two nodes has no replica.
-        for node, (method, asked) in itertools.product((1, 2), reads.items()):
-            # The table has to read these records.
-            must(self.channel("app-filler"), "Append", **place, records=[
-                {"key": b"large", "value": bytes(900 * KIB)}, {"key": b"k", "value": b"found"}])
+        for node, (method, field) in itertools.product((1, 2), reads.items()):
+            # The table has to read this record.
+            self.put_large("keyed")
             channel = self.limited(f"app-{method}{node}", node, read_bytes_per_second=8 * KIB)
-            self.assertIn('value: "found"', str(must(channel, method, **place, **asked)))
-            outcome = call(channel, method, **place, **asked)
-            self.assertEqual(outcome.reason, "THROTTLED", (node, method))
-            self.assertGreater(outcome.retry_seconds, 1)
-            must(self.channel("app-filler", node), method, **place, **asked)
-            warm = self.limited(f"app-warm-{method}{node}", node, read_bytes_per_second=8 * KIB)
-            for _ in range(2):
-                must(warm, method, **place, **asked)
+            for key in ("none", "large"):
+                must(channel, method, topic="keyed", partition=0, **{field: key})
+            self.assert_has_read_too_much(channel)
+
+    def test_a_get_is_charged_for_the_bytes_that_it_scans(self) -> None:
+        """The keys exceed the table memory. The response is tiny, so only the scan counts."""
+        self.create_keys("scanned")
+        for number in range(10):
+            self.put_large("scanned", str(number))
+        for node, method in itertools.product((1, 2), ("Get", "Key.Get")):
+            channel = self.limited(f"app-scan-{method}{node}", node, read_bytes_per_second=8 * KIB)
+            must(channel, method, topic="scanned", partition=0, key="none")
+            self.assert_has_read_too_much(channel)
 
     def test_a_write_of_keys_pays_only_the_write_quota(self) -> None:
         self.create_keys("written")
-        for node in (1, 2):
-            put = {"topic": "written", "key": f"k{node}", "value": "v" * 900 * KIB}
-            must(self.channel("app-filler"), "Key.Put", **put | {"key": "large"})
-            channel = self.limited(f"app-put{node}", node, read_bytes_per_second=8 * KIB,
+        key = {"topic": "written", "key": "k"}
+        txn = {"topic": "written", "puts": [{"key": "k", "value": "v" * 900 * KIB}],
+               "conditions": [{"key": "none", "if_absent": True}]}
+        for node, first in itertools.product((1, 2), ("Key.Put", "Commit")):
+            self.put_large("written")
+            channel = self.limited(f"app-{first}{node}", node, read_bytes_per_second=8 * KIB,
                                    write_bytes_per_second=8 * KIB)
-            must(channel, "Key.Put", **put, if_absent=True)
-            for method, fields in (("Key.Put", put), ("Key.Delete", {"key": "k"}),
-                                   ("Key.Txn", {"deletes": [{"key": "k"}]})):
-                outcome = call(channel, method, **{"topic": "written"} | fields)
+            writes = {"Key.Put": key | txn["puts"][0], "Key.Delete": key, "Key.Txn": txn,
+                      "Commit": new_commit(channel, **txn)}
+            must(channel, first, **writes[first])
+            for method, fields in writes.items():
+                outcome = call(channel, method, **fields)
                 self.assertEqual((outcome.reason, outcome.metadata["outcome"]),
                                  ("THROTTLED", "refused"))
             must(channel, "Key.Get", topic="written", key="none")
 
-    def test_a_watch_is_charged_for_the_records_that_it_leaves_out(self) -> None:
+    def test_a_watch_is_charged_for_other_keys_only_in_a_replay(self) -> None:
         self.create_keys("watched")
+        key = {"topic": "watched", "key": "k"}
         for node in (1, 2):
             channel = self.limited(f"app-watch{node}", node, read_bytes_per_second=8 * KIB)
-            must(self.channel("app-filler"), "Key.Get", topic="watched", key="k")
-            watch = open_stream(channel, "Key.Watch", [{"topic": "watched", "key": "k"}])
-            self.addCleanup(watch.cancel)
-            self.assertTrue(any(message.synced for message in watch))
-            must(self.channel("app-filler"), "Key.Put", topic="watched", key="other",
-                 value="v" * 900 * KIB)
+            self.put_large("watched")
+            watch = open_stream(channel, "Key.Watch", [key])
+            token = next(message for message in watch if message.synced).resume_token
+            self.put_large("watched")
+            must(channel, "Key.Put", **key, value="v")
+            self.assertTrue(any(message.entries for message in watch))
+            watch.cancel()
+            must(channel, "Key.Get", **key)
+            replay = open_stream(channel, "Key.Watch", [key | {"resume_token": token}])
+            self.addCleanup(replay.cancel)
             wait_until("the quota is used up", lambda channel=channel: call(
                 channel, "Read", topic="orders").reason == "THROTTLED", pause=0.5)
 
@@ -202,6 +222,7 @@ class EnforcingTest(ClusterTest):
     def test_a_strangers_large_message_is_not_read(self) -> None:
         """Case 19."""
         for method, code in (("LogService/Append", "UNAUTHENTICATED"),
+                             ("CommitService/Commit", "UNAUTHENTICATED"),
                              ("AdminService/CreateTopic", "UNAUTHENTICATED"),
                              ("ObserverService/Fetch", "UNAUTHENTICATED"),
                              ("AdminService/DescribeCaller", "OK")):
@@ -229,8 +250,11 @@ class EnforcingTest(ClusterTest):
 
     def test_each_change_has_one_line_with_the_clients_principal(self) -> None:
         """Case 20. One of the two nodes forwards."""
+        self.create_keys("unaudited")
         for node in (1, 2):
             channel = self.channel("app-changer", node)
+            must(channel, "Key.Delete", topic="unaudited", key="k")
+            must(channel, "Commit", **new_commit(channel, "unaudited", deletes=[{"key": "k"}]))
             must(channel, "CreateTopic", name=f"made{node}", replicas=1)
             must(channel, "InitProducer", name="owner", topic=f"made{node}", partition=0)
             must(channel, "InitProducer")
@@ -311,7 +335,7 @@ class ModesTest(ClusterTest):
         for channel in (self.cluster.channel(1), self.cluster.channel(1, ANONYMOUS)):
             with channel:
                 self.assertFalse(must(channel, "DescribeCaller").HasField("catalog_position"))
-                for method in ("Append", "Tail", "Check", "ListTopics", "AlterAccess"):
+                for method in ("Append", "Commit", "Tail", "Check", "ListTopics", "AlterAccess"):
                     outcome = call(channel, method)
                     self.assertEqual((outcome.reason, outcome.metadata["outcome"]),
                                      ("LEADER_NOT_AVAILABLE", "refused"), method)

@@ -23,10 +23,12 @@ from gate_support import (
     alter_access,
     batch,
     call,
+    commit,
     end_of,
     first_of,
     grant,
     must,
+    new_commit,
     new_folder,
     new_token,
     open_stream,
@@ -84,9 +86,12 @@ CALLS: list[tuple[str, dict[str, Any], set[str]]] = [
     ("Key.Put", {**KEY, "value": "v"}, WRITERS),
     ("Key.Delete", KEY, WRITERS),
     ("Key.Txn", PUTS, WRITERS),
+    ("Commit", commit(1, **PUTS, topic_id=2), WRITERS),
     *(row for condition in CONDITIONS for row in (
         ("Key.Put", {**KEY, "value": "v", **condition}, READERS & WRITERS),
         ("Key.Delete", {**KEY, **condition}, READERS & WRITERS),
+        ("Commit", commit(1, **PUTS, topic_id=2, conditions=[{"key": "k", **condition}]),
+         READERS & WRITERS),
         ("Key.Txn", {**PUTS, "conditions": [{"key": "k", **condition}]}, READERS & WRITERS))),
     ("Append", record("orders"), WRITERS),
     ("AppendBatch", batch("orders"), WRITERS),
@@ -266,15 +271,23 @@ class RightsTest(unittest.TestCase):
 
     def test_a_client_gains_nothing_by_the_marks_of_a_node(self) -> None:
         """Case 10."""
-        channel = self.channel("read", self.home)
-        for principal in ("node", "jwt:write"):
-            outcome = call(channel, "Append", [("quorum-principal", principal)], **record("orders"))
-            self.assertEqual((outcome.code, outcome.reason, outcome.metadata["outcome"]),
-                             ("UNAVAILABLE", "WRONG_PORT", "refused"))
-        for name in ("read", "write-elsewhere"):
-            outcome = call(self.channel(name, self.home), "Append",
-                           **record("orders", forwarded_by=self.away))
-            self.assertEqual(outcome.reason, "ACCESS_DENIED")
+        channel, mark = self.channel("read", self.home), {"forwarded_by": self.away}
+        for method, plain, marked in (("Append", record("orders"), record("orders", **mark)),
+                                      ("Commit", commit(1, **PUTS), commit(1, **PUTS, **mark))):
+            for principal in ("node", "jwt:write"):
+                outcome = call(channel, method, [("quorum-principal", principal)], **plain)
+                self.assertEqual((outcome.code, outcome.reason, outcome.metadata["outcome"]),
+                                 ("UNAVAILABLE", "WRONG_PORT", "refused"))
+            for name in ("read", "write-elsewhere"):
+                outcome = call(self.channel(name, self.home), method, **marked)
+                self.assertEqual(outcome.reason, "ACCESS_DENIED")
+
+    def test_a_node_forwards_no_commit_in_the_name_of_another(self) -> None:
+        home, away = self.create_keys("signed")
+        fields = new_commit(self.admin(), "signed", deletes=[{"key": "k"}], forwarded_by=away)
+        for node, reason in ((6 - home - away, "ACCESS_DENIED"), (away, "OK")):
+            with self.cluster.peer_channel(home, self.cluster.tls_dirs[node]) as channel:
+                self.assertEqual(call(channel, "Commit", **fields).reason, reason)
 
     def test_a_faulty_token_never_falls_back_to_the_certificate(self) -> None:
         """Case 9."""
@@ -380,6 +393,7 @@ class RightsTest(unittest.TestCase):
                     ("Read", {**place, **by_id, "earliest": True}),
                     *((name, {**place, **by_id, "key": "k"})
                       for name in ("Get", "Key.Get", "Key.Delete", "Key.Watch")),
+                    ("Commit", commit(1, **PUTS | place | by_id)),
                     ("Append", record(topic, **by_id)),
                     ("AppendBatch", {"topics": [{**batch(topic)["topics"][0], **by_id}]}),
                     ("ListOffsets", {"topics": [{"topic": topic, **by_id}]}),
@@ -515,6 +529,18 @@ class RightsTest(unittest.TestCase):
             for outcome in (end_of(watch), call(channel, "Key.Put", **put, if_absent=True)):
                 self.assertEqual((outcome.reason, outcome.metadata["role"], outcome.entry),
                                  ("ACCESS_DENIED", "read", None))
+
+    def test_a_writer_commits_at_any_node_but_never_as_a_named_producer(self) -> None:
+        nodes = self.create_keys("stamped")
+        alter_access(self.cluster, put_grants=[grant("jwt:stamps", "write", "stamped")])
+        owner = must(self.admin(), "InitProducer", name="owner", topic="stamped", partition=0)
+        for node in nodes:
+            channel = self.channel("stamps", node)
+            fields = new_commit(channel, "stamped", deletes=[{"key": "k"}])
+            self.assertEqual([must(channel, "Commit", **fields, retry=retry).duplicate
+                              for retry in (False, True)], [False, True])
+            named = commit(owner.producer_id, owner.producer_epoch, **fields["txn"])
+            self.assertEqual(call(channel, "Commit", **named).bad_fields, ["producer.producer_id"])
 
     def test_no_token_of_keys_selects_a_hidden_topic(self) -> None:
         self.create_keys("shown")

@@ -1,0 +1,176 @@
+"""Tests stamped writes of keys: Commit, and the Puts that nodes repeat through a failover.
+
+usage: key_commit_test.py QUORUMD QUORUMCTL
+"""
+
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import case_report
+from gate_support import METHODS, call, commit, must, new_commit
+from key_case import KeyCase, puts
+from local_cluster import WAIT_SECONDS, wait_until
+
+PRODUCERS_MAX = 10_000
+COMMITS = 'quorum_call_duration_seconds_count{method="quorum.v1.CommitService/Commit",code="OK"}'
+
+
+def start(channel, method, **fields):
+    path, request, _ = METHODS[method]
+    return channel.unary_unary(path).future(request(**fields).SerializeToString(), WAIT_SECONDS)
+
+
+def log_of(keys):
+    return must(keys.channel, "Read", topic=keys.topic, partition=0, earliest=True,
+                linearizable=True, as_text=True).text_records
+
+
+class CommitTest(KeyCase):
+    def test_a_retry_at_any_node_gets_the_entries_of_the_first_attempt(self):
+        nodes = self.create("retried")
+        fields = new_commit(nodes[0].channel, "retried", puts=puts("a", "b"),
+                            conditions=[{"key": "a", "if_absent": True}])
+        first = must(nodes[1].channel, "Commit", **fields)
+        self.assertFalse(first.duplicate)
+        before = self.total("quorum_append_duplicates_total")
+        for keys in nodes:
+            again = must(keys.channel, "Commit", **fields, retry=True)
+            self.assertEqual((again.txn, again.duplicate), (first.txn, True))
+        self.assertEqual([record.key for record in log_of(nodes[0])], ["a", "b"])
+        wait_until("the duplicates are counted",
+                   lambda: self.total("quorum_append_duplicates_total") >= before + 3)
+
+    def test_a_forwarded_put_arrives_as_a_commit(self):
+        home, away, _ = self.create("counted", replicas=1)
+        # The node has producer ids afterwards.
+        must(away.channel, "InitProducer")
+        before = self.cluster.metrics(home.node).get(COMMITS, 0)
+        away.put("k", "v")
+        wait_until("the call is counted",
+                   lambda: self.cluster.metrics(home.node).get(COMMITS, 0) > before)
+
+    def test_a_retry_of_a_forgotten_producer_stays_unknown(self):
+        nodes = self.create("crowded", replicas=1)
+        channel = nodes[0].channel
+        writes = [new_commit(channel, "crowded", puts=puts("k"), conditions=conditions)
+                  for conditions in ([{"key": "k", "if_absent": True}], [])]
+        for fields in writes:
+            version = must(channel, "Commit", **fields).txn.entries[0].version
+        writes.append(new_commit(channel, "crowded", puts=puts("k"),
+                                 conditions=[{"key": "k", "if_version": version}]))
+        version = must(channel, "Commit", **writes[-1]).txn.entries[0].version
+        first = must(channel, "AllocateProducerIds", count=PRODUCERS_MAX).first_producer_id
+        other = {"topic": "crowded", "partition": 0, "text_records": puts("other")}
+        for low in range(first, first + PRODUCERS_MAX, 100):
+            for answer in [start(channel, "Append", **other, producer=commit(producer)["producer"])
+                           for producer in range(low, low + 100)]:
+                answer.result()
+        for keys in nodes:
+            for fields in writes:
+                outcome = call(keys.channel, "Commit", **fields, retry=True)
+                self.assertEqual((outcome.reason, outcome.metadata.get("final")),
+                                 ("COMMIT_UNKNOWN", "true"), outcome)
+                self.assertNotEqual(outcome.metadata.get("outcome"), "refused")
+        nodes[1].put("k", "next", if_version=version)
+        writes[1]["producer"]["producer_epoch"] += 1
+        self.assertFalse(must(channel, "Commit", **writes[1]).duplicate)
+
+    def test_a_restore_has_exactly_the_keys_and_takes_no_old_stamp_for_a_duplicate(self):
+        nodes = self.create("saved")
+        home = nodes[0]
+        for number, keys in enumerate(nodes * 3):
+            keys.must("Txn", puts=puts(f"k{number}", "last", value=str(number)),
+                      deletes=[{"key": f"k{number - 4}"}])
+        fields = new_commit(home.channel, "saved", puts=puts("committed"))
+        must(home.channel, "Commit", **fields)
+        saved = [(entry.key, entry.value, entry.offset) for entry in home.entries()]
+        self.assertEqual(len(saved), 6)
+        self.ctl("backup saved --to=saved")
+        home.put("later", "v")
+        self.ctl("restore --from=saved --replace")
+        self.await_replacement("saved", fields["txn"]["topic_id"])
+        for keys in nodes:
+            self.assertEqual(call(keys.channel, "Commit", **fields, retry=True).reason,
+                             "TOPIC_REPLACED")
+            self.assertEqual([(one.key, one.value, one.offset) for one in keys.entries()], saved)
+        fields["txn"]["topic_id"] = home.must("Put", key="later", value="v").topic_id
+        self.assertFalse(must(home.channel, "Commit", **fields).duplicate)
+
+
+class FailoverTest(KeyCase):
+    # One of the survivors has no replica.
+    node_count = 4
+
+    def check_puts_through(self, topic, fault):
+        home, *survivors = self.create(topic, replicas=3)
+        for keys in survivors:
+            # A node without producer ids cannot stamp.
+            must(keys.channel, "InitProducer")
+        stop, stored = threading.Event(), [[] for _ in range(6)]
+
+        def write(worker):
+            own = stored[worker]
+            while not stop.is_set():
+                condition = {"if_version": own[-1].version} if own and worker % 2 else {}
+                own.append(survivors[worker % 3].put(str(worker), "v", **condition))
+
+        def await_progress():
+            goals = [len(own) + 5 for own in stored]
+            wait_until("each writer goes on", lambda: any(run.done() for run in runs) or all(
+                len(own) >= goal for own, goal in zip(stored, goals, strict=True)))
+
+        with ThreadPoolExecutor(len(stored)) as pool:
+            runs = [pool.submit(write, worker) for worker in range(len(stored))]
+            try:
+                await_progress()
+                fault(home.node, await_progress)
+                await_progress()
+            finally:
+                stop.set()
+        for run in runs:
+            run.result()
+        self.assertEqual([(record.offset, record.key) for record in log_of(survivors[0])],
+                         sorted((entry.offset, entry.key) for own in stored for entry in own))
+        self.assertEqual(self.total("quorum_unstamped_key_writes_total"), 0)
+
+    def test_each_put_is_stored_once_through_a_kill_of_the_leader(self):
+        self.addCleanup(self.cluster.start)
+        self.check_puts_through("killed", lambda node, _: self.cluster.kill(node))
+
+    def test_each_put_is_stored_once_through_a_freeze_of_the_leader(self):
+        def freeze(node, await_progress):
+            with self.cluster.frozen(node):
+                await_progress()
+
+        before = self.total("quorum_repeated_key_writes_total")
+        self.check_puts_through("frozen", freeze)
+        self.assertGreater(self.total("quorum_repeated_key_writes_total"), before)
+
+
+class RestartsTest(KeyCase):
+    node_count = 1
+
+    def test_the_stamps_of_100_restarts_evict_no_idle_producer(self):
+        """There are more writes than a partition remembers producers."""
+        channel = self.create("busy")[0].channel
+        place = {"topic": "busy", "partition": 0}
+        bound = must(channel, "InitProducer", name="idle", **place)
+        append = {**place, "text_records": puts("own"),
+                  "producer": commit(bound.producer_id, bound.producer_epoch)["producer"]}
+        must(channel, "Append", **append)
+        put = {**place, "key": "k", "value": "v"}
+        for _ in range(100):
+            with self.cluster.channel(1) as channel:
+                must(channel, "InitProducer")
+                for _ in range(2):
+                    for answer in [start(channel, "Key.Put", **put) for _ in range(64)]:
+                        answer.result()
+                self.assertEqual(self.total("quorum_unstamped_key_writes_total"), 0)
+                cut_off = [start(channel, "Key.Put", **put) for _ in range(16)]
+                cut_off[0].result()
+                self.restart()
+        self.assertTrue(must(self.at(1, "busy").channel, "Append", **append).duplicate)
+
+
+if __name__ == "__main__":
+    case_report.main()
