@@ -123,8 +123,12 @@ func (w *keyWrite) commit(ctx context.Context) (*pb.TxnResponse, *Error) {
 	}
 }
 
-// stamp fills in the topic id and the stamp, if the request lacks them.
+// stamp fills in the topic id and the stamp, if the request lacks them. It leaves half of the time
+// for a plain Txn: ids come from the controller, but a partition takes writes without it.
 func (w *keyWrite) stamp(ctx context.Context) *Error {
+	deadline, _ := ctx.Deadline()
+	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/2)
+	defer cancel()
 	txn := w.request.Txn
 	if txn.TopicId == nil {
 		txn.TopicId = w.slots.topicID.Load()

@@ -171,6 +171,29 @@ func TestAWriteOfKeysThatRunsOutOfTime(t *testing.T) {
 	})
 }
 
+func TestAWriteOfKeysDoesWithoutAProducerID(t *testing.T) {
+	noController := func(ctx context.Context, method string, in, out any, to *grpc.ClientConn,
+		invoke grpc.UnaryInvoker, options ...grpc.CallOption,
+	) error {
+		if method == pb.LogService_InitProducer_FullMethodName {
+			return refusal(codes.Unavailable, "LEADER_NOT_AVAILABLE")
+		}
+		return invoke(ctx, method, in, out, to, options...)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		kv, calls := keyPuppet(t, grpc.WithChainUnaryInterceptor(noController))
+		done := inBackground(func() error { return kv.Delete(t.Context(), "k", nil) })
+		select {
+		case err := <-done:
+			t.Fatalf("nothing was sent: %v", err)
+		case call := <-calls:
+			expectEqual(t, call.stamp(), "plain")
+			call.answer(txnDone)
+		}
+		expectError(t, <-done, nil)
+	})
+}
+
 func TestALeaseTakesNoStampAndIsNotRepeated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		kv, calls := keyPuppet(t)
