@@ -48,7 +48,7 @@ class Watch:
 
     Raises:
         RefusedError: The first state has made no progress for the client's timeout, or the reason
-            is final, such as TOPIC_REPLACED.
+            is final, such as ACCESS_DENIED.
     """
 
     def __init__(self, kv: KVCore, core: WatchCore, thread: LoopThread) -> None:

@@ -149,8 +149,6 @@ class WatchCore:
     async def _accept(self, message: WatchResponse, synced: bool) -> None:
         self._mirror.gather(message)
         self._request.resume_token = message.resume_token
-        if message.HasField("topic_id"):
-            self._request.topic_id = message.topic_id
         self._patience.note_message(behind=not synced)
         is_first = not self._attempts.worked
         if message.synced:

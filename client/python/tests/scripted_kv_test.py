@@ -150,13 +150,14 @@ class WatchTest(WithKV):
             [state(), {"resume_token": "later"}, fail("CANCELLED")],
             [{"entries": entries(a="")},
              {"entries": [{"binary_key": b"\xff", "binary_value": b"\xfe"}], "synced": True},
-             refuse("TOPIC_REPLACED")],
+             refuse("ACCESS_DENIED")],
         ]
         self.assertEqual(self.step(watch := self.kv.watch()), ({}, []))
         self.assertEqual(self.step(watch)[0], {b"a": b"", b"\xff": b"\xfe"})
-        self.assertRaisesRegex(RefusedError, "TOPIC_REPLACED", next, watch)
+        self.assertRaisesRegex(RefusedError, "ACCESS_DENIED", next, watch)
         again = self.node.watch_requests[1]
-        self.assertEqual((again.resume_token, again.topic_id), ("later", 7))
+        # With a topic id, a restore would end the watch instead of resetting it.
+        self.assertEqual((again.resume_token, again.HasField("topic_id")), ("later", False))
 
     @mock.patch("quorum_client._watch._SILENCE_SECONDS", 0.2)
     def test_it_leaves_a_silent_stream(self):
