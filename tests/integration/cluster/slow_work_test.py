@@ -20,7 +20,6 @@ from quorumctl_case import QUORUMD
 from secure_cluster import SecureCluster
 from tcp_proxy import Proxy
 
-PATIENCE = 4 * WAIT_SECONDS
 # Longer than any first attempt to connect.
 SETUP_SECONDS = 3.5
 
@@ -30,7 +29,6 @@ def slow_proxy(target):
 
 
 class SlowCluster(LocalCluster):
-    wait_seconds = PATIENCE
     advertise = "--advertised-address"
 
     def __init__(self, folder, nodes):
@@ -57,7 +55,7 @@ class SlowWorkTest(unittest.TestCase):
         self.folder = self.enterContext(tempfile.TemporaryDirectory())
 
     def start(self, cluster):
-        self.enterContext(cluster).wait_seconds = PATIENCE
+        self.enterContext(cluster)
         cluster.start()
         cluster.create_topic("t", 4, len(cluster.addresses), KEYS)
         return cluster
@@ -66,7 +64,7 @@ class SlowWorkTest(unittest.TestCase):
         for node in cluster.addresses:
             with cluster.channel(node) as channel:
                 wait_until(f"node {node} is ready", lambda channel=channel: not must(
-                    channel, "DescribeNode").not_ready_reasons, PATIENCE, 0.3)
+                    channel, "DescribeNode").not_ready_reasons, WAIT_SECONDS, 0.3)
                 keys = Keys(channel, "t", node)
                 keys.put(f"through-{node}", "v")
                 self.assertEqual({*stored, f"through-{node}"} - keys.map().keys(), set())
