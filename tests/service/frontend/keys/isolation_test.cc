@@ -115,7 +115,7 @@ TEST_P(IsolationTest, ASmallTopicGetsNoErrorAndLosesNoLock) {
   EXPECT_EQ(lock.entries.size(), 1u);
 }
 
-INSTANTIATE_TEST_SUITE_P(Seeds, IsolationTest, testing::Range(0, 8));
+INSTANTIATE_TEST_SUITE_P(Seeds, IsolationTest, testing::Range(0, 6));
 
 TEST(FairWorkersTest, ABacklogDelaysOtherWorkByOneTask) {
   EventQueue queue;

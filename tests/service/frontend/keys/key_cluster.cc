@@ -32,7 +32,8 @@ SimOptions CalmKeyOptions() {
   options.snapshots.fold_dead_min = 1000;
   options.snapshots.renewal_period = seconds(5);
   options.voters.metadata_voters = 3;
-  options.producers.expiry = std::chrono::hours(24);
+  // Otherwise the simulator gives each node an observer of each partition.
+  options.voters.command_every = std::chrono::hours(1);
   options.keys.leases = true;
   options.keys.sweep = seconds(2);
   options.keys.grace_max = seconds(10);

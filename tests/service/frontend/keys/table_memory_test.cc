@@ -131,7 +131,7 @@ TEST(TableMemoryTest, TwoTablesOfAnySizesStopEvictingEachOther) {
 }
 
 TEST(TableMemoryTest, ManySmallPartitionsTakeNoTableOfASmallerTopic) {
-  for (const size_t size : {15, 50, 400}) {
+  for (const size_t size : {15u, 50u, 400u}) {
     MemoryModel model;
     model.Add(1, false);
     for (uint64_t number = 100; number < 164; ++number) model.Add(number, false);

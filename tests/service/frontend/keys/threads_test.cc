@@ -241,7 +241,7 @@ TEST_F(KeyThreadsTest, WritersWatchersAndExpiryRunSideBySide) {
   writes_ = std::make_unique<TxnParts>(tables_);
   watchers_ = std::make_unique<Watchers>(tables_->readers());
   // A leader's log begins with a control record.
-  for (const uint32_t index : {0, 1}) {
+  for (const uint32_t index : {0u, 1u}) {
     shard::AppendCall first;
     first.partition = {TopicId(2), index};
     first.draft.record_count = 1;

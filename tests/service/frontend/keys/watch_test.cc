@@ -23,7 +23,7 @@ TEST(WatchTest, BeginsWithTheStateAtAnySizeAndOnAnyNode) {
   options.keys.page_entries_max = 10;
   KeyCluster cluster(options);
   cluster.Create("cfg", /*leases=*/false, /*replicas=*/2);
-  for (const size_t size : {1, 2, 3}) ASSERT_EQ(cluster.Fill("cfg", 0, 50, size), "OK");
+  for (const size_t size : {1u, 2u, 3u}) ASSERT_EQ(cluster.Fill("cfg", 0, 50, size), "OK");
   ASSERT_EQ(cluster.Fill("cfg", 35, 50, std::nullopt), "OK");
   for (const int node : {1, 2, 3}) {
     v1::WatchRequest one = WatchOf("cfg");
