@@ -45,7 +45,7 @@ std::optional<CallError> CheckKeyTopic(const KeyTopic& topic, const AskedTopic& 
       v1::ERROR_REASON_WRONG_CLEANUP_POLICY,
       absl::StrCat("KeyService needs a topic with cleanup.policy=compact, and ", asked.name,
                    " has none: create one with 'quorumctl topic create "
-                   "NAME --keys'"));
+                   "NAME --keys', or with --leases for TTLs and locks"));
 }
 
 // Whether newer metadata could change the result of the call.

@@ -81,8 +81,10 @@ class LockTest(LockCase):
 
     def test_a_mistake_starts_no_command(self):
         self.ctl("topic create permanent --keys")
+        self.ctl("topic create plain")
         for line, code, reason in ((f"{self.topic} job --ttl=500ms", 2, "--ttl"),
                                    (f"{self.topic} job --ttl=25h", 2, "--ttl"),
+                                   ("plain job", 5, "--leases"),
                                    ("permanent job", 5, "--leases"), ("nowhere job", 3, "nowhere")):
             self.refuses(f"lock {line} -- touch started", code, reason)
         self.refuses(f"lock {self.topic} job", 2, "COMMAND")
