@@ -12,6 +12,7 @@
 
 #include "absl/base/thread_annotations.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "client/lead.h"
 #include "client/quorumctl/cli/stop_signals.h"
 #include "client/quorumctl/lead/group_options.h"
@@ -102,6 +103,8 @@ class LeadRun {
   std::optional<ExitCode> Verdict();
   // Whether a partition has no owner yet, or belongs to this member and has had no command yet.
   bool ExpectsMore(const std::set<uint32_t>& succeeded);
+  // Tells a person once whom this member waits for.
+  void NoteOwners();
 
   const LeadCommand& command_;
   Session& session_;
@@ -119,6 +122,7 @@ class LeadRun {
   std::optional<int> failure_ ABSL_GUARDED_BY(mutex_);
   // The main thread's: since when the member has joined and runs no command.
   std::optional<MonoTime> idle_since_;
+  MonoTime note_owners_at_ = clock_.Now();
 
   // Declared last, because its threads use the members above.
   client::Member member_;
@@ -242,9 +246,32 @@ bool LeadRun::ExpectsMore(const std::set<uint32_t>& succeeded) {
   return false;
 }
 
+void LeadRun::NoteOwners() {
+  if (!session_.streams.err_is_terminal || !member_.has_joined()) return;
+  if (clock_.Now() < note_owners_at_) return;
+  const auto owners =
+      session_.admin.DescribeOwners(command_.topic, command_.name, {std::chrono::seconds(1), {}});
+  note_owners_at_ = clock_.Now() + std::chrono::seconds(1);
+  if (!owners.ok() || !owners.value().unowned().empty()) return;
+  note_owners_at_ = kNever;
+  std::vector<std::string> names;
+  for (const v1::Owners::Member& member : owners.value().members()) {
+    if (member.partitions().empty()) continue;
+    if (member.member() == member_.id()) return;
+    names.push_back(
+        absl::StrCat(member.member(), member.address().empty() ? "" : " at ", member.address()));
+  }
+  MutexLock lock(&mutex_);
+  session_.Note(absl::StrCat("quorumctl: waiting for ", command_.topic, ", which is held by ",
+                             absl::StrJoin(names, ", ")));
+}
+
 ExitCode LeadRun::Run(const StopSignals& signals) {
   std::optional<ExitCode> code;
-  while (!code.has_value() && !signals.came() && !member_.AwaitEnd(kLeadLook)) code = Verdict();
+  while (!code.has_value() && !signals.came() && !member_.AwaitEnd(kLeadLook)) {
+    NoteOwners();
+    code = Verdict();
+  }
   stopping_ = true;
   member_.Leave();
   const std::optional<Error> error = member_.Wait();

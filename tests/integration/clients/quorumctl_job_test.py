@@ -4,6 +4,7 @@ usage: quorumctl_job_test.py QUORUMD QUORUMCTL
 """
 
 import gzip
+import os
 import re
 import signal
 import subprocess
@@ -37,10 +38,10 @@ class JobCases:
         self.here = self.folder / self.topic
         self.here.mkdir()
 
-    def start(self, options, script, stdin=subprocess.DEVNULL):
+    def start(self, options, script, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE):
         process = self.enterContext(subprocess.Popen(
             [QUORUMCTL, *f"{self.verb} {options} -- bash -c".split(), script], stdin=stdin,
-            stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, cwd=self.here,
+            stdout=subprocess.PIPE, stderr=stderr, text=True, cwd=self.here,
             env=self.environment))
         self.addCleanup(process.kill)
         return process
@@ -67,6 +68,17 @@ class JobCases:
     def test_others_wait_for_the_last_descendant(self):
         holder = self.start("--kill-after=1h", ORPHAN)
         self.await_file("started")
+        self.finishes_alone(holder, 7)
+
+    def test_a_waiter_at_a_terminal_sees_the_holder(self):
+        holder = self.start("--kill-after=1h", "echo $QUORUM_LEAD_MEMBER >member" + ORPHAN)
+        self.await_file("started")
+        name = (self.here / "member").read_text().strip() or holder.pid
+        near, far = os.openpty()
+        with open(near) as screen, open(far, "w") as terminal:
+            self.ends(self.start("--give-up-after=1s", "true", stderr=terminal), 5)
+            print("end", file=terminal, flush=True)
+            self.assertRegex("".join(iter(screen.readline, "end\n")), f"held by .*{name}\n")
         self.finishes_alone(holder, 7)
 
     def test_a_descendant_that_stays_is_killed_with_a_warning(self):
