@@ -57,6 +57,14 @@ MonoTime KeyLease::end() {
   return end_;
 }
 
+void KeyLease::NoteFailure(const Error& error) {
+  MutexLock lock(&mutex_);
+  if (released_ || IsLost() || !ProvesLockLost(error)) return;
+  loss_ = error;
+  end_ = Now();
+  ended_.NotifyAll();
+}
+
 std::optional<Error> KeyLease::Release() {
   std::optional<Error> loss;
   {
@@ -125,14 +133,9 @@ void KeyLease::OnRenewed(const Result<v1::TxnResponse>& result, MonoTime sent_at
     MutexLock lock(&mutex_);
     if (released_ || IsLost()) return;
     failure_ = result.ok() ? "" : result.error().ToString();
-    if (result.ok()) {
-      end_ = sent_at + claim_.lease_time();
-    } else if (ProvesLockLost(result.error())) {
-      loss_ = result.error();
-      end_ = Now();
-      ended_.NotifyAll();
-    }
+    if (result.ok()) end_ = sent_at + claim_.lease_time();
   }
+  if (!result.ok()) NoteFailure(result.error());
   ScheduleRenewal(result.ok() ? Duration(0) : claim_.attempt_time() / 10);
 }
 

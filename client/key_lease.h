@@ -51,6 +51,8 @@ class KeyLease : public std::enable_shared_from_this<KeyLease> {
   void Start();
   bool AwaitLoss(Duration time_max);
   MonoTime end();
+  // Ends the lease if this error of a fenced write proves that the key is gone.
+  void NoteFailure(const Error& error);
   // Ends the renewals, and deletes the key. Returns the cause if the lock was lost.
   std::optional<Error> Release();
 

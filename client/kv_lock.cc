@@ -199,8 +199,14 @@ const std::string& KeyLock::value() const { return lease_->claim().value; }
 
 Result<std::vector<KeyEntry>> KeyLock::Txn(KeyTxn txn) const {
   const auto stamper = options_.short_lived ? KeyCalls::Stamper::kNode : KeyCalls::Stamper::kClient;
-  return DecodeTxnResult(
-      calls_->Write(lease_->claim().Fenced(std::move(txn)), stamper, options_.call));
+  const std::string fence = std::to_string(txn.conditions.size());
+  const Result<v1::TxnResponse> result =
+      calls_->Write(lease_->claim().Fenced(std::move(txn)), stamper, options_.call);
+  if (!result.ok()) {
+    const std::string condition = result.error().Detail("condition");
+    if (condition.empty() || condition == fence) lease_->NoteFailure(result.error());
+  }
+  return DecodeTxnResult(result);
 }
 
 }  // namespace quorum::client

@@ -299,6 +299,23 @@ TEST_F(KVTest, RefusedRenewal_LosesTheLock) {
   EXPECT_FALSE(IsConflict(error.value()));
 }
 
+TEST_F(KVTest, FalseFence_LosesTheLockButTheCallersConditionDoesNot) {
+  FakeError first_is_false = conflict_;
+  first_is_false.metadata["condition"] = "0";
+  node_.commit.Always(FailWith(first_is_false));
+  const auto error = kv_.Lock("k", {std::chrono::hours(1)}, [](const KeyLock& lock) {
+    KeyTxn txn;
+    txn.deletes.push_back("other");
+    txn.conditions.emplace_back("other", IfAbsent());
+    EXPECT_TRUE(IsConflict(lock.Txn(txn).error()));
+    EXPECT_TRUE(lock.Held());
+    txn.conditions.clear();
+    EXPECT_TRUE(IsConflict(lock.Txn(txn).error()));
+    EXPECT_FALSE(lock.Held());
+  });
+  EXPECT_TRUE(IsLockLost(error.value()));
+}
+
 // The client's thread stands still from the sending of a renewal until after the loss.
 TEST_F(KVTest, LateResponseToARenewal_RevivesNoLock) {
   Waiter<bool> lost;
