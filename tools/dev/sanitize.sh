@@ -12,7 +12,8 @@ usage: ./dev sanitize [asan | tsan]
 
   asan   the tests of the parsers, storage, shards, frontend, transport and the C++ client, under
          AddressSanitizer and UBSan
-  tsan   the tests of the event loops, the shard pool and the log writer, under ThreadSanitizer
+  tsan   the tests of the event loops, the shard pool, the log writer, key tables, feeds, expiry
+         and stamps, under ThreadSanitizer
 
 The default is asan. Each needs a build of its own. ./dev qualify runs both.
 TEXT
@@ -40,9 +41,10 @@ if [[ "$*" == tsan ]]; then
   # The suites that have threads but open no channel, because gRPC is not instrumented.
   suites='ShardPool*:LoopThread*:InlineRound*:Waker*:StopGuardTest.*:LogOutputTest.*'
   suites+=':RocksStoreTest.*:HangingDisk.*:BackgroundPaceTest.*:PreparedWalTest.*'
-  suites+=':GarbageCollectorTest.*'
+  suites+=':GarbageCollectorTest.*:KeyThreadsTest.*'
   sanitized tsan "${suites}-*DeathTest*" \
-    //tests/service/server/threads:threads_test //tests/storage/rocksdb:rocksdb_test
+    //tests/service/server/threads:threads_test //tests/storage/rocksdb:rocksdb_test \
+    //tests/service/frontend/keys:threads_test
 else
   sanitized asan '*' //tests/{client,fuzz,storage}/... \
     //tests/service/{frontend,rpc,shard,transport}/...

@@ -53,6 +53,8 @@ class FrontendSeams final : public shard::ShardDirectory, public transport::Peer
   }
   std::shared_ptr<void> Hold() override { return closed_ ? nullptr : std::make_shared<int>(); }
 
+  Duration lookup_delay = Duration::zero();
+
  private:
   class ShardOfPartition final : public shard::ShardApi {
    public:
@@ -63,6 +65,8 @@ class FrontendSeams final : public shard::ShardDirectory, public transport::Peer
       LOG(FATAL) << "A handler of clients sends no requests of peers.";
     }
     bool Post(shard::ShardCall call) override {
+      auto* append = std::get_if<shard::AppendCall>(&call);
+      if (append != nullptr && append->only_looks_up) seams_.DelayAnswer(append);
       return !seams_.closed_ && seams_.parts_.post(partition_, std::move(call));
     }
 
@@ -70,6 +74,14 @@ class FrontendSeams final : public shard::ShardDirectory, public transport::Peer
     FrontendSeams& seams_;
     const PartitionId partition_;
   };
+
+  // Another attempt of the write may commit meanwhile.
+  void DelayAnswer(shard::AppendCall* lookup) {
+    if (lookup_delay == Duration::zero() || !lookup->retry) return;
+    lookup->done = [this, done = lookup->done](const shard::AppendResult& result) {
+      scheduler_.RunAfter(lookup_delay, [done, result] { done(result); });
+    };
+  }
 
   SimCalls& calls_;
   SimScheduler& scheduler_;
@@ -126,6 +138,9 @@ SimFrontend::SimFrontend(World* world, const Parts& parts, Prng prng)
   constexpr uint32_t kIds = 1 << 20;
   const auto block = static_cast<int64_t>(1 + prng.Fork("ids").Below(uint64_t{1} << 40));
   services_->parts.producer_ids.Add(kKeyStampIds + block * kIds, kIds);
+  if (world->options.keys.late_commit_ppm > 0) {
+    services_->seams.lookup_delay = 2 * world->options.raft.election_timeout;
+  }
   if (world->options.keys.leases) services_->key_service.Start();
 }
 

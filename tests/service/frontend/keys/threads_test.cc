@@ -190,7 +190,7 @@ class KeyThreadsTest : public testing::Test, private shard::ShardDirectory, priv
       }
       for (const v1::KeyEntry& entry : response.entries()) keys.insert(entry.key());
       for (const WatchPlan::Then& step : then) step();
-      std::this_thread::sleep_for(std::chrono::microseconds(200));
+      std::this_thread::yield();
     }
     sources->Close();
   }
@@ -251,9 +251,9 @@ TEST_F(KeyThreadsTest, WritersWatchersAndExpiryRunSideBySide) {
     shards_[index].Post(std::move(first));
   }
   writes_->expiry->Start();
-  std::vector<std::thread> threads;
+  auto threads = PollerScheduler().StartWorkers(size_t{2} * kWriters);
   for (int writer = 0; writer < kWriters; ++writer) {
-    threads.emplace_back([this, writer] {
+    threads->Post([this, writer] {
       for (int i = 0; i < kWrites; ++i) {
         Put(absl::StrCat("kept/", writer, "/", i), /*expires=*/false);
         Put(absl::StrCat("lease/", writer, "/", i), /*expires=*/true);
@@ -261,14 +261,14 @@ TEST_F(KeyThreadsTest, WritersWatchersAndExpiryRunSideBySide) {
         Stats();
       }
     });
-    threads.emplace_back([this, writer] {
+    threads->Post([this, writer] {
       for (size_t count = 10; count <= kWrites; count += 10) {
         WatchUntil(absl::StrCat("kept/", writer), count);
       }
     });
   }
   WatchUntil("kept/", size_t{kWriters} * kWrites);
-  for (std::thread& thread : threads) thread.join();
+  threads.reset();
   while (Stats().expiries < uint64_t{kWriters} * kWrites) {
     time_.Tick();
     Drain();
