@@ -2072,7 +2072,8 @@ type GetResponse struct {
 	LeaderEpoch *int64 `protobuf:"varint,4,opt,name=leader_epoch,json=leaderEpoch,proto3,oneof" json:"leader_epoch,omitempty"`
 	// The id of the topic. Offsets and producers are valid only together with it.
 	TopicId *uint64 `protobuf:"varint,5,opt,name=topic_id,json=topicId,proto3,oneof" json:"topic_id,omitempty"`
-	// The bytes that were scanned for this result. They count against the caller's read quota.
+	// The bytes of the log that were read for this result. Those of a scan count against the
+	// caller's read quota, and those for a key table do not.
 	ScannedBytes uint64 `protobuf:"varint,6,opt,name=scanned_bytes,json=scannedBytes,proto3" json:"scanned_bytes,omitempty"`
 	// The `version` of `record`, for the conditions of KeyService. Empty from nodes older than 0.5.0.
 	Version       string `protobuf:"bytes,7,opt,name=version,proto3" json:"version,omitempty"`
