@@ -18,7 +18,7 @@ class FoldPaceTest : public testing::Test, private Clock {
 
 TEST_F(FoldPaceTest, ABurstLeavesHalfOfTheHeadroomInEachPeriod) {
   uint64_t headroom = 160;
-  for (const uint64_t left : {80, 40}) {
+  for (const uint64_t left : {80u, 40u}) {
     for (pace_.SetHeadroom(headroom); pace_.TryGrow(5);) pace_.SetHeadroom(headroom -= 5);
     EXPECT_EQ(headroom, left);
     now_ += FoldPace::kPeriod;
