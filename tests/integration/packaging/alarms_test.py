@@ -48,6 +48,23 @@ class AlarmsTest(unittest.TestCase):
             for target in panel.get("targets", []):
                 self.assertNotRegex(target["expr"], METRIC + r'(?!\{job="\$job")')
 
+    def test_the_rate_covers_each_method_of_clients_and_p99_each_unary_one(self) -> None:
+        panels = {panel["title"]: panel for panel in json.loads(DASHBOARD.read_text())["panels"]}
+
+        def shows(title: str, method: str) -> bool:
+            matchers = re.findall(r'method([=!])~"(.*?)"', panels[title]["targets"][0]["expr"])
+            return all(bool(re.fullmatch(pattern, method)) == (sign == "=")
+                       for sign, pattern in matchers)
+
+        unary = {f"quorum.v1.{path.stem.title()}Service/{name}": "(stream " not in types
+                 for path in (ROOT / "proto/quorum/v1").glob("*.proto")
+                 if path.stem not in ("node", "observer", "voter")
+                 for name, types in re.findall(r"\n  rpc (\w+)([^;{]*)", path.read_text())}
+        self.assertIn("quorum.v1.KeyService/Put", unary)
+        for name, is_unary in unary.items():
+            self.assertTrue(shows("Calls by method and code", name), name)
+            self.assertEqual(shows("Call by method, p99", name), is_unary, name)
+
     def test_a_tile_without_data_is_neither_red_nor_green(self) -> None:
         # Grafana gives such a tile the colour of the first step.
         for panel in json.loads(DASHBOARD.read_text())["panels"]:
