@@ -43,7 +43,7 @@ class CutNodeTest(QuorumctlCase):
         findings = json.loads(self.ctl("doctor -o json", 10).stdout)["findings"]
         self.assertNotIn("A partition has no leader", [found["heading"] for found in findings])
 
-        cluster.cut_off(None)
+        cluster.heal()
         self.await_connected(1, 2, 3)
 
         for node in (2, 3):

@@ -10,6 +10,7 @@ timeouts.
 import contextlib
 import os
 import threading
+import time
 
 from local_cluster import LocalCluster, free_port
 from tcp_proxy import Proxy
@@ -22,6 +23,9 @@ class CutCluster(LocalCluster):
         super().__init__(quorumd, folder, flags=flags)
         self._cut = None
         self._healed = threading.Event()
+        self._scanning = threading.Lock()
+        self._scanned_at = 0.0
+        self._owners = {}
         self._behind = {node: f"127.0.0.1:{free_port()}" for node in self.addresses}
         self._proxies = [self._proxy_of(node) for node in self.addresses]
 
@@ -47,29 +51,40 @@ class CutCluster(LocalCluster):
 
     def _proxy_of(self, node):
         callers = {}
+        proxy_port = int(self.addresses[node].split(":")[1])
 
         def choose(port):
-            callers[port] = self._node_of(port)
+            callers[port] = self._node_of(port, proxy_port)
             return self._behind[node]
 
         def hold(port):
             if callers[port] not in (None, node) and self._cut in (callers[port], node):
                 self._healed.wait()
 
-        proxy = Proxy(choose, int(self.addresses[node].split(":")[1]))
+        proxy = Proxy(choose, proxy_port)
         proxy.hold = hold
         return proxy
 
-    def _node_of(self, port):
+    def _node_of(self, port, proxy_port):
         """Returns the node that has connected from this port; None for a client."""
-        sockets = set()
-        for table in ("/proc/net/tcp", "/proc/net/tcp6"):
-            with contextlib.suppress(FileNotFoundError), open(table, encoding="ascii") as stream:
-                rows = [line.split() for line in stream]
-                sockets |= {f"socket:[{row[9]}]" for row in rows if row[1].endswith(f":{port:04X}")}
+        accepted_at = time.monotonic()
+        # Cut nodes dial faster than a busy machine reads /proc, so one scan serves all who wait.
+        with self._scanning:
+            if self._scanned_at <= accepted_at:
+                self._scanned_at = time.monotonic()
+                self._owners = self._scan()
+            return self._owners.get((port, proxy_port))
+
+    def _scan(self):
+        """Maps the local and the remote port of each socket of a node to that node."""
+        nodes, owners = {}, {}
         for node, process in list(self.processes.items()):
             for entry in os.listdir(f"/proc/{process.pid}/fd"):
                 with contextlib.suppress(FileNotFoundError):
-                    if os.readlink(f"/proc/{process.pid}/fd/{entry}") in sockets:
-                        return node
-        return None
+                    nodes[os.readlink(f"/proc/{process.pid}/fd/{entry}")] = node
+        for table in ("/proc/net/tcp", "/proc/net/tcp6"):
+            with contextlib.suppress(FileNotFoundError), open(table, encoding="ascii") as stream:
+                for row in map(str.split, stream):
+                    if node := nodes.get(f"socket:[{row[9]}]"):
+                        owners[int(row[1][-4:], 16), int(row[2][-4:], 16)] = node
+        return owners
