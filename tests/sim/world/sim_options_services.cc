@@ -105,8 +105,9 @@ void DrawKeyUsers(Prng prng, SimOptions* options) {
   if (prng.Chance(100'000)) keys.memory_max = 16 * (5'000 + prng.Below(5'000));
   if (prng.Chance(200'000)) keys.without_commit_ppm = 400'000;
   if (prng.Chance(500'000)) keys.late_commit_ppm = 300'000;
-  // Stamps rely on a partition that remembers them for longer than a call takes.
-  options->producers.expiry = std::chrono::hours(24);
+  // A partition must remember a stamp while its write is retried, and wrong clocks jump by a year
+  // in each direction (docs/internals/keys.md, "Stamps").
+  options->producers.expiry = std::chrono::hours(3 * 365 * 24);
 }
 
 }  // namespace quorum::sim
