@@ -75,12 +75,12 @@ class Neighbour {
   int keys_ = 0;
 };
 
-class IsolationTest : public testing::TestWithParam<int> {};
+class IsolationTest : public testing::TestWithParam<uint64_t> {};
 
 TEST_P(IsolationTest, ASmallTopicGetsNoErrorAndLosesNoLock) {
   SimOptions options = CalmKeyOptions();
   // --gtest_random_seed chooses other seeds.
-  options.seed = static_cast<uint64_t>(100 * GTEST_FLAG_GET(random_seed) + GetParam());
+  options.seed = 100 * static_cast<uint64_t>(GTEST_FLAG_GET(random_seed)) + GetParam();
   options.keys.memory_max = options.keys.table_memory = 1'280 << 10;
   options.keys.backlog_bytes_max = options.fetch_bytes_max = 10 << 10;
   options.keys.page_entries_max = 10;
@@ -115,7 +115,7 @@ TEST_P(IsolationTest, ASmallTopicGetsNoErrorAndLosesNoLock) {
   EXPECT_EQ(lock.entries.size(), 1u);
 }
 
-INSTANTIATE_TEST_SUITE_P(Seeds, IsolationTest, testing::Range(0, 6));
+INSTANTIATE_TEST_SUITE_P(Seeds, IsolationTest, testing::Range<uint64_t>(0, 6));
 
 TEST(FairWorkersTest, ABacklogDelaysOtherWorkByOneTask) {
   EventQueue queue;
