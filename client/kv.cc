@@ -3,6 +3,7 @@
 #include "client/kv.h"
 
 #include <algorithm>
+#include <chrono>
 
 #include "client/key_calls.h"
 #include "client/key_messages.h"
@@ -10,6 +11,9 @@
 
 namespace quorum::client {
 namespace {
+
+// Enough for an election.
+constexpr Duration kRenewalTimeMin = std::chrono::seconds(5);
 
 Result<KeyEntry> OnlyKeyEntry(const Result<std::vector<KeyEntry>>& result) {
   if (!result.ok()) return result.error();
@@ -89,7 +93,14 @@ Result<KeyEntry> KV::Delete(const std::string& key,
 Result<std::vector<KeyEntry>> KV::Txn(KeyTxn txn) const {
   const auto stamper = options_.short_lived || OnlyRenewsLeases(txn) ? KeyCalls::Stamper::kNode
                                                                      : KeyCalls::Stamper::kClient;
-  return DecodeTxnResult(calls_->Write(EncodeTxn(std::move(txn)), stamper, options_.call));
+  CallOptions call = options_.call;
+  // Such a write has one attempt, which must not wait at a frozen node until the lease is over.
+  if (OnlyRenewsLeases(txn)) {
+    for (const KeyTxn::Put& put : txn.puts) {
+      call.timeout = std::min(call.timeout, std::max(*put.ttl / 3, kRenewalTimeMin));
+    }
+  }
+  return DecodeTxnResult(calls_->Write(EncodeTxn(std::move(txn)), stamper, call));
 }
 
 }  // namespace quorum::client
