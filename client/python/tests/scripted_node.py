@@ -35,6 +35,12 @@ def refuse(reason: str, code: str = "FAILED_PRECONDITION", **metadata: str) -> S
     return fail(code, reason, outcome="refused", **metadata)
 
 
+def _set_at_end(context: grpc.ServicerContext, event: threading.Event) -> None:
+    # gRPC refuses the callback of a call that has already ended.
+    if not context.add_callback(event.set):
+        event.set()
+
+
 class Hold:
     """Keeps a request unanswered until the test lets it go."""
 
@@ -43,7 +49,7 @@ class Hold:
         self.go = threading.Event()
 
     def __call__(self, context: grpc.ServicerContext) -> None:
-        context.add_callback(self.go.set)
+        _set_at_end(context, self.go)
         self.reached.set()
         self.go.wait()
 
@@ -257,7 +263,7 @@ class ScriptedNode:
     def _tail(self, data: bytes, context: Any) -> Iterator[bytes]:
         ended = threading.Event()
         self.open_tails.add(ended)
-        context.add_callback(ended.set)
+        _set_at_end(context, ended)
         self.tail_requests.append(log_pb2.TailRequest.FromString(data))
         try:
             for step in self.tails.popleft() if self.tails else []:
