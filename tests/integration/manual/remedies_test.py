@@ -48,9 +48,10 @@ PROGRAMS = [os.path.abspath(path) for path in sys.argv[1:3]]
 CLOCK_LIBRARY = os.path.abspath(sys.argv[3])
 SECTIONS = operations_document.sections()
 EXPORT = SECTIONS["Export records"][0]
-_, RESCUE, RESTORE, _ = SECTIONS["Rescue a topic from a stopped node"]
-# The page creates `users` in an earlier section, which these cases do not run.
-RESCUE = Block(RESCUE.commands, [line for line in RESCUE.expected if "users" not in line])
+# The cases repair the cluster before the block's last command, which restores.
+*SAVING, RESTORING = SECTIONS["Rescue a topic from a stopped node"][1].commands.splitlines()
+RESCUE = Block("\n".join(SAVING), ["topic=orders partition=0 outcome=saved", "verified orders"])
+RESTORE = Block(RESTORING, ["restored orders-rescued"])
 STOP = "kill -TERM ${{pid[{0}]}}; wait ${{pid[{0}]}}"
 
 
