@@ -74,10 +74,12 @@ class TableMemoryTest(TableCase):
         self.limit("1MiB")
         small, large = self.fill("small", 100), self.fill("large", 2000)
         small.get("k0")
-        self.assert_works_without_a_table(large)
+        self.assertEqual(large.call("List").reason, "QUOTA_EXCEEDED")
         self.await_metric(1, "quorum_key_tables_too_large", 1)
         self.assertLessEqual(self.metric("quorum_key_table_bytes"), MIB)
         self.assertIn("do not fit its --table-memory", self.doctor())
+        # Its deletion causes a compaction, which ends those reports until the next load fails.
+        self.assert_works_without_a_table(large)
         self.assertEqual(len(small.map()), 10)
 
     def test_a_limit_of_zero_disables_tables(self):
