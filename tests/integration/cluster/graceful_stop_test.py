@@ -17,6 +17,11 @@ class GracefulStopTest(KeyCase):
         self.cluster.start()
         self.pool = self.enterContext(ThreadPoolExecutor(4))
 
+    def make_controller(self, node):
+        """A leader gives up a transfer after half a fetch timeout, which a busy machine exceeds."""
+        wait_until(f"node {node} is the controller",
+                   lambda: self.ctl(f"elect __metadata:0 --to={node}", None).returncode == 0)
+
     def await_open(self, node, method):
         series = f'quorum_open_calls{{method="quorum.v1.{method}"}}'
         wait_until(f"{method} is admitted", lambda: self.cluster.metric(node, series))
@@ -35,7 +40,7 @@ class GracefulStopTest(KeyCase):
     def test_calls_that_wait_for_their_leader_succeed(self):
         home, away, third = self.create("waits", replicas=1)
         home.put("a", "1")
-        self.ctl(f"elect __metadata:0 --to={third.node}")
+        self.make_controller(third.node)
         with self.cluster.frozen(home.node):
             put = self.pool.submit(away.call, "Put", key="b", value="2", if_absent=True)
             get = self.pool.submit(away.call, "Get", key="a")
@@ -47,7 +52,7 @@ class GracefulStopTest(KeyCase):
 
     def test_a_call_that_finds_no_leader_is_refused_before_it_is_cancelled(self):
         home, away, third = self.create("lost", replicas=1, config={})
-        self.ctl(f"elect __metadata:0 --to={third.node}")
+        self.make_controller(third.node)
         self.cluster.terminate(home.node)
         append = self.pool.submit(call, away.channel, "Append", topic="lost", partition=0,
                                   records=[{"value": b"x"}])

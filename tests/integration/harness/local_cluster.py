@@ -219,6 +219,8 @@ class LocalCluster:
         self.freeze(node)
         process = self.processes.pop(node)
         try:
+            # On a busy machine, some threads run on for a moment after the signal.
+            os.waitid(os.P_PID, process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
             yield
         finally:
             self.processes[node] = process
