@@ -61,10 +61,9 @@ class InstallTest(unittest.TestCase):
             self.assertIn(README, (info / "METADATA").read_text())
         shutil.rmtree(clone)
 
-        # The README and the tutorial have made these topics.
+        # The README has made this topic.
         with quorum_client.connect(node.address, timeout=WAIT) as client:
             client.create_topic("orders", 3, config={"cleanup.policy": "compact"})
-            client.create_topic("jobs", 6)
         plain, with_asyncio, lock_and_watch, test, controller, election = PROGRAMS
         for program, wanted in [(plain, "b'order-7' b'paid'\nb'paid'\n"),
                                 (with_asyncio, "b'running'\n"),
@@ -75,6 +74,9 @@ class InstallTest(unittest.TestCase):
         for program, wanted in [(controller, "owner 1 of"), (controller, "owner 2 of"),
                                 (election, "in charge, with fencing token (")]:
             self.check_member(program.replace("127.0.0.1:7101", node.address), wanted)
+        # The reader may go on to the tutorial, which creates this topic.
+        with quorum_client.connect(node.address, timeout=WAIT) as client:
+            client.create_topic("jobs", 6)
         (self.folder / "test_app.py").write_text(test)
         temporary = self.folder / "tmp"
         temporary.mkdir()

@@ -1,5 +1,5 @@
 """Runs README.md, docs/start.md, docs/keys.md, docs/tutorial.md and docs/machine.md in reading
-order, in one shell and on one cluster.
+order, in one shell and on one cluster. The installation of docs/clients/go.md follows.
 
 usage: first_hour_test.py QUORUMD QUORUMCTL
 
@@ -74,6 +74,9 @@ class FirstHourTest(unittest.TestCase):
         # The tutorial's audit would also pass if nothing had been decided.
         self.assertRegex(printed, r"decided once: [1-9]")
         self.assertRegex(printed, r"fencing token [1-9]\d*:[1-9]")
+        install, = operations_document.sections("../clients/go.md")["Install"]
+        shell.run(Block(f"./dev ctl delete live release\n{install.commands}", []))
+        shell.run(Block("./dev ctl get live release", ["v2"]))
         # Each page has returned to the root, and has left no program running.
         shell.run(Block("./dev down --wipe; wait", ["is deleted"]))
         calls = (clone / "bazel-calls").read_text().splitlines()
