@@ -333,11 +333,18 @@ class LargePartitionTest(unittest.TestCase):
             self.channel, "DescribeNode").key_tables.size_bytes > self.SIZE)
 
     def test_a_load_that_does_not_fit_stays_within_its_memory_and_is_not_repeated_at_once(self):
+        self.restart(NO_TABLES)
+        scan = self.bytes_of_a_scan()
         self.restart("--table-memory=16MiB")
         (self.process / "clear_refs").write_text("5")
-        kib = self.figure("status", "VmRSS")
-        first, second = self.bytes_of_a_scan(), self.bytes_of_a_scan()
-        self.assertGreater(first - second, 8 * MIB)
+        before, kib = self.bytes_read(), self.figure("status", "VmRSS")
+        self.bytes_of_a_scan()
+        # The load fails after 0.18 of the log. The leader then searches all of it for tombstones.
+        wait_until("the load, the scan and the search have read the log",
+                   lambda: self.bytes_read() - before > 2.1 * scan)
+        for _ in range(3):
+            self.bytes_of_a_scan()
+        self.assertLess(self.bytes_read() - before, 5.4 * scan)
         self.assertLess(self.figure("status", "VmHWM") - kib, (16 + 64) * 1024)
 
 
