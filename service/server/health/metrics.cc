@@ -171,13 +171,13 @@ void AddLatencies(const NodeStats& stats, Page* page) {
 void AddKeys(const transport::KeyStats& keys, Page* page) {
   page->Gauge("quorum_key_tables", "Partitions whose keys this node has in memory.");
   page->Row(keys.tables);
-  page->Gauge("quorum_key_table_bytes", "Memory of this node's tables of keys.");
+  page->Gauge("quorum_key_table_bytes", "Memory of this node's key tables.");
   page->Row(keys.table_bytes);
   page->Gauge("quorum_key_table_limit_bytes",
               "Memory limit of the tables of keys: --table-memory.");
   page->Row(keys.table_bytes_max);
   page->Gauge("quorum_key_tables_too_large",
-              "Partitions whose table did not fit within the last minute.");
+              "Partitions whose key table did not fit within the last minute.");
   page->Row(keys.too_large);
   page->Gauge("quorum_leased_keys", "Keys with a TTL in the partitions that this node leads.");
   page->Row(keys.leased_keys);
@@ -200,11 +200,11 @@ void AddKeys(const transport::KeyStats& keys, Page* page) {
 
 void AddKeysByTopic(const NodeStats& stats, Page* page) {
   const std::vector<KeyTotals> rows = KeyTotalsByTopic(stats.keys, stats.key_topics_max);
-  page->Gauge("quorum_topic_keys", "Keys in this node's tables.");
+  page->Gauge("quorum_topic_keys", "Keys in this node's key tables.");
   for (const KeyTotals& row : rows) page->Row(row.keys, {{"topic", row.name}});
-  page->Gauge("quorum_topic_key_bytes", "Memory of this node's tables.");
+  page->Gauge("quorum_topic_key_bytes", "Memory of this node's key tables.");
   for (const KeyTotals& row : rows) page->Row(row.bytes, {{"topic", row.name}});
-  page->Gauge("quorum_topic_leased_keys", "Keys with a TTL in this node's tables.");
+  page->Gauge("quorum_topic_leased_keys", "Keys with a TTL in this node's key tables.");
   for (const KeyTotals& row : rows) page->Row(row.leases, {{"topic", row.name}});
   page->Gauge("quorum_key_watchers", "Open Watch calls.");
   for (const KeyTotals& row : rows) page->Row(row.watchers, {{"topic", row.name}});
