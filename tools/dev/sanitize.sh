@@ -10,8 +10,8 @@ usage() {
   cat <<'TEXT'
 usage: ./dev sanitize [asan | tsan]
 
-  asan   the tests of the parsers, storage, shards, frontend, transport and the C++ client, under
-         AddressSanitizer and UBSan
+  asan   the tests of the parsers, storage, shards, frontend, transport and the C++ client, key
+         seeds, member seeds, and KeyService and Lead on real nodes, under AddressSanitizer and UBSan
   tsan   the tests of the event loops, the shard pool, the log writer, key tables, feeds, expiry
          and stamps, under ThreadSanitizer
 
@@ -30,7 +30,7 @@ sanitized() {
   local config="--config=$1"
   QUORUM_TEST_LOGS="$(bazel info "${config}" --ui_event_filters=-info bazel-testlogs)" || return
   export QUORUM_TEST_LOGS
-  bazel_tests -integration "${config}" --{jobs,local_test_jobs}=auto "--test_filter=$2" \
+  bazel_tests "" "${config}" --{jobs,local_test_jobs}=auto "--test_filter=$2" \
     "--test_env=${1^^}_SYMBOLIZER_PATH=${symbolizer}" -- "${@:3}"
 }
 
@@ -46,6 +46,8 @@ if [[ "$*" == tsan ]]; then
     //tests/service/server/threads:threads_test //tests/storage/rocksdb:rocksdb_test \
     //tests/service/frontend/keys:threads_test
 else
+  needs_namespaces
   sanitized asan '*' //tests/{client,fuzz,storage}/... \
-    //tests/service/{frontend,rpc,shard,transport}/...
+    //tests/service/{frontend,rpc,shard,transport}/... //tests/sim:{key,member}_seeds_test \
+    //tests/integration/log:{key_{commit,leases,service,tables},lead_service}_test
 fi

@@ -11,6 +11,7 @@
 
 import os
 import random
+import re
 import signal
 import socket
 import subprocess
@@ -33,6 +34,8 @@ QUICK = ["--election-timeout-ms=500", "--fetch-timeout-ms=1000", "--request-time
 QUICK += ["--fetch-max-wait-ms=250"]
 # Set by `--config=shards`.
 QUICK += os.environ.get("QUORUM_TEST_FLAG", "").split()
+# The handler of glog reports a crash, such as a failed assertion of libstdc++.
+_SANITIZER_REPORT = re.compile(r".*(ERROR: \w+Sanitizer|: runtime error: |\*\*\* SIG)(.*\n){1,99}")
 _HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
@@ -146,6 +149,15 @@ class LocalCluster:
         for process in self.processes.values():
             process.kill()
             process.wait()
+        if "ASAN_OPTIONS" in os.environ:
+            self._check_sanitizer_reports()
+
+    def _check_sanitizer_reports(self):
+        """A report ends the node, which a test of failover need not notice."""
+        for log in filter(os.path.exists, map(self.log, self.addresses)):
+            with open(log, encoding="utf-8", errors="replace") as stream:
+                if report := _SANITIZER_REPORT.search(stream.read()):
+                    raise AssertionError(f"{log}: {report[0]}")
 
     def _words(self, verb, node):
         return [self.quorumd, verb, f"--data-dir={self.folder}/data{node}",
