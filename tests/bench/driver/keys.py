@@ -70,6 +70,7 @@ def _watchers(case: Case) -> None:
     with case.side_by_side(t="--keys") as clusters:
         for one in case.session.turns(clusters):
             _watch(one, f"watch_{WATCHERS}", WATCHERS)
+            one.measure("rare_fan_out", "t", "rare-fan-out", WATCHERS)
             one.measure("fan_out", "t", "fan-out", WATCHERS, one.seconds)
 
 

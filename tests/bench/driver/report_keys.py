@@ -63,6 +63,7 @@ TABLES = {
         Row(f"the same, {CALLERS} callers on one key, ms per update", "contend", "ms_per_call", 2),
         Row("List of 100 among {keys:,} keys, p50 ms", "list", "p50_ms", 2),
         *WATCHES,
+        Row("the same at two writes a second", "rare_fan_out", "p50_ms", 1),
         Row("Watch, p99 ms, {watchers:,} on distinct keys", "watch_many", "p99_ms", 1),
         Row("Get among {keys:,} keys, p50 ms", "get", "p50_ms", 2),
         FIRST_GET,

@@ -211,6 +211,7 @@ var verbs = map[string]struct {
 	"contend":      {"CALLERS SECONDS", bench.contend},
 	"watch":        {"WATCHERS", bench.watches},
 	"fan-out":      {"WATCHERS SECONDS", bench.fanOut},
+	"rare-fan-out": {"WATCHERS", bench.rareFanOut},
 	"import":       {"WATCHERS", bench.importKeys},
 	"frozen-watch": {"PID WRITER_NODE", bench.frozenWatch},
 	"survive":      {"LEADER_PID SIGNAL WRITER_NODE", bench.survive},

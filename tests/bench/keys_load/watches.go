@@ -11,6 +11,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"quorum/bench/loop"
 )
 
 const watchersPerConnection = 1000
@@ -49,16 +51,26 @@ func (b bench) watches(n []float64) any {
 		func(key string) error { return b.leader.put(b.ctx, key) })
 }
 
-// fanOut writes one key, and waits until all its watchers have the event.
-func (b bench) fanOut(n []float64) any {
-	watchers, key := int(n[0]), b.newPrefix()
-	events := make(chan string, watchers)
+// broadcaster returns a call that writes one key, and waits until all its watchers have the event.
+func (b bench) broadcaster(watchers int) func() error {
+	key, events := b.newPrefix(), make(chan string, watchers)
 	b.openWatches(watchers, func(int) string { return key }, func(key string) { events <- key })
-	return closedLoop(1, n[1], func() error {
+	return func() error {
 		check(b.leader.put(b.ctx, key))
 		b.awaitEvents(events, watchers)
 		return nil
-	})
+	}
+}
+
+// fanOut broadcasts without a pause, so it meets Quorum's rate limit on messages.
+func (b bench) fanOut(n []float64) any {
+	return closedLoop(1, n[1], b.broadcaster(int(n[0])))
+}
+
+// rareFanOut stays below that limit.
+func (b bench) rareFanOut(n []float64) any {
+	return measure(loop.Load{Outstanding: 1, Pause: time.Second / 2, Length: seconds(4)},
+		b.broadcaster(int(n[0])))
 }
 
 // importKeys writes 2 MB a second beside quiet watchers, until it is killed. The rate is fixed, so
