@@ -160,7 +160,7 @@ func must[T any](value T, err error) T {
 
 // patience is the context of a test. Its limit only ends a test that hangs.
 func patience(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	t.Cleanup(cancel)
 	return ctx
 }

@@ -106,7 +106,8 @@ def check_history(stage: Stage, traffic: str, stale: bool) -> dict[str, object]:
         stage.adapters(name, *flags)
         restores += "restored" in stage.log(name)
         stage.cluster.start()
-    checker.communicate(timeout=WAIT_SECONDS)
+    # The checker may itself search for five minutes.
+    checker.communicate(timeout=2 * WAIT_SECONDS)
     stage.await_line("checker", '"calls"')
     verdict = json.loads(stage.log("checker").splitlines()[-1])
     print(f"  {verdict}; {restores} restarts from a snapshot")

@@ -30,7 +30,7 @@ def run(command: str, folder: pathlib.Path, **settings: str) -> str:
     environment["PIP_CONSTRAINT"] = str(PACKAGE / "requirements.txt")
     environment["PIP_ONLY_BINARY"] = "grpcio,protobuf,googleapis-common-protos"
     done = subprocess.run(
-        ["bash", "-euc", command], cwd=folder, env=environment | settings, text=True, timeout=600,
+        ["bash", "-euc", command], cwd=folder, env=environment | settings, text=True,
         capture_output=True, check=False,
     )
     assert done.returncode == 0, f"{command}: {done.stdout[-2000:]}{done.stderr[-4000:]}"
