@@ -131,14 +131,11 @@ TEST_F(AppendStreamTest, StreamsThatNeverSendMakeRoomToo) {
   std::vector<std::unique_ptr<Stream>> silent;
   silent.reserve(4);
   for (int i = 0; i < 4; ++i) silent.push_back(std::make_unique<Stream>(node_));
-  // Each try waits half a second for memory. A call that sends slowly is ended only after five.
-  bool committed = false;
-  for (int tries = 0; tries < 4 && !committed; ++tries) {
-    grpc::ClientContext context;
-    v1::AppendBatchResponse response;
-    committed = node_.log().AppendBatch(&context, OneRecord(), &response).ok();
-  }
-  EXPECT_TRUE(committed);
+  // The streams offer their memory after 0.1 s, and the waiting call claims it after 0.2 s.
+  grpc::ClientContext context;
+  v1::AppendBatchResponse response;
+  const grpc::Status status = node_.log().AppendBatch(&context, OneRecord(), &response);
+  EXPECT_TRUE(status.ok()) << status.error_message();
 }
 
 TEST_F(AppendStreamTest, WithoutMemoryToWaitTheAnswerComesAndThenTheEnd) {
