@@ -255,12 +255,14 @@ class Examples:
         # The counter is there since version 0.4.0.
         plain, with_asyncio, *counters, test, controller, election = re.findall(
             r"(?s)```python\n(.*?)```", section.replace("127.0.0.1:7101", self.nodes))
+        # Other cases may use the same topics, whose names differ between releases.
+        for text in (with_asyncio, *counters):
+            for topic in re.findall(r'create_topic\("(\w+)"', text):
+                self.addCleanup(self.output, QUORUMCTL, "topic", "delete", topic)
         for counter in counters:
-            self.addCleanup(self.output, QUORUMCTL, "topic", "delete", "settings")
             self.assertEqual(self.output(PYTHON, "-Bc", counter), "b'1'\n")
         self.assertEqual(self.output(PYTHON, "-Bc", plain), "b'order-7' b'paid'\nb'paid'\n")
         self.assertEqual(self.output(PYTHON, "-Bc", with_asyncio), "b'running'\n")
-        self.addCleanup(self.output, QUORUMCTL, "topic", "delete", "jobs")
         for text, line in [(controller, "owner 1 of"), (controller, "owner 2 of"),
                            (election, "in charge")]:
             member = self.spawn(PYTHON, "-Bc", text)
