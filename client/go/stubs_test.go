@@ -22,7 +22,7 @@ func TestRetryEndsAtAClosedConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 	connection.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
 	stub := quorumv1.NewLogServiceClient(connection)
 	_, err = quorum.Retry(ctx, stub.Read, &quorumv1.ReadRequest{})

@@ -14,7 +14,7 @@ import yaml
 
 # The limit of each command and each wait. It is far above their usual time, and below the ten
 # minutes for which a pod that misses SIGTERM would stay.
-PATIENCE_SECONDS = 240
+PATIENCE_SECONDS = 300
 # The nodes would wait a minute before they replace a volume, or give replicas to new nodes.
 HASTE = ["--replace-after-ms=5000", "--balance-after-ms=3000"]
 

@@ -22,7 +22,7 @@ COMPACT = f"--config=cleanup.policy=compact --config=segment.bytes={SEGMENT_BYTE
 DISTINCT_SHARE, DISTINCT_PARTITIONS = 0.6, 64
 # No node may compact in so many samples in a row, one each second.
 SILENT_SAMPLES = 30
-# Only a node that never frees the space reaches this limit.
+# These waits span whole compactions, so they get more time than one that only ends a hang.
 PATIENCE_SECONDS = 600
 
 

@@ -28,6 +28,8 @@ class LimitTest(TwoNodes):
     def setUp(self) -> None:
         super().setUp()
         self.never_silent()
+        # A stream that wrongly counts as a transfer must outlast the test's wait.
+        self.enterContext(mock.patch("quorum_client._patience._TRANSFER_SECONDS", 10 * WAIT))
         self.client = self.connect(direct=True)
 
     def shorten(self, name: str, value: float = LIMIT) -> None:

@@ -8,8 +8,8 @@ from typing import Any
 
 PACKAGE = pathlib.Path(__file__).resolve().parents[1]
 ROOT = PACKAGE.parents[1]
-# The longest wait of a test, on a busy machine.
-WAIT = 120
+# The limit of a wait that only ends a hang.
+WAIT = 300
 
 
 def quorumd() -> str:

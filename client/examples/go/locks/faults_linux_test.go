@@ -23,7 +23,7 @@ import (
 )
 
 // The longest wait, on a busy machine.
-const patience = 2 * time.Minute
+const patience = 5 * time.Minute
 
 // Go may repeat a request on a connection that was used before.
 var web = &http.Client{Timeout: patience, Transport: &http.Transport{DisableKeepAlives: true}}

@@ -34,15 +34,13 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.condition.EnabledIfEnvironmentVariable;
 import org.junit.jupiter.api.function.Executable;
 
 /** The API with a real node. tests/faults has the cases with faults. */
-@Timeout(120)
 @EnabledIfEnvironmentVariable(named = "QUORUMD", matches = ".+")
 class DevNodeTest {
-  private static final Duration WAIT = Duration.ofSeconds(100);
+  private static final Duration WAIT = KeysFixture.WAIT;
   private static final AtomicInteger TOPICS = new AtomicInteger();
   private static final Map<String, String> LEASES =
       Map.of("cleanup.policy", "compact", "key.partitioner", "murmur2", "key.leases", "true");

@@ -6,10 +6,8 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /** How many requests a client keeps in flight to a distant node. */
-@Timeout(120)
 class GatheringTest {
   @Test
   void oldRequestsMakeRoomUpToSixteen() throws Exception {

@@ -5,12 +5,10 @@ import java.time.Duration;
 import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
-import org.junit.jupiter.api.Timeout;
 
 /** A client of two scripted nodes. */
-@Timeout(120)
 abstract class KeysFixture {
-  static final Duration WAIT = Duration.ofSeconds(100);
+  static final Duration WAIT = Duration.ofMinutes(5);
 
   final ScriptedKeys keys = new ScriptedKeys();
   List<ScriptedNode> nodes;

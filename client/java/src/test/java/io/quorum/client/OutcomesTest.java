@@ -32,10 +32,8 @@ import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /** The stamps and outcomes of calls, after answers that a real node gives only by chance. */
-@Timeout(120)
 class OutcomesTest {
   private ScriptedNode node;
   private QuorumClient client;

@@ -18,10 +18,8 @@ import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /** Class paths and host names that plain gRPC cannot use. The names are in src/test/hosts. */
-@Timeout(60)
 class SetupTest {
   private ScriptedNode node;
 

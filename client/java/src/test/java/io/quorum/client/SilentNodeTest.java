@@ -9,10 +9,8 @@ import java.util.logging.Handler;
 import java.util.logging.LogRecord;
 import java.util.logging.Logger;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /** The failover from a node that keeps its connection open, and answers nothing. */
-@Timeout(60)
 class SilentNodeTest {
   /** Blocks in the warning about a silent node, until it is closed. */
   private static final class StuckHandler extends Handler implements AutoCloseable {

@@ -22,13 +22,11 @@ import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /**
  * Transfers that take longer than the limits of an attempt and of a stream. A second node answers
  * probes at once, so the busy one could pass for silent.
  */
-@Timeout(120)
 class SlowLinkTest {
   private static final ByteString LARGE =
       ByteString.copyFrom(new byte[8 * SlowLink.BYTES_PER_SECOND]);
@@ -51,7 +49,7 @@ class SlowLinkTest {
     while (true) {
       client =
           QuorumClient.builder(link.address() + "," + otherLink.address())
-              .timeout(Duration.ofSeconds(100))
+              .timeout(KeysFixture.WAIT)
               .connect();
       var state = supplyAsync(() -> client.get("t", "k"));
       while (node.gets.isEmpty() && other.gets.isEmpty()) {

@@ -6,10 +6,8 @@ import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /** The order and the end of the wait in {@link EventLoop#executeAfterBurst}. */
-@Timeout(60)
 class EventLoopTest {
   private final BlockingQueue<String> events = new LinkedBlockingQueue<>();
   private final EventLoop loop = new EventLoop(error -> events.add("crash: " + error.getMessage()));
