@@ -231,7 +231,8 @@ func TestASavedTableCatchesUpThroughASnapshot(t *testing.T) {
 // compactNow appends tombstones until the log no longer has the position.
 func compactNow(t *testing.T, client *quorum.Client, position quorum.Position) {
 	producer := must(client.Producer(t.Context(), "t", nil))
-	for end := time.Now().Add(5 * time.Minute); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+	end := time.Now().Add(5 * time.Minute)
+	for ; time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
 		if _, err := readAll(t, client, 0, quorum.From(position)); err != nil {
 			expect(t, err, quorum.ErrRecordsGone)
 			return

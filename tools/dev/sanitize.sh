@@ -11,7 +11,8 @@ usage() {
 usage: ./dev sanitize [asan | tsan]
 
   asan   the tests of the parsers, storage, shards, frontend, transport and the C++ client, key
-         seeds, member seeds, and KeyService and Lead on real nodes, under AddressSanitizer and UBSan
+         seeds, member seeds, and KeyService and Lead on real nodes, under AddressSanitizer and
+         UBSan
   tsan   the tests of the event loops, the shard pool, the log writer, key tables, feeds, expiry
          and stamps, under ThreadSanitizer
 
