@@ -141,9 +141,11 @@ uint64_t RocksStore::ImageBytes() const { return images_->keeper().bytes(); }
 void RocksStore::KeepFreeOfImages(uint64_t bytes) { images_->folder().KeepFree(bytes); }
 
 void RocksStore::SetHeadroom(uint64_t bytes) {
-  collector_->SetHeadroom(bytes);
   database_->pace().SetHeadroom(bytes);
-  images_->pace().SetHeadroom(bytes);
+  // Appends go on until the space of a fold has come back, so they get the other half.
+  const uint64_t half = bytes - bytes / 2;
+  collector_->SetHeadroom(half);
+  images_->pace().SetHeadroom(half);
 }
 
 std::optional<DiskSpace> RocksStore::WatchDisk() {
