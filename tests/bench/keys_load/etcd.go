@@ -148,8 +148,8 @@ func (e etcdStore) committer(context.Context) writer {
 	}
 }
 
-// libraryWatch has gRPC's shortest keepalive time. Without one, it never leaves a frozen node.
-func (etcdStore) libraryWatch(ctx context.Context, addresses []string, prefix string) func() error {
+// clientWatch has gRPC's shortest keepalive time. Without one, it never leaves a frozen node.
+func (etcdStore) clientWatch(ctx context.Context, addresses []string, prefix string) func() error {
 	client := must(clientv3.New(clientv3.Config{Endpoints: addresses, Logger: zap.NewNop(),
 		DialKeepAliveTime: 10 * time.Second, DialKeepAliveTimeout: time.Second}))
 	messages := client.Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithCreatedNotify())

@@ -42,9 +42,9 @@ type store interface {
 	list(ctx context.Context, prefix string) (count int, err error)
 	// watch returns when every later change is sure to be reported.
 	watch(ctx context.Context, prefix string, changed func(key string, deleted bool))
-	// libraryWatch opens a watch through a new client of the system's library, which may change its
+	// clientWatch opens a watch through a new client of the system's library, which may change its
 	// node. The result waits for the next change.
-	libraryWatch(ctx context.Context, addresses []string, prefix string) func() error
+	clientWatch(ctx context.Context, addresses []string, prefix string) func() error
 	// committer returns the system's safest way to repeat a conditional write.
 	committer(ctx context.Context) writer
 	// writes returns how often each key with the prefix was written.

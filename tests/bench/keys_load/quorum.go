@@ -223,7 +223,7 @@ func (q quorumStore) committer(ctx context.Context) writer {
 	}
 }
 
-func (q quorumStore) libraryWatch(ctx context.Context, addresses []string,
+func (q quorumStore) clientWatch(ctx context.Context, addresses []string,
 	prefix string) func() error {
 	client := must(quorum.Connect(ctx, strings.Join(addresses, ",")))
 	next, _ := iter.Pull2(client.KV(q.topic).Watch(ctx, prefix))

@@ -93,7 +93,7 @@ func (b bench) frozenWatch(n []float64) any {
 	prefix, events := b.newPrefix(), make(chan string, clients)
 	each(clients, clients, func(number int) {
 		first := number % len(b.addresses)
-		next := b.leader.libraryWatch(b.ctx, slices.Concat(b.addresses[first:], b.addresses[:first]),
+		next := b.leader.clientWatch(b.ctx, slices.Concat(b.addresses[first:], b.addresses[:first]),
 			prefix)
 		go func() {
 			check(next())
