@@ -358,13 +358,13 @@ void KeyTables::Stop() {
 }
 
 // Followers keep whatever is committed, so only the leader can bound their memory.
-std::optional<CallError> KeyTables::FindLackOfLeaseRoom(PartitionId partition,
+std::optional<CallError> KeyTables::FindLackOfLeaseRoom(PartitionId partition, size_t write_bytes,
                                                         const Caller* caller) const {
   std::optional<KeyLimit> limit;
   std::string largest;
   {
     MutexLock lock(&mutex_);
-    limit = memory_.FindLackOfLeaseRoom(partition);
+    limit = memory_.FindLackOfLeaseRoom(partition, write_bytes);
     if (!limit.has_value()) return std::nullopt;
     largest = entries_.lower_bound({memory_.LargestLeaseTopic(), 0})->second.topic;
   }

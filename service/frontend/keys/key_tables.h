@@ -72,7 +72,8 @@ class KeyTables final : public TableRefresh::Owner, public std::enable_shared_fr
   bool Has(PartitionId partition) const;
   // The error for a new or larger key in a partition with leases, if it has no room. Call this from
   // the `done` of a request.
-  std::optional<CallError> FindLackOfLeaseRoom(PartitionId partition, const Caller* caller) const;
+  std::optional<CallError> FindLackOfLeaseRoom(PartitionId partition, size_t write_bytes,
+                                               const Caller* caller) const;
 
   // Keeps `parts` alive for work that belongs to no call. Null once the node shuts down.
   std::shared_ptr<void> Hold();

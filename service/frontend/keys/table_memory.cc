@@ -36,7 +36,7 @@ bool TableMemory::MayLoad(PartitionId id, TableNeed need, MonoTime now) const {
   if (table.leases_keys) return true;
   const bool waits =
       IsRecent(need == TableNeed::kRequired ? table.refused_at : table.failed_at, now);
-  return limit_ > 0 && (!waits || total_.current + table.known_bytes <= limit_ ||
+  return limit_ > 0 && (!waits || total_.current + table.known_bytes <= Capacity() ||
                         (need == TableNeed::kRequired && MayReclaim(id)));
 }
 
@@ -51,9 +51,9 @@ std::vector<PartitionId> TableMemory::Resize(PartitionId id, size_t bytes, bool 
   table.known_bytes = complete ? bytes : std::max(table.known_bytes, bytes);
   if (complete) table.failed_at = table.refused_at = MonoTime::min();
   const bool is_required = table.leases_keys || IsRecent(table.required_at, now);
-  const bool can_fit = table.leases_keys || bytes + leased_bytes_ <= limit_;
+  const bool can_fit = table.leases_keys || bytes + leased_.current <= Capacity();
   std::vector<PartitionId> evicted;
-  while (grows && total_.*measure > limit_ + (complete ? 0 : limit_ / 8)) {
+  while (grows && total_.*measure > Capacity(measure) + (complete ? 0 : limit_ / 8)) {
     std::optional<PartitionId> victim = can_fit ? FindIdleVictim(id, measure, now) : std::nullopt;
     if (!victim.has_value() && can_fit && is_required) {
       victim = FindBusyVictim(id, measure);
@@ -140,25 +140,33 @@ void TableMemory::NoteCompacted(PartitionId id) {
 void TableMemory::SetSize(PartitionId id, Size size) {
   Table& table = tables_.at(id);
   const size_t growth = size.current - table.size.current;
+  const size_t settled_growth = size.settled - table.size.settled;
   total_.current += growth;
-  total_.settled += size.settled - table.size.settled;
+  total_.settled += settled_growth;
   table.size = size;
   if (!table.leases_keys) return;
-  leased_bytes_ += growth;
+  leased_.current += growth;
+  leased_.settled += settled_growth;
   lease_topics_.at(id.topic) += growth;
+}
+
+size_t TableMemory::Capacity(Measure measure) const {
+  return std::max(limit_, leased_.*measure + reserve());
 }
 
 KeyLimit TableMemory::NodeLeaseLimit(size_t topic_bytes) const {
   const bool is_modest = topic_bytes < limit_ / 2 / lease_topics_.size();
-  return {KeyLimit::Kind::kNodeLeases, leased_bytes_, limit_ / 2 + (is_modest ? limit_ / 4 : 0)};
+  return {KeyLimit::Kind::kNodeLeases, leased_.current, limit_ / 2 + (is_modest ? limit_ / 4 : 0)};
 }
 
-std::optional<KeyLimit> TableMemory::FindLackOfLeaseRoom(PartitionId id) const {
+std::optional<KeyLimit> TableMemory::FindLackOfLeaseRoom(PartitionId id, size_t write_bytes) const {
   const KeyLimit own{KeyLimit::Kind::kPartitionLeases, BytesOf(id), lease_table_bytes_max_,
                      id.index};
-  for (const KeyLimit& limit : {own, NodeLeaseLimit(lease_topics_.at(id.topic))}) {
-    if (limit.used_bytes >= limit.limit_bytes) return limit;
-  }
+  if (own.used_bytes >= own.limit_bytes) return own;
+  const size_t topic_bytes = lease_topics_.at(id.topic);
+  const bool is_reserved = topic_bytes + write_bytes < reserve() / lease_topics_.size();
+  const KeyLimit node = NodeLeaseLimit(topic_bytes);
+  if (node.used_bytes >= node.limit_bytes && !is_reserved) return node;
   return std::nullopt;
 }
 

@@ -3,12 +3,16 @@
 //
 // Guarantees:
 //   1. A table with leases is never evicted or refused.
-//   2. Unless those alone exceed the limit, the tables fit it between their refreshes. Refreshes
-//      under way get an eighth more, so that most know their full size before they evict.
+//   2. Between their refreshes, the other tables fit what those leave of the limit, or the reserve.
+//      Refreshes under way get an eighth more, so that most know their full size before they evict.
 //   3. A table that a call has needed within a minute gives way only to leases, or to a topic of at
 //      most half the size of its own. It takes its room back if that topic turns out to be larger.
 //      Sizes are remembered, so two topics do not evict each other in turn.
 //   4. A Get that can scan evicts only idle tables, and its failed load refuses no other call.
+//   5. Other topics' leases never take a topic's equal share of a second reserve, for leases.
+//
+// The reserves come on top, because leases can overshoot any limit: a follower must keep what its
+// leader has admitted, and each leader knows only its own node, as of the last sweep.
 //
 // Thread: a plain value, without a clock.
 
@@ -53,8 +57,8 @@ class TableMemory {
   // The partition was compacted, so its last failure says nothing about the next load.
   void NoteCompacted(PartitionId id);
 
-  // The limit at which the partition takes no new or larger key now, if there is one.
-  std::optional<KeyLimit> FindLackOfLeaseRoom(PartitionId id) const;
+  // The limit that refuses a write of so many bytes with a new or larger key, if there is one.
+  std::optional<KeyLimit> FindLackOfLeaseRoom(PartitionId id, size_t write_bytes) const;
   // Some topic must have leases.
   TopicId LargestLeaseTopic() const;
   std::map<TopicId, KeyLimit> NearestLimits(MonoTime now) const;
@@ -92,6 +96,11 @@ class TableMemory {
   bool MayReclaim(PartitionId id) const;
   size_t KnownBytesOf(TopicId topic) const;
   void SetSize(PartitionId id, Size size);
+  // It is small because old topics keep their bytes when a new one shrinks the shares. A thousand
+  // topics that fill their shares one after another still take less than a quarter of the limit.
+  size_t reserve() const { return limit_ / 32; }
+  // What all tables may take together.
+  size_t Capacity(Measure measure = &Size::current) const;
   // The node's limit for leases, for a topic with so many bytes.
   KeyLimit NodeLeaseLimit(size_t topic_bytes) const;
 
@@ -101,7 +110,7 @@ class TableMemory {
   Size total_;
   // The bytes of each topic with leases, and their sum.
   std::map<TopicId, size_t> lease_topics_;
-  size_t leased_bytes_ = 0;
+  Size leased_;
 };
 
 }  // namespace quorum::transport

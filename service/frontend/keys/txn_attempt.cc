@@ -66,7 +66,11 @@ class LocalTxn : private TxnAttempt, public std::enable_shared_from_this<LocalTx
       return proven ? RefuseUnlessStored(verdict) : CatchUp();
     }
     if (table.leases_keys() && txn.Grows(table)) {
-      const auto error = tables_.FindLackOfLeaseRoom(partition.id, options.caller.get());
+      // About what a row and its lease take beyond their record.
+      constexpr size_t kPutOverheadBytes = 300;
+      const size_t bytes = txn.request().ByteSizeLong() +
+                           kPutOverheadBytes * static_cast<size_t>(txn.request().puts_size());
+      const auto error = tables_.FindLackOfLeaseRoom(partition.id, bytes, options.caller.get());
       if (error.has_value()) return RefuseUnlessStored(error->ToGrpc());
     }
     Append(&refreshed);

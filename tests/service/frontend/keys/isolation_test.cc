@@ -23,11 +23,13 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
+constexpr const char* kLeaseTopics[] = {"members", "sessions", "workers"};
+
 class Neighbour {
  public:
   Neighbour(KeyCluster* cluster, Prng prng) : cluster_(*cluster), prng_(prng) {
     cluster_.Create("bulk", /*leases=*/false, /*replicas=*/2);
-    cluster_.Create("members", /*leases=*/true);
+    for (const char* topic : kLeaseTopics) cluster_.Create(topic, /*leases=*/true);
   }
 
   // It ignores all its errors.
@@ -46,7 +48,8 @@ class Neighbour {
         for (int i = 0; i < 20; ++i) cluster_.Send<v1::ListResponse>(node, ListOf(topic));
         return;
       case 4:
-        return Import(node, "members", /*ttl_seconds=*/3'600);
+        for (const char* leased : kLeaseTopics) Import(node, leased, /*ttl_seconds=*/3'600);
+        return;
       case 5:
         return Import(node, "members", /*ttl_seconds=*/2);
       default:
@@ -116,6 +119,29 @@ TEST_P(IsolationTest, ASmallTopicGetsNoErrorAndLosesNoLock) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Seeds, IsolationTest, testing::Range<uint64_t>(0, 6));
+
+// A leader learns only at its next sweep what the other leaders have admitted.
+TEST(LeaseOvershootTest, ASmallTopicStillGetsLocksAndConditions) {
+  SimOptions options = CalmKeyOptions();
+  options.keys.table_memory = 256 << 10;
+  options.keys.sweep = seconds(10);
+  KeyCluster cluster(options);
+  for (const char* topic : kLeaseTopics) cluster.Create(topic, /*leases=*/true);
+  cluster.Create("live", /*leases=*/true);
+  cluster.Create("cfg");
+  for (const char* topic : kLeaseTopics)
+    EXPECT_EQ(cluster.Fill(topic, 0, 1'000, 3'000), "QUOTA_EXCEEDED");
+  cluster.RunFor(2 * options.keys.sweep);
+  for (int node = 1; node <= 3; ++node) {
+    ASSERT_GT(cluster.stats(node).table_bytes, options.keys.table_memory);
+    EXPECT_EQ(cluster.Call(node, PutOf("live", absl::StrCat(node), "v", 60)).reason(), "OK");
+    v1::PutRequest creation = PutOf("cfg", absl::StrCat(node), "v");
+    creation.set_if_absent(true);
+    EXPECT_EQ(cluster.Call(node, creation).reason(), "OK");
+    EXPECT_EQ(cluster.Call(node, ListOf("cfg")).reason(), "OK");
+  }
+  EXPECT_EQ(cluster.Fill("live", 0, 10, 3'000), "QUOTA_EXCEEDED");
+}
 
 TEST(FairWorkersTest, ABacklogDelaysOtherWorkByOneTask) {
   EventQueue queue;

@@ -44,7 +44,7 @@ class MemoryModel {
         CheckEviction(id, gone);
         tables_.at(gone).bytes = 0;
       }
-      CheckSum(complete || table.bytes == 0 ? kLimit : kLimit + kLimit / 8);
+      CheckSum(complete || table.bytes == 0 ? 0 : kLimit / 8);
     } while (table.bytes != 0 && table.bytes != full);
     return table.bytes == full;
   }
@@ -81,7 +81,7 @@ class MemoryModel {
     victim.evicted_by = by.topic;
   }
 
-  void CheckSum(size_t limit) const {
+  void CheckSum(size_t slack) const {
     size_t all = 0;
     size_t leased = 0;
     for (const auto& [id, table] : tables_) {
@@ -89,7 +89,7 @@ class MemoryModel {
       leased += table.leases ? table.bytes : 0;
     }
     EXPECT_EQ(memory.bytes(), all);
-    EXPECT_LE(all, std::max(limit, leased));
+    EXPECT_LE(all, std::max(kLimit, leased + kLimit / 32) + slack);
   }
 
   std::map<PartitionId, Table> tables_;
@@ -103,7 +103,7 @@ TEST(TableMemoryTest, RandomUsesKeepTheGuaranteesAndATinyTable) {
     for (uint64_t topic = 0; topic < 7; ++topic) model.Add(topic, /*leases=*/topic < 2);
     for (int step = 0; step < 100; ++step) {
       const uint64_t topic = prng.Below(6);
-      const size_t size = 10 + prng.Below(topic < 2 ? 360 : 1 + prng.Below(1'500));
+      const size_t size = 10 + prng.Below(topic < 2 ? 800 : 1 + prng.Below(1'500));
       const bool is_required = prng.Chance(500'000);
       const bool fits =
           model.Use(topic, size, is_required ? TableNeed::kRequired : TableNeed::kOptional);
@@ -161,17 +161,44 @@ TEST(TableMemoryTest, AWarningPrecedesEachRefusalOfLeasesAndAnEqualShareIsAdmitt
     for (int step = 0; step < 300; ++step) {
       const uint64_t topic = prng.Below(1 + prng.Below(1 + prng.Below(sizes.size())));
       const PartitionId id = MemoryModel::IdOf(topic);
-      if (model.memory.FindLackOfLeaseRoom(id).has_value()) {
+      if (model.memory.FindLackOfLeaseRoom(id, 5).has_value()) {
         const bool is_modest = sizes[topic] < kLimit / 2 / sizes.size();
         EXPECT_GE(model.memory.bytes(), is_modest ? kLimit * 3 / 4 : kLimit / 2);
         continue;
       }
       const double before = model.memory.NearestLimits(model.now).at(id.topic).ratio();
       model.Use(topic, sizes[topic] += 5, TableNeed::kRequired);
-      EXPECT_TRUE(before >= 0.8 || !model.memory.FindLackOfLeaseRoom(id).has_value());
+      EXPECT_TRUE(before >= 0.8 || !model.memory.FindLackOfLeaseRoom(id, 5).has_value());
     }
-    EXPECT_LE(model.memory.bytes(), kLimit * 3 / 4);
+    EXPECT_LE(model.memory.bytes(), kLimit * 3 / 4 + kLimit / 32);
   }
+}
+
+TEST(TableMemoryTest, LeasesInTheMiddleOfARefreshLeaveTheReserve) {
+  for (const size_t so_far : {kLimit / 2, 3 * kLimit}) {
+    MemoryModel model;
+    model.Add(1, /*leases=*/true);
+    model.Add(2, /*leases=*/false);
+    model.Use(1, 2 * kLimit, TableNeed::kRequired);
+    model.memory.Resize(MemoryModel::IdOf(1), so_far, /*complete=*/false, model.now);
+    EXPECT_TRUE(model.memory.Resize(MemoryModel::IdOf(2), 5, /*complete=*/true, model.now).empty());
+  }
+}
+
+TEST(TableMemoryTest, EachOfAThousandGreedyTopicsGetsALockAndAllFitTheLimit) {
+  constexpr size_t kMemory = 128 << 20;
+  constexpr size_t kLockBytes = 1 << 10;
+  TableMemory memory(kMemory, /*lease_table_bytes_max=*/kMemory);
+  for (uint64_t topic = 1; topic <= 1'000; ++topic) {
+    const PartitionId id{TopicId(topic), 0};
+    memory.Add(id, /*leases_keys=*/true);
+    ASSERT_FALSE(memory.FindLackOfLeaseRoom(id, kLockBytes).has_value()) << topic;
+    for (const size_t bytes : {size_t{1} << 20, kLockBytes}) {
+      while (!memory.FindLackOfLeaseRoom(id, bytes).has_value())
+        memory.Resize(id, memory.BytesOf(id) + bytes, /*complete=*/true, MonoTime());
+    }
+  }
+  EXPECT_LE(memory.bytes(), kMemory);
 }
 
 }  // namespace
