@@ -150,6 +150,16 @@ class MonitoringTest(unittest.TestCase):
                  lambda of: (name, f"node{node}") in self.prometheus.firing(of), pace)
 
     def test_1_each_query_of_the_dashboard_returns_data(self) -> None:
+        from quorum.v1 import key_pb2, key_pb2_grpc
+
+        self.cluster.create_topic("locks", config={
+            "cleanup.policy": "compact", "key.partitioner": "murmur2", "key.leases": "true"})
+        keys = key_pb2_grpc.KeyServiceStub(self.enterContext(self.cluster.channel(1)))
+        keys.Put(key_pb2.PutRequest(topic="locks", key="k", value="v", ttl={"seconds": DAY}),
+                 timeout=WAIT_SECONDS)
+        self.addCleanup(keys.Watch(key_pb2.WatchRequest(topic="locks")).cancel)
+        for title in ("Keys by topic", "Leases by topic", "Watchers by topic"):
+            wait(title, lambda of: self.panel(of, "topic") == {"locks": 1}, title)
         for title, queries in panels().items():
             for query in queries:
                 wait(f"{title}: {query}", self.prometheus.query, query)
