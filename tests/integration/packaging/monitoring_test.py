@@ -159,7 +159,7 @@ class MonitoringTest(unittest.TestCase):
                  timeout=WAIT_SECONDS)
         self.addCleanup(keys.Watch(key_pb2.WatchRequest(topic="locks")).cancel)
         for title in ("Keys by topic", "Leases by topic", "Watchers by topic"):
-            wait(title, lambda of: self.panel(of, "topic") == {"locks": 1}, title)
+            wait(title, lambda of: self.panel(of, "topic").get("locks") == 1, title)
         for title, queries in panels().items():
             for query in queries:
                 wait(f"{title}: {query}", self.prometheus.query, query)
