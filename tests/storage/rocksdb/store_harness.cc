@@ -210,7 +210,8 @@ void WriteFile(const std::string& path, const std::string& bytes) {
 std::vector<std::string> FilesBelow(const std::string& directory) {
   std::vector<std::string> files;
   for (const auto& entry : fs::recursive_directory_iterator(directory)) {
-    if (entry.is_regular_file()) files.push_back(fs::relative(entry.path(), directory).string());
+    // fs::relative throws if an open store deletes the file meanwhile.
+    if (entry.is_regular_file()) files.push_back(entry.path().lexically_relative(directory));
   }
   std::sort(files.begin(), files.end());
   return files;
