@@ -242,8 +242,9 @@ TEST(ConsumerTest, ConsumerThatReadsNothing_CanBeDestroyed) {
 }
 
 TEST(ConsumerTest, ConsumerThatReadsNothing_DoesNotDelayTheClientsEnd) {
-  FakeNode node;
+  // Outlives the node, whose handler may run until the node is destroyed.
   std::atomic<int> written{0};
+  FakeNode node;
   node.tail.Always(
       [&written](grpc::ServerContext* context, const v1::TailRequest&, TailWriter writer) {
         v1::TailResponse message = RecordsMessage(0, 0, 2000);
@@ -475,8 +476,9 @@ TEST(ConsumerTest, RemovedPartition_IsSilentAndCanBeAddedAgain) {
 
 TEST(ConsumerTest, SlowApplication_StopsTheServer) {
   constexpr int kMessages = 2000;
-  FakeNode node;
+  // Outlives the node, whose handler may run until the node is destroyed.
   std::atomic<int> written{0};
+  FakeNode node;
   node.tail.Always(
       [&written](grpc::ServerContext* context, const v1::TailRequest&, TailWriter writer) {
         v1::TailResponse message = RecordsMessage(0, 0, kMessages);
