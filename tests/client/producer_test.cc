@@ -108,15 +108,17 @@ TEST_F(ProducerTest, UnknownOutcome_RaisesTheEpochAndGoesOn) {
   FakeLog other;
   const auto before = node_.append.requests();
   node_.append.Always(
-      [](grpc::ServerContext*, const v1::AppendRequest&, v1::AppendResponse* answer) {
+      [before](grpc::ServerContext*, const v1::AppendRequest& request, v1::AppendResponse* answer) {
+        // The last attempt of the first append may still arrive, and an answer would settle it.
+        if (request.records(0).value() == "a")
+          return grpc::Status(grpc::StatusCode::UNAVAILABLE, "lost");
+        EXPECT_EQ(request.producer().producer_id(), before.back().producer().producer_id());
+        EXPECT_EQ(request.producer().producer_epoch(), 1);
+        EXPECT_EQ(request.producer().base_sequence(), 0);
         answer->set_base_offset(1);
         return grpc::Status::OK;
       });
   EXPECT_EQ(LetterOf(producer.AppendAndWait(SpecOf("b"))), 'C');
-  const auto requests = node_.append.requests();
-  EXPECT_EQ(requests.back().producer().producer_id(), before.back().producer().producer_id());
-  EXPECT_EQ(requests.back().producer().producer_epoch(), 1);
-  EXPECT_EQ(requests.back().producer().base_sequence(), 0);
 }
 
 TEST_F(ProducerTest, RefusedBatch_GivesItsSequenceToTheNext) {

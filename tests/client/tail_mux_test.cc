@@ -286,7 +286,7 @@ TEST_F(TailMuxTest, SuspendAndAwaitOffset_ReopenTheTailAtItsPosition) {
 }
 
 TEST_F(TailMuxTest, ManyTails_AreAddedInRequestsOfLimitedSize) {
-  node_.tail_many.Always(SendNextRecord());
+  node_.tail_many.Always([](auto&&...) { return grpc::Status::OK; });
   Connect();
   OnLoop([this] {
     for (uint32_t partition = 0; partition < 2500; ++partition) {
