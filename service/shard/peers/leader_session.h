@@ -169,7 +169,8 @@ class LeaderSession {
   // When Flush and HasGap must be called at the latest; kNever if no request waits or is held.
   MonoTime deadline() const;
 
-  // When the last request was executed.
+  // When the first and the last request were executed.
+  MonoTime opened_at() const { return opened_at_; }
   MonoTime executed_at() const { return executed_at_; }
   // When the last request was executed, if the follower follows the partition in this epoch.
   std::optional<MonoTime> LastSeen(PartitionId partition, Epoch epoch) const;
@@ -303,6 +304,7 @@ class LeaderSession {
   // catalog not counted.
   size_t bytes_without_room_ = 0;
   bool hurried_ = false;
+  MonoTime opened_at_;
   MonoTime executed_at_;
   std::map<PartitionId, Entry> entries_;
   std::map<PartitionId, Ready> ready_;

@@ -1,13 +1,22 @@
 #include "service/shard/peers/voter_health.h"
 
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <optional>
+#include <set>
 #include <variant>
 
 #include "service/raft/replica_progress.h"
 
 namespace quorum::shard {
+namespace {
+
+// How long a cut may still be reported after its callee is back. The caller has to reconnect and
+// probe again, and this node has to poll the caller. Each step takes about a second.
+constexpr Duration kCutReportLag = std::chrono::seconds(5);
+
+}  // namespace
 
 raft::Soundness VoterHealthChecker::Judge(const HostedReplica& hosted,
                                           const ReplicaKey& key) const {
@@ -75,17 +84,27 @@ raft::Soundness VoterHealthChecker::JudgeFollower(const HostedReplica& hosted,
 // One end of each cut is blamed, so that the healthy voters can elect a leader. That is the callee,
 // unless the caller is a follower with more cuts. The leader trusts its own calls, because it gets
 // no reports from the nodes that it cannot reach. The word of a silent voter does not count,
-// because the fault is probably its own.
+// because the fault is probably its own. Nor does a cut count against its caller if the callee has
+// just opened its fetch session, because it may date from the callee's downtime.
 bool VoterHealthChecker::IsCutOff(const HostedReplica& hosted, NodeId node) const {
   if (cuts_.empty()) return false;
   std::vector<NodeId> heard;
+  std::set<NodeId> returned;
   for (const Voter& voter : hosted.replica.voters().Latest()) {
-    if (Hears(hosted, voter.key)) heard.push_back(voter.key.id);
+    if (!Hears(hosted, voter.key)) continue;
+    heard.push_back(voter.key.id);
+    const LeaderSession* session = sessions_.FindFollower(voter.key, hosted.lane);
+    if (session != nullptr && context_.now - session->opened_at() < kCutReportLag) {
+      returned.insert(voter.key.id);
+    }
   }
   const auto cut = [this](NodeId from, NodeId to) { return cuts_.count(std::make_pair(from, to)); };
   const auto cuts_of = [&](NodeId end) {
     size_t count = 0;
-    for (const NodeId other : heard) count += cut(end, other) + cut(other, end);
+    for (const NodeId other : heard) {
+      count += cut(other, end);
+      if (returned.count(other) == 0) count += cut(end, other);
+    }
     return count;
   };
   const auto blames_caller = [&](NodeId from, NodeId to) {

@@ -260,13 +260,14 @@ void ShardCluster::Advance(Duration by) {
   }
 }
 
-void ShardCluster::Birth(PartitionId partition, size_t first) {
+void ShardCluster::Birth(PartitionId partition, size_t first, int32_t voters) {
+  const auto count = static_cast<size_t>(voters);
   for (const auto& node : nodes_) {
-    if (node->id > kNodes) break;
+    if (node->id > voters) break;
     BirthCall call;
     call.partition = partition;
-    call.initial_voters = VotersOf(kNodes);
-    call.position = (static_cast<size_t>(node->id - 1) + kNodes - first) % kNodes;
+    call.initial_voters = VotersOf(voters);
+    call.position = (static_cast<size_t>(node->id - 1) + count - first) % count;
     call.done = [] {};
     CHECK(node->shard->Post(std::move(call)));
   }

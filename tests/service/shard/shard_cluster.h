@@ -70,12 +70,11 @@ class ShardCluster {
   using Tap = std::function<bool(const LaneRequest&, LaneResponse*)>;
 
   explicit ShardCluster(uint32_t lanes = 1);
-  // Nodes above kNodes are not voters of the partitions that Birth creates.
   ShardCluster(int32_t nodes, const ShardConfig& config);
   ~ShardCluster();
 
-  // Creates the partition on all nodes. Node 1 + `first` campaigns at once.
-  void Birth(PartitionId partition, size_t first);
+  // Creates the partition on the first `voters` nodes. Node 1 + `first` campaigns at once.
+  void Birth(PartitionId partition, size_t first, int32_t voters = kNodes);
   void Advance(Duration by);
   // Stops the machine of a node permanently. Requests to it time out.
   void Stop(int32_t node);

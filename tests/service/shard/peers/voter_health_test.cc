@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <variant>
+#include <vector>
 
 #include "service/raft/soundness.h"
 #include "tests/service/shard/shard_cluster.h"
@@ -95,6 +96,7 @@ TEST_F(SoundnessJudgeTest, ACutCountsOnlyIfAVoterThatIsHeardReportsIt) {
 }
 
 TEST_F(SoundnessJudgeTest, AFollowerThatAccusesAllOthersIsBlamedItself) {
+  cluster_.Advance(Ms(5000));
   CutsCall call;
   for (const int32_t to : {1, 3}) call.cuts.emplace(NodeId(2), NodeId(to));
   ASSERT_TRUE(cluster_.shard(1).Post(ShardCall(call)));
@@ -102,6 +104,40 @@ TEST_F(SoundnessJudgeTest, AFollowerThatAccusesAllOthersIsBlamedItself) {
   EXPECT_EQ(Of(1), Soundness::kSound);
   EXPECT_EQ(Of(2), Soundness::kUnreachable);
   EXPECT_EQ(Of(3), Soundness::kSound);
+}
+
+TEST(RestartedVotersTest, CutsFromTheirDowntimeDoNotCountAgainstTheVoterThatStayed) {
+  constexpr PartitionId kTopic{TopicId(7), 0};
+  for (const bool restart : {true, false}) {
+    SCOPED_TRACE(restart ? "restart" : "network outage");
+    ShardCluster cluster(5, ShardConfig());
+    cluster.Birth(kTopic, 0, /*voters=*/5);
+    cluster.Advance(Ms(10'000));
+    ASSERT_EQ(cluster.LeaderOf(kTopic), 1);
+    CutsCall call;
+    for (const int32_t node : {4, 5}) {
+      call.cuts.emplace(NodeId(2), NodeId(node));
+      restart ? cluster.Kill(node) : cluster.Cut(node, 1);
+    }
+    ASSERT_TRUE(cluster.shard(1).Post(ShardCall(call)));
+    cluster.Advance(Ms(10'000));
+    cluster.Heal();
+    if (restart) {
+      for (const int32_t node : {4, 5}) cluster.Restart(node);
+    }
+    const auto unreachable = [&] {
+      std::vector<int32_t> nodes;
+      for (const auto& [id, soundness] : cluster.shard(1).JudgeVoters(kTopic)) {
+        if (soundness == Soundness::kUnreachable) nodes.push_back(id.value());
+      }
+      return nodes;
+    };
+    cluster.Advance(Ms(4500));
+    EXPECT_EQ(unreachable(), std::vector({4, 5}));
+    // Cuts that outlast the return are the caller's fault.
+    cluster.Advance(Ms(10'000));
+    EXPECT_EQ(unreachable(), std::vector({2}));
+  }
 }
 
 }  // namespace
