@@ -60,6 +60,9 @@ struct NodeLiveness {
   std::set<NodeId> live;
   // The nodes whose replica of the catalog is degraded (soundness.h). New replicas avoid them.
   std::set<NodeId> weak;
+  // Those of them that are low on disk space. They are the last choice, because appends need a
+  // majority with free space, while the other faults often end within seconds.
+  std::set<NodeId> full;
   // The voters of `__metadata` when `live` was made.
   VoterSet metadata_voters;
   // When `live` was made, and when each registered directory had been heard last by then. A

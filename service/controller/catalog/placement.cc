@@ -16,13 +16,15 @@ namespace {
 struct PlacedNode {
   ReplicaKey key;
   bool weak = false;
+  bool full = false;
   // Equal for the nodes of one rack. A node without a rack has a number of its own.
   size_t rack = 0;
   NodeLoad load;
 };
 
 std::vector<PlacedNode> ListNodes(std::vector<ReplicaKey> live, std::map<NodeId, NodeLoad> load,
-                                  const Racks& racks, const std::set<NodeId>& weak) {
+                                  const Racks& racks, const std::set<NodeId>& weak,
+                                  const std::set<NodeId>& full) {
   std::sort(live.begin(), live.end());
   std::map<std::string, size_t> rack_numbers;
   std::vector<PlacedNode> nodes;
@@ -30,18 +32,18 @@ std::vector<PlacedNode> ListNodes(std::vector<ReplicaKey> live, std::map<NodeId,
     size_t rack = nodes.size();
     const auto named = racks.find(key.id);
     if (named != racks.end()) rack = rack_numbers.try_emplace(named->second, rack).first->second;
-    nodes.push_back({key, weak.count(key.id) > 0, rack, load[key.id]});
+    nodes.push_back({key, weak.count(key.id) > 0, full.count(key.id) > 0, rack, load[key.id]});
   }
   return nodes;
 }
 
 // Takes `count` of the nodes: each time the least loaded one in the emptiest racks, and of equal
-// ones the next from `first` on. Weak nodes come after all others.
+// ones the next from `first` on. Weak nodes come after all others, the full ones last.
 std::vector<PlacedNode*> Spread(std::vector<PlacedNode>& nodes, size_t first, uint32_t count) {
   std::vector<PlacedNode*> chosen;
   std::vector<uint32_t> in_rack(nodes.size());
   const auto cost = [&in_rack](const PlacedNode* node) {
-    return std::make_tuple(node->weak, in_rack[node->rack], node->load.replicas);
+    return std::make_tuple(node->weak, node->full, in_rack[node->rack], node->load.replicas);
   };
   while (chosen.size() < count) {
     PlacedNode* best = nullptr;
@@ -105,15 +107,17 @@ std::optional<ReplicaKey> ChooseTaker(const std::vector<ReplicaKey>& candidates,
 std::vector<std::vector<ReplicaKey>> Place(const std::vector<ReplicaKey>& live,
                                            uint32_t partition_count, uint32_t replica_count,
                                            std::map<NodeId, NodeLoad> load, const Racks& racks,
-                                           const std::set<NodeId>& weak) {
+                                           const std::set<NodeId>& weak,
+                                           const std::set<NodeId>& full) {
   CHECK_GE(replica_count, 1u);
   CHECK_GE(live.size(), replica_count);
-  std::vector<PlacedNode> nodes = ListNodes(live, std::move(load), racks, weak);
+  std::vector<PlacedNode> nodes = ListNodes(live, std::move(load), racks, weak, full);
   std::vector<std::vector<ReplicaKey>> assignments(partition_count);
   for (uint32_t index = 0; index < partition_count; ++index) {
     std::vector<PlacedNode*> chosen = Spread(nodes, index % nodes.size(), replica_count);
     std::stable_sort(chosen.begin(), chosen.end(), [](const PlacedNode* a, const PlacedNode* b) {
-      return std::tie(a->weak, a->load.leaders) < std::tie(b->weak, b->load.leaders);
+      return std::tie(a->weak, a->full, a->load.leaders) <
+             std::tie(b->weak, b->full, b->load.leaders);
     });
     ++chosen.front()->load.leaders;
     for (PlacedNode* node : chosen) {

@@ -46,10 +46,11 @@ std::optional<ReplicaKey> ChooseTaker(const std::vector<ReplicaKey>& candidates,
 // fewest replicas, and among these the node that is the preferred leader of the fewest partitions
 // comes first. The order of equal nodes rotates with the partition's index, so that they take
 // turns. `live` must hold at least `replica_count` nodes. Those in `weak` get a replica only if the
-// others are too few, and come last.
+// others are too few, and come last. `full` is a subset of `weak`, and comes last of all.
 std::vector<std::vector<ReplicaKey>> Place(const std::vector<ReplicaKey>& live,
                                            uint32_t partition_count, uint32_t replica_count,
                                            std::map<NodeId, NodeLoad> load, const Racks& racks = {},
-                                           const std::set<NodeId>& weak = {});
+                                           const std::set<NodeId>& weak = {},
+                                           const std::set<NodeId>& full = {});
 
 }  // namespace quorum::controller

@@ -185,7 +185,7 @@ Judgement PlaceTopic(const Facts& facts, const TopicCreation& creation,
             creation.replaces,
             facts.catalog.Allows(Feature::kBackupDigests) ? creation.backup_digest : ""});
   const auto assignments = Place(live, creation.partitions, replicas, CountLoad(facts.catalog),
-                                 ListRacks(facts.catalog), facts.nodes.weak);
+                                 ListRacks(facts.catalog), facts.nodes.weak, facts.nodes.full);
   for (uint32_t index = 0; index < creation.partitions; ++index) {
     PartitionPlan plan;
     plan.id = PartitionId{judgement.topic, index};
@@ -247,7 +247,7 @@ Judgement AddPartitions(const Facts& facts, Topic topic, uint32_t count) {
   const uint32_t replicas = MakeTopicView(catalog, topic)->replica_count;
   if (replicas > live.size()) return RefuseTooFewNodes(facts, replicas, live.size());
   const auto assignments = Place(live, count - before, replicas, CountLoad(catalog),
-                                 ListRacks(catalog), facts.nodes.weak);
+                                 ListRacks(catalog), facts.nodes.weak, facts.nodes.full);
   Judgement judgement;
   judgement.Write(topic);
   const Epoch after_epoch = InheritedEpoch(catalog, topic);
@@ -276,8 +276,10 @@ Judgement AddReplicas(const Facts& facts, Topic topic, uint32_t count) {
   if (auto refusal = RefuseVoterChanges(facts)) return *std::move(refusal);
   const std::vector<ReplicaKey> live = LiveReplicas(facts);
   std::vector<ReplicaKey> healthy;
+  std::vector<ReplicaKey> with_room;
   for (const ReplicaKey& key : live) {
     if (facts.nodes.weak.count(key.id) == 0) healthy.push_back(key);
+    if (facts.nodes.full.count(key.id) == 0) with_room.push_back(key);
   }
   const Racks racks = ListRacks(catalog);
   std::map<NodeId, NodeLoad> load = CountLoad(catalog);
@@ -297,6 +299,7 @@ Judgement AddReplicas(const Facts& facts, Topic topic, uint32_t count) {
     std::vector<ReplicaKey> target = plan->assignment;
     while (target.size() < count) {
       std::optional<ReplicaKey> taker = ChooseTaker(healthy, target, plan->leaving, load, racks);
+      if (!taker.has_value()) taker = ChooseTaker(with_room, target, plan->leaving, load, racks);
       if (!taker.has_value()) taker = ChooseTaker(live, target, plan->leaving, load, racks);
       target.push_back(taker.value());
       ++load[taker->id].replicas;

@@ -27,9 +27,13 @@ bool Liveness::CountLive(const shard::PartitionDescription& metadata) {
     if (metadata.now - at <= config_.fetch_timeout * 3 / 2) live.insert(key.id);
   };
   nodes_.weak.clear();
+  nodes_.full.clear();
   for (const raft::ReplicaDescription& row : metadata.replicas) {
     const bool weak = row.soundness.has_value() && raft::IsDegraded(*row.soundness);
-    if (weak && catalog_.IsCurrent(row.key)) nodes_.weak.insert(row.key.id);
+    if (weak && catalog_.IsCurrent(row.key)) {
+      nodes_.weak.insert(row.key.id);
+      if (row.soundness == raft::Soundness::kNoRoom) nodes_.full.insert(row.key.id);
+    }
     if (row.last_fetch.has_value()) hear(row.key, *row.last_fetch);
   }
   for (const auto& [key, at] : reported_at_) hear(key, at);

@@ -9,6 +9,7 @@ unreachable because the others know it by the address of a relay, which the test
 import contextlib
 import json
 import os
+import re
 import sys
 import tempfile
 import time
@@ -39,11 +40,18 @@ class Cluster(LocalCluster):
         return contextlib.closing(Proxy(lambda _: self.addresses[node], self._relay_ports[node]))
 
     def await_status(self, topic, *texts):
+        status = ""
+
         def shows():
+            nonlocal status
             status = self.ctl(f"status {topic}", check=False)
             return all(text in status for text in texts)
 
-        wait_until(f"the status of {topic} shows {texts}", shows, pause=0.2)
+        try:
+            wait_until(f"the status of {topic} shows {texts}", shows, pause=0.2)
+        except AssertionError as error:
+            error.add_note(status)
+            raise
 
     def assignments(self, topic):
         rows = json.loads(self.ctl(f"status {topic} -o json"))["partitions"]
@@ -85,6 +93,9 @@ class SoundnessTest(unittest.TestCase):
         self.start(cluster)
         for node in (4, 5):
             cluster.restart(node, FULL)
+        # A full controller soon hands over, and its successor has yet to hear all nodes.
+        wait_until("a node with room is the controller", pause=0.2, condition=lambda: re.search(
+            "controller [123] ", cluster.ctl("status __metadata", check=False)))
         cluster.await_status("__metadata", "5 of 5 live", "4(no-room)", "5(no-room)")
         cluster.ctl("topic create new --partitions=5 --replicas=3")
         cluster.await_status("new", "5 healthy")

@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <memory>
@@ -55,6 +56,37 @@ TEST_F(Growth, AddedReplicasSpreadOverRacksAndKeepThePreferredLeaders) {
     EXPECT_EQ(View()->partitions[index].assignment[0], before->partitions[index].assignment[0]);
   }
   EXPECT_EQ(ViewOf(4).replicas, 2u);
+}
+
+TEST_F(Growth, AFullNodeComesAfterOneThatAPeerCannotReach) {
+  Start(5, 0);
+  // Load alone would prefer the full nodes.
+  CreateOn({1, 2, 3});
+  for (int id = 1; id <= 5; ++id) {
+    ASSERT_TRUE(node(id).shard()->Post(shard::CutsCall{{{NodeId(2), NodeId(3)}}}));
+  }
+  for (const int id : {4, 5}) {
+    ASSERT_TRUE(node(id).shard()->Post(shard::DiskRoomCall{shard::DiskRoom::kLow}));
+  }
+  cluster().RunFor(std::chrono::seconds(5));
+  const auto assigned = [&](uint32_t index) {
+    Nodes nodes;
+    const auto view = View();
+    for (const ReplicaKey& key : view->partitions[index].assignment)
+      nodes.push_back(key.id.value());
+    std::sort(nodes.begin(), nodes.end());
+    return nodes;
+  };
+  id_ = cluster().Create("three", 1, 3).topic->id;
+  EXPECT_EQ(assigned(0), Nodes({1, 2, 3}));
+  ASSERT_EQ(Grow(2, {}).error, ControllerError::kNone);
+  EXPECT_EQ(assigned(1), Nodes({1, 2, 3}));
+  id_ = Create(1, 2).topic;
+  EXPECT_EQ(assigned(0), Nodes({1, 2}));
+  ASSERT_EQ(Grow({}, 3).error, ControllerError::kNone);
+  EXPECT_EQ(assigned(0), Nodes({1, 2, 3}));
+  ASSERT_EQ(Grow({}, 5).error, ControllerError::kNone);
+  EXPECT_EQ(assigned(0), Nodes({1, 2, 3, 4, 5}));
 }
 
 TEST_F(Growth, AddedPartitionsElectAboveTheEpochOfARestore) {

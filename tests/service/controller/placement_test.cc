@@ -24,6 +24,7 @@ struct Cluster {
   std::map<NodeId, NodeLoad> load;
   Racks racks;
   std::set<NodeId> weak;
+  std::set<NodeId> full;
 };
 
 std::vector<ReplicaKey> PlaceBySorting(uint32_t index, uint32_t replicas, Cluster& cluster) {
@@ -32,6 +33,7 @@ std::vector<ReplicaKey> PlaceBySorting(uint32_t index, uint32_t replicas, Cluste
     std::stable_sort(keys.begin(), keys.end(),
                      [&](const auto& a, const auto& b) { return cost(a.id) < cost(b.id); });
   };
+  const auto faults = [&](NodeId id) { return cluster.weak.count(id) + cluster.full.count(id); };
   std::sort(order.begin(), order.end());
   std::rotate(order.begin(), order.begin() + static_cast<int64_t>(index % order.size()),
               order.end());
@@ -40,14 +42,12 @@ std::vector<ReplicaKey> PlaceBySorting(uint32_t index, uint32_t replicas, Cluste
   while (chosen.size() < replicas) {
     std::vector<ReplicaKey> best = order;
     sort_by(best, [&](NodeId id) {
-      return std::make_pair(cluster.weak.count(id), CountRackMates(cluster.racks, chosen, id));
+      return std::make_pair(faults(id), CountRackMates(cluster.racks, chosen, id));
     });
     chosen.push_back(best.front());
     order.erase(std::find(order.begin(), order.end(), best.front()));
   }
-  sort_by(chosen, [&](NodeId id) {
-    return std::make_pair(cluster.weak.count(id), cluster.load[id].leaders);
-  });
+  sort_by(chosen, [&](NodeId id) { return std::make_pair(faults(id), cluster.load[id].leaders); });
   for (const ReplicaKey& key : chosen) ++cluster.load[key.id].replicas;
   ++cluster.load[chosen.front().id].leaders;
   return chosen;
@@ -61,11 +61,13 @@ TEST(PlacementRulesTest, AgreesWithSortingInRandomClusters) {
       cluster.live.push_back({NodeId(id), DirectoryId{1, prng.Next()}});
       if (prng.Chance(500'000)) cluster.load[NodeId(id)] = {prng.Below(6), prng.Below(3)};
       if (prng.Chance(600'000)) cluster.racks[NodeId(id)] = std::to_string(prng.Below(3));
-      if (prng.Chance(200'000)) cluster.weak.insert(NodeId(id));
+      if (prng.Chance(600'000)) continue;
+      cluster.weak.insert(NodeId(id));
+      if (prng.Chance(500'000)) cluster.full.insert(NodeId(id));
     }
     const auto replicas = static_cast<uint32_t>(1 + prng.Below(cluster.live.size()));
     const auto placed =
-        Place(cluster.live, 12, replicas, cluster.load, cluster.racks, cluster.weak);
+        Place(cluster.live, 12, replicas, cluster.load, cluster.racks, cluster.weak, cluster.full);
     ASSERT_EQ(placed.size(), 12u);
     for (uint32_t index = 0; index < 12; ++index) {
       ASSERT_EQ(placed[index], PlaceBySorting(index, replicas, cluster)) << "round " << round;
