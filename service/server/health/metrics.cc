@@ -209,7 +209,7 @@ void AddKeysByTopic(const NodeStats& stats, Page* page) {
   page->Gauge("quorum_key_watchers", "Open Watch calls.");
   for (const KeyTotals& row : rows) page->Row(row.watchers, {{"topic", row.name}});
   page->Gauge("quorum_key_limit_used_ratio",
-              "Use of the fullest limit on table memory or leases; calls fail at 1.");
+              "Use of the fullest limit on table memory or leases; calls can fail at 1.");
   for (const KeyTotals& row : rows) page->Row(row.ratio, {{"topic", row.name}});
 }
 
