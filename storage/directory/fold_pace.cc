@@ -1,10 +1,12 @@
 #include "storage/directory/fold_pace.h"
 
+#include <algorithm>
+
 namespace quorum::storage {
 
-void FoldPace::SetHeadroom(uint64_t bytes) {
+void FoldPace::SetHeadroom(uint64_t bytes, bool low) {
   MutexLock lock(&mutex_);
-  headroom_ = bytes;
+  headroom_ = low ? UINT64_MAX : std::max(bytes, kHeadroomMin);
   changed_.NotifyAll();
 }
 
@@ -15,7 +17,7 @@ bool FoldPace::TryGrow(uint64_t bytes) {
     recent_bytes_ -= recent_.front().second;
   }
   // The headroom does not show this fold yet.
-  if (!recent_.empty() && headroom_ > 0 && recent_bytes_ + 2 * bytes > headroom_) return false;
+  if (!recent_.empty() && recent_bytes_ + 2 * bytes > headroom_) return false;
   recent_.emplace_back(now, bytes);
   recent_bytes_ += bytes;
   return true;

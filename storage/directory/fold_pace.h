@@ -2,7 +2,7 @@
 //
 // A fold takes its space at once. The log that it replaces is freed seconds later, after a trim and
 // a garbage collection. So within one period, images may grow only by as much headroom as they
-// leave. The first fold of a period never waits, and none does without headroom, because a full
+// leave. The first fold of a period never waits, and none does below the mark, because a full
 // disk needs folds most.
 //
 // Thread: any.
@@ -23,11 +23,14 @@ namespace quorum::storage {
 class FoldPace {
  public:
   static constexpr Duration kPeriod = std::chrono::seconds(20);
+  // Less headroom counts as this much, so that folds which hardly grow do not take a period each.
+  static constexpr uint64_t kHeadroomMin = uint64_t{4} << 20;
 
   explicit FoldPace(const Clock& clock) : clock_(clock) {}
 
-  // The free space above the low-water mark.
-  void SetHeadroom(uint64_t bytes);
+  // The share of the headroom that folds may take, and whether the disk is below its low-water
+  // mark.
+  void SetHeadroom(uint64_t bytes, bool low);
   // Returns false if an image may not grow by so many bytes yet.
   bool TryGrow(uint64_t bytes);
   // Blocks until it may, or until Stop.

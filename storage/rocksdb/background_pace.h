@@ -46,7 +46,7 @@ class BackgroundPace : public rocksdb::RateLimiter {
   // A synced write begins, and ends. There is one at a time.
   void NoteWrite(size_t bytes);
   void NoteSynced();
-  // As GarbageCollector::SetHeadroom.
+  // As RocksStore::SetHeadroom.
   void SetHeadroom(uint64_t bytes);
 
   // RocksDB calls this before it writes a piece.

@@ -111,6 +111,20 @@ size_t FilesToEmpty(const std::vector<BlobFileUse>& files, uint64_t key_bytes, b
   return best;
 }
 
+size_t FilesInOneMove(const std::vector<BlobFileUse>& files, uint64_t wanted, uint64_t free,
+                      uint64_t headroom, bool low) {
+  // The old files stay until their last live batch has moved, and new records need room too.
+  const uint64_t room = free / 4;
+  size_t count = 0;
+  uint64_t moved = 0;
+  while (count < files.size() && moved < wanted && moved + files[count].live <= room) {
+    // Only a single file may take the disk below its low-water mark.
+    if (moved > 0 && !low && moved + files[count].live > headroom / 2) break;
+    moved += files[count++].live;
+  }
+  return count;
+}
+
 void GarbageCollector::Backlog::Add(const KeyRange& range) {
   std::string& end = ranges[range.begin];
   end = std::max(end, range.end);
@@ -157,8 +171,9 @@ void GarbageCollector::SetErasure(const ErasureRule& rule) {
   if (rule.erase_now) PlanErasure(Duration::zero());
 }
 
-void GarbageCollector::SetHeadroom(uint64_t bytes) {
+void GarbageCollector::SetHeadroom(uint64_t bytes, bool low) {
   MutexLock lock(&mutex_);
+  low_ = low;
   const double share_before = GarbageShare(garbage_left_, std::exchange(headroom_, bytes));
   if (GarbageShare(garbage_left_, bytes) >= share_before) return;
   needs_space_ = true;
@@ -305,23 +320,17 @@ std::optional<double> GarbageCollector::NextCutoff(bool settled) {
     if (file.blob_file_number <= erase_through_) ++to_erase;
   }
   uint64_t headroom = 0;
+  bool low = false;
   {
     MutexLock lock(&mutex_);
     headroom = headroom_;
+    low = low_;
   }
   const size_t worth = std::max(to_erase, FilesToEmpty(files, log.size, settled, headroom));
   DiskSpace space;
   if (worth == 0 || ReadDiskSpace(path_, &space).has_value()) return std::nullopt;
-  // The old files stay until their last live batch has moved, and new records need room too.
-  const uint64_t room = space.free / 4;
   const uint64_t wanted = std::max(options_.move_bytes, 4 * log.size);
-  size_t count = 0;
-  uint64_t moved = 0;
-  while (count < worth && moved < wanted && moved + files[count].live <= room) {
-    // Only a single file may take the disk below its low-water mark.
-    if (moved > 0 && headroom > 0 && moved + files[count].live > headroom / 2) break;
-    moved += files[count++].live;
-  }
+  const size_t count = std::min(worth, FilesInOneMove(files, wanted, space.free, headroom, low));
   LOG_IF(WARNING, count == 0 && to_erase > 0) << "The disk lacks the free space to erase deleted "
                                                  "values, so max.compaction.lag.ms is not kept.";
   if (count == 0) return std::nullopt;

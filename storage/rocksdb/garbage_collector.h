@@ -55,9 +55,14 @@ struct BlobFileUse {
 // How many of `files`, which begin with the oldest, are worth emptying. RocksDB can empty only the
 // oldest ones, and it rewrites `key_bytes` of tables for that. While deletions go on (`settled` is
 // false), a move must free more, because the next trim may free the same files at no cost. A move
-// may free much less if the garbage exceeds `headroom`, the free space above the low-water mark.
+// may free much less if the garbage exceeds `headroom` (GarbageCollector::SetHeadroom).
 size_t FilesToEmpty(const std::vector<BlobFileUse>& files, uint64_t key_bytes, bool settled,
                     uint64_t headroom = UINT64_MAX);
+
+// How many of `files` the next move empties, to move about `wanted` live bytes on a disk with
+// `free` bytes. `headroom` and `low` are those of GarbageCollector::SetHeadroom.
+size_t FilesInOneMove(const std::vector<BlobFileUse>& files, uint64_t wanted, uint64_t free,
+                      uint64_t headroom, bool low);
 
 class GarbageCollector {
  public:
@@ -93,8 +98,9 @@ class GarbageCollector {
 
   void OnDeleted(const Deletion& deletion);
   void SetErasure(const ErasureRule& rule);
-  // The free space above the low-water mark.
-  void SetHeadroom(uint64_t bytes);
+  // The share of the headroom that garbage may take, and whether the disk is below its low-water
+  // mark.
+  void SetHeadroom(uint64_t bytes, bool low);
 
  private:
   // Deletions that the collector has not handled yet.
@@ -146,6 +152,7 @@ class GarbageCollector {
   std::map<PartitionId, Duration> erasure_waits_ ABSL_GUARDED_BY(mutex_);
   MonoTime erase_at_ ABSL_GUARDED_BY(mutex_) = kNever;
   uint64_t headroom_ ABSL_GUARDED_BY(mutex_) = UINT64_MAX;
+  bool low_ ABSL_GUARDED_BY(mutex_) = false;
   // The garbage that the last run has left, and whether the headroom has fallen too far since.
   uint64_t garbage_left_ ABSL_GUARDED_BY(mutex_) = 0;
   bool needs_space_ ABSL_GUARDED_BY(mutex_) = false;

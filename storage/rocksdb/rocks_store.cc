@@ -140,12 +140,12 @@ uint64_t RocksStore::ImageBytes() const { return images_->keeper().bytes(); }
 
 void RocksStore::KeepFreeOfImages(uint64_t bytes) { images_->folder().KeepFree(bytes); }
 
-void RocksStore::SetHeadroom(uint64_t bytes) {
+void RocksStore::SetHeadroom(uint64_t bytes, bool low) {
   database_->pace().SetHeadroom(bytes);
   // Appends go on until the space of a fold has come back, so they get the other half.
   const uint64_t half = bytes - bytes / 2;
-  collector_->SetHeadroom(half);
-  images_->pace().SetHeadroom(half);
+  collector_->SetHeadroom(half, low);
+  images_->pace().SetHeadroom(half, low);
 }
 
 std::optional<DiskSpace> RocksStore::WatchDisk() {

@@ -91,8 +91,10 @@ class RocksStore {
   // Measures the free space, and adapts the reserve and the compactions to it. The owner calls it
   // from time to time. Absent if the space cannot be measured.
   std::optional<DiskSpace> WatchDisk();
-  // As GarbageCollector::SetHeadroom. Any thread may call it.
-  void SetHeadroom(uint64_t bytes);
+  // `bytes` is the free space above the low-water mark, less a margin. So it is 0 before the disk
+  // is `low`, which lasts from crossing the mark until the margin is free again. Any thread may
+  // call it.
+  void SetHeadroom(uint64_t bytes, bool low);
 
   // Lists folders on the disk, so it may block. Any thread may call it.
   DiskUse MeasureUse() const;

@@ -14,6 +14,8 @@ DISK_BYTES, LIVE_BYTES, FREE_MIN_BYTES = 832 * MIB, 320 * MIB, 256 * MIB
 PARTITIONS, VALUE_BYTES = 64, 4096
 # The burst is over when no node compacts in so many samples in a row, five each second.
 SILENT_SAMPLES = 75
+# The paced burst takes about four minutes.
+LIMIT_SECONDS = 900
 
 
 def _usage(cluster: MeteredCluster, node: int) -> str:
@@ -40,7 +42,7 @@ def _burst(cluster: MeteredCluster) -> None:
         return (min(counts[-1]) >= PARTITIONS and len(counts) > SILENT_SAMPLES
                 and counts[-1] == counts[-1 - SILENT_SAMPLES])
 
-    wait_until("every node compacts, and then rests", is_over, cluster.wait_seconds, pause=0.2)
+    wait_until("every node compacts, and then rests", is_over, LIMIT_SECONDS, pause=0.2)
     # A disk can fall below the mark between two probes, and one such disk refuses no append.
     for node in NODES:
         for line in Path(cluster.log(node)).read_text().splitlines():

@@ -51,7 +51,7 @@ MonoTime DiskSpaceMonitor::Round() {
       Log(room);
     }
     const uint64_t headroom = after_fold - std::min(after_fold, free_min_ + free_min_ / 8);
-    actions_.set_headroom(headroom);
+    actions_.set_headroom(headroom, room != shard::DiskRoom::kPlenty);
     // If all records are live, the new images need as much again before the logs are freed.
     const bool early = actions_.uncompacted() > headroom / 2;
     if (std::exchange(compact_early_, early) != early) tell_at_ = now;

@@ -54,8 +54,8 @@ class DiskSpaceMonitor {
     std::function<uint64_t()> largest_snapshot_bytes = [] { return uint64_t{0}; };
     // The bytes of all logs that a compaction would replace.
     std::function<uint64_t()> uncompacted = [] { return uint64_t{0}; };
-    // Tells the store.
-    std::function<void(uint64_t)> set_headroom = [](uint64_t) {};
+    // Tells the store, also whether the disk is low on space.
+    std::function<void(uint64_t, bool)> set_headroom = [](uint64_t, bool) {};
   };
 
   DiskSpaceMonitor(const Clock* clock, uint64_t free_min, Actions actions);

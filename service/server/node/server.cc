@@ -301,13 +301,14 @@ void Server::Node::MakeShards() {
                             EndOfStuckDisk});
   disk_space = std::make_unique<DiskSpaceMonitor>(
       &clock, config.disk_free_min,
-      DiskSpaceMonitor::Actions{[this] { return store->WatchDisk(); },
-                                [this](shard::DiskRoomCall call) {
-                                  return shards->PostAll([call] { return shard::ShardCall(call); });
-                                },
-                                [this] { return shards->census().largest_snapshot_bytes; },
-                                [this] { return shards->census().uncompacted; },
-                                [this](uint64_t bytes) { store->SetHeadroom(bytes); }});
+      DiskSpaceMonitor::Actions{
+          [this] { return store->WatchDisk(); },
+          [this](shard::DiskRoomCall call) {
+            return shards->PostAll([call] { return shard::ShardCall(call); });
+          },
+          [this] { return shards->census().largest_snapshot_bytes; },
+          [this] { return shards->census().uncompacted; },
+          [this](uint64_t bytes, bool low) { store->SetHeadroom(bytes, low); }});
 }
 
 void Server::Node::MakeController() {

@@ -29,6 +29,7 @@ class DiskSpaceMonitorTest : public testing::Test {
   uint64_t largest_fold_ = 0;
   uint64_t uncompacted_ = 0;
   uint64_t headroom_ = 0;
+  bool low_ = false;
   bool compact_early_ = false;
   std::vector<DiskRoom> told_;
   DiskSpaceMonitor monitor_{&clock_,
@@ -40,7 +41,10 @@ class DiskSpaceMonitorTest : public testing::Test {
                                return can_tell_;
                              },
                              [this] { return largest_fold_; }, [this] { return uncompacted_; },
-                             [this](uint64_t bytes) { headroom_ = bytes; }}};
+                             [this](uint64_t bytes, bool low) {
+                               headroom_ = bytes;
+                               low_ = low;
+                             }}};
 };
 
 TEST_F(DiskSpaceMonitorTest, PlentyOfRoomIsNotReported) {
@@ -83,6 +87,18 @@ TEST_F(DiskSpaceMonitorTest, LogsAboveTheHeadroomAreCompactedEarly) {
   uncompacted_ = headroom_ / 2;
   monitor_.Round();
   EXPECT_FALSE(compact_early_);
+}
+
+TEST_F(DiskSpaceMonitorTest, TheHeadroomEndsBeforeTheDiskIsLow) {
+  for (const uint64_t free : {kMark + 1, kMark - 1}) {
+    space_->free = free;
+    monitor_.Round();
+    EXPECT_EQ(headroom_, 0u);
+    EXPECT_EQ(low_, free < kMark);
+  }
+  space_->free = kMark + 1;
+  monitor_.Round();
+  EXPECT_TRUE(low_) << "it recovers at full speed until it has headroom again";
 }
 
 TEST_F(DiskSpaceMonitorTest, FullMailboxesAreToldLater) {

@@ -283,6 +283,17 @@ TEST(FilesToEmpty, GarbageGivesWayAsTheDiskFills) {
   EXPECT_EQ(FilesToEmpty(hundredth, 0, /*settled=*/true, /*headroom=*/0), 4u);
 }
 
+TEST(FilesInOneMove, OnlyASingleFileMayCrossTheLowWaterMark) {
+  const std::vector<BlobFileUse> files(10, {10, 5});
+  const auto count = [&](uint64_t headroom, bool low) {
+    return FilesInOneMove(files, /*wanted=*/1000, /*free=*/280, headroom, low);
+  };
+  EXPECT_EQ(count(60, false), 3u);
+  EXPECT_EQ(count(1, false), 1u);
+  EXPECT_EQ(count(0, false), 1u);
+  EXPECT_EQ(count(0, true), 7u) << "a quarter of the free space";
+}
+
 TEST(FilesToEmpty, AMoveMustFreeMoreWhileDeletionsGoOn) {
   const std::vector<BlobFileUse> files = {{1, 99}, {50, 50}, {90, 10}};
   EXPECT_EQ(FilesToEmpty(files, 0, /*settled=*/false), 1u);
