@@ -59,7 +59,8 @@ class ForkTest(unittest.TestCase):
             [sys.executable, "-B", "-c", HEAD + textwrap.dedent(code), node.address],
             env=os.environ | settings, capture_output=True, text=True, timeout=5 * WAIT,
             check=False)
-        self.assertEqual(done.returncode, 0, done.stderr[-3000:])
+        sys.stderr.write(done.stderr[-3000:])
+        self.assertEqual(done.returncode, 0)
         return done.stdout.strip()
 
     def test_an_open_client_crashes_no_worker_and_keeps_working(self) -> None:
@@ -113,11 +114,13 @@ class ForkTest(unittest.TestCase):
         self.assertEqual(self.output(code), "3\n0 True")
 
     def test_another_grpc_client_works_in_a_child(self) -> None:
+        # The parent closes no channel before it forks. Even without this package, grpcio can
+        # deadlock in a fork that closely follows a close.
         code = f"""
-            other_grpc()
-            print(end(start(other_grpc)))
-            with quorum.connect(node, timeout={WAIT}):
+            with grpc.insecure_channel(node):
                 print(end(start(other_grpc)))
+                with quorum.connect(node, timeout={WAIT}):
+                    print(end(start(other_grpc)))
         """
         self.assertEqual(self.output(code).split(), ["0", "0"])
 
