@@ -16,6 +16,8 @@ namespace quorum {
 // 100 years. Sums of such times fit into 64 bits, also in nanoseconds.
 inline constexpr int64_t kPolicyMsMax = int64_t{100} * 365 * 24 * 3'600'000;
 
+inline constexpr uint64_t kHistoryBytesDefault = uint64_t{32} << 20;
+
 struct CleanupPolicy {
   enum class Kind {
     // The log is kept whole.
@@ -44,12 +46,18 @@ struct CleanupPolicy {
   bool hashes_keys = false;
   // Only with `hashes_keys`, and fixed too: keys may have a TTL, and only KeyService writes.
   bool leases_keys = false;
+  // Only for kCompact: a record may be compacted when it is this old, or when so many newer bytes
+  // exist. Range [0, kPolicyMsMax].
+  int64_t history_ms = 0;
+  uint64_t history_bytes = kHistoryBytesDefault;
+
+  bool keeps_history() const { return history_ms > 0; }
 
   friend bool operator==(const CleanupPolicy& a, const CleanupPolicy& b) {
     return std::tie(a.kind, a.retention_ms, a.retention_bytes, a.segment_bytes, a.compaction_lag_ms,
-                    a.lead, a.hashes_keys, a.leases_keys) ==
+                    a.lead, a.hashes_keys, a.leases_keys, a.history_ms, a.history_bytes) ==
            std::tie(b.kind, b.retention_ms, b.retention_bytes, b.segment_bytes, b.compaction_lag_ms,
-                    b.lead, b.hashes_keys, b.leases_keys);
+                    b.lead, b.hashes_keys, b.leases_keys, b.history_ms, b.history_bytes);
   }
   friend bool operator!=(const CleanupPolicy& a, const CleanupPolicy& b) { return !(a == b); }
 };

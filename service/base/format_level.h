@@ -33,6 +33,7 @@ inline constexpr uint32_t kLevelOfBackupDigests = 4;
 inline constexpr uint32_t kLevelOfKeys = 5;
 // Level 6.
 inline constexpr uint32_t kLevelOfSuspicion = 6;
+inline constexpr uint32_t kLevelOfHistory = 6;
 // The highest level that this program supports.
 inline constexpr uint32_t kFormatLevelMax = 6;
 
@@ -77,6 +78,8 @@ enum class Feature {
   // The default of --silence-timeout-ms. It stores nothing, but new programs alone must not change
   // the stalls that an existing cluster tolerates.
   kSuspicion,
+  // HistoryService, and the topic settings history.*.
+  kHistory,
 };
 
 // The lowest level at which the feature may be written.
@@ -111,6 +114,8 @@ inline constexpr uint32_t LevelOf(Feature feature) {
       return kLevelOfKeys;
     case Feature::kSuspicion:
       return kLevelOfSuspicion;
+    case Feature::kHistory:
+      return kLevelOfHistory;
   }
   return kFormatLevelMax;
 }

@@ -260,6 +260,22 @@ enum class Plant {
   kEvictedStampCountsAsNew,
   // A retry names a committed position that its node has learned after the first attempt.
   kRetryTakesNewPosition,
+  // A topic with history is compacted up to the end of its log.
+  kHistoryLimitIsIgnored,
+  // The records above the limit of the history count for the size that makes a compaction due.
+  kHistoryCountsForFold,
+  // A compaction that ends at the limit restarts the erasure deadline of the records above it.
+  kOfferRestartsDeadline,
+  // A search by time needs an older batch above a compacted image.
+  kSearchNeedsOlderBatch,
+  // A compaction is offered that ends where the present image does.
+  kFoldIsOfferedAtImageEnd,
+  // The settings of a topic of keys need only format level 5, even with history.
+  kKeysHideLevelOfHistory,
+  // History selects records by the timestamps of their writers.
+  kHistoryTrustsWritersTime,
+  // A page of History goes on in the snapshot that has overtaken it.
+  kHistoryPassesReset,
 };
 
 #ifdef QUORUM_PLANTS

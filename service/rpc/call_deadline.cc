@@ -1,5 +1,7 @@
 #include "service/rpc/call_deadline.h"
 
+#include <google/protobuf/util/time_util.h>
+
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
@@ -24,6 +26,12 @@ std::optional<Duration> DecodeDuration(const google::protobuf::Duration& message
 void EncodeDuration(Duration duration, google::protobuf::Duration* message) {
   message->set_seconds(duration.count() / kNanosPerSecond);
   message->set_nanos(static_cast<int32_t>(duration.count() % kNanosPerSecond));
+}
+
+void EncodeTime(int64_t time_ms, google::protobuf::Timestamp* message) {
+  using google::protobuf::util::TimeUtil;
+  *message = TimeUtil::MillisecondsToTimestamp(std::clamp(
+      time_ms, TimeUtil::kTimestampMinSeconds * 1000, TimeUtil::kTimestampMaxSeconds * 1000));
 }
 
 Duration TimeLeft(const ServerCall& context) {

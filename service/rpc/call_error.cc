@@ -56,6 +56,7 @@ grpc::StatusCode CodeOf(v1::ErrorReason reason) {
     case v1::ERROR_REASON_ACCESS_DENIED:
       return grpc::StatusCode::PERMISSION_DENIED;
     case v1::ERROR_REASON_OFFSET_OUT_OF_RANGE:
+    case v1::ERROR_REASON_HISTORY_COMPACTED:
       return grpc::StatusCode::OUT_OF_RANGE;
     case v1::ERROR_REASON_THROTTLED:
     case v1::ERROR_REASON_STORAGE_FULL:

@@ -204,7 +204,7 @@ class Router {
   Fetches fetches_{context_,          replicas_, log_.cache(), rooms_,
                    &leader_sessions_, &timers_,  &writer_};
   Proofs proofs_{context_, replicas_, &leader_sessions_};
-  Cleaner cleaner_{context_, leader_sessions_, points_, shelf_, &agenda_};
+  Cleaner cleaner_{context_, leader_sessions_, rooms_, points_, shelf_, &agenda_};
   StartCalls start_calls_{context_, replicas_, log_.cache(), points_, &shelf_, &agenda_};
   Trimmer trimmer_{context_, replicas_, leader_sessions_, rooms_, &writer_, &shelf_, &agenda_};
   Downloads downloads_{context_, replicas_, &shelf_, &agenda_};

@@ -101,7 +101,7 @@ void Router::PlanUpkeep(const HostedReplica& hosted) {
 }
 
 void Router::Upkeep() {
-  cleaner_.PickEarlyFolds(replicas_, rooms_);
+  cleaner_.PickEarlyFolds(replicas_);
   for (const PartitionId& id : agenda_.TakeDue()) {
     HostedReplica* hosted = replicas_.Find(id);
     if (hosted == nullptr) continue;
@@ -111,7 +111,7 @@ void Router::Upkeep() {
       Look(*hosted);
     }
   }
-  cleaner_.PickPacedFold(replicas_, rooms_);
+  cleaner_.PickPacedFold(replicas_);
   downloads_.SendRequests();
   scrubber_.Run();
 }

@@ -224,6 +224,11 @@ absl::StatusOr<int64_t> ParseTime(absl::string_view text, absl::Time now) {
   return std::max<int64_t>(0, absl::ToUnixMillis(now - *age));
 }
 
+std::string FormatTime(int64_t time_ms) {
+  return absl::FormatTime("%E4Y-%m-%dT%H:%M:%E3SZ", absl::FromUnixMillis(time_ms),
+                          absl::UTCTimeZone());
+}
+
 absl::StatusOr<std::vector<std::string>> SplitList(absl::string_view text) {
   std::vector<std::string> items;
   for (absl::string_view item : absl::StrSplit(text, ',', absl::SkipWhitespace())) {

@@ -35,6 +35,8 @@ absl::StatusOr<int64_t> ParseSize(absl::string_view text);
 //     number after "@"). Other bare numbers are refused, because their unit would be a guess.
 //   * an age above zero, such as "90m" or "2 days ago", or "now".
 absl::StatusOr<int64_t> ParseTime(absl::string_view text, absl::Time now);
+// Writes milliseconds since 1970 as "2026-01-31T12:00:00.500Z", which ParseTime reads back exactly.
+std::string FormatTime(int64_t time_ms);
 
 // Splits at commas, and trims the items and drops empty ones, so the result may be empty.
 // Whitespace inside an item is refused as a missing comma.

@@ -9,6 +9,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "service/base/plant.h"
 
 namespace quorum::topics {
 
@@ -21,6 +22,8 @@ constexpr char kRetentionMs[] = "retention.ms";
 constexpr char kRetentionBytes[] = "retention.bytes";
 constexpr char kSegmentBytes[] = "segment.bytes";
 constexpr char kCompactionLagMs[] = "max.compaction.lag.ms";
+constexpr char kHistoryMs[] = "history.ms";
+constexpr char kHistoryBytes[] = "history.bytes";
 constexpr char kLeadTimeoutMs[] = "lead.timeout.ms";
 constexpr char kLeadGraceMs[] = "lead.grace.ms";
 constexpr char kLeadStandbys[] = "lead.standbys";
@@ -120,7 +123,16 @@ absl::Status SetSwitch(const TopicConfig::value_type& setting, const char* off, 
       absl::StrCat(name, " must be ", off, " or ", on, ", not ", Quote(value)));
 }
 
+bool HasHistorySettings(const CleanupPolicy& policy) {
+  return policy.keeps_history() || policy.history_bytes != kHistoryBytesDefault;
+}
+
 absl::Status CheckCombination(const CleanupPolicy& policy) {
+  if (HasHistorySettings(policy) && policy.kind != Kind::kCompact) {
+    return absl::InvalidArgumentError(
+        absl::StrCat(policy.keeps_history() ? kHistoryMs : kHistoryBytes,
+                     " needs cleanup.policy=compact, but the policy is ", PolicyName(policy.kind)));
+  }
   if (policy.lead.grace_ms > policy.lead.timeout_ms) {
     return absl::InvalidArgumentError(
         absl::StrCat(kLeadGraceMs, " (", policy.lead.grace_ms, ") must not be above ",
@@ -160,6 +172,14 @@ absl::StatusOr<CleanupPolicy> ParseTopicConfig(const TopicConfig& config, Cleanu
     } else if (name == kCompactionLagMs) {
       status = SetLimit({name, value == kKafkasNoLag ? "" : value}, base.kind, kCompactionLagRule,
                         &base.compaction_lag_ms);
+    } else if (name == kHistoryMs) {
+      status = SetNumber(setting, 0, kPolicyMsMax, defaults.history_ms, &base.history_ms);
+    } else if (name == kHistoryBytes) {
+      status = SetNumber(setting, 0, kBytesMax, defaults.history_bytes, &base.history_bytes);
+    } else if (name == "min.compaction.lag.ms") {
+      status = absl::InvalidArgumentError(absl::StrCat(
+          "a topic has no setting ", Quote(name), "; use ", kHistoryMs,
+          ", which keeps new records uncompacted within the bound of ", kHistoryBytes));
     } else if (name == kSegmentBytes) {
       status = SetNumber(setting, segment_bytes_min, kBytesMax, defaults.segment_bytes,
                          &base.segment_bytes);
@@ -176,11 +196,11 @@ absl::StatusOr<CleanupPolicy> ParseTopicConfig(const TopicConfig& config, Cleanu
     } else if (name == kLeases) {
       status = SetSwitch(setting, "false", "true", &base.leases_keys);
     } else {
-      status = absl::InvalidArgumentError(
-          absl::StrCat("a topic has no setting ", Quote(name), "; the settings are ", kPolicy, ", ",
-                       kRetentionMs, ", ", kRetentionBytes, ", ", kCompactionLagMs, ", ",
-                       kSegmentBytes, ", ", kPartitioner, ", ", kLeases, ", ", kLeadTimeoutMs, ", ",
-                       kLeadGraceMs, " and ", kLeadStandbys));
+      status = absl::InvalidArgumentError(absl::StrCat(
+          "a topic has no setting ", Quote(name), "; the settings are ", kPolicy, ", ",
+          kRetentionMs, ", ", kRetentionBytes, ", ", kCompactionLagMs, ", ", kHistoryMs, ", ",
+          kHistoryBytes, ", ", kSegmentBytes, ", ", kPartitioner, ", ", kLeases, ", ",
+          kLeadTimeoutMs, ", ", kLeadGraceMs, " and ", kLeadStandbys));
     }
     if (!status.ok()) return status;
   }
@@ -212,6 +232,10 @@ TopicConfig FormatTopicConfig(const CleanupPolicy& policy) {
   if (policy.compaction_lag_ms.has_value()) {
     config[kCompactionLagMs] = absl::StrCat(*policy.compaction_lag_ms);
   }
+  if (policy.keeps_history()) config[kHistoryMs] = absl::StrCat(policy.history_ms);
+  if (policy.history_bytes != kHistoryBytesDefault) {
+    config[kHistoryBytes] = absl::StrCat(policy.history_bytes);
+  }
   if (policy.hashes_keys) config[kPartitioner] = "murmur2";
   if (policy.leases_keys) config[kLeases] = "true";
   const LeadSettings& lead = policy.lead;
@@ -223,6 +247,8 @@ TopicConfig FormatTopicConfig(const CleanupPolicy& policy) {
 }
 
 Feature FeatureOf(const CleanupPolicy& policy) {
+  const bool hidden = Planted(Plant::kKeysHideLevelOfHistory) && policy.hashes_keys;
+  if (HasHistorySettings(policy) && !hidden) return Feature::kHistory;
   if (policy.hashes_keys) return Feature::kKeys;
   if (policy.lead != LeadSettings()) return Feature::kLead;
   return policy.compaction_lag_ms.has_value() ? Feature::kCompactionLag : Feature::kTopicSettings;

@@ -5,6 +5,8 @@
 //   retention.bytes  the same
 //   segment.bytes    64 MiB by default
 //   max.compaction.lag.ms  only with compact; -1 (default) means no deadline
+//   history.ms       only with compact; 0 (default) lets a compaction end at the log's end
+//   history.bytes    only with compact; 32 MiB by default
 //   lead.timeout.ms, lead.grace.ms, lead.standbys  see lead_settings.h
 //   key.partitioner  only with compact; none (default) or murmur2
 //   key.leases       only with murmur2; false (default) or true
@@ -48,8 +50,8 @@ absl::StatusOr<CleanupPolicy> ParseTopicConfig(const TopicConfig& config, Cleanu
 absl::Status CheckPolicyChange(const CleanupPolicy& before, const CleanupPolicy& after);
 
 // The settings that apply to the policy, defaults included. Parsing them gives `policy` again.
-// max.compaction.lag.ms, lead.* and key.* are named only if they differ from their defaults, so
-// that older clusters can restore the topic.
+// max.compaction.lag.ms, history.*, lead.* and key.* are named only if they differ from their
+// defaults, so that older clusters can restore the topic.
 TopicConfig FormatTopicConfig(const CleanupPolicy& policy);
 
 // The feature of the highest format level that the settings need.

@@ -114,6 +114,9 @@ void Fill(const CleanupPolicy& policy, wire::TopicSettings* message) {
   }
   message->set_hashes_keys(policy.hashes_keys);
   message->set_leases_keys(policy.leases_keys);
+  message->set_history_ms(policy.history_ms);
+  if (policy.history_bytes != kHistoryBytesDefault)
+    message->set_history_bytes(policy.history_bytes);
   if (policy.lead != LeadSettings()) {
     message->mutable_lead()->set_timeout_ms(policy.lead.timeout_ms);
     message->mutable_lead()->set_grace_ms(policy.lead.grace_ms);
@@ -300,6 +303,11 @@ absl::StatusOr<CleanupPolicy> Read(const wire::TopicSettings& message) {
   }
   policy.hashes_keys = message.hashes_keys();
   policy.leases_keys = message.leases_keys();
+  if (message.history_ms() < 0 || message.history_ms() > kPolicyMsMax) {
+    return absl::DataLossError("it gives a topic a history that is out of range");
+  }
+  policy.history_ms = message.history_ms();
+  if (message.has_history_bytes()) policy.history_bytes = message.history_bytes();
   if (message.has_lead()) {
     const wire::TopicSettings::Lead& lead = message.lead();
     policy.lead = LeadSettings{lead.timeout_ms(), lead.grace_ms(), lead.standbys()};

@@ -82,6 +82,7 @@ std::optional<Judgement> RefuseSettings(const Facts& facts, const CleanupPolicy&
   if (feature == Feature::kCompactionLag) what = "topics with max.compaction.lag.ms";
   if (feature == Feature::kLead) what = "topics with lead.* settings";
   if (feature == Feature::kKeys) what = "topics with key.* settings";
+  if (feature == Feature::kHistory) what = "topics with history.* settings";
   return RefuseFeature(facts, feature, what);
 }
 

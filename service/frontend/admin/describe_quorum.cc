@@ -43,10 +43,7 @@ void EncodeInstant(MonoTime instant, MonoTime now, int64_t wall_ms,
                    google::protobuf::Timestamp* time, google::protobuf::Duration* age) {
   const Duration passed = std::max(now - instant, Duration::zero());
   EncodeDuration(passed, age);
-  const int64_t ms =
-      wall_ms - std::chrono::duration_cast<std::chrono::milliseconds>(passed).count();
-  time->set_seconds(ms / 1000);
-  time->set_nanos(static_cast<int32_t>(ms % 1000) * 1'000'000);
+  EncodeTime(wall_ms - passed / std::chrono::milliseconds(1), time);
 }
 
 void EncodeRow(const raft::ReplicaDescription& row, const ClientParts& parts,

@@ -2,6 +2,10 @@
 
 #include <algorithm>
 
+#include "service/frontend/keys/key_records.h"
+#include "service/frontend/keys/table_size.h"
+#include "service/frontend/read/handlers.h"
+
 namespace quorum::transport {
 namespace {
 
@@ -13,12 +17,20 @@ constexpr Duration kTriggerBackoffMin = std::chrono::seconds(10);
 
 }  // namespace
 
+struct CompactionTrigger::Scan {
+  v1::ReadRequest request;
+  size_t room = 0;
+  TableSize size;
+  // The table fits after each record from this offset on.
+  Offset fits_from;
+};
+
 template <typename Step>
 auto CompactionTrigger::WhileAlive(Step step) {
-  return [weak = weak_from_this(), step](auto... arguments) {
+  return [weak = weak_from_this(), step](const auto&... arguments) {
     const std::shared_ptr<CompactionTrigger> self = weak.lock();
-    const std::shared_ptr<void> hold = self == nullptr ? nullptr : self->hold_();
-    if (hold != nullptr) step(std::move(arguments)...);
+    const std::shared_ptr<void> hold = self == nullptr ? nullptr : self->owner_.hold();
+    if (hold != nullptr) step(arguments...);
   };
 }
 
@@ -35,16 +47,62 @@ void CompactionTrigger::Look() {
 
 void CompactionTrigger::OnDescribed(const shard::ReplicaStatus& replica) {
   if (replica.error != raft::RaftError::kNone) return LookAfter(kTriggerPause);
-  if (std::exchange(image_end_, replica.image.end) != replica.image.end) on_compacted_();
+  if (std::exchange(image_end_, replica.image.end) != replica.image.end) owner_.on_compacted();
   const MonoTime now = parts_.clock.Now();
-  if (replica.ready_leader && replica.data_end > image_end_ && !replica.storage_full &&
-      now >= asks_from_ &&
-      parts_.shards.ForPartition(partition_)
-          .Post(shard::CompactCall{partition_, replica.data_end})) {
-    asks_from_ = now + backoff_;
-    const std::chrono::seconds paid(replica.image.size / kTriggeredBytesPerSecond);
-    backoff_ = std::min<Duration>(2 * backoff_, kTriggerBackoffMin + paid);
+  const auto topic = parts_.catalog.FindTopic(partition_.topic);
+  if (topic == nullptr || !replica.ready_leader || replica.data_end <= image_end_ ||
+      replica.storage_full || now < asks_from_) {
+    return LookAfter(kTriggerPause);
   }
+  asks_from_ = now + backoff_;
+  const std::chrono::seconds paid(replica.image.size / kTriggeredBytesPerSecond);
+  backoff_ = std::min<Duration>(2 * backoff_, kTriggerBackoffMin + paid);
+  if (!topic->policy.keeps_history()) return Ask(replica.data_end);
+  const auto scan = std::make_shared<Scan>();
+  scan->room = owner_.room();
+  if (scanned_end_ == replica.data_end && scanned_size_ > scan->room)
+    return LookAfter(kTriggerPause);
+  scan->request.set_topic(topic->name);
+  scan->request.set_topic_id(partition_.topic.value());
+  scan->request.set_partition(partition_.index);
+  scan->request.set_earliest(true);
+  scan->request.set_min_offset(replica.data_end.value());
+  scan->request.set_end_offset(replica.data_end.value());
+  ReadNext(scan);
+}
+
+void CompactionTrigger::ReadNext(const std::shared_ptr<Scan>& scan) {
+  const std::shared_ptr<void> hold = owner_.hold();
+  if (hold == nullptr) return;
+  CallOptions options;
+  options.may_forward = false;
+  options.deadline = parts_.clock.Now() + parts_.limits.wait_max;
+  options.cancelled = [hold, &parts = parts_] { return parts.shutting_down.load(); };
+  ReadPage(readers_, options, scan->request,
+           WhileAlive([this, scan](const grpc::Status& status, const v1::ReadResponse& page) {
+             status.ok() ? OnRead(scan, page) : LookAfter(kTriggerPause);
+           }));
+}
+
+void CompactionTrigger::OnRead(const std::shared_ptr<Scan>& scan, const v1::ReadResponse& page) {
+  if (page.has_snapshot_begin()) scan->size = TableSize();
+  const auto error = VisitPageKeys(page, [&scan](const RecordView& record, int64_t) {
+    if (scan->size.bytes() > scan->room) scan->fits_from = record.offset + 1;
+    scan->size.Apply(record);
+  });
+  if (error.has_value()) return LookAfter(kTriggerPause);
+  v1::ReadRequest& request = scan->request;
+  page.has_next_offset() ? request.set_offset(page.next_offset())
+                         : request.set_resume_token(page.resume_token());
+  if (page.next_offset() < request.end_offset()) return ReadNext(scan);
+  scanned_end_ = Offset(request.end_offset());
+  scanned_size_ = scan->size.bytes();
+  scanned_size_ <= scan->room ? Ask(scan->fits_from) : LookAfter(kTriggerPause);
+}
+
+void CompactionTrigger::Ask(Offset below) {
+  if (!parts_.shards.ForPartition(partition_).Post(shard::CompactCall{partition_, below}))
+    asks_from_ = MonoTime::min();
   LookAfter(kTriggerPause);
 }
 

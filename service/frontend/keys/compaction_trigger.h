@@ -6,47 +6,63 @@
 // pause between two requests doubles, and a full disk gets none. On every replica, it reports each
 // new snapshot.
 //
+// Such a compaction costs a topic its history. So there the leader first scans the log, and asks
+// only if the table would then fit.
+//
 // Lifecycle: owned by shared_ptr, and ends when that is dropped. Thread: any, one step at a time.
 
 #pragma once
 
 #include <chrono>
+#include <cstddef>
 #include <functional>
 #include <memory>
 #include <utility>
 
 #include "service/base/ids.h"
 #include "service/base/time.h"
+#include "service/frontend/read/partition_tail.h"
 #include "service/frontend/routing/client_parts.h"
 
 namespace quorum::transport {
 
 class CompactionTrigger : public std::enable_shared_from_this<CompactionTrigger> {
  public:
-  // `hold` is KeyTables::Hold. The load has read the snapshot that ends at `image_end`.
-  CompactionTrigger(ClientParts& parts, PartitionId partition, Offset image_end,
-                    std::function<std::shared_ptr<void>()> hold, std::function<void()> on_compacted)
-      : parts_(parts),
-        partition_(partition),
-        hold_(std::move(hold)),
-        on_compacted_(std::move(on_compacted)),
-        image_end_(image_end) {}
+  struct Owner {
+    // KeyTables::Hold.
+    std::function<std::shared_ptr<void>()> hold;
+    std::function<void()> on_compacted;
+    // TableMemory::RoomFor.
+    std::function<size_t()> room;
+  };
+
+  // The load has read the snapshot that ends at `image_end`.
+  CompactionTrigger(ReadParts& readers, PartitionId partition, Offset image_end, Owner owner)
+      : readers_(readers), partition_(partition), owner_(std::move(owner)), image_end_(image_end) {}
 
   void Start() { LookAfter(Duration::zero()); }
 
  private:
+  struct Scan;
+
   void LookAfter(Duration wait);
   void Look();
   void OnDescribed(const shard::ReplicaStatus& replica);
+  void ReadNext(const std::shared_ptr<Scan>& scan);
+  void OnRead(const std::shared_ptr<Scan>& scan, const v1::ReadResponse& page);
+  void Ask(Offset below);
   // Returns a callback that does nothing once this object or the node has ended.
   template <typename Step>
   auto WhileAlive(Step step);
 
-  ClientParts& parts_;
+  ReadParts& readers_;
+  ClientParts& parts_ = readers_.parts;
   const PartitionId partition_;
-  const std::function<std::shared_ptr<void>()> hold_;
-  const std::function<void()> on_compacted_;
+  const Owner owner_;
   Offset image_end_;
+  // The end of the last whole scan, and the size of the table there.
+  Offset scanned_end_;
+  size_t scanned_size_ = 0;
   MonoTime asks_from_ = MonoTime::min();
   Duration backoff_ = std::chrono::seconds(2);
 };

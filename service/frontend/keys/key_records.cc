@@ -35,6 +35,12 @@ absl::string_view ContentOfField(absl::string_view message, uint32_t number) {
   return content;
 }
 
+CallError NoKeysInUpload() {
+  return CallError(v1::ERROR_REASON_WRONG_CLEANUP_POLICY,
+                   "the log begins with a snapshot of an application, in which no key can be "
+                   "found: use Tail");
+}
+
 }  // namespace
 
 LeaseMarks MarksOf(absl::string_view record) {
@@ -114,9 +120,7 @@ v1::KeyEntry EntryMaker::Make(const RecordView& record, const LeaseMarks& marks)
 
 std::optional<CallError> VisitKeys(absl::string_view message, const KeyVisitor& visit) {
   if (!ContentOfField(message, v1::TailResponse::kSnapshotPieceFieldNumber).empty()) {
-    return CallError(v1::ERROR_REASON_WRONG_CLEANUP_POLICY,
-                     "the log begins with a snapshot of an application, in which no key can be "
-                     "found: use Tail");
+    return NoKeysInUpload();
   }
   std::vector<RecordView> records;
   wire::Reader reader(ContentOfField(message, v1::TailResponse::kRecordsFieldNumber));
@@ -126,6 +130,19 @@ std::optional<CallError> VisitKeys(absl::string_view message, const KeyVisitor& 
     bool begins_batch = true;
     for (const RecordView& record : records) {
       if (record.key.has_value()) visit(record, std::exchange(begins_batch, false));
+    }
+  }
+  return std::nullopt;
+}
+
+std::optional<CallError> VisitPageKeys(const v1::ReadResponse& page, const PageVisitor& visit) {
+  if (!page.snapshot_data().empty()) return NoKeysInUpload();
+  std::vector<RecordView> records;
+  for (const v1::RecordBatch& batch : page.batches()) {
+    const std::string bytes = batch.SerializeAsString();
+    if (!ViewRecords(bytes, &records).ok()) return UnreadableImage();
+    for (const RecordView& record : records) {
+      if (record.key.has_value()) visit(record, batch.base_timestamp_ms());
     }
   }
   return std::nullopt;

@@ -16,6 +16,7 @@
 
 #include "absl/strings/string_view.h"
 #include "quorum/v1/key.pb.h"
+#include "quorum/v1/log.pb.h"
 #include "service/base/ids.h"
 #include "service/base/log/record_codec.h"
 #include "service/base/log/record_image.h"
@@ -86,5 +87,8 @@ struct EntryMaker {
 // for the first one of each batch.
 using KeyVisitor = std::function<void(const RecordView& record, bool begins_batch)>;
 std::optional<CallError> VisitKeys(absl::string_view message, const KeyVisitor& visit);
+// The same for a page of Read. `appended_ms` is the time of the record's batch.
+using PageVisitor = std::function<void(const RecordView& record, int64_t appended_ms)>;
+std::optional<CallError> VisitPageKeys(const v1::ReadResponse& page, const PageVisitor& visit);
 
 }  // namespace quorum::transport

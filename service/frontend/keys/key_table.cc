@@ -47,7 +47,7 @@ void KeyTable::Apply(const RecordView& record, const Clock& clock) {
     return;
   }
   row->second.Assign(record);
-  bytes_ += kRowBytes + row->first.size() + record.bytes.size();
+  bytes_ += BytesOf(record);
   if (!ttl.has_value()) return;
   MonoTime from = clock.Now();
   if (Planted(Plant::kLeaseCountsFromTimestamp)) {

@@ -45,6 +45,10 @@ class KeyTable {
   void Visit(absl::string_view prefix, absl::string_view from,
              const std::function<bool(const RecordView&)>& visit) const;
 
+  // The memory that the row of this record takes.
+  static size_t BytesOf(const RecordView& record) {
+    return kRowBytes + record.key->size() + record.bytes.size();
+  }
   bool leases_keys() const { return leases_keys_; }
   Leases& leases() { return leases_; }
   size_t size() const { return rows_.size(); }

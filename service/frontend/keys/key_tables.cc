@@ -354,8 +354,12 @@ void KeyTables::StartTrigger(PartitionId partition, Offset image_end) {
     MutexLock lock(&mutex_);
     if (entries_.count(partition) > 0) memory_.NoteCompacted(partition);
   };
-  const auto trigger =
-      std::make_shared<CompactionTrigger>(parts_, partition, image_end, hold, on_compacted);
+  const auto room = [this, partition] {
+    MutexLock lock(&mutex_);
+    return memory_.RoomFor(partition, parts_.clock.Now());
+  };
+  const auto trigger = std::make_shared<CompactionTrigger>(
+      readers_, partition, image_end, CompactionTrigger::Owner{hold, on_compacted, room});
   entries_.at(partition).trigger = trigger;
   trigger->Start();
 }

@@ -209,6 +209,19 @@ std::map<TopicId, KeyLimit> TableMemory::NearestLimits(MonoTime now) const {
   return nearest;
 }
 
+size_t TableMemory::RoomFor(PartitionId id, MonoTime now) const {
+  size_t held = leased_.current;
+  std::map<TopicId, size_t> rivals;
+  size_t largest_rival = 0;
+  for (const auto& [other, table] : tables_) {
+    if (other == id || table.leases_keys || !IsRecent(table.required_at, now)) continue;
+    held += table.size.current;
+    if (other.topic != id.topic)
+      largest_rival = std::max(largest_rival, rivals[other.topic] += table.size.current);
+  }
+  return std::max(Capacity() - std::min(Capacity(), held), largest_rival / 2);
+}
+
 bool TableMemory::IsTooLarge(PartitionId id, MonoTime now) const {
   return IsRecent(tables_.at(id).failed_at, now);
 }

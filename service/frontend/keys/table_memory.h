@@ -74,6 +74,8 @@ class TableMemory {
     return UsedAt(id) == MonoTime::min() && !tables_.at(id).leases_keys;
   }
   bool IsTooLarge(PartitionId id, MonoTime now) const;
+  // About the largest size at which a List could load this table now.
+  size_t RoomFor(PartitionId id, MonoTime now) const;
 
  private:
   struct Size {

@@ -5,6 +5,8 @@
 
 #pragma once
 
+#include <functional>
+
 #include "quorum/v1/log.pb.h"
 #include "service/frontend/read/partition_tail.h"
 #include "service/frontend/routing/call_options.h"
@@ -16,6 +18,10 @@ namespace quorum::transport {
 
 // range_read.cc
 void ServeRead(ReadParts& shared, const ClientCall<v1::ReadRequest, v1::ReadResponse>& served);
+// The same for a part of this node, with the node's own rights. `done` runs on a worker, in turn
+// with the bulk work of other topics, unless the read has failed. The request must have `topic_id`.
+void ReadPage(ReadParts& shared, CallOptions options, v1::ReadRequest request,
+              std::function<void(const grpc::Status&, const v1::ReadResponse&)> done);
 // tail_stream.cc
 void ServeTail(ReadParts& shared, const v1::TailRequest& request, const CallOptions& options);
 // tail_many.cc

@@ -38,6 +38,8 @@ struct ListOffsetsTraits {
     if (own.hint.epoch > Epoch(0)) answer->set_leader_epoch(own.hint.epoch.value());
     if (own.hint.leader.has_value()) answer->set_leader_id(own.hint.leader->id.value());
     answer->set_stale(stale);
+    if (own.complete_since_ms > 0)
+      EncodeTime(*own.complete_since_ms, answer->mutable_complete_since());
     return true;
   }
 

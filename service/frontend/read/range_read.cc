@@ -119,19 +119,25 @@ class PageOutlet final : public TailSink {
   std::function<void(const grpc::Status&)> done_;
 };
 
+// The caller keeps all of this alive until `finish` has run.
+struct PageCall {
+  const v1::ReadRequest& request;
+  v1::ReadResponse* response;
+  // Holds the memory of the answer.
+  MemoryBudget::Charge& charge;
+  std::function<void(const grpc::Status&)> finish;
+};
+
 class RangeRead : public RoutedCall {
  public:
-  using Call = ClientCall<v1::ReadRequest, v1::ReadResponse>;
-
   // `start` comes from LocateReader.
-  RangeRead(ReadParts& shared, const Call& call, MemoryBudget::Charge& charge,
+  RangeRead(ReadParts& shared, const CallOptions& options, const PageCall& call,
             const TailStart& start)
-      : RoutedCall(shared.parts, call.options,
-                   {/*may_wait=*/call.options.may_forward, MayRepeat<v1::ReadRequest>(),
+      : RoutedCall(shared.parts, options,
+                   {/*may_wait=*/options.may_forward, MayRepeat<v1::ReadRequest>(),
                     /*any_replica=*/true}),
         shared_(shared),
         call_(call),
-        charge_(charge),
         start_(start) {}
 
  private:
@@ -165,7 +171,7 @@ class RangeRead : public RoutedCall {
     request.set_topic_id(partition().id.topic.value());
     const size_t bytes = std::clamp<size_t>(MessageBytesMax(parts_), 1, start_.page->bytes_max);
     request.set_max_bytes(static_cast<int64_t>(bytes));
-    charge_.Resize(bytes);
+    call_.charge.Resize(bytes);
     // The attempt is short, so that time is left for another one if the node hangs.
     const MonoTime deadline = std::min(options().deadline, parts_.clock.Now() + 2 * kPageWaitMax);
     ForwardAttempt<v1::ReadResponse>(
@@ -180,44 +186,70 @@ class RangeRead : public RoutedCall {
 
   // The answer is in memory twice: as a message, and as its bytes.
   void Answer() override {
-    charge_.Resize(call_.response->SpaceUsedLong() + call_.response->ByteSizeLong());
-    call_.Finish(status_);
+    call_.charge.Resize(call_.response->SpaceUsedLong() + call_.response->ByteSizeLong());
+    std::exchange(call_.finish, nullptr)(status_);
   }
 
   // A Read needs no leader, so the error of a replica says more than one about the leader.
   void Refuse(const CallError& error) override {
     const bool gave_up = error.reason() == v1::ERROR_REASON_NOT_LEADER ||
                          error.reason() == v1::ERROR_REASON_LEADER_NOT_AVAILABLE;
-    call_.Finish(gave_up && !status_.ok() ? status_ : error.ToGrpc());
+    std::exchange(call_.finish, nullptr)(gave_up && !status_.ok() ? status_ : error.ToGrpc());
   }
 
   ReadParts& shared_;
-  const Call call_;
-  // Holds the memory of the answer until gRPC has sent it.
-  MemoryBudget::Charge& charge_;
+  PageCall call_;
   const TailStart start_;
 };
+
+void StartRangeRead(ReadParts& shared, const CallOptions& options, PageCall call) {
+  TailStart start;
+  std::optional<CallError> error = CheckRead(call.request, &start);
+  if (!error.has_value() && !call.charge) error = NoMemoryForReaders();
+  if (error.has_value()) return call.finish(error->ToGrpc());
+  start.page->deadline = options.deadline;
+  start.page->may_forward = options.may_forward;
+  LocateReader(shared.parts, options, call.request.topic(), start,
+               [&shared, options, call](const grpc::Status& status, const TailStart& located) {
+                 if (!status.ok()) return call.finish(status);
+                 std::make_shared<RangeRead>(shared, options, call, located)->Start();
+               });
+}
 
 }  // namespace
 
 void ServeRead(ReadParts& shared, const ClientCall<v1::ReadRequest, v1::ReadResponse>& served) {
-  ClientParts& parts = served.parts;
-  const v1::ReadRequest& request = served.request;
-  const CallOptions& options = served.options;
-  const auto charge = Share(parts.memory.Take(MemoryUse::kRecords, request.SpaceUsedLong()));
+  const auto charge =
+      Share(served.parts.memory.Take(MemoryUse::kRecords, served.request.SpaceUsedLong()));
   served.context.Keep(charge);
-  TailStart start;
-  std::optional<CallError> error = CheckRead(request, &start);
-  if (!error.has_value() && !*charge) error = NoMemoryForReaders();
-  if (error.has_value()) return served.Fail(*error);
-  start.page->deadline = options.deadline;
-  start.page->may_forward = options.may_forward;
-  LocateReader(
-      parts, options, request.topic(), start,
-      [&shared, served, &held = *charge](const grpc::Status& status, const TailStart& located) {
-        if (!status.ok()) return served.Finish(status);
-        std::make_shared<RangeRead>(shared, served, held, located)->Start();
-      });
+  const auto finish = [served](const grpc::Status& status) { served.Finish(status); };
+  StartRangeRead(shared, served.options, {served.request, served.response, *charge, finish});
+}
+
+void ReadPage(ReadParts& shared, CallOptions options, v1::ReadRequest request,
+              std::function<void(const grpc::Status&, const v1::ReadResponse&)> done) {
+  struct Page {
+    MemoryBudget::Charge charge;
+    v1::ReadRequest request;
+    v1::ReadResponse response;
+  };
+  ClientParts& parts = shared.parts;
+  const auto page = Share(Page{
+      parts.memory.Take(MemoryUse::kRecords, request.SpaceUsedLong()), std::move(request), {}});
+  const auto finish = [&parts, page, done = std::move(done)](const grpc::Status& status) {
+    if (!status.ok()) {
+      // The parts may end with the caller.
+      page->charge = {};
+      return done(status, {});
+    }
+    parts.fair_workers.Post(TopicId(page->request.topic_id()), FairWorkers::Load::kStreams,
+                            [page, done] {
+                              const MemoryBudget::Charge charge = std::move(page->charge);
+                              done(grpc::Status::OK, page->response);
+                            });
+  };
+  options.caller = nullptr;
+  StartRangeRead(shared, options, {page->request, &page->response, page->charge, finish});
 }
 
 }  // namespace quorum::transport

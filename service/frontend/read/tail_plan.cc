@@ -125,8 +125,12 @@ bool TailPlan::Begin(const shard::ReplicaStatus& replica) {
     case TailStart::From::kTime:
       next_ = start_.offset;
       skips_older_ = true;
-      // Only an older batch in the log proves that no record of that time is gone.
-      if (replica.image.end > Offset(0) && next_ <= replica.image.end) NeedReset();
+      if (replica.IsCompactedBefore(start_.timestamp_ms)) {
+        next_ = std::max(next_, replica.image.end);
+      } else if (replica.image.end > Offset(0) && next_ <= replica.image.end) {
+        // No older batch in the log proves that no record of that time is gone.
+        NeedReset();
+      }
       break;
     case TailStart::From::kToken:
       cursor_.emplace(start_.place);

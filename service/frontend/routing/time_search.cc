@@ -4,16 +4,22 @@
 #include <optional>
 #include <utility>
 
+#include "service/base/plant.h"
+
 namespace quorum::transport {
 
 namespace {
 
-// Only an older batch above the snapshot proves that the snapshot has no record of the time.
-// Without one the result is 0, because a replica that still has the records as a log would skip
-// some of them at any other offset. The snapshot is looked up last, because it may have changed.
+// The time at the end of a compaction proves that the snapshot has no record of the time, and so
+// does an older batch above it. Without a proof the result is 0, because a replica that still has
+// the records as a log would skip some of them at any other offset. The snapshot is looked up last,
+// because it may have changed.
 void EndSearch(shard::ShardApi& shard, const TimeSearch& search) {
   const auto done = [search](const shard::PartitionDescription& own) {
     if (own.error != raft::RaftError::kNone) return search.done(std::nullopt);
+    if (own.IsCompactedBefore(search.timestamp_ms) && !Planted(Plant::kSearchNeedsOlderBatch)) {
+      return search.done(std::max(search.low, own.image.end));
+    }
     const bool in_snapshot = own.image.kind != ImageKind::kEmpty && search.low <= own.image.end;
     search.done(in_snapshot ? Offset(0) : search.low);
   };

@@ -256,6 +256,11 @@ void AddStarts(const NodeStats& stats, Page* page) {
   page->Row(Sum(stats, &ShardStats::folds));
   page->Counter("quorum_folded_bytes_total", "Bytes of the snapshots built by compaction.");
   page->Row(Sum(stats, &ShardStats::folded_bytes));
+  page->Counter("quorum_history_losses_total",
+                "Compactions that have removed records within history.ms, by cause.");
+  for (size_t i = 0; i < kHistoryLosses.size(); ++i) {
+    page->Row(Sum(stats, &ShardStats::history_losses, i), {{"cause", kHistoryLosses[i].first}});
+  }
   page->Counter("quorum_refills_total", "Rebuilds of quarantined replicas from their leaders.");
   page->Row(Sum(stats, &ShardStats::refills));
   page->Gauge("quorum_loading_replicas", "Replicas that load a snapshot, or wait for their turn.");

@@ -226,6 +226,14 @@ void NodeObserver::OnFolded(PartitionId partition, const ImageId& image) {
             << " image_bytes=" << image.size << " digest=" << image.digest.ToHex();
 }
 
+void NodeObserver::OnHistoryLost(PartitionId partition, shard::HistoryLoss cause) {
+  const auto index = static_cast<size_t>(cause);
+  Add(&stats_.history_losses.at(index), 1);
+  LOG_IF(WARNING, AllowLine()) << Prefix(partition)
+                               << " loses its history in a compaction, because "
+                               << kHistoryLosses.at(index).second;
+}
+
 void NodeObserver::OnDownloaded(size_t bytes) { Add(&stats_.downloaded_bytes, bytes); }
 
 void NodeObserver::OnAlarm(PartitionId partition, shard::Alarm alarm, const std::string& text) {

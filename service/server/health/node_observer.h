@@ -59,6 +59,7 @@ class NodeObserver : public shard::ShardObserver {
   void OnAppendJudged(shard::AppendRefusal refusal) override;
   void OnStart(PartitionId partition, shard::StartChange change, const LogStart& start) override;
   void OnFolded(PartitionId partition, const ImageId& image) override;
+  void OnHistoryLost(PartitionId partition, shard::HistoryLoss cause) override;
   void OnDownloaded(size_t bytes) override;
   void OnAlarm(PartitionId partition, shard::Alarm alarm, const std::string& text) override;
   void OnScrubbed(size_t bytes, Duration behind) override;

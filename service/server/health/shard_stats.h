@@ -49,6 +49,14 @@ inline constexpr std::array<std::pair<shard::Alarm, const char*>, 5> kAlarms = {
     {shard::Alarm::kNoRoom, "no_room"},
 }};
 
+// The label and the explanation of each shard::HistoryLoss, in its order.
+inline constexpr std::array<std::pair<const char*, const char*>, 4> kHistoryLosses = {{
+    {"erasure", "max.compaction.lag.ms would not be kept otherwise"},
+    {"disk", "a replica is below its low-water mark of free space"},
+    {"table", "the keys fit --table-memory only without their old values"},
+    {"dispute", "the replicas' results of the last compaction differ"},
+}};
+
 using transport::kPlanWaits;
 
 using Counter = std::atomic<uint64_t>;
@@ -92,6 +100,7 @@ struct ShardStats {
   // Images that folds have built, and their sizes.
   Counter folds{0};
   Counter folded_bytes{0};
+  std::array<Counter, kHistoryLosses.size()> history_losses{};
   Counter downloaded_bytes{0};
   Counter scrubbed_bytes{0};
   // Voters that leaders here have added and removed. A change counts when it is appended.

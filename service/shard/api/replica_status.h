@@ -53,6 +53,12 @@ struct ReplicaStatus {
                            loading, image.end, image.kind);
   }
 
+  // Whether the image is a compaction of records that were all appended before this time.
+  bool IsCompactedBefore(int64_t time_ms) const {
+    return image.kind == ImageKind::kFold && complete_since_ms.has_value() &&
+           *complete_since_ms <= time_ms;
+  }
+
   raft::RaftError error = raft::RaftError::kNone;
   LeaderHint hint;
   raft::RoleKind role = raft::RoleKind::kUnattached;
@@ -80,6 +86,9 @@ struct ReplicaStatus {
   bool storage_full = false;
   // The offset after the last committed record of a client.
   Offset data_end = Offset(0);
+  // Every record that was appended from this time on lies above the image. 0 for a whole log, and
+  // absent if the replica does not know it yet.
+  std::optional<int64_t> complete_since_ms = std::nullopt;
 };
 
 }  // namespace quorum::shard

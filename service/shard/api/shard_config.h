@@ -171,6 +171,9 @@ enum class AppendRefusal;
 // Why the start of a log cannot move.
 enum class Alarm { kClocksDisagree, kDigestsDiffer, kFoldFailed, kImageMissing, kNoRoom };
 
+// Why a compaction covers records that the topic's history would keep.
+enum class HistoryLoss { kErasure, kDisk, kTable, kDispute };
+
 enum class StartChange { kTrimmed, kInstalled, kRefillBegun };
 
 // ShardObserver: is told what happens in a shard, for logs, metrics, traces and the checks of the
@@ -206,6 +209,8 @@ class ShardObserver {
   virtual void OnStart(PartitionId, StartChange, const LogStart&) {}
   // A fold has made this image.
   virtual void OnFolded(PartitionId, const ImageId&) {}
+  // The leader has offered a compaction that ends at the log's end instead of before the history.
+  virtual void OnHistoryLost(PartitionId, HistoryLoss) {}
   virtual void OnDownloaded(size_t /*bytes*/) {}
   // An alarm was raised or has a new text. An empty text ends it.
   virtual void OnAlarm(PartitionId, Alarm, const std::string& /*text*/) {}

@@ -160,6 +160,7 @@ void Reads::FillStatus(const HostedReplica& hosted, ReplicaStatus* status) const
   status->log_end = replica.log().end();
   status->data_end = hosted.log.derived.producers().committed_data_end();
   status->image = hosted.points().start().image;
+  status->complete_since_ms = hosted.points().CompleteSinceMs();
   status->loading = IsLoading(hosted);
   status->as_of = sessions_.AsOf(hosted);
   // A full disk still gets the records of the catalog.

@@ -36,7 +36,10 @@ class DiskRooms {
   // Whether this node or any follower needs space, and whether a voter of the partition does.
   bool NeedsSpace() const;
   bool NeedsSpace(const HostedReplica& hosted) const {
-    return compact_early_ || AnyVoterHas(hosted, IsShortOfSpace);
+    return compact_early_ || IsBelowLowWater(hosted);
+  }
+  bool IsBelowLowWater(const HostedReplica& hosted) const {
+    return AnyVoterHas(hosted, IsShortOfSpace);
   }
 
   // Whether a partition that is led here may take more records of clients.

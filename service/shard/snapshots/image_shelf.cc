@@ -101,7 +101,7 @@ MonoTime ImageShelf::LastRead(PartitionId partition, Offset end) const {
   return last;
 }
 
-uint64_t ImageShelf::DoubtfulBytes(const HostedReplica& hosted) const {
+uint64_t ImageShelf::DoubtfulBytes(const HostedReplica& hosted, Offset end) const {
   const PointState* newest = hosted.points().Newest();
   if (hosted.policy.kind != CleanupPolicy::Kind::kCompact || newest == nullptr) return 0;
   const ImageId& image = newest->adopted.image;
@@ -110,7 +110,7 @@ uint64_t ImageShelf::DoubtfulBytes(const HostedReplica& hosted) const {
   const Entries& entries = EntriesOf(hosted.id);
   const auto found = entries.find(image);
   if (image.kind != ImageKind::kFold || found == entries.end()) return 0;
-  const int64_t above = hosted.log.derived.producers().data_end() - image.end;
+  const int64_t above = std::min(end, hosted.data_end()) - image.end;
   return above >= static_cast<int64_t>(found->second.quarter_records) ? image.size : 0;
 }
 

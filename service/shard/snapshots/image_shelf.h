@@ -47,7 +47,8 @@ class ImageShelf {
   MonoTime LastRead(PartitionId partition, Offset end) const;
   // The size of the adopted image of a compacted partition if over a quarter of it may be dead, and
   // otherwise 0. Only a fold can tell, because a tombstone does not name the size of its value.
-  uint64_t DoubtfulBytes(const HostedReplica& hosted) const;
+  // Only the records below `end` count.
+  uint64_t DoubtfulBytes(const HostedReplica& hosted, Offset end = kOffsetLimit) const;
 
   // See storage::ImageStore. A partition has one fold at a time. An image that turns out to be
   // missing or damaged is no longer held. `epoch` is that of the replica.

@@ -71,6 +71,8 @@ struct HostedReplica {
         prng(random),
         log(std::move(derived)) {}
 
+  // The offset after the last record of a client, committed or not.
+  Offset data_end() const { return log.derived.producers().data_end(); }
   const LogPoints& points() const { return log.derived.points(); }
 
   const PartitionId id;

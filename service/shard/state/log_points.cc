@@ -168,6 +168,19 @@ SharedPoint LogPoints::Find(Offset point) const {
   return found != nullptr && found->offset() == point ? found : nullptr;
 }
 
+std::optional<int64_t> LogPoints::CompleteSinceMs() const {
+  if (start_.image.end == Offset(0)) return 0;
+  // The origin of a restored log has no time.
+  const auto dates_image = [this](const SharedPoint& point) {
+    return point != nullptr && point->offset() >= start_.image.end &&
+           point->summary.timestamp_ms > 0;
+  };
+  if (dates_image(start_.state)) return start_.state->summary.timestamp_ms + 1;
+  const auto point = std::find_if(points_.begin(), points_.end(), dates_image);
+  if (point == points_.end()) return std::nullopt;
+  return (*point)->summary.timestamp_ms + 1;
+}
+
 std::vector<const PointState*> LogPoints::Adoptable() const {
   std::vector<const PointState*> adoptable;
   for (auto point = points_.rbegin(); point != points_.rend(); ++point) {

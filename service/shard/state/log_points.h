@@ -9,6 +9,8 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "service/base/cluster/voter_set.h"
@@ -48,6 +50,10 @@ class LogPoints {
   const PointState* Newest() const { return UpTo(kOffsetLimit).get(); }
   const PointState* NewestCommitted() const { return UpTo(committed_).get(); }
   SharedPoint Find(Offset point) const;
+
+  // A time from which the log has every record above the start's image; 0 if it is whole. Absent
+  // until the log has a point at or above the image's end.
+  std::optional<int64_t> CompleteSinceMs() const;
 
   // The points that the next LogPoint may adopt, the newest first.
   std::vector<const PointState*> Adoptable() const;
