@@ -23,6 +23,7 @@
 #include "grpc/reflection/v1alpha/reflection.pb.h"
 #include "quorum/v1/admin.pb.h"
 #include "quorum/v1/commit.pb.h"
+#include "quorum/v1/history.pb.h"
 #include "quorum/v1/key.pb.h"
 #include "quorum/v1/lead.pb.h"
 #include "quorum/v1/log.pb.h"
@@ -285,6 +286,7 @@ void LinkSchemas() {
   (void)v1::CommitRequest::descriptor();
   (void)v1::CreateTopicRequest::descriptor();
   (void)v1::FetchRequest::descriptor();
+  (void)v1::HistoryRequest::descriptor();
   (void)v1::LeadRequest::descriptor();
   (void)v1::PutRequest::descriptor();
   (void)v1::ReportPlansRequest::descriptor();

@@ -3,6 +3,7 @@
 
 #include "service/frontend/keys/key_tokens.h"
 
+#include <array>
 #include <cstddef>
 
 #include "absl/strings/escaping.h"
@@ -23,6 +24,12 @@ std::string TokenKind(const char* kind, const KeyFilter& filter) {
   const std::string text =
       absl::StrCat(filter.exact ? "key " : "prefix ", partition, " ", filter.text);
   return absl::StrCat(kind, absl::Hex(KeyHash(text)));
+}
+
+std::string TokenKind(const HistoryFilter& filter) {
+  KeyFilter all = filter.keys;
+  absl::StrAppend(&all.text, " ", filter.since_ms.value_or(-1), " ", filter.until_ms.value_or(-1));
+  return TokenKind("h", all);
 }
 
 // Returns false unless the token begins with `kind` and a topic id.
@@ -54,6 +61,34 @@ std::string FormatToken(const WatchToken& token, const KeyFilter& filter) {
   }
   // A token that was cut short must not pass for an earlier position.
   return text + ".";
+}
+
+std::string FormatToken(const HistoryToken& token, const HistoryFilter& filter) {
+  return absl::StrCat(TokenKind(filter), ".", token.topic.value(), ".", token.complete_since_ms,
+                      ".", token.end.offset.value(), ".", token.end.epoch.value(), ".",
+                      token.next.value(), ".", token.image_end.value(), ".", token.partition, ".",
+                      absl::WebSafeBase64Escape(token.image_token), ".");
+}
+
+std::optional<HistoryToken> ParseHistoryToken(absl::string_view text, const HistoryFilter& filter) {
+  HistoryToken token;
+  std::vector<absl::string_view> fields;
+  if (!SplitToken(text, TokenKind(filter), &token.topic, &fields) || fields.size() != 8 ||
+      !absl::SimpleAtoi(fields[5], &token.partition) ||
+      !absl::WebSafeBase64Unescape(fields[6], &token.image_token) || !fields[7].empty()) {
+    return std::nullopt;
+  }
+  std::array<int64_t, 5> numbers = {};
+  for (size_t i = 0; i < numbers.size(); ++i) {
+    if (!absl::SimpleAtoi(fields[i], &numbers[i]) || numbers[i] < 0 ||
+        numbers[i] >= kOffsetLimit.value())
+      return std::nullopt;
+  }
+  token.complete_since_ms = numbers[0];
+  token.end = {Offset(numbers[1]), Epoch(numbers[2])};
+  token.next = Offset(numbers[3]);
+  token.image_end = Offset(numbers[4]);
+  return token;
 }
 
 std::optional<PageToken> ParsePageToken(absl::string_view text, const KeyFilter& filter) {

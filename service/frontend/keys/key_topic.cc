@@ -19,21 +19,22 @@ namespace {
 // Each one costs a watch a tail, and a place in each token.
 constexpr size_t kPrefixPartitionsMax = 256;
 
-bool HasKeyService(const ClientParts& parts) {
-  return LevelAllows(parts.catalog.FormatLevel(), Feature::kKeys);
+bool HasLevel(const ClientParts& parts, const AskedTopic& asked) {
+  return LevelAllows(parts.catalog.FormatLevel(), asked.feature);
 }
 
 std::optional<CallError> CheckKeyTopic(const KeyTopic& topic, const AskedTopic& asked) {
   const ClientParts& parts = topic.parts;
+  const char* service = asked.feature == Feature::kKeys ? "KeyService" : "HistoryService";
   // The node that forwards a call has checked the level, with metadata that may be newer.
-  if (!HasKeyService(parts) && !topic.options.forwarded && parts.catalog.CaughtUp()) {
+  if (!HasLevel(parts, asked) && !topic.options.forwarded && parts.catalog.CaughtUp()) {
     return CallError(v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW,
-                     absl::StrCat("KeyService needs format level ", kLevelOfKeys,
+                     absl::StrCat(service, " needs format level ", LevelOf(asked.feature),
                                   ", and the cluster has level ", parts.catalog.FormatLevel(),
                                   "; start all nodes with this version, then run 'quorumctl "
                                   "cluster upgrade'"));
   }
-  if (!HasKeyService(parts) && !topic.options.forwarded) return CatalogNotRead();
+  if (!HasLevel(parts, asked) && !topic.options.forwarded) return CatalogNotRead();
   if (topic.view == nullptr) return UnknownTopic(parts, asked.name);
   if (auto error = CheckTopicId(topic.options, *topic.view, asked.id)) return error;
   if (asked.partition.value_or(0) >= topic.view->partitions.size()) {
@@ -43,7 +44,7 @@ std::optional<CallError> CheckKeyTopic(const KeyTopic& topic, const AskedTopic& 
   if (topic.view->policy.kind == CleanupPolicy::Kind::kCompact) return std::nullopt;
   return CallError(
       v1::ERROR_REASON_WRONG_CLEANUP_POLICY,
-      absl::StrCat("KeyService needs a topic with cleanup.policy=compact, and ", asked.name,
+      absl::StrCat(service, " needs a topic with cleanup.policy=compact, and ", asked.name,
                    " has none: create one with 'quorumctl topic create "
                    "NAME --keys', or with --leases for TTLs and locks"));
 }
@@ -51,7 +52,7 @@ std::optional<CallError> CheckKeyTopic(const KeyTopic& topic, const AskedTopic& 
 // Whether newer metadata could change the result of the call.
 bool MayBeOutdated(const ClientParts& parts, const AskedTopic& asked) {
   const auto view = parts.catalog.FindTopic(asked.name);
-  return view == nullptr || !HasKeyService(parts) ||
+  return view == nullptr || !HasLevel(parts, asked) ||
          IsAheadOfCatalog(parts, asked.name, asked.partition.value_or(0), asked.id) ||
          (asked.needs_all && !asked.partition.has_value() && !view->policy.hashes_keys);
 }
@@ -75,7 +76,13 @@ std::variant<FoundPartition, CallError> KeyTopic::PlaceOf(absl::string_view key)
   return found;
 }
 
-std::variant<std::vector<uint32_t>, CallError> KeyTopic::Partitions() const {
+std::variant<std::vector<uint32_t>, CallError> KeyTopic::PartitionsOf(
+    const KeyFilter& filter) const {
+  if (filter.exact) {
+    const auto found = PlaceOf(filter.text);
+    if (const auto* error = std::get_if<CallError>(&found)) return *error;
+    return std::vector<uint32_t>{std::get<FoundPartition>(found).id.index};
+  }
   if (partition.has_value()) return std::vector<uint32_t>{*partition};
   if (view->partitions.size() > kPrefixPartitionsMax) {
     return InvalidField("partition", absl::StrCat("is required, because the topic has more than ",
@@ -103,8 +110,8 @@ void FindKeyTopic(ClientParts& parts, const CallOptions& options, const AskedTop
       found(topic);
     }
   };
-  const auto known = [&parts, name = asked.name] {
-    return parts.catalog.FindTopic(name) != nullptr && HasKeyService(parts);
+  const auto known = [&parts, asked] {
+    return parts.catalog.FindTopic(asked.name) != nullptr && HasLevel(parts, asked);
   };
   AwaitCatalog(parts, options, known, [&parts, options, asked, check] {
     if (options.cancelled() || !MayBeOutdated(parts, asked)) return check(options);
@@ -125,8 +132,23 @@ void AskLeaderWatermarks(ClientParts& parts, const KeyTopic& topic,
         parts, topic.options, view.name, {view.id, partitions[0]},
         [done](const grpc::Status& status, Offset watermark) { done(status, {watermark}); });
   }
+  AskLeaderOffsets(parts, topic, partitions, std::nullopt,
+                   [done](const grpc::Status& status, const auto& answer) {
+                     std::vector<Offset> watermarks;
+                     for (const auto& entry : answer.partitions())
+                       watermarks.emplace_back(entry.latest_offset());
+                     done(status, std::move(watermarks));
+                   });
+}
+
+void AskLeaderOffsets(
+    ClientParts& parts, const KeyTopic& topic, const std::vector<uint32_t>& partitions,
+    std::optional<int64_t> timestamp_ms,
+    std::function<void(const grpc::Status&, const v1::ListOffsetsResponse::Topic&)> done) {
+  const controller::TopicView& view = *topic.view;
   const auto call = std::make_shared<std::pair<v1::ListOffsetsRequest, v1::ListOffsetsResponse>>();
   call->first.set_linearizable(true);
+  if (timestamp_ms.has_value()) call->first.set_timestamp_ms(*timestamp_ms);
   v1::ListOffsetsRequest::Topic* asked = call->first.add_topics();
   asked->set_topic(view.name);
   asked->set_topic_id(view.id.value());
@@ -136,14 +158,12 @@ void AskLeaderWatermarks(ClientParts& parts, const KeyTopic& topic,
   own.may_forward = true;
   own.forwarded = false;
   ReadPartitions<ListOffsetsTraits>(parts, call->first, own, &call->second, [call, done] {
-    std::vector<Offset> watermarks;
     const v1::ListOffsetsResponse::Topic& answer = call->second.topics(0);
     if (answer.has_error()) return done(StatusOf(answer.error()), {});
     for (const v1::ListOffsetsResponse::Partition& entry : answer.partitions()) {
       if (entry.has_error()) return done(StatusOf(entry.error()), {});
-      watermarks.emplace_back(entry.latest_offset());
     }
-    done(grpc::Status::OK, std::move(watermarks));
+    done(grpc::Status::OK, answer);
   });
 }
 

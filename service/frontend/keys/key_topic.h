@@ -16,7 +16,10 @@
 #include <vector>
 
 #include "absl/strings/string_view.h"
+#include "quorum/v1/log.pb.h"
+#include "service/base/format_level.h"
 #include "service/controller/api/catalog_api.h"
+#include "service/frontend/keys/key_tokens.h"
 #include "service/frontend/routing/call_options.h"
 #include "service/frontend/routing/partition_lookup.h"
 #include "service/frontend/routing/topic_ids.h"
@@ -29,6 +32,8 @@ struct AskedTopic {
   std::optional<uint32_t> partition;
   // The call covers all partitions, so it must not miss one that was added before it.
   bool needs_all = false;
+  // kKeys or kHistory.
+  Feature feature = Feature::kKeys;
 };
 
 template <typename Request>
@@ -47,15 +52,20 @@ struct KeyTopic {
   std::optional<uint32_t> partition;
 
   std::variant<FoundPartition, CallError> PlaceOf(absl::string_view key) const;
-  // The partitions of a call by prefix, in order.
-  std::variant<std::vector<uint32_t>, CallError> Partitions() const;
+  // The partitions that may have these keys, in order.
+  std::variant<std::vector<uint32_t>, CallError> PartitionsOf(const KeyFilter& filter) const;
 };
 
-// Calls `found` for a compacted topic in a cluster that has KeyService, and otherwise `failed`.
+// Calls `found` for a compacted topic in a cluster that has the feature, and otherwise `failed`.
 void FindKeyTopic(ClientParts& parts, const CallOptions& options, const AskedTopic& asked,
                   std::function<void(const KeyTopic&)> found,
                   std::function<void(const CallError&)> failed);
 
+// A linearizable ListOffsets with the node's own rights. With OK, no entry has an error.
+void AskLeaderOffsets(
+    ClientParts& parts, const KeyTopic& topic, const std::vector<uint32_t>& partitions,
+    std::optional<int64_t> timestamp_ms,
+    std::function<void(const grpc::Status&, const v1::ListOffsetsResponse::Topic&)> done);
 // AskLeaderWatermark for several partitions, with one call for each leader.
 void AskLeaderWatermarks(ClientParts& parts, const KeyTopic& topic,
                          const std::vector<uint32_t>& partitions,

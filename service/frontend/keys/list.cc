@@ -27,7 +27,7 @@ class ListFlow : public std::enable_shared_from_this<ListFlow> {
 
   void Start(const KeyTopic& topic) {
     const ListCall& call = call_;
-    auto partitions = topic.Partitions();
+    auto partitions = topic.PartitionsOf(page_.filter);
     if (const auto* error = std::get_if<CallError>(&partitions)) return call.Fail(*error);
     partitions_ = std::get<std::vector<uint32_t>>(std::move(partitions));
     options_ = topic.options;

@@ -102,15 +102,8 @@ class WatchStream final : public Reactor, public std::enable_shared_from_this<Wa
         [self](const CallError& error) { self->End(error.ToGrpc()); });
   }
 
-  std::variant<std::vector<uint32_t>, CallError> PartitionsIn(const KeyTopic& topic) const {
-    if (!spec_.filter.exact) return topic.Partitions();
-    const auto found = topic.PlaceOf(spec_.filter.text);
-    if (const auto* error = std::get_if<CallError>(&found)) return *error;
-    return std::vector<uint32_t>{std::get<FoundPartition>(found).id.index};
-  }
-
   void OnTopic(uint64_t pass, const KeyTopic& topic, bool replays) {
-    const auto found = PartitionsIn(topic);
+    const auto found = topic.PartitionsOf(spec_.filter);
     if (const auto* error = std::get_if<CallError>(&found)) return End(error->ToGrpc());
     const WatchSources::Spec spec{topic.view,   std::get<std::vector<uint32_t>>(found),
                                   spec_.filter, spec_.binary,
@@ -254,14 +247,9 @@ class WatchStream final : public Reactor, public std::enable_shared_from_this<Wa
 };
 
 std::variant<WatchSpec, CallError> CheckWatch(const v1::WatchRequest& request) {
-  const bool exact = request.has_key() || request.has_binary_key();
-  const std::string& prefix = request.has_prefix() ? request.prefix() : request.binary_prefix();
-  WatchSpec spec{TopicAskedBy(request, /*needs_all=*/!exact),
-                 {exact ? KeyIn(request) : prefix, exact},
-                 TailStart().progress_interval,
-                 std::nullopt,
-                 request.binary()};
-  spec.filter.partition = spec.topic.partition;
+  const KeyFilter filter = FilterAskedBy(request);
+  WatchSpec spec{TopicAskedBy(request, /*needs_all=*/!filter.exact), filter,
+                 TailStart().progress_interval, std::nullopt, request.binary()};
   if (request.has_progress_interval()) {
     spec.interval = DecodeDuration(request.progress_interval()).value_or(Duration::zero());
     if (spec.interval < kWatchIntervalMin)

@@ -126,6 +126,9 @@ constexpr Method kMethods[] = {
 
     {"/quorum.v1.CommitService/Commit", kCommit, kPlain, Repeat::kIfMarked},
 
+    {"/quorum.v1.HistoryService/History", kKeyReading.Exempting("topic_id page_token"), kPlain,
+     Repeat::kAlways},
+
     {"/quorum.v1.LeadService/Lead", kLeading, kPlain, Repeat::kAlways},
     {"/quorum.v1.LeadService/DescribeOwners", kOwners, kName, Repeat::kAlways},
     {"/quorum.v1.LeadService/WatchOwners", kOwners, kName, Repeat::kAlways},

@@ -17,6 +17,7 @@
 #include "service/controller/api/catalog_api.h"
 #include "service/frontend/admin/admin_service.h"
 #include "service/frontend/keys/commit_service.h"
+#include "service/frontend/keys/history_service.h"
 #include "service/frontend/keys/key_service.h"
 #include "service/frontend/lead/bindings.h"
 #include "service/frontend/lead/lead_service.h"
@@ -109,6 +110,7 @@ class Front {
   transport::LogService log_service_;
   transport::KeyService key_service_;
   transport::CommitService commit_service_{key_service_};
+  transport::HistoryService history_service_{*log_service_.tables()};
   // Null without TLS.
   const std::unique_ptr<transport::ConnectionAges> ages_;
   transport::LeadService lead_service_;

@@ -114,6 +114,7 @@ MethodRules::MethodRules(const Method& method)
       is_for_clients_(absl::StartsWith(name(), "quorum.v1.LogService/") ||
                       absl::StartsWith(name(), "quorum.v1.KeyService/") ||
                       absl::StartsWith(name(), "quorum.v1.CommitService/") ||
+                      absl::StartsWith(name(), "quorum.v1.HistoryService/") ||
                       absl::StartsWith(name(), "quorum.v1.LeadService/") ||
                       absl::StartsWith(name(), "quorum.v1.AdminService/")) {
   const Descriptor& request = *declared_.input_type();

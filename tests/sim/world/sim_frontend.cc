@@ -7,6 +7,7 @@
 
 #include "service/base/check.h"
 #include "service/frontend/keys/commit_service.h"
+#include "service/frontend/keys/history_service.h"
 #include "service/frontend/keys/key_service.h"
 #include "service/frontend/lead/bindings.h"
 #include "service/frontend/lead/lead_service.h"
@@ -122,10 +123,12 @@ struct SimFrontend::Services {
   transport::LogService log_service{parts};
   transport::KeyService key_service{log_service.tables()};
   transport::CommitService commit_service{key_service};
+  transport::HistoryService history_service{*log_service.tables()};
   transport::BindingService binding_service{parts};
   transport::LeadService lead_service{parts, /*ages=*/nullptr,
                                       [this](const auto& step) { seams.OnLeadStep(step); }};
-  const std::vector<const transport::Service*> all{&log_service, &key_service, &commit_service,
+  const std::vector<const transport::Service*> all{&log_service,     &key_service,
+                                                   &commit_service,  &history_service,
                                                    &binding_service, &lead_service};
 };
 

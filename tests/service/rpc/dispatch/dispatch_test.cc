@@ -22,6 +22,7 @@
 #include "grpc/reflection/v1alpha/reflection.pb.h"
 #include "quorum/v1/admin.pb.h"
 #include "quorum/v1/commit.pb.h"
+#include "quorum/v1/history.pb.h"
 #include "quorum/v1/key.pb.h"
 #include "quorum/v1/lead.pb.h"
 #include "quorum/v1/log.pb.h"
@@ -47,9 +48,9 @@ std::vector<const MethodDescriptor*> DeclaredMethods() {
   for (const Descriptor* message :
        {v1::AppendRequest::descriptor(), v1::CreateTopicRequest::descriptor(),
         v1::LeadRequest::descriptor(), v1::PutRequest::descriptor(),
-        v1::CommitRequest::descriptor(), v1::VoteRequest::descriptor(),
-        v1::FetchRequest::descriptor(), v1::ReportPlansRequest::descriptor(),
-        grpc::health::v1::HealthCheckRequest::descriptor(),
+        v1::CommitRequest::descriptor(), v1::HistoryRequest::descriptor(),
+        v1::VoteRequest::descriptor(), v1::FetchRequest::descriptor(),
+        v1::ReportPlansRequest::descriptor(), grpc::health::v1::HealthCheckRequest::descriptor(),
         grpc::reflection::v1::ServerReflectionRequest::descriptor(),
         grpc::reflection::v1alpha::ServerReflectionRequest::descriptor()}) {
     for (int i = 0; i < message->file()->service_count(); ++i) {
