@@ -149,21 +149,37 @@ Result<v1::GetKeyResponse> KeyCalls::Get(v1::GetKeyRequest request,
                                            Addressed(std::move(request)));
 }
 
-std::optional<Error> KeyCalls::List(
-    v1::ListRequest request, const CallOptions& options,
-    const std::function<bool(const v1::ListResponse&)>& take) const {
+template <typename Request, typename Response>
+std::optional<Error> KeyCalls::ReadPages(const char* method, Request request,
+                                         const CallOptions& options,
+                                         const std::function<bool(const Response&)>& take) const {
   CallSettings settings{CallKind::kRead, std::nullopt, options};
   // Behind one address, only a timeout leads away from a frozen node.
   settings.may_transfer = core_->options.direct && core_->options.bootstrap.size() == 1;
   settings.transfers = !settings.may_transfer;
   do {
-    const auto page = CallKeyMethod<v1::ListResponse>(core_, "/quorum.v1.KeyService/List", settings,
-                                                      Addressed(request));
+    const auto page = CallKeyMethod<Response>(core_, method, settings, Addressed(request));
     if (!page.ok()) return page.error();
     if (!take(page.value())) break;
     request.set_page_token(page.value().next_page_token());
   } while (!request.page_token().empty());
   return std::nullopt;
+}
+
+std::optional<Error> KeyCalls::List(
+    v1::ListRequest request, const CallOptions& options,
+    const std::function<bool(const v1::ListResponse&)>& take) const {
+  return ReadPages("/quorum.v1.KeyService/List", std::move(request), options, take);
+}
+
+std::optional<Error> KeyCalls::History(
+    v1::HistoryRequest request, const CallOptions& options,
+    const std::function<bool(const v1::HistoryResponse&)>& take) const {
+  auto error = ReadPages("/quorum.v1.HistoryService/History", std::move(request), options, take);
+  if (error.has_value() && error->code == google::rpc::UNIMPLEMENTED) {
+    error->message = "HistoryService needs quorumd 0.7.0 or later on all nodes";
+  }
+  return error;
 }
 
 Result<v1::TxnResponse> KeyCalls::Write(v1::TxnRequest request, Stamper stamper,

@@ -15,6 +15,7 @@
 #include "absl/base/thread_annotations.h"
 #include "client/client_options.h"
 #include "client/error.h"
+#include "quorum/v1/history.pb.h"
 #include "quorum/v1/key.pb.h"
 #include "service/base/mutex.h"
 
@@ -42,6 +43,10 @@ class KeyCalls {
   // Passes each page to `take`, until that returns false. The timeout is that of one page.
   std::optional<Error> List(v1::ListRequest request, const CallOptions& options,
                             const std::function<bool(const v1::ListResponse&)>& take) const;
+
+  // The same for HistoryService.
+  std::optional<Error> History(v1::HistoryRequest request, const CallOptions& options,
+                               const std::function<bool(const v1::HistoryResponse&)>& take) const;
 
   // Commits at most once. A response has one entry for each put and delete. Keys must be in the
   // fields `binary_key`.
@@ -77,6 +82,9 @@ class KeyCalls {
   };
   struct TimeLimit;
 
+  template <typename Request, typename Response>
+  std::optional<Error> ReadPages(const char* method, Request request, const CallOptions& options,
+                                 const std::function<bool(const Response&)>& take) const;
   Result<KnownTopic> Describe(const TimeLimit& limit);
   // Empty: nothing was written, and the request must be sent as a plain Txn.
   std::optional<Result<v1::TxnResponse>> Commit(const v1::TxnRequest& txn, const TimeLimit& limit);

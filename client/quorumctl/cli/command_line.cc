@@ -34,7 +34,7 @@ Examples:
 
 const VerbGroup kProgram("", kProgramHelp,
                          "topic append tail read table offsets snapshot "
-                         "get put delete list watch import "
+                         "get put delete list watch import history undo "
                          "lock lead owners "
                          "backup verify restore rewrite "
                          "status doctor console bench "

@@ -95,6 +95,9 @@ std::string Advice(const Error& error, ExitCode code, const std::string& look,
       return "see the topic's cleanup.policy with quorumctl topic describe TOPIC";
     case v1::ERROR_REASON_CONDITION_FAILED:
       return absl::StrCat("read the key, and decide again: ", look);
+    case v1::ERROR_REASON_HISTORY_COMPACTED:
+      return "name that time or a later one, or use a backup; to keep more from now on, raise "
+             "history.ms or history.bytes with quorumctl topic alter";
     case v1::ERROR_REASON_SCAN_LIMIT_EXCEEDED:
       return "read the key with quorumctl table TOPIC --key=KEY";
     case v1::ERROR_REASON_PRODUCER_FENCED:
@@ -226,6 +229,10 @@ ExitCode Session::Report(const std::string& what, const Error& error, ExitCode c
 ExitCode Session::Fail(CallKind kind, const std::string& what, const Error& error,
                        const std::string& look) const {
   return Report(what, error, ExitCodeOf(kind, error), look);
+}
+
+void Session::ShowProgress(const std::string& what) const {
+  if (streams.err_is_terminal) streams.err << kClearLine << MessageLine(what) << std::flush;
 }
 
 void Session::ShowProgress(const std::string& what, uint64_t done, uint64_t total) const {

@@ -101,6 +101,8 @@ struct Session {
   void ClearProgress() const;
   // Draws a progress bar if `err` is a terminal.
   void ShowProgress(const std::string& what, uint64_t done, uint64_t total) const;
+  // The same without a bar, for work of unknown size.
+  void ShowProgress(const std::string& what) const;
   // Writes the result of a verb: `object` with -o json, else `text` in a line.
   void Tell(const Json& object, const std::string& text) const;
   // The same as the last step of a verb. Returns kDone.

@@ -1,3 +1,4 @@
+#include <cstdint>
 #include <fstream>
 #include <optional>
 #include <ostream>
@@ -5,10 +6,12 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/get.h"
+#include "client/partitioner.h"
 #include "client/quorumctl/cli/file.h"
 #include "client/quorumctl/cli/json.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/keys/key_command.h"
+#include "client/quorumctl/keys/past_keys.h"
 #include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
@@ -30,10 +33,13 @@ Json JsonOfKey(const KeyState& state, JsonBytes form) {
 struct GetCommand : KeyOrPrefixCommand {
   bool stale_ok = false;
   std::string value_file;
+  std::optional<int64_t> at_ms;
 
   void Declare(Options& options) override {
     KeyOrPrefixCommand::Declare(options);
     options.Flag("--stale-ok", &stale_ok, "Accept a replica that may lack new changes");
+    DeclarePastInstant(options, "--at", &at_ms, "Show the value as it was at this time or age")
+        .Excludes("--stale-ok");
     options
         .NonEmpty("--value-file", &value_file, "Write just the value there; - is standard output")
         .PathOrDash()
@@ -45,6 +51,8 @@ struct GetCommand : KeyOrPrefixCommand {
   bool HasRawOutput() const override { return true; }
 
   ExitCode Run(Session& session) override {
+    if (by_prefix() && at_ms.has_value())
+      return PastKeys{session, target, key.value_or("")}.PrintAt(*at_ms);
     if (by_prefix())
       return PrintEntries(session, target, key.value_or(""), /*keys_only=*/false, stale_ok);
     const std::string what = absl::StrCat("get from ", target.ToString());
@@ -52,14 +60,35 @@ struct GetCommand : KeyOrPrefixCommand {
       return session.Abort(ExitCode::kUsage, what, "--value-file=- and JSON share standard output",
                            "name a file, or leave out -o");
     }
+    if (at_ms.has_value()) return GetPast(session, what);
     const Result<KeyState> result =
         GetKey(session.client, {target.topic, *key, target.partition, stale_ok}, session.Call());
-    if (!result.ok()) {
-      return session.Fail(CallKind::kRead, what, result.error(),
-                          "quorumctl quorum describe " + target.ToString());
+    if (!result.ok()) return FailRead(session, what, result.error(), target);
+    return Print(session, what, result.value(), JsonOfKey(result.value(), session.json_bytes));
+  }
+
+  ExitCode GetPast(const Session& session, const std::string& what) const {
+    const Result<Topic> topic = session.admin.DescribeTopic(target.topic, session.Call());
+    if (!topic.ok()) return FailRead(session, what, topic.error(), target);
+    const uint32_t index =
+        target.partition.value_or(PartitionOfKey(*key, topic.value().partition_count()));
+    const auto past =
+        PastKeys{session, {target.topic, index}, *key, /*by_prefix=*/false}.StateBefore(*at_ms + 1);
+    if (!past.ok()) return FailRead(session, what, past.error(), target);
+    KeyState state;
+    state.partition = {target.topic, index};
+    Json json{{"partition", index}};
+    AddBytes("key", *key, session.json_bytes, &json);
+    for (const auto& [place, entry] : past.value()) {
+      state.value = ValueOf(entry);
+      json = JsonOfEntry(entry, session.json_bytes);
     }
+    return Print(session, what, state, json);
+  }
+
+  ExitCode Print(const Session& session, const std::string& what, const KeyState& state,
+                 const Json& json) const {
     session.ClearProgress();
-    const KeyState& state = result.value();
     std::ostream& out = session.streams.out;
     if (state.value.has_value() && value_file == "-") {
       out << *state.value;
@@ -72,10 +101,11 @@ struct GetCommand : KeyOrPrefixCommand {
       const bool escapes = session.streams.out_is_terminal && !session.raw;
       out << (escapes ? text::Escaped(*state.value) : *state.value) << "\n";
     }
-    if (session.json) out << Line(JsonOfKey(state, session.json_bytes));
+    if (session.json) out << Line(json);
     if (state.value.has_value()) return ExitCode::kDone;
     session.Explain(absl::StrCat(what, ": not found"),
-                    absl::StrCat("the key ", text::Escaped(*key), " has no value in ",
+                    absl::StrCat("the key ", text::Escaped(*key),
+                                 at_ms.has_value() ? " had no value then in " : " has no value in ",
                                  state.partition.ToString()),
                     absl::StrCat("see all keys: quorumctl list ", target.topic));
     return ExitCode::kNotFound;
@@ -88,6 +118,7 @@ Examples:
   quorumctl get settings color
   quorumctl get settings color -o raw
   quorumctl get settings color -o json-text
+  quorumctl get settings color --at=10m
   quorumctl get settings logo --value-file=logo.png
 
 The value includes every write that was acknowledged before the command. Given a topic, the key

@@ -63,7 +63,7 @@ void KeyBatches::Send(std::vector<Write> writes) {
   }
   const bool is_false = error->reason == v1::ERROR_REASON_CONDITION_FAILED;
   if (is_false && writes.size() == 1) {
-    ++skipped_;
+    Skip(writes.front());
   } else if (is_false && SkipFalseConditions(*error, &writes)) {
     Send(std::move(writes));
   } else if (writes.size() > 1 && (is_false || error->code == google::rpc::INVALID_ARGUMENT)) {
@@ -73,6 +73,11 @@ void KeyBatches::Send(std::vector<Write> writes) {
   }
 }
 
+void KeyBatches::Skip(const Write& write) {
+  ++skipped_;
+  if (on_skipped_) on_skipped_(write);
+}
+
 bool KeyBatches::SkipFalseConditions(const Error& error, std::vector<Write>* writes) {
   const auto named = error.metadata.find("false_conditions");
   if (named == error.metadata.end()) return false;
@@ -80,10 +85,9 @@ bool KeyBatches::SkipFalseConditions(const Error& error, std::vector<Write>* wri
   const size_t before = writes->size();
   size_t index = 0;
   for (Write& write : std::exchange(*writes, {})) {
-    const bool is_false = write.if_absent && indexes.count(absl::StrCat(index++)) > 0;
-    if (!is_false) writes->push_back(std::move(write));
+    const bool is_false = write.has_condition() && indexes.count(absl::StrCat(index++)) > 0;
+    is_false ? Skip(write) : writes->push_back(std::move(write));
   }
-  skipped_ += before - writes->size();
   return writes->size() < before;
 }
 
@@ -92,11 +96,15 @@ std::optional<Error> KeyBatches::Commit(const std::vector<Write>& writes) {
   request.set_topic_id(topic_.topic_id());
   if (writes.front().partition.has_value()) request.set_partition(*writes.front().partition);
   for (const Write& write : writes) {
-    *request.add_puts() = write.put;
-    if (!write.if_absent) continue;
+    if (write.deletes) {
+      request.add_deletes()->set_binary_key(write.put.binary_key());
+    } else {
+      *request.add_puts() = write.put;
+    }
+    if (!write.has_condition()) continue;
     v1::TxnRequest::Condition& condition = *request.add_conditions();
     condition.set_binary_key(write.put.binary_key());
-    condition.set_if_absent(true);
+    write.if_absent ? condition.set_if_absent(true) : condition.set_if_version(write.if_version);
   }
   const auto result = calls_.Write(std::move(request), KeyCalls::Stamper::kClient, session_.Call());
   if (result.ok()) return std::nullopt;

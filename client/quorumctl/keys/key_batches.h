@@ -8,8 +8,11 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
+#include <string>
+#include <utility>
 #include <vector>
 
 #include "client/key_calls.h"
@@ -27,6 +30,12 @@ class KeyBatches {
     // With `binary_key`.
     v1::TxnRequest::Put put;
     bool if_absent = false;
+    // Another condition, unless it is empty.
+    std::string if_version = {};
+    // The write deletes the key of `put`.
+    bool deletes = false;
+
+    bool has_condition() const { return if_absent || !if_version.empty(); }
   };
   // All writes below `number` are done.
   struct Failure {
@@ -35,9 +44,10 @@ class KeyBatches {
   };
 
   // With `in_order`, no write is sent before all earlier ones are done, so only consecutive writes
-  // share a Txn.
-  KeyBatches(const Session& session, const Topic& topic, bool in_order)
-      : session_(session), topic_(topic), in_order_(in_order) {}
+  // share a Txn. `on_skipped` gets each write whose condition was false.
+  KeyBatches(const Session& session, const Topic& topic, bool in_order,
+             std::function<void(const Write&)> on_skipped = nullptr)
+      : session_(session), topic_(topic), in_order_(in_order), on_skipped_(std::move(on_skipped)) {}
 
   void Add(Write write);
   void Flush();
@@ -56,6 +66,7 @@ class KeyBatches {
 
   void Flush(Batch* batch);
   void Send(std::vector<Write> writes);
+  void Skip(const Write& write);
   // Returns false if the error does not name them.
   bool SkipFalseConditions(const Error& error, std::vector<Write>* writes);
   std::optional<Error> Commit(const std::vector<Write>& writes);
@@ -63,6 +74,7 @@ class KeyBatches {
   const Session& session_;
   const Topic& topic_;
   const bool in_order_;
+  const std::function<void(const Write&)> on_skipped_;
   KeyCalls calls_{session_.client.core(), topic_.name(), std::nullopt};
   std::map<std::optional<uint32_t>, Batch> batches_;
   size_t waiting_bytes_ = 0;

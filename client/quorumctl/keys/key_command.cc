@@ -1,9 +1,12 @@
 #include "client/quorumctl/keys/key_command.h"
 
+#include <google/protobuf/util/time_util.h>
+
 #include <ostream>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "service/base/text/quantities.h"
 #include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
@@ -32,6 +35,10 @@ KeyCalls KeyCallsOf(const Session& session, const Target& target) {
   return KeyCalls(session.client.core(), target.topic, target.partition);
 }
 
+int64_t TimeMsOf(const v1::KeyEntry& entry) {
+  return google::protobuf::util::TimeUtil::TimestampToMilliseconds(entry.time());
+}
+
 Json JsonOfEntry(const v1::KeyEntry& entry, JsonBytes form) {
   Json json;
   json["partition"] = entry.partition();
@@ -45,6 +52,7 @@ Json JsonOfEntry(const v1::KeyEntry& entry, JsonBytes form) {
   if (entry.has_ttl()) json["ttl"] = ToJson(entry.ttl());
   if (entry.deleted()) json["deleted"] = true;
   if (entry.expired()) json["expired"] = true;
+  if (entry.has_time()) json["time"] = text::FormatTime(TimeMsOf(entry));
   return json;
 }
 

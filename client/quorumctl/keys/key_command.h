@@ -4,6 +4,7 @@
 
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <string>
 
@@ -29,6 +30,7 @@ struct KeyOrPrefixCommand : Command {
 
 KeyCalls KeyCallsOf(const Session& session, const Target& target);
 
+int64_t TimeMsOf(const v1::KeyEntry& entry);
 Json JsonOfEntry(const v1::KeyEntry& entry, JsonBytes form);
 void PrintListed(const Session& session, const v1::KeyEntry& entry, bool keys_only);
 

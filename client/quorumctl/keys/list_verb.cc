@@ -1,4 +1,8 @@
+#include <cstdint>
+#include <optional>
+
 #include "client/quorumctl/keys/key_command.h"
+#include "client/quorumctl/keys/past_keys.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -6,14 +10,21 @@ namespace {
 struct ListKeys : KeyOrPrefixCommand {
   bool keys_only = false;
   bool stale_ok = false;
+  std::optional<int64_t> at_ms;
 
   void Declare(Options& options) override {
     KeyOrPrefixCommand::Declare(options);
     options.Flag("--keys-only", &keys_only, "Leave out the values");
     options.Flag("--stale-ok", &stale_ok, "Accept a replica that may lack new changes");
+    DeclarePastInstant(options, "--at", &at_ms, "Show the keys as they were at this time or age")
+        .Excludes("--stale-ok");
   }
   bool HasRawOutput() const override { return true; }
   ExitCode Run(Session& session) override {
+    if (at_ms.has_value()) {
+      return PastKeys{session, target, key.value_or(""), /*by_prefix=*/true, keys_only}.PrintAt(
+          *at_ms);
+    }
     return PrintEntries(session, target, key.value_or(""), keys_only, stale_ok);
   }
 };
@@ -24,6 +35,7 @@ Examples:
   quorumctl list cfg
   quorumctl list cfg --prefix=web/ --keys-only -o raw
   quorumctl list cfg web/ -o json-text
+  quorumctl list cfg --prefix=web/ --at=10m
 
 KEY is always a prefix here. The keys are sorted within each partition, and include every write that
 was acknowledged before the command. The exit code is 0 also if there is none.

@@ -1,12 +1,23 @@
+#include <algorithm>
 #include <string>
 #include <vector>
 
+#include "client/quorumctl/cli/complete_since.h"
 #include "client/quorumctl/cli/entries.h"
 #include "client/quorumctl/cli/table.h"
 #include "client/quorumctl/records/reading.h"
 
 namespace quorum::client::quorumctl {
 namespace {
+
+// The table of other topics keeps its columns, because scripts may read it.
+bool HasCompactedHistory(const TopicOffsets& offsets, const Session& session) {
+  const auto is_compacted = [](const auto& entry) { return entry.has_complete_since(); };
+  if (std::none_of(offsets.partitions().begin(), offsets.partitions().end(), is_compacted))
+    return false;
+  const Result<Topic> topic = session.admin.DescribeTopic(offsets.topic(), session.Call());
+  return topic.ok() && topic.value().config().count("history.ms") > 0;
+}
 
 struct Offsets : Command {
   Target target;
@@ -34,6 +45,8 @@ struct Offsets : Command {
     std::vector<Table::Column> columns(
         {"PARTITION", Numeric("EARLIEST"), Numeric("LATEST"), Numeric("EPOCH"), Numeric("LEADER")});
     if (since_ms.has_value()) columns.push_back(Numeric("SINCE"));
+    const bool shows_history = HasCompactedHistory(topic, session);
+    if (shows_history) columns.emplace_back("COMPLETE SINCE");
     Table table(columns);
     for (const auto& entry : topic.partitions()) {
       std::vector<std::string> cells({absl::StrCat(topic.topic(), ":", entry.partition()),
@@ -44,6 +57,7 @@ struct Offsets : Command {
       if (since_ms.has_value()) {
         cells.push_back(Cell(entry.has_timestamp_offset(), entry.timestamp_offset()));
       }
+      if (shows_history) cells.push_back(CompleteSince(entry));
       table.AddRow(cells);
     }
     session.streams.out << table.ToString();

@@ -74,4 +74,9 @@ Option& DeclareInstant(Options& options, const std::string& name, std::optional<
   });
 }
 
+std::string TimeRangeFault(std::optional<int64_t> since_ms, std::optional<int64_t> until_ms) {
+  if (!until_ms.has_value() || since_ms <= until_ms) return "";
+  return "--until lies before --since; an age counts back from now, as in --since=1h --until=10m";
+}
+
 }  // namespace quorum::client::quorumctl

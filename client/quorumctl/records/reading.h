@@ -41,5 +41,7 @@ void DeclareSeparator(Options& options, std::string* field, const std::string& h
 // Declares an option that takes a time or an age, and stores milliseconds since 1970 UTC.
 Option& DeclareInstant(Options& options, const std::string& name, std::optional<int64_t>* field,
                        const std::string& help);
+// The usage error if --until lies before --since, or "".
+std::string TimeRangeFault(std::optional<int64_t> since_ms, std::optional<int64_t> until_ms);
 
 }  // namespace quorum::client::quorumctl

@@ -14,6 +14,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/consumer.h"
+#include "client/quorumctl/cli/complete_since.h"
 #include "client/quorumctl/cli/entries.h"
 #include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/records/catch_up_limiter.h"
@@ -94,10 +95,7 @@ struct Tail : RecordReadCommand {
   std::string Check(const Globals& globals) override {
     silence_max = globals.timeout;
     if (since_ms.has_value()) from = TailFromTime{*since_ms};
-    if (until_ms.has_value() && since_ms > until_ms) {
-      return "--until lies before --since; an age counts back from now, as in --since=1h "
-             "--until=10m";
-    }
+    if (std::string fault = TimeRangeFault(since_ms, until_ms); !fault.empty()) return fault;
     return RecordReadCommand::Check(globals);
   }
 
@@ -206,6 +204,13 @@ class TailRun {
       // A time inside a snapshot has the offset 0, but older records may lie anywhere in it.
       if (time_ms.has_value()) {
         part.cut.EndAt(Offset(std::max(entry.timestamp_offset(), entry.earliest_offset())));
+        if (entry.timestamp_offset() >= entry.earliest_offset()) {
+          part.cut.NoteOlderBelow(Offset(entry.timestamp_offset()));
+        } else if (entry.has_complete_since()) {
+          session_.Warn(absl::StrCat(command_.target.topic, ":", entry.partition(),
+                                     " has all records only since ", CompleteSince(entry),
+                                     ", so some before --until may be missing"));
+        }
       }
       if (part.cut.ended()) Close(entry.partition());
     }

@@ -106,7 +106,8 @@ bool TailRangeFilter::Reached(Offset offset) const {
 
 bool TailRangeFilter::KeepsOfSnapshot(const TailRecord& record, Offset snapshot_end) const {
   if (!until_ms_.has_value() || !end_.has_value() || *end_ > snapshot_end) return true;
-  return record.offset < *end_ && record.timestamp_ms < *until_ms_;
+  return record.offset < *end_ &&
+         (snapshot_end <= older_below_ || record.timestamp_ms < *until_ms_);
 }
 
 // The end minus N is not the start, because control records take offsets too, and a snapshot has

@@ -28,6 +28,8 @@ class TailRangeFilter {
   void SkipInSnapshot(Offset first) { first_ = first; }
   // Leaves out the records from `end` on. Of several ends, the lowest counts.
   void EndAt(Offset end);
+  // All records below this offset were appended before --until.
+  void NoteOlderBelow(Offset offset) { older_below_ = offset; }
 
   // Take tracks the stream's position, and drops records outside the range. Returns false if the
   // reset must not be printed, because only a part of its snapshot follows.
@@ -48,6 +50,7 @@ class TailRangeFilter {
 
  private:
   std::optional<int64_t> until_ms_;
+  Offset older_below_;
   std::optional<Offset> first_;
   std::optional<Offset> end_;
   std::optional<Offset> position_;

@@ -44,6 +44,12 @@ struct TopicCreate : Command {
           "When more nodes have joined, run quorumctl topic alter %s --replicas=3",
           topic.replica_count(), topic.name()));
     }
+    if (keys && session.streams.err_is_terminal && spec.config.count("history.ms") == 0) {
+      session.Note(
+          absl::StrFormat("quorumctl: to be able to undo mistakes, run quorumctl topic alter %s "
+                          "--config=history.ms=1d",
+                          topic.name()));
+    }
     return session.Done(
         ToJson(topic),
         absl::StrFormat("created %s (topic id %d): partitions %d, replicas %d", topic.name(),
@@ -62,7 +68,7 @@ const Verb<TopicCreate> kTopicCreate("topic create", R"(Create a topic and assig
 
 Examples:
   quorumctl topic create orders --partitions=3 --replicas=3
-  quorumctl topic create cfg --keys
+  quorumctl topic create cfg --keys --config=history.ms=1d
   quorumctl topic create owners --config=cleanup.policy=compact
   quorumctl topic create events --config=cleanup.policy=delete --config=retention.ms=7d
 
@@ -75,6 +81,9 @@ Settings:
   max.compaction.lag.ms
                    with compact: a deleted or overwritten value is purged within this time;
                    default -1, no deadline
+  history.ms       with compact: writes stay this long for history, --at and undo; default 0
+  history.bytes    a write leaves the history sooner once this many newer bytes exist, and three
+                   times the size of the partition's snapshot; default 33554432
   key.partitioner  with compact: murmur2 refuses a key outside the partition of its hash, and fixes
                    the partition count. --keys sets it, and segment.bytes=4MiB
   key.leases       with murmur2: true allows TTLs, and refuses append. --leases sets it

@@ -1,7 +1,11 @@
+#include <algorithm>
+#include <chrono>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "client/quorumctl/cli/complete_since.h"
 #include "client/quorumctl/cli/entries.h"
 #include "client/quorumctl/cli/table.h"
 #include "client/quorumctl/cli/verb.h"
@@ -13,6 +17,19 @@ namespace {
 std::string PartitionState(const Topic::Partition& partition) {
   if (partition.state() == v1::PARTITION_STATE_CREATING) return "creating";
   return partition.state() == v1::PARTITION_STATE_CREATED ? "created" : "";
+}
+
+// The latest CompleteSince of the partitions. Absent if a leader does not answer soon.
+std::optional<std::string> ReachOfHistory(const std::string& topic, const Session& session) {
+  const Duration wait = std::min<Duration>(session.timeout, std::chrono::seconds(3));
+  const Result<TopicOffsets> offsets = session.admin.ListOffsets(topic, {}, {wait, nullptr});
+  if (!offsets.ok()) return std::nullopt;
+  std::string latest;
+  for (const PartitionOffsets& entry : offsets.value().partitions()) {
+    if (entry.has_error()) return std::nullopt;
+    latest = std::max(latest, CompleteSince(entry));
+  }
+  return latest;
 }
 
 struct TopicDescribe : Command {
@@ -48,6 +65,15 @@ struct TopicDescribe : Command {
       json["keys"] = KeyUsageJson(keys.front());
       Json& loaded = json["keys"]["partitions"] = Json::array();
       for (const auto& entry : keys.front().partitions) loaded.push_back(ToJson(entry.second));
+    }
+    if (topic.config().count("history.ms") > 0) {
+      const std::optional<std::string> since = ReachOfHistory(name, session);
+      std::string reach = "unknown, because a partition's leader does not answer";
+      if (since.has_value()) {
+        reach = "complete since " + (since->empty() ? "the topic was created" : *since);
+        json["completeSince"] = since->empty() ? Json() : Json(*since);
+      }
+      absl::StrAppend(&lines, keys.empty() ? "\n" : "", "history: ", reach, "\n");
     }
     return session.Show(json, lines);
   }

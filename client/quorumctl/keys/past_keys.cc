@@ -1,0 +1,79 @@
+#include "client/quorumctl/keys/past_keys.h"
+
+#include <google/protobuf/util/time_util.h>
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "client/quorumctl/records/reading.h"
+#include "client/system_clock.h"
+
+namespace quorum::client::quorumctl {
+
+Option& DeclarePastInstant(Options& options, const std::string& name, std::optional<int64_t>* field,
+                           const std::string& help) {
+  Option& option = DeclareInstant(options, name, field, help);
+  option.take = [field, parse = option.take](const std::string& value) {
+    std::string fault = parse(value);
+    if (!fault.empty() || *field <= SystemClock().WallTimeMs()) return fault;
+    return absl::StrCat("\"", value, "\" lies in the future; a time without a zone is UTC");
+  };
+  return option;
+}
+
+std::optional<Error> PastKeys::Read(
+    std::optional<int64_t> since_ms, std::optional<int64_t> until_ms,
+    const std::function<bool(const v1::HistoryResponse&)>& take) const {
+  using google::protobuf::util::TimeUtil;
+  v1::HistoryRequest request;
+  by_prefix ? request.set_binary_prefix(key) : request.set_binary_key(key);
+  request.set_keys_only(keys_only);
+  if (topic_id.has_value()) request.set_topic_id(*topic_id);
+  if (since_ms.has_value()) *request.mutable_since() = TimeUtil::MillisecondsToTimestamp(*since_ms);
+  if (until_ms.has_value()) *request.mutable_until() = TimeUtil::MillisecondsToTimestamp(*until_ms);
+  uint64_t scanned = 0;
+  int64_t writes = 0;
+  return KeyCallsOf(session, target)
+      .History(request, session.Call(), [&](const v1::HistoryResponse& page) {
+        session.ClearProgress();
+        if (!take(page) || page.next_page_token().empty()) return false;
+        scanned += page.scanned_bytes();
+        writes += page.entries_size();
+        session.streams.out.flush();
+        session.ShowProgress(
+            absl::StrCat("reading the history: ", writes, " writes in ", scanned >> 20, " MiB"));
+        return true;
+      });
+}
+
+Result<PastKeys::Entries> PastKeys::StateBefore(int64_t time_ms, const Entries* among) const {
+  // A compaction may overtake the scan although it ends before the time.
+  constexpr int kScansMax = 3;
+  for (int scans = 1;; ++scans) {
+    Entries state;
+    const auto error = Read(std::nullopt, time_ms, [&](const v1::HistoryResponse& page) {
+      for (const v1::KeyEntry& entry : page.entries()) {
+        const KeyPlace place(entry.partition(), KeyOf(entry));
+        if (entry.deleted()) {
+          state.erase(place);
+        } else if (among == nullptr || among->count(place) > 0) {
+          state[place] = entry;
+        }
+      }
+      return true;
+    });
+    if (!error.has_value()) return state;
+    if (error->reason != v1::ERROR_REASON_HISTORY_COMPACTED || scans == kScansMax) return *error;
+  }
+}
+
+ExitCode PastKeys::PrintAt(int64_t time_ms) const {
+  const Result<Entries> state = StateBefore(time_ms + 1);
+  if (!state.ok()) return FailRead(session, "list " + target.ToString(), state.error(), target);
+  for (const auto& [place, entry] : state.value()) PrintListed(session, entry, keys_only);
+  return ExitCode::kDone;
+}
+
+}  // namespace quorum::client::quorumctl
