@@ -21,21 +21,25 @@ DiskWatchdog::DiskWatchdog(const Clock* clock, const storage::SyncWatchdog* sync
 
 MonoTime DiskWatchdog::Round() {
   const MonoTime now = clock_.Now();
-  const MonoTime next = now + std::min(kPeriodMax, limits_.resign / 4);
+  // The time for which the whole process or its machine was paused says nothing about the disk.
+  if (now - limits_.give_up / 2 > next_) resumed_at_ = now;
+  next_ = now + std::min(kPeriodMax, limits_.resign / 4);
   const Duration outstanding = syncs_.Outstanding(now);
-  if (outstanding > limits_.give_up) actions_.give_up(outstanding);
+  if (outstanding > limits_.give_up && now - limits_.give_up > resumed_at_)
+    actions_.give_up(outstanding);
   stalled_ = outstanding > limits_.resign;
   if (!stalled_) {
     resign_at_.reset();
     // No sync can pass a limit earlier, so an idle node need not wake before.
-    return std::max(next, now + std::min(limits_.resign, limits_.give_up) - outstanding);
+    next_ = std::max(next_, now + std::min(limits_.resign, limits_.give_up) - outstanding);
+    return next_;
   }
   if (!resign_at_.has_value()) {
     ++stalls_;
     resign_at_ = now;
   }
   if (now >= *resign_at_ && actions_.resign()) resign_at_ = now + limits_.resign;
-  return next;
+  return next_;
 }
 
 void DiskWatchdog::Tell() {

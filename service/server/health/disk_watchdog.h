@@ -64,6 +64,9 @@ class DiskWatchdog {
   bool told_stalled_ = false;
   // Set while the running sync is over the limit: the time of the next hand-over.
   std::optional<MonoTime> resign_at_;
+  // When the next Round is due, and when the process has last resumed from a long pause.
+  MonoTime next_ = kNever;
+  MonoTime resumed_at_ = MonoTime::min();
 };
 
 }  // namespace quorum::server

@@ -95,6 +95,19 @@ TEST_F(DiskWatchdogTest, AnEndlessSyncEndsTheProcess) {
   EXPECT_EQ(gave_up_[0], std::chrono::milliseconds(60'001));
 }
 
+TEST_F(DiskWatchdogTest, APauseOfTheProcessDoesNotCountAgainstTheDisk) {
+  syncs_.Begin(clock_.Now());
+  watchdog_.Round();
+  clock_.Advance(std::chrono::seconds(80));
+  for (int second = 0; second <= 60; ++second) {
+    watchdog_.Round();
+    clock_.Advance(std::chrono::seconds(1));
+  }
+  EXPECT_TRUE(gave_up_.empty());
+  watchdog_.Round();
+  EXPECT_EQ(gave_up_.size(), 1u);
+}
+
 TEST_F(DiskWatchdogTest, TheProcessCanEndWithoutAHandOver) {
   DiskWatchdog patient(
       &clock_, &syncs_, {std::chrono::seconds(600), std::chrono::seconds(60)},
