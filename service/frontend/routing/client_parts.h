@@ -46,6 +46,8 @@ struct ClientLimits {
   bool warm_tables = true;
   // The limits below have no flags. Only tests change them.
 
+  // A redirected entry of a batched call waits so long for others (entry_forwarder.h).
+  Duration gather_time = std::chrono::milliseconds(1);
   // The concurrent writes of keys to one partition. Further ones wait (stamp_slots.h).
   size_t stamp_slots = 1'024;
   // The most entries in a page of List, and in a message of Watch unless one batch has more.

@@ -74,7 +74,8 @@ class EntryForwarder : public std::enable_shared_from_this<EntryForwarder<Reques
       entries.done.push_back(std::move(done));
       if (std::exchange(flush_is_due_, true)) return;
     }
-    parts_.scheduler.RunAfter(kGatherTime, [self = this->shared_from_this()] { self->Flush(); });
+    parts_.scheduler.RunAfter(parts_.limits.gather_time,
+                              [self = this->shared_from_this()] { self->Flush(); });
   }
 
   // Sends the entries that were added. No entry is sent before the first call.
@@ -153,8 +154,6 @@ class EntryForwarder : public std::enable_shared_from_this<EntryForwarder<Reques
     status.set_message("the other node's response has the wrong number of entries");
     return status;
   }
-
-  static constexpr Duration kGatherTime = std::chrono::milliseconds(1);
 
   ClientParts& parts_;
   const std::shared_ptr<const Caller> caller_;

@@ -7,6 +7,7 @@
 #include <gtest/gtest.h>
 
 #include <atomic>
+#include <chrono>
 #include <functional>
 #include <memory>
 #include <string>
@@ -249,6 +250,8 @@ TEST_F(AppendBatchTest, EachEntryKeepsItsOwnOutcome) {
 }
 
 TEST_F(AppendBatchTest, EntriesWithAnotherLeaderGoThereInOneCall) {
+  // The entries are redirected on two threads, of which a busy machine may delay one.
+  one_.parts.limits.gather_time = std::chrono::seconds(1);
   two_.OnEntry([](uint32_t partition, Entry* entry) {
     if (partition < 2) {
       entry->mutable_committed()->set_base_offset(1);
