@@ -264,15 +264,16 @@ Rewritten CheckPlain(absl::string_view input) {
   return CheckCompressed(compressed).has_value() ? Rewritten(input) : std::nullopt;
 }
 
-// The tokens of List and Watch come back from clients as text.
-template <typename Token>
+// The tokens of List, Watch and History come back from clients as text.
+template <typename Token, typename Filter>
 Parser TokenParser(const char* name, const Token& seed,
-                   std::optional<Token> (*parse)(absl::string_view, const transport::KeyFilter&)) {
-  const transport::KeyFilter filter{"web/"};
+                   std::optional<Token> (*parse)(absl::string_view, const Filter&)) {
+  const Filter filter{transport::KeyFilter{"web/"}};
   const auto check = [parse, filter](absl::string_view input) -> Rewritten {
     const std::optional<Token> token = parse(input, filter);
     if (!token.has_value()) return std::nullopt;
-    CHECK(!parse(input, {"other/"}).has_value()) << "a token fits another prefix";
+    CHECK(!parse(input, Filter{transport::KeyFilter{"other/"}}).has_value())
+        << "a token fits another prefix";
     return FormatToken(*token, filter);
   };
   return {name, check, {FormatToken(seed, filter)}};
@@ -311,6 +312,15 @@ std::vector<Parser> Parsers() {
       "resume_token",
       transport::WatchToken{TopicId(7), {{Offset(300), Epoch(2)}, {Offset(1), Epoch(1)}}},
       transport::ParseWatchToken));
+  parsers.push_back(TokenParser("history_token",
+                                transport::HistoryToken{TopicId(7),
+                                                        1'700'000'000'000,
+                                                        2,
+                                                        {Offset(300), Epoch(2)},
+                                                        Offset(5),
+                                                        Offset(90),
+                                                        "place"},
+                                transport::ParseHistoryToken));
   for (const transport::Method& method : transport::AllMethods()) {
     const std::string name = absl::StrReplaceAll(method.path + 1, {{"/", "."}});
     const pb::MethodDescriptor* declared =

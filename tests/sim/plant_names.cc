@@ -133,6 +133,14 @@ constexpr NamedPlant kPlants[] = {
     {"RelayKeepsDuplicateMark", Plant::kRelayKeepsDuplicateMark},
     {"EvictedStampCountsAsNew", Plant::kEvictedStampCountsAsNew},
     {"RetryTakesNewPosition", Plant::kRetryTakesNewPosition},
+    {"HistoryLimitIsIgnored", Plant::kHistoryLimitIsIgnored},
+    {"HistoryCountsForFold", Plant::kHistoryCountsForFold},
+    {"OfferRestartsDeadline", Plant::kOfferRestartsDeadline},
+    {"SearchNeedsOlderBatch", Plant::kSearchNeedsOlderBatch},
+    {"FoldIsOfferedAtImageEnd", Plant::kFoldIsOfferedAtImageEnd},
+    {"KeysHideLevelOfHistory", Plant::kKeysHideLevelOfHistory},
+    {"HistoryTrustsWritersTime", Plant::kHistoryTrustsWritersTime},
+    {"HistoryPassesReset", Plant::kHistoryPassesReset},
 };
 
 }  // namespace

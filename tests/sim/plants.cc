@@ -155,6 +155,11 @@ constexpr KnownPlant kKnownPlants[] = {
     {"RelayKeepsDuplicateMark", kFirstKeySeed + 12},
     {"EvictedStampCountsAsNew", kFirstKeySeed + 41},
     {"RetryTakesNewPosition", kFirstKeySeed + 345},
+    {"HistoryLimitIsIgnored", kFirstKeySeed + 1},
+    {"HistoryCountsForFold", kFirstKeySeed + 1},
+    {"SearchNeedsOlderBatch", kFirstKeySeed + 1},
+    {"FoldIsOfferedAtImageEnd", kFirstKeySeed + 1},
+    {"HistoryPassesReset", kFirstKeySeed + 1},
 };
 
 }  // namespace

@@ -75,6 +75,7 @@ void KeyUsers::Act() {
   // Those who wait for expiries only keep the compactions going.
   if (abandons_ && (MayLag(world_.options) || !prng_.Chance(300'000))) return;
   if (topic == nullptr || calls_ >= 3 * static_cast<size_t>(world_.options.keys.users)) return;
+  if (world_.options.snapshots.histories && prng_.Chance(400'000)) History(*topic);
   const uint64_t kind = prng_.Below(10);
   if (kind == 0) return List(*topic);
   if (kind == 1) return Get(*topic);
@@ -159,6 +160,60 @@ void KeyUsers::ListNext(const std::shared_ptr<Listing>& listing) {
         for (uint32_t index = 0; index < listing->from.size(); ++index) {
           oracle_.CheckListed({topic, index}, prefix, listing->from[index], listing->entries);
         }
+      });
+}
+
+// The times lie at those of batches, and often at the end of the image.
+void KeyUsers::History(const controller::Topic& topic) {
+  const ReplicaLog& log = world_.oracle.Committed({topic.id, 0});
+  if (log.size() == 0) return;
+  const size_t in_image =
+      log.CountBelow(world_.snapshots.Model({topic.id, 0}).now().adopted.image.end);
+  size_t index = in_image - std::min<size_t>(in_image, 1);
+  int64_t time_ms = 0;
+  const auto draw = [&](google::protobuf::Timestamp* time) {
+    if (prng_.Chance(600'000)) index += prng_.Below(log.size() - index);
+    time_ms = std::max(time_ms, log[index].base_timestamp_ms() + prng_.Between(0, 1));
+    transport::EncodeTime(time_ms, time);
+  };
+  const auto past = std::make_shared<Past>();
+  past->request = RequestAbout<v1::HistoryRequest>(topic, std::nullopt);
+  past->request.set_prefix(prng_.Chance(500'000) ? "" : "a/");
+  if (prng_.Chance(600'000)) draw(past->request.mutable_since());
+  if (prng_.Chance(500'000)) draw(past->request.mutable_until());
+  for (uint32_t i = 0; i < topic.partition_count; ++i)
+    past->from.push_back(oracle_.Acknowledged({topic.id, i}));
+  HistoryNext(past);
+}
+
+void KeyUsers::HistoryNext(const std::shared_ptr<Past>& past) {
+  Call<v1::HistoryResponse>(
+      past->request, [this, past](const grpc::Status& status, const v1::HistoryResponse& page) {
+        for (const v1::KeyEntry& entry : page.entries())
+          past->entries[entry.partition()].push_back(entry);
+        past->request.set_page_token(page.next_page_token());
+        if (!page.next_page_token().empty()) {
+          // A slow reader lets compactions come between its pages.
+          const Duration pause =
+              prng_.Chance(100'000) ? 10 * world_.options.raft.election_timeout : Duration::zero();
+          world_.queue.After(pause, [this, past, recoveries = recoveries_] {
+            if (!stopped_ && recoveries == recoveries_) HistoryNext(past);
+          });
+          return;
+        }
+        // A recovery may have lost the adoption of an image.
+        bool is_explained =
+            recoveries_ > 0 || !transport::HasReason(transport::RpcStatusOf(status),
+                                                     v1::ERROR_REASON_HISTORY_COMPACTED);
+        for (uint32_t index = 0; index < past->from.size(); ++index) {
+          const PartitionId partition{TopicId(past->request.topic_id()), index};
+          if (status.ok())
+            oracle_.CheckHistory(partition, past->request, past->from[index], past->entries[index]);
+          is_explained = is_explained || oracle_.MayBeCompacted(partition, past->request);
+        }
+        if (!is_explained)
+          world_.failure.Report("history", past->request.ShortDebugString(),
+                                " fails: ", status.error_message());
       });
 }
 

@@ -53,6 +53,13 @@ class KeyUsers {
     KeyOracle::Map entries;
   };
 
+  // By partition.
+  struct Past {
+    v1::HistoryRequest request;
+    std::vector<Offset> from;
+    std::map<uint32_t, std::vector<v1::KeyEntry>> entries;
+  };
+
   struct Stamped {
     KeyOracle::Txn txn;
     ProducerStamp stamp;
@@ -68,6 +75,8 @@ class KeyUsers {
   void Get(const controller::Topic& topic);
   void List(const controller::Topic& topic);
   void ListNext(const std::shared_ptr<Listing>& listing);
+  void History(const controller::Topic& topic);
+  void HistoryNext(const std::shared_ptr<Past>& past);
   void Write(const controller::Topic& topic);
   void SendPlain(const KeyOracle::Txn& txn);
   void Commit(const KeyOracle::Txn& txn);

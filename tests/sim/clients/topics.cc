@@ -41,6 +41,12 @@ topics::TopicConfig DrawTopicConfig(CleanupPolicy::Kind kind, const World& world
     // Only time makes such a topic fold.
     if (prng.Chance(500'000)) policy.segment_bytes = CleanupPolicy().segment_bytes;
   }
+  if (kind == Kind::kCompact && options.snapshots.histories &&
+      IsAllowed(Feature::kHistory, world) && prng.Chance(800'000)) {
+    policy.history_ms = prng.Between(election_ms, 20 * election_ms);
+    if (prng.Chance(500'000))
+      policy.history_bytes = prng.Below(6 * options.snapshots.segment_bytes);
+  }
   if (options.lead.members > 0 && IsAllowed(Feature::kLead, world)) {
     const lead::Settings& settings = options.lead.settings;
     constexpr std::chrono::milliseconds kMs(1);

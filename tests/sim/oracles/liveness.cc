@@ -424,6 +424,8 @@ void SimCluster::CheckIdle() {
     RunUntil(limit + TransferTime(), "not up to date after a disturbance and a move",
              [this] { return WhatMembersMiss(); });
   }
+  // The last records still get a point, leave their history, and may then be compacted.
+  if (options_.snapshots.histories) RunFor(30 * options_.raft.election_timeout + UpkeepTime());
   // The disturbance may have swallowed a Fetch. Its sender notices that only after a timeout, which
   // is ten ordinary waits long in an idle session.
   AwaitLastMove(3 * fetch + 10 * options_.raft.fetch_max_wait + options_.raft.request_timeout);

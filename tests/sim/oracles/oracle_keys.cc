@@ -1,5 +1,7 @@
 #include "tests/sim/oracles/oracle_keys.h"
 
+#include <google/protobuf/util/time_util.h>
+
 #include <algorithm>
 #include <chrono>
 
@@ -22,6 +24,10 @@ std::optional<Duration> TtlOf(const DecodedRecord* record) {
   int64_t ms = 0;
   if (!absl::SimpleAtoi(HeaderOf(record, "quorum.ttl.ms").value_or(""), &ms)) return std::nullopt;
   return std::chrono::milliseconds(ms);
+}
+
+int64_t MsOf(const google::protobuf::Timestamp& time) {
+  return google::protobuf::util::TimeUtil::TimestampToMilliseconds(time);
 }
 
 std::string FirstValueOf(const v1::TxnRequest& request) {
@@ -129,6 +135,64 @@ void KeyOracle::CheckWatched(PartitionId partition, const std::string& prefix, O
     if (name.first == partition.index && rows.count(name.second) == 0)
       report(name.second, " has no value");
   }
+}
+
+std::optional<std::vector<KeyOracle::State>> KeyOracle::HistoryOf(PartitionId partition,
+                                                                  const v1::HistoryRequest& request,
+                                                                  Offset image_end) const {
+  const ReplicaLog& log = world_.oracle.Committed(partition);
+  std::map<std::string, State> image = Fold(partition, image_end);
+  std::vector<State> slice;
+  for (const DecodedRecord& record : Records(partition)) {
+    const bool is_restored = record.offset < log.origin().offset;
+    const int64_t time_ms =
+        is_restored ? 0 : log[log.CountBelow(record.offset)].base_timestamp_ms();
+    const bool in_image = record.offset < image_end;
+    if (request.has_until() && time_ms >= MsOf(request.until())) {
+      return in_image ? std::nullopt : std::optional(slice);
+    }
+    const bool is_shown = in_image ? image[*record.fields.key] == &record
+                                   : !HeaderOf(&record, "quorum.renewal").has_value();
+    if (is_shown && time_ms >= MsOf(request.since()) &&
+        absl::StartsWith(*record.fields.key, request.prefix()))
+      slice.push_back(&record);
+  }
+  return slice;
+}
+
+void KeyOracle::CheckHistory(PartitionId partition, const v1::HistoryRequest& request, Offset from,
+                             const std::vector<v1::KeyEntry>& entries) {
+  world_.statistics.Add(Counter::kHistoriesChecked);
+  const auto is_same = [](const v1::KeyEntry& entry, State record) {
+    return Offset(entry.offset()) == record->offset && entry.key() == record->fields.key &&
+           MsOf(entry.time()) == record->timestamp_ms &&
+           (entry.deleted() ? !record->fields.value.has_value()
+                            : transport::ValueIn(entry) == record->fields.value);
+  };
+  const auto matches = [&](Offset image_end) {
+    const auto slice = HistoryOf(partition, request, image_end);
+    if (!slice.has_value()) return false;
+    const auto [entry, record] =
+        std::mismatch(entries.begin(), entries.end(), slice->begin(), slice->end(), is_same);
+    return entry == entries.end() && (record == slice->end() || (*record)->offset >= from);
+  };
+  if (matches(world_.oracle.Committed(partition).origin().offset)) return;
+  const LogModel& model = world_.snapshots.Model(partition);
+  for (auto point = model.points().rbegin(); point != model.points().rend() && !request.has_since();
+       ++point) {
+    if (model.HasAdopted(point->first) && matches(point->first)) return;
+  }
+  world_.failure.Report("history", ToText(partition), " gives ", entries.size(),
+                        " entries that are no slice of its log, for ", request.ShortDebugString());
+}
+
+bool KeyOracle::MayBeCompacted(PartitionId partition, const v1::HistoryRequest& request) const {
+  const LogModel& model = world_.snapshots.Model(partition);
+  const ImageId& image = model.now().adopted.image;
+  // Any newer image overtakes a scan that begins with the snapshot.
+  if (image.kind != ImageKind::kFold || !request.has_since())
+    return image.kind != ImageKind::kEmpty;
+  return model.points().at(image.end).summary.timestamp_ms >= MsOf(request.since());
 }
 
 bool KeyOracle::Holds(PartitionId partition, const v1::TxnRequest::Condition& condition,

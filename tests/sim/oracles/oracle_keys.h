@@ -4,6 +4,8 @@
 //   * The conditions of a committed Txn held just below its offset. A failed one was false at some
 //     moment of the call, and a refused Txn is never in the log. No Txn is there twice.
 //   * A synced watcher has the fold of the log at its token.
+//   * History returns a slice of the log, after the fold below an adopted image. It fails only for
+//     a time that such an image covers.
 //   * Only a lease expires, and not within 0.9 TTL of the sending of its Put. So two holders of a
 //     lock never overlap.
 //   * A record that is marked as a renewal changes neither value nor TTL.
@@ -21,6 +23,7 @@
 #include <utility>
 #include <vector>
 
+#include "quorum/v1/history.pb.h"
 #include "quorum/v1/key.pb.h"
 #include "service/base/ids.h"
 #include "service/base/log/record_codec.h"
@@ -52,6 +55,12 @@ class KeyOracle {
   void CheckWatched(PartitionId partition, const std::string& prefix, Offset end,
                     const Map& watched);
 
+  // Checks the entries of all pages. The result of Acknowledged before the first one is `from`.
+  void CheckHistory(PartitionId partition, const v1::HistoryRequest& request, Offset from,
+                    const std::vector<v1::KeyEntry>& entries);
+  // Whether HISTORY_COMPACTED is a right answer.
+  bool MayBeCompacted(PartitionId partition, const v1::HistoryRequest& request) const;
+
   struct Txn {
     PartitionId partition;
     v1::TxnRequest request;
@@ -80,6 +89,10 @@ class KeyOracle {
   std::map<std::string, State> Fold(PartitionId partition, Offset end) const;
   std::string VersionOf(PartitionId partition, const DecodedRecord& record) const;
   bool Holds(PartitionId partition, const v1::TxnRequest::Condition& condition, State state) const;
+  // The records that History returns if the image ends at `image_end`; absent if it must fail.
+  std::optional<std::vector<State>> HistoryOf(PartitionId partition,
+                                              const v1::HistoryRequest& request,
+                                              Offset image_end) const;
   void CheckCommitted(const Txn& txn, Offset base);
   void CheckRecord(PartitionId partition, const DecodedRecord& record);
   void CheckExpiry(const Place& lease);

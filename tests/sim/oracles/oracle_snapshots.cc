@@ -149,6 +149,7 @@ void SnapshotOracle::AfterRound(const ReplicaKey& key, int64_t wall_ms) {
   writes_.clear();
   for (const Read& read : reads_) CheckRead(read);
   reads_.clear();
+  losses_.clear();
 }
 
 void SnapshotOracle::CheckState(const ReplicaKey& key, PartitionId partition,
@@ -197,6 +198,9 @@ void SnapshotOracle::CheckNewPoint(const ReplicaKey& leader, const storage::Appe
                                     !ClocksAgree(leader, partition, wall_ms))) {
     failure_.Report("retention", ToText(partition), " the point at ", offset.value(),
                     " has a time that no majority shares");
+  }
+  if (point.offer.has_value() && point.offer->image.kind == ImageKind::kFold) {
+    CheckFoldOffer(partition, log, offset, point.offer->image.end, wall_ms);
   }
   if (!point.adopt.has_value() || Model(partition).HasAdopted(point.adopt->image)) return;
   const ImageId& image = point.adopt->image;
@@ -277,14 +281,7 @@ std::optional<Counter> SnapshotOracle::WhyDeletable(const ReplicaKey& leader, Pa
                                                     Offset end, int64_t wall_ms) {
   const ReplicaLog& log = oracle_.partitions().at(partition).replicas.at(leader).submitted;
   if (!log.HasData(histories_[partition].trim_asked, end)) return Counter::kDeletionsOnRequest;
-  uint64_t left = 0;
-  for (size_t i = log.CountBelow(end); i < log.size(); ++i) left += log[i].size();
-  // The records are at least as old as each point that follows them.
-  std::optional<int64_t> age_ms;
-  for (const auto& [offset, state] : Model(partition).points()) {
-    if (!state.time_ms.has_value() || log.HasData(offset, end)) continue;
-    age_ms = std::max(age_ms, std::optional<int64_t>(wall_ms + SkewMs() - *state.time_ms));
-  }
+  const auto [left, age_ms] = DepthOf(partition, log, end, wall_ms);
   for (const auto& [policy, replaced_at] : settings_[partition.topic]) {
     if (replaced_at < queue_.now() - InWorld(2 * options_.snapshots.renewal_period)) continue;
     if (policy.retention_bytes.has_value() && left >= policy.retention_bytes)
@@ -294,6 +291,20 @@ std::optional<Counter> SnapshotOracle::WhyDeletable(const ReplicaKey& leader, Pa
       return Counter::kDeletionsByAge;
   }
   return std::nullopt;
+}
+
+std::pair<uint64_t, std::optional<int64_t>> SnapshotOracle::DepthOf(PartitionId partition,
+                                                                    const ReplicaLog& log,
+                                                                    Offset end, int64_t wall_ms) {
+  uint64_t left = 0;
+  for (size_t i = log.CountBelow(end); i < log.size(); ++i) left += log[i].size();
+  // The records are at least as old as each point that follows them.
+  std::optional<int64_t> age_ms;
+  for (const auto& [offset, state] : Model(partition).points()) {
+    if (!state.time_ms.has_value() || log.HasData(offset, end)) continue;
+    age_ms = std::max(age_ms, std::optional<int64_t>(wall_ms + SkewMs() - *state.time_ms));
+  }
+  return {left, age_ms};
 }
 
 void SnapshotOracle::CheckRead(const Read& read) {

@@ -9,7 +9,8 @@
 //
 // In addition: nothing of a format level is written before that level is committed, retention
 // deletes only what a recent setting allows and only by a clock that a majority shares, no upload
-// of a fenced producer is adopted, and a read is not older than it says.
+// of a fenced producer is adopted, and a read is not older than it says. A compaction obeys the
+// settings of the history, or has a cause (oracle_history.cc).
 //
 // Thread: the simulator's only one.
 
@@ -21,10 +22,12 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "service/base/cleanup_policy.h"
 #include "service/shard/api/client_calls.h"
+#include "service/shard/api/shard_config.h"
 #include "storage/api/write_set.h"
 #include "tests/sim/oracles/log_model.h"
 #include "tests/sim/oracles/oracle.h"
@@ -47,6 +50,10 @@ class SnapshotOracle {
 
   // These settings of the topic are committed.
   void OnPolicy(TopicId topic, const CleanupPolicy& policy);
+  // The leader offers a compaction in this round that covers the history.
+  void OnHistoryLost(PartitionId partition, shard::HistoryLoss cause) {
+    losses_[partition] = cause;
+  }
   // A client asks for a trim, or begins an upload.
   void OnTrimAsked(PartitionId partition, Offset before);
   void OnUpload(const ImageId& image, const ProducerStamp& stamp) { uploaders_[image] = stamp; }
@@ -106,6 +113,13 @@ class SnapshotOracle {
 
   void CheckState(const ReplicaKey& key, PartitionId partition, const SharedPoint& state);
   void CheckNewPoint(const ReplicaKey& leader, const storage::AppendBatch& append, int64_t wall_ms);
+  // `log` is the leader's, and has the offer at `offset`.
+  void CheckFoldOffer(PartitionId partition, const ReplicaLog& log, Offset offset, Offset end,
+                      int64_t wall_ms);
+  bool IsPossible(shard::HistoryLoss cause, const CleanupPolicy& policy) const;
+  // The bytes of the log above `end`, and the age that the records below it have at most.
+  std::pair<uint64_t, std::optional<int64_t>> DepthOf(PartitionId partition, const ReplicaLog& log,
+                                                      Offset end, int64_t wall_ms);
   // Whether `agrees` is true of a majority of the leader's voters.
   bool HasMajority(const ReplicaKey& leader, PartitionId partition,
                    const std::function<bool(const Voter&)>& agrees) const;
@@ -137,6 +151,7 @@ class SnapshotOracle {
   // Of this round. They may rest on a commit that the Oracle notes only after the round.
   std::vector<storage::Write> writes_;
   std::vector<Read> reads_;
+  std::map<PartitionId, shard::HistoryLoss> losses_;
 };
 
 }  // namespace quorum::sim

@@ -275,6 +275,7 @@ class SimNode : public NetworkHost,
   void OnMessageLeaves(PartitionId partition) override;
   void OnVoteLeaves(PartitionId partition, Epoch epoch, const ReplicaKey& candidate) override;
   void OnStart(PartitionId partition, shard::StartChange change, const LogStart& start) override;
+  void OnHistoryLost(PartitionId partition, shard::HistoryLoss cause) override;
   void OnFolded(PartitionId partition, const ImageId& image) override;
   void OnDownloaded(size_t bytes) override;
   void OnAlarm(PartitionId partition, shard::Alarm alarm, const std::string& text) override;

@@ -222,6 +222,12 @@ void SimNode::OnFolded(PartitionId partition, const ImageId& image) {
                                        " into ", image.size, " bytes"));
 }
 
+void SimNode::OnHistoryLost(PartitionId partition, shard::HistoryLoss cause) {
+  world_.tracer.Note(
+      id_, absl::StrCat(ToText(partition), " loses its history, cause ", static_cast<int>(cause)));
+  world_.snapshots.OnHistoryLost(partition, cause);
+}
+
 void SimNode::OnDownloaded(size_t) { on_progress_(PartitionId(), std::nullopt); }
 
 void SimNode::OnAlarm(PartitionId partition, shard::Alarm alarm, const std::string& text) {

@@ -336,8 +336,9 @@ void DrawSnapshots(Prng prng, SimOptions* options) {
   snapshots.begins_old = age < 200'000;
   snapshots.old_level = age < 120'000 ? 0 : 1;
   snapshots.restore_ppm = prng.Chance(300'000) ? 500'000 : 0;
-  // No pinned seed has this remainder, so each still runs as when it found its bug.
+  // No pinned seed has these remainders, so each still runs as when it found its bug.
   snapshots.compaction_lags = options->seed % 20 == 17;
+  snapshots.histories = options->seed % 10 == 1 || options->seed % 10 == 7;
 
   // Seeds with one kind of fault, or none, stay so.
   const auto kinds = std::count_if(options->fault_every.begin(), options->fault_every.end(),

@@ -198,6 +198,8 @@ struct SnapshotOptions {
   uint64_t restore_ppm = 0;
   // Whether most compacted topics get a max.compaction.lag.ms.
   bool compaction_lags = false;
+  // Whether most compacted topics get history.ms.
+  bool histories = false;
   // How often a fault follows an installation, a refill, or a piece of a download.
   uint64_t disturb_ppm = 0;
 };

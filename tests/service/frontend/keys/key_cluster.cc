@@ -94,10 +94,12 @@ void KeyCluster::RunUntil(const std::function<bool()>& holds) {
   CHECK(!cluster_.failed()) << cluster_.failure();
 }
 
-PartitionId KeyCluster::Create(const std::string& topic, bool leases, uint32_t replicas) {
+PartitionId KeyCluster::Create(const std::string& topic, bool leases, uint32_t replicas,
+                               const std::map<std::string, std::string>& settings) {
   if (replicas == 0) replicas = static_cast<uint32_t>(std::min(nodes_, 3));
   controller::TopicCreation creation{topic, 1, replicas};
   creation.config = {{"cleanup.policy", "compact"}, {"key.partitioner", "murmur2"}};
+  creation.config.insert(settings.begin(), settings.end());
   if (leases) creation.config["key.leases"] = "true";
   PartitionId first;
   node(LeaderOf(kMetadataPartition))

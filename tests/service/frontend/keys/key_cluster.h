@@ -61,7 +61,8 @@ class KeyCluster {
   ~KeyCluster();
 
   // Returns the first partition. Without a number of replicas, up to three nodes get one.
-  PartitionId Create(const std::string& topic, bool leases = false, uint32_t replicas = 0);
+  PartitionId Create(const std::string& topic, bool leases = false, uint32_t replicas = 0,
+                     const std::map<std::string, std::string>& settings = {});
   int LeaderOf(PartitionId partition);
   // A node that does not lead the partition.
   int Beside(PartitionId partition, bool with_replica = true);
