@@ -112,7 +112,7 @@ func mayArriveTwice(request any) bool {
 		}
 		return true
 	case *quorumv1.InitProducerRequest, *quorumv1.ReadRequest, *quorumv1.GetRequest,
-		*quorumv1.GetKeyRequest:
+		*quorumv1.GetKeyRequest, *quorumv1.HistoryRequest:
 		return true
 	case proto.Message:
 		name := string(proto.MessageName(request).Name())

@@ -76,7 +76,7 @@
             <sourceDirectory>../../proto</sourceDirectory>
           </sourceDirectories>
           <includes>
-            <include>quorum/v1/{admin,commit,common,error,key,lead,log,record}.proto</include>
+            <include>quorum/v1/{admin,commit,common,error,history,key,lead,log,record}.proto</include>
           </includes>
           <embedSourcesInClassOutputs>false</embedSourcesInClassOutputs>
           <binaryMavenPlugins>

@@ -30,7 +30,7 @@ from ._plain_kv import KV, Lock, Watch
 from ._plain_lead import Shard
 from ._plain_producer import Producer
 from ._rows import TableView
-from ._v1 import key_pb2
+from ._v1 import history_pb2, key_pb2
 from ._values import (
     Committed,
     Event,
@@ -89,6 +89,7 @@ __all__ = [
     "__version__",
     "aio",
     "connect",
+    "history_pb2",
     "key_pb2",
     "partition_of_key",
 ]

@@ -9,10 +9,10 @@ from google.protobuf.message import Message
 from ._attempts import ENDLESS_SECONDS, Attempts, Kind
 from ._duplex import Duplex
 from ._errors import Failure, refused
-from ._link import DELETE, GET_KEY, LIST, PUT, TXN, WATCH, Answer, Method
+from ._link import DELETE, GET_KEY, HISTORY, LIST, PUT, TXN, WATCH, Answer, Method
 from ._nodes import Nodes
 from ._thread import LoopThread
-from ._v1 import key_pb2
+from ._v1 import history_pb2, key_pb2
 
 # The default of `progress_interval`.
 _PROGRESS_SECONDS = 5
@@ -21,7 +21,7 @@ _OVERDUE_SECONDS = 5
 
 
 class AioKeyStub:
-    """The calls of key.proto for asyncio. See `quorum_client.KeyStub`."""
+    """The calls of key.proto and history.proto for asyncio. See `quorum_client.KeyStub`."""
 
     def __init__(self, nodes: Nodes, timeout: float) -> None:
         self._nodes = nodes
@@ -32,6 +32,9 @@ class AioKeyStub:
 
     async def List(self, request: key_pb2.ListRequest) -> key_pb2.ListResponse:
         return await self._call(LIST, request, writes=False)
+
+    async def History(self, request: history_pb2.HistoryRequest) -> history_pb2.HistoryResponse:
+        return await self._call(HISTORY, request, writes=False)
 
     async def Put(self, request: key_pb2.PutRequest) -> key_pb2.PutResponse:
         return await self._call(PUT, request, writes=True)
@@ -72,7 +75,7 @@ class AioKeyStub:
 
 
 class KeyStub:
-    """The calls of key.proto, with the messages of `quorum_client.key_pb2`.
+    """The calls of key.proto and history.proto, with the messages of `key_pb2` and `history_pb2`.
 
     The client chooses the node, and sets each request's `timeout` and `cluster_id`. It retries
     reads, and writes that were certainly refused. Errors are `QuorumError`s, such as a
@@ -89,6 +92,9 @@ class KeyStub:
 
     def List(self, request: key_pb2.ListRequest) -> key_pb2.ListResponse:
         return self._thread.run(self._stub.List(request))
+
+    def History(self, request: history_pb2.HistoryRequest) -> history_pb2.HistoryResponse:
+        return self._thread.run(self._stub.History(request))
 
     def Put(self, request: key_pb2.PutRequest) -> key_pb2.PutResponse:
         return self._thread.run(self._stub.Put(request))

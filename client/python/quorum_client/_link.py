@@ -19,7 +19,7 @@ from google.protobuf.message import Message
 from ._credentials import Credentials
 from ._errors import Failure
 from ._patience import Patience
-from ._v1 import admin_pb2, commit_pb2, key_pb2, lead_pb2, log_pb2
+from ._v1 import admin_pb2, commit_pb2, history_pb2, key_pb2, lead_pb2, log_pb2
 from ._version import __version__
 
 Answer = TypeVar("Answer", bound=Message)
@@ -80,6 +80,7 @@ DELETE = Method(_KEYS + "Delete", key_pb2.DeleteResponse)
 TXN = Method(_KEYS + "Txn", key_pb2.TxnResponse)
 WATCH = Method(_KEYS + "Watch", key_pb2.WatchResponse)
 COMMIT = Method("/quorum.v1.CommitService/Commit", commit_pb2.CommitResponse)
+HISTORY = Method("/quorum.v1.HistoryService/History", history_pb2.HistoryResponse)
 
 _CALL_ERRORS = (
     grpc.aio.AioRpcError,

@@ -6,7 +6,7 @@ from unittest import mock
 
 import case_report
 import quorum_client as quorum
-from quorum_client import aio, key_pb2
+from quorum_client import aio, history_pb2, key_pb2
 from quorum_client._errors import Failure
 from quorum_client._link import Link
 from quorum_client.testing import DevNode
@@ -39,6 +39,13 @@ class KeyStubTest(unittest.TestCase):
         self.keys.Delete(key_pb2.DeleteRequest(topic=self.topic, key="a"))
         page = self.keys.List(key_pb2.ListRequest(topic=self.topic))
         self.assertEqual([entry.key for entry in page.entries], ["b"])
+
+    def test_history_has_a_deleted_value(self) -> None:
+        self.keys.Put(self.put)
+        self.keys.Delete(key_pb2.DeleteRequest(topic=self.topic, key="a"))
+        page = self.keys.History(history_pb2.HistoryRequest(topic=self.topic, key="a"))
+        self.assertEqual([(one.value, one.deleted) for one in page.entries],
+                         [("1", False), ("", True)])
 
     def test_errors_have_their_reason(self) -> None:
         self.keys.Put(self.put)

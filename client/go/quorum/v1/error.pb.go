@@ -383,6 +383,9 @@ const (
 	// For a Txn with several conditions, false_conditions has the indexes of all false ones, such as
 	// "0,3". Nodes older than 0.7.0 omit it.
 	ErrorReason_ERROR_REASON_CONDITION_FAILED ErrorReason = 51
+	// OUT_OF_RANGE: History cannot return all writes that the request asks for, because a compaction
+	// has removed some. Metadata: complete_since (the earliest time that works, in RFC 3339).
+	ErrorReason_ERROR_REASON_HISTORY_COMPACTED ErrorReason = 52
 )
 
 // Enum value maps for ErrorReason.
@@ -440,6 +443,7 @@ var (
 		49: "ERROR_REASON_GROUP_LIMIT_REACHED",
 		50: "ERROR_REASON_SCAN_LIMIT_EXCEEDED",
 		51: "ERROR_REASON_CONDITION_FAILED",
+		52: "ERROR_REASON_HISTORY_COMPACTED",
 	}
 	ErrorReason_value = map[string]int32{
 		"ERROR_REASON_UNSPECIFIED":                0,
@@ -494,6 +498,7 @@ var (
 		"ERROR_REASON_GROUP_LIMIT_REACHED":        49,
 		"ERROR_REASON_SCAN_LIMIT_EXCEEDED":        50,
 		"ERROR_REASON_CONDITION_FAILED":           51,
+		"ERROR_REASON_HISTORY_COMPACTED":          52,
 	}
 )
 
@@ -559,7 +564,7 @@ const file_quorum_v1_error_proto_rawDesc = "" +
 	"\x1aERROR_CODE_DUPLICATE_VOTER\x10~\x12\x1e\n" +
 	"\x1aERROR_CODE_VOTER_NOT_FOUND\x10\x7f\x12\"\n" +
 	"\x1dERROR_CODE_FENCED_INCARNATION\x10\xe8\a\x12'\n" +
-	"\"ERROR_CODE_INCONSISTENT_LANE_COUNT\x10\xe9\a*\x8b\x0e\n" +
+	"\"ERROR_CODE_INCONSISTENT_LANE_COUNT\x10\xe9\a*\xaf\x0e\n" +
 	"\vErrorReason\x12\x1c\n" +
 	"\x18ERROR_REASON_UNSPECIFIED\x10\x00\x12 \n" +
 	"\x1cERROR_REASON_INVALID_REQUEST\x10\x01\x12(\n" +
@@ -613,7 +618,8 @@ const file_quorum_v1_error_proto_rawDesc = "" +
 	"\x1bERROR_REASON_MEMBER_EXPIRED\x100\x12$\n" +
 	" ERROR_REASON_GROUP_LIMIT_REACHED\x101\x12$\n" +
 	" ERROR_REASON_SCAN_LIMIT_EXCEEDED\x102\x12!\n" +
-	"\x1dERROR_REASON_CONDITION_FAILED\x103B|\n" +
+	"\x1dERROR_REASON_CONDITION_FAILED\x103\x12\"\n" +
+	"\x1eERROR_REASON_HISTORY_COMPACTED\x104B|\n" +
 	"\fio.quorum.v1B\n" +
 	"ErrorProtoP\x01Z9github.com/quorum-log/quorum/client/go/quorum/v1;quorumv1\xaa\x02\tQuorum.V1\xca\x02\tQuorum\\V1\xea\x02\n" +
 	"Quorum::V1b\x06proto3"

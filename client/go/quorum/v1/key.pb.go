@@ -13,6 +13,7 @@ import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	durationpb "google.golang.org/protobuf/types/known/durationpb"
+	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -56,7 +57,10 @@ type KeyEntry struct {
 	// The TTL that the write has named; not the time that is left.
 	Ttl *durationpb.Duration `protobuf:"bytes,10,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	// With `deleted`: the server has deleted the key, because its TTL was over.
-	Expired       bool `protobuf:"varint,11,opt,name=expired,proto3" json:"expired,omitempty"`
+	Expired bool `protobuf:"varint,11,opt,name=expired,proto3" json:"expired,omitempty"`
+	// Only from HistoryService: when the leader has appended the write. A value that a compaction has
+	// kept has its record's own timestamp instead.
+	Time          *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=time,proto3" json:"time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -188,6 +192,13 @@ func (x *KeyEntry) GetExpired() bool {
 		return x.Expired
 	}
 	return false
+}
+
+func (x *KeyEntry) GetTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Time
+	}
+	return nil
 }
 
 type isKeyEntry_KeyKind interface {
@@ -2285,7 +2296,7 @@ var File_quorum_v1_key_proto protoreflect.FileDescriptor
 
 const file_quorum_v1_key_proto_rawDesc = "" +
 	"\n" +
-	"\x13quorum/v1/key.proto\x12\tquorum.v1\x1a\x1egoogle/protobuf/duration.proto\"\xa3\x03\n" +
+	"\x13quorum/v1/key.proto\x12\tquorum.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xd3\x03\n" +
 	"\bKeyEntry\x12\x12\n" +
 	"\x03key\x18\x01 \x01(\tH\x00R\x03key\x12\x1f\n" +
 	"\n" +
@@ -2299,7 +2310,8 @@ const file_quorum_v1_key_proto_rawDesc = "" +
 	"\fleader_epoch\x18\t \x01(\x03H\x04R\vleaderEpoch\x88\x01\x01\x12+\n" +
 	"\x03ttl\x18\n" +
 	" \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12\x18\n" +
-	"\aexpired\x18\v \x01(\bR\aexpiredB\n" +
+	"\aexpired\x18\v \x01(\bR\aexpired\x12.\n" +
+	"\x04time\x18\f \x01(\v2\x1a.google.protobuf.TimestampR\x04timeB\n" +
 	"\n" +
 	"\bkey_kindB\f\n" +
 	"\n" +
@@ -2546,60 +2558,62 @@ func file_quorum_v1_key_proto_rawDescGZIP() []byte {
 
 var file_quorum_v1_key_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_quorum_v1_key_proto_goTypes = []any{
-	(*KeyEntry)(nil),             // 0: quorum.v1.KeyEntry
-	(*GetKeyRequest)(nil),        // 1: quorum.v1.GetKeyRequest
-	(*GetKeyResponse)(nil),       // 2: quorum.v1.GetKeyResponse
-	(*PutRequest)(nil),           // 3: quorum.v1.PutRequest
-	(*PutResponse)(nil),          // 4: quorum.v1.PutResponse
-	(*DeleteRequest)(nil),        // 5: quorum.v1.DeleteRequest
-	(*DeleteResponse)(nil),       // 6: quorum.v1.DeleteResponse
-	(*TxnRequest)(nil),           // 7: quorum.v1.TxnRequest
-	(*TxnResponse)(nil),          // 8: quorum.v1.TxnResponse
-	(*ListRequest)(nil),          // 9: quorum.v1.ListRequest
-	(*ListResponse)(nil),         // 10: quorum.v1.ListResponse
-	(*WatchRequest)(nil),         // 11: quorum.v1.WatchRequest
-	(*WatchResponse)(nil),        // 12: quorum.v1.WatchResponse
-	(*TxnRequest_Condition)(nil), // 13: quorum.v1.TxnRequest.Condition
-	(*TxnRequest_Put)(nil),       // 14: quorum.v1.TxnRequest.Put
-	(*TxnRequest_Delete)(nil),    // 15: quorum.v1.TxnRequest.Delete
-	(*durationpb.Duration)(nil),  // 16: google.protobuf.Duration
+	(*KeyEntry)(nil),              // 0: quorum.v1.KeyEntry
+	(*GetKeyRequest)(nil),         // 1: quorum.v1.GetKeyRequest
+	(*GetKeyResponse)(nil),        // 2: quorum.v1.GetKeyResponse
+	(*PutRequest)(nil),            // 3: quorum.v1.PutRequest
+	(*PutResponse)(nil),           // 4: quorum.v1.PutResponse
+	(*DeleteRequest)(nil),         // 5: quorum.v1.DeleteRequest
+	(*DeleteResponse)(nil),        // 6: quorum.v1.DeleteResponse
+	(*TxnRequest)(nil),            // 7: quorum.v1.TxnRequest
+	(*TxnResponse)(nil),           // 8: quorum.v1.TxnResponse
+	(*ListRequest)(nil),           // 9: quorum.v1.ListRequest
+	(*ListResponse)(nil),          // 10: quorum.v1.ListResponse
+	(*WatchRequest)(nil),          // 11: quorum.v1.WatchRequest
+	(*WatchResponse)(nil),         // 12: quorum.v1.WatchResponse
+	(*TxnRequest_Condition)(nil),  // 13: quorum.v1.TxnRequest.Condition
+	(*TxnRequest_Put)(nil),        // 14: quorum.v1.TxnRequest.Put
+	(*TxnRequest_Delete)(nil),     // 15: quorum.v1.TxnRequest.Delete
+	(*durationpb.Duration)(nil),   // 16: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 17: google.protobuf.Timestamp
 }
 var file_quorum_v1_key_proto_depIdxs = []int32{
 	16, // 0: quorum.v1.KeyEntry.ttl:type_name -> google.protobuf.Duration
-	16, // 1: quorum.v1.GetKeyRequest.timeout:type_name -> google.protobuf.Duration
-	0,  // 2: quorum.v1.GetKeyResponse.entry:type_name -> quorum.v1.KeyEntry
-	16, // 3: quorum.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
-	16, // 4: quorum.v1.PutRequest.timeout:type_name -> google.protobuf.Duration
-	0,  // 5: quorum.v1.PutResponse.entry:type_name -> quorum.v1.KeyEntry
-	16, // 6: quorum.v1.DeleteRequest.timeout:type_name -> google.protobuf.Duration
-	0,  // 7: quorum.v1.DeleteResponse.entry:type_name -> quorum.v1.KeyEntry
-	13, // 8: quorum.v1.TxnRequest.conditions:type_name -> quorum.v1.TxnRequest.Condition
-	14, // 9: quorum.v1.TxnRequest.puts:type_name -> quorum.v1.TxnRequest.Put
-	15, // 10: quorum.v1.TxnRequest.deletes:type_name -> quorum.v1.TxnRequest.Delete
-	16, // 11: quorum.v1.TxnRequest.timeout:type_name -> google.protobuf.Duration
-	0,  // 12: quorum.v1.TxnResponse.entries:type_name -> quorum.v1.KeyEntry
-	16, // 13: quorum.v1.ListRequest.timeout:type_name -> google.protobuf.Duration
-	0,  // 14: quorum.v1.ListResponse.entries:type_name -> quorum.v1.KeyEntry
-	16, // 15: quorum.v1.WatchRequest.progress_interval:type_name -> google.protobuf.Duration
-	0,  // 16: quorum.v1.WatchResponse.entries:type_name -> quorum.v1.KeyEntry
-	16, // 17: quorum.v1.TxnRequest.Put.ttl:type_name -> google.protobuf.Duration
-	1,  // 18: quorum.v1.KeyService.Get:input_type -> quorum.v1.GetKeyRequest
-	3,  // 19: quorum.v1.KeyService.Put:input_type -> quorum.v1.PutRequest
-	5,  // 20: quorum.v1.KeyService.Delete:input_type -> quorum.v1.DeleteRequest
-	7,  // 21: quorum.v1.KeyService.Txn:input_type -> quorum.v1.TxnRequest
-	9,  // 22: quorum.v1.KeyService.List:input_type -> quorum.v1.ListRequest
-	11, // 23: quorum.v1.KeyService.Watch:input_type -> quorum.v1.WatchRequest
-	2,  // 24: quorum.v1.KeyService.Get:output_type -> quorum.v1.GetKeyResponse
-	4,  // 25: quorum.v1.KeyService.Put:output_type -> quorum.v1.PutResponse
-	6,  // 26: quorum.v1.KeyService.Delete:output_type -> quorum.v1.DeleteResponse
-	8,  // 27: quorum.v1.KeyService.Txn:output_type -> quorum.v1.TxnResponse
-	10, // 28: quorum.v1.KeyService.List:output_type -> quorum.v1.ListResponse
-	12, // 29: quorum.v1.KeyService.Watch:output_type -> quorum.v1.WatchResponse
-	24, // [24:30] is the sub-list for method output_type
-	18, // [18:24] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	17, // 1: quorum.v1.KeyEntry.time:type_name -> google.protobuf.Timestamp
+	16, // 2: quorum.v1.GetKeyRequest.timeout:type_name -> google.protobuf.Duration
+	0,  // 3: quorum.v1.GetKeyResponse.entry:type_name -> quorum.v1.KeyEntry
+	16, // 4: quorum.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	16, // 5: quorum.v1.PutRequest.timeout:type_name -> google.protobuf.Duration
+	0,  // 6: quorum.v1.PutResponse.entry:type_name -> quorum.v1.KeyEntry
+	16, // 7: quorum.v1.DeleteRequest.timeout:type_name -> google.protobuf.Duration
+	0,  // 8: quorum.v1.DeleteResponse.entry:type_name -> quorum.v1.KeyEntry
+	13, // 9: quorum.v1.TxnRequest.conditions:type_name -> quorum.v1.TxnRequest.Condition
+	14, // 10: quorum.v1.TxnRequest.puts:type_name -> quorum.v1.TxnRequest.Put
+	15, // 11: quorum.v1.TxnRequest.deletes:type_name -> quorum.v1.TxnRequest.Delete
+	16, // 12: quorum.v1.TxnRequest.timeout:type_name -> google.protobuf.Duration
+	0,  // 13: quorum.v1.TxnResponse.entries:type_name -> quorum.v1.KeyEntry
+	16, // 14: quorum.v1.ListRequest.timeout:type_name -> google.protobuf.Duration
+	0,  // 15: quorum.v1.ListResponse.entries:type_name -> quorum.v1.KeyEntry
+	16, // 16: quorum.v1.WatchRequest.progress_interval:type_name -> google.protobuf.Duration
+	0,  // 17: quorum.v1.WatchResponse.entries:type_name -> quorum.v1.KeyEntry
+	16, // 18: quorum.v1.TxnRequest.Put.ttl:type_name -> google.protobuf.Duration
+	1,  // 19: quorum.v1.KeyService.Get:input_type -> quorum.v1.GetKeyRequest
+	3,  // 20: quorum.v1.KeyService.Put:input_type -> quorum.v1.PutRequest
+	5,  // 21: quorum.v1.KeyService.Delete:input_type -> quorum.v1.DeleteRequest
+	7,  // 22: quorum.v1.KeyService.Txn:input_type -> quorum.v1.TxnRequest
+	9,  // 23: quorum.v1.KeyService.List:input_type -> quorum.v1.ListRequest
+	11, // 24: quorum.v1.KeyService.Watch:input_type -> quorum.v1.WatchRequest
+	2,  // 25: quorum.v1.KeyService.Get:output_type -> quorum.v1.GetKeyResponse
+	4,  // 26: quorum.v1.KeyService.Put:output_type -> quorum.v1.PutResponse
+	6,  // 27: quorum.v1.KeyService.Delete:output_type -> quorum.v1.DeleteResponse
+	8,  // 28: quorum.v1.KeyService.Txn:output_type -> quorum.v1.TxnResponse
+	10, // 29: quorum.v1.KeyService.List:output_type -> quorum.v1.ListResponse
+	12, // 30: quorum.v1.KeyService.Watch:output_type -> quorum.v1.WatchResponse
+	25, // [25:31] is the sub-list for method output_type
+	19, // [19:25] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_quorum_v1_key_proto_init() }

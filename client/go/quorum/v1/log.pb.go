@@ -16,6 +16,7 @@ import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	durationpb "google.golang.org/protobuf/types/known/durationpb"
+	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -3899,8 +3900,11 @@ type ListOffsetsResponse_Partition struct {
 	// `latest_offset` if there is no such batch. 0 if a snapshot may stand for records of that
 	// time, so that a reader from there gets the snapshot. Otherwise at least `earliest_offset`.
 	TimestampOffset *int64 `protobuf:"varint,9,opt,name=timestamp_offset,json=timestampOffset,proto3,oneof" json:"timestamp_offset,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The log has every record that was appended at or after this time. Absent if no record was
+	// compacted or deleted yet, and from nodes older than 0.7.0.
+	CompleteSince *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=complete_since,json=completeSince,proto3" json:"complete_since,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListOffsetsResponse_Partition) Reset() {
@@ -3994,6 +3998,13 @@ func (x *ListOffsetsResponse_Partition) GetTimestampOffset() int64 {
 		return *x.TimestampOffset
 	}
 	return 0
+}
+
+func (x *ListOffsetsResponse_Partition) GetCompleteSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.CompleteSince
+	}
+	return nil
 }
 
 // Describes the snapshot.
@@ -4176,7 +4187,7 @@ var File_quorum_v1_log_proto protoreflect.FileDescriptor
 
 const file_quorum_v1_log_proto_rawDesc = "" +
 	"\n" +
-	"\x13quorum/v1/log.proto\x12\tquorum.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1egoogle/rpc/error_details.proto\x1a\x17google/rpc/status.proto\x1a\x16quorum/v1/common.proto\x1a\x16quorum/v1/record.proto\"\xc0\x01\n" +
+	"\x13quorum/v1/log.proto\x12\tquorum.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/rpc/error_details.proto\x1a\x17google/rpc/status.proto\x1a\x16quorum/v1/common.proto\x1a\x16quorum/v1/record.proto\"\xc0\x01\n" +
 	"\rProducerStamp\x12$\n" +
 	"\vproducer_id\x18\x01 \x01(\x03H\x00R\n" +
 	"producerId\x88\x01\x01\x12*\n" +
@@ -4529,7 +4540,7 @@ const file_quorum_v1_log_proto_rawDesc = "" +
 	"\btopic_id\x18\x03 \x01(\x04H\x00R\atopicId\x88\x01\x01B\v\n" +
 	"\t_topic_idB\x0f\n" +
 	"\r_forwarded_byB\x0f\n" +
-	"\r_timestamp_ms\"\xef\x05\n" +
+	"\r_timestamp_ms\"\xb2\x06\n" +
 	"\x13ListOffsetsResponse\x12<\n" +
 	"\x06topics\x18\x01 \x03(\v2$.quorum.v1.ListOffsetsResponse.TopicR\x06topics\x1a\xbe\x01\n" +
 	"\x05Topic\x12\x14\n" +
@@ -4539,7 +4550,7 @@ const file_quorum_v1_log_proto_rawDesc = "" +
 	"partitions\x18\x03 \x03(\v2(.quorum.v1.ListOffsetsResponse.PartitionR\n" +
 	"partitions\x12\x1e\n" +
 	"\btopic_id\x18\x04 \x01(\x04H\x00R\atopicId\x88\x01\x01B\v\n" +
-	"\t_topic_id\x1a\xd8\x03\n" +
+	"\t_topic_id\x1a\x9b\x04\n" +
 	"\tPartition\x12!\n" +
 	"\tpartition\x18\x01 \x01(\rH\x00R\tpartition\x88\x01\x01\x12(\n" +
 	"\x05error\x18\x02 \x01(\v2\x12.google.rpc.StatusR\x05error\x12,\n" +
@@ -4549,7 +4560,9 @@ const file_quorum_v1_log_proto_rawDesc = "" +
 	"\tleader_id\x18\x06 \x01(\x05H\x04R\bleaderId\x88\x01\x01\x12\x14\n" +
 	"\x05stale\x18\a \x01(\bR\x05stale\x12.\n" +
 	"\x05as_of\x18\b \x01(\v2\x19.google.protobuf.DurationR\x04asOf\x12.\n" +
-	"\x10timestamp_offset\x18\t \x01(\x03H\x05R\x0ftimestampOffset\x88\x01\x01B\f\n" +
+	"\x10timestamp_offset\x18\t \x01(\x03H\x05R\x0ftimestampOffset\x88\x01\x01\x12A\n" +
+	"\x0ecomplete_since\x18\n" +
+	" \x01(\v2\x1a.google.protobuf.TimestampR\rcompleteSinceB\f\n" +
 	"\n" +
 	"_partitionB\x12\n" +
 	"\x10_earliest_offsetB\x10\n" +
@@ -4703,6 +4716,7 @@ var file_quorum_v1_log_proto_goTypes = []any{
 	(*status.Status)(nil),                 // 43: google.rpc.Status
 	(*errdetails.ErrorInfo)(nil),          // 44: google.rpc.ErrorInfo
 	(*SnapshotId)(nil),                    // 45: quorum.v1.SnapshotId
+	(*timestamppb.Timestamp)(nil),         // 46: google.protobuf.Timestamp
 }
 var file_quorum_v1_log_proto_depIdxs = []int32{
 	3,  // 0: quorum.v1.TextRecord.headers:type_name -> quorum.v1.TextHeader
@@ -4757,33 +4771,34 @@ var file_quorum_v1_log_proto_depIdxs = []int32{
 	38, // 49: quorum.v1.ListOffsetsResponse.Topic.partitions:type_name -> quorum.v1.ListOffsetsResponse.Partition
 	43, // 50: quorum.v1.ListOffsetsResponse.Partition.error:type_name -> google.rpc.Status
 	41, // 51: quorum.v1.ListOffsetsResponse.Partition.as_of:type_name -> google.protobuf.Duration
-	1,  // 52: quorum.v1.UploadSnapshotRequest.Header.producer:type_name -> quorum.v1.ProducerStamp
-	41, // 53: quorum.v1.UploadSnapshotRequest.Header.timeout:type_name -> google.protobuf.Duration
-	4,  // 54: quorum.v1.LogService.Append:input_type -> quorum.v1.AppendRequest
-	6,  // 55: quorum.v1.LogService.AppendBatch:input_type -> quorum.v1.AppendBatchRequest
-	6,  // 56: quorum.v1.LogService.AppendStream:input_type -> quorum.v1.AppendBatchRequest
-	8,  // 57: quorum.v1.LogService.Tail:input_type -> quorum.v1.TailRequest
-	10, // 58: quorum.v1.LogService.TailMany:input_type -> quorum.v1.TailManyRequest
-	12, // 59: quorum.v1.LogService.Read:input_type -> quorum.v1.ReadRequest
-	14, // 60: quorum.v1.LogService.Get:input_type -> quorum.v1.GetRequest
-	16, // 61: quorum.v1.LogService.ListOffsets:input_type -> quorum.v1.ListOffsetsRequest
-	18, // 62: quorum.v1.LogService.InitProducer:input_type -> quorum.v1.InitProducerRequest
-	20, // 63: quorum.v1.LogService.UploadSnapshot:input_type -> quorum.v1.UploadSnapshotRequest
-	5,  // 64: quorum.v1.LogService.Append:output_type -> quorum.v1.AppendResponse
-	7,  // 65: quorum.v1.LogService.AppendBatch:output_type -> quorum.v1.AppendBatchResponse
-	7,  // 66: quorum.v1.LogService.AppendStream:output_type -> quorum.v1.AppendBatchResponse
-	9,  // 67: quorum.v1.LogService.Tail:output_type -> quorum.v1.TailResponse
-	11, // 68: quorum.v1.LogService.TailMany:output_type -> quorum.v1.TailManyResponse
-	13, // 69: quorum.v1.LogService.Read:output_type -> quorum.v1.ReadResponse
-	15, // 70: quorum.v1.LogService.Get:output_type -> quorum.v1.GetResponse
-	17, // 71: quorum.v1.LogService.ListOffsets:output_type -> quorum.v1.ListOffsetsResponse
-	19, // 72: quorum.v1.LogService.InitProducer:output_type -> quorum.v1.InitProducerResponse
-	21, // 73: quorum.v1.LogService.UploadSnapshot:output_type -> quorum.v1.UploadSnapshotResponse
-	64, // [64:74] is the sub-list for method output_type
-	54, // [54:64] is the sub-list for method input_type
-	54, // [54:54] is the sub-list for extension type_name
-	54, // [54:54] is the sub-list for extension extendee
-	0,  // [0:54] is the sub-list for field type_name
+	46, // 52: quorum.v1.ListOffsetsResponse.Partition.complete_since:type_name -> google.protobuf.Timestamp
+	1,  // 53: quorum.v1.UploadSnapshotRequest.Header.producer:type_name -> quorum.v1.ProducerStamp
+	41, // 54: quorum.v1.UploadSnapshotRequest.Header.timeout:type_name -> google.protobuf.Duration
+	4,  // 55: quorum.v1.LogService.Append:input_type -> quorum.v1.AppendRequest
+	6,  // 56: quorum.v1.LogService.AppendBatch:input_type -> quorum.v1.AppendBatchRequest
+	6,  // 57: quorum.v1.LogService.AppendStream:input_type -> quorum.v1.AppendBatchRequest
+	8,  // 58: quorum.v1.LogService.Tail:input_type -> quorum.v1.TailRequest
+	10, // 59: quorum.v1.LogService.TailMany:input_type -> quorum.v1.TailManyRequest
+	12, // 60: quorum.v1.LogService.Read:input_type -> quorum.v1.ReadRequest
+	14, // 61: quorum.v1.LogService.Get:input_type -> quorum.v1.GetRequest
+	16, // 62: quorum.v1.LogService.ListOffsets:input_type -> quorum.v1.ListOffsetsRequest
+	18, // 63: quorum.v1.LogService.InitProducer:input_type -> quorum.v1.InitProducerRequest
+	20, // 64: quorum.v1.LogService.UploadSnapshot:input_type -> quorum.v1.UploadSnapshotRequest
+	5,  // 65: quorum.v1.LogService.Append:output_type -> quorum.v1.AppendResponse
+	7,  // 66: quorum.v1.LogService.AppendBatch:output_type -> quorum.v1.AppendBatchResponse
+	7,  // 67: quorum.v1.LogService.AppendStream:output_type -> quorum.v1.AppendBatchResponse
+	9,  // 68: quorum.v1.LogService.Tail:output_type -> quorum.v1.TailResponse
+	11, // 69: quorum.v1.LogService.TailMany:output_type -> quorum.v1.TailManyResponse
+	13, // 70: quorum.v1.LogService.Read:output_type -> quorum.v1.ReadResponse
+	15, // 71: quorum.v1.LogService.Get:output_type -> quorum.v1.GetResponse
+	17, // 72: quorum.v1.LogService.ListOffsets:output_type -> quorum.v1.ListOffsetsResponse
+	19, // 73: quorum.v1.LogService.InitProducer:output_type -> quorum.v1.InitProducerResponse
+	21, // 74: quorum.v1.LogService.UploadSnapshot:output_type -> quorum.v1.UploadSnapshotResponse
+	65, // [65:75] is the sub-list for method output_type
+	55, // [55:65] is the sub-list for method input_type
+	55, // [55:55] is the sub-list for extension type_name
+	55, // [55:55] is the sub-list for extension extendee
+	0,  // [0:55] is the sub-list for field type_name
 }
 
 func init() { file_quorum_v1_log_proto_init() }

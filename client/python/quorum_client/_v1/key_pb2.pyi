@@ -3,6 +3,7 @@
 import datetime
 
 from google.protobuf import duration_pb2 as _duration_pb2
+from google.protobuf import timestamp_pb2 as _timestamp_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
@@ -12,7 +13,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class KeyEntry(_message.Message):
-    __slots__ = ("key", "binary_key", "value", "binary_value", "deleted", "version", "partition", "offset", "leader_epoch", "ttl", "expired")
+    __slots__ = ("key", "binary_key", "value", "binary_value", "deleted", "version", "partition", "offset", "leader_epoch", "ttl", "expired", "time")
     KEY_FIELD_NUMBER: _ClassVar[int]
     BINARY_KEY_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
@@ -24,6 +25,7 @@ class KeyEntry(_message.Message):
     LEADER_EPOCH_FIELD_NUMBER: _ClassVar[int]
     TTL_FIELD_NUMBER: _ClassVar[int]
     EXPIRED_FIELD_NUMBER: _ClassVar[int]
+    TIME_FIELD_NUMBER: _ClassVar[int]
     key: str
     binary_key: bytes
     value: str
@@ -35,7 +37,8 @@ class KeyEntry(_message.Message):
     leader_epoch: int
     ttl: _duration_pb2.Duration
     expired: bool
-    def __init__(self, key: _Optional[str] = ..., binary_key: _Optional[bytes] = ..., value: _Optional[str] = ..., binary_value: _Optional[bytes] = ..., deleted: _Optional[bool] = ..., version: _Optional[str] = ..., partition: _Optional[int] = ..., offset: _Optional[int] = ..., leader_epoch: _Optional[int] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., expired: _Optional[bool] = ...) -> None: ...
+    time: _timestamp_pb2.Timestamp
+    def __init__(self, key: _Optional[str] = ..., binary_key: _Optional[bytes] = ..., value: _Optional[str] = ..., binary_value: _Optional[bytes] = ..., deleted: _Optional[bool] = ..., version: _Optional[str] = ..., partition: _Optional[int] = ..., offset: _Optional[int] = ..., leader_epoch: _Optional[int] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., expired: _Optional[bool] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class GetKeyRequest(_message.Message):
     __slots__ = ("topic", "key", "binary_key", "stale_ok", "partition", "topic_id", "timeout", "no_forward", "forwarded_by", "cluster_id", "binary")

@@ -3,6 +3,7 @@
 import datetime
 
 from google.protobuf import duration_pb2 as _duration_pb2
+from google.protobuf import timestamp_pb2 as _timestamp_pb2
 from google.rpc import error_details_pb2 as _error_details_pb2
 from google.rpc import status_pb2 as _status_pb2
 from . import common_pb2 as _common_pb2
@@ -506,7 +507,7 @@ class ListOffsetsResponse(_message.Message):
         topic_id: int
         def __init__(self, topic: _Optional[str] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., partitions: _Optional[_Iterable[_Union[ListOffsetsResponse.Partition, _Mapping]]] = ..., topic_id: _Optional[int] = ...) -> None: ...
     class Partition(_message.Message):
-        __slots__ = ("partition", "error", "earliest_offset", "latest_offset", "leader_epoch", "leader_id", "stale", "as_of", "timestamp_offset")
+        __slots__ = ("partition", "error", "earliest_offset", "latest_offset", "leader_epoch", "leader_id", "stale", "as_of", "timestamp_offset", "complete_since")
         PARTITION_FIELD_NUMBER: _ClassVar[int]
         ERROR_FIELD_NUMBER: _ClassVar[int]
         EARLIEST_OFFSET_FIELD_NUMBER: _ClassVar[int]
@@ -516,6 +517,7 @@ class ListOffsetsResponse(_message.Message):
         STALE_FIELD_NUMBER: _ClassVar[int]
         AS_OF_FIELD_NUMBER: _ClassVar[int]
         TIMESTAMP_OFFSET_FIELD_NUMBER: _ClassVar[int]
+        COMPLETE_SINCE_FIELD_NUMBER: _ClassVar[int]
         partition: int
         error: _status_pb2.Status
         earliest_offset: int
@@ -525,7 +527,8 @@ class ListOffsetsResponse(_message.Message):
         stale: bool
         as_of: _duration_pb2.Duration
         timestamp_offset: int
-        def __init__(self, partition: _Optional[int] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., earliest_offset: _Optional[int] = ..., latest_offset: _Optional[int] = ..., leader_epoch: _Optional[int] = ..., leader_id: _Optional[int] = ..., stale: _Optional[bool] = ..., as_of: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., timestamp_offset: _Optional[int] = ...) -> None: ...
+        complete_since: _timestamp_pb2.Timestamp
+        def __init__(self, partition: _Optional[int] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., earliest_offset: _Optional[int] = ..., latest_offset: _Optional[int] = ..., leader_epoch: _Optional[int] = ..., leader_id: _Optional[int] = ..., stale: _Optional[bool] = ..., as_of: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., timestamp_offset: _Optional[int] = ..., complete_since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
     TOPICS_FIELD_NUMBER: _ClassVar[int]
     topics: _containers.RepeatedCompositeFieldContainer[ListOffsetsResponse.Topic]
     def __init__(self, topics: _Optional[_Iterable[_Union[ListOffsetsResponse.Topic, _Mapping]]] = ...) -> None: ...

@@ -116,7 +116,7 @@ public interface QuorumClient extends AutoCloseable {
   /**
    * Returns a channel for the stubs in {@code io.quorum.v1}, with this client's credentials. Each
    * call goes to a node of this cluster, and is given no deadline. Only the reads of {@link #keys}
-   * are retried. Creating a call blocks while the client looks for a node.
+   * and History are retried. Creating a call blocks while the client looks for a node.
    */
   Channel channel();
 

@@ -15,7 +15,10 @@ import org.jspecify.annotations.Nullable;
 /** Sends the calls of a user's stubs to the client's present node. Any thread may call this. */
 final class StubChannel extends Channel {
   private static final Set<String> READS =
-      Set.of("quorum.v1.KeyService/Get", "quorum.v1.KeyService/List");
+      Set.of(
+          "quorum.v1.KeyService/Get",
+          "quorum.v1.KeyService/List",
+          "quorum.v1.HistoryService/History");
 
   private final ClientCore client;
   private final String authority;
