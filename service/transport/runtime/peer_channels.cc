@@ -3,6 +3,7 @@
 #include <grpcpp/create_channel.h>
 #include <grpcpp/support/channel_arguments.h>
 
+#include <algorithm>
 #include <chrono>
 #include <optional>
 #include <vector>
@@ -148,6 +149,7 @@ std::optional<PeerChannels::Slot> PeerChannels::Renewed(const Key& key, const Sl
   }
   if (slot.route_is_patient && state != GRPC_CHANNEL_READY) return NewSlot(key, route.address);
   Duration life = kFailedSuccessorLife;
+  Duration backoff = Duration::zero();
   if (slot.successor != nullptr) {
     if (state == GRPC_CHANNEL_READY)
       return Slot{slot.route, nullptr, slot.made_at, slot.files_version};
@@ -161,12 +163,10 @@ std::optional<PeerChannels::Slot> PeerChannels::Renewed(const Key& key, const Sl
       return next;
     }
     if (tried != GRPC_CHANNEL_TRANSIENT_FAILURE) {
-      life = kLookUpTime + ConnectTime();
+      life = kLookUpTime + ConnectTime() + slot.backoff;
       // Each look-up without an answer blocks a thread of gRPC, whose pool grows slowly. So while
       // none ends, the wait doubles; otherwise the calls to all other nodes would starve.
-      if (slot.patient->GetState(/*try_to_connect=*/false) != GRPC_CHANNEL_TRANSIENT_FAILURE) {
-        life += slot.made_at - slot.patient_since;
-      }
+      backoff = std::min<Duration>(life + slot.backoff, kPatientConnectTime / 2);
     }
   }
   if (state != GRPC_CHANNEL_TRANSIENT_FAILURE) return std::nullopt;
@@ -175,6 +175,7 @@ std::optional<PeerChannels::Slot> PeerChannels::Renewed(const Key& key, const Sl
   Slot next{slot.route,   ConnectAgain(route.address, key.first, key.second),
             now,          slot.files_version,
             slot.patient, slot.patient_since};
+  next.backoff = backoff;
   next.successor->GetState(/*try_to_connect=*/true);
   if (next.patient == nullptr || now >= next.patient_since + kPatientConnectTime) {
     next.patient = ConnectPatiently(route.address, key.first, key.second);

@@ -113,6 +113,8 @@ class PeerChannels {
     MonoTime patient_since = {};
     bool route_is_patient = false;
     MonoTime used_at = made_at;
+    // The extra time of the successor, because earlier ones were replaced before they had ended.
+    Duration backoff = Duration::zero();
   };
   // By address. There may be several, because AddressBook tries the addresses of a node in turn.
   using Routes = std::map<std::string, Slot>;
