@@ -62,20 +62,21 @@ void KeyBatches::Send(std::vector<Write> writes) {
     return;
   }
   const bool is_false = error->reason == v1::ERROR_REASON_CONDITION_FAILED;
-  if (is_false && writes.size() == 1) {
-    Skip(writes.front());
+  const bool is_invalid = error->code == google::rpc::INVALID_ARGUMENT;
+  if (writes.size() == 1 && (is_false || (is_invalid && on_skipped_))) {
+    Skip(writes.front(), *error);
   } else if (is_false && SkipFalseConditions(*error, &writes)) {
     Send(std::move(writes));
-  } else if (writes.size() > 1 && (is_false || error->code == google::rpc::INVALID_ARGUMENT)) {
+  } else if (writes.size() > 1 && (is_false || is_invalid)) {
     for (Write& write : writes) Send({std::move(write)});
   } else {
     failure_ = Failure{writes.front().number, *error};
   }
 }
 
-void KeyBatches::Skip(const Write& write) {
+void KeyBatches::Skip(const Write& write, const Error& error) {
   ++skipped_;
-  if (on_skipped_) on_skipped_(write);
+  if (on_skipped_) on_skipped_(write, error);
 }
 
 bool KeyBatches::SkipFalseConditions(const Error& error, std::vector<Write>* writes) {
@@ -86,7 +87,7 @@ bool KeyBatches::SkipFalseConditions(const Error& error, std::vector<Write>* wri
   size_t index = 0;
   for (Write& write : std::exchange(*writes, {})) {
     const bool is_false = write.has_condition() && indexes.count(absl::StrCat(index++)) > 0;
-    is_false ? Skip(write) : writes->push_back(std::move(write));
+    is_false ? Skip(write, error) : writes->push_back(std::move(write));
   }
   return writes->size() < before;
 }

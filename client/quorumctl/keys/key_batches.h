@@ -43,10 +43,13 @@ class KeyBatches {
     Error error;
   };
 
+  using OnSkipped = std::function<void(const Write&, const Error&)>;
+
   // With `in_order`, no write is sent before all earlier ones are done, so only consecutive writes
-  // share a Txn. `on_skipped` gets each write whose condition was false.
+  // share a Txn. `on_skipped` gets each write whose condition was false. It also gets the invalid
+  // ones, which are otherwise a failure.
   KeyBatches(const Session& session, const Topic& topic, bool in_order,
-             std::function<void(const Write&)> on_skipped = nullptr)
+             OnSkipped on_skipped = nullptr)
       : session_(session), topic_(topic), in_order_(in_order), on_skipped_(std::move(on_skipped)) {}
 
   void Add(Write write);
@@ -66,7 +69,7 @@ class KeyBatches {
 
   void Flush(Batch* batch);
   void Send(std::vector<Write> writes);
-  void Skip(const Write& write);
+  void Skip(const Write& write, const Error& error);
   // Returns false if the error does not name them.
   bool SkipFalseConditions(const Error& error, std::vector<Write>* writes);
   std::optional<Error> Commit(const std::vector<Write>& writes);
@@ -74,7 +77,7 @@ class KeyBatches {
   const Session& session_;
   const Topic& topic_;
   const bool in_order_;
-  const std::function<void(const Write&)> on_skipped_;
+  const OnSkipped on_skipped_;
   KeyCalls calls_{session_.client.core(), topic_.name(), std::nullopt};
   std::map<std::optional<uint32_t>, Batch> batches_;
   size_t waiting_bytes_ = 0;

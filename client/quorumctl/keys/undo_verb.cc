@@ -21,6 +21,7 @@
 namespace quorum::client::quorumctl {
 namespace {
 
+constexpr int64_t kUsualSkewMs = 100;
 constexpr int64_t kLogAheadMsMax = 60'000;
 // A Put refuses a longer key and the empty one, which only an append can have written.
 constexpr size_t kPutKeyBytesMax = 4 << 10;
@@ -64,10 +65,13 @@ class Undo {
               command.all || command.by_prefix(),
               /*keys_only=*/false,
               topic.topic_id()},
-        batches_(session, topic, /*in_order=*/false, [this](const KeyBatches::Write& write) {
-          --(write.deletes ? deleted_ : restored_);
-          Keep({*write.partition, write.put.binary_key()}, "later-write");
-        }) {}
+        batches_(session, topic, /*in_order=*/false,
+                 [this](const KeyBatches::Write& write, const Error& error) {
+                   --(write.deletes ? deleted_ : restored_);
+                   Keep({*write.partition, write.put.binary_key()},
+                        error.reason == v1::ERROR_REASON_CONDITION_FAILED ? "later-write"
+                                                                          : "value-size");
+                 }) {}
 
   ExitCode Run() {
     PastKeys::Entries last;
@@ -81,12 +85,18 @@ class Undo {
           return true;
         });
     if (error.has_value()) return FailRead(session_, what_, *error, command_.target);
-    if (latest_ms > SystemClock().WallTimeMs() + kLogAheadMsMax) {
+    const int64_t ahead_ms = latest_ms - SystemClock().WallTimeMs();
+    if (ahead_ms > kLogAheadMsMax) {
       return session_.Abort(ExitCode::kFailed, what_ + ": nothing was written",
                             absl::StrCat("the log's time, ", text::FormatTime(latest_ms),
                                          ", is over a minute ahead of this machine's clock; after "
                                          "a clock jump, good and bad writes share one time"),
                             "check the clocks, or take the old values from quorumctl history");
+    }
+    if (ahead_ms > kUsualSkewMs) {
+      session_.Warn(absl::StrCat("this machine's clock is at least ", ahead_ms,
+                                 " ms behind the log's, so the newest writes count as later ones; "
+                                 "wait, and repeat the command"));
     }
     const Result<PastKeys::Entries> old = past_.StateBefore(*command_.since_ms, &last);
     if (!old.ok()) return FailRead(session_, what_, old.error(), command_.target);
@@ -159,6 +169,11 @@ class Undo {
   }
 
   ExitCode Fail(const Error& error) const {
+    if (error.reason == v1::ERROR_REASON_QUOTA_EXCEEDED) {
+      session_.Warn(
+          "raise the limit before you repeat the undo, because deleting keys until they fit "
+          "--table-memory erases the history");
+    }
     if (batches_.written() == 0) return FailWrite(session_, what_, error, command_.target);
     session_.Explain(absl::StrCat(what_, ": stopped after ", batches_.written(), " keys"), error,
                      "run the command again with " + times_);
@@ -218,6 +233,7 @@ These keys are kept as they are, and listed with the reason:
   later-write  the key was written from --until on, or during the undo
   ttl          it has or had a TTL, and a lock must never return
   key-size     it is empty or above 4 KiB, so only append can write it
+  value-size   a Put refuses its old value, which --dry-run does not foresee
 
 An undo is not atomic. If it is interrupted, repeat it with the absolute times that it has printed.
 It only appends, so versions rise, and it can itself be undone. It does not restore headers.)");

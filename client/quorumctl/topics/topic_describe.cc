@@ -26,7 +26,8 @@ std::optional<std::string> ReachOfHistory(const std::string& topic, const Sessio
   if (!offsets.ok()) return std::nullopt;
   std::string latest;
   for (const PartitionOffsets& entry : offsets.value().partitions()) {
-    if (entry.has_error()) return std::nullopt;
+    if (entry.has_error() || (entry.earliest_offset() > 0 && !entry.has_complete_since()))
+      return std::nullopt;
     latest = std::max(latest, CompleteSince(entry));
   }
   return latest;
@@ -68,7 +69,7 @@ struct TopicDescribe : Command {
     }
     if (topic.config().count("history.ms") > 0) {
       const std::optional<std::string> since = ReachOfHistory(name, session);
-      std::string reach = "unknown, because a partition's leader does not answer";
+      std::string reach = "unknown, because a partition has no leader or is being restored";
       if (since.has_value()) {
         reach = "complete since " + (since->empty() ? "the topic was created" : *since);
         json["completeSince"] = since->empty() ? Json() : Json(*since);
