@@ -5,6 +5,7 @@
 
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <tuple>
@@ -52,6 +53,10 @@ struct CleanupPolicy {
   uint64_t history_bytes = kHistoryBytesDefault;
 
   bool keeps_history() const { return history_ms > 0; }
+  // Three images leave room for an overwrite of all keys, for its undo, and for other writes.
+  uint64_t HistoryBytesMax(uint64_t image_bytes) const {
+    return std::max(history_bytes, 3 * image_bytes);
+  }
 
   friend bool operator==(const CleanupPolicy& a, const CleanupPolicy& b) {
     return std::tie(a.kind, a.retention_ms, a.retention_bytes, a.segment_bytes, a.compaction_lag_ms,

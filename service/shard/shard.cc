@@ -1,5 +1,6 @@
 #include "service/shard/shard.h"
 
+#include <algorithm>
 #include <functional>
 #include <memory>
 #include <utility>
@@ -132,8 +133,11 @@ uint64_t Shard::UncompactedBytes(PartitionId partition) const {
   const uint64_t fold = FoldBytes(partition);
   if (fold == 0) return 0;
   const HostedReplica& hosted = *router_->replicas().Find(partition);
-  return router_->shelf().DoubtfulBytes(hosted) > 0 ? fold
-                                                    : fold - hosted.points().start().image.size;
+  const uint64_t image = hosted.points().start().image.size;
+  // An early compaction does not free the history.
+  if (hosted.policy.keeps_history())
+    return fold - std::min(fold, image + hosted.policy.HistoryBytesMax(image));
+  return router_->shelf().DoubtfulBytes(hosted) > 0 ? fold : fold - image;
 }
 
 }  // namespace quorum::shard

@@ -97,6 +97,7 @@ void CompactionTrigger::OnRead(const std::shared_ptr<Scan>& scan, const v1::Read
   if (page.next_offset() < request.end_offset()) return ReadNext(scan);
   scanned_end_ = Offset(request.end_offset());
   scanned_size_ = scan->size.bytes();
+  if (scanned_size_ <= scan->room && scan->fits_from <= image_end_) scanned_size_ = SIZE_MAX;
   scanned_size_ <= scan->room ? Ask(scan->fits_from) : LookAfter(kTriggerPause);
 }
 

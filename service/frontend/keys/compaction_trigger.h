@@ -60,7 +60,8 @@ class CompactionTrigger : public std::enable_shared_from_this<CompactionTrigger>
   const PartitionId partition_;
   const Owner owner_;
   Offset image_end_;
-  // The end of the last whole scan, and the size of the table there.
+  // The end of the last whole scan, and the size of the table there. SIZE_MAX if the old values
+  // were not to blame.
   Offset scanned_end_;
   size_t scanned_size_ = 0;
   MonoTime asks_from_ = MonoTime::min();

@@ -139,7 +139,7 @@ class HistoryFlow : public std::enable_shared_from_this<HistoryFlow> {
     const Offset image_end(page.snapshot_begin().snapshot().end_offset());
     // Only the first Read of a snapshot has no token, and a page that ended in it repeats it.
     const bool expects_image = at_.image_token.empty() && at_.next < at_.image_end;
-    if (at_.next == Offset(0) && !filter_.since_ms.has_value()) {
+    if (at_.next == Offset(0) && at_.image_token.empty() && !filter_.since_ms.has_value()) {
       // The leader has vouched for no newer snapshot than its own.
       if (image_end > leaders_image_end_) return EnterPartition(at_.partition);
       at_.image_end = image_end;

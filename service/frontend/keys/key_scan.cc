@@ -11,12 +11,12 @@ namespace quorum::transport {
 std::optional<CallError> KeyScan::Take(absl::string_view message) {
   scanned_bytes_ += message.size();
   if (scanned_bytes_ > bytes_max_) {
-    return CallError(
-               v1::ERROR_REASON_SCAN_LIMIT_EXCEEDED,
-               absl::StrCat("Get scans at most ", bytes_max_,
-                            " bytes (--scan-bytes-max), and the partition has more: raise "
-                            "--table-memory. If most records are outdated, lower segment.bytes, or "
-                            "set max.compaction.lag.ms"))
+    return CallError(v1::ERROR_REASON_SCAN_LIMIT_EXCEEDED,
+                     absl::StrCat("Get scans at most ", bytes_max_,
+                                  " bytes (--scan-bytes-max), and the partition has more: raise "
+                                  "--table-memory. If most records are outdated, lower "
+                                  "segment.bytes and any history.ms, or "
+                                  "set max.compaction.lag.ms"))
         .With("limit", absl::StrCat(bytes_max_));
   }
   if (OutlineOf(message).has_reset()) {

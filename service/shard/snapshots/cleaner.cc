@@ -180,12 +180,15 @@ bool Cleaner::Compact(const HostedReplica& hosted, std::string* dispute, Steps& 
     OfferFold(hosted, covers ? foldable.limit : nullptr, cause, steps);
     return true;
   };
-  // The records above the limit are dated after the adoption, and follow at once if they are
-  // overdue.
-  if (deadlines_.IsFoldDue(hosted)) return offer(image_end, HistoryLoss::kErasure);
+  if (deadlines_.IsFoldDue(hosted)) {
+    const bool needs_all =
+        foldable.limit == nullptr || deadlines_.LeavesOverdue(hosted, *foldable.limit);
+    return offer(needs_all ? hosted.data_end() : image_end, HistoryLoss::kErasure);
+  }
   const Offset asked = std::min(hosted.fold_below, hosted.data_end());
   if (image_end < asked) return offer(asked, HistoryLoss::kTable);
-  const uint64_t bytes_min = is_early ? 1 : hosted.policy.segment_bytes;
+  // The bound of a history grows with the image, so a large segment must not keep that small.
+  const uint64_t bytes_min = is_early ? 1 : PointDistance(hosted);
   if (!IsWorthAFold(hosted, foldable, bytes_min) && paced_.count(hosted.id) == 0) {
     QueueIfDoubtful(hosted, foldable, hosted.policy.segment_bytes);
     return false;

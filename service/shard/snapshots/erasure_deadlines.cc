@@ -57,6 +57,13 @@ bool ErasureDeadlines::IsFoldDue(const HostedReplica& hosted) {
   return false;
 }
 
+bool ErasureDeadlines::LeavesOverdue(const HostedReplica& hosted, const PointState& limit) const {
+  const Duration share = LagBudgetOf(hosted.policy, context_.config.snapshots)->fold;
+  const MonoTime since = std::max(*unfolded_.at(hosted.id).since,
+                                  Dated(limit.summary.timestamp_ms, share, Duration::zero()));
+  return since < context_.now - share - share / 8;
+}
+
 void ErasureDeadlines::ReadAge(const HostedReplica& hosted, Offset image_end, Duration share) {
   const PointState* point = PointBeforeUnfolded(hosted, image_end);
   const Offset from = point == nullptr ? image_end : std::max(image_end, point->offset());
@@ -88,7 +95,7 @@ void ErasureDeadlines::ReadAge(const HostedReplica& hosted, Offset image_end, Du
 MonoTime ErasureDeadlines::Dated(int64_t time_ms, Duration share, Duration ahead_max) const {
   constexpr std::chrono::milliseconds kMs(1);
   const int64_t age_ms = context_.seams.clock.WallTimeMs() - time_ms;
-  if (age_ms < -(ahead_max / kMs) || age_ms >= share / kMs) return MonoTime::min();
+  if (age_ms < -(ahead_max / kMs) || age_ms >= 2 * (share / kMs)) return MonoTime::min();
   return context_.now - std::max<int64_t>(age_ms, 0) * kMs;
 }
 

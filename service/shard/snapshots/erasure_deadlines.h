@@ -28,6 +28,8 @@ class ErasureDeadlines {
 
   // If a compaction will be due later, this asks for a look then.
   bool IsFoldDue(const HostedReplica& hosted);
+  // For a compaction that is due: whether it is late, and records above `limit` may be so too.
+  bool LeavesOverdue(const HostedReplica& hosted, const PointState& limit) const;
   // A compaction is offered now that covers all records, and ends at `end`.
   void Restart(PartitionId partition, Offset end) { unfolded_[partition] = {end, context_.now}; }
   void Forget(PartitionId partition) { unfolded_.erase(partition); }

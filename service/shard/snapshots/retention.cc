@@ -19,8 +19,6 @@ using std::chrono::milliseconds;
 constexpr int64_t kPointsInRetentionTime = 16;
 constexpr uint64_t kPointsInRetentionBytes = 4;
 constexpr uint64_t kPointDistanceMin = 64 << 10;
-// This leaves room for an overwrite of all keys, for its undo, and for other writes.
-constexpr uint64_t kImagesInHistory = 3;
 
 // Records expire when they are this old, or when so many newer bytes exist.
 struct RetentionRule {
@@ -42,13 +40,18 @@ RetentionRule RuleOf(const HostedReplica& hosted) {
   if (policy.keeps_history()) {
     const uint64_t image_bytes = hosted.points().Newest()->adopted.image.size;
     rule.ms = std::min(policy.history_ms, policy.compaction_lag_ms.value_or(INT64_MAX) / 4);
-    rule.bytes = std::max(policy.history_bytes, kImagesInHistory * image_bytes);
+    rule.bytes = policy.HistoryBytesMax(image_bytes);
   }
   if (!HoldsRecordsBelow(hosted, hosted.data_end())) rule.ms.reset();
   return rule;
 }
 
 }  // namespace
+
+uint64_t PointDistance(const HostedReplica& hosted) {
+  const uint64_t share = RuleOf(hosted).bytes.value_or(UINT64_MAX) / kPointsInRetentionBytes;
+  return std::min(hosted.policy.segment_bytes, std::max(kPointDistanceMin, share));
+}
 
 const PointState* Retention::FindExpired(const HostedReplica& hosted) {
   const RetentionRule rule = RuleOf(hosted);
@@ -91,11 +94,9 @@ bool Retention::HasFreshSettings(const HostedReplica& hosted) {
 bool Retention::IsPointDue(const HostedReplica& hosted) {
   const RetentionRule rule = RuleOf(hosted);
   if (rule.ms.has_value() && IsPointDueByTime(hosted, *rule.ms)) return true;
-  const uint64_t share = rule.bytes.value_or(UINT64_MAX) / kPointsInRetentionBytes;
-  const uint64_t distance =
-      std::min(hosted.policy.segment_bytes, std::max(kPointDistanceMin, share));
   const PointState* newest = hosted.points().Newest();
-  return hosted.data_end() > newest->offset() && hosted.log.derived.BytesAbove(newest) >= distance;
+  return hosted.data_end() > newest->offset() &&
+         hosted.log.derived.BytesAbove(newest) >= PointDistance(hosted);
 }
 
 bool Retention::IsPointDueByTime(const HostedReplica& hosted, int64_t kept_ms) {

@@ -19,6 +19,9 @@
 
 namespace quorum::shard {
 
+// The bytes between two points: segment.bytes, or fewer if the topic keeps little more than that.
+uint64_t PointDistance(const HostedReplica& hosted);
+
 // All functions need a replica that leads, and whose log has a point.
 class Retention {
  public:

@@ -43,9 +43,10 @@ void SnapshotOracle::CheckFoldOffer(PartitionId partition, const ReplicaLog& log
     const bool is_old =
         !log.HasData(image.end, end) || left >= std::max(policy.history_bytes, 3 * image.size) ||
         age_ms >= std::min(policy.history_ms, policy.compaction_lag_ms.value_or(INT64_MAX) / 4);
-    const bool is_due =
-        image.size + below >= policy.segment_bytes || IsPossible(HistoryLoss::kErasure, policy) ||
-        IsPossible(HistoryLoss::kDisk, policy) || IsPossible(HistoryLoss::kTable, policy);
+    const bool is_due = image.size + below >= std::min<uint64_t>(policy.segment_bytes, 64 << 10) ||
+                        IsPossible(HistoryLoss::kErasure, policy) ||
+                        IsPossible(HistoryLoss::kDisk, policy) ||
+                        IsPossible(HistoryLoss::kTable, policy);
     if (loss != losses_.end()) {
       if (IsPossible(loss->second, policy)) return statistics_.Add(Counter::kHistoryLosses);
       wrong = "loses the history for a cause that this run does not have";

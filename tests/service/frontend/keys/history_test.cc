@@ -99,6 +99,16 @@ TEST(HistoryTest, TheBoundInBytesLeavesRoomForAnOverwriteOfAllKeysAndItsUndo) {
   EXPECT_EQ(cluster.CountSince(first), "HISTORY_COMPACTED");
 }
 
+TEST(HistoryTest, ALargeSegmentDoesNotLetAnOverwriteEraseItsOwnHistory) {
+  HistoryCluster cluster({{"history.bytes", "320000"}, {"segment.bytes", "640000"}});
+  ASSERT_EQ(cluster.Fill("cfg", 0, 560, 1'000), "OK");
+  cluster.RunFor(seconds(5));
+  const int64_t before = cluster.Mark();
+  ASSERT_EQ(cluster.Fill("cfg", 0, 560, 1'000), "OK");
+  cluster.RunFor(seconds(15));
+  EXPECT_EQ(cluster.CountSince(before), "560");
+}
+
 TEST(HistoryTest, EachRecordIsCompactedWithinHalfOfTheErasureDeadline) {
   ExpectOnlyPlantFails(Plant::kOfferRestartsDeadline, [] {
     HistoryCluster cluster({{"max.compaction.lag.ms", "40000"}, {"segment.bytes", "1000000"}});
