@@ -53,7 +53,8 @@ bool Catalog::ApplyRecord(const Topic& topic) {
   names_.emplace(topic.name, topic.id);
   next_.topic = std::max(next_.topic, TopicId(topic.id.value() + 1));
   retaining_.erase(topic.id);
-  if (topic.policy.retention_ms.has_value() || topic.policy.retention_bytes.has_value()) {
+  if (topic.policy.retention_ms.has_value() || topic.policy.retention_bytes.has_value() ||
+      topic.policy.keeps_history()) {
     retaining_.insert(topic.id);
   }
   auto early = early_.lower_bound(PartitionId{topic.id, 0});

@@ -41,8 +41,11 @@ topics::TopicConfig DrawTopicConfig(CleanupPolicy::Kind kind, const World& world
     // Only time makes such a topic fold.
     if (prng.Chance(500'000)) policy.segment_bytes = CleanupPolicy().segment_bytes;
   }
-  if (kind == Kind::kCompact && options.snapshots.histories &&
-      IsAllowed(Feature::kHistory, world) && prng.Chance(800'000)) {
+  const bool allows_history = options.snapshots.begins_old
+                                  ? world.catalog.catalog().Allows(Feature::kHistory)
+                                  : IsAllowed(Feature::kHistory, world);
+  if (kind == Kind::kCompact && options.snapshots.histories && allows_history &&
+      prng.Chance(800'000)) {
     policy.history_ms = prng.Between(election_ms, 20 * election_ms);
     if (prng.Chance(500'000))
       policy.history_bytes = prng.Below(6 * options.snapshots.segment_bytes);

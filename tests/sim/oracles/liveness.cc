@@ -121,6 +121,13 @@ std::string SimCluster::WhatStartMisses(PartitionId partition) const {
       (image.end < now.summary.data_end || image.kind == ImageKind::kRestored)) {
     return absl::StrCat("has not folded the records from ", image.end.value(), " by time");
   }
+  if (topic != nullptr && topic->policy.keeps_history() && !ClocksWereWrong()) {
+    const ReplicaLog& log = world_.oracle.Committed(partition);
+    uint64_t bytes = 0;
+    for (size_t i = log.CountBelow(image.end); i < log.size(); ++i)
+      bytes += log[i].control() ? 0 : log[i].size();
+    if (bytes >= std::max(topic->policy.segment_bytes, image.size)) return "keeps an old history";
+  }
   const bool ages =
       topic != nullptr && topic->policy.retention_ms.has_value() && !ClocksWereWrong();
   if (!ages) return "";
