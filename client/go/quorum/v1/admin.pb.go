@@ -794,6 +794,8 @@ type CreateTopicRequest struct {
 	// `lead.timeout.ms`, `lead.grace.ms` and `lead.standbys` apply to the groups of Lead.
 	// With `compact` and format level 5, `key.partitioner=murmur2` refuses a key outside of the
 	// partition of its hash, and `key.leases=true` allows TTLs (key.proto). Neither can change later.
+	// With `compact` and format level 6, `history.ms` and `history.bytes` keep the newest records
+	// uncompacted (history.proto).
 	Config map[string]string `protobuf:"bytes,8,rep,name=config,proto3" json:"config,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// For a restore: at most one origin per partition. A partition with an origin refuses appends
 	// with RESTORING until its records are uploaded. A partition without one begins empty.

@@ -262,8 +262,8 @@ type HistoryResponse struct {
 	NextPageToken string `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	// The bytes of the log that were read for this page.
 	ScannedBytes uint64 `protobuf:"varint,4,opt,name=scanned_bytes,json=scannedBytes,proto3" json:"scanned_bytes,omitempty"`
-	// The earliest `since` that the request's partitions could serve at the first page. Of older
-	// writes, compaction has kept only each key's last value. Absent if nothing was compacted yet.
+	// The earliest `since` that the request's partitions can serve. Of older writes, compaction has
+	// kept only each key's last value. Absent if nothing was compacted yet. A later page may raise it.
 	CompleteSince *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=complete_since,json=completeSince,proto3" json:"complete_since,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -2375,7 +2375,11 @@ type TopicSettings struct {
 	// `key.partitioner=murmur2`. Needs format level 5 and POLICY_COMPACT.
 	HashesKeys bool `protobuf:"varint,7,opt,name=hashes_keys,json=hashesKeys,proto3" json:"hashes_keys,omitempty"`
 	// `key.leases=true`. Needs `hashes_keys`.
-	LeasesKeys    bool `protobuf:"varint,8,opt,name=leases_keys,json=leasesKeys,proto3" json:"leases_keys,omitempty"`
+	LeasesKeys bool `protobuf:"varint,8,opt,name=leases_keys,json=leasesKeys,proto3" json:"leases_keys,omitempty"`
+	// `history.ms`, at most 100 years. Needs format level 6 and POLICY_COMPACT.
+	HistoryMs int64 `protobuf:"varint,9,opt,name=history_ms,json=historyMs,proto3" json:"history_ms,omitempty"`
+	// `history.bytes`, with the same needs. Absent means 32 MiB.
+	HistoryBytes  *uint64 `protobuf:"varint,10,opt,name=history_bytes,json=historyBytes,proto3,oneof" json:"history_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2464,6 +2468,20 @@ func (x *TopicSettings) GetLeasesKeys() bool {
 		return x.LeasesKeys
 	}
 	return false
+}
+
+func (x *TopicSettings) GetHistoryMs() int64 {
+	if x != nil {
+		return x.HistoryMs
+	}
+	return 0
+}
+
+func (x *TopicSettings) GetHistoryBytes() uint64 {
+	if x != nil && x.HistoryBytes != nil {
+		return *x.HistoryBytes
+	}
+	return 0
 }
 
 // A partition that exists. This record names the replicas that the partition should have. The
@@ -3493,7 +3511,7 @@ const file_quorum_storage_v1_storage_proto_rawDesc = "" +
 	"\bsettings\x18\x05 \x01(\v2 .quorum.storage.v1.TopicSettingsR\bsettings\x12/\n" +
 	"\x11replaces_topic_id\x18\x06 \x01(\x04H\x00R\x0freplacesTopicId\x88\x01\x01\x12#\n" +
 	"\rbackup_digest\x18\a \x01(\fR\fbackupDigestB\x14\n" +
-	"\x12_replaces_topic_id\"\xf0\x04\n" +
+	"\x12_replaces_topic_id\"\xcb\x05\n" +
 	"\rTopicSettings\x12?\n" +
 	"\x06policy\x18\x01 \x01(\x0e2'.quorum.storage.v1.TopicSettings.PolicyR\x06policy\x12&\n" +
 	"\fretention_ms\x18\x02 \x01(\x03H\x00R\vretentionMs\x88\x01\x01\x12,\n" +
@@ -3504,7 +3522,11 @@ const file_quorum_storage_v1_storage_proto_rawDesc = "" +
 	"\vhashes_keys\x18\a \x01(\bR\n" +
 	"hashesKeys\x12\x1f\n" +
 	"\vleases_keys\x18\b \x01(\bR\n" +
-	"leasesKeys\x1a\\\n" +
+	"leasesKeys\x12\x1d\n" +
+	"\n" +
+	"history_ms\x18\t \x01(\x03R\thistoryMs\x12(\n" +
+	"\rhistory_bytes\x18\n" +
+	" \x01(\x04H\x03R\fhistoryBytes\x88\x01\x01\x1a\\\n" +
 	"\x04Lead\x12\x1d\n" +
 	"\n" +
 	"timeout_ms\x18\x01 \x01(\rR\ttimeoutMs\x12\x19\n" +
@@ -3517,7 +3539,8 @@ const file_quorum_storage_v1_storage_proto_rawDesc = "" +
 	"\x0fPOLICY_SNAPSHOT\x10\x03B\x0f\n" +
 	"\r_retention_msB\x12\n" +
 	"\x10_retention_bytesB\x14\n" +
-	"\x12_compaction_lag_ms\"\x84\x06\n" +
+	"\x12_compaction_lag_msB\x10\n" +
+	"\x0e_history_bytes\"\x84\x06\n" +
 	"\x0fPartitionRecord\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\x04R\atopicId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\rR\x05index\x125\n" +
