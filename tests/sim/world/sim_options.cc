@@ -338,7 +338,9 @@ void DrawSnapshots(Prng prng, SimOptions* options) {
   snapshots.restore_ppm = prng.Chance(300'000) ? 500'000 : 0;
   // No pinned seed has these remainders, so each still runs as when it found its bug.
   snapshots.compaction_lags = options->seed % 20 == 17;
-  snapshots.histories = options->seed % 10 == 1 || options->seed % 10 == 7;
+  // The lowest seeds find rare planted bugs, so they stay as they are too.
+  snapshots.histories =
+      options->seed > 1'000 && (options->seed % 10 == 1 || options->seed % 10 == 7);
 
   // Seeds with one kind of fault, or none, stay so.
   const auto kinds = std::count_if(options->fault_every.begin(), options->fault_every.end(),
