@@ -89,6 +89,7 @@ class Router {
   // For checks and debug pages; Shard describes them.
   const ReplicaTable& replicas() const { return replicas_; }
   const ImageShelf& shelf() const { return shelf_; }
+  const DiskRooms& rooms() const { return rooms_; }
   const VoterHealthChecker& soundness() const { return soundness_; }
   const VoterPlans& plans() const { return plans_; }
   const RoundWriter& writer() const { return writer_; }

@@ -134,8 +134,8 @@ uint64_t Shard::UncompactedBytes(PartitionId partition) const {
   if (fold == 0) return 0;
   const HostedReplica& hosted = *router_->replicas().Find(partition);
   const uint64_t image = hosted.points().start().image.size;
-  // An early compaction does not free the history.
-  if (hosted.policy.keeps_history())
+  // An early compaction frees the history only below the low-water mark.
+  if (hosted.policy.keeps_history() && !IsShortOfSpace(router_->rooms().own()))
     return fold - std::min(fold, image + hosted.policy.HistoryBytesMax(image));
   return router_->shelf().DoubtfulBytes(hosted) > 0 ? fold : fold - image;
 }
