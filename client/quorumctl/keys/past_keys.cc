@@ -59,7 +59,8 @@ Result<PastKeys::Entries> PastKeys::StateBefore(int64_t time_ms, const Entries* 
         if (entry.deleted()) {
           state.erase(place);
         } else if (among == nullptr || among->count(place) > 0) {
-          state[place] = entry;
+          // Without the time, the output is that of List, which `import` reads.
+          (state[place] = entry).clear_time();
         }
       }
       return true;

@@ -181,6 +181,12 @@ class Undo {
   }
 
   ExitCode Summarize() const {
+    if (restored_ + deleted_ + kept_ == 0) {
+      session_.Note(
+          absl::StrCat("quorumctl: no selected key differs from its state before --since; see the "
+                       "times of the writes: quorumctl history ",
+                       command_.target.ToString()));
+    }
     Json json{{"restored", absl::StrCat(restored_)},
               {"deleted", absl::StrCat(deleted_)},
               {"unchanged", absl::StrCat(unchanged_)},
