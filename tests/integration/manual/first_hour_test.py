@@ -1,5 +1,6 @@
-"""Runs README.md, docs/start.md, docs/keys.md, docs/tutorial.md and docs/machine.md in reading
-order, in one shell and on one cluster. The installation of docs/clients/go.md follows.
+"""Runs README.md, docs/start.md, docs/keys.md, docs/history.md, docs/tutorial.md and
+docs/machine.md in reading order, in one shell and on one cluster. The installation of
+docs/clients/go.md follows.
 
 usage: first_hour_test.py QUORUMD QUORUMCTL
 
@@ -21,7 +22,8 @@ from generated_stubs import ROOT
 from operations_document import Block, Shell
 
 QUORUMD, QUORUMCTL = (Path(path).absolute() for path in sys.argv[1:3])
-PAGES = ["../../README.md", "../start.md", "../keys.md", "../tutorial.md", "../machine.md"]
+PAGES = ["../../README.md", "../start.md", "../keys.md", "../history.md", "../tutorial.md",
+         "../machine.md"]
 # tutorial_test.py runs the alternative. The README's drawing is indented like a command.
 LEFT_OUT = {"Or use a secured cluster", "How it works"}
 # The reader has none of these, unless a page provides it.
