@@ -16,7 +16,8 @@ import sys
 
 from local_cluster import WAIT_SECONDS
 
-SERVICES = [f"quorum.v1.{name}Service" for name in ("Log", "Key", "Commit", "Lead", "Admin")]
+SERVICES = [f"quorum.v1.{name}Service"
+            for name in ("Log", "Key", "Commit", "History", "Lead", "Admin")]
 # Fields whose numbers must be exactly those of the document, because they are the same in every
 # run.
 EXACT = {"partition", "partitionCount", "replicaCount", "offsetDelta", "recordCount", "code"}
