@@ -70,6 +70,8 @@ storage:
 #     partitions: 3
 #     replicas: 3
 #     config: {cleanup.policy: delete, retention.ms: 7d}
+#   - name: cfg
+#     config: {cleanup.policy: compact, key.partitioner: murmur2, segment.bytes: 4MiB, history.ms: 1d}
 topics: []
 
 backup:

@@ -52,6 +52,8 @@ WRONG = [
     ("topics/0/config", {"topics": [{"name": "a", "config": {"retention.ms": 1.5}}]}),
     ("retension.ms", {"topics": [{"name": "a", "config": {"retension.ms": "7d"}}]}),
     ("retention.ms", {"topics": [{"name": "a", "config": {"retention.ms": "banana"}}]}),
+    *((name, {"topics": [{"name": "a", "config": {name: value}}]})
+      for name, value in (("history.ms", "1MiB"), ("history.ms", -1), ("history.bytes", "-1"))),
     ("cleanup.policy", {"topics": [{"name": "a", "config": {"cleanup.policy": "delet"}}]}),
     ("resources.limits.memory", {"resources": {"limits": {"memory": "512m"}}}),
     ("drainTimeout", {"drainTimeout": "48h"}),
@@ -338,7 +340,8 @@ class ChartTest(unittest.TestCase):
         page = (manual.ROOT / "docs/reference.md").read_text()
         defaults = dict(re.findall(r"(?m)^\| `(\w+\.[\w.]+)` \| `(\S+)` \|", page))
         self.assertLessEqual({"cleanup.policy", "key.leases"}, set(defaults))
-        for config in defaults, {"key.partitioner": "murmur2", "key.leases": "true"}:
+        for config in defaults, {"key.partitioner": "murmur2", "key.leases": "true",
+                                 "history.ms": "1d", "history.bytes": "64MiB"}:
             unquoted = {name: yaml.safe_load(value) for name, value in config.items()}
             for written in config, unquoted:
                 objects = render({"topics": [{"name": "a", "config": written}]})
