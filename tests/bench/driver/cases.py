@@ -8,6 +8,7 @@ KEY_CASES = ("calls", "tls", "updates", "watchers", "many-watchers", "large", "b
 FAULT_CASES = ("failovers", "counter", "frozen-watch", "cut", "moved")
 CASES = {"far": FAR_CASES, "keys": KEY_CASES + FAULT_CASES, "lead": ("owner", "handovers"),
          "outages": ("silence", "short-silence", "open-puts", "troubles"),
+         "history": ("history-calls", "history-idle", "history-watcher", "undo"),
          "leases": ("locks", "turns", "import", "expiry", "idle-leases", "holders")}
 ALL_CASES = [case for own in CASES.values() for case in own]
 

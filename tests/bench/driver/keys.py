@@ -88,7 +88,7 @@ def _table_bytes(cluster: Cluster, node: int) -> float:
     return float(found[1])
 
 
-def _await_idle(cluster: Cluster) -> None:
+def await_idle(cluster: Cluster) -> None:
     """A node is ready before it has loaded its keys, and a failover must not include that start."""
     for _ in range(30):
         before = cluster.usage([])
@@ -113,7 +113,7 @@ def _large(one: KeyCluster) -> None:
     # The nodes that have served no read since their start.
     cold = set(NODES) - {leader}
     for _ in one.session.turns([one]):
-        _await_idle(one.cluster)
+        await_idle(one.cluster)
         leader = one.leader("many")
         reader = min(cold - {leader})
         one.note("failover", one.call("many", "failover", nodes[leader].pid, reader)

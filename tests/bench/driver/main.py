@@ -18,6 +18,7 @@ import clients
 import disks
 import far
 import far_chart
+import history
 import instructions
 import java
 import keys
@@ -55,7 +56,7 @@ RUNS = {
     "tables": lead.idle_tables, "overload": runs.overload, "stubs": stubs.stubs,
     "java": java.java, "far": far.far, "keys": keys.keys, "replays": replays.replays,
     "backups": backups.backups, "leases": leases.leases, "disks": disks.disks,
-    "outages": outages.outages,
+    "outages": outages.outages, "history": history.history,
 }
 # The runs that measure peers, with these peers.
 PEERS_OF = {"load": PEERS, "open": PEERS, "syncs": PEERS, "kills": PEERS, "lead": ("etcd",),
@@ -83,7 +84,7 @@ def _sides(options: argparse.Namespace) -> list[Programs]:
     """Builds the programs that are not given."""
     # These runs have clients of their own.
     unused = set(options.runs) <= {"lead", "clients", "tables", "stubs", "java", "keys", "replays",
-                                   "backups", "leases", "disks", "far", "outages"}
+                                   "backups", "leases", "disks", "far", "outages", "history"}
     if not options.bin:
         options.bin = Path("bazel-bin")
         _output("tools/dev/build.sh", "--config=release", "//service/server:quorumd",
@@ -94,7 +95,7 @@ def _sides(options: argparse.Namespace) -> list[Programs]:
     quorumd = _program("service/server/quorumd", options.bin)
     _output("tools/release/flavour.py", str(quorumd))
     if set(options.runs) & {"secure", "clients", "stubs", "java", "far", "replays", "backups",
-                            "keys", "leases", "disks", "outages"}:
+                            "keys", "leases", "disks", "outages", "history"}:
         options.quorumctl = _program("client/quorumctl/quorumctl", options.bin)
         _output("tools/release/flavour.py", str(options.quorumctl))
     sides = [Programs("quorum", quorumd, generator.resolve(), options.quorumd)]

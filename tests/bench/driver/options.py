@@ -16,7 +16,8 @@ SYSTEMS = ("quorum", "etcd", "nats", "kafka", "floors")
 DEFAULT_RUNS = ("writers", "kills", "many", "relayed", "tables", "overload")
 OTHER_RUNS = ("load", "open", "spread", "tails", "catchup", "syncs", "secure", "instructions",
               "idle", "busy", "compact", "space", "install", "catalog", "voters", "lead", "clients",
-              "stubs", "java", "far", "replays", "backups", "keys", "leases", "disks", "outages")
+              "stubs", "java", "far", "replays", "backups", "keys", "leases", "disks", "outages",
+              "history")
 CLIENTS = ("append", "producer", "batch", "idempotent")
 # Each saved figure is the median of at least so many rounds.
 SAVED_ROUNDS_MIN = 3
@@ -139,10 +140,11 @@ def _add_runs(add: Callable[..., object]) -> None:
     add("--trouble-seconds", type=_seconds, metavar="S",
         help="their time in all rounds together (default 600)")
     add("--partitions", type=_whole(1, 9999), default=1000, metavar="N",
-        help="partitions of spread, idle, install, the cold start of replays, and the idle case of "
-        "leases (default 1000)")
+        help="partitions of spread, idle, install, the cold start of replays, and the idle cases "
+        "of leases and history (default 1000)")
     add("--keys", type=_whole(1000, 2_000_000), metavar="N",
-        help="keys of the Gets in keys; its lists and scans have a tenth (default 1000000)")
+        help="keys of the Gets in keys, whose lists and scans have a tenth, and of the "
+        "largest undo in history (default 1000000)")
     add("--tails", type=_whole(1, 10_000), default=1000, metavar="N",
         help="readers of tails and replays (default 1000)")
     add("--backups", type=_whole(100, 10**6), metavar="N",

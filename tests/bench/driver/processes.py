@@ -118,6 +118,10 @@ def rss_bytes(pid: int) -> int:
     return _fields(Path(f"/proc/{pid}/status")).get("VmRSS", 0) * 1024
 
 
+def peak_bytes(pid: int) -> int:
+    return _fields(Path(f"/proc/{pid}/status")).get("VmHWM", 0) * 1024
+
+
 def _compiling_seconds(task: Path) -> float:
     """The CPU time of a thread if it is a compiler of a JVM, and otherwise 0."""
     try:

@@ -8,6 +8,7 @@ from functools import partial
 import report_clients
 import report_disk
 import report_far
+import report_history
 import report_java
 import report_keys
 import report_lead
@@ -154,6 +155,8 @@ SECTIONS: list[tuple[str, str, str, Callable[[Sequence[Run]], Iterable[str]]]] =
     ("disks", "Slow and full disks", "disks", report_disk.disks),
     ("replays", "Replays from disk", "replays", report_disk.replays),
     ("backups", "Frequent backups", "backups", report_disk.backups),
+    ("history", "History", "history-calls history-idle history-watcher", report_history.costs),
+    ("undo", "Undo", "undo", report_history.undo),
     ("summary", "", "writers kills calls watchers large", report_summary.lines),
     ("lead", "Lead", "lead", report_lead.lines),
     ("clients", "The Go and Python libraries", "clients", report_clients.lines),
