@@ -315,6 +315,24 @@ class DirectoriesTest(DataCase):
             wait_until("the default applies without a restart", lambda: all(
                 metric(node, "silence_timeout_seconds") == 0.75 for node in NODES))
 
+    def test_history_needs_format_level_6(self):
+        RELEASE.unpack("stopped", self.folder)
+        with self.cluster:
+            self.start(NODES)
+            described = json_lines(self.programs.insist("quorumctl cluster describe -o json"))
+            level = described[0].get("formatLevel", 0)
+            # The settings of keys need a lower level, which must not hide that of the history.
+            lines = [f"topic create {name} --keys --config={name}=100000"
+                     for name in ("history.ms", "history.bytes")]
+            if level >= 5:
+                lines += [f"topic alter {LEASES} --config=history.ms=1d", f"history {LEASES}"]
+            for line in lines if level < 6 else ():
+                said = self.programs.run(f"quorumctl {line}").stderr
+                self.assertRegex(said, "(?s)FORMAT_LEVEL_TOO_LOW.*quorumctl cluster upgrade", line)
+            self.programs.insist("quorumctl cluster upgrade")
+            for line in lines:
+                self.programs.insist(f"quorumctl {line}")
+
 
 if RELEASE.has("backup"):
 

@@ -173,6 +173,17 @@ COMMANDS_OF_COMMIT = [
     "quorumctl lock locks free --stdin -- sh -c 'read code; exit $code' < 42",
     "quorumctl lead jobs --stdin -- sh -c 'read code; exit $code' < 42",
 ]
+# The commands that 0.7.0 has added. They run before LATER_COMMANDS too.
+COMMANDS_OF_HISTORY = [
+    "quorumctl topic alter flags --config=history.ms=1d,history.bytes=64MiB -o json",
+    "quorumctl history flags web/color -o json",
+    "quorumctl get flags web/color --at=now -o json",
+    "quorumctl get flags web/color --at=1d -o json",
+    "quorumctl list flags --at=now -o json",
+    "quorumctl undo flags web/color --since=1d -o json",
+    "quorumctl undo flags web/color --since=1d --until=now --dry-run -o json",
+    "quorumctl undo flags web/color --since=1d --until=now -o json",
+]
 
 
 def server_flags(programs: Programs) -> list[str]:
@@ -312,6 +323,7 @@ def describe(programs: Programs) -> dict[str, Any]:
     commands += COMMANDS_OF_KEYS if programs.has_keys else []
     commands += COMMANDS_OF_KEY_SERVICE if programs.has_key_service else []
     commands += COMMANDS_OF_COMMIT if programs.has_commit else []
+    commands += COMMANDS_OF_HISTORY if programs.has_history else []
     commands += LATER_COMMANDS if programs.has_format_levels else []
     results, pages = cluster_facts(programs, commands)
     return {

@@ -170,6 +170,11 @@ class Programs:
         """True from 0.6.0 on, which stamps the writes of keys, and imports keys."""
         return "import" in self.verbs()
 
+    @property
+    def has_history(self) -> bool:
+        """True from 0.7.0 on, which has format level 6."""
+        return "undo" in self.verbs()
+
     def take_grant(self, topic: str) -> dict[str, int]:
         """Becomes the owner of a topic with one partition for a moment, and returns the grant."""
         names = ["epoch", "token", "producer_id", "producer_epoch"]

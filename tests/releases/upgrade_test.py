@@ -24,7 +24,15 @@ import grpc
 import operations_document
 from key_data import PREFIX, KeyTopic, map_of
 from local_cluster import WAIT_SECONDS, wait_until
-from mixed_cluster import BOOTSTRAP, NODES, MixedCluster, Programs, SecuredCluster, address
+from mixed_cluster import (
+    BOOTSTRAP,
+    NODES,
+    MixedCluster,
+    Programs,
+    SecuredCluster,
+    address,
+    json_lines,
+)
 from stamped import PASSING, Stamp, connect, disconnect, info_of, open_channel, reason_of
 
 PATHS = [pathlib.Path(path).resolve() for path in sys.argv[1:5]]
@@ -323,6 +331,33 @@ class UpgradeTest(unittest.TestCase):
                 listed = self.new.output(f"quorumctl list table -o raw --bootstrap={address(node)}")
                 self.assertEqual(set(listed.encode().split()), last)
 
+    def check_old_programs_read_a_history(self):
+        """The snapshot of such a topic ends far below the end of its log."""
+        def write(values):
+            lines = "".join(f"k={value:01000}\n" for value in values)
+            self.old.output("quorumctl append past -K= --batch=1", lines)
+
+        def watch(options=""):
+            command = f"quorumctl watch past -o json-text {options}"
+            return json_lines(self.old.run_until(command, "synced").stdout)
+
+        self.new.insist("quorumctl topic create past --keys --replicas=3 "
+                        "--config=history.ms=1d,history.bytes=64KiB,segment.bytes=4096")
+        for first in range(0, 100, 10):
+            write(range(first, first + 10))
+        token = watch()[-1]["resumeToken"]
+        write(range(100, 130))
+        wait_until("a compaction", lambda: "image fold" in self.old.output(
+            "quorumctl quorum describe past:0"), pause=0.2)
+        self.assertEqual([int(row["valueText"]) for row in watch(f"--resume-token={token}")[:-1]],
+                         list(range(100, 130)))
+        tailed = self.old.output("quorumctl tail past --until-end --linearizable -o raw")
+        self.assertEqual([int(value) for value in tailed.split()[-50:]], list(range(80, 130)))
+        self.old.output("quorumctl backup past --to=past")
+        self.new.output("quorumctl restore past --from=past --as=past-copy")
+        self.assertEqual(int(self.old.output("quorumctl get past-copy k")), 129)
+        self.assertIn("history.ms", self.old.output("quorumctl topic describe past-copy"))
+
     def check_records(self):
         from quorum.v1 import log_pb2
 
@@ -392,6 +427,7 @@ class UpgradeTest(unittest.TestCase):
             self.check_keys()
             if self.putters:
                 self.check_puts()
+                self.check_old_programs_read_a_history()
             highest = {node["formatLevelMax"] for node in self.describe()["nodes"]}
             self.assertEqual({self.level()}, highest)
             raised = self.level() != level
