@@ -27,7 +27,7 @@ generated_stubs.make(os.path.join(SCRATCH.name, "stubs"))
 # pylint: disable=wrong-import-position
 from google.protobuf import json_format, struct_pb2
 from quorum.v1 import admin_pb2, admin_pb2_grpc, lead_pb2, lead_pb2_grpc, log_pb2, log_pb2_grpc
-from quorum.v1 import commit_pb2, commit_pb2_grpc
+from quorum.v1 import commit_pb2, commit_pb2_grpc, history_pb2, history_pb2_grpc
 from quorum.v1 import key_pb2, key_pb2_grpc, observer_pb2, observer_pb2_grpc, record_pb2
 
 TOPIC = "orders"
@@ -35,7 +35,7 @@ COMPACTED = "settings"
 ATTEMPTS = 5
 READS = {"Tail", "ListOffsets", "ListTopics", "DescribeTopic", "DescribeQuorum", "DescribeCluster"}
 READS |= {"Metadata", "Read", "DescribeAccess", "DescribeCaller", "DescribeNode"}
-READS |= {"DescribeOwners", "WatchOwners", "Get", "Key.Get", "Key.List", "Key.Watch"}
+READS |= {"DescribeOwners", "WatchOwners", "Get", "Key.Get", "Key.List", "Key.Watch", "History"}
 
 
 def short_name(service, method):
@@ -64,6 +64,7 @@ def read_calls(channel):
     lead = lead_pb2_grpc.LeadServiceStub(channel)
     observer = observer_pb2_grpc.ObserverServiceStub(channel)
     keys = key_pb2_grpc.KeyServiceStub(channel)
+    history = history_pb2_grpc.HistoryServiceStub(channel)
     tail = log_pb2.TailRequest(topic=TOPIC, partition=0, earliest=True, until_high_watermark=True)
     offsets = log_pb2.ListOffsetsRequest(topics=[log_pb2.ListOffsetsRequest.Topic(topic=TOPIC)])
     quorum = admin_pb2.DescribeQuorumRequest(
@@ -76,6 +77,7 @@ def read_calls(channel):
         "Key.Get": lambda: keys.Get(key_pb2.GetKeyRequest(topic=COMPACTED, key="k")),
         "Key.List": lambda: keys.List(key_pb2.ListRequest(topic=COMPACTED)),
         "Key.Watch": lambda: next(keys.Watch(key_pb2.WatchRequest(topic=COMPACTED))),
+        "History": lambda: history.History(history_pb2.HistoryRequest(topic=COMPACTED)),
         "ListOffsets": lambda: log.ListOffsets(offsets),
         "DescribeOwners": lambda: lead.DescribeOwners(lead_pb2.DescribeOwnersRequest(topic=TOPIC)),
         "WatchOwners": lambda: next(lead.WatchOwners(lead_pb2.WatchOwnersRequest(topic=TOPIC))),
@@ -199,6 +201,7 @@ class CountedTest(unittest.TestCase):
         services += [lead_pb2.DESCRIPTOR.services_by_name["LeadService"]]
         services += [key_pb2.DESCRIPTOR.services_by_name["KeyService"]]
         services += [commit_pb2.DESCRIPTOR.services_by_name["CommitService"]]
+        services += [history_pb2.DESCRIPTOR.services_by_name["HistoryService"]]
         services += [admin_pb2.DESCRIPTOR.services_by_name["AdminService"]]
         there = {(service.full_name, method.name) for service in services for method in
                  service.methods}

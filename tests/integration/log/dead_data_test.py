@@ -26,6 +26,8 @@ SEGMENT = 4096
 
 class DeadDataCase(OperatorCase):
     small_disks = True
+    # Each topic gets these after its first compaction.
+    later_settings = ""
 
     @classmethod
     def setUpClass(cls):
@@ -55,6 +57,8 @@ class DeadDataCase(OperatorCase):
         cls.ctl(f"topic alter {topic} --config=segment.bytes={SEGMENT}")
         wait_until(f"{topic} is compacted", lambda: all(
             image >= 3 * MIB for image, _ in cls.sizes(topic)), pause=0.2)
+        if cls.later_settings:
+            cls.ctl(f"topic alter {topic} {cls.later_settings}")
 
 
 class AmpleDiskTest(DeadDataCase):
@@ -81,7 +85,7 @@ class AmpleDiskTest(DeadDataCase):
         cls.ctl("backup history --to=history")
         cls.ctl("topic delete history")
         cls.ctl("restore history --from=history --as=restored")
-        cls.ctl(f"topic alter restored --config=segment.bytes={SEGMENT}")
+        cls.ctl(f"topic alter restored --config=segment.bytes={SEGMENT} {cls.later_settings}")
 
     def check(self, topic, live):
         """The limit is that of docs/operations/sizing.md, "Disk"."""
@@ -106,6 +110,10 @@ class AmpleDiskTest(DeadDataCase):
 
     def test_a_restore_brings_overwritten_values(self):
         self.check("restored", {"only": VALUE})
+
+
+class AmpleDiskWithHistoryTest(AmpleDiskTest):
+    later_settings = "--config=history.ms=1s"
 
 
 class FullDiskTest(DeadDataCase):
@@ -138,6 +146,43 @@ class FullDiskTest(DeadDataCase):
         wait_until("the images are freed", lambda: shutil.disk_usage(self.disk).free
                    > (LOW_WATER_MIB + 36) * MIB, pause=0.5)
         self.ctl("append orders:0 second")
+
+
+class FullDiskWithHistoryTest(FullDiskTest):
+    later_settings = "--config=history.ms=1d"
+
+
+class HistoryOnFullDiskTest(DeadDataCase):
+    def losses(self):
+        return self.cluster.metric(1, 'quorum_history_losses_total{cause="disk"}')
+
+    def test_the_history_gives_way_only_below_the_low_water_mark(self):
+        for topic in ("kept", "plain"):
+            self.create(topic)
+        self.ctl("topic alter kept --config=history.ms=1d,history.bytes=1GiB")
+        for topic in ["kept"] * 16 + ["plain"]:
+            self.put(topic, ["only"] * len(LARGE_KEYS), VALUE)
+        past = "history kept --since=1h --keys-only"
+        # A restart empties the WAL, whose flush would change the free space.
+        self.cluster.terminate(1)
+        self.cluster.start()
+        self.cluster.leader("plain", 0)
+
+        def is_compacted_early():
+            # The mark includes 48 MiB for a compaction of the largest partition.
+            leave_free(self.disk, LOW_WATER_MIB + 72)
+            return "image fold" in self.ctl("quorum describe plain:0").stdout
+
+        wait_until("an early compaction", is_compacted_early, pause=0.5)
+        self.assertEqual(len(self.ctl(past).stdout.splitlines()), 16 * len(LARGE_KEYS))
+        self.assertEqual(self.losses(), 0)
+
+        leave_free(self.disk, LOW_WATER_MIB - 2)
+        wait_until("the history is freed", lambda: shutil.disk_usage(self.disk).free
+                   > (LOW_WATER_MIB + 36) * MIB, pause=0.5)
+        self.ctl("append kept:0 --key=k v")
+        self.refuses(past, 1, "HISTORY_COMPACTED")
+        wait_until("the loss is counted", self.losses, pause=0.2)
 
 
 if __name__ == "__main__":

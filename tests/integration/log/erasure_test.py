@@ -23,6 +23,8 @@ LAG = "max.compaction.lag.ms=2000"
 
 
 class ErasureTest(unittest.TestCase):
+    settings: tuple[str, ...] = ("cleanup.policy=compact",)
+
     def setUp(self) -> None:
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.cluster = self.enterContext(LocalCluster(QUORUMD, str(self.folder)))
@@ -70,7 +72,7 @@ class ErasureTest(unittest.TestCase):
         return value
 
     def create(self, topic: str, *settings: str) -> None:
-        words = [f"--config={setting}" for setting in ("cleanup.policy=compact", *settings)]
+        words = [f"--config={setting}" for setting in (*self.settings, *settings)]
         words = ["topic", "create", topic, "--replicas=3", *words]
         wait_until("three nodes take the topic", lambda: self.attempt(*words).returncode == 0)
 
@@ -102,6 +104,21 @@ class ErasureTest(unittest.TestCase):
         for topic in ("people", "copy"):
             self.ctl("topic", "alter", topic, f"--config={LAG}")
         self.await_holders(deleted, 0)
+
+
+class ErasureWithHistoryTest(ErasureTest):
+    settings = (*ErasureTest.settings, "history.ms=1d")
+
+    def test_a_value_is_erased_while_the_history_always_has_newer_writes(self) -> None:
+        self.create("people", LAG)
+        deleted = self.put("people", "a")
+        self.ctl("append", "people:0", "--key=a", "--tombstone")
+
+        def is_erased() -> bool:
+            self.ctl("append", "people:0", "--key=b", "busy")
+            return not any(self.holds(node, deleted) for node in self.cluster.addresses)
+
+        wait_until("no node has the value", is_erased, pause=0.2)
 
 
 if __name__ == "__main__":

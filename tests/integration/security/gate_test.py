@@ -142,12 +142,12 @@ class EnforcingTest(ClusterTest):
                 must(channel, method, topic="keyed", partition=0, **{field: key})
             self.assert_has_read_too_much(channel)
 
-    def test_a_get_is_charged_for_the_bytes_that_it_scans(self) -> None:
+    def test_get_and_history_are_charged_for_the_bytes_that_they_scan(self) -> None:
         """The keys exceed the table memory. The response is tiny, so only the scan counts."""
         self.create_keys("scanned")
         for number in range(10):
             self.put_large("scanned", str(number))
-        for node, method in itertools.product((1, 2), ("Get", "Key.Get")):
+        for node, method in itertools.product((1, 2), ("Get", "Key.Get", "History")):
             channel = self.limited(f"app-scan-{method}{node}", node, read_bytes_per_second=8 * KIB)
             must(channel, method, topic="scanned", partition=0, key="none")
             self.assert_has_read_too_much(channel)
@@ -223,6 +223,7 @@ class EnforcingTest(ClusterTest):
         """Case 19."""
         for method, code in (("LogService/Append", "UNAUTHENTICATED"),
                              ("CommitService/Commit", "UNAUTHENTICATED"),
+                             ("HistoryService/History", "UNAUTHENTICATED"),
                              ("AdminService/CreateTopic", "UNAUTHENTICATED"),
                              ("ObserverService/Fetch", "UNAUTHENTICATED"),
                              ("AdminService/DescribeCaller", "OK")):

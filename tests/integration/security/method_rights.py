@@ -45,8 +45,9 @@ CALLS: list[tuple[str, dict[str, Any], set[str]]] = [
     ("Tail", {"topic": "__metadata", "partition": 0, "earliest": True}, {"admin"}),
     ("Read", {"topic": "__metadata", "partition": 0, "earliest": True}, {"admin"}),
     ("Key.Get", KEY, READERS),
-    *((name, {"topic": "orders"}, READERS) for name in ("Key.List", "Key.Watch")),
-    *((name, {"topic": "__metadata"}, {"admin"}) for name in ("Key.Get", "Key.List", "Key.Watch")),
+    *((name, {"topic": "orders"}, READERS) for name in ("Key.List", "Key.Watch", "History")),
+    *((name, {"topic": "__metadata"}, {"admin"})
+      for name in ("Key.Get", "Key.List", "Key.Watch", "History")),
     ("Key.Put", {**KEY, "value": "v"}, WRITERS),
     ("Key.Delete", KEY, WRITERS),
     ("Key.Txn", PUTS, WRITERS),

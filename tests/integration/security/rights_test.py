@@ -305,7 +305,7 @@ class RightsTest(unittest.TestCase):
                       for name in ("Read", "Tail")),
                     ("Read", {**place, **by_id, "earliest": True}),
                     *((name, {**place, **by_id, "key": "k"})
-                      for name in ("Get", "Key.Get", "Key.Delete", "Key.Watch")),
+                      for name in ("Get", "Key.Get", "Key.Delete", "Key.Watch", "History")),
                     ("Commit", commit(1, **PUTS | place | by_id)),
                     ("Append", record(topic, **by_id)),
                     ("AppendBatch", {"topics": [{**batch(topic)["topics"][0], **by_id}]}),
@@ -461,13 +461,14 @@ class RightsTest(unittest.TestCase):
         alter_access(self.cluster, put_grants=[grant("jwt:tokens", "read", "shown")])
         must(self.admin(), "Key.Txn", topic="hidden",
              puts=[{"key": key, "value": "v"} for key in "ab"])
-        page = must(self.admin(), "Key.List", topic="hidden", page_size=1).next_page_token
         watch = open_stream(self.admin(), "Key.Watch", [{"topic": "hidden"}])
         resumed = next(message for message in watch if message.synced).resume_token
         must(self.admin(), "Key.Put", topic="hidden", key="c", value="v")
         channel = self.channel("tokens")
-        self.assertEqual(call(channel, "Key.List", topic="shown", page_token=page).reason,
-                         "TOPIC_REPLACED")
+        for method in ("Key.List", "History"):
+            page = must(self.admin(), method, topic="hidden", page_size=1).next_page_token
+            self.assertEqual(call(channel, method, topic="shown", page_token=page).reason,
+                             "TOPIC_REPLACED")
         first = must(channel, "Key.Watch", topic="shown", resume_token=resumed)
         self.assertEqual((first.reset, list(first.entries)), (True, []))
 

@@ -106,6 +106,21 @@ class RightsTest(QuorumctlCase):
         for line in lines:
             self.ctl(line)
 
+    def test_the_past_needs_the_role_read_and_an_undo_also_write(self) -> None:
+        self.ctl("topic create past --keys --replicas=1 --config=history.ms=1d")
+        self.ctl("put past k v")
+        self.ctl("certs client undoer --dir=own")
+        undo = "undo past k --since=1h --until=now"
+        reads = ["history past", "get past k --at=now", "list past --at=now", f"{undo} --dry-run"]
+        for role, lines in (("read", reads), ("write", [undo])):
+            for line in lines:
+                self.refuses(f"{line} --tls-dir=own/undoer", 7,
+                             f"do:  quorumctl access grant cn:undoer {role} past")
+            self.ctl(f"access grant cn:undoer {role} past")
+            for line in lines:
+                self.ctl(f"{line} --tls-dir=own/undoer")
+        self.ctl("get past k", 3)
+
     def test_a_deleted_token_ends_a_tail_unless_its_file_has_a_new_one(self) -> None:
         """Case 13."""
         self.ctl("topic create rotated")
