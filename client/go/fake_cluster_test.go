@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/test/bufconn"
 	"google.golang.org/protobuf/proto"
 )
@@ -81,7 +82,10 @@ func (c *fakeCluster) node(id int32) *fakeNode {
 
 // start replaces the node at its address.
 func (c *fakeCluster) start(id int32, answer *pb.DescribeClusterResponse) *fakeNode {
-	n := &fakeNode{cluster: c, id: id, listener: bufconn.Listen(1 << 20), server: grpc.NewServer()}
+	// Unlike a real node, gRPC's default would close an idle connection for its keepalive pings.
+	server := grpc.NewServer(grpc.KeepaliveEnforcementPolicy(
+		keepalive.EnforcementPolicy{MinTime: time.Second, PermitWithoutStream: true}))
+	n := &fakeNode{cluster: c, id: id, listener: bufconn.Listen(1 << 20), server: server}
 	n.answer.Store(answer)
 	n.freeze()
 	n.thaw()
