@@ -25,12 +25,33 @@ const (
 	errConditionFailed = reasonError("CONDITION_FAILED")
 )
 
+// keyTopic is what a client knows of the topic with one id.
+type keyTopic struct {
+	id         uint64
+	partitions uint32
+	// The *pb.KeyEntry of a recent write, by partition.
+	written sync.Map
+}
+
+// lastWrite returns nil if the client has not written to the Txn's partition yet.
+func (t *keyTopic) lastWrite(txn *pb.TxnRequest) *pb.KeyEntry {
+	partition := txn.GetPartition()
+	if txn.Partition == nil && len(txn.Puts) > 0 {
+		partition = PartitionOfKey(txn.Puts[0].GetBinaryKey(), t.partitions)
+	} else if txn.Partition == nil && len(txn.Deletes) > 0 {
+		partition = PartitionOfKey(txn.Deletes[0].GetBinaryKey(), t.partitions)
+	}
+	found, _ := t.written.Load(partition)
+	entry, _ := found.(*pb.KeyEntry)
+	return entry
+}
+
 // stampSlots has a client's producer ids for one topic. Each has one write outstanding.
 type stampSlots struct {
 	// Has a value for each outstanding write.
 	busy chan struct{}
 	// Nil until the topic has been described.
-	topicID atomic.Pointer[uint64]
+	topic atomic.Pointer[keyTopic]
 
 	mutex sync.Mutex
 	// Each with its next counter as the epoch. The last one is taken first, so that few stay in use.
@@ -62,21 +83,22 @@ func (s *stampSlots) release(used *pb.ProducerStamp) {
 
 // write follows a replaced topic, unless it is given a topic id.
 func (kv *KV) write(ctx context.Context, txn Txn, topicID *uint64) ([]KeyEntry, *Error) {
-	request, failure := kv.requestOf(txn, topicID)
+	w, failure := kv.newWrite(txn, topicID)
 	if failure != nil {
 		return nil, failure
 	}
 	ctx, release := kv.client.limit(ctx)
 	defer release()
-	w := &keyWrite{client: kv.client, request: &pb.CommitRequest{Txn: request}, pinnedID: topicID,
-		route: routeOptions{pace: pace{transfer: isLarge(request)}}}
-	var answer *pb.TxnResponse
+	stampWait, plainTimeout := time.Duration(math.MaxInt64), defaultTimeout/2
 	if ttl := txn.leaseTTL(); ttl > 0 {
+		stampWait = leaseStampWait(ctx, ttl)
 		// A node that is cut off from its peers must refuse in time for another one to renew the key.
-		answer, failure = w.sendPlain(ctx, min(max(attemptTimeout, ttl/3), defaultTimeout/2))
-	} else if answer, failure = w.commit(ctx); w.unstampable && ctx.Err() == nil {
-		request.TopicId = topicID
-		answer, failure = w.sendPlain(ctx, defaultTimeout/2)
+		plainTimeout = min(max(attemptTimeout, ttl/3), plainTimeout)
+	}
+	answer, failure := w.commit(ctx, stampWait)
+	if w.unstampable && ctx.Err() == nil {
+		w.request.Txn.TopicId = topicID
+		answer, failure = w.sendPlain(ctx, plainTimeout)
 	}
 	var entries []KeyEntry
 	for i, entry := range answer.GetEntries() {
@@ -100,6 +122,17 @@ type keyWrite struct {
 	slots    *stampSlots
 	// Whether Commit is not available, and has certainly written nothing.
 	unstampable bool
+	// The end of the wait for a slot and its ids.
+	stampBy time.Time
+}
+
+func (kv *KV) newWrite(txn Txn, topicID *uint64) (*keyWrite, *Error) {
+	request, failure := kv.requestOf(txn, topicID)
+	if failure != nil {
+		return nil, failure
+	}
+	return &keyWrite{client: kv.client, request: &pb.CommitRequest{Txn: request}, pinnedID: topicID,
+		route: routeOptions{pace: pace{transfer: isLarge(request)}}}, nil
 }
 
 // sendPlain repeats a Txn only while it is refused.
@@ -114,14 +147,24 @@ func (w *keyWrite) sendPlain(ctx context.Context, timeout time.Duration) (*pb.Tx
 	})
 }
 
-func (w *keyWrite) commit(ctx context.Context) (*pb.TxnResponse, *Error) {
+// leaseStampWait is short, because neither the lease nor the call may run out during the wait.
+func leaseStampWait(ctx context.Context, ttl time.Duration) time.Duration {
+	deadline, _ := ctx.Deadline()
+	return min(ttl/6, time.Until(deadline)/2)
+}
+
+func (w *keyWrite) commit(ctx context.Context, stampWait time.Duration) (*pb.TxnResponse, *Error) {
 	slots, _ := w.client.stampSlots.LoadOrStore(
 		w.request.Txn.Topic, &stampSlots{busy: make(chan struct{}, stampSlotsMax)})
-	w.slots, w.timeout = slots.(*stampSlots), keyAttemptTimeout
+	w.slots, w.timeout, w.stampBy = slots.(*stampSlots), keyAttemptTimeout, time.Now().Add(stampWait)
 	select {
 	case w.slots.busy <- struct{}{}:
 		defer func() { w.slots.release(w.request.Producer) }()
 		return retryLoop(ctx, w.client, w.attempt)
+	case <-time.After(stampWait):
+		w.unstampable = true
+		return nil, &Error{Code: codes.DeadlineExceeded, outcome: ErrRefused,
+			Message: "timed out behind other writes to the topic"}
 	case <-ctx.Done():
 		return nil, interrupted(ctx, nil).with(ErrRefused)
 	}
@@ -131,11 +174,11 @@ func (w *keyWrite) commit(ctx context.Context) (*pb.TxnResponse, *Error) {
 // for a plain Txn: ids come from the controller, but a partition takes writes without it.
 func (w *keyWrite) stamp(ctx context.Context) *Error {
 	deadline, _ := ctx.Deadline()
-	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/2)
+	ctx, cancel := context.WithTimeout(ctx, min(time.Until(deadline)/2, time.Until(w.stampBy)))
 	defer cancel()
 	txn := w.request.Txn
-	if txn.TopicId == nil {
-		txn.TopicId = w.slots.topicID.Load()
+	if topic := w.slots.topic.Load(); txn.TopicId == nil && topic != nil {
+		txn.TopicId = &topic.id
 	}
 	if txn.TopicId == nil {
 		described, failure := w.client.describeForKeys(ctx, txn.Topic)
@@ -143,7 +186,7 @@ func (w *keyWrite) stamp(ctx context.Context) *Error {
 			return failure
 		}
 		txn.TopicId = new(described.TopicId)
-		w.slots.topicID.Store(txn.TopicId)
+		w.slots.topic.Store(&keyTopic{id: described.TopicId, partitions: described.PartitionCount})
 	}
 	if w.request.Producer == nil {
 		id, failure := w.slots.take(ctx, w.client)
@@ -163,8 +206,21 @@ func (w *keyWrite) attempt(ctx context.Context) (*pb.TxnResponse, *Error, bool) 
 	}
 	txn := w.request.Txn
 	txn.Timeout = durationpb.New(w.timeout)
+	topic := w.slots.topic.Load()
+	if topic == nil || topic.id != *txn.TopicId {
+		// A lock names its own topic id, for which no write is known.
+		topic = &keyTopic{partitions: 1}
+	}
+	if !w.request.Retry {
+		// No attempt can lie below this write, so a full producer table can still judge a retry.
+		last := topic.lastWrite(txn)
+		w.request.CommittedOffset, w.request.CommittedEpoch = last.GetOffset(), last.GetLeaderEpoch()
+	}
 	answer, failure, again := w.client.writeOnce(ctx, &w.route, w.timeout+answerGrace, w.call, txn)
 	w.timeout = nextKeyTimeout(w.timeout, failure)
+	if entries := answer.GetEntries(); len(entries) > 0 {
+		topic.written.Store(entries[0].GetPartition(), entries[0])
+	}
 	switch {
 	case failure == nil || failure.Is(errConditionFailed):
 		// Both also settle all earlier attempts.
@@ -177,7 +233,7 @@ func (w *keyWrite) attempt(ctx context.Context) (*pb.TxnResponse, *Error, bool) 
 		failure.Reason == "UNKNOWN_PRODUCER":
 		w.request.Producer, again = nil, true
 	case failure.Is(ErrTopicReplaced) && w.pinnedID == nil:
-		w.slots.topicID.Store(nil)
+		w.slots.topic.Store(nil)
 		txn.TopicId, again = nil, true
 	}
 	return answer, failure, again

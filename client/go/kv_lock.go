@@ -1,7 +1,7 @@
 package quorum
 
-// The holder's rules of docs/keys.md, "A lock". The lock's own writes take no stamp. Each attempt
-// to acquire has a new random value instead, so a renewal of that value settles an unknown outcome.
+// The holder's rules of docs/keys.md, "A lock". Only the release takes a stamp. Each attempt to
+// acquire has a new random value instead, so a renewal of that value settles an unknown outcome.
 
 import (
 	"cmp"
@@ -104,7 +104,7 @@ func (kv *KV) Lock(
 		held := l.Held()
 		l.lose(errors.New("its function has returned"))
 		keepers.Wait()
-		if failure := l.release(ctx, max(l.leaseTime()-l.age(), l.attemptTime(0))); !held {
+		if failure := l.release(ctx, max(l.leaseTime()-l.age(), l.attemptTime(0)), held); !held {
 			err = &Error{Code: codes.Aborted, action: action, cause: context.Cause(l.life)}
 		} else if failure != nil {
 			failure.cause = lostLock{}
@@ -240,7 +240,7 @@ func newLockValue(holder string) []byte {
 func (l *Lock) abandon(ctx context.Context) {
 	cleaning, done := context.WithCancel(context.Background())
 	defer done()
-	if l.kv.client.spawn(func() { l.attempt.Wait(); l.release(ctx, l.options.TTL); done() }) {
+	if l.kv.client.spawn(func() { l.attempt.Wait(); l.release(ctx, l.options.TTL, false); done() }) {
 		sleep(cleaning, cleanupWait)
 	}
 }
@@ -272,18 +272,26 @@ func (l *Lock) awaitEnd() {
 }
 
 // release deletes the key. It returns an error only if the key was taken away during the lease.
-func (l *Lock) release(ctx context.Context, limit time.Duration) (loss *Error) {
+func (l *Lock) release(ctx context.Context, limit time.Duration, held bool) (loss *Error) {
 	if l.value == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), min(limit, defaultTimeout))
 	defer cancel()
-	failures, inDoubt := 0, false
-	_, failure := retryLoop(ctx, l.kv.client, func(ctx context.Context) (any, *Error, bool) {
-		_, failure, again := l.send(ctx, Txn{Conditions: l.ifHeld(), Deletes: []string{l.key}}, failures)
-		failures, inDoubt = failures+1, inDoubt || orZero(failure).outcome == ErrUnknown
-		return nil, failure, again
-	})
+	deletion := Txn{Conditions: l.ifHeld(), Deletes: []string{l.key}}
+	w, failure := l.kv.newWrite(deletion, l.topicID)
+	if held && failure == nil {
+		// Only a stamp tells a key that was taken away from a Delete that a proxy has repeated.
+		_, failure = w.commit(ctx, leaseStampWait(ctx, l.options.TTL))
+	}
+	failures, inDoubt := 0, orZero(failure).outcome == ErrUnknown
+	if !held || failure != nil && !l.provesLoss(failure) {
+		_, failure = retryLoop(ctx, l.kv.client, func(ctx context.Context) (any, *Error, bool) {
+			_, failure, again := l.send(ctx, deletion, failures)
+			failures, inDoubt = failures+1, inDoubt || orZero(failure).outcome == ErrUnknown
+			return nil, failure, again
+		})
+	}
 	if failure == nil || inDoubt || !l.provesLoss(failure) || l.age() >= l.leaseTime() {
 		return nil
 	}

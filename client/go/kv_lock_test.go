@@ -67,7 +67,12 @@ func (s *lockScene) pause(ctx context.Context, method string, in, out any, to *g
 func (s *lockScene) next(want string, answer any) string {
 	s.Helper()
 	call := <-s.calls
-	txn := call.request.(*pb.TxnRequest)
+	txn, _ := call.request.(*pb.TxnRequest)
+	if commit, stamped := call.request.(*pb.CommitRequest); stamped {
+		if txn = commit.Txn; answer == txnDone {
+			answer = commitDone
+		}
+	}
 	kind, value := "renew", txn.Conditions[0].GetIfBinaryValue()
 	if txn.Conditions[0].GetIfAbsent() {
 		kind, value = "acquire", txn.Puts[0].GetBinaryValue()
@@ -104,7 +109,7 @@ func TestALockIsRenewedUntilItsFunctionReturns(t *testing.T) {
 		s.next("renew", txnDone)
 		expectEqual(s.T, s.lock.Token(), Token{2, 9})
 		// The first attempt has deleted the key.
-		expectEqual(s.T, s.finish(errOfWork, connectionLost, conditionFalse), errOfWork)
+		expectEqual(s.T, s.finish(errOfWork, connectionLost, neverKnown, conditionFalse), errOfWork)
 		expectEqual(s.T, s.lock.Held(), false)
 	})
 }
@@ -179,6 +184,23 @@ func TestAnAttemptThatAProxyHasRepeatedAcquires(t *testing.T) {
 		expectEqual(s.T, s.next("renew", txnDone), string(value))
 		expectError(s.T, s.finish(nil, txnDone), nil)
 	})
+}
+
+func TestAReleaseThatItsStampDoesNotSettleGoesOnWithout(t *testing.T) {
+	older := status.Error(codes.Unimplemented, "")
+	for _, c := range []struct {
+		answers []any
+		want    error
+	}{
+		{[]any{commitDone + " duplicate: true", conditionFalse}, nil},
+		{[]any{older, connectionLost, conditionFalse}, nil},
+		{[]any{older, conditionFalse}, ErrLost},
+	} {
+		lockTest(t, func(s *lockScene) {
+			s.next("acquire", txnDone)
+			expectError(s.T, s.finish(nil, c.answers...), c.want)
+		})
+	}
 }
 
 func TestALockWhoseKeyIsGoneIsLostAtOnce(t *testing.T) {

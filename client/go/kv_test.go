@@ -107,12 +107,12 @@ var (
 	connectionLost = status.Error(codes.Unavailable, "")
 	conditionFalse = refusal(codes.Aborted, "CONDITION_FAILED", "condition", "0")
 	topicRestored  = refusal(codes.FailedPrecondition, "TOPIC_REPLACED")
+	neverKnown     = nodeError(codes.Unavailable, "COMMIT_UNKNOWN", "final", "true")
 )
 
 func TestTheAttemptsAndOutcomeOfAWriteOfKeys(t *testing.T) {
 	duplicate, older := commitDone+" duplicate: true", status.Error(codes.Unimplemented, "")
 	fenced := refusal(codes.FailedPrecondition, "PRODUCER_FENCED")
-	final := nodeError(codes.Unavailable, "COMMIT_UNKNOWN", "final", "true")
 	retrying := grpc.WithDefaultServiceConfig(`{"methodConfig": [{"retryPolicy": {"maxAttempts": 3,
 		"initialBackoff": "0.1s", "maxBackoff": "1s", "backoffMultiplier": 1,
 		"retryableStatusCodes": ["UNAVAILABLE"]}, "name": [{"service": "quorum.v1.CommitService"}]}]}`)
@@ -128,7 +128,7 @@ func TestTheAttemptsAndOutcomeOfAWriteOfKeys(t *testing.T) {
 		"settled conflict":   {[]any{connectionLost, conditionFalse}, "1/0 1/0+ 1/1", ErrConflict},
 		"denied":             {[]any{denied}, "1/0 1/1", ErrRefused},
 		"denied in doubt":    {[]any{connectionLost, denied}, "1/0 1/0+ 1/1", ErrUnknown},
-		"final":              {[]any{final}, "1/0 1/1", ErrUnknown},
+		"final":              {[]any{neverKnown}, "1/0 1/1", ErrUnknown},
 		"proxy's retry":      {[]any{duplicate}, "1/0 2/0", ErrUnknown},
 		"fenced":             {[]any{fenced, commitDone}, "1/0 2/0 2/1", nil},
 		"fenced in doubt":    {[]any{connectionLost, fenced}, "1/0 1/0+ 1/1", ErrUnknown},
@@ -194,13 +194,19 @@ func TestAWriteOfKeysDoesWithoutAProducerID(t *testing.T) {
 	})
 }
 
-func TestALeaseTakesNoStampAndIsNotRepeated(t *testing.T) {
+func TestALeaseWaitsForAStampOnlyBrieflyAndIsNotRepeatedWithout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		kv, calls := keyPuppet(t)
-		done := inBackground(func() error {
-			return errorIn(kv.Put(t.Context(), "k", nil, &PutOptions{TTL: time.Minute}))
-		})
+		renew := func() error {
+			return errorIn(kv.Put(t.Context(), "k", nil, &PutOptions{TTL: 6 * time.Second}))
+		}
+		for range stampSlotsMax {
+			go renew()
+			expectEqual(t, (<-calls).stamp() == "plain", false)
+		}
+		began, done := time.Now(), inBackground(renew)
 		call := <-calls
+		expectEqual(t, time.Since(began), time.Second)
 		call.answer(connectionLost)
 		expectError(t, <-done, ErrUnknown)
 		expectEqual(t, fmt.Sprint(call.stamp(), len(calls)), "plain0")

@@ -43,6 +43,7 @@ func newLockStore() *lockStore {
 // lockNode is a client's way to the store.
 type lockNode struct {
 	pb.UnimplementedKeyServiceServer
+	pb.UnimplementedCommitServiceServer
 	*lockStore
 	link time.Duration
 }
@@ -50,6 +51,8 @@ type lockNode struct {
 func (s *lockStore) connect(t *testing.T, link time.Duration) *KV {
 	server := grpc.NewServer()
 	pb.RegisterKeyServiceServer(server, lockNode{lockStore: s, link: link})
+	pb.RegisterCommitServiceServer(server, lockNode{lockStore: s, link: link})
+	pb.RegisterLogServiceServer(server, &scriptedLog{})
 	pb.RegisterAdminServiceServer(server, scriptedAdmin{})
 	t.Cleanup(func() { time.Sleep(time.Second) }) // The handlers end.
 	return network{}.serve(t, "first:1", server).connect(t, WithDirect()).KV("t")
@@ -73,6 +76,11 @@ func (n lockNode) Txn(_ context.Context, txn *pb.TxnRequest) (*pb.TxnResponse, e
 		events <- lockEvent{time.Now(), n.value}
 	}
 	return &pb.TxnResponse{Entries: []*pb.KeyEntry{{}}}, nil
+}
+
+func (n lockNode) Commit(ctx context.Context, r *pb.CommitRequest) (*pb.CommitResponse, error) {
+	answer, err := n.Txn(ctx, r.Txn)
+	return &pb.CommitResponse{Txn: answer}, err
 }
 
 func (n lockNode) Watch(_ *pb.WatchRequest, stream pb.KeyService_WatchServer) error {

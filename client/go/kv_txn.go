@@ -57,9 +57,6 @@ type Put struct {
 }
 
 // Put sets the value of a key, and returns the new entry. The options may be nil.
-//
-// A Put with a TTL and no condition ends with [ErrUnknown] if its node is lost. It takes no
-// producer id, because a registry may have more members than a partition remembers ids.
 func (kv *KV) Put(
 	ctx context.Context, key string, value []byte, options *PutOptions,
 ) (KeyEntry, error) {
@@ -82,8 +79,7 @@ func (kv *KV) Delete(ctx context.Context, key string, options *DeleteOptions) er
 }
 
 // Txn returns an entry for each put, and then for each delete. After [ErrConflict], "condition" in
-// [Error.Metadata] is the index of the false condition. A Txn of nothing but puts with a TTL is
-// treated like such a [KV.Put].
+// [Error.Metadata] is the index of the false condition.
 func (kv *KV) Txn(ctx context.Context, txn Txn) ([]KeyEntry, error) {
 	entries, failure := kv.write(ctx, txn, nil)
 	if failure != nil {

@@ -7,7 +7,7 @@ partition remembers few producers, so writes take the slot that was used last.
 
 import asyncio
 import time
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 import grpc
 
@@ -17,6 +17,7 @@ from ._fork import check_process
 from ._kv_values import Entry, entry_of
 from ._link import COMMIT, DESCRIBE_TOPIC, INIT_PRODUCER, TXN
 from ._nodes import Nodes
+from ._partitioner import partition_of_key
 from ._patience import REQUEST_BYTES_SMALL
 from ._producer import check_request_size
 from ._v1.admin_pb2 import DescribeTopicRequest
@@ -40,10 +41,25 @@ class _Slot:
     counter: int = 0
 
 
-def _only_leases(txn: TxnRequest) -> bool:
-    """Such a write gets no stamp, because the members of a registry would fill the producer
-    table."""
-    return not txn.conditions and not txn.deletes and all(put.HasField("ttl") for put in txn.puts)
+@dataclass(slots=True)
+class _Topic:
+    id: int
+    partitions: int
+    # The offset and leader epoch of a recent write, by partition.
+    written: dict[int, tuple[int, int]] = field(default_factory=dict)
+
+    def last_write(self, txn: TxnRequest) -> tuple[int, int]:
+        partition = txn.partition
+        if not txn.HasField("partition") and self.partitions > 1:
+            partition = partition_of_key((txn.puts or txn.deletes)[0].binary_key, self.partitions)
+        return self.written.get(partition, (0, 0))
+
+
+def _lease_ttl(txn: TxnRequest) -> float | None:
+    """Returns the shortest TTL, if the write has nothing but puts with one."""
+    if txn.conditions or txn.deletes or not all(put.HasField("ttl") for put in txn.puts):
+        return None
+    return min(put.ttl.ToMilliseconds() for put in txn.puts) / 1000
 
 
 def written(txn: TxnRequest, answer: TxnResponse) -> list[Entry]:
@@ -62,7 +78,7 @@ class Committer:
         self._nodes = nodes
         self._timeout = timeout
         self._topic = topic
-        self._topic_id: int | None = None
+        self._known: _Topic | None = None
         self._free: list[_Slot] = []
         self._room = asyncio.Semaphore(_SLOTS_MAX)
 
@@ -73,38 +89,53 @@ class Committer:
         attempts = Attempts(Kind.IDEMPOTENT, self._timeout)
         attempts.patience.transfer = size > REQUEST_BYTES_SMALL
         try:
-            if not _only_leases(txn) and (entries := await self._in_slot(txn, attempts)):
+            if entries := await self.write_stamped(txn, attempts, _lease_ttl(txn)):
                 return entries
             attempts.may_repeat = False
             return await self._nodes.call(TXN, txn, attempts, lambda answer: written(txn, answer))
         except RefusedError as error:
             raise conflict(error) if error.reason == "CONDITION_FAILED" else error from None
 
-    async def _in_slot(self, txn: TxnRequest, attempts: Attempts) -> list[Entry] | None:
+    async def write_stamped(
+        self, txn: TxnRequest, attempts: Attempts, lease_ttl: float | None
+    ) -> list[Entry] | None:
         """Returns None if nothing was written, and the write must do without a stamp."""
+        seconds = attempts.left_to_send()
+        if lease_ttl is not None:
+            # Neither the lease nor the call may run out during the wait for a stamp.
+            seconds = min(lease_ttl / 6, seconds / 2)
+        stamp_by = time.monotonic() + seconds
         try:
-            async with asyncio.timeout(attempts.left_to_send()):
+            async with asyncio.timeout(seconds):
                 await self._room.acquire()
         except TimeoutError:
+            if lease_ttl is not None:
+                return None
             raise RefusedError(
                 f"{_SLOTS_MAX} other writes to {self._topic} were outstanding until the timeout",
                 grpc.StatusCode.DEADLINE_EXCEEDED,
             ) from None
         slot = self._free.pop() if self._free else _Slot()
         try:
-            return await self._commit(txn, slot, attempts)
+            return await self._commit(txn, slot, attempts, stamp_by)
         finally:
             self._free.append(slot)
             self._room.release()
 
-    async def _commit(self, txn: TxnRequest, slot: _Slot, attempts: Attempts) -> list[Entry] | None:
-        request = await self._stamp(txn, slot, attempts)
+    async def _commit(
+        self, txn: TxnRequest, slot: _Slot, attempts: Attempts, stamp_by: float
+    ) -> list[Entry] | None:
+        request = await self._stamp(txn, slot, attempts, stamp_by)
         while request is not None:
             request.retry = attempts.in_doubt
             try:
                 answer = await self._nodes.attempt(COMMIT, request, attempts, lambda one: one)
                 if request.retry or not answer.duplicate:
-                    return written(txn, answer.txn)
+                    entries = written(txn, answer.txn)
+                    if self._known and self._known.id == request.txn.topic_id:
+                        first = answer.txn.entries[0]
+                        self._known.written[first.partition] = first.offset, first.leader_epoch
+                    return entries
                 # Success would be unsafe: two clones of a machine share an id, and both would win.
                 slot.producer_id = None
                 raise Failure(
@@ -122,26 +153,28 @@ class Committer:
                 if is_refused and failure.reason in _ID_IS_TAKEN:
                     slot.producer_id = None
                 elif is_refused and failure.reason == "TOPIC_REPLACED" and not txn.topic_id:
-                    self._topic_id = None
+                    self._known = None
                 else:
                     await self._nodes.pause(attempts, failure)
                     continue
             await self._nodes.pause(attempts, Failure.not_sent("a producer or topic id was stale"))
-            request = await self._stamp(txn, slot, attempts)
+            request = await self._stamp(txn, slot, attempts, stamp_by)
         return None
 
     async def _stamp(
-        self, txn: TxnRequest, slot: _Slot, attempts: Attempts
+        self, txn: TxnRequest, slot: _Slot, attempts: Attempts, stamp_by: float
     ) -> CommitRequest | None:
         """Returns None if an id is missing after half of the time. A plain Txn may still succeed,
         because a partition outlives the controller, or else it gives the better error."""
-        lookups = Attempts(Kind.READ, self._timeout, time.monotonic() + attempts.left() / 2)
+        deadline = min(stamp_by, time.monotonic() + attempts.left() / 2)
+        lookups, known = Attempts(Kind.READ, self._timeout, deadline), self._known
         try:
-            if (topic_id := txn.topic_id or self._topic_id) is None:
+            if known is None and not txn.topic_id:
                 describe = DescribeTopicRequest(name=self._topic)
-                topic_id = self._topic_id = await self._nodes.call(
-                    DESCRIBE_TOPIC, describe, lookups, lambda answer: answer.topic.topic_id
+                topic = await self._nodes.call(
+                    DESCRIBE_TOPIC, describe, lookups, lambda answer: answer.topic
                 )
+                known = self._known = _Topic(topic.topic_id, topic.partition_count)
             if slot.producer_id is None or slot.counter >= _COUNTER_MAX:
                 slot.producer_id = await self._nodes.call(
                     INIT_PRODUCER, InitProducerRequest(), lookups, lambda answer: answer.producer_id
@@ -154,5 +187,8 @@ class Committer:
             producer_id=slot.producer_id, producer_epoch=slot.counter, base_sequence=0
         )
         request = CommitRequest(txn=txn, producer=stamp)
-        request.txn.topic_id = topic_id
+        if known is not None and txn.topic_id in (0, known.id):
+            request.txn.topic_id = known.id
+            # No attempt can lie below this write, so a full producer table can still judge a retry.
+            request.committed_offset, request.committed_epoch = known.last_write(txn)
         return request

@@ -1,6 +1,6 @@
 """Holds a key with a TTL, by the four rules of docs/keys.md, "A lock".
 
-The lock's own writes have no stamp. Its value is unique, so `if_value` settles an unknown outcome.
+Only the release has a stamp. The lock's value is unique, so `if_value` settles an unknown outcome.
 """
 
 import asyncio
@@ -22,7 +22,15 @@ import grpc
 
 from ._attempts import ENDLESS_SECONDS, Attempts, Kind
 from ._commit import written
-from ._errors import ConflictError, Failure, LockLostError, QuorumError, RefusedError, conflict
+from ._errors import (
+    ConflictError,
+    Failure,
+    LockLostError,
+    QuorumError,
+    RefusedError,
+    UnknownOutcomeError,
+    conflict,
+)
 from ._kv import KVCore
 from ._kv_values import Condition, Entry, Put, check_ttl
 from ._link import TXN
@@ -192,14 +200,22 @@ class LockCore:
         if not self._may_own or self._nodes.closed:
             return
         request = self._kv.request([self._fence()], [], [self.key], self._topic_id)
+        attempts = self._attempts(Kind.IDEMPOTENT, seconds)
+        expects_key = self._renewer is not None and self.loss is None
         try:
-            attempts = self._attempts(Kind.IDEMPOTENT, seconds)
+            if expects_key:
+                # Only a stamp tells a key that was taken away from a Delete that a proxy repeats.
+                try:
+                    if await self._kv.committer.write_stamped(request, attempts, self._ttl):
+                        return
+                except UnknownOutcomeError:
+                    expects_key = False
             await self._nodes.call(TXN, request, attempts, lambda answer: None)
         except QuorumError as error:
             if error.reason not in _LOCK_IS_GONE:
                 _LOG.warning("the lock %r was not released, and will expire: %s", self.key, error)
             # A lease that has ended since the function did is no loss.
-            elif isinstance(error, RefusedError) and self._renewer and self._lease_left() > 0:
+            elif isinstance(error, RefusedError) and expects_key and self._lease_left() > 0:
                 self.stop(error)
 
     async def _compete(self, turn: Turn) -> Entry:

@@ -93,11 +93,21 @@ class WriteTest(WithKV):
         self.assertEqual(self.stamps(), [(1, 1, False), (1, 2, False), (2, 1, False)])
 
     def test_a_write_without_a_stamp_is_not_repeated(self):
-        self.node.writes += [OLD_NODE, ok, OLD_NODE, LOST, LOST]
+        self.node.writes += [OLD_NODE, ok, OLD_NODE, LOST]
         self.kv.put("k", "v")
         self.assertRaises(UnknownOutcomeError, self.kv.put, "k", "v")
-        self.assertRaises(UnknownOutcomeError, self.kv.put, "k", "v", ttl=15)
-        self.assertEqual(self.stamps(), [(1, 1, False), None, (1, 2, False), None, None])
+        self.assertEqual(self.stamps(), [(1, 1, False), None, (1, 2, False), None])
+
+    @mock.patch("quorum_client._commit._SLOTS_MAX", 1)
+    def test_a_lease_waits_for_a_stamp_only_briefly(self):
+        kv = self.client.kv("other")
+        self.node.writes.append(hold := Hold())
+        first = self.pool.submit(kv.put, "k", "v", ttl=TTL)
+        self.assertTrue(hold.reached.wait(WAIT))
+        kv.put("k", "v", ttl=1)
+        self.assertEqual(self.stamps(), [(1, 1, False), None])
+        hold.go.set()
+        first.result(WAIT)
 
     @mock.patch("quorum_client._commit._SLOTS_MAX", 2)
     def test_a_slot_has_one_write_outstanding(self):
@@ -210,7 +220,8 @@ class LockTest(WithKV):
 
     def sent(self):
         return " ".join(
-            "commit" if hasattr(one, "txn") else "release" if one.deletes
+            "release" if [key.binary_key for key in getattr(one, "txn", one).deletes] == [b"k"]
+            else "commit" if hasattr(one, "txn")
             else "acquire" if one.conditions[0].if_absent else "renew"
             for one in self.node.write_requests)
 
@@ -221,7 +232,7 @@ class LockTest(WithKV):
         values = [one.puts[0].binary_value for one in self.node.write_requests[:5]]
         self.assertEqual([values.index(value) for value in values], [0, 0, 2, 2, 2])
         self.assertRegex(values[0], rb"^[0-9a-f]{32}-a_b_c$")
-        release = self.node.write_requests[-1]
+        release = self.node.write_requests[-1].txn
         self.assertEqual((release.conditions[0].if_binary_value, release.topic_id), (values[2], 7))
 
     def test_a_grant_after_most_of_the_ttl_is_renewed_before_the_function(self):
@@ -389,9 +400,14 @@ class LockTest(WithKV):
         self.assertEqual(self.sent(), "acquire commit commit release")
 
     def test_the_release_finds_a_loss_unless_it_was_repeated(self):
-        self.node.writes += [ok, FALSE, ok, LOST, FALSE]
-        self.assertRaises(LockLostError, self.lock)
-        self.assertEqual(self.lock(), 3)
+        for answers in ([FALSE], [OLD_NODE, FALSE]):
+            self.node.writes += [ok, *answers]
+            self.assertRaises(LockLostError, self.lock)
+        final = fail("UNAVAILABLE", "COMMIT_UNKNOWN", final="true")
+        for answers in ([duplicate, FALSE], [LOST, final, FALSE], [OLD_NODE, LOST, FALSE]):
+            self.node.writes += [ok, *answers]
+            self.lock()
+            self.assertFalse(self.node.writes)
 
     def test_an_error_of_the_function_releases_the_lock(self):
         for error in (KeyError, KeyboardInterrupt):

@@ -15,8 +15,8 @@ import java.util.SortedMap;
  *
  * <p>A false condition throws {@link ConflictException}. A write throws {@link
  * UnknownOutcomeException} if its time ends after it was sent. If a node is lost during the call,
- * that can also happen to a write with {@code ifAbsent} or {@code ifValue}, to an unconditional put
- * with a TTL, and to any write on nodes older than 0.6.0.
+ * that can also happen to a write with {@code ifAbsent} or {@code ifValue}, and to any write on
+ * nodes older than 0.6.0.
  */
 public interface KV {
   /** Returns a view whose calls have this limit instead of the client's {@code timeout}. */

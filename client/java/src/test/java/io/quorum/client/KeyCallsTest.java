@@ -14,6 +14,7 @@ import io.quorum.v1.CommitResponse;
 import io.quorum.v1.KeyEntry;
 import io.quorum.v1.ListResponse;
 import io.quorum.v1.ProducerStamp;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Future;
@@ -89,7 +90,8 @@ class KeyCallsTest extends KeysFixture {
   }
 
   @Test
-  void registrationGoesAroundCutNodeButIsNeverRepeated() throws Exception {
+  void unstampedWriteGoesAroundCutNodeButIsNeverRepeated() throws Exception {
+    nodes.forEach(node -> node.refusesIds = true);
     var put = start(() -> kv.put("k", "v", WriteOptions.builder().ttl(WAIT).build()));
     var cut = keys.txns.take();
     assertTrue(cut.request().getTimeout().getSeconds() < 10, "one node has got all the time");
@@ -99,6 +101,20 @@ class KeyCallsTest extends KeysFixture {
     next.fail(Status.UNAVAILABLE);
     failure(UnknownOutcomeException.class, put);
     assertTrue(keys.txns.isEmpty() && keys.commits.isEmpty());
+  }
+
+  @Test
+  void leaseWaitsForStampOnlyBriefly() throws Exception {
+    for (int slot = 0; slot < 64; slot++) {
+      var unused = put();
+    }
+    while (keys.producers.get() < 64) {
+      keys.commits.take();
+    }
+    var lease = WriteOptions.builder().ttl(Duration.ofSeconds(1)).build();
+    var put = start(() -> kv.put("k", "v", lease));
+    keys.txns.take().reply(written(5));
+    assertEquals(5, put.get().token().offset());
   }
 
   @Test

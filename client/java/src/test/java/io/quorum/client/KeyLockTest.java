@@ -13,6 +13,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import com.google.protobuf.Any;
 import io.grpc.Status;
 import io.grpc.protobuf.StatusProto;
+import io.quorum.v1.CommitResponse;
 import io.quorum.v1.KeyEntry;
 import io.quorum.v1.TxnRequest;
 import io.quorum.v1.TxnResponse;
@@ -50,6 +51,7 @@ class KeyLockTest extends KeysFixture {
     assertTrue(value(third).matches("[0-9a-f]{32}-[\\w.-]+-" + ProcessHandle.current().pid()));
     leave.complete(true);
     // The first attempt has deleted the key, so this is no loss.
+    keys.commits.take().fail(Status.UNIMPLEMENTED);
     expect("delete").fail(Status.UNAVAILABLE);
     expect("delete").refuse("CONDITION_FAILED");
     call.get();
@@ -140,14 +142,14 @@ class KeyLockTest extends KeysFixture {
     var call = lock(600);
     grant();
     leave.complete(true);
-    expect("delete");
+    keys.commits.take();
     caller.get().interrupt();
     call.get();
     expect("delete");
   }
 
   @Test
-  void attemptThatProxyHasRepeatedAcquires() throws Exception {
+  void attemptsThatProxyHasRepeatedAcquireAndRelease() throws Exception {
     var call = lock(600);
     var attempt = expect("acquire");
     var conflict =
@@ -156,7 +158,8 @@ class KeyLockTest extends KeysFixture {
     attempt.answers().onError(StatusProto.toStatusException(conflict.build()));
     assertEquals(value(attempt), grant().value());
     leave.complete(true);
-    expect("delete").reply(written(6));
+    keys.commits.take().reply(CommitResponse.newBuilder().setDuplicate(true).build());
+    expect("delete").refuse("CONDITION_FAILED");
     call.get();
   }
 

@@ -252,14 +252,25 @@ final class KeyLock implements KV.Lock, Resource {
   /** Returns a failure only if the key was gone within the lease. After any other, it expires. */
   private @Nullable Failure delete() {
     boolean interrupted = Thread.interrupted();
+    long deadline = Math.min(leaseEnd(), Time.now() + keys.timeoutMs());
+    KeyWrite.Plain plain = deletion();
+    boolean inDoubt = false;
     try {
-      var unused = deletion().awaitUntil(Math.min(leaseEnd(), Time.now() + keys.timeoutMs()));
+      // Only a stamp tells a key that was taken away from a Delete that a proxy has repeated.
+      try {
+        if (client.keyWriter(keys.topic()).writeStamped(plain.txn, deadline, ttlMs) != null) {
+          return null;
+        }
+      } catch (UnknownOutcomeException e) {
+        inDoubt = true;
+      }
+      var unused = plain.awaitUntil(deadline);
       return null;
     } catch (QuorumException e) {
       if (Thread.currentThread().isInterrupted()) {
         cleanUp(CLEANUP_WAIT_MS);
       }
-      boolean wasGone = e instanceof RefusedException && GONE.contains(e.reason());
+      boolean wasGone = !inDoubt && e instanceof RefusedException && GONE.contains(e.reason());
       return wasGone && Time.now() < leaseEnd() ? gone(e) : null;
     } finally {
       if (interrupted) {

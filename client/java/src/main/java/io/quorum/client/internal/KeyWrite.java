@@ -6,6 +6,7 @@ import io.grpc.Status;
 import io.quorum.v1.CommitRequest;
 import io.quorum.v1.CommitResponse;
 import io.quorum.v1.CommitServiceGrpc;
+import io.quorum.v1.KeyEntry;
 import io.quorum.v1.KeyServiceGrpc;
 import io.quorum.v1.ProducerStamp;
 import io.quorum.v1.TxnRequest;
@@ -103,12 +104,16 @@ abstract class KeyWrite<Q, R> extends UnaryCall<Q, R> {
   /** A Commit, of whose attempts at most one is stored. */
   static final class Stamped extends KeyWrite<CommitRequest, CommitResponse> {
     private final ProducerStamp stamp;
+    // No attempt can lie below this write, so a full producer table can still judge a retry.
+    private final KeyEntry earlier;
     // Valid once the call has ended.
     boolean stampWasUsed;
 
-    Stamped(Cluster cluster, TxnRequest txn, long attemptMs, ProducerStamp stamp) {
+    Stamped(
+        Cluster cluster, TxnRequest txn, long attemptMs, ProducerStamp stamp, KeyEntry earlier) {
       super(cluster, CommitServiceGrpc.getCommitMethod(), txn, attemptMs);
       this.stamp = stamp;
+      this.earlier = earlier;
     }
 
     @Override
@@ -117,6 +122,8 @@ abstract class KeyWrite<Q, R> extends UnaryCall<Q, R> {
           .setTxn(txn.toBuilder().setClusterId(clusterId).setTimeout(timeout))
           .setProducer(stamp)
           .setRetry(isInDoubt())
+          .setCommittedOffset(earlier.getOffset())
+          .setCommittedEpoch(earlier.getLeaderEpoch())
           .build();
     }
 

@@ -1,15 +1,20 @@
 package io.quorum.client.internal;
 
 import static java.util.concurrent.TimeUnit.MILLISECONDS;
+import static java.util.concurrent.TimeUnit.SECONDS;
 
+import com.google.protobuf.ByteString;
 import io.grpc.Status;
 import io.quorum.client.QuorumException;
 import io.quorum.client.RefusedException;
+import io.quorum.v1.KeyEntry;
 import io.quorum.v1.ProducerStamp;
 import io.quorum.v1.TxnRequest;
 import io.quorum.v1.TxnResponse;
 import java.util.Deque;
+import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedDeque;
 import java.util.concurrent.Semaphore;
 import org.jspecify.annotations.Nullable;
@@ -28,11 +33,30 @@ final class KeyWriter {
   private static final Set<String> ID_IS_SHARED =
       Set.of("PRODUCER_FENCED", "OUT_OF_ORDER_SEQUENCE", "UNKNOWN_PRODUCER");
 
+  /** The topic with one id, and a recent write in each of its partitions. */
+  private record Topic(long id, int partitions, Map<Integer, KeyEntry> written) {
+    Topic(long id, int partitions) {
+      this(id, Math.max(partitions, 1), new ConcurrentHashMap<>());
+    }
+
+    KeyEntry lastWrite(TxnRequest txn) {
+      int partition = txn.getPartition();
+      if (!txn.hasPartition() && txn.getPutsCount() + txn.getDeletesCount() > 0) {
+        ByteString key =
+            txn.getPutsCount() > 0
+                ? txn.getPuts(0).getBinaryKey()
+                : txn.getDeletes(0).getBinaryKey();
+        partition = Partitioner.partitionOf(key, partitions);
+      }
+      return written.getOrDefault(partition, KeyEntry.getDefaultInstance());
+    }
+  }
+
   private final Cluster cluster;
   private final Semaphore slots = new Semaphore(SLOTS_MAX, true);
   // The next stamp of each free slot.
   private final Deque<ProducerStamp> free = new ConcurrentLinkedDeque<>();
-  private volatile long topicId;
+  private volatile @Nullable Topic known;
 
   KeyWriter(Cluster cluster) {
     this.cluster = cluster;
@@ -41,51 +65,68 @@ final class KeyWriter {
   TxnResponse write(TxnRequest txn, long timeoutMs) {
     long deadline = Time.now() + timeoutMs;
     Checks.requestSize("the write", Integer.toUnsignedLong(txn.getSerializedSize()));
-    if (!isRegistration(txn)) {
-      awaitSlot(timeoutMs);
+    TxnResponse answer = writeStamped(txn, deadline, leaseTtlMs(txn));
+    return answer != null
+        ? answer
+        : new KeyWrite.Plain(cluster, txn, PLAIN_ATTEMPT_MS, false).awaitUntil(deadline);
+  }
+
+  /** Returns null if nothing was written, and the write must go without a stamp. */
+  @Nullable TxnResponse writeStamped(TxnRequest txn, long deadline, long leaseTtlMs) {
+    // Neither the lease nor the call may run out during the wait for a stamp.
+    long leaseWaitMs = Math.min(leaseTtlMs / 6, (deadline - Time.now()) / 2);
+    long stampBy = leaseTtlMs > 0 ? Time.now() + leaseWaitMs : deadline;
+    if (awaitSlot(stampBy)) {
       try {
-        TxnResponse answer = commit(txn, deadline);
-        if (answer != null) {
-          return answer;
-        }
+        return commit(txn, deadline, stampBy);
       } finally {
         slots.release();
       }
+    } else if (leaseTtlMs > 0) {
+      return null;
     }
-    return new KeyWrite.Plain(cluster, txn, PLAIN_ATTEMPT_MS, false).awaitUntil(deadline);
+    String text = "timed out behind " + SLOTS_MAX + " other writes to the topic";
+    throw Failure.local(Status.Code.DEADLINE_EXCEEDED, "", text).toRefusal();
   }
 
-  /** With stamps, the members of a large registry would fill the producer table. */
-  private static boolean isRegistration(TxnRequest txn) {
-    return txn.getConditionsCount() + txn.getDeletesCount() == 0
-        && txn.getPutsList().stream().allMatch(TxnRequest.Put::hasTtl);
+  /** Returns the shortest TTL if the write has nothing but puts with one, and otherwise 0. */
+  private static long leaseTtlMs(TxnRequest txn) {
+    long ttlSeconds =
+        txn.getPutsList().stream().mapToLong(put -> put.getTtl().getSeconds()).min().orElse(0);
+    return txn.getConditionsCount() + txn.getDeletesCount() == 0 ? SECONDS.toMillis(ttlSeconds) : 0;
   }
 
-  private void awaitSlot(long timeoutMs) {
+  private boolean awaitSlot(long deadline) {
     try {
-      if (!slots.tryAcquire(timeoutMs, MILLISECONDS)) {
-        String text = "timed out behind " + SLOTS_MAX + " other writes to the topic";
-        throw Failure.local(Status.Code.DEADLINE_EXCEEDED, "", text).toRefusal();
-      }
+      return slots.tryAcquire(deadline - Time.now(), MILLISECONDS);
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
       throw Failure.interrupted().toRefusal();
     }
   }
 
-  /** Returns null if nothing was written, and the write must go without a stamp. */
-  private @Nullable TxnResponse commit(TxnRequest txn, long deadline) {
+  private @Nullable TxnResponse commit(TxnRequest txn, long deadline, long stampBy) {
     for (int restamps = 0; ; restamps++) {
-      TxnRequest pinned = txn.hasTopicId() ? txn : pin(txn, deadline);
-      ProducerStamp stamp = takeStamp(deadline);
-      if (stamp == null) {
+      long idsBy = Math.min(stampBy, Time.now() + (deadline - Time.now()) / 2);
+      Topic topic;
+      ProducerStamp stamp;
+      try {
+        topic = topicOf(txn, idsBy);
+        stamp = takeStamp(idsBy);
+      } catch (RefusedException e) {
+        // Ids come from the controller, but a partition takes writes without it.
         return null;
       }
+      TxnRequest pinned = txn.toBuilder().setTopicId(topic.id()).build();
       boolean shared = false;
       long attemptMs = Retry.firstAttemptMs(deadline - Time.now());
-      var write = new KeyWrite.Stamped(cluster, pinned, attemptMs, stamp);
+      var write = new KeyWrite.Stamped(cluster, pinned, attemptMs, stamp, topic.lastWrite(txn));
       try {
-        return write.awaitUntil(deadline).getTxn();
+        TxnResponse answer = write.awaitUntil(deadline).getTxn();
+        if (answer.getEntriesCount() > 0) {
+          topic.written().put(answer.getEntries(0).getPartition(), answer.getEntries(0));
+        }
+        return answer;
       } catch (QuorumException e) {
         if (e instanceof RefusedException && e.code() == Status.Code.UNIMPLEMENTED) {
           return null;
@@ -98,7 +139,7 @@ final class KeyWriter {
         // Like a read, a write means the topic that has the name now.
         boolean replaced = e.reason().equals("TOPIC_REPLACED") && !txn.hasTopicId();
         if (replaced) {
-          topicId = 0;
+          known = null;
         }
         if (!(e instanceof RefusedException && (shared || replaced)) || restamps == RESTAMPS_MAX) {
           throw e;
@@ -111,31 +152,29 @@ final class KeyWriter {
     }
   }
 
-  private TxnRequest pin(TxnRequest txn, long deadline) {
-    long id = topicId;
-    if (id == 0) {
+  private Topic topicOf(TxnRequest txn, long deadline) {
+    Topic topic = known;
+    if (txn.hasTopicId() && (topic == null || topic.id() != txn.getTopicId())) {
+      // A lock names its own topic id, for which no write is known.
+      return new Topic(txn.getTopicId(), 1);
+    } else if (topic == null) {
       var answer = Requests.describeTopic(cluster, txn.getTopic()).await(deadline - Time.now());
-      id = answer.getTopic().getTopicId();
-      topicId = id;
+      topic = new Topic(answer.getTopic().getTopicId(), answer.getTopic().getPartitionCount());
+      known = topic;
     }
-    return txn.toBuilder().setTopicId(id).build();
+    return topic;
   }
 
-  private @Nullable ProducerStamp takeStamp(long deadline) {
+  private ProducerStamp takeStamp(long deadline) {
     ProducerStamp next = free.poll();
     if (next != null) {
       return next;
     }
-    try {
-      var answer = Requests.initProducer(cluster).await((deadline - Time.now()) / 2);
-      return ProducerStamp.newBuilder()
-          .setProducerId(answer.getProducerId())
-          .setProducerEpoch(answer.getProducerEpoch())
-          .setBaseSequence(0)
-          .build();
-    } catch (RefusedException e) {
-      // Ids come from the controller, but a partition takes writes without it.
-      return null;
-    }
+    var answer = Requests.initProducer(cluster).await(deadline - Time.now());
+    return ProducerStamp.newBuilder()
+        .setProducerId(answer.getProducerId())
+        .setProducerEpoch(answer.getProducerEpoch())
+        .setBaseSequence(0)
+        .build();
   }
 }
