@@ -51,10 +51,10 @@ Error AsUnwritten(Error error) {
 }
 
 std::optional<CommitSlots::Slot> TakeCommitSlot(const std::shared_ptr<ClientCore>& core,
-                                                CallOptions options) {
+                                                CallOptions options, Duration time_max) {
   if (auto slot = core->commit_slots.Take()) return slot;
   // The write can do without an id, so it keeps half of its time.
-  options.timeout /= 2;
+  options.timeout = std::min<Duration>(options.timeout / 2, time_max);
   auto steps = StepsOf<v1::InitProducerRequest, v1::InitProducerResponse>();
   steps.set_timeout = &SetTimeout<v1::InitProducerRequest>;
   const auto result = Call<v1::InitProducerRequest, v1::InitProducerResponse>(
@@ -66,8 +66,8 @@ std::optional<CommitSlots::Slot> TakeCommitSlot(const std::shared_ptr<ClientCore
 // Sets `retried` if an attempt follows one whose outcome is unknown.
 Result<v1::CommitResponse> CallCommit(const std::shared_ptr<ClientCore>& core,
                                       v1::CommitRequest request, const CallOptions& options,
-                                      bool* retried) {
-  CallSettings settings{CallKind::kIdempotent, std::nullopt, options};
+                                      Duration attempt_time_max, bool* retried) {
+  CallSettings settings{CallKind::kIdempotent, std::nullopt, options, attempt_time_max};
   settings.transfers = request.ByteSizeLong() > kTransferBytesMin;
   settings.options.on_retry = [retried, &options](const RetryNotice& notice) {
     if (!ProvesRefusal(notice.error)) *retried = true;
@@ -81,6 +81,12 @@ Result<v1::CommitResponse> CallCommit(const std::shared_ptr<ClientCore>& core,
       core, std::move(settings), std::move(request),
       StepsOfMethod<v1::CommitRequest, v1::CommitResponse>("/quorum.v1.CommitService/Commit",
                                                            prepare_attempt));
+}
+
+uint32_t PartitionOfTxn(const v1::TxnRequest& txn, uint32_t partition_count) {
+  if (txn.has_partition()) return txn.partition();
+  return PartitionOfKey(txn.puts().empty() ? txn.deletes(0).binary_key() : txn.puts(0).binary_key(),
+                        partition_count);
 }
 
 Error EntriesAreMissing() {
@@ -137,6 +143,7 @@ struct KeyCalls::TimeLimit {
   const Clock& clock;
   const CallOptions& options;
   MonoTime deadline;
+  Duration step_max;
 
   CallOptions Rest() const { return {deadline - clock.Now(), options.on_retry}; }
 };
@@ -183,7 +190,7 @@ std::optional<Error> KeyCalls::History(
 }
 
 Result<v1::TxnResponse> KeyCalls::Write(v1::TxnRequest request, Stamper stamper,
-                                        const CallOptions& options) {
+                                        const CallOptions& options, Duration step_max) {
   v1::TxnRequest txn = Addressed(std::move(request));
   const int writes = txn.puts_size() + txn.deletes_size();
   if (writes == 0) {
@@ -193,7 +200,8 @@ Result<v1::TxnResponse> KeyCalls::Write(v1::TxnRequest request, Stamper stamper,
   if (txn.ByteSizeLong() > kAppendBytesMax) {
     return NotSentError(google::rpc::INVALID_ARGUMENT, "a write of keys may have at most 2 MiB");
   }
-  const TimeLimit limit{core_->clock, options, DeadlineAfter(core_->clock.Now(), options.timeout)};
+  const TimeLimit limit{core_->clock, options, DeadlineAfter(core_->clock.Now(), options.timeout),
+                        step_max};
   std::optional<Result<v1::TxnResponse>> result;
   if (stamper == Stamper::kClient) result = Commit(txn, limit);
   if (!result.has_value()) result = SendOnce(std::move(txn), limit);
@@ -232,22 +240,32 @@ std::optional<Result<v1::TxnResponse>> KeyCalls::Commit(const v1::TxnRequest& tx
       if (!topic.ok()) return Outcome(AsUnwritten(topic.error()));
       request.mutable_txn()->set_topic_id(topic.value().id);
     }
-    const std::optional<CommitSlots::Slot> slot = TakeCommitSlot(core_, limit.Rest());
+    const std::optional<CommitSlots::Slot> slot =
+        TakeCommitSlot(core_, limit.Rest(), limit.step_max);
     if (!slot.has_value()) break;
     request.mutable_producer()->set_producer_id(slot->producer_id);
     request.mutable_producer()->set_producer_epoch(slot->counter);
     request.mutable_producer()->set_base_sequence(0);
+    const uint64_t topic_id = request.txn().topic_id();
+    const v1::KeyEntry earlier = FindLastWrite(request.txn());
+    request.set_committed_offset(earlier.offset());
+    request.set_committed_epoch(earlier.leader_epoch());
     bool retried = false;
-    const auto result = CallCommit(core_, std::move(request), limit.Rest(), &retried);
+    const auto result =
+        CallCommit(core_, std::move(request), limit.Rest(), limit.step_max, &retried);
     if (!retried && result.ok() && result.value().duplicate()) return Outcome(StampWasStored());
     if (!retried && ShowsUsedStamp(result)) continue;
     core_->commit_slots.Return(*slot);
-    if (result.ok()) return Outcome(result.value().txn());
+    if (result.ok()) {
+      NoteWrite(topic_id, result.value().txn());
+      return Outcome(result.value().txn());
+    }
     Error error = result.error();
     if (!retried && error.code == google::rpc::UNIMPLEMENTED) break;
     if (error.reason == v1::ERROR_REASON_TOPIC_REPLACED && !txn.has_topic_id()) {
       MutexLock lock(&mutex_);
       known_.reset();
+      written_.clear();
       if (!retried && ProvesRefusal(error)) continue;
     }
     // The node gives this answer to a retry only if no attempt can commit.
@@ -257,15 +275,28 @@ std::optional<Result<v1::TxnResponse>> KeyCalls::Commit(const v1::TxnRequest& tx
   return std::nullopt;
 }
 
+v1::KeyEntry KeyCalls::FindLastWrite(const v1::TxnRequest& txn) {
+  MutexLock lock(&mutex_);
+  const bool is_known = known_.has_value() && known_->id == txn.topic_id();
+  if (!is_known && !txn.has_partition()) return v1::KeyEntry();
+  const uint32_t partition = PartitionOfTxn(txn, is_known ? known_->partition_count : 1);
+  const auto found = written_.find({txn.topic_id(), partition});
+  return found == written_.end() ? v1::KeyEntry() : found->second;
+}
+
+void KeyCalls::NoteWrite(uint64_t topic_id, const v1::TxnResponse& response) {
+  if (response.entries().empty()) return;
+  MutexLock lock(&mutex_);
+  written_[{topic_id, response.entries(0).partition()}] = response.entries(0);
+}
+
 Result<v1::TxnResponse> KeyCalls::SendOnce(v1::TxnRequest request, const TimeLimit& limit) {
   // The partition only chooses the node. So the Txn itself reports a missing topic or role.
   std::optional<PartitionName> partition;
   if (request.has_partition()) {
     partition = PartitionName{topic_, request.partition()};
   } else if (const Result<KnownTopic> topic = Describe(limit); topic.ok()) {
-    const std::string& key =
-        request.puts().empty() ? request.deletes(0).binary_key() : request.puts(0).binary_key();
-    partition = PartitionName{topic_, PartitionOfKey(key, topic.value().partition_count)};
+    partition = PartitionName{topic_, PartitionOfTxn(request, topic.value().partition_count)};
   } else if (RetryPolicy::MayRepeat(CallKind::kRead, topic.error())) {
     return AsUnwritten(topic.error());
   }

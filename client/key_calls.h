@@ -5,8 +5,10 @@
 
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -49,9 +51,10 @@ class KeyCalls {
                                const std::function<bool(const v1::HistoryResponse&)>& take) const;
 
   // Commits at most once. A response has one entry for each put and delete. Keys must be in the
-  // fields `binary_key`.
-  Result<v1::TxnResponse> Write(v1::TxnRequest request, Stamper stamper,
-                                const CallOptions& options);
+  // fields `binary_key`. `step_max` limits the wait for a producer id and the first stamped
+  // attempt, so that a lease does not run out meanwhile.
+  Result<v1::TxnResponse> Write(v1::TxnRequest request, Stamper stamper, const CallOptions& options,
+                                Duration step_max = std::chrono::hours(24));
 
   // Starts a Txn that does no harm if it commits twice. `done` runs on the event loop's thread, and
   // also gets the time at which the last attempt was sent. `may_repeat` is that of CallSettings.
@@ -88,6 +91,9 @@ class KeyCalls {
   Result<KnownTopic> Describe(const TimeLimit& limit);
   // Empty: nothing was written, and the request must be sent as a plain Txn.
   std::optional<Result<v1::TxnResponse>> Commit(const v1::TxnRequest& txn, const TimeLimit& limit);
+  // No attempt can lie below an earlier write, so a full producer table can still judge a retry.
+  v1::KeyEntry FindLastWrite(const v1::TxnRequest& txn);
+  void NoteWrite(uint64_t topic_id, const v1::TxnResponse& response);
   Result<v1::TxnResponse> SendOnce(v1::TxnRequest request, const TimeLimit& limit);
 
   const std::shared_ptr<ClientCore> core_;
@@ -95,6 +101,8 @@ class KeyCalls {
   const std::optional<uint32_t> partition_;
   Mutex mutex_;
   std::optional<KnownTopic> known_ ABSL_GUARDED_BY(mutex_);
+  // A recent write, by topic id and partition.
+  std::map<std::pair<uint64_t, uint32_t>, v1::KeyEntry> written_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace quorum::client

@@ -65,7 +65,7 @@ void KeyLease::NoteFailure(const Error& error) {
   ended_.NotifyAll();
 }
 
-std::optional<Error> KeyLease::Release() {
+std::optional<Error> KeyLease::Release(bool stamps) {
   std::optional<Error> loss;
   {
     MutexLock lock(&mutex_);
@@ -74,20 +74,38 @@ std::optional<Error> KeyLease::Release() {
   }
   EventLoop& loop = calls_->core()->loop;
   loop.Post([self = shared_from_this(), &loop] { loop.CancelTimer(self->timer_); });
-  KeyTxn txn;
-  txn.deletes.push_back(claim_.key);
-  Waiter<Result<v1::TxnResponse>> waiter;
-  calls_->StartRepeatable(
-      claim_.Fenced(std::move(txn)), {2 * claim_.attempt_time(), {}}, claim_.attempt_time(),
-      nullptr,
-      [&waiter](Result<v1::TxnResponse> answer, MonoTime) { waiter.Give(std::move(answer)); });
-  const Result<v1::TxnResponse> result = waiter.Take();
+  const Result<v1::TxnResponse> result = Delete(stamps && !loss.has_value());
   if (loss.has_value() || result.ok()) return loss;
   // An earlier attempt may have deleted the key, or it may have expired since the function ended.
   const Error& error = result.error();
   if (ProvesLockLost(error) && !error.earlier_unproven && Now() < end()) return error;
   // The key expires.
   return std::nullopt;
+}
+
+// Only a stamp tells a key that was taken away from a Delete that a proxy has repeated.
+Result<v1::TxnResponse> KeyLease::Delete(bool stamps) {
+  KeyTxn txn;
+  txn.deletes.push_back(claim_.key);
+  const v1::TxnRequest request = claim_.Fenced(std::move(txn));
+  const Duration step = claim_.attempt_time();
+  const MonoTime deadline = Now() + 2 * step;
+  bool in_doubt = false;
+  if (stamps) {
+    Result<v1::TxnResponse> stamped =
+        calls_->Write(request, KeyCalls::Stamper::kClient, {2 * step, {}}, step);
+    if (stamped.ok() || ProvesLockLost(stamped.error()) || Now() >= deadline) return stamped;
+    in_doubt = !IsRefused(stamped.error());
+  }
+  Waiter<Result<v1::TxnResponse>> waiter;
+  calls_->StartRepeatable(
+      request, {deadline - Now(), {}}, step, nullptr,
+      [&waiter](Result<v1::TxnResponse> answer, MonoTime) { waiter.Give(std::move(answer)); });
+  Result<v1::TxnResponse> result = waiter.Take();
+  if (result.ok() || !in_doubt) return result;
+  Error error = result.error();
+  error.earlier_unproven = true;
+  return error;
 }
 
 MonoTime KeyLease::Now() const { return calls_->core()->clock.Now(); }

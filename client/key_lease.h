@@ -54,11 +54,12 @@ class KeyLease : public std::enable_shared_from_this<KeyLease> {
   // Ends the lease if this error of a fenced write proves that the key is gone.
   void NoteFailure(const Error& error);
   // Ends the renewals, and deletes the key. Returns the cause if the lock was lost.
-  std::optional<Error> Release();
+  std::optional<Error> Release(bool stamps);
 
   const LockClaim& claim() const { return claim_; }
 
  private:
+  Result<v1::TxnResponse> Delete(bool stamps);
   MonoTime Now() const;
   bool IsLost() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   bool IsRenewing();

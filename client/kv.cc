@@ -14,13 +14,14 @@ namespace {
 
 // Enough for an election.
 constexpr Duration kRenewalTimeMin = std::chrono::seconds(5);
+// The node refuses a shorter one, and needs the time to say so.
+constexpr Duration kLeaseTtlMin = std::chrono::seconds(1);
 
 Result<KeyEntry> OnlyKeyEntry(const Result<std::vector<KeyEntry>>& result) {
   if (!result.ok()) return result.error();
   return result.value().front();
 }
 
-// The members of a large registry would fill the producer table with their ids.
 bool OnlyRenewsLeases(const KeyTxn& txn) {
   return txn.conditions.empty() && txn.deletes.empty() &&
          std::all_of(txn.puts.begin(), txn.puts.end(),
@@ -91,16 +92,17 @@ Result<KeyEntry> KV::Delete(const std::string& key,
 }
 
 Result<std::vector<KeyEntry>> KV::Txn(KeyTxn txn) const {
-  const auto stamper = options_.short_lived || OnlyRenewsLeases(txn) ? KeyCalls::Stamper::kNode
-                                                                     : KeyCalls::Stamper::kClient;
+  const auto stamper = options_.short_lived ? KeyCalls::Stamper::kNode : KeyCalls::Stamper::kClient;
   CallOptions call = options_.call;
-  // Such a write has one attempt, which must not wait at a frozen node until the lease is over.
+  Duration step_max = std::chrono::hours(24);
+  // Such a write must not wait at a frozen node until the lease is over.
   if (OnlyRenewsLeases(txn)) {
     for (const KeyTxn::Put& put : txn.puts) {
       call.timeout = std::min(call.timeout, std::max(*put.ttl / 3, kRenewalTimeMin));
+      step_max = std::min<Duration>(step_max, std::max<Duration>(*put.ttl, kLeaseTtlMin) / 6);
     }
   }
-  const Result<v1::TxnResponse> result = calls_->Write(EncodeTxn(txn), stamper, call);
+  const Result<v1::TxnResponse> result = calls_->Write(EncodeTxn(txn), stamper, call, step_max);
   return DecodeTxnResult(result, std::move(txn));
 }
 

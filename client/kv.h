@@ -91,14 +91,13 @@ struct KVOptions {
   std::optional<uint32_t> partition = {};
   // For a process that writes only a few times. Each client otherwise takes a producer id, and a
   // partition remembers only 10,000. A write's outcome is then unknown if its node is lost.
-  // A proxy that retries can then store a write twice.
+  // A proxy that retries can then store a write twice, and make a released lock look lost.
   bool short_lived = false;
 };
 
 struct PutOptions {
   std::optional<KeyCondition> condition = {};
-  // The key expires unless it is written again. From 1 s to 24 h. Without a condition, the outcome
-  // is unknown if the node is lost; just put it again.
+  // The key expires unless it is written again. From 1 s to 24 h.
   std::optional<Duration> ttl = {};
 };
 

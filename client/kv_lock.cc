@@ -1,6 +1,6 @@
 // KV::Lock: acquires the key, which a KeyLease then keeps.
 //
-// The writes have no stamp of the client, because each waiter would take a producer id. The key's
+// These writes have no stamp of the client, because each waiter would take a producer id. The key's
 // value is unique instead, so a renewal with `if_value` settles an unknown outcome.
 
 #include <unistd.h>
@@ -225,7 +225,8 @@ std::optional<Error> KeyLock::Acquire(const KV& kv, const std::string& key,
 }
 
 std::optional<Error> KeyLock::Release() {
-  std::optional<Error> loss = std::exchange(lease_, nullptr)->Release();
+  std::optional<Error> loss =
+      std::exchange(lease_, nullptr)->Release(/*stamps=*/!options_.short_lived);
   turn_.reset();
   if (loss.has_value()) loss->metadata["lock"] = "lost";
   return loss;

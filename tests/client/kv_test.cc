@@ -171,9 +171,17 @@ TEST_F(KVTest, ReplacedTopic_IsLookedUpAgain) {
   EXPECT_EQ(node_.commit.requests().back().txn().topic_id(), 8u);
 }
 
-TEST_F(KVTest, PutWithOnlyATtl_TakesNoIdAndIsNotRepeatedWithoutARefusal) {
+TEST_F(KVTest, PutWithOnlyATtl_IsRepeatedWithItsStamp) {
+  node_.commit.Then(FailWith(grpc::StatusCode::UNAVAILABLE));
+  EXPECT_TRUE(kv_.Put("k", "v", {std::nullopt, std::chrono::hours(1)}).ok());
+  EXPECT_EQ(Stamps(), "100.0 100.0r ");
+}
+
+TEST_F(KVTest, ShortLivedWrite_TakesNoIdAndIsNotRepeatedWithoutARefusal) {
   node_.txn.Then(FailWith({google::rpc::UNAVAILABLE, "SHUTTING_DOWN"}));
-  const Result<KeyEntry> result = kv_.Put("k", "v", {std::nullopt, std::chrono::seconds(5)});
+  KVOptions options;
+  options.short_lived = true;
+  const Result<KeyEntry> result = KV(client_, "live", options).Put("k", "v");
   ASSERT_FALSE(result.ok());
   EXPECT_FALSE(IsRefused(result.error()));
   EXPECT_TRUE(node_.init_producer.requests().empty());
@@ -262,12 +270,23 @@ TEST_F(KVTest, Lock_SettlesAnUnknownOutcomeAndFencesAllItsWrites) {
   ASSERT_FALSE(error.has_value());
   EXPECT_EQ(HolderOf(value), "me");
   const std::vector<v1::TxnRequest> sent = node_.txn.requests();
-  ASSERT_EQ(sent.size(), 3u);
+  ASSERT_EQ(sent.size(), 2u);
   EXPECT_EQ(sent[0].puts(0).binary_value(), value);
   EXPECT_EQ(sent[1].conditions(0).if_binary_value(), value);
-  EXPECT_EQ(sent[2].conditions(0).if_binary_value(), value);
-  EXPECT_EQ(sent[2].deletes_size(), 1);
+  const v1::TxnRequest release = node_.commit.requests().at(1).txn();
+  EXPECT_EQ(release.conditions(0).if_binary_value(), value);
+  EXPECT_EQ(release.deletes(0).binary_key(), "k");
   EXPECT_EQ(node_.commit.requests().at(0).txn().conditions(0).if_binary_value(), value);
+}
+
+TEST_F(KVTest, Release_FindsALossUnlessAProxyHasRepeatedIt) {
+  node_.commit.Then(FailWith(conflict_));
+  EXPECT_TRUE(IsLockLost(kv_.Lock("k", {std::chrono::hours(1)}, [](const KeyLock&) {}).value()));
+  const auto error = kv_.Lock("k", {std::chrono::hours(1)}, [this](const KeyLock&) {
+    node_.commit.Then(Commits(/*duplicate=*/true));
+    node_.txn.Then(FailWith(conflict_));
+  });
+  EXPECT_FALSE(error.has_value());
 }
 
 TEST_F(KVTest, Waiter_SeesTheHolderAndTriesAgainWithANewValue) {
