@@ -1,4 +1,4 @@
-"""A gRPC proxy before one node, which lets a case delay or repeat single calls."""
+"""A gRPC proxy before one node, which lets a case delay, repeat or drop single calls."""
 
 import contextlib
 import itertools
@@ -9,7 +9,7 @@ import grpc
 from local_cluster import WAIT_SECONDS
 
 # Runs before a call is forwarded. It gets the name of the method, the first request, and a function
-# that sends a copy of that request and drops the answer.
+# that sends a copy of that request and drops the answer. A ConnectionError drops the call.
 Hook = Callable[[str, bytes, Callable[[], None]], None]
 
 
@@ -34,7 +34,10 @@ class CallProxy(contextlib.ExitStack, grpc.GenericRpcHandler):
 
         def forward(requests: Iterator[bytes], context: grpc.ServicerContext) -> Iterator[bytes]:
             for first in itertools.islice(requests, 1):
-                self._hook(details.method.split("/")[-1], first, lambda: send_copy(first))
+                try:
+                    self._hook(details.method.split("/")[-1], first, lambda: send_copy(first))
+                except ConnectionError:
+                    context.abort(grpc.StatusCode.UNAVAILABLE, "the proxy has dropped the call")
                 if not context.is_active():
                     return
                 call = send(itertools.chain([first], _until_cancelled(requests)))

@@ -48,7 +48,7 @@ class _Instance:
 
     def run(self, stop: threading.Event) -> None:
         while not stop.wait(0.2):
-            # This write has no stamp, so its outcome is unknown if its node is lost.
+            # The outcome may be unknown, because a renewal waits only briefly for a stamp.
             answer = self.driver.ask(self._renewal)
             assert answer.split()[1] in ("ok", "unknown"), f"{self.driver.title}: {answer}"
             value, version = _ok(self.driver, "get app/count")

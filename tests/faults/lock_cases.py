@@ -12,13 +12,15 @@ import tcp_proxy
 from call_proxy import CallProxy, Hook
 from drivers import Driver
 from group import PATIENT, Group
+from key_stubs import KeyStubs
 from kv_cases import LEASES, LONG_TTL_MS
-from local_cluster import wait_until
+from local_cluster import WAIT_SECONDS, wait_until
 from scene import Scene, case
 
 LOCK = f"lock job {LONG_TTL_MS}"
 ABSENT = "done ok - -\n"
 HOLD_SECONDS = 0.2
+PRODUCERS_MAX = 10_000
 
 
 def _take_turns(group: Group, drivers: Sequence[Driver], each: int,
@@ -124,26 +126,29 @@ def lock_limit_and_loss(scene: Scene) -> None:
     for words in holder.said("fenced")[1:]:
         scene.assertRegex(" ".join(words), "^failed (cancelled|.*the lock .*is lost)")
     scene.assertRegex(other.ask("get work"), "^done ok 1 ")
+    # Here the release is the first to see the loss.
+    holder.tell(LOCK)
+    group.wait("it has the lock again", lambda: holder.said("locked")[1:])
+    scene.assertEqual(other.ask("put job -"), "done ok\n")
+    scene.assertEqual(holder.ask("unlock"), "done lost\n")
 
 
 @case()
 def repeated_calls(scene: Scene) -> None:
-    """A proxy sends each call twice, except the renewals and the release of a lock."""
+    """A proxy sends each call twice."""
     configs = LEASES, {"cleanup.policy": "compact"}, {}, PATIENT
     groups = kv, keys, log, lead = [scene.group(1, config) for config in configs]
 
-    def repeat(method: str, request: bytes, send_copy: Callable[[], None]) -> None:
-        if method != "Txn" or _acquires(method, request):
-            send_copy()
-
-    with _behind(repeat, *groups):
+    with _behind(lambda method, request, send_copy: send_copy(), *groups):
         driver = kv.start("kv", "kv")
         # A call succeeds only if the library has had to repeat it too.
         stored = "^done (ok|unknown .*proxy)"
         scene.assertRegex(driver.ask("put n 1"), stored)
         scene.assertRegex(driver.ask(f"cas n 2 {driver.ask('get n').split()[-1]}"), stored)
-        scene.assertEqual([one.value for one in kv.log(0) if one.key == b"n"], [b"1", b"2"])
-        scene.assertEqual(driver.ask("try job 5000\nunlock"), "done ok\n")
+        scene.assertRegex(driver.ask(f"lease n 3 {10 * LONG_TTL_MS}"), stored)
+        scene.assertEqual([one.value for one in kv.log(0) if one.key == b"n"], [b"1", b"2", b"3"])
+        scene.assertEqual(driver.ask(f"{LOCK}\nunlock"), "done ok\n")
+        scene.assertEqual(driver.ask("get job"), ABSENT)
 
         driver = keys.start("keys", "keys")
         for command in ("put n 1", "get n", "cas 2"):
@@ -159,3 +164,54 @@ def repeated_calls(scene: Scene) -> None:
 
         lead.counting("a")[0].leave()
         lead.check_counts()
+
+
+def _fill_producer_table(group: Group, key: str) -> None:
+    from quorum.v1.commit_pb2 import CommitRequest
+
+    with KeyStubs(group.cluster, group.topic) as stubs:
+        answer = stubs.call(1, "Put", WAIT_SECONDS, key=key, value="")
+        txn = {"topic": group.topic, "topic_id": answer.topic_id,
+               "puts": [{"key": key, "value": ""}]}
+        commit = stubs.commits[group.leader(answer.entry.partition)]
+        for _ in range(PRODUCERS_MAX // 100):
+            first = group.ask("Admin", "AllocateProducerIds", count=100).first_producer_id
+            stamps = ({"producer_id": first + index, "producer_epoch": 0, "base_sequence": 0}
+                      for index in range(100))
+            for call in [commit.future(CommitRequest(txn=txn, producer=stamp), WAIT_SECONDS)
+                         for stamp in stamps]:
+                call.result()
+
+
+@case(together=True)
+def retry_with_full_producer_table(scene: Scene) -> None:
+    """The first write of a producer id is lost, and the partition has evicted other ids."""
+    from quorum.v1.commit_pb2 import CommitRequest
+
+    group, positions = scene.group(2, LEASES), {}
+    # These keys hash to the partitions 1 and 0.
+    full, other = "d", "a"
+    _fill_producer_table(group, full)
+
+    def disturb(method: str, request: bytes, send_copy: Callable[[], None]) -> None:
+        if method == "Commit":
+            commit = CommitRequest.FromString(request)
+            value = commit.txn.puts[0].binary_value
+            positions[value] = commit.committed_offset
+            if value == b"repeated":
+                send_copy()
+            elif value.startswith(b"lost") and not commit.retry:
+                raise ConnectionError
+
+    with _behind(disturb, group):
+        for language in scene.programs:
+            driver = group.start("kv", language)
+            scene.assertEqual(driver.ask(f"put {full} first"), "done ok\n")
+            before = group.log(1)[-1].offset
+            scene.assertEqual(driver.ask(f"put {other} lost-elsewhere"), "done ok\n")
+            # The client drops its id after this.
+            driver.ask(f"put {other} repeated")
+            scene.assertEqual(driver.ask(f"put {full} lost"), "done ok\n", language)
+            scene.assertEqual([one.value for one in group.log(1)[-2:]], [b"first", b"lost"])
+            # The position of another partition could let a forgotten write commit again.
+            scene.assertEqual((positions[b"lost-elsewhere"], positions[b"lost"]), (0, before))
