@@ -9,7 +9,6 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "service/base/plant.h"
 
 namespace quorum::topics {
 
@@ -247,8 +246,7 @@ TopicConfig FormatTopicConfig(const CleanupPolicy& policy) {
 }
 
 Feature FeatureOf(const CleanupPolicy& policy) {
-  const bool hidden = Planted(Plant::kKeysHideLevelOfHistory) && policy.hashes_keys;
-  if (HasHistorySettings(policy) && !hidden) return Feature::kHistory;
+  if (HasHistorySettings(policy)) return Feature::kHistory;
   if (policy.hashes_keys) return Feature::kKeys;
   if (policy.lead != LeadSettings()) return Feature::kLead;
   return policy.compaction_lag_ms.has_value() ? Feature::kCompactionLag : Feature::kTopicSettings;

@@ -77,7 +77,8 @@ Epoch InheritedEpoch(const Catalog& catalog, const Topic& topic) {
 }
 
 std::optional<Judgement> RefuseSettings(const Facts& facts, const CleanupPolicy& policy) {
-  const Feature feature = topics::FeatureOf(policy);
+  const bool planted = Planted(Plant::kKeysHideLevelOfHistory) && policy.hashes_keys;
+  const Feature feature = planted ? Feature::kKeys : topics::FeatureOf(policy);
   const char* what = "topic settings and restores";
   if (feature == Feature::kCompactionLag) what = "topics with max.compaction.lag.ms";
   if (feature == Feature::kLead) what = "topics with lead.* settings";

@@ -210,11 +210,23 @@ TEST(HistoryTest, AWriterCannotHideARecordByItsTimestamp) {
 
 TEST(HistoryTest, ATopicOfKeysNeedsTheLevelOfItsHistory) {
   ExpectOnlyPlantFails(Plant::kKeysHideLevelOfHistory, [] {
-    const CleanupPolicy keys = *topics::ParseTopicConfig(topics::KeyTopicConfig());
-    const auto level_with = [&keys](const char* name) {
-      return LevelOf(topics::FeatureOf(*topics::ParseTopicConfig({{name, "5"}}, keys)));
-    };
-    return level_with("history.ms") == 6 && level_with("history.bytes") == 6;
+    SimOptions options = CalmKeyOptions();
+    options.snapshots.begins_old = true;
+    options.snapshots.old_level = kLevelOfKeys;
+    KeyCluster cluster(options);
+    int refused = 0;
+    for (const char* name : {"history.ms", "history.bytes"}) {
+      controller::TopicCreation creation{name, 1, 3};
+      creation.config = topics::KeyTopicConfig();
+      creation.config[name] = "5";
+      cluster.node(cluster.LeaderOf(kMetadataPartition))
+          .controller()
+          ->ServeClient(creation, [&refused](const controller::ControllerResult& result) {
+            if (result.error == controller::ControllerError::kLevelTooLow) ++refused;
+          });
+    }
+    cluster.RunFor(seconds(5));
+    return refused == 2;
   });
 }
 
