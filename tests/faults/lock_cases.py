@@ -2,6 +2,7 @@
 
 import contextlib
 import pathlib
+import subprocess
 import tempfile
 import threading
 import time
@@ -164,6 +165,32 @@ def repeated_calls(scene: Scene) -> None:
 
         lead.counting("a")[0].leave()
         lead.check_counts()
+
+
+@case(together=True)
+def repeated_calls_of_quorumctl(scene: Scene) -> None:
+    """A proxy sends each call twice. Only a renewal does without a stamp."""
+    group = scene.group(1, LEASES)
+    ttl = f"--ttl={10 * LONG_TTL_MS}ms"
+    methods: list[str] = []
+
+    def repeat(method: str, request: bytes, send_copy: Callable[[], None]) -> None:
+        methods.append(method)
+        send_copy()
+
+    def put(*words: str) -> None:
+        methods.clear()
+        done = subprocess.run(
+            [group.cluster.quorumctl, "put", group.topic, "n", *words, "--direct",
+             f"--bootstrap={group.nodes}"], capture_output=True, text=True, check=False)
+        scene.assertTrue(done.returncode == 0 or "proxy" in done.stderr, done.stderr)
+
+    with _behind(repeat, group):
+        for words in ["1"], ["2", "--if-value=1"], ["3", ttl]:
+            put(*words)
+        scene.assertEqual([one.value for one in group.log(0)], [b"1", b"2", b"3"])
+        put("3", ttl)
+        scene.assertNotIn("InitProducer", methods)
 
 
 def _fill_producer_table(group: Group, key: str) -> None:

@@ -9,6 +9,7 @@ SANDBOXED = ["block-network", "integration"]
 # The tests of this list get the tag "gate", so .ci/run runs them. They guard acknowledged data and access where the simulator
 # cannot. All others run in ./dev qualify. Each name costs every change about half a minute of CPU.
 _GATE = [
+    "clients/quorumctl_undo_test",
     "cluster/deleted_wal_test",
     "cluster/refused_disk_test",
     "cluster/soundness_test",
