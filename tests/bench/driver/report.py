@@ -157,7 +157,7 @@ SECTIONS: list[tuple[str, str, str, Callable[[Sequence[Run]], Iterable[str]]]] =
     ("backups", "Frequent backups", "backups", report_disk.backups),
     ("history", "History", "history-calls history-idle history-watcher", report_history.costs),
     ("undo", "Undo", "undo", report_history.undo),
-    ("summary", "", "writers kills calls watchers large", report_summary.lines),
+    ("summary", "", "writers kills calls watchers large batching", report_summary.lines),
     ("lead", "Lead", "lead", report_lead.lines),
     ("clients", "The Go and Python libraries", "clients", report_clients.lines),
     ("java", "The Java library", "java", report_java.lines),

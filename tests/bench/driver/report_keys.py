@@ -53,6 +53,8 @@ WATCHES = [
     Row(f"Watch, p99 ms, {WATCHERS:,} on distinct keys", f"watch_{WATCHERS}", "p99_ms", 1),
     Row(f"Watch, p50 ms, last of {WATCHERS:,} on one key", "fan_out", "p50_ms", 1)]
 FIRST_GET = Row("failover to a Get among {keys:,} keys, ms", "failover", "ms")
+SHARED_APPENDS = Row(f"records/s, {APPENDERS:,} callers, a stub that batches", "shared_appends",
+                     RATE, has_etcd=False)
 TURNS = [
     Row("two clients that lock for {hold_ms} ms in a loop, the smaller share of turns", "lock_pair",
         "least_share", 2, combine=min),
@@ -105,8 +107,7 @@ TABLES = {
         Row("`--table-memory`, bytes per key", "table", "table_per_key", has_etcd=False),
         Row(f"records/s, {APPENDERS:,} callers with an Append each", "own_appends", RATE,
             has_etcd=False),
-        Row("the same with one Append for all waiting records", "shared_appends", RATE,
-            has_etcd=False)],
+        SHARED_APPENDS],
     "leases": [
         Row("acquire and release a lock, p50 ms", "lock", "p50_ms", 2),
         *TURNS,
@@ -114,6 +115,8 @@ TABLES = {
         Row(f"renewals/s, {MANY_CALLERS} callers", "renewals", RATE),
         Row("renewal beside an import into another topic, p99 ms", "import_0", "p99_ms", 1),
         Row(f"the same with {WATCHERS:,} watchers there", f"import_{WATCHERS}", "p99_ms", 1),
+        Row(f"renewal beside {WATCHERS:,} watchers of one busy key, p99 ms",
+            f"broadcast_{WATCHERS}", "p99_ms", 1),
         Row("deadline to the watcher's event, p99 ms", "expire", "p99_ms", 1),
         Row("expiry of {keys:,} keys at once, ms", "mass", "ms"),
         *(Row(f"of {HOLDERS:,} locks with a TTL of {HOLDER_TTL} s, lost when the leader is {fault}",

@@ -1,4 +1,4 @@
-"""The table of README.md, with the same systems in each row."""
+"""The table of README.md. A row shows the peers whose clients work like Quorum's in that row."""
 
 from collections.abc import Iterator, Sequence
 
@@ -10,6 +10,8 @@ from tables import NAMES, RATE, marked, median, number, of_kind, table
 
 # The last one does not fsync, so it is no rival.
 SYSTEMS = ("quorum", "etcd", "nats", "kafka", "kafka-no-fsync")
+# Kafka's producer batches concurrent records. The other peers get a request for each.
+UNBATCHED, BATCHED = ("quorum", "etcd", "nats"), ("quorum", "kafka", "kafka-no-fsync")
 FULL_LOAD = {"outstanding": 1000, "partitions": 1}
 DEFAULT_TIMEOUTS_MS = {"quorum": SILENCE_TIMEOUT_MS, "etcd": Etcd.timeout_ms,
                        "nats": Nats.timeout_ms, "kafka": Kafka.timeout_ms}
@@ -22,9 +24,9 @@ def _row(label: str, runs: Sequence[Run], name: str) -> Iterator[list[str]]:
         yield [label, marked(ours, theirs[:-1], name, 0), *(number(one, 0) for one in theirs)]
 
 
-def _writers(runs: Sequence[Run], client: str, **load: int) -> list[Run]:
-    return [run for run in of_kind(runs, "writers", **load)
-            if run["system"] != "quorum" or run["load"]["client"] == client]
+def _writers(runs: Sequence[Run], client: str, systems: Sequence[str], **load: int) -> list[Run]:
+    return [run for run in of_kind(runs, "writers", **load) if run["system"] in systems
+            and (run["system"] != "quorum" or run["load"]["client"] == client)]
 
 
 def _keys(runs: Sequence[Run], *rows: report_keys.Row) -> Iterator[list[str]]:
@@ -34,11 +36,14 @@ def _keys(runs: Sequence[Run], *rows: report_keys.Row) -> Iterator[list[str]]:
 
 def _rows(runs: Sequence[Run]) -> Iterator[list[str]]:
     yield from _keys(runs, *report_keys.RATES, *report_keys.WATCHES)
-    yield from _row("Appends/s, 1,000 callers", _writers(runs, "append", **FULL_LOAD), RATE)
-    for label, load in (("1,000 outstanding", FULL_LOAD),
-                        ("1,000 partitions", {"partitions": 1000}),
-                        ("batches of 100", {"records": 100})):
-        yield from _row(f"Producer records/s, {label}", _writers(runs, "producer", **load), RATE)
+    yield from _row("records/s, 1,000 callers, a call each",
+                    _writers(runs, "append", UNBATCHED, **FULL_LOAD), RATE)
+    yield from _keys(runs, report_keys.SHARED_APPENDS)
+    for label, systems, load in (("1,000 outstanding", BATCHED, FULL_LOAD),
+                                 ("1,000 partitions", BATCHED, {"partitions": 1000}),
+                                 ("batches of 100", SYSTEMS, {"records": 100})):
+        yield from _row(f"Producer records/s, {label}",
+                        _writers(runs, "producer", systems, **load), RATE)
     for frozen, what in ((False, "process"), (True, "machine")):
         gaps = [run for run in of_kind(runs, "gap", frozen=frozen)
                 if run["timeout_ms"] == DEFAULT_TIMEOUTS_MS.get(run["system"])]

@@ -97,17 +97,18 @@ class PageTest(unittest.TestCase):
         self.assertEqual([row[1:] for row in rows_of(runs, "method")],
                          [["Kafka", "4", "1", "2", "5"]])
 
-    def test_the_summary_shows_stubs_and_producers_with_their_losses(self):
+    def test_the_summary_compares_like_with_like_and_shows_the_losses(self):
         full = {"outstanding": 1000}
         runs = [load("quorum", 2500, "writers", full | {"client": "producer"}),
                 load("quorum", 1000, "writers", full), load("kafka", 2000, "writers", full),
-                load("kafka-no-fsync", 3000, "writers", full)]
+                load("kafka-no-fsync", 3000, "writers", full), load("nats", 1500, "writers", full),
+                load("quorum", 2200, "shared_appends", part="batching")]
         runs += [{"run": "gap", "system": system, "timeout_ms": timeout, "frozen": True,
                   "next_commit_ms": timeout + 100} for system, timeout in (
                       ("quorum", 300), ("quorum", 750), ("etcd", 1000), ("etcd", 2000))]
         self.assertEqual([row[1:] for row in rows_of(runs, "summary")], [
-            ["**1,000**", "-", "-", "2,000", "3,000"], ["2,500", "-", "-", "2,000", "3,000"],
-            ["850", "1,100", "-", "-", "-"]])
+            ["**1,000**", "-", "1,500", "-", "-"], ["2,200", "-", "", "", ""],
+            ["2,500", "-", "-", "2,000", "3,000"], ["850", "1,100", "-", "-", "-"]])
 
 
 class KeysTest(unittest.TestCase):
