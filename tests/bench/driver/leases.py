@@ -33,13 +33,14 @@ def _import(one: KeyCluster) -> None:
     one.create("live", "--leases")
     one.create("imported", "--keys")
     one.control(f"elect imported:0 --to={one.leader('live')}")
-    for watchers in one.session.turns([0, WATCHERS]):
-        with one.client("imported", "import", watchers) as importer:
-            importer.hear(one.cluster.silence_max)
+    loads = [("import", 0), ("import", WATCHERS), ("broadcast", WATCHERS)]
+    for verb, watchers in one.session.turns(loads):
+        with one.client("imported", verb, watchers) as neighbour:
+            neighbour.hear(one.cluster.silence_max)
             run = one.call("live", "paced-renew")
-            if importer.popen.poll() is not None:
-                raise importer.failure("has ended")
-        one.note(f"import_{watchers}", run)
+            if neighbour.popen.poll() is not None:
+                raise neighbour.failure("has ended")
+        one.note(f"{verb}_{watchers}", run)
 
 
 def _expiry(one: KeyCluster) -> None:

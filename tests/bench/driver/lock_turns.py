@@ -25,8 +25,8 @@ class Contest(NamedTuple):
     has_far_client: bool = False
 
 
-CONTESTS = {"lock_pair": Contest(2, 100, 200), "lock_far": Contest(2, 100, 200, True),
-            "lock_crowd": Contest(50, 500, 0), "lock_free": Contest(1, 5000, 0)}
+CONTESTS = {"lock_pair": Contest(2, 50, 200), "lock_far": Contest(2, 50, 200, True),
+            "lock_crowd": Contest(50, 500, 0), "lock_free": Contest(1, 1000, 0)}
 
 
 def _build(tree: Path, program: Path) -> None:

@@ -212,6 +212,7 @@ var verbs = map[string]struct {
 	"watch":        {"WATCHERS", bench.watches},
 	"fan-out":      {"WATCHERS SECONDS", bench.fanOut},
 	"rare-fan-out": {"WATCHERS", bench.rareFanOut},
+	"broadcast":    {"WATCHERS", bench.broadcast},
 	"import":       {"WATCHERS", bench.importKeys},
 	"frozen-watch": {"PID WRITER_NODE", bench.frozenWatch},
 	"survive":      {"LEADER_PID SIGNAL WRITER_NODE", bench.survive},

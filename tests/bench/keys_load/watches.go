@@ -62,15 +62,24 @@ func (b bench) broadcaster(watchers int) func() error {
 	}
 }
 
-// fanOut broadcasts without a pause, so it meets Quorum's rate limit on messages.
+// fanOut broadcasts without a pause.
 func (b bench) fanOut(n []float64) any {
 	return closedLoop(1, n[1], b.broadcaster(int(n[0])))
 }
 
-// rareFanOut stays below that limit.
+// rareFanOut lets the nodes become idle between two writes.
 func (b bench) rareFanOut(n []float64) any {
 	return measure(loop.Load{Outstanding: 1, Pause: time.Second / 2, Length: seconds(4)},
 		b.broadcaster(int(n[0])))
+}
+
+// broadcast is a fanOut that runs until it is killed. It prints "ready" when the writes begin.
+func (b bench) broadcast(n []float64) any {
+	write := b.broadcaster(int(n[0]))
+	fmt.Println("ready")
+	for {
+		check(write())
+	}
 }
 
 // importKeys writes 2 MB a second beside quiet watchers, until it is killed. The rate is fixed, so
