@@ -95,8 +95,9 @@ class Undo {
     }
     if (ahead_ms > kUsualSkewMs) {
       session_.Warn(absl::StrCat("this machine's clock is at least ", ahead_ms,
-                                 " ms behind the log's, so the newest writes count as later ones; "
-                                 "wait, and repeat the command"));
+                                 " ms behind the log's. If a part of the mistake is kept as later "
+                                 "work, repeat the command with --since=",
+                                 since_, " and a later --until"));
     }
     const Result<PastKeys::Entries> old = past_.StateBefore(*command_.since_ms, &last);
     if (!old.ok()) return FailRead(session_, what_, old.error(), command_.target);

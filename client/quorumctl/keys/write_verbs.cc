@@ -1,5 +1,7 @@
 // `quorumctl put` and `quorumctl delete`. Each sends a Txn.
 
+#include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -48,35 +50,29 @@ struct WriteConditions {
   }
 };
 
-// Only the client's stamp shows that a proxy has repeated a write. But a script that renews a lease
-// would take a producer id each time, and a second renewal does no harm. So that is tried first.
-Result<v1::TxnResponse> RenewOrCommit(KeyCalls& calls, v1::TxnRequest request,
-                                      const CallOptions& options) {
-  if (request.puts_size() == 1 && request.puts(0).has_ttl()) {
-    v1::TxnRequest renewal = request;
-    const v1::TxnRequest::Put& put = request.puts(0);
-    if (request.conditions().empty()) {
-      renewal.add_conditions()->set_binary_key(put.binary_key());
-      renewal.mutable_conditions(0)->set_if_binary_value(put.binary_value());
-    }
-    if (!put.binary_value().empty() &&
-        renewal.conditions(0).if_binary_value() == put.binary_value()) {
-      auto result = calls.Write(std::move(renewal), KeyCalls::Stamper::kNode, options);
-      if (result.ok() || !request.conditions().empty()) return result;
-      // The added condition may be false or too large, and it needs the role `read`.
-      const Error& error = result.error();
-      if (error.reason != v1::ERROR_REASON_CONDITION_FAILED &&
-          error.code != google::rpc::INVALID_ARGUMENT && !IsDenial(error))
-        return result;
-    }
+// Whether the request puts a lease with the value that its key has.
+bool OnlyRenews(const KeyCalls& calls, const v1::TxnRequest& request, Duration timeout) {
+  if (request.puts_size() != 1 || !request.puts(0).has_ttl()) return false;
+  const std::string& value = request.puts(0).binary_value();
+  if (!request.conditions().empty()) {
+    return request.conditions(0).has_if_binary_value() &&
+           request.conditions(0).if_binary_value() == value;
   }
-  return calls.Write(std::move(request), KeyCalls::Stamper::kClient, options);
+  v1::GetKeyRequest get;
+  get.set_binary_key(request.puts(0).binary_key());
+  const auto found =
+      calls.Get(get, {std::min<Duration>(timeout / 4, std::chrono::seconds(1)), nullptr});
+  return found.ok() && found.value().entry().has_ttl() && ValueOf(found.value().entry()) == value;
 }
 
 ExitCode WriteKey(const Session& session, const std::string& what, const Target& target,
                   v1::TxnRequest request) {
   KeyCalls calls = KeyCallsOf(session, target);
-  const auto result = RenewOrCommit(calls, std::move(request), session.Call());
+  // Only the client's stamp shows that a proxy has repeated a write. A second renewal does no harm,
+  // and a script that renews would take a producer id each time.
+  const auto stamper = OnlyRenews(calls, request, session.timeout) ? KeyCalls::Stamper::kNode
+                                                                   : KeyCalls::Stamper::kClient;
+  const auto result = calls.Write(std::move(request), stamper, session.Call());
   if (!result.ok()) return FailWrite(session, what, result.error(), target);
   for (const v1::KeyEntry& entry : result.value().entries()) {
     session.Tell(Merged(JsonOfEntry(entry, session.json_bytes),
