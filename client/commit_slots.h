@@ -7,6 +7,7 @@
 
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <limits>
 #include <optional>
@@ -14,6 +15,7 @@
 
 #include "absl/base/thread_annotations.h"
 #include "service/base/mutex.h"
+#include "service/base/time.h"
 
 namespace quorum::client {
 
@@ -40,9 +42,24 @@ class CommitSlots {
     if (++slot.counter < std::numeric_limits<int32_t>::max()) free_.push_back(slot);
   }
 
+  // No new id could be had. For a while, leases and lock releases do not ask for one, because the
+  // waits of a loop that renews several keys would add up to their TTL.
+  void NoteShortage(MonoTime now) {
+    MutexLock lock(&mutex_);
+    shortage_end_ = now + kShortageTime;
+  }
+
+  bool HasShortage(MonoTime now) {
+    MutexLock lock(&mutex_);
+    return now < shortage_end_;
+  }
+
  private:
+  static constexpr Duration kShortageTime = std::chrono::seconds(30);
+
   Mutex mutex_;
   std::vector<Slot> free_ ABSL_GUARDED_BY(mutex_);
+  MonoTime shortage_end_ ABSL_GUARDED_BY(mutex_) = MonoTime::min();
 };
 
 }  // namespace quorum::client

@@ -53,13 +53,18 @@ Error AsUnwritten(Error error) {
 std::optional<CommitSlots::Slot> TakeCommitSlot(const std::shared_ptr<ClientCore>& core,
                                                 CallOptions options, Duration time_max) {
   if (auto slot = core->commit_slots.Take()) return slot;
+  const bool is_lease = time_max < KeyCalls::kNoStepMax;
+  if (is_lease && core->commit_slots.HasShortage(core->clock.Now())) return std::nullopt;
   // The write can do without an id, so it keeps half of its time.
   options.timeout = std::min<Duration>(options.timeout / 2, time_max);
   auto steps = StepsOf<v1::InitProducerRequest, v1::InitProducerResponse>();
   steps.set_timeout = &SetTimeout<v1::InitProducerRequest>;
   const auto result = Call<v1::InitProducerRequest, v1::InitProducerResponse>(
       core, {CallKind::kIdempotent, std::nullopt, options}, {}, std::move(steps));
-  if (!result.ok() || !result.value().has_producer_id()) return std::nullopt;
+  if (!result.ok() || !result.value().has_producer_id()) {
+    if (is_lease) core->commit_slots.NoteShortage(core->clock.Now());
+    return std::nullopt;
+  }
   return CommitSlots::Slot{result.value().producer_id(), 0};
 }
 
@@ -209,6 +214,14 @@ Result<v1::TxnResponse> KeyCalls::Write(v1::TxnRequest request, Stamper stamper,
     return EntriesAreMissing();
   }
   return *std::move(result);
+}
+
+std::optional<Result<v1::TxnResponse>> KeyCalls::WriteStamped(v1::TxnRequest request,
+                                                              const CallOptions& options,
+                                                              Duration step_max) {
+  const TimeLimit limit{core_->clock, options, DeadlineAfter(core_->clock.Now(), options.timeout),
+                        step_max};
+  return Commit(Addressed(std::move(request)), limit);
 }
 
 Result<KeyCalls::KnownTopic> KeyCalls::Describe(const TimeLimit& limit) {

@@ -36,6 +36,8 @@ class KeyCalls {
  public:
   // Who stamps a write. With kNode, its outcome is unknown if that node is lost.
   enum class Stamper { kClient, kNode };
+  // The `step_max` of a write on which no lease depends.
+  static constexpr Duration kNoStepMax = std::chrono::hours(24);
 
   KeyCalls(std::shared_ptr<ClientCore> core, std::string topic, std::optional<uint32_t> partition)
       : core_(std::move(core)), topic_(std::move(topic)), partition_(partition) {}
@@ -54,7 +56,13 @@ class KeyCalls {
   // fields `binary_key`. `step_max` limits the wait for a producer id and the first stamped
   // attempt, so that a lease does not run out meanwhile.
   Result<v1::TxnResponse> Write(v1::TxnRequest request, Stamper stamper, const CallOptions& options,
-                                Duration step_max = std::chrono::hours(24));
+                                Duration step_max = kNoStepMax);
+
+  // Like Write, but checks neither the request nor the response, and never sends a plain Txn.
+  // Empty: there is no stamp, and nothing was written.
+  std::optional<Result<v1::TxnResponse>> WriteStamped(v1::TxnRequest request,
+                                                      const CallOptions& options,
+                                                      Duration step_max);
 
   // Starts a Txn that does no harm if it commits twice. `done` runs on the event loop's thread, and
   // also gets the time at which the last attempt was sent. `may_repeat` is that of CallSettings.

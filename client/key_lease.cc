@@ -90,16 +90,19 @@ Result<v1::TxnResponse> KeyLease::Delete(bool stamps) {
   const v1::TxnRequest request = claim_.Fenced(std::move(txn));
   const Duration step = claim_.attempt_time();
   const MonoTime deadline = Now() + 2 * step;
+  std::optional<Result<v1::TxnResponse>> stamped;
+  if (stamps) stamped = calls_->WriteStamped(request, {2 * step, {}}, step);
+  // A vain wait for a stamp takes no time from the Delete.
+  Duration rest = 2 * step;
   bool in_doubt = false;
-  if (stamps) {
-    Result<v1::TxnResponse> stamped =
-        calls_->Write(request, KeyCalls::Stamper::kClient, {2 * step, {}}, step);
-    if (stamped.ok() || ProvesLockLost(stamped.error()) || Now() >= deadline) return stamped;
-    in_doubt = !IsRefused(stamped.error());
+  if (stamped.has_value()) {
+    rest = deadline - Now();
+    if (stamped->ok() || ProvesLockLost(stamped->error()) || rest <= Duration(0)) return *stamped;
+    in_doubt = !IsRefused(stamped->error());
   }
   Waiter<Result<v1::TxnResponse>> waiter;
   calls_->StartRepeatable(
-      request, {deadline - Now(), {}}, step, nullptr,
+      request, {rest, {}}, step, nullptr,
       [&waiter](Result<v1::TxnResponse> answer, MonoTime) { waiter.Give(std::move(answer)); });
   Result<v1::TxnResponse> result = waiter.Take();
   if (result.ok() || !in_doubt) return result;

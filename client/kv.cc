@@ -94,7 +94,7 @@ Result<KeyEntry> KV::Delete(const std::string& key,
 Result<std::vector<KeyEntry>> KV::Txn(KeyTxn txn) const {
   const auto stamper = options_.short_lived ? KeyCalls::Stamper::kNode : KeyCalls::Stamper::kClient;
   CallOptions call = options_.call;
-  Duration step_max = std::chrono::hours(24);
+  Duration step_max = KeyCalls::kNoStepMax;
   // Such a write must not wait at a frozen node until the lease is over.
   if (OnlyRenewsLeases(txn)) {
     for (const KeyTxn::Put& put : txn.puts) {

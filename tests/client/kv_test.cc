@@ -177,6 +177,23 @@ TEST_F(KVTest, PutWithOnlyATtl_IsRepeatedWithItsStamp) {
   EXPECT_EQ(Stamps(), "100.0 100.0r ");
 }
 
+TEST_F(KVTest, AfterAVainWaitForAnId_LeasesTakeOnlyAFreeOne) {
+  node_.init_producer.Always(
+      [](grpc::ServerContext* call, auto...) { return HangUntilCancelled(call); });
+  ASSERT_TRUE(kv_.Put("k", "v", {std::nullopt, std::chrono::seconds(3)}).ok());
+  v1::InitProducerResponse granted;
+  granted.set_producer_id(5);
+  SetAnswer(node_.init_producer, granted);
+  ASSERT_TRUE(kv_.Put("k", "v", {std::nullopt, std::chrono::hours(1)}).ok());
+  ASSERT_FALSE(kv_.Lock("k", {std::chrono::hours(1)}, [](const KeyLock&) {}).has_value());
+  EXPECT_EQ(Stamps(), "");
+  ASSERT_TRUE(kv_.Put("k", "v").ok());
+  ASSERT_TRUE(kv_.Put("k", "v", {std::nullopt, std::chrono::hours(1)}).ok());
+  EXPECT_EQ(Stamps(), "5.0 5.1 ");
+  EXPECT_FALSE(client_.core()->commit_slots.HasShortage(client_.core()->clock.Now() +
+                                                        std::chrono::seconds(30)));
+}
+
 TEST_F(KVTest, ShortLivedWrite_TakesNoIdAndIsNotRepeatedWithoutARefusal) {
   node_.txn.Then(FailWith({google::rpc::UNAVAILABLE, "SHUTTING_DOWN"}));
   KVOptions options;
@@ -287,6 +304,18 @@ TEST_F(KVTest, Release_FindsALossUnlessAProxyHasRepeatedIt) {
     node_.txn.Then(FailWith(conflict_));
   });
   EXPECT_FALSE(error.has_value());
+}
+
+TEST_F(KVTest, ReleaseWithoutAStamp_RepeatsADeleteThatHangs) {
+  const auto error = kv_.Lock("k", {std::chrono::seconds(6)}, [this](const KeyLock&) {
+    const auto hang = [](grpc::ServerContext* call, auto...) { return HangUntilCancelled(call); };
+    node_.init_producer.Always(hang);
+    node_.txn.Then(hang);
+  });
+  EXPECT_FALSE(error.has_value());
+  const std::vector<v1::TxnRequest> sent = node_.txn.requests();
+  ASSERT_EQ(sent.size(), 3u);
+  EXPECT_EQ(sent[2].deletes_size(), 1);
 }
 
 TEST_F(KVTest, Waiter_SeesTheHolderAndTriesAgainWithANewValue) {
