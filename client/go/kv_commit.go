@@ -21,6 +21,9 @@ import (
 const (
 	// A client's further writes to the topic wait, because partitions must remember each id.
 	stampSlotsMax = 64
+	// After one vain wait for a stamp, leases and lock releases do not wait for so long. Otherwise
+	// the waits of a loop that renews several keys would add up to their TTL.
+	stampShortageTime = 30 * time.Second
 
 	errConditionFailed = reasonError("CONDITION_FAILED")
 )
@@ -52,6 +55,8 @@ type stampSlots struct {
 	busy chan struct{}
 	// Nil until the topic has been described.
 	topic atomic.Pointer[keyTopic]
+	// When a lease last waited in vain, or nil.
+	shortageAt atomic.Pointer[time.Time]
 
 	mutex sync.Mutex
 	// Each with its next counter as the epoch. The last one is taken first, so that few stay in use.
@@ -67,6 +72,9 @@ func (s *stampSlots) take(ctx context.Context, c *Client) (identity, *Error) {
 		return id, nil
 	}
 	s.mutex.Unlock()
+	if ctx.Err() != nil {
+		return identity{}, interrupted(ctx, nil)
+	}
 	id, _, failure := c.initProducer(ctx, &pb.InitProducerRequest{})
 	return id, failure
 }
@@ -89,13 +97,12 @@ func (kv *KV) write(ctx context.Context, txn Txn, topicID *uint64) ([]KeyEntry, 
 	}
 	ctx, release := kv.client.limit(ctx)
 	defer release()
-	stampWait, plainTimeout := time.Duration(math.MaxInt64), defaultTimeout/2
-	if ttl := txn.leaseTTL(); ttl > 0 {
-		stampWait = leaseStampWait(ctx, ttl)
+	ttl, plainTimeout := txn.leaseTTL(), defaultTimeout/2
+	if ttl > 0 {
 		// A node that is cut off from its peers must refuse in time for another one to renew the key.
 		plainTimeout = min(max(attemptTimeout, ttl/3), plainTimeout)
 	}
-	answer, failure := w.commit(ctx, stampWait)
+	answer, failure := w.commit(ctx, ttl)
 	if w.unstampable && ctx.Err() == nil {
 		w.request.Txn.TopicId = topicID
 		answer, failure = w.sendPlain(ctx, plainTimeout)
@@ -124,6 +131,9 @@ type keyWrite struct {
 	unstampable bool
 	// The end of the wait for a slot and its ids.
 	stampBy time.Time
+	// A lock's own limit for an attempt, or nil.
+	attemptTime func(failures int) time.Duration
+	attempts    int
 }
 
 func (kv *KV) newWrite(txn Txn, topicID *uint64) (*keyWrite, *Error) {
@@ -147,27 +157,54 @@ func (w *keyWrite) sendPlain(ctx context.Context, timeout time.Duration) (*pb.Tx
 	})
 }
 
-// leaseStampWait is short, because neither the lease nor the call may run out during the wait.
-func leaseStampWait(ctx context.Context, ttl time.Duration) time.Duration {
+// leaseWait is short, because neither the lease nor the call may run out during the wait.
+func (s *stampSlots) leaseWait(ctx context.Context, ttl time.Duration) time.Duration {
+	if at := s.shortageAt.Load(); at != nil && time.Since(*at) < stampShortageTime {
+		return 0
+	}
 	deadline, _ := ctx.Deadline()
 	return min(ttl/6, time.Until(deadline)/2)
 }
 
-func (w *keyWrite) commit(ctx context.Context, stampWait time.Duration) (*pb.TxnResponse, *Error) {
-	slots, _ := w.client.stampSlots.LoadOrStore(
-		w.request.Txn.Topic, &stampSlots{busy: make(chan struct{}, stampSlotsMax)})
-	w.slots, w.timeout, w.stampBy = slots.(*stampSlots), keyAttemptTimeout, time.Now().Add(stampWait)
+// enter occupies a slot. It takes a free one even if the wait is 0.
+func (s *stampSlots) enter(ctx context.Context, wait time.Duration) *Error {
 	select {
-	case w.slots.busy <- struct{}{}:
-		defer func() { w.slots.release(w.request.Producer) }()
-		return retryLoop(ctx, w.client, w.attempt)
-	case <-time.After(stampWait):
-		w.unstampable = true
-		return nil, &Error{Code: codes.DeadlineExceeded, outcome: ErrRefused,
+	case s.busy <- struct{}{}:
+		return nil
+	default:
+	}
+	select {
+	case s.busy <- struct{}{}:
+		return nil
+	case <-time.After(wait):
+		return &Error{Code: codes.DeadlineExceeded, outcome: ErrRefused,
 			Message: "timed out behind other writes to the topic"}
 	case <-ctx.Done():
-		return nil, interrupted(ctx, nil).with(ErrRefused)
+		return interrupted(ctx, nil).with(ErrRefused)
 	}
+}
+
+// commit takes the TTL of the lease that depends on the write, or 0.
+func (w *keyWrite) commit(ctx context.Context, ttl time.Duration) (*pb.TxnResponse, *Error) {
+	slots, _ := w.client.stampSlots.LoadOrStore(
+		w.request.Txn.Topic, &stampSlots{busy: make(chan struct{}, stampSlotsMax)})
+	w.slots, w.timeout = slots.(*stampSlots), keyAttemptTimeout
+	wait := time.Duration(math.MaxInt64)
+	if ttl > 0 {
+		wait = w.slots.leaseWait(ctx, ttl)
+	}
+	w.stampBy = time.Now().Add(wait)
+	defer func() {
+		if w.unstampable && wait > 0 && time.Until(w.stampBy) <= 0 {
+			w.slots.shortageAt.Store(new(time.Now()))
+		}
+	}()
+	if failure := w.slots.enter(ctx, wait); failure != nil {
+		w.unstampable = true
+		return nil, failure
+	}
+	defer func() { w.slots.release(w.request.Producer) }()
+	return retryLoop(ctx, w.client, w.attempt)
 }
 
 // stamp fills in the topic id and the stamp, if the request lacks them. It leaves half of the time
@@ -181,6 +218,9 @@ func (w *keyWrite) stamp(ctx context.Context) *Error {
 		txn.TopicId = &topic.id
 	}
 	if txn.TopicId == nil {
+		if ctx.Err() != nil {
+			return interrupted(ctx, nil)
+		}
 		described, failure := w.client.describeForKeys(ctx, txn.Topic)
 		if failure != nil {
 			return failure
@@ -216,7 +256,13 @@ func (w *keyWrite) attempt(ctx context.Context) (*pb.TxnResponse, *Error, bool) 
 		last := topic.lastWrite(txn)
 		w.request.CommittedOffset, w.request.CommittedEpoch = last.GetOffset(), last.GetLeaderEpoch()
 	}
-	answer, failure, again := w.client.writeOnce(ctx, &w.route, w.timeout+answerGrace, w.call, txn)
+	limit := w.timeout + answerGrace
+	if w.attemptTime != nil {
+		// It grows by itself, so the pace must not double it.
+		limit, w.route.pace = w.attemptTime(w.attempts), pace{}
+	}
+	w.attempts++
+	answer, failure, again := w.client.writeOnce(ctx, &w.route, limit, w.call, txn)
 	w.timeout = nextKeyTimeout(w.timeout, failure)
 	if entries := answer.GetEntries(); len(entries) > 0 {
 		topic.written.Store(entries[0].GetPartition(), entries[0])

@@ -282,7 +282,8 @@ func (l *Lock) release(ctx context.Context, limit time.Duration, held bool) (los
 	w, failure := l.kv.newWrite(deletion, l.topicID)
 	if held && failure == nil {
 		// Only a stamp tells a key that was taken away from a Delete that a proxy has repeated.
-		_, failure = w.commit(ctx, leaseStampWait(ctx, l.options.TTL))
+		w.attemptTime = l.attemptTime
+		_, failure = w.commit(ctx, l.options.TTL)
 	}
 	failures, inDoubt := 0, orZero(failure).outcome == ErrUnknown
 	if !held || failure != nil && !l.provesLoss(failure) {

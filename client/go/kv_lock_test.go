@@ -203,6 +203,26 @@ func TestAReleaseThatItsStampDoesNotSettleGoesOnWithout(t *testing.T) {
 	}
 }
 
+func TestAReleaseLeavesAFrozenNodeWithinAShortTTL(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		kv, calls := keyPuppet(t)
+		done := inBackground(func() error {
+			return kv.Lock(t.Context(), "k", &LockOptions{TTL: time.Second},
+				func(context.Context, *Lock) error { return nil })
+		})
+		(<-calls).answer(txnDone)
+		expectEqual(t, (<-calls).stamp(), "1/0")
+		select {
+		case <-time.After(time.Second / 3):
+			t.Error("the release was not repeated")
+		case call := <-calls:
+			expectEqual(t, call.stamp(), "1/0+")
+			call.answer(commitDone)
+		}
+		expectError(t, <-done, nil)
+	})
+}
+
 func TestALockWhoseKeyIsGoneIsLostAtOnce(t *testing.T) {
 	deleted := refusal(codes.NotFound, "UNKNOWN_TOPIC_OR_PARTITION")
 	for _, answer := range []error{conditionFalse, topicRestored, deleted} {

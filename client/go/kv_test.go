@@ -210,6 +210,43 @@ func TestALeaseWaitsForAStampOnlyBrieflyAndIsNotRepeatedWithout(t *testing.T) {
 		call.answer(connectionLost)
 		expectError(t, <-done, ErrUnknown)
 		expectEqual(t, fmt.Sprint(call.stamp(), len(calls)), "plain0")
+		go renew()
+		expectEqual(t, (<-calls).stamp(), "plain")
+		expectEqual(t, time.Since(began), time.Second)
+	})
+}
+
+func TestAfterAVainWaitLeasesTakeOnlyAFreeIDForAWhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		hasController := false
+		kv, calls := keyPuppet(t, grpc.WithChainUnaryInterceptor(func(ctx context.Context,
+			method string, in, out any, to *grpc.ClientConn, invoke grpc.UnaryInvoker,
+			options ...grpc.CallOption,
+		) error {
+			if method == pb.LogService_InitProducer_FullMethodName && !hasController {
+				return refusal(codes.Unavailable, "LEADER_NOT_AVAILABLE")
+			}
+			return invoke(ctx, method, in, out, to, options...)
+		}))
+		put := func(ttl time.Duration, stampAndWait string) {
+			t.Helper()
+			began, done := time.Now(), inBackground(func() error {
+				return errorIn(kv.Put(t.Context(), "k", nil, &PutOptions{TTL: ttl}))
+			})
+			call := <-calls
+			expectEqual(t, fmt.Sprint(call.stamp(), " ", time.Since(began)), stampAndWait)
+			call.answer(denied)
+			expectError(t, <-done, ErrRefused)
+		}
+		for _, want := range []string{"plain 1s", "plain 0s", "plain 1s", "plain 0s"} {
+			time.Sleep(20 * time.Second)
+			put(6*time.Second, want)
+		}
+		hasController = true
+		put(0, "1/0 0s")
+		for counter := 1; counter < 9; counter++ {
+			put(6*time.Second, fmt.Sprintf("1/%d 0s", counter))
+		}
 	})
 }
 

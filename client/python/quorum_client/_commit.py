@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 
 import grpc
 
-from ._attempts import Attempts, Kind
+from ._attempts import Attempts, Kind, is_retryable
 from ._errors import Failure, RefusedError, conflict, refused, unknown
 from ._fork import check_process
 from ._kv_values import Entry, entry_of
@@ -26,6 +26,9 @@ from ._v1.key_pb2 import TxnRequest, TxnResponse
 from ._v1.log_pb2 import InitProducerRequest, ProducerStamp
 
 _SLOTS_MAX = 64
+# After one vain wait for a stamp, leases and lock releases do not wait for so long. Otherwise the
+# waits of a loop that renews several keys would add up to their TTL.
+_SHORTAGE_SECONDS = 30.0
 _COUNTER_MAX = 2**31 - 1
 # Without an earlier unknown attempt, these mean that somebody else has used the id.
 _ID_IS_TAKEN = {"PRODUCER_FENCED", "OUT_OF_ORDER_SEQUENCE", "UNKNOWN_PRODUCER"}
@@ -81,6 +84,7 @@ class Committer:
         self._known: _Topic | None = None
         self._free: list[_Slot] = []
         self._room = asyncio.Semaphore(_SLOTS_MAX)
+        self._shortage_end = 0.0
 
     async def write(self, txn: TxnRequest) -> list[Entry]:
         """Without a `topic_id`, the write goes to the topic that has the name now."""
@@ -104,12 +108,17 @@ class Committer:
         if lease_ttl is not None:
             # Neither the lease nor the call may run out during the wait for a stamp.
             seconds = min(lease_ttl / 6, seconds / 2)
+            if time.monotonic() < self._shortage_end:
+                if self._room.locked() or not self._free:
+                    return None
+                seconds = 0
         stamp_by = time.monotonic() + seconds
         try:
             async with asyncio.timeout(seconds):
                 await self._room.acquire()
         except TimeoutError:
             if lease_ttl is not None:
+                self._shortage_end = time.monotonic() + _SHORTAGE_SECONDS
                 return None
             raise RefusedError(
                 f"{_SLOTS_MAX} other writes to {self._topic} were outstanding until the timeout",
@@ -119,7 +128,8 @@ class Committer:
         try:
             return await self._commit(txn, slot, attempts, stamp_by)
         finally:
-            self._free.append(slot)
+            if slot.producer_id is not None:
+                self._free.append(slot)
             self._room.release()
 
     async def _commit(
@@ -168,19 +178,25 @@ class Committer:
         because a partition outlives the controller, or else it gives the better error."""
         deadline = min(stamp_by, time.monotonic() + attempts.left() / 2)
         lookups, known = Attempts(Kind.READ, self._timeout, deadline), self._known
+        needs_topic = known is None and not txn.topic_id
+        needs_id = slot.producer_id is None or slot.counter >= _COUNTER_MAX
+        if (needs_topic or needs_id) and lookups.left() <= 0:
+            return None
         try:
-            if known is None and not txn.topic_id:
+            if needs_topic:
                 describe = DescribeTopicRequest(name=self._topic)
                 topic = await self._nodes.call(
                     DESCRIBE_TOPIC, describe, lookups, lambda answer: answer.topic
                 )
                 known = self._known = _Topic(topic.topic_id, topic.partition_count)
-            if slot.producer_id is None or slot.counter >= _COUNTER_MAX:
+            if needs_id:
                 slot.producer_id = await self._nodes.call(
                     INIT_PRODUCER, InitProducerRequest(), lookups, lambda answer: answer.producer_id
                 )
                 slot.counter = 0
-        except RefusedError:
+        except RefusedError as error:
+            if is_retryable(error):
+                self._shortage_end = time.monotonic() + _SHORTAGE_SECONDS
             return None
         slot.counter += 1
         stamp = ProducerStamp(

@@ -105,9 +105,21 @@ class WriteTest(WithKV):
         first = self.pool.submit(kv.put, "k", "v", ttl=TTL)
         self.assertTrue(hold.reached.wait(WAIT))
         kv.put("k", "v", ttl=1)
-        self.assertEqual(self.stamps(), [(1, 1, False), None])
+        kv.put("k", "v", ttl=TTL)
         hold.go.set()
         first.result(WAIT)
+        kv.put("k", "v", ttl=TTL)
+        self.assertEqual(self.stamps(), [(1, 1, False), None, None, (1, 2, False)])
+
+    def test_after_a_vain_wait_leases_ask_for_no_id_for_a_while(self):
+        self.node.withholds_ids = True
+        self.kv.put("k", "v", ttl=3)
+        self.node.withholds_ids = False
+        for seconds in (20, 40):
+            clock = types.SimpleNamespace(monotonic=lambda ahead=seconds: time.monotonic() + ahead)
+            with mock.patch("quorum_client._commit.time", clock):
+                self.kv.put("k", "v", ttl=TTL)
+        self.assertEqual(self.stamps(), [None, None, (1, 1, False)])
 
     @mock.patch("quorum_client._commit._SLOTS_MAX", 2)
     def test_a_slot_has_one_write_outstanding(self):

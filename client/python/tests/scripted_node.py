@@ -136,6 +136,7 @@ class ScriptedNode:
         self.tail_requests: list[log_pb2.TailRequest] = []
         self.open_tails: set[threading.Event] = set()
         self.streams = 0
+        self.withholds_ids = False
         self._ids = itertools.count(1)
         unary = grpc.unary_unary_rpc_method_handler
         self._server = grpc.server(ThreadPoolExecutor(32))
@@ -235,7 +236,9 @@ class ScriptedNode:
         topic = {"topic_id": 7, "partition_count": self.partition_count}
         return admin_pb2.DescribeTopicResponse(topic=topic).SerializeToString()
 
-    def _init(self, *unused: Any) -> bytes:
+    def _init(self, data: bytes, context: Any) -> bytes:
+        if self.withholds_ids:
+            refuse("LEADER_NOT_AVAILABLE", "UNAVAILABLE")(context)
         answer = log_pb2.InitProducerResponse(producer_id=next(self._ids), producer_epoch=0)
         return answer.SerializeToString()
 

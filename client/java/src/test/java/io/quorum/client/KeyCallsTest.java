@@ -118,6 +118,22 @@ class KeyCallsTest extends KeysFixture {
   }
 
   @Test
+  void afterVainWaitLeasesTakeOnlyFreeId() throws Exception {
+    nodes.forEach(node -> node.withholdsIds = true);
+    for (Duration ttl : List.of(Duration.ofSeconds(3), WAIT)) {
+      var put = start(() -> kv.put("k", "v", WriteOptions.builder().ttl(ttl).build()));
+      keys.txns.take().reply(written(5));
+      put.get();
+      nodes.forEach(node -> node.withholdsIds = false);
+    }
+    for (var options : List.of(WriteOptions.builder(), WriteOptions.builder().ttl(WAIT))) {
+      var put = start(() -> kv.put("k", "v", options.build()));
+      keys.commits.take().reply(CommitResponse.newBuilder().setTxn(written(6)).build());
+      assertEquals(6, put.get().token().offset());
+    }
+  }
+
+  @Test
   void listFollowsPagesAndReadsEitherField() throws Exception {
     ByteString binary = ByteString.fromHex("ff00");
     var list = start(() -> kv.list(""));

@@ -138,6 +138,17 @@ class KeyLockTest extends KeysFixture {
   }
 
   @Test
+  void releaseGivesOneNodeSixthOfTtl() throws Exception {
+    var call = lock(15);
+    grant();
+    leave.complete(true);
+    var release = keys.commits.take();
+    assertTrue(release.request().getTxn().getTimeout().getSeconds() < 3);
+    release.reply(CommitResponse.getDefaultInstance());
+    call.get();
+  }
+
+  @Test
   void interruptedReleaseGoesOn() throws Exception {
     var call = lock(600);
     grant();

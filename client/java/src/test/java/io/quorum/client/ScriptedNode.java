@@ -99,6 +99,7 @@ final class ScriptedNode implements AutoCloseable {
       new LinkedBlockingQueue<>();
   final BlockingQueue<Exchange<LeadRequest, LeadResponse>> leads = new LinkedBlockingQueue<>();
   volatile boolean refusesIds;
+  volatile boolean withholdsIds;
   volatile int partitions = 20;
   volatile boolean answersHeartbeats = true;
   private final AtomicInteger producers;
@@ -230,7 +231,9 @@ final class ScriptedNode implements AutoCloseable {
     @Override
     public void initProducer(
         InitProducerRequest request, StreamObserver<InitProducerResponse> answers) {
-      if (refusesIds) {
+      if (withholdsIds) {
+        return;
+      } else if (refusesIds) {
         answers.onError(Status.RESOURCE_EXHAUSTED.asException());
         return;
       }

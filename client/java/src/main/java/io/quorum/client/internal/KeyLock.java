@@ -258,7 +258,8 @@ final class KeyLock implements KV.Lock, Resource {
     try {
       // Only a stamp tells a key that was taken away from a Delete that a proxy has repeated.
       try {
-        if (client.keyWriter(keys.topic()).writeStamped(plain.txn, deadline, ttlMs) != null) {
+        KeyWriter writer = client.keyWriter(keys.topic());
+        if (writer.writeStamped(plain.txn, deadline, ttlMs, attemptMs) != null) {
           return null;
         }
       } catch (UnknownOutcomeException e) {

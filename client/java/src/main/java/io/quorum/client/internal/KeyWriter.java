@@ -27,6 +27,9 @@ import org.jspecify.annotations.Nullable;
 final class KeyWriter {
   private static final int SLOTS_MAX = 64;
   private static final int RESTAMPS_MAX = 3;
+  // After one vain wait for a stamp, leases and lock releases do not wait for so long. Otherwise
+  // the waits of a loop that renews several keys would add up to their TTL.
+  private static final long SHORTAGE_MS = 30_000;
   // An attempt that cannot be repeated must outlast an election. It still has a limit, so that a
   // node that is cut from its peers refuses it in time to try another one.
   private static final long PLAIN_ATTEMPT_MS = 7500;
@@ -57,6 +60,7 @@ final class KeyWriter {
   // The next stamp of each free slot.
   private final Deque<ProducerStamp> free = new ConcurrentLinkedDeque<>();
   private volatile @Nullable Topic known;
+  private volatile long shortageEnd;
 
   KeyWriter(Cluster cluster) {
     this.cluster = cluster;
@@ -65,28 +69,34 @@ final class KeyWriter {
   TxnResponse write(TxnRequest txn, long timeoutMs) {
     long deadline = Time.now() + timeoutMs;
     Checks.requestSize("the write", Integer.toUnsignedLong(txn.getSerializedSize()));
-    TxnResponse answer = writeStamped(txn, deadline, leaseTtlMs(txn));
+    TxnResponse answer = writeStamped(txn, deadline, leaseTtlMs(txn), Retry.ATTEMPT_MS);
     return answer != null
         ? answer
         : new KeyWrite.Plain(cluster, txn, PLAIN_ATTEMPT_MS, false).awaitUntil(deadline);
   }
 
   /** Returns null if nothing was written, and the write must go without a stamp. */
-  @Nullable TxnResponse writeStamped(TxnRequest txn, long deadline, long leaseTtlMs) {
+  @Nullable TxnResponse writeStamped(
+      TxnRequest txn, long deadline, long leaseTtlMs, long attemptMsMax) {
+    long now = Time.now();
     // Neither the lease nor the call may run out during the wait for a stamp.
-    long leaseWaitMs = Math.min(leaseTtlMs / 6, (deadline - Time.now()) / 2);
-    long stampBy = leaseTtlMs > 0 ? Time.now() + leaseWaitMs : deadline;
+    long leaseWaitMs = now < shortageEnd ? 0 : Math.min(leaseTtlMs / 6, (deadline - now) / 2);
+    long stampBy = leaseTtlMs > 0 ? now + leaseWaitMs : deadline;
+    TxnResponse answer = null;
     if (awaitSlot(stampBy)) {
       try {
-        return commit(txn, deadline, stampBy);
+        answer = commit(txn, deadline, stampBy, attemptMsMax);
       } finally {
         slots.release();
       }
-    } else if (leaseTtlMs > 0) {
-      return null;
+    } else if (leaseTtlMs <= 0) {
+      String text = "timed out behind " + SLOTS_MAX + " other writes to the topic";
+      throw Failure.local(Status.Code.DEADLINE_EXCEEDED, "", text).toRefusal();
     }
-    String text = "timed out behind " + SLOTS_MAX + " other writes to the topic";
-    throw Failure.local(Status.Code.DEADLINE_EXCEEDED, "", text).toRefusal();
+    if (answer == null && leaseWaitMs > 0 && Time.now() >= stampBy) {
+      shortageEnd = Time.now() + SHORTAGE_MS;
+    }
+    return answer;
   }
 
   /** Returns the shortest TTL if the write has nothing but puts with one, and otherwise 0. */
@@ -105,7 +115,8 @@ final class KeyWriter {
     }
   }
 
-  private @Nullable TxnResponse commit(TxnRequest txn, long deadline, long stampBy) {
+  private @Nullable TxnResponse commit(
+      TxnRequest txn, long deadline, long stampBy, long attemptMsMax) {
     for (int restamps = 0; ; restamps++) {
       long idsBy = Math.min(stampBy, Time.now() + (deadline - Time.now()) / 2);
       Topic topic;
@@ -119,7 +130,7 @@ final class KeyWriter {
       }
       TxnRequest pinned = txn.toBuilder().setTopicId(topic.id()).build();
       boolean shared = false;
-      long attemptMs = Retry.firstAttemptMs(deadline - Time.now());
+      long attemptMs = Math.min(Retry.firstAttemptMs(deadline - Time.now()), attemptMsMax);
       var write = new KeyWrite.Stamped(cluster, pinned, attemptMs, stamp, topic.lastWrite(txn));
       try {
         TxnResponse answer = write.awaitUntil(deadline).getTxn();
@@ -158,11 +169,20 @@ final class KeyWriter {
       // A lock names its own topic id, for which no write is known.
       return new Topic(txn.getTopicId(), 1);
     } else if (topic == null) {
-      var answer = Requests.describeTopic(cluster, txn.getTopic()).await(deadline - Time.now());
+      var answer = Requests.describeTopic(cluster, txn.getTopic()).await(msToAsk(deadline));
       topic = new Topic(answer.getTopic().getTopicId(), answer.getTopic().getPartitionCount());
       known = topic;
     }
     return topic;
+  }
+
+  /** Throws if no time is left, so that nobody asks for an id without waiting for it. */
+  private static long msToAsk(long deadline) {
+    long leftMs = deadline - Time.now();
+    if (leftMs <= 0) {
+      throw Failure.timedOut().toRefusal();
+    }
+    return leftMs;
   }
 
   private ProducerStamp takeStamp(long deadline) {
@@ -170,7 +190,7 @@ final class KeyWriter {
     if (next != null) {
       return next;
     }
-    var answer = Requests.initProducer(cluster).await(deadline - Time.now());
+    var answer = Requests.initProducer(cluster).await(msToAsk(deadline));
     return ProducerStamp.newBuilder()
         .setProducerId(answer.getProducerId())
         .setProducerEpoch(answer.getProducerEpoch())
