@@ -277,7 +277,7 @@ class ProgressTest(unittest.TestCase):
         said = "[1 / 9] checking\nERROR: a.cc:1\n    int x = ;\n[1,234 / 2,000] Compiling b.cc\n"
         self.assertEqual(self.run_bash("show_progress", said), "ERROR: a.cc:1\n    int x = ;\n")
 
-    def test_progress_is_the_share_of_the_compiling_and_a_unit_counts_threefold(self):
+    def test_progress_is_the_share_of_the_compiling_and_a_unit_counts_fourfold(self):
         terminal, output = os.openpty()
         with tempfile.TemporaryDirectory() as root:
             script = (f"source {ROOT}/tools/dev/progress.bash; touch a.o;"
@@ -285,7 +285,7 @@ class ProgressTest(unittest.TestCase):
             subprocess.run(["bash", "-c", script], input=b"[100 / 110] Compiling b.cc\n",
                            check=True, stdout=output, cwd=root)
         os.close(output)
-        self.assertIn("25 % compiled", os.read(terminal, 1000).decode())
+        self.assertIn("20 % compiled", os.read(terminal, 1000).decode())
         os.close(terminal)
 
     def test_a_build_is_a_first_one_until_the_same_build_has_succeeded(self):
