@@ -207,8 +207,9 @@ Without a condition, an absent key is no error. The exit codes are those of put.
 is written meanwhile may stay. If only a part was deleted, the exit code is 6. They also work if
 the keys exceed the nodes' --table-memory.
 
-The prefix web also matches web-dev/, so look first with --dry-run. Compaction may erase deleted
-values within seconds, and then only a backup has them.)");
+The prefix web also matches web-dev/, so look first with --dry-run. If the topic has history.ms,
+quorumctl undo restores the keys. Otherwise compaction may erase deleted values within seconds, and
+then only a backup has them.)");
 
 }  // namespace
 }  // namespace quorum::client::quorumctl

@@ -388,8 +388,8 @@ std::vector<Flag> TimeFlags(Flags* flags) {
                  "[T, 2T). 1000 as in Kafka."),
       NumberFlag(
           "fetch_timeout_ms", &raft.fetch_timeout, 40, 600'000,
-          "[stable] How long a leader may be silent before a follower campaigns. 2000 as in Kafka. "
-          "It must be above the election timeout, and more than twice the fetch wait."),
+          "[stable] How long a leader may answer no Fetch before a follower campaigns. 2000 as in "
+          "Kafka. It must be above the election timeout, and more than twice the fetch wait."),
       RangeFlag(
           "silence_timeout_ms", raft::kSilenceTimeout / std::chrono::milliseconds(1),
           [&raft](int64_t ms) { raft.silence_timeout = std::chrono::milliseconds(ms); }, 0, 600'000,

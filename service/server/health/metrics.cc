@@ -199,7 +199,7 @@ void AddKeys(const transport::KeyStats& keys, Page* page) {
                 "Attempts of writes of keys that followed an unknown outcome.");
   page->Row(keys.repeated_writes);
   page->Counter("quorum_unstamped_key_writes_total",
-                "Writes of keys that got no producer stamp, and so could not be repeated.");
+                "Writes of keys that committed without a producer stamp.");
   page->Row(keys.unstamped_writes);
   page->Counter("quorum_unstamped_key_write_failures_total",
                 "Writes of keys whose outcome is unknown, because they had no producer stamp.");
