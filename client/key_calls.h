@@ -5,6 +5,7 @@
 
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -38,6 +39,11 @@ class KeyCalls {
   enum class Stamper { kClient, kNode };
   // The `step_max` of a write on which no lease depends.
   static constexpr Duration kNoStepMax = std::chrono::hours(24);
+  // The `step_max` of a write that must arrive before a lease with this TTL expires.
+  static Duration StepMaxOfLease(Duration ttl) {
+    // The node refuses a shorter TTL, and needs the time to say so.
+    return std::max<Duration>(ttl, std::chrono::seconds(1)) / 6;
+  }
 
   KeyCalls(std::shared_ptr<ClientCore> core, std::string topic, std::optional<uint32_t> partition)
       : core_(std::move(core)), topic_(std::move(topic)), partition_(partition) {}

@@ -14,8 +14,6 @@ namespace {
 
 // Enough for an election.
 constexpr Duration kRenewalTimeMin = std::chrono::seconds(5);
-// The node refuses a shorter one, and needs the time to say so.
-constexpr Duration kLeaseTtlMin = std::chrono::seconds(1);
 
 Result<KeyEntry> OnlyKeyEntry(const Result<std::vector<KeyEntry>>& result) {
   if (!result.ok()) return result.error();
@@ -99,7 +97,7 @@ Result<std::vector<KeyEntry>> KV::Txn(KeyTxn txn) const {
   if (OnlyRenewsLeases(txn)) {
     for (const KeyTxn::Put& put : txn.puts) {
       call.timeout = std::min(call.timeout, std::max(*put.ttl / 3, kRenewalTimeMin));
-      step_max = std::min<Duration>(step_max, std::max<Duration>(*put.ttl, kLeaseTtlMin) / 6);
+      step_max = std::min(step_max, KeyCalls::StepMaxOfLease(*put.ttl));
     }
   }
   const Result<v1::TxnResponse> result = calls_->Write(EncodeTxn(txn), stamper, call, step_max);

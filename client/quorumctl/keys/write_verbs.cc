@@ -66,13 +66,16 @@ bool OnlyRenews(const KeyCalls& calls, const v1::TxnRequest& request, Duration t
 }
 
 ExitCode WriteKey(const Session& session, const std::string& what, const Target& target,
-                  v1::TxnRequest request) {
+                  v1::TxnRequest request, Duration step_max = KeyCalls::kNoStepMax) {
   KeyCalls calls = KeyCallsOf(session, target);
+  const auto started = std::chrono::steady_clock::now();
   // Only the client's stamp shows that a proxy has repeated a write. A second renewal does no harm,
   // and a script that renews would take a producer id each time.
   const auto stamper = OnlyRenews(calls, request, session.timeout) ? KeyCalls::Stamper::kNode
                                                                    : KeyCalls::Stamper::kClient;
-  const auto result = calls.Write(std::move(request), stamper, session.Call());
+  CallOptions call = session.Call();
+  call.timeout -= std::chrono::steady_clock::now() - started;
+  const auto result = calls.Write(std::move(request), stamper, call, step_max);
   if (!result.ok()) return FailWrite(session, what, result.error(), target);
   for (const v1::KeyEntry& entry : result.value().entries()) {
     session.Tell(Merged(JsonOfEntry(entry, session.json_bytes),
@@ -137,8 +140,9 @@ struct PutKey : Command {
     v1::TxnRequest::Put& put = *request.add_puts();
     put.set_binary_key(key);
     put.set_binary_value(*value);
-    if (ttl.has_value()) SetTtl(*ttl, &put);
-    return WriteKey(session, what, target, std::move(request));
+    if (!ttl.has_value()) return WriteKey(session, what, target, std::move(request));
+    SetTtl(*ttl, &put);
+    return WriteKey(session, what, target, std::move(request), KeyCalls::StepMaxOfLease(*ttl));
   }
 };
 

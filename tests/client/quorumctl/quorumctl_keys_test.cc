@@ -5,6 +5,7 @@
 
 #include <string>
 
+#include "absl/time/clock.h"
 #include "tests/client/quorumctl/quorumctl_fixture.h"
 
 namespace quorum::client::quorumctl {
@@ -44,6 +45,22 @@ TEST_F(KeyVerbsTest, DryRunThatLosesItsListHalfway_PrintsEachKeyOnce) {
   EXPECT_EQ(output.code, ExitCode::kDone);
   EXPECT_EQ(output.out, "a\nc\n");
   EXPECT_TRUE(node_.txn.requests().empty());
+}
+
+TEST_F(KeyVerbsTest, PutWithATtl_WaitsOnlyASixthOfItForAProducerId) {
+  SetAnswer(node_.get_key, v1::GetKeyResponse());
+  v1::TxnResponse written;
+  written.add_entries();
+  SetAnswer(node_.txn, written);
+  // The id comes when the lease is over, unless the client has given up by then.
+  node_.init_producer.Always([](auto*, const auto&, v1::InitProducerResponse* response) {
+    absl::SleepFor(absl::Seconds(1));
+    response->set_producer_id(5);
+    return grpc::Status::OK;
+  });
+  EXPECT_EQ(Run({"put", "live", "k", "v", "--ttl=1s", "--topic-id=7"}).code, ExitCode::kDone);
+  EXPECT_TRUE(node_.commit.requests().empty());
+  EXPECT_EQ(node_.txn.requests().size(), 1u);
 }
 
 TEST_F(KeyVerbsTest, Lock_NamesTheHolderOnlyAtATerminal) {
