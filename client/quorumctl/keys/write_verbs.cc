@@ -12,6 +12,7 @@
 #include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/keys/key_command.h"
 #include "client/quorumctl/keys/prefix_deletion.h"
+#include "service/base/system_clock.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -68,13 +69,14 @@ bool OnlyRenews(const KeyCalls& calls, const v1::TxnRequest& request, Duration t
 ExitCode WriteKey(const Session& session, const std::string& what, const Target& target,
                   v1::TxnRequest request, Duration step_max = KeyCalls::kNoStepMax) {
   KeyCalls calls = KeyCallsOf(session, target);
-  const auto started = std::chrono::steady_clock::now();
+  const SystemClock clock;
+  const MonoTime started = clock.Now();
   // Only the client's stamp shows that a proxy has repeated a write. A second renewal does no harm,
   // and a script that renews would take a producer id each time.
   const auto stamper = OnlyRenews(calls, request, session.timeout) ? KeyCalls::Stamper::kNode
                                                                    : KeyCalls::Stamper::kClient;
   CallOptions call = session.Call();
-  call.timeout -= std::chrono::steady_clock::now() - started;
+  call.timeout -= clock.Now() - started;
   const auto result = calls.Write(std::move(request), stamper, call, step_max);
   if (!result.ok()) return FailWrite(session, what, result.error(), target);
   for (const v1::KeyEntry& entry : result.value().entries()) {
@@ -140,9 +142,11 @@ struct PutKey : Command {
     v1::TxnRequest::Put& put = *request.add_puts();
     put.set_binary_key(key);
     put.set_binary_value(*value);
-    if (!ttl.has_value()) return WriteKey(session, what, target, std::move(request));
-    SetTtl(*ttl, &put);
-    return WriteKey(session, what, target, std::move(request), KeyCalls::StepMaxOfLease(*ttl));
+    if (ttl.has_value()) SetTtl(*ttl, &put);
+    // A conditional put is not hurried, because a retry can leave its outcome unknown.
+    const Duration step_max = ttl.has_value() && !conditions.any() ? KeyCalls::StepMaxOfLease(*ttl)
+                                                                   : KeyCalls::kNoStepMax;
+    return WriteKey(session, what, target, std::move(request), step_max);
   }
 };
 
@@ -212,8 +216,8 @@ is written meanwhile may stay. If only a part was deleted, the exit code is 6. T
 the keys exceed the nodes' --table-memory.
 
 The prefix web also matches web-dev/, so look first with --dry-run. If the topic has history.ms,
-quorumctl undo restores the keys. Otherwise compaction may erase deleted values within seconds, and
-then only a backup has them.)");
+quorumctl undo can restore the keys while the history lasts. Otherwise compaction may erase deleted
+values within seconds, and then only a backup has them.)");
 
 }  // namespace
 }  // namespace quorum::client::quorumctl

@@ -5,7 +5,6 @@
 
 #include <string>
 
-#include "absl/time/clock.h"
 #include "tests/client/quorumctl/quorumctl_fixture.h"
 
 namespace quorum::client::quorumctl {
@@ -47,20 +46,19 @@ TEST_F(KeyVerbsTest, DryRunThatLosesItsListHalfway_PrintsEachKeyOnce) {
   EXPECT_TRUE(node_.txn.requests().empty());
 }
 
-TEST_F(KeyVerbsTest, PutWithATtl_WaitsOnlyASixthOfItForAProducerId) {
+TEST_F(KeyVerbsTest, PutWithATtl_WaitsASixthOfItForAProducerIdUnlessItHasACondition) {
   SetAnswer(node_.get_key, v1::GetKeyResponse());
   v1::TxnResponse written;
   written.add_entries();
   SetAnswer(node_.txn, written);
-  // The id comes when the lease is over, unless the client has given up by then.
-  node_.init_producer.Always([](auto*, const auto&, v1::InitProducerResponse* response) {
-    absl::SleepFor(absl::Seconds(1));
-    response->set_producer_id(5);
-    return grpc::Status::OK;
-  });
-  EXPECT_EQ(Run({"put", "live", "k", "v", "--ttl=1s", "--topic-id=7"}).code, ExitCode::kDone);
-  EXPECT_TRUE(node_.commit.requests().empty());
-  EXPECT_EQ(node_.txn.requests().size(), 1u);
+  SetAnswer(node_.init_producer, v1::InitProducerResponse());
+  EXPECT_EQ(Run({"put", "live", "k", "v", "--ttl=18s", "--topic-id=7"}).code, ExitCode::kDone);
+  EXPECT_EQ(Run({"put", "live", "k", "v", "--ttl=18s", "--topic-id=7", "--if-absent"}).code,
+            ExitCode::kDone);
+  const auto asked = node_.init_producer.requests();
+  ASSERT_EQ(asked.size(), 2u);
+  EXPECT_LE(asked[0].timeout().seconds(), 3);
+  EXPECT_GT(asked[1].timeout().seconds(), 3);
 }
 
 TEST_F(KeyVerbsTest, Lock_NamesTheHolderOnlyAtATerminal) {
