@@ -47,7 +47,7 @@ func (l *openLoop) watch(address string, onSynced func()) {
 		for _, entry := range message.Entries {
 			value := must(strconv.ParseInt(entry.GetValue(), 10, 64))
 			if first, _ := l.seen.LoadOrStore(value, entry.Version); first != entry.Version {
-				l.require("watch", fmt.Errorf("Put %d is stored twice", value))
+				l.require("watch", fmt.Errorf("value %d is stored twice", value))
 			}
 		}
 		if !synced && message.Synced {
