@@ -29,7 +29,14 @@ jobs:
         run: |
           grep -Fx "version: ${GITHUB_REF_NAME#v}" deploy/chart/Chart.yaml ||
             { echo "${GITHUB_REF_NAME} is not the version in deploy/chart/Chart.yaml"; exit 1; }
-      - run: .ci/run
+      # The gate exits with 0 if a stage cannot run on the machine, but a release needs all of them.
+      - name: Run the gate
+        run: |
+          .ci/run | tee "${RUNNER_TEMP}/gate.log"
+          if grep '^skipped: ' "${RUNNER_TEMP}/gate.log"; then
+            echo "A release needs a gate that skips nothing."
+            exit 1
+          fi
       - run: ./dev release
       - name: Push the image and the chart
         env:

@@ -11,6 +11,7 @@ import unittest
 from pathlib import Path
 
 import case_report
+import yaml
 from local_cluster import WAIT_SECONDS, wait_until
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -76,6 +77,19 @@ class CiRunTest(TreeCase):
                          ("2 passed, 0 failed", True))
         self.assertRegex(self.output, r"(?m)^all .* 14\n\nskipped: a: 13 skipped, no root\n"
                                       r"skipped: b: .*packages: haproxy")
+
+    def test_the_release_workflow_stops_at_a_gate_that_fails_or_skips(self):
+        workflow = yaml.safe_load((ROOT / ".github/workflows/release.yaml").read_text())
+        script, = (step["run"] for step in workflow["jobs"]["release"]["steps"]
+                   if ".ci/run" in step.get("run", ""))
+        # Only the flags of the workflow's shell matter here, and not its sudo.
+        shell = re.search(r"(bash .*) \{0}", workflow["defaults"]["run"]["shell"])[1].split()
+        self.environment["RUNNER_TEMP"] = str(self.folder)
+        for command, publishes in [(GOOD, True), ("false", False), ("exit 77", False),
+                                   (f"echo 1 skipped, no root; {GOOD}", False)]:
+            with self.subTest(command):
+                self.table(("a test -", command), ("b gate -", GOOD))
+                self.assertEqual(self.call(*shell, "-c", script) == 0, publishes, self.output)
 
     def test_a_failure_counts_whatever_its_last_line_says_and_the_next_stage_runs(self):
         for command in ("false", "true", "echo 0 passed, 1 failed", "echo 0 passed, 0 failed",
