@@ -143,7 +143,7 @@ func TestEachClientGetsItsTurns(t *testing.T) {
 		{2, farLink, long, 100, 40},
 		// A resting client may take its rival's yield of 150 ms for a gap. Their rounds then stay out
 		// of phase, which leaves a client 100 ms away about a quarter of the turns. The contract
-		// promises only a turn in every round, of which 30 s have over 15. A farther one misses some.
+		// promises only a turn in every round, which takes about 2 s. A farther client misses some.
 		{2, 50 * time.Millisecond, long, 100, 15},
 		{2, 2 * farLink, long, 100, 5},
 		{2, farLink, 0, 1000, 1},
