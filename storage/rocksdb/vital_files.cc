@@ -11,7 +11,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
 #include "storage/directory/acked_floor.h"
 #include "storage/directory/data_directory.h"
 
@@ -82,12 +81,9 @@ std::set<std::string> VitalFiles::Look() {
     lost.insert(FloorPath(directory_));
   }
 
-  // An older WAL is needed only until the flush that is under way has ended. Each write stores its
-  // number in the default family, so that memtable shows whether the current WAL has a record.
+  // An older WAL is needed only until the flush that is under way has ended.
   const std::string wal = CurrentWalPath(db, folder);
-  uint64_t entries = 0;
-  CHECK(db->GetIntProperty(rocksdb::DB::Properties::kNumEntriesActiveMemTable, &entries));
-  if (!wal.empty()) check_open_file(wal, entries > 0);
+  if (!wal.empty()) check_open_file(wal, database_.written_wal().Is(wal));
 
   const std::string current = folder + "/CURRENT";
   if (IsGoneOrShorter(current, 1)) lost.insert(current);
