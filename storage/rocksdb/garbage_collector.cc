@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "rocksdb/convenience.h"
 #include "rocksdb/db.h"
 #include "rocksdb/metadata.h"
 #include "rocksdb/table_properties.h"
@@ -142,6 +143,8 @@ GarbageCollector::~GarbageCollector() {
     cancelled_ = true;
     changed_.NotifyAll();
   }
+  // A manual compaction ignores `cancelled_` while it waits for a write stall to end.
+  rocksdb::CancelAllBackgroundWork(database_.db(), /*wait=*/false);
   thread_.reset();
 }
 
@@ -286,10 +289,10 @@ bool GarbageCollector::Flush() {
   std::vector<rocksdb::ColumnFamilyHandle*> families;
   for (const ColumnFamily family : kColumnFamilies) families.push_back(database_.handle(family));
   rocksdb::FlushOptions flush;
-  // Otherwise the call could wait for a compaction that has no room, and nothing could cancel it.
+  // Otherwise the call could wait for a compaction that has no room.
   flush.allow_write_stall = true;
   const rocksdb::Status status = database_.db()->Flush(flush, families);
-  LOG_IF(WARNING, !status.ok()) << "rocksdb: " << status.ToString();
+  LOG_IF(WARNING, !status.ok() && !cancelled_) << "rocksdb: " << status.ToString();
   return status.ok();
 }
 

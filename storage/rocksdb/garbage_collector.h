@@ -93,7 +93,7 @@ class GarbageCollector {
   // `database`, open for writing at `path`, and `clock` outlive the collector.
   GarbageCollector(const Options& options, std::string path, RocksDatabase* database,
                    const Clock* clock);
-  // Interrupts a running compaction.
+  // Ends all flushes and compactions of the database, so the owner must close it next.
   ~GarbageCollector();
 
   void OnDeleted(const Deletion& deletion);

@@ -9,11 +9,14 @@
 #include <cstdint>
 #include <filesystem>
 #include <fstream>
+#include <future>
 #include <memory>
 #include <string>
 #include <thread>
 #include <vector>
 
+#include "absl/strings/match.h"
+#include "service/base/check.h"
 #include "tests/storage/rocksdb/store_harness.h"
 #include "tests/storage/start_fixtures.h"
 
@@ -300,6 +303,46 @@ TEST_F(GarbageCollectorTest, ALostFileIsForgottenAfterARefill) {
   EXPECT_EQ(store_->LostFiles().size(), 1u);
   WriteAndWait(store_.get(), {{ReplaceLog{kPartition, LogStart()}}});
   EXPECT_TRUE(AwaitTrue([this] { return store_->LostFiles().empty(); }));
+}
+
+// RocksDB tells only its log that a flush waits for a write stall to end.
+struct StallWait : google::LogSink {
+  StallWait() { google::AddLogSink(this); }
+  ~StallWait() override { google::RemoveLogSink(this); }
+
+  void send(google::LogSeverity, const char*, const char*, int, const google::LogMessageTime&,
+            const char* message, size_t size) override {
+    if (absl::StrContains({message, size}, "waiting on stall conditions")) began = true;
+  }
+
+  std::atomic<bool> began = false;
+};
+
+// Before its flush, a manual compaction waits until RocksDB would not stall writes. That lasts as
+// long as a full disk or a lost file keeps the automatic compactions from running.
+TEST(GarbageCollectorEnd, DoesNotWaitForAWriteStallToEnd) {
+  const std::string path = FreshPath("stall");
+  std::unique_ptr<RocksDatabase> database;
+  ASSERT_FALSE(RocksDatabase::Create(path, RocksTuning(), DieOf, &database));
+  rocksdb::DB* const db = database->db();
+  database->LimitCompactions(0);
+  rocksdb::FlushOptions at_once;
+  at_once.allow_write_stall = true;
+  for (int table = 0; table < db->GetOptions().level0_slowdown_writes_trigger; ++table) {
+    for (int key = 0; key < 10; ++key) ASSERT_TRUE(db->Delete({}, std::to_string(key)).ok());
+    ASSERT_TRUE(db->Flush(at_once).ok());
+  }
+  ASSERT_TRUE(db->Put({}, "unflushed", "value").ok());
+  db->GetDBOptions().info_log->SetInfoLogLevel(rocksdb::InfoLogLevel::INFO_LEVEL);
+  StallWait wait;
+  // It begins by compacting the tombstones.
+  auto collector = std::make_unique<GarbageCollector>(GarbageCollector::Options(), path,
+                                                      database.get(), RealClock());
+  EXPECT_TRUE(AwaitTrue([&wait] { return wait.began.load(); }));
+  const auto ended = std::async(std::launch::async, [&collector] { collector.reset(); });
+  EXPECT_EQ(ended.wait_for(std::chrono::seconds(30)), std::future_status::ready);
+  // Otherwise a failure would hang.
+  database->LimitCompactions(UINT64_MAX);
 }
 
 TEST(FilesToEmpty, GarbageGivesWayAsTheDiskFills) {
