@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "client/client_core.h"
+#include "client/deadline.h"
 #include "client/key_calls.h"
 
 namespace quorum::client {

@@ -2,8 +2,9 @@
 //
 // A lock is one key, so its waiters cannot see each other, and the last holder would win each race.
 // So clients take turns in rounds. Once a client's round is over, its next call rests until the key
-// has stayed absent for a while. That happens only when all other waiters have had their turn and
-// rest too. All of them see this gap, and begin the next round. No rule here affects exclusion.
+// has stayed absent for a while. That happens only when all other waiters have had their turn, and
+// rest or yield. Those that rest see this gap, and begin the next round. No rule here affects
+// exclusion.
 //
 // Lifecycle: from before the first attempt until after the release. Thread: the caller's; it
 // blocks.
