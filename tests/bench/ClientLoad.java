@@ -1,20 +1,17 @@
 import com.google.protobuf.ByteString;
-import io.quorum.client.LeadOptions;
 import io.quorum.client.Producer;
 import io.quorum.client.QuorumClient;
-import io.quorum.client.Shard;
 import io.quorum.client.Writer;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Random;
-import java.util.concurrent.CompletableFuture;
 import java.util.stream.IntStream;
 import java.util.stream.LongStream;
 
 /**
- * The Java library in the run {@code java} of ./dev bench. It has the arguments and the output of
- * client_load.go, and its clients "producer" and "copies". The client "bulk" of the run {@code far}
+ * The Java library in the run {@code clients} of ./dev bench. It has the arguments and the output of
+ * client_load.go, and its client "producer". The client "bulk" of the run {@code far}
  * writes large values through its one address, and has the size of a batch as a further argument.
  */
 final class ClientLoad {
@@ -32,19 +29,13 @@ final class ClientLoad {
     int count = Integer.parseInt(words[3]);
     var writers = new ArrayList<Writer>();
     boolean bulk = words[2].equals("bulk");
-    if (bulk || words[2].equals("producer")) {
-      var builder = QuorumClient.builder(words[0]);
-      if (bulk) {
-        builder.direct(true).batchBytes(Integer.parseInt(words[6]));
-      }
-      Producer producer = builder.connect().producer(words[1]);
-      for (int i = 0; i < count; i++) {
-        writers.add(producer.partition(i % producer.partitions()));
-      }
-    } else {
-      for (int i = 0; i < count; i++) {
-        writers.add(own(QuorumClient.builder(words[0]).connect(), words[1], "java" + i));
-      }
+    var builder = QuorumClient.builder(words[0]);
+    if (bulk) {
+      builder.direct(true).batchBytes(Integer.parseInt(words[6]));
+    }
+    Producer producer = builder.connect().producer(words[1]);
+    for (int i = 0; i < count; i++) {
+      writers.add(producer.partition(i % producer.partitions()));
     }
     measure(writers, bulk ? 50_000 : 256, millis(words[4]), millis(words[5]));
     // The benchmark reads the costs of this process after "end", so the process must still exist.
@@ -53,12 +44,6 @@ final class ClientLoad {
 
   private static long millis(String seconds) {
     return Math.round(1000 * Double.parseDouble(seconds));
-  }
-
-  private static Shard own(QuorumClient client, String topic, String group) {
-    var owned = new CompletableFuture<Shard>();
-    client.lead(topic, LeadOptions.builder().group(group).build(), owned::complete);
-    return owned.join();
   }
 
   private static void measure(List<Writer> writers, int valueBytes, long warmupMs, long lengthMs)

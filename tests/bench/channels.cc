@@ -3,12 +3,9 @@
 #include <grpc/support/time.h>
 #include <grpcpp/support/channel_arguments.h>
 
-namespace quorum::bench {
+#include "client/credentials.h"
 
-std::shared_ptr<client::Credentials>& ProcessCredentials() {
-  static auto* const credentials = new std::shared_ptr<client::Credentials>();
-  return *credentials;
-}
+namespace quorum::bench {
 
 Channels MakeChannels(const std::string& address, size_t count) {
   grpc::ChannelArguments arguments;
@@ -19,7 +16,7 @@ Channels MakeChannels(const std::string& address, size_t count) {
   arguments.SetMaxReceiveMessageSize(-1);
   Channels channels;
   for (size_t i = 0; i < count; ++i) {
-    channels.push_back(client::MakeChannel(address, ProcessCredentials().get(), arguments));
+    channels.push_back(client::MakeChannel(address, /*credentials=*/nullptr, arguments));
   }
   return channels;
 }

@@ -13,16 +13,11 @@
 #include <string>
 #include <vector>
 
-#include "client/credentials.h"
 #include "service/base/time.h"
 
 namespace quorum::bench {
 
 using Channels = std::vector<std::shared_ptr<grpc::Channel>>;
-
-// The credentials of all connections of this process; null for plaintext. Only main sets them,
-// before the run.
-std::shared_ptr<client::Credentials>& ProcessCredentials();
 
 // Makes channels without a limit on message sizes. The first calls open the connections.
 Channels MakeChannels(const std::string& address, size_t count);

@@ -3,10 +3,8 @@
 //	client_load HOST:PORT,... TOPIC CLIENT WRITERS WARMUP_SECONDS SECONDS
 //
 // Each writer puts one record after the other, and the writers take the partitions in turn. They
-// share one Producer (the client "producer"), or the shards of one member ("shard"). With "copies",
-// each writer has its own client, and owns a shard in a group of its own. With "machines", each has
-// its own client and Machine, and calls Propose and Sync in turn. The program prints "begin", "end"
-// and a line of JSON, as quorum_bench does.
+// share one Producer (the client "producer"), or the shards of one member ("shard"). The program prints
+// "begin", "end" and a line of JSON, as quorum_bench does.
 package main
 
 import (
@@ -14,7 +12,6 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
-	"io"
 	"log"
 	"os"
 	"slices"
@@ -46,38 +43,19 @@ func producers(ctx context.Context) (putters []putter) {
 }
 
 // shards returns when a new member owns all partitions. A put fails if it loses one of them.
-func shards(ctx context.Context, group string) (putters []putter) {
+func shards(ctx context.Context) (putters []putter) {
 	client, owned := must(quorum.Connect(ctx, nodes)), make(chan *quorum.Shard)
 	go func() {
-		must(0, client.LeadWith(ctx, topic, &quorum.LeadOptions{Group: group},
-			func(ctx context.Context, shard *quorum.Shard) error {
-				owned <- shard
-				<-ctx.Done()
-				return nil
-			}))
+		must(0, client.Lead(ctx, topic, func(ctx context.Context, shard *quorum.Shard) error {
+			owned <- shard
+			<-ctx.Done()
+			return nil
+		}))
 	}()
 	for range must(client.DescribeTopic(ctx, topic)).Partitions {
 		putters = append(putters, (<-owned).Put)
 	}
 	return putters
-}
-
-type stateless struct{}
-
-func (stateless) Apply([]byte, time.Time) any     { return nil }
-func (stateless) Snapshot() func(io.Writer) error { return func(io.Writer) error { return nil } }
-func (stateless) Restore(io.Reader) error         { return nil }
-
-func machine(ctx context.Context) putter {
-	m := must(must(quorum.Connect(ctx, nodes)).Machine(ctx, topic, 0, stateless{}, nil))
-	proposes := false
-	return func(ctx context.Context, _ string, value []byte) (quorum.Committed, error) {
-		if proposes = !proposes; !proposes {
-			return quorum.Committed{}, m.Sync(ctx)
-		}
-		_, err := m.Propose(ctx, value)
-		return quorum.Committed{}, err
-	}
 }
 
 // measure counts the puts that end in the measured part. The longest one may also end after it.
@@ -127,15 +105,7 @@ func main() {
 	case "producer":
 		putters = producers(ctx)
 	case "shard":
-		putters = shards(ctx, "")
-	case "copies":
-		for group := range writers {
-			putters = append(putters, shards(ctx, fmt.Sprint("copy", group))[0])
-		}
-	case "machines":
-		for range writers {
-			putters = append(putters, machine(ctx))
-		}
+		putters = shards(ctx)
 	default:
 		log.Fatalf("%q is no client", os.Args[3])
 	}

@@ -1,19 +1,15 @@
-// The Go client in the run `lead` of ./dev bench.
+// The Go client in the runs `lead` and `tables` of ./dev bench.
 //
-//	lead_member HOST:PORT,... TOPIC create PARTITIONS MEGABYTES
-//	lead_member HOST:PORT,... TOPIC (bare | idle | once | busy) NAME...
+//	lead_member HOST:PORT,... TOPIC create PARTITIONS
+//	lead_member HOST:PORT,... TOPIC (bare | idle | once) NAME...
 //
 // The second form runs one member for each name, with a client of its own, until SIGTERM. A member
-// appends nothing, one record to each shard, or one record after the other. It prints
-// "own NAME PARTITION NANOSECONDS" at a shard's first commit, and later the same line with "end"
-// and the time of its last commit. An idle member prints the time of the grant in both. So does a
-// bare one, which also keeps no tables. A busy one also prints "joined NAME" when the coordinator
-// knows it.
+// prints "own NAME PARTITION NANOSECONDS" when it gets a shard, and the same line with "end" when
+// it loses one. With "once", it first commits a record there. A bare member keeps no tables.
 package main
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"log"
@@ -34,8 +30,8 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-// create returns when every partition has a leader. The state has values of 1,000 bytes.
-func create(nodes, topic string, partitions uint32, megabytes int) {
+// create returns when every partition has a leader.
+func create(nodes, topic string, partitions uint32) {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
 	client := must(quorum.Connect(ctx, nodes))
@@ -54,50 +50,27 @@ func create(nodes, topic string, partitions uint32, megabytes int) {
 	for partition := range partitions {
 		producer.Partition(partition).Send(ctx, quorum.Record{Key: []byte("k"), Value: []byte("v")})
 	}
-	value := make([]byte, 1000)
-	for i := range 1000 * megabytes {
-		rand.Read(value)
-		producer.Send(ctx, quorum.Record{Key: fmt.Append(nil, i), Value: value})
-	}
 	must(0, producer.Close(ctx))
 }
 
 func work(ctx context.Context, shard *quorum.Shard, manner, name string) error {
-	var last time.Time
-	for ctx.Err() == nil && (last.IsZero() || manner == "busy") {
-		if manner == "once" || manner == "busy" {
-			// Put would also wait for the table. The append in hand is finished after a revoke.
-			record, patient := quorum.Record{Key: []byte("k"), Value: []byte(name)}, context.Background()
-			if _, err := shard.Send(patient, record).Wait(patient); err != nil {
-				return err
-			}
-		}
-		first := last.IsZero()
-		if last = time.Now(); first {
-			fmt.Println("own", name, shard.Partition(), last.UnixNano())
+	if manner == "once" {
+		// Put would also wait for the table. The append in hand is finished after a revoke.
+		record, patient := quorum.Record{Key: []byte("k"), Value: []byte(name)}, context.Background()
+		if _, err := shard.Send(patient, record).Wait(patient); err != nil {
+			return err
 		}
 	}
-	if <-ctx.Done(); !last.IsZero() {
-		fmt.Println("end", name, shard.Partition(), last.UnixNano())
-	}
+	fmt.Println("own", name, shard.Partition(), time.Now().UnixNano())
+	<-ctx.Done()
+	fmt.Println("end", name, shard.Partition(), time.Now().UnixNano())
 	return nil
-}
-
-func reportJoin(client *quorum.Client, topic, name string) {
-	for owners, err := range client.WatchOwners(context.Background(), topic, "") {
-		for _, member := range must(owners, err).Members {
-			if member.ID == name {
-				fmt.Println("joined", name)
-				return
-			}
-		}
-	}
 }
 
 func main() {
 	nodes, topic, manner, rest := os.Args[1], os.Args[2], os.Args[3], os.Args[4:]
 	if manner == "create" {
-		create(nodes, topic, uint32(must(strconv.Atoi(rest[0]))), must(strconv.Atoi(rest[1])))
+		create(nodes, topic, uint32(must(strconv.Atoi(rest[0]))))
 		return
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
@@ -106,9 +79,6 @@ func main() {
 	for _, name := range rest {
 		members.Go(func() {
 			client := must(quorum.Connect(ctx, nodes))
-			if manner == "busy" {
-				go reportJoin(client, topic, name)
-			}
 			options := &quorum.LeadOptions{Member: name, NoTable: manner == "bare"}
 			must(0, client.LeadWith(ctx, topic, options,
 				func(ctx context.Context, s *quorum.Shard) error { return work(ctx, s, manner, name) }))

@@ -15,9 +15,7 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_split.h"
-#include "client/credentials.h"
 #include "service/base/system_clock.h"
-#include "tests/bench/channels.h"
 #include "tests/bench/echo.h"
 #include "tests/bench/runs.h"
 
@@ -28,44 +26,31 @@ DEFINE_string(pids, "", "Process ids of the servers, in the same order.");
 DEFINE_string(metrics, "", "IPV4:PORT of the servers' Prometheus pages.");
 DEFINE_string(sync_counters, "", "Names of the counters for syncs on these pages.");
 DEFINE_string(data_dir, "", "A folder on the device that the servers write to.");
-DEFINE_string(tls_dir, "", "load: a folder with ca.crt, which turns TLS on.");
-DEFINE_string(token_file, "", "load: a file with the token of each call.");
 DEFINE_uint64(outstanding, 1, "load: number of calls that are open at the same time.");
 DEFINE_uint64(records, 1, "load: records in a batch.");
 DEFINE_uint64(value_bytes, 256, "load: size of a value. The key has 8 more bytes.");
 DEFINE_uint64(channels, 4, "load: connections to a node; not more than --outstanding.");
 DEFINE_double(warmup_seconds, 1, "load: time at the beginning that does not count.");
-DEFINE_double(seconds, 5, "load, fsync, idle, space, install: length of the measured part.");
+DEFINE_double(seconds, 5, "load, fsync, idle: length of the measured part.");
 DEFINE_uint64(calls, 0, "load: the measured part also ends after so many calls; 0 for no limit.");
-DEFINE_string(topic, "bench",
-              "load, idle, failover, gap: the topic. Only failover does not create it.");
-DEFINE_uint32(partitions, 1, "load, idle, failover, gap, install: partitions of the topic.");
+DEFINE_string(topic, "bench", "load, idle, gap: the topic, which is created if it is missing.");
+DEFINE_uint32(partitions, 1, "load, idle: partitions of the topic.");
 DEFINE_string(client, "append",
               "load: append, idempotent, batch or producer (tests/bench/runs.h).");
 DEFINE_uint64(tails, 1000, "tails, relayed: number of tails.");
-DEFINE_double(settle_seconds, 5, "idle, space, install, topics, voters: pause between two parts.");
-DEFINE_uint32(busy_ms, 0, "gap: the leader is killed under a load that has run for so long.");
+DEFINE_double(settle_seconds, 5, "idle: pause before the measured part.");
 DEFINE_bool(freeze, false, "gap: the leader gets SIGSTOP instead of SIGKILL.");
 DEFINE_uint64(errors_max, 100, "load: the run fails after so many failed calls.");
-DEFINE_uint32(victim, 1, "failover: number of the node that is killed. The first node is 1.");
 DEFINE_uint64(bytes, 4096, "fsync: size of an append.");
 DEFINE_string(listen_address, "", "echo-server: HOST:PORT at which it serves.");
-DEFINE_uint64(updates, 5'000'000,
-              "compact, space, catch-up: records that are written to the topic.");
-DEFINE_uint64(segment_bytes, 0, "compact: segment.bytes of the topic; 0 for the default.");
-DEFINE_bool(shared, false, "space: a second topic shares the files.");
-DEFINE_uint32(rate, 0, "load, install: calls a second. A load without a rate is a closed loop.");
-DEFINE_uint64(topics, 10, "topics, start: topics that the cluster has ever had.");
-DEFINE_uint32(nodes, 3, "start: so many nodes are started.");
+DEFINE_uint32(rate, 0, "load: calls a second. A load without a rate is a closed loop.");
 
 namespace quorum::bench {
 namespace {
 
 constexpr char kUsage[] =
-    "usage: quorum_bench (load | tails | relayed | catch-up | fsync | idle | failover | gap | "
-    "compact | "
-    "space | install | "
-    "topics | start | voters | echo-server) [FLAGS]; see --help";
+    "usage: quorum_bench (load | tails | relayed | fsync | idle | gap | echo-server) [FLAGS]; "
+    "see --help";
 
 Duration Span(double seconds) { return std::chrono::nanoseconds(std::llround(seconds * 1e9)); }
 
@@ -123,33 +108,13 @@ nlohmann::json Run(const std::string& verb, const Clock& clock) {
         clock, SystemFromFlags(),
         {FLAGS_topic, FLAGS_partitions, Span(FLAGS_settle_seconds), Span(FLAGS_seconds)});
   }
-  if (verb == "failover") {
-    CHECK_GE(FLAGS_victim, 1u);
-    return RunFailover(clock, SystemFromFlags(), FLAGS_topic, FLAGS_partitions, FLAGS_victim - 1);
-  }
   if (verb == "gap") {
-    return RunGap(clock, SystemFromFlags(), FLAGS_topic, FLAGS_partitions,
-                  std::chrono::milliseconds(FLAGS_busy_ms), FLAGS_freeze ? SIGSTOP : SIGKILL);
-  }
-  const Duration settle = Span(FLAGS_settle_seconds);
-  const Duration time = Span(FLAGS_seconds);
-  if (verb == "compact") {
-    return RunCompact(clock, SystemFromFlags(), {FLAGS_updates, FLAGS_segment_bytes});
-  }
-  if (verb == "space") {
-    return RunSpace(clock, SystemFromFlags(), {FLAGS_updates, FLAGS_shared, settle, time});
-  }
-  if (verb == "install") {
-    return RunInstall(clock, SystemFromFlags(), {FLAGS_partitions, FLAGS_rate, settle, time});
+    return RunGap(clock, SystemFromFlags(), FLAGS_topic, FLAGS_freeze ? SIGSTOP : SIGKILL);
   }
   if (verb == "tails") {
     return RunTails(clock, SystemFromFlags(), FLAGS_topic, FLAGS_partitions, FLAGS_tails);
   }
   if (verb == "relayed") return RunRelayed(clock, SystemFromFlags(), LoadFromFlags(), FLAGS_tails);
-  if (verb == "catch-up") return RunCatchUp(clock, SystemFromFlags(), FLAGS_updates);
-  if (verb == "topics") return RunTopics(clock, SystemFromFlags(), FLAGS_topics, settle);
-  if (verb == "start") return RunStart(clock, SystemFromFlags(), FLAGS_topics, FLAGS_nodes);
-  if (verb == "voters") return RunVoters(clock, SystemFromFlags(), settle);
   return nullptr;
 }
 
@@ -158,10 +123,6 @@ int Main(const std::string& verb) {
     EchoServer(FLAGS_listen_address).Wait();
     return 0;
   }
-  const auto credentials =
-      client::Credentials::Load({/*tls=*/false, FLAGS_tls_dir, "", FLAGS_token_file});
-  CHECK(credentials.ok()) << credentials.status().message();
-  ProcessCredentials() = *credentials;
   const SystemClock clock;
   nlohmann::json result = Run(verb, clock);
   if (result.is_null()) {

@@ -9,7 +9,6 @@
 #include "client/partition_name.h"
 #include "client/producer.h"
 #include "client/quorum_client.h"
-#include "tests/bench/channels.h"
 
 namespace quorum::bench {
 namespace {
@@ -74,7 +73,6 @@ std::vector<std::unique_ptr<Caller>> MakeProducerCallers(const std::vector<std::
                                                          size_t count) {
   client::ClientOptions options;
   options.bootstrap = addresses;
-  options.credentials = ProcessCredentials();
   const auto shared = std::make_shared<SharedProducer>(std::move(options));
   std::vector<std::unique_ptr<Caller>> callers;
   for (uint32_t i = 0; i < count; ++i) {

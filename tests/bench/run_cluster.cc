@@ -9,7 +9,6 @@
 #include "service/base/check.h"
 #include "service/base/mutex.h"
 #include "tests/bench/channels.h"
-#include "tests/bench/closed_loop.h"
 #include "tests/bench/etcd_client.h"
 #include "tests/bench/http_get.h"
 #include "tests/bench/poll.h"
@@ -22,10 +21,7 @@ namespace {
 
 constexpr Duration kRecoveryTimeMax = std::chrono::seconds(60);
 constexpr Duration kProbeInterval = std::chrono::milliseconds(10);
-constexpr Duration kLeaderInterval = std::chrono::milliseconds(20);
 constexpr Duration kProbeTimeMax = std::chrono::seconds(5);
-// The open calls that keep a leader busy.
-constexpr size_t kBusyCalls = 16;
 
 double Milliseconds(Duration time) {
   return std::chrono::duration<double, std::milli>(time).count();
@@ -68,23 +64,6 @@ grpc::Status CallOnce(Caller* caller) {
   MutexLock lock(&mutex);
   while (!is_done) changed.Wait(&mutex);
   return result;
-}
-
-// Commits a record in each partition, and returns the time that this took.
-Duration AppendToAll(const Clock& clock, const System& system, const std::string& topic,
-                     uint32_t partitions, size_t node) {
-  std::vector<uint32_t> all(partitions);
-  for (uint32_t i = 0; i < partitions; ++i) all[i] = i;
-  const std::unique_ptr<Caller> caller = MakeAppendBatchCaller(
-      MakeChannels(system.addresses[node], 1)[0], topic, all, Shape(), std::chrono::seconds(30));
-  const MonoTime began = clock.Now();
-  grpc::Status status;
-  const bool are_committed = Poll(clock, kLeaderInterval, kRecoveryTimeMax, [&] {
-    status = CallOnce(caller.get());
-    return status.ok();
-  });
-  CHECK(are_committed) << "AppendBatch to all partitions: " << status.error_message();
-  return clock.Now() - began;
 }
 
 // The probes of RunGap: appends that test whether a leader commits again. A new probe starts every
@@ -136,18 +115,6 @@ class Probes {
   MonoTime first_success_ ABSL_GUARDED_BY(mutex_) = kNever;
 };
 
-// Waits until the survivors lead all partitions.
-void WaitForSurvivors(const Clock& clock, QuorumCluster* cluster, const std::string& topic,
-                      uint32_t partitions, const std::vector<size_t>& survivors) {
-  size_t led = 0;
-  const bool are_led = Poll(clock, kLeaderInterval, kRecoveryTimeMax, [&] {
-    const std::vector<int> leaders = cluster->Leaders(topic, partitions, survivors);
-    led = partitions - static_cast<size_t>(std::count(leaders.begin(), leaders.end(), -1));
-    return led == partitions;
-  });
-  CHECK(are_led) << "after a minute " << led << " of " << partitions << " partitions are led";
-}
-
 // The number of elections that all nodes have won so far; absent if a page could not be read.
 std::optional<double> ElectionsWon(const System& system) {
   double sum = 0;
@@ -197,35 +164,14 @@ nlohmann::json RunIdle(const Clock& clock, const System& system, const IdleSpec&
   return report;
 }
 
-nlohmann::json RunFailover(const Clock& clock, const System& system, const std::string& topic,
-                           uint32_t partitions, size_t victim) {
-  QuorumCluster cluster(clock, system.addresses);
-  const std::vector<size_t> survivors = Survivors(system, victim);
-  const std::vector<int> before = cluster.WaitForLeaders(topic, partitions);
-  const auto led_by_victim = std::count(before.begin(), before.end(), static_cast<int>(victim));
-  Kill(system, victim, SIGKILL);
-  const MonoTime killed = clock.Now();
-  WaitForSurvivors(clock, &cluster, topic, partitions, survivors);
-  const Duration all_led = clock.Now() - killed;
-  const Duration append = AppendToAll(clock, system, topic, partitions, survivors[0]);
-  return {{"run", "failover"},
-          {"system", system.name},
-          {"partitions", partitions},
-          {"victim", victim + 1},
-          {"led_by_victim", led_by_victim},
-          {"all_led_ms", Milliseconds(all_led)},
-          {"append_to_all_ms", Milliseconds(append)}};
-}
-
 nlohmann::json RunGap(const Clock& clock, const System& system, const std::string& topic,
-                      uint32_t partitions, Duration busy_time, int signal) {
+                      int signal) {
   const bool is_quorum = system.name == "quorum";
   size_t victim = 0;
-  std::optional<QuorumCluster> cluster;
   if (is_quorum) {
-    cluster.emplace(clock, system.addresses);
-    cluster->CreateTopic(topic, partitions);
-    victim = static_cast<size_t>(cluster->WaitForLeaders(topic, partitions)[0]);
+    QuorumCluster cluster(clock, system.addresses);
+    cluster.CreateTopic(topic, 1);
+    victim = static_cast<size_t>(cluster.WaitForLeaders(topic, 1)[0]);
   } else {
     victim = WaitForEtcdLeader(clock, system.addresses);
   }
@@ -239,22 +185,8 @@ nlohmann::json RunGap(const Clock& clock, const System& system, const std::strin
     const grpc::Status warm = CallOnce(make_probe(channels.back()).get());
     CHECK(warm.ok()) << "before the kill: " << warm.error_message();
   }
-  MonoTime killed;
-  const auto kill_leader = [&] {
-    Kill(system, victim, signal);
-    killed = clock.Now();
-  };
-  const bool is_busy = busy_time > Duration::zero();
-  if (is_busy) {
-    const std::shared_ptr<grpc::Channel> leader = MakeChannels(system.addresses[victim], 1)[0];
-    std::vector<std::unique_ptr<Caller>> callers;
-    for (size_t i = 0; i < kBusyCalls; ++i) callers.push_back(make_probe(leader));
-    ClosedLoop loop(clock, std::move(callers), LoopOptions{Duration::zero(), busy_time});
-    const LoopResult load = loop.Run([] {}, kill_leader);
-    CHECK(load.calls > 0 && load.errors == 0) << "the leader was not busy: " << load.first_error;
-  } else {
-    kill_leader();
-  }
+  Kill(system, victim, signal);
+  const MonoTime killed = clock.Now();
   Probes probes(clock);
   MonoTime committed = kNever;
   for (size_t i = 0; committed == kNever; ++i) {
@@ -262,16 +194,10 @@ nlohmann::json RunGap(const Clock& clock, const System& system, const std::strin
     probes.Start(make_probe(channels[i % channels.size()]));
     committed = probes.FirstSuccess();
   }
-  nlohmann::json report = {{"run", is_busy ? "busy_gap" : "gap"},
-                           {"system", system.name},
-                           {"partitions", partitions},
-                           {"victim", victim + 1},
-                           {"next_commit_ms", Milliseconds(committed - killed)}};
-  if (is_quorum && partitions > 1) {
-    WaitForSurvivors(clock, &*cluster, topic, partitions, Survivors(system, victim));
-    report["all_led_ms"] = Milliseconds(clock.Now() - killed);
-  }
-  return report;
+  return {{"run", "gap"},
+          {"system", system.name},
+          {"victim", victim + 1},
+          {"next_commit_ms", Milliseconds(committed - killed)}};
 }
 
 }  // namespace quorum::bench

@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <chrono>
 #include <map>
 #include <memory>
 #include <optional>
@@ -14,7 +15,6 @@
 #include "tests/bench/quorum_callers.h"
 #include "tests/bench/quorum_cluster.h"
 #include "tests/bench/runs.h"
-#include "tests/bench/scenario.h"
 #include "tests/bench/unary_caller.h"
 
 namespace quorum::bench {
@@ -22,6 +22,7 @@ namespace {
 
 using Callers = std::vector<std::unique_ptr<Caller>>;
 
+double SecondsOf(Duration time) { return std::chrono::duration<double>(time).count(); }
 double MillisecondsOf(uint64_t nanoseconds) { return static_cast<double>(nanoseconds) / 1e6; }
 
 Callers EchoCallers(const std::string& address, const LoadSpec& spec) {
@@ -90,7 +91,7 @@ nlohmann::json RunLoad(const Clock& clock, const System& system, const LoadSpec&
   const LoopResult result = RunLoop(clock, MakeCallers(clock, system, spec), spec);
   CHECK_LT(result.errors, spec.loop.errors_max) << "too many failed calls: " << result.first_error;
   CHECK_GT(result.calls, 0u) << "no call ended in time: " << result.first_error;
-  return {{"seconds", Seconds(result.elapsed)},
+  return {{"seconds", SecondsOf(result.elapsed)},
           {"calls", result.calls},
           {"records", result.records},
           {"errors", result.errors},
@@ -102,12 +103,13 @@ nlohmann::json RunLoad(const Clock& clock, const System& system, const LoadSpec&
 
 nlohmann::json RunSyncFloor(const Clock& clock, const SyncSpec& spec) {
   const SyncFloor floor = MeasureSyncs(clock, spec.folder, spec.bytes, spec.time_max);
-  return {{"run", "fsync"},
-          {"bytes", spec.bytes},
-          {"syncs_per_second", static_cast<double>(floor.latency.count()) / Seconds(floor.elapsed)},
-          {"p50_ms", MillisecondsOf(floor.latency.Percentile(0.5))},
-          {"p99_ms", MillisecondsOf(floor.latency.Percentile(0.99))},
-          {"max_ms", MillisecondsOf(floor.latency.max())}};
+  return {
+      {"run", "fsync"},
+      {"bytes", spec.bytes},
+      {"syncs_per_second", static_cast<double>(floor.latency.count()) / SecondsOf(floor.elapsed)},
+      {"p50_ms", MillisecondsOf(floor.latency.Percentile(0.5))},
+      {"p99_ms", MillisecondsOf(floor.latency.Percentile(0.99))},
+      {"max_ms", MillisecondsOf(floor.latency.max())}};
 }
 
 }  // namespace quorum::bench

@@ -4,9 +4,9 @@ from collections.abc import Sequence
 
 from far_cases import FAR_CASES
 
-KEY_CASES = ("calls", "tls", "updates", "watchers", "many-watchers", "large", "batching", "log")
+KEY_CASES = ("calls", "tls", "updates", "watchers", "many-watchers", "large", "batching")
 FAULT_CASES = ("failovers", "counter", "frozen-watch", "cut", "moved")
-CASES = {"far": FAR_CASES, "keys": KEY_CASES + FAULT_CASES, "lead": ("owner", "handovers"),
+CASES = {"far": FAR_CASES, "keys": KEY_CASES + FAULT_CASES,
          "outages": ("silence", "short-silence", "open-puts", "troubles"),
          "history": ("history-calls", "history-idle", "history-watcher", "undo"),
          "leases": ("locks", "turns", "import", "expiry", "idle-leases", "holders")}

@@ -1,14 +1,12 @@
-"""The run `clients`: the rates of the Go and Python libraries, and their pauses when a node
-freezes."""
+"""The run `clients`: the rates of the Go, Java and Python libraries."""
 
 import dataclasses
-import signal
 import subprocess
 import time
 from pathlib import Path
 
 import lead
-from clusters import NODES, Cluster, Load, Quorum
+from clusters import Cluster, Load, Quorum
 from processes import Failure, Run
 from session import Session
 
@@ -16,12 +14,8 @@ from session import Session
 SHAPES = ((1, 1), (16, 1), (16, 16), (100, 100))
 # A writer learns the leaders, and a shard's table catches up, with the first appends.
 WARMUP_SECONDS = 0.5
-# Longer than an election, and than the timeout of Lead.
-FROZEN_SECONDS = 6
-COORDINATOR_FROZEN_SECONDS = lead.TIMEOUT_SECONDS + 4
-COPIES = 6
-PAUSE_RUNS = {"copies": "clients_pause", "machines": "clients_machine_pause"}
-OWNERS = 8
+# The JIT compilers share the cores with three nodes, and need this long without --quick.
+JAVA_WARMUP_SECONDS = 30
 
 
 class Bench:
@@ -30,6 +24,7 @@ class Bench:
         self.members = lead.Bench(session)
         self.program = session.place.folder / "client_load"
         self.python = ""
+        self.java: list[object] = []
 
     def build_go(self) -> None:
         self.members.build()
@@ -48,6 +43,7 @@ class Bench:
 
     def build(self) -> None:
         self.build_go()
+        self.java = self.build_java()
         done = subprocess.run(["tools/install/python_client_tools.sh"], stdout=subprocess.PIPE,
                               text=True, check=False)
         if done.returncode:
@@ -71,7 +67,11 @@ class Bench:
         if load.client == "python-producer":
             command = ["env", f"PYTHONPATH={Path.cwd()}/client/python", self.python, "-B",
                        "tests/bench/client_load.py", cluster.addresses(0), topic, load.partitions]
-        command += [load.outstanding, WARMUP_SECONDS, self.session.options.seconds]
+        warmup = WARMUP_SECONDS
+        if load.client == "java-producer":
+            command = [*self.java, cluster.addresses(0), topic, "producer"]
+            warmup = warmup if self.session.options.quick else JAVA_WARMUP_SECONDS
+        command += [load.outstanding, warmup, self.session.options.seconds]
         with cluster.spawn(load.client, command, True) as client:
             return cluster.follow(client)
 
@@ -100,68 +100,13 @@ class Bench:
                 raise Failure(f"quorumctl {line} has failed: {done.stderr.strip()}")
             time.sleep(0.2)
 
-    def pause(self, cluster: Quorum, role: str, kind: str) -> None:
-        """Node 1 leads. Each copy has a client of its own, so their streams use all nodes."""
-        self.members.create(cluster, "t", 1)
-        if kind == "machines":
-            self.control(cluster, "topic alter t --config=cleanup.policy=snapshot")
-        self.control(cluster, "quorum alter t --nodes=1,2,3 --wait")
-        self.control(cluster, "elect t:0 --to=1")
-        victim = cluster.nodes[1 if role == "leader" else 3].popen
-
-        def freeze(event: str) -> None:
-            if event == "begin":
-                time.sleep(0.2)
-                victim.send_signal(signal.SIGSTOP)
-
-        command = [self.program, cluster.addresses(0), "t", kind, COPIES, 1, FROZEN_SECONDS]
-        with cluster.spawn(kind, command, True) as client:
-            pause = client.result(freeze, lead.WAIT_SECONDS)["max_ms"]
-        run = {"run": PAUSE_RUNS[kind], "frozen": role, "pause_ms": pause}
-        self.session.note("clients", cluster.name, run, f" {kind}: frozen {role}, {pause:,.0f} ms")
-
-    def coordinator(self, cluster: Quorum) -> None:
-        """The hard case: the frozen node leads all partitions, and the next coordinator has a
-        replica of partition 0 only, so that it must ask other nodes about each claim."""
-        for node in (4, 5):
-            cluster.start(node)
-            cluster.await_ready(node)
-        group = self.members.create(cluster, "t", OWNERS)
-        self.control(cluster, "quorum alter t --nodes=1,4,5 --wait")
-        self.control(cluster, "quorum alter t:0 --nodes=1,2,3 --wait")
-        self.control(cluster, "elect t")
-        for node in NODES[1:]:
-            for partition in range(1, OWNERS):
-                # The node then remembers the leader.
-                self.control(cluster, f"append t:{partition} x --direct", node)
-        group.start(self.members.command(group, "idle"), *(f"m{n}" for n in range(OWNERS)))
-        group.wait(group.is_even)
-        time.sleep(2)
-        group.forget()
-        cluster.nodes[1].popen.send_signal(signal.SIGSTOP)
-        time.sleep(COORDINATOR_FROZEN_SECONDS)
-        group.read()
-        if (members := group.processes["m0"]).popen.poll() is not None:
-            raise members.failure("has lost its members")
-        run = {"run": "clients_coordinator", "owners": OWNERS, "lost": min(OWNERS, len(group.ends))}
-        self.session.note("clients", cluster.name, run, f": {run['lost']} owners lost their shard")
-
 
 def clients(session: Session) -> None:
     bench = Bench(session)
     players: list[str] = [name for name in ("etcd", "nats") if name in session.peers]
-    if own := "quorum" in session.options.systems:
+    if "quorum" in session.options.systems:
         bench.build()
-        players[1:1] = ["go-producer", "go-shard", "python-producer"]
+        players[1:1] = ["go-producer", "go-shard", "java-producer", "python-producer"]
     for player in session.turns(players):
         with session.attempt(f"clients, {player}"):
             bench.rates(player)
-    session.round = 1
-    if not own:
-        return
-    for kind in PAUSE_RUNS:
-        for role in ("follower", "leader"):
-            with session.attempt(f"clients, {kind}, frozen {role}"), bench.quorum() as cluster:
-                bench.pause(cluster, role, kind)
-    with session.attempt("clients, frozen coordinator"), bench.quorum() as cluster:
-        bench.coordinator(cluster)

@@ -156,14 +156,12 @@ class Cluster:
         return Usage([one.pid for one in self.nodes.values()], [one.pid for one in clients])
 
     def follow(self, client: Process, readers: Sequence[Process] = ()) -> Run:
-        """Does what a client asks for, and returns its result. If the client announces a measured
-        part, the result has its costs too. The readers measure until the end of that part."""
+        """Returns the result of a client. If the client announces a measured part, the result has
+        its costs too. The readers measure until the end of that part."""
         usages = []
 
         def on_event(event: str) -> None:
-            if event.startswith("start "):
-                self.start(int(event.split()[1]))
-            elif event in ("begin", "end"):
+            if event in ("begin", "end"):
                 usages.append(self.usage([client, *readers]))
             if event == "end":
                 for reader in readers:
@@ -236,10 +234,6 @@ class Quorum(Cluster):
 
     def run(self, verb: str, **flags: object) -> Run:
         return self.generate(self.programs.generator, verb, (), **flags)
-
-    def scenario(self, verb: str, **flags: object) -> Run:
-        """Makes a run that may ask for a fourth node (tests/bench/scenario.h)."""
-        return self.run(verb, addresses=self.addresses(0, (*NODES, 4)), **flags)
 
     def load(self, load: Load, warmup: float, seconds: float) -> Run:
         generator = self.programs.generator

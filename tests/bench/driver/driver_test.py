@@ -47,7 +47,7 @@ class OptionsTest(FolderTest):
 
     def test_bad_values_are_refused_with_the_name_of_their_flag(self):
         for flag in ("--rounds=0", "--seconds=nan", "--runs=load,", "--shapes=1x129", "--report",
-                     "--load=client=kafka", "--load=outstanding=0", "--rates=-1", "--systems=",
+                     "--load=client=kafka", "--load=outstanding=0", "--systems=",
                      "--writers-on=2", "--cases=get"):
             with self.subTest(flag), self.assertRaises(SystemExit):
                 options.parse([flag])
@@ -95,12 +95,12 @@ class Sleepers(Cluster):
 
 
 class ClusterTest(FolderTest):
-    def test_a_client_can_start_a_node_and_the_end_leaves_nothing(self):
+    def test_a_result_has_the_costs_of_the_nodes_and_the_end_leaves_nothing(self):
         with Sleepers("test", Place(self.folder, 0)) as cluster:
-            script = """printf '%s\n' 'start 2' begin end '{"calls": 7}'"""
+            script = """printf '%s\n' begin end '{"calls": 7}'"""
             run = cluster.follow(cluster.spawn("client", ["sh", "-c", script], True))
-        self.assertEqual((run["calls"], len(run["cpu_share_by_node"])), (7, 2))
-        self.assertEqual([node.popen.poll() for node in cluster.nodes.values()], [-9, -9])
+        self.assertEqual((run["calls"], len(run["cpu_share_by_node"])), (7, 1))
+        self.assertEqual([node.popen.poll() for node in cluster.nodes.values()], [-9])
         self.assertEqual(list(self.folder.iterdir()), [])
 
     def test_a_failover_hits_the_node_that_the_client_names_and_lasts_until_its_commit(self):

@@ -15,10 +15,8 @@ WATCHERS = APPENDERS = 1000
 # Puts and Gets choose among so many keys.
 CALLED_KEYS = 10_000
 VALUE_BYTES = 256
-# Lists and scans have one key for so many of --keys. A scan refuses a million.
+# Lists have one key for so many of --keys.
 FEWER_KEYS = 10
-# With one partition, a node would not need the hash.
-HASHED_PARTITIONS = 4
 # Three nodes that use less of a core are idle.
 IDLE_CPU_SHARE = 0.2
 
@@ -126,30 +124,8 @@ def _large(one: KeyCluster) -> None:
 def _batching(one: KeyCluster) -> None:
     one.create("t", "")
     for _ in one.session.turns([one]):
-        one.measure("own_appends", "t", "append", APPENDERS, VALUE_BYTES, 1, one.seconds)
+        one.measure("own_appends", "t", "append", APPENDERS, VALUE_BYTES, one.seconds)
         one.measure("shared_appends", "t", "batch", APPENDERS, one.seconds)
-
-
-def _log(one: KeyCluster) -> None:
-    """What the tables and the partitioner change for callers of LogService."""
-    compact = "--config=cleanup.policy=compact"
-    topics = {"plain": compact}
-    if one.cluster.name == "quorum":
-        topics["hashed"] = f"{compact} --config=key.partitioner=murmur2"
-    for topic, flags in topics.items():
-        one.create(topic, f"{flags} --partitions={HASHED_PARTITIONS}")
-    # A new process is slower, so the topics take turns at coming first.
-    for topic in sorted(topics, reverse=one.session.round % 2 == 0):
-        one.measure(f"append_{topic}", topic, "append", CALLERS, VALUE_BYTES, HASHED_PARTITIONS,
-                    one.seconds)
-    count = one.session.options.keys // FEWER_KEYS
-    one.create("scanned", compact)
-    one.call("scanned", "log-fill", count)
-    follower = min(set(NODES) - {one.leader("scanned")})
-    one.restart(follower)
-    # The first Get must not include the replica's search for its leader.
-    time.sleep(1)
-    one.measure("first_get", "scanned", "first-get", count, follower, one.seconds, keys=count)
 
 
 def keys(session: Session) -> None:
@@ -160,5 +136,4 @@ def keys(session: Session) -> None:
         "frozen-watch": key_faults.frozen_watch, "cut": key_faults.cut, "moved": key_faults.moved,
         "large": lambda case: case.alone(case.systems, _large, "--table-memory=1GiB"),
         "batching": lambda case: case.alone((side.name for side in case.sides), _batching),
-        "log": lambda case: case.alone((side.name for side in session.turns(case.sides)), _log),
     })

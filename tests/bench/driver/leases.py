@@ -25,7 +25,7 @@ def _locks(case: Case) -> None:
             one.measure("renew", "live", "renew", 1, one.seconds)
             one.measure("renewals", "live", "renew", MANY_CALLERS, one.seconds)
             if one.is_quorum:
-                one.measure("append", "plain", "append", 1, VALUE_BYTES, 1, one.seconds)
+                one.measure("append", "plain", "append", 1, VALUE_BYTES, one.seconds)
 
 
 def _import(one: KeyCluster) -> None:

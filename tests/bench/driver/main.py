@@ -20,7 +20,6 @@ import far
 import far_chart
 import history
 import instructions
-import java
 import keys
 import lead
 import leases
@@ -32,9 +31,6 @@ import report
 import report_far
 import results
 import runs
-import scenarios
-import secure
-import stubs
 import writers
 from clusters import PEERS, Place, Programs, require_free_ports
 from processes import Failure, Run
@@ -45,21 +41,18 @@ README = Path("README.md")
 CHARTS = {"throughput.svg": chart.draw, report_far.CHART: far_chart.draw}
 GENERATOR = "tests/bench/quorum_bench"
 RUNS = {
-    "writers": writers.writers,
-    "load": runs.loads, "open": runs.loads, "pair": runs.pair, "spread": runs.spread,
-    "tails": runs.tails, "catchup": runs.catchup, "kills": runs.kills, "many": runs.many,
-    "instructions": instructions.instructions,
-    "syncs": runs.syncs, "idle": scenarios.idle, "busy": scenarios.busy,
-    "compact": scenarios.compact, "space": scenarios.space, "install": scenarios.install,
-    "catalog": scenarios.catalog, "voters": scenarios.voters, "secure": secure.secure,
-    "relayed": scenarios.relayed, "lead": lead.lead, "clients": clients.clients,
-    "tables": lead.idle_tables, "overload": runs.overload, "stubs": stubs.stubs,
-    "java": java.java, "far": far.far, "keys": keys.keys, "replays": replays.replays,
-    "backups": backups.backups, "leases": leases.leases, "disks": disks.disks,
-    "outages": outages.outages, "history": history.history,
+    "writers": writers.writers, "load": runs.loads, "pair": runs.pair, "kills": runs.kills,
+    "many": runs.many, "instructions": instructions.instructions, "syncs": runs.syncs,
+    "relayed": runs.relayed, "lead": lead.lead, "clients": clients.clients,
+    "tables": lead.idle_tables, "overload": runs.overload, "far": far.far, "keys": keys.keys,
+    "replays": replays.replays, "backups": backups.backups, "leases": leases.leases,
+    "disks": disks.disks, "outages": outages.outages, "history": history.history,
 }
+# The other runs have clients of their own.
+GENERATOR_RUNS = {"writers", "load", "pair", "kills", "many", "instructions", "syncs", "relayed",
+                  "overload"}
 # The runs that measure peers, with these peers.
-PEERS_OF = {"load": PEERS, "open": PEERS, "syncs": PEERS, "kills": PEERS, "lead": ("etcd",),
+PEERS_OF = {"load": PEERS, "syncs": PEERS, "kills": PEERS, "lead": ("etcd",),
             "clients": ("etcd", "nats"), "writers": PEERS, "far": ("etcd", "nats"),
             "keys": ("etcd",), "leases": ("etcd",), "outages": ("etcd",)}
 
@@ -82,20 +75,16 @@ def _program(path: str, *folders: Path) -> Path:
 
 def _sides(options: argparse.Namespace) -> list[Programs]:
     """Builds the programs that are not given."""
-    # These runs have clients of their own.
-    unused = set(options.runs) <= {"lead", "clients", "tables", "stubs", "java", "keys", "replays",
-                                   "backups", "leases", "disks", "far", "outages", "history"}
+    unused = GENERATOR_RUNS.isdisjoint(options.runs)
     if not options.bin:
         options.bin = Path("bazel-bin")
         _output("tools/dev/build.sh", "--config=release", "//service/server:quorumd",
-                "//tests/integration/harness:libstuck_sync.so", "//client/quorumctl",
-                *[] if unused else ["//tests/bench:quorum_bench"])
+                "//client/quorumctl", *[] if unused else ["//tests/bench:quorum_bench"])
     generator = options.generator or (Path(GENERATOR) if unused else
                                       _program(GENERATOR, options.bin, Path("bazel-bin")))
     quorumd = _program("service/server/quorumd", options.bin)
     _output("tools/release/flavour.py", str(quorumd))
-    if set(options.runs) & {"secure", "clients", "stubs", "java", "far", "replays", "backups",
-                            "keys", "leases", "disks", "outages", "history"}:
+    if not GENERATOR_RUNS.issuperset(options.runs):
         options.quorumctl = _program("client/quorumctl/quorumctl", options.bin)
         _output("tools/release/flavour.py", str(options.quorumctl))
     sides = [Programs("quorum", quorumd, generator.resolve(), options.quorumd)]
@@ -173,12 +162,11 @@ def _measure(options: argparse.Namespace) -> list[str]:
     results.append(options.results, _facts(options, sides, peers) | {"missing": missing})
     session = Session(options, Place(options.dir.resolve(), options.base_port), sides, peers)
     session.tell(f"the results go to {options.results}")
-    wanted = [name for name in RUNS if name in options.runs
-              and ("quorum" in options.systems or name in PEERS_OF)]
-    for function, name in {RUNS[name]: name for name in wanted}.items():
-        session.round = 1
-        with session.attempt(name):
-            function(session)
+    for name, function in RUNS.items():
+        if name in options.runs and ("quorum" in options.systems or name in PEERS_OF):
+            session.round = 1
+            with session.attempt(name):
+                function(session)
     return session.failures
 
 
@@ -186,9 +174,14 @@ def _save(measured: list[Run]) -> None:
     texts = {page: page.read_text("utf-8") for page in (PAGE, README)}
     measured = pages.published("".join(texts.values()), measured)
     pages.require_complete(measured, flags.SAVED_ROUNDS_MIN)
-    for page, text in texts.items():
-        page.write_text(pages.save(text, measured), "utf-8")
-        print(f"dev: saved in {page}", file=sys.stderr)
+    for name, parts in pages.partial("".join(texts.values()), measured).items():
+        print(f"dev: the table {name} is not saved, because it lacks {', '.join(parts)}",
+              file=sys.stderr)
+    saved = {page: pages.save(text, measured) for page, text in texts.items()}
+    for page, text in saved.items():
+        if text != texts[page]:
+            page.write_text(text, "utf-8")
+            print(f"dev: saved in {page}", file=sys.stderr)
     for name, draw in CHARTS.items():
         if picture := draw(measured):
             PAGE.with_name(name).write_text(picture, "utf-8")

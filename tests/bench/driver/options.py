@@ -14,16 +14,14 @@ from troubles import TROUBLES
 
 SYSTEMS = ("quorum", "etcd", "nats", "kafka", "floors")
 DEFAULT_RUNS = ("writers", "kills", "many", "relayed", "tables", "overload")
-OTHER_RUNS = ("load", "open", "spread", "tails", "catchup", "syncs", "secure", "instructions",
-              "idle", "busy", "compact", "space", "install", "catalog", "voters", "lead", "clients",
-              "stubs", "java", "far", "replays", "backups", "keys", "leases", "disks", "outages",
-              "history")
+OTHER_RUNS = ("load", "syncs", "instructions", "lead", "clients", "far", "replays", "backups",
+              "keys", "leases", "disks", "outages", "history")
 CLIENTS = ("append", "producer", "batch", "idempotent")
 # Each saved figure is the median of at least so many rounds.
 SAVED_ROUNDS_MIN = 3
 # The value of each flag without and with --quick.
 DEFAULTS = {"seconds": (10, 1), "kafka_warmup": (60, 5), "kills": (0, 2),
-            "lag": (500_000, 100_000), "many": (10_000, 1000), "starts": (20, 2), "settle": (10, 2),
+            "many": (10_000, 1000), "settle": (10, 2),
             "backups": (1000, 100), "keys": (1_000_000, 20_000), "trouble_seconds": (600, 10)}
 EXAMPLES = """\
   ./dev bench --save                      the default runs, saved in docs/benchmarks.md
@@ -76,10 +74,6 @@ def _shapes(text: str) -> list[tuple[int, int]]:
             for calls, _, records in parts]
 
 
-def _rates(text: str) -> list[int]:
-    return [_whole(1, 1_000_000)(rate) for rate in text.split(",")]
-
-
 def _round_trips(text: str) -> list[int]:
     # The timeouts of the systems and of their clients leave no room for more.
     return list(dict.fromkeys(_whole(1, 200)(ms) for ms in text.split(",")))
@@ -126,8 +120,6 @@ def _add_runs(add: Callable[..., object]) -> None:
     add("--shapes", type=_shapes, default="1,16,100,1000,1x100,16x100", metavar="LIST",
         help="OUTSTANDINGxRECORDS of the run load (default %(default)s)")
     add("--single", dest="shapes", action="store_const", const=[(1, 1)], help="--shapes=1x1")
-    add("--rates", type=_rates, default="5000", metavar="LIST",
-        help="calls a second of the run open (default %(default)s)")
     add("--rtt-ms", type=_round_trips, default="2,60", metavar="LIST",
         help="round-trip times between the nodes in far (default %(default)s)")
     add("--fsync-ms", type=_whole(0, 100), default=2, metavar="N",
@@ -140,31 +132,25 @@ def _add_runs(add: Callable[..., object]) -> None:
     add("--trouble-seconds", type=_seconds, metavar="S",
         help="their time in all rounds together (default 600)")
     add("--partitions", type=_whole(1, 9999), default=1000, metavar="N",
-        help="partitions of spread, idle, install, the cold start of replays, and the idle cases "
-        "of leases and history (default 1000)")
+        help="partitions of the cold start of replays, and of the idle cases of "
+        "leases and history (default 1000)")
     add("--keys", type=_whole(1000, 2_000_000), metavar="N",
-        help="keys of the Gets in keys, whose lists and scans have a tenth, and of the "
+        help="keys of the Gets in keys, whose lists have a tenth, and of the "
         "largest undo in history (default 1000000)")
     add("--tails", type=_whole(1, 10_000), default=1000, metavar="N",
-        help="readers of tails and replays (default 1000)")
+        help="readers of replays (default 1000)")
     add("--backups", type=_whole(100, 10**6), metavar="N",
         help="runs of backup --into in backups (default 1000)")
-    add("--lag", type=_whole(100, 10**9), metavar="N",
-        help="records that a node lacks in catchup (default 500000)")
     add("--kills", type=_whole(1, 999), metavar="N",
         help="kills and freezes of a leader (default 5, and three times as many kills of Quorum's; "
-             "8 in idle, 100 in busy; in keys 20, and half as many freezes), "
+             "in keys 20, and half as many freezes), "
              "or kills of a member (default 5)")
     add("--many", type=_whole(1, 10_000), metavar="N",
-        help="partitions of many, idle shards of tables, topics of catalog, watchers of "
+        help="partitions of many, idle shards of tables, watchers of "
         "many-watchers, and keys that expire at once in leases; relayed has four fifths as many "
         "tails (default 10000)")
     add("--settle", type=_seconds, metavar="S",
         help="scale of the pauses and of the idle times (default 10)")
-    add("--starts", type=_whole(1, 999), metavar="N",
-        help="pairs of starts in catalog (default 20)")
-    add("--rate", type=_whole(1, 99_999), default=300, metavar="N",
-        help="appends a second in install (default 300)")
 
 
 def parse(arguments: Sequence[str]) -> argparse.Namespace:
@@ -178,9 +164,8 @@ def parse(arguments: Sequence[str]) -> argparse.Namespace:
     add("--generator", type=Path, metavar="FILE",
         help="quorum_bench (default: that of --bin, or else of bazel-bin)")
     add("--against", metavar="COMMIT|DIR",
-        help="another quorumd for writers, kills, many, overload, spread, tails, catchup, "
-        "instructions, far, disks, keys, leases, outages, replays and --load. Its figures are "
-        "never saved")
+        help="another quorumd for writers, kills, many, overload, instructions, far, disks, keys, "
+        "leases, outages, replays and --load. Its figures are never saved")
     add("--against-generator", type=Path, metavar="FILE",
         help="another quorum_bench for that side, to compare two clients")
     add("--quorumd", type=str.split, default=[], metavar="FLAGS",
@@ -193,8 +178,8 @@ def parse(arguments: Sequence[str]) -> argparse.Namespace:
         help="each result is appended here (default: a new file in --dir)")
     add("--report", action="store_true", help="only makes the report of --results")
     add("--save", action="store_true",
-        help="also writes the measured parts of docs/benchmarks.md and README.md, and the charts. "
-             "It refuses a figure that lacks those of its peers")
+        help="also writes the charts, and each table of docs/benchmarks.md and README.md whose "
+             "cases were all measured. It refuses a figure that lacks those of its peers")
     options = parser.parse_args(arguments)
     if options.report and not options.results:
         parser.error("--report needs --results=FILE")
@@ -207,8 +192,6 @@ def parse(arguments: Sequence[str]) -> argparse.Namespace:
                      "not go with --quick")
     options.runs = ["pair"] if options.load else options.runs or DEFAULT_RUNS
     options.cases = selected(options.cases)
-    if "clients" in options.runs:
-        options.runs += ["stubs", "java"]
     for name, values in DEFAULTS.items():
         if getattr(options, name) is None:
             setattr(options, name, values[options.quick])

@@ -1,28 +1,40 @@
 """Puts measured sections into a page, between their two markers. All other text stays.
 
 A page compares Quorum only with its peers. So it never gets the runs of --against, and no figure
-without those of the peers beside it.
+without those of the peers beside it. A section is replaced only as a whole, so that no old row
+stands among new ones.
 """
 
 import re
+import textwrap
 from collections.abc import Iterator, Sequence
 
 import report
 import report_keys
 from clusters import PEERS, Load
 from processes import Failure, Run
-from tables import NAMES, part, table
+from tables import NAMES, part
 from writers import PLAYERS
 
 END = "<!-- end -->"
-# Several runs share each of these tables. New rows replace those that are equal in this column.
-SHARED = {"summary": 0, "costs": -1} | dict.fromkeys(report_keys.TABLES, -1)
+
+
+def _shown(pages: str) -> dict[str, set[str]]:
+    """The parts of each section that the pages have."""
+    return {name: set(parts.split()) for name, _, parts, _ in report.SECTIONS
+            if f"<!-- measured: {name} -->" in pages}
 
 
 def published(pages: str, runs: Sequence[Run]) -> list[Run]:
-    shown = {word for name, _, parts, _ in report.SECTIONS if f"<!-- measured: {name} -->" in pages
-             for word in parts.split()}
+    shown = set().union(*_shown(pages).values())
     return [run for run in runs if run["system"] != "against" and part(run) in shown]
+
+
+def partial(pages: str, runs: Sequence[Run]) -> dict[str, list[str]]:
+    """The sections of which only some parts were measured, with the parts that they lack."""
+    measured = set(map(part, runs))
+    return {name: sorted(parts - measured) for name, parts in _shown(pages).items()
+            if parts & measured and parts - measured}
 
 
 def _systems_beside(run: Run) -> Sequence[str]:
@@ -65,59 +77,33 @@ def require_complete(runs: Sequence[Run], rounds_min: int) -> None:
                       "same --results")
 
 
-def _rows(text: str) -> list[list[str]]:
-    """The header and the body of a table."""
-    rows = [[cell.strip() for cell in line.split("|")[1:-1]] for line in text.strip().splitlines()]
-    return rows[:1] + rows[2:]
-
-
-def _merged(old: str, new: str, column: int) -> list[str]:
-    header, *added = _rows(new)
-    kept = _rows(old)[1:]
-    return table(header, (row for key in dict.fromkeys(row[column] for row in kept + added)
-                          for row in ([one for one in added if one[column] == key]
-                                      or [one for one in kept if one[column] == key])))
-
-
-def _setup(runs: Sequence[Run]) -> list[str]:
-    """The commands, the versions and the machine."""
+def _setup(name: str, runs: Sequence[Run]) -> str:
+    """The commands, the versions and the machine of a section."""
     facts = [run["facts"] for run in runs]
+    if len({(one["versions"]["quorum"], one["machine"]) for one in facts}) > 1:
+        raise Failure(f"nothing is saved, because the rows of {name} are from different builds or "
+                      "machines. Measure them with a new --results")
     commands = (re.sub(r" --(against|systems)[= ]\S+", "", one["command"]) for one in facts)
-    versions = (f"{name} {run['facts']['versions'][system].split()[0]}"
-                for system, name in NAMES.items() for run in runs
+    versions = (f"{title} {run['facts']['versions'][system].split()[0]}"
+                for system, title in NAMES.items() for run in runs
                 if run["system"] == system and system in run["facts"]["versions"])
-    # The page describes its two usual machines once, above the table.
-    machines = (re.sub(r"^2 cores of .*(Xeon|EPYC).*", r"\1", one["machine"]) for one in facts)
-    return [", ".join(dict.fromkeys(texts)) for texts in (
-        (f"`{command}`" for command in commands), versions, machines)]
-
-
-def _setups(old: str, runs: Sequence[Run]) -> list[str]:
-    """Parts with the same setup share a row."""
-    setups = {name: setup for names, *setup in _rows(old)[1:] for name in names.split(", ")}
-    setups |= {name: _setup([run for run in runs if part(run) == name])
-               for name in dict.fromkeys(map(part, runs))}
-    rows: dict[tuple[str, ...], list[str]] = {}
-    for name, setup in setups.items():
-        rows.setdefault(tuple(setup), []).append(name)
-    return table(["cases", "command", "versions", "machine"],
-                 ([", ".join(names), *setup] for setup, names in rows.items()))
+    lines = [f"* `{command}`" for command in dict.fromkeys(commands)]
+    return "\n".join([textwrap.fill(f"{', '.join(dict.fromkeys(versions))}; {facts[0]['machine']}:",
+                                    140), "", *lines])
 
 
 def save(page: str, runs: Sequence[Run]) -> str:
-    """Replaces only the figures of these published runs."""
+    """Replaces the sections that these published runs fill."""
     texts = {section.name: section.text for section in report.sections(runs)}
+    shown, lacking = _shown(page), partial(page, runs)
 
     def replaced(found: re.Match[str]) -> str:
-        marker, name, old = found.groups()
-        if name == "setups":
-            lines = _setups(old, runs)
-        elif name not in texts:
+        marker, name = found.groups()
+        if name not in texts or name in lacking:
             return found[0]
-        else:
-            lines = _merged(old, texts[name], SHARED[name]) if name in SHARED else [texts[name]]
-        return "\n".join([marker, "", *lines, "", END])
+        setup = _setup(name, [run for run in runs if part(run) in shown[name]])
+        # The README leaves the setup to docs/benchmarks.md.
+        return "\n\n".join([marker, texts[name], *[setup] * (name != "summary"), END])
 
     # A section whose end marker is lost must not take the next section with it.
-    return re.sub(rf"(?s)(<!-- measured: (\w+) -->)((?:(?!<!-- measured: ).)*?){END}", replaced,
-                  page)
+    return re.sub(rf"(?s)(<!-- measured: (\w+) -->)(?:(?!<!-- measured: ).)*?{END}", replaced, page)

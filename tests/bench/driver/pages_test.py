@@ -36,39 +36,41 @@ def rounds(runs):
 class SaveTest(unittest.TestCase):
     def test_other_programs_and_the_circumstances_of_a_run_leave_no_trace(self):
         def runs(system, **others):
-            return [puts(system, 5, **others), load(system, 5, "writers", **others),
-                    load(system, 5, "far", rtt_ms=60, case="crowd", **others),
-                    load(system, 5, "tables", shards=5, tables=True, cpu_share=1, **others)]
+            return [load(system, 5, "writers", **others),
+                    load(system, 5, "far", rtt_ms=60, case="crowd", **others)]
 
-        page = page_with("setups", *(name for name, *_ in report.SECTIONS))
+        page = page_with(*(name for name, *_ in report.SECTIONS))
         facts = FACTS | {"command": "./dev bench --against=0123abc", "date": "2001-01-01",
                          "versions": {"quorum": "1.0 (commit 4567def)", "against": "0.9"}}
         compared = runs("quorum", facts=facts, foreign_cpu_share=1) + runs("against", facts=facts)
         self.assertEqual(saved(page, compared), saved(page, runs("quorum")))
-        self.assertIn("Puts/s", saved(page, compared))
+        self.assertIn("records/s", saved(page, compared))
 
-    def test_a_case_replaces_only_its_own_rows(self):
-        for name in ("keys", "summary"):
-            page = saved(page_with(name), [puts("quorum", 5), fan_out("quorum")])
-            page = saved(page, [puts("quorum", 6), puts("etcd", 7)])
-            self.assertEqual([row[1:3] for row in cells(page)], [["**6**", "7"], ["2.0", "-"]])
+    def test_a_section_is_replaced_whole_or_not_at_all(self):
+        traffic = {"run": "traffic", "row": "traffic", "rtt_ms": 60, "bytes": 7}
+        batches = {"run": "batches_512", "row": "batches", "rtt_ms": 60, "mb_per_second": 5}
+        page = saved(page_with("links"), [traffic, batches, batches | {"run": "batches_2048"}])
+        self.assertEqual(saved(page, [traffic | {"bytes": 8}]), page)
+        self.assertEqual(pages.partial(page, [traffic]), {"links": ["batches"]})
+        page = saved(page, [traffic | {"bytes": 8}, batches])
+        self.assertEqual([row[1] for row in cells(page)], ["8", "5.0"])
 
     def test_other_sections_stay_even_if_an_end_marker_is_lost(self):
-        page = saved(page_with("keys", "writers"), [load("quorum", 1, "writers")])
+        page = saved(page_with("far", "writers"), [load("quorum", 1, "writers")])
         for old in (page, page.replace(pages.END, "", 1)):
-            self.assertEqual(saved(old, [puts("quorum", 5)]).split("Prose.")[1],
-                             page.split("Prose.")[1])
+            new = saved(old, [load("quorum", 5, "far", rtt_ms=60, case="crowd")])
+            self.assertEqual(new.split("Prose.")[1], page.split("Prose.")[1])
 
-    def test_each_case_keeps_the_machine_on_which_it_was_measured(self):
-        page = pages.save(page_with("setups"), complete([puts("quorum", 5), fan_out("quorum")]))
-        self.assertEqual(cells(page),
-                         [["calls, watchers", "`./dev bench`", "Quorum 1.0", "a machine"]])
-        page = pages.save(page, complete([fan_out("quorum", facts=FACTS | {"machine": "another"})]))
-        self.assertEqual([row[::3] for row in cells(page)],
-                         [["calls", "a machine"], ["watchers", "another"]])
+    def test_a_section_names_its_one_build_and_machine(self):
+        first = load("quorum", 1, "writers")
+        self.assertIn("Quorum 1.0; a machine:\n\n* `./dev bench`\n",
+                      saved(page_with("writers"), [first]))
+        for change in ({"machine": "another"}, {"versions": {"quorum": "1.1"}}):
+            with self.assertRaisesRegex(Failure, "different builds or machines"):
+                saved(page_with("writers"), [first, first | {"facts": FACTS | change}])
 
     def test_runs_that_no_page_shows_are_left_out(self):
-        runs = complete([{"run": "gap"}, {"run": "catchup"}])
+        runs = complete([{"run": "gap"}, {"run": "syncs"}])
         self.assertEqual(pages.published(page_with("kills"), runs), runs[:1])
 
 

@@ -9,17 +9,12 @@ import report_clients
 import report_disk
 import report_far
 import report_history
-import report_java
 import report_keys
-import report_lead
 import report_page
-import report_scenarios
-import report_stubs
 import report_summary
 from cases import CASES, FAULT_CASES, KEY_CASES
 from processes import Run
 from tables import (
-    CLIENTS,
     NAMES,
     by_load,
     by_player,
@@ -87,33 +82,11 @@ def _pair(runs: Sequence[Run]) -> list[str]:
     return _load_table(runs, FIGURES + (BEHIND if has_tails else []), with_ratio=True)
 
 
-def _secure(runs: Sequence[Run]) -> list[str]:
-    rows = []
-    for label, loads in by_load(runs).items():
-        for client in sorted({run["load"]["client"] for run in loads}):
-            sides = [of_kind(loads, "secure", system=side, client=client)
-                     for side in ("quorum", "secure")]
-            if all(sides):
-                plain, secured = (median(side, "records_per_second") for side in sides)
-                rows.append([label, CLIENTS[client],
-                             *(spread(side, "records_per_second") for side in sides),
-                             number(secured / plain, 2),
-                             " / ".join(number(median(side, "cpu_us"), 1) for side in sides)])
-    return table(["load", "client", "records/s, plaintext", "with TLS, a JWT and 10,000 grants",
-                  "ratio", "CPU µs a call"], rows)
-
-
 def _instructions(runs: Sequence[Run]) -> list[str]:
     others = of_kind(runs, "instructions", system="against")
     base = median(others or runs, "instructions")
     return table(["system", "instructions of three nodes for one Append", "ratio"], (
         [who, spread(group, "instructions"), number(median(group, "instructions") / base, 3)]
-        for who, group in by_player(runs).items()))
-
-
-def _catchup(runs: Sequence[Run]) -> list[str]:
-    return table(["system", "MiB of keys and values", "MiB/s, start included"], (
-        [who, spread(group[:1], "mib"), spread(group, "mib_per_second")]
         for who, group in by_player(runs).items()))
 
 
@@ -132,7 +105,7 @@ def _syncs(runs: Sequence[Run]) -> list[str]:
 
 
 # The parts in each table of report_keys.py.
-_PARTS = {"keys": " ".join(case for case in KEY_CASES if case != "log"),
+_PARTS = {"keys": " ".join(KEY_CASES),
           "leases": " ".join(CASES["leases"]),
           "faults": " ".join([*FAULT_CASES, "owner", *CASES["outages"]]),
           "links": "traffic batches"}
@@ -143,29 +116,20 @@ SECTIONS: list[tuple[str, str, str, Callable[[Sequence[Run]], Iterable[str]]]] =
     ("method", "Method of the writers", "writers", report_page.method),
     ("ratios", "Ratios", "writers", report_page.ratios),
     ("load", "Throughput and latency", "load", _throughput),
-    ("open", "Latency at a fixed rate", "open", lambda runs: _load_table(runs, FIGURES[:3])),
-    ("spread", "Many active partitions", "spread", lambda runs: _load_table(runs, FIGURES[:3])),
-    ("tails", "Many readers", "tails", lambda runs: _load_table(runs, FIGURES[:2] + BEHIND)),
-    ("catchup", "Catch-up", "catchup", _catchup),
     ("kills", "Failover", "kills", report_page.kills),
     ("far", "Zones and regions", "far", report_far.lines),
     ("costs", "Costs", "many tables relayed overload disks replays backups", report_page.costs),
     *((name, "", parts, partial(report_keys.page_lines, name)) for name, parts in _PARTS.items()),
-    ("comparison", "Comparison", " ".join([*_PARTS.values(), "log"]), report_keys.comparison),
+    ("comparison", "Comparison", " ".join(_PARTS.values()), report_keys.comparison),
     ("disks", "Slow and full disks", "disks", report_disk.disks),
     ("replays", "Replays from disk", "replays", report_disk.replays),
     ("backups", "Frequent backups", "backups", report_disk.backups),
     ("history", "History", "history-calls history-idle history-watcher", report_history.costs),
     ("undo", "Undo", "undo", report_history.undo),
-    ("summary", "", "writers kills calls watchers large batching", report_summary.lines),
-    ("lead", "Lead", "lead", report_lead.lines),
-    ("clients", "The Go and Python libraries", "clients", report_clients.lines),
-    ("java", "The Java library", "java", report_java.lines),
-    ("stubs", "The examples with plain stubs", "stubs", report_stubs.lines),
-    ("secure", "The price of security", "secure", _secure),
+    ("summary", "", "writers kills calls", report_summary.lines),
+    ("clients", "The libraries", "clients", report_clients.lines),
     ("instructions", "Instructions of an append", "instructions", _instructions),
     ("syncs", "Syncs before the answer", "syncs", _syncs),
-    *((name, title, name, lines) for name, title, lines in report_scenarios.SECTIONS),
 ]
 
 

@@ -5,18 +5,6 @@ from collections.abc import Iterator, Sequence
 from processes import Run
 from tables import RATE, by_load, by_player, cell, median, of_kind, spread, table
 
-PAUSES = {"clients_pause": "`Shard.Put`", "clients_machine_pause": "`Machine.Propose` or `Sync`"}
-
-
-def _freezes(runs: Sequence[Run]) -> Iterator[list[str]]:
-    for kind, call in PAUSES.items():
-        for run in of_kind(runs, kind):
-            yield [f"longest pause of {call} when the {run['frozen']} freezes",
-                   f"{run['pause_ms']:,.0f} ms"]
-    for run in of_kind(runs, "clients_coordinator"):
-        yield ["owners that lose their shard when the coordinator freezes",
-               f"{run['lost']} of {run['owners']}"]
-
 
 def _rates(runs: Sequence[Run]) -> Iterator[list[str]]:
     for label, loads in by_load(of_kind(runs, "clients_rate")).items():
@@ -27,5 +15,4 @@ def _rates(runs: Sequence[Run]) -> Iterator[list[str]]:
 
 def lines(runs: Sequence[Run]) -> list[str]:
     header = ["load", "system", "records/s", "p50 ms", "p99 ms", "client's CPU µs"]
-    return [*table(["case", "result"], _freezes(runs)), "",
-            *table(header, _rates(runs))]
+    return table(header, _rates(runs))

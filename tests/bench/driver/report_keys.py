@@ -49,12 +49,7 @@ def _longest_life(lives: list[float]) -> float:
 _CALLS = [(verb, f"{count} caller{'s' * (count > 1)}", f"{verb.lower()}_{count}")
           for verb in ("Put", "Get") for count in (1, MANY_CALLERS)]
 RATES = [Row(f"{verb}s/s, {callers}", kind, RATE) for verb, callers, kind in _CALLS]
-WATCHES = [
-    Row(f"Watch, p99 ms, {WATCHERS:,} on distinct keys", f"watch_{WATCHERS}", "p99_ms", 1),
-    Row(f"Watch, p50 ms, last of {WATCHERS:,} on one key", "fan_out", "p50_ms", 1)]
-FIRST_GET = Row("failover to a Get among {keys:,} keys, ms", "failover", "ms")
-SHARED_APPENDS = Row(f"records/s, {APPENDERS:,} callers, a stub that batches", "shared_appends",
-                     RATE, has_etcd=False)
+PUTS = RATES[1]
 TURNS = [
     Row("two clients that lock for {hold_ms} ms in a loop, the smaller share of turns", "lock_pair",
         "least_share", 2, combine=min),
@@ -98,16 +93,18 @@ TABLES = {
             "ms_per_call", 3),
         Row(f"the same, {CALLERS} callers on one key, ms per update", "contend", "ms_per_call", 2),
         Row("List of 100 among {keys:,} keys, p50 ms", "list", "p50_ms", 2),
-        *WATCHES,
+        Row(f"Watch, p99 ms, {WATCHERS:,} on distinct keys", f"watch_{WATCHERS}", "p99_ms", 1),
+        Row(f"Watch, p50 ms, last of {WATCHERS:,} on one key", "fan_out", "p50_ms", 1),
         Row("the same at two writes a second", "rare_fan_out", "p50_ms", 1),
         Row("Watch, p99 ms, {watchers:,} on distinct keys", "watch_many", "p99_ms", 1),
         Row("Get among {keys:,} keys, p50 ms", "get", "p50_ms", 2),
-        FIRST_GET,
+        Row("failover to a Get among {keys:,} keys, ms", "failover", "ms"),
         Row("the leader's RSS, bytes per key", "get", "rss_per_key"),
         Row("`--table-memory`, bytes per key", "table", "table_per_key", has_etcd=False),
         Row(f"records/s, {APPENDERS:,} callers with an Append each", "own_appends", RATE,
             has_etcd=False),
-        SHARED_APPENDS],
+        Row(f"records/s, {APPENDERS:,} callers, a stub that batches", "shared_appends", RATE,
+            has_etcd=False)],
     "leases": [
         Row("acquire and release a lock, p50 ms", "lock", "p50_ms", 2),
         *TURNS,
@@ -168,11 +165,7 @@ DETAILS = [
       for name, trouble in TROUBLES.items() for count in ("writes", "failed")),
     Row("increments without an outcome", "counter", "failed", combine=sum),
     Row("`put` / `get` at a cut node", "cut", "ratio", 2),
-    Row("CPU µs of an append as large as a renewal", "append", "cpu_us"),
-    Row("LogService: Get among {keys:,} keys, p50 ms", "first_get", "p50_ms", 2),
-    Row("LogService: first Get after a start, ms", "first_get", "first_ms"),
-    Row("LogService: CPU µs of an append", "append_plain", "cpu_us"),
-    Row("the same with a partitioner", "append_hashed", "cpu_us")]
+    Row("CPU µs of an append as large as a renewal", "append", "cpu_us")]
 
 
 def page_lines(section: str, runs: Sequence[Run]) -> list[str]:

@@ -2,9 +2,9 @@
 
 from collections.abc import Iterator, Sequence
 
-import report_keys
 from clusters import Etcd, Kafka, Nats
 from processes import Run
+from report_keys import PUTS
 from runs import SILENCE_TIMEOUT_MS
 from tables import NAMES, RATE, marked, median, number, of_kind, table
 
@@ -29,26 +29,19 @@ def _writers(runs: Sequence[Run], client: str, systems: Sequence[str], **load: i
             and (run["system"] != "quorum" or run["load"]["client"] == client)]
 
 
-def _keys(runs: Sequence[Run], *rows: report_keys.Row) -> Iterator[list[str]]:
-    return ([row.title(runs), *row.cells(runs), "", "", ""]
-            for row in rows if of_kind(runs, row.kind))
-
-
 def _rows(runs: Sequence[Run]) -> Iterator[list[str]]:
-    yield from _keys(runs, *report_keys.RATES, *report_keys.WATCHES)
+    if of_kind(runs, PUTS.kind):
+        yield [PUTS.title(runs), *PUTS.cells(runs), "", "", ""]
     yield from _row("records/s, 1,000 callers, a call each",
                     _writers(runs, "append", UNBATCHED, **FULL_LOAD), RATE)
-    yield from _keys(runs, report_keys.SHARED_APPENDS)
-    for label, systems, load in (("1,000 outstanding", BATCHED, FULL_LOAD),
-                                 ("1,000 partitions", BATCHED, {"partitions": 1000}),
-                                 ("batches of 100", SYSTEMS, {"records": 100})):
+    for label, load in (("1,000 outstanding", FULL_LOAD),
+                        ("1,000 partitions", {"partitions": 1000})):
         yield from _row(f"Producer records/s, {label}",
-                        _writers(runs, "producer", systems, **load), RATE)
+                        _writers(runs, "producer", BATCHED, **load), RATE)
     for frozen, what in ((False, "process"), (True, "machine")):
         gaps = [run for run in of_kind(runs, "gap", frozen=frozen)
                 if run["timeout_ms"] == DEFAULT_TIMEOUTS_MS.get(run["system"])]
         yield from _row(f"failover if the {what} dies, ms", gaps, "next_commit_ms")
-    yield from _keys(runs, report_keys.FIRST_GET)
 
 
 def lines(runs: Sequence[Run]) -> list[str]:

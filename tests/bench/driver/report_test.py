@@ -24,7 +24,7 @@ def load(system, rate, kind="load", shape=None, **others):
 
 
 def complete(runs):
-    rows = {"floor": "load", "gap": "kills", "ready": "many", "start": "catalog"}
+    rows = {"floor": "load", "gap": "kills", "ready": "many"}
     return [{"system": "quorum", "facts": FACTS, "row": rows.get(run["run"], run["run"])} | run
             for run in runs]
 
@@ -102,12 +102,12 @@ class PageTest(unittest.TestCase):
         runs = [load("quorum", 2500, "writers", full | {"client": "producer"}),
                 load("quorum", 1000, "writers", full), load("kafka", 2000, "writers", full),
                 load("kafka-no-fsync", 3000, "writers", full), load("nats", 1500, "writers", full),
-                load("quorum", 2200, "shared_appends", part="batching")]
+                load("quorum", 2200, "put_64", part="calls")]
         runs += [{"run": "gap", "system": system, "timeout_ms": timeout, "frozen": True,
                   "next_commit_ms": timeout + 100} for system, timeout in (
                       ("quorum", 300), ("quorum", 750), ("etcd", 1000), ("etcd", 2000))]
         self.assertEqual([row[1:] for row in rows_of(runs, "summary")], [
-            ["**1,000**", "-", "1,500", "-", "-"], ["2,200", "-", "", "", ""],
+            ["2,200", "-", "", "", ""], ["**1,000**", "-", "1,500", "-", "-"],
             ["2,500", "-", "-", "2,000", "3,000"], ["850", "1,100", "-", "-", "-"]])
 
 
@@ -144,32 +144,6 @@ class KeysTest(unittest.TestCase):
         runs = [{"run": "counter", "uncounted": n, "failed": 0} for n in (0, 2, 0, 1, 0)]
         self.assertEqual(self.cells("faults", "counter", runs), [["3", "-"]])
         self.assertIn("in 5 kills", text_of(runs))
-
-
-class ClientsTest(unittest.TestCase):
-    def test_each_frozen_role_has_a_row(self):
-        runs = [{"run": "clients_pause", "row": "clients", "frozen": role, "pause_ms": ms}
-                for role, ms in (("follower", 5), ("leader", 2000))]
-        self.assertEqual([row[1] for row in rows_of(runs, "clients")], ["5 ms", "2,000 ms"])
-
-    def test_java_is_compared_with_go_where_both_were_measured(self):
-        pauses = [("java", "cut", 3000), ("go", "cut", 2000), ("java", "frozen", 1000)]
-        runs = [{"run": "java_pause", "row": "java", "language": language, "fault": fault,
-                 "pause_ms": ms} for language, fault, ms in pauses]
-        self.assertEqual(rows_of(runs, "java"),
-                         [["longest pause in ms, cut", "3,000", "2,000", "1.50"]])
-
-    def test_the_stubs_show_their_longest_pause_of_all_rounds(self):
-        pauses = [("Java", "cut", 4000), ("Java", "cut", 3000), ("Python", "frozen", 1000)]
-        runs = [{"run": "stubs_pause", "row": "stubs", "language": language, "fault": fault,
-                 "pause_ms": ms} for language, fault, ms in pauses]
-        self.assertEqual(rows_of(runs, "stubs"), [["cut", "4,000", "-"], ["frozen", "-", "1,000"]])
-
-    def test_kills_of_owners_are_grouped_by_system(self):
-        kills = [{"all_ms": 300}, {"all_ms": 500}, {"all_ms": 2000, "ttl": 2}]
-        runs = [{"run": "lead_kill", "row": "lead", "shards": 1} | kill for kill in kills]
-        self.assertEqual([row[1] for row in rows_of(runs, "lead")],
-                         ["400 (300-500) ms, n = 2", "2,000 ms, n = 1"])
 
 
 class DiskTest(unittest.TestCase):
@@ -240,33 +214,3 @@ class LoadsTest(unittest.TestCase):
         self.assertEqual(ours, 4 * theirs)
         self.assertIn("4,000", picture.itertext())
         self.assertEqual(chart.draw([]), "")
-
-
-class ScenariosTest(unittest.TestCase):
-    def test_a_large_directory_and_a_wrong_table_are_shown(self):
-        run = dict(run="compact", round=1, keys=100, updates=5, seconds=1, return_seconds=1)
-        run.update(write_amplification=2, paused_resets=1, peak_mib_by_node=[300, 1025])
-        text = text_of([dict(run, same_table={"one": True, "other": False})])
-        self.assertIn("1,025 MiB", text)
-        self.assertIn("one ends with the written", text)
-        self.assertIn("other ends with A WRONG", text)
-
-    def test_installations_have_a_row_for_each_phase(self):
-        run = dict(run="install", round=1, rate=300, partitions=9, left_after_start_up=8)
-        for phase, p99 in dict(before=10, start_up=90, installing=16, after=20).items():
-            run[phase] = dict(seconds=1, calls=300, errors=0, p50_ms=1, p99_ms=p99)
-        text = text_of([run])
-        self.assertIn("| installing | 1.0     | 300   | 0      | 1.00   | 16.00  |", text)
-
-    def test_starts_are_compared_in_pairs(self):
-        times = [(10, 100), (99, 105), (99, 420), (10, 400), (10, 200), (99, 900)]
-        runs = [dict(run="start", round=1, nodes=3, topics=n, ready_ms=ms) for n, ms in times]
-        text = text_of(runs)
-        self.assertIn("Start of all nodes, median ratio of the pairs: 1.05", text)
-
-    def test_the_longest_gap_of_any_voter_change_counts(self):
-        def voters(gap):
-            step = {"from": 1, "to": 3, "seconds": 1, "appends": 9, "errors": 0, "gap_ms": gap}
-            return dict(run="voters", round=1, writers=4, steps=[step])
-
-        self.assertIn("20 (20-301)", text_of([voters(20), voters(301), voters(20)]))

@@ -2,6 +2,7 @@
 
 import contextlib
 import itertools
+import math
 import shutil
 import signal
 import time
@@ -21,15 +22,8 @@ MEMORY_MAX_MIB = 96
 
 def _loads(session: Session, cluster: Cluster, client: str) -> None:
     """Light loads come first, because a heavy one leaves work behind."""
-    options = session.options
-    closed = [Load(client, *shape) for shape in options.shapes if "load" in options.runs]
-    paced = [Load(client, OPEN_CALLS_MAX, rate=n) for n in options.rates if "open" in options.runs]
-    for load in sorted(closed + paced, key=lambda one: 50 if one.rate else
-                       one.outstanding * one.records):
-        if load.rate:
-            session.measure("open", cluster, load, f"open {load.rate}")
-        else:
-            session.measure("load", cluster, load, f"load {load.outstanding}x{load.records}")
+    for calls, records in sorted(session.options.shapes, key=math.prod):
+        session.measure("load", cluster, Load(client, calls, records), f"load {calls}x{records}")
 
 
 def _floor(session: Session) -> None:
@@ -52,12 +46,11 @@ def warm_kafka(session: Session, kafka: Cluster) -> None:
 
 
 def loads(session: Session) -> None:
-    """The runs `load` and `open`."""
     options = session.options
     players = list(session.peers)
     if "quorum" in options.systems:
         players[1:1] = ["append", "producer"]
-    if "floors" in options.systems and "load" in options.runs and (1, 1) in options.shapes:
+    if "floors" in options.systems and (1, 1) in options.shapes:
         players.insert(min(2, len(players)), "floors")
     with contextlib.ExitStack() as stack:
         kafka = None
@@ -101,31 +94,19 @@ def pair(session: Session) -> None:
                 session.measure("pair", cluster, load, warmup=1 if load.partitions > 1 else 0)
 
 
-def spread(session: Session) -> None:
-    """Each partition gets one record at a time: from a Producer, or in two calls for each node."""
-    count = session.options.partitions
-    for cluster in _sides(session):
-        with session.attempt("spread"), cluster:
-            for load in (Load("batch", 2 * len(NODES)), Load("producer", count)):
-                session.measure("spread", cluster, replace(load, partitions=count), warmup=0.8)
+def relayed(session: Session) -> None:
+    """The appends go to three partitions, so that each node leads one. Four seconds have the 1,000
+    calls that a p99 needs."""
+    options = session.options
+    for side in session.turns(session.sides[:1]):
+        with Quorum(side, session.place) as cluster:
+            session.note("relayed", "quorum", cluster.run(
+                "relayed", tails=options.many * 4 // 5, partitions=3, outstanding=OPEN_CALLS_MAX,
+                rate=300, seconds=min(4, options.settle)))
 
 
-def tails(session: Session) -> None:
-    for cluster in _sides(session):
-        with session.attempt("tails"), cluster:
-            for count, outstanding in itertools.product((0, session.options.tails), (1, 16)):
-                session.measure("tails", cluster, Load("append", outstanding, tails=count))
-
-
-def catchup(session: Session) -> None:
-    for cluster in _sides(session):
-        with session.attempt("catchup"), cluster:
-            run = cluster.scenario("catch-up", updates=session.options.lag)
-            session.note("catchup", cluster.name, run, f": {run['mib_per_second']:.0f} MiB/s")
-
-
-def kill_leader(session: Session, cluster: Cluster, row: str, timeout_ms: int = SILENCE_TIMEOUT_MS,
-                frozen: bool = False, **flags: object) -> None:
+def _kill_leader(session: Session, cluster: Cluster, row: str, timeout_ms: int, frozen: bool,
+                 **flags: object) -> None:
     """Kills or freezes the leader, and starts it again."""
     if isinstance(cluster, Nats | Kafka):
         run = cluster.failover(frozen)
@@ -143,7 +124,7 @@ def _freeze_quorum(session: Session, timeout_ms: int, *flags: str) -> None:
     side = replace(session.sides[0], flags=[*flags, *session.sides[0].flags])
     for _ in session.turns([side], session.options.kills or 5):
         with session.attempt("freezes"), Quorum(side, session.place) as cluster:
-            kill_leader(session, cluster, "kills", timeout_ms, True, topic="killed")
+            _kill_leader(session, cluster, "kills", timeout_ms, True, topic="killed")
 
 
 def kills(session: Session) -> None:
@@ -156,7 +137,7 @@ def kills(session: Session) -> None:
     def fail(cluster: Cluster, row: str, times: int, frozen: bool,
              timeout_ms: int = SILENCE_TIMEOUT_MS, **flags: object) -> None:
         for _ in session.turns([cluster], times):
-            kill_leader(session, cluster, row, timeout_ms, frozen, **flags)
+            _kill_leader(session, cluster, row, timeout_ms, frozen, **flags)
 
     for cluster in _sides(session, 1) if "quorum" in session.options.systems else ():
         with session.attempt("kills"), cluster:

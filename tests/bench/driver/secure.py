@@ -1,20 +1,17 @@
-"""The run `secure`: the price of TLS, a JWT and a full table of grants."""
+"""The cluster of the case `tls`, with TLS, a JWT and a full table of grants."""
 
 import base64
 import json
-import shutil
 import subprocess
 import time
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from clusters import NODES, Load, Place, Programs, Quorum
+from clusters import NODES, Place, Programs, Quorum
 from processes import Failure
-from session import Session
 
 GRANTS = 10_000
-OUTSTANDING = (1, 16, 100)
 ISSUER = "https://issuer.test"
 AUDIENCE = "quorum"
 
@@ -79,20 +76,3 @@ class SecureQuorum(Quorum):
                 f"--peer-listen-address={self.address(self.peer_ports + node)}",
                 f"--jwt-keys-file={self.folder}/jwks.json", f"--jwt-issuer={ISSUER}",
                 f"--jwt-audience={AUDIENCE}"]
-
-    def generator_command(self, generator: Path, verb: str, **flags: object) -> list[object]:
-        return super().generator_command(generator, verb, tls_dir=self.folder / "pki/ca",
-                                         token_file=self.folder / "token", **flags)
-
-
-def secure(session: Session) -> None:
-    if not shutil.which("openssl"):
-        raise Failure("the run secure needs openssl")
-    side = session.sides[0]
-    for secured in session.turns([False, True]):
-        cluster = (SecureQuorum(side, session.place, session.options.quorumctl) if secured
-                   else Quorum(side, session.place))
-        with session.attempt(f"secure of {cluster.name}"), cluster:
-            for outstanding in OUTSTANDING:
-                for client in ("append", "producer"):
-                    session.measure("secure", cluster, Load(client, outstanding))

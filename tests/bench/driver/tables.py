@@ -10,7 +10,8 @@ NAMES = {"quorum": "Quorum", "etcd": "etcd", "nats": "JetStream", "kafka": "Kafk
          "kafka-no-fsync": "Kafka, no fsync", "secure": "Quorum secured"}
 CLIENTS = {"append": "Append", "producer": "C++ Producer", "batch": "AppendBatch",
            "idempotent": "idempotent Append", "go-producer": "Go Producer",
-           "go-shard": "`Shard.Put`", "python-producer": "Python producer"}
+           "go-shard": "`Shard.Put`", "java-producer": "Java Producer",
+           "python-producer": "Python producer"}
 # A 99th percentile needs ten samples above it.
 P99_SAMPLES_MIN = 1000
 RATE = "records_per_second"

@@ -26,15 +26,9 @@ func (b bench) appendKeys(value []byte, keys ...string) error {
 	return b.leader.(quorumStore).appendKeys(b.ctx, value, keys...)
 }
 
-// appends writes only to partition 0, with keys that a partitioner accepts there.
 func (b bench) appends(n []float64) any {
-	var keys []string
-	for _, key := range b.keys(0, 10_000) {
-		if quorum.PartitionOfKey([]byte(key), uint32(n[2])) == 0 {
-			keys = append(keys, key)
-		}
-	}
-	return closedLoop(int(n[0]), n[3], func() error {
+	keys := b.keys(0, 10_000)
+	return closedLoop(int(n[0]), n[2], func() error {
 		for {
 			// A busy node may refuse some of 1,000 calls that arrive together.
 			err := b.appendKeys(value[:int(n[1])], keys[rand.IntN(len(keys))])
@@ -65,11 +59,6 @@ func (b bench) sharedAppends(n []float64) any {
 		waiting <- outcome
 		return <-outcome
 	})
-}
-
-func (b bench) logFill(n []float64) any {
-	b.inBatches(int(n[0]), func(keys []string) error { return b.appendKeys(value, keys...) })
-	return figures{}
 }
 
 // firstGet measures one Get at a node, and then the later ones.
