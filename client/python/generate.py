@@ -14,7 +14,7 @@ import sys
 import tempfile
 
 HERE = pathlib.Path(__file__).resolve().parent
-SCHEMAS = ["common", "record", "log", "admin", "lead", "key", "commit", "history"]
+SCHEMAS = ["common", "record", "log", "admin", "lead", "key", "commit", "history", "turn"]
 HEADER = "# Written by generate.py. Do not edit.\n"
 MODULE = 'from . import load\n\nglobals().update(load("quorum/v1/{}.proto"))\n'
 
