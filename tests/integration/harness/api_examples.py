@@ -1,6 +1,6 @@
-"""Runs the examples of docs/api.md against a cluster, in order, and compares their answers.
+"""Runs the grpcurl examples of some documents against a cluster, in order, and checks the answers.
 
-usage: api_examples.py GRPCURL BASE_PORT DOCUMENT
+usage: api_examples.py GRPCURL BASE_PORT DOCUMENT...
 
 An example is an indented block: a command, and then its answer, with `#` before each line. The
 answer in the document may leave out fields, and most numbers may differ (scalars_match). Prints one
@@ -117,9 +117,11 @@ def run(grpcurl, base_port, command):
 
 
 def main():
-    grpcurl, base_port, document = sys.argv[1], int(sys.argv[2]), sys.argv[3]
-    with open(document, encoding="utf-8") as stream:
-        examples = list(blocks(stream.read()))
+    grpcurl, base_port, documents = sys.argv[1], int(sys.argv[2]), sys.argv[3:]
+    examples = []
+    for document in documents:
+        with open(document, encoding="utf-8") as stream:
+            examples += blocks(stream.read())
     failed = passed = 0
 
     def verdict(name, wrong):
@@ -130,13 +132,13 @@ def main():
     for command, answer in examples:
         call = re.search(r"\S+/\w+", command.rsplit("127.0.0.1", 1)[1])
         wrong = judge(answer, run(grpcurl, base_port, command))
-        verdict(f"api.md: {call.group() if call else command}", wrong and f"{command}\n{wrong}")
+        verdict(f"example: {call.group() if call else command}", wrong and f"{command}\n{wrong}")
     for service in SERVICES:
         listed = run(grpcurl, base_port, f"grpcurl -plaintext 127.0.0.1:7101 list {service}")
         for name in listed.stdout.decode().split():
             call = "/".join(name.rsplit(".", 1))
             shown = any(command.rstrip().endswith(call) for command, _ in examples)
-            verdict(f"api.md shows {call}", "" if shown else "no example calls it")
+            verdict(f"an example calls {call}", "" if shown else "no example calls it")
     print(f"{passed} passed, {failed} failed")
     return 0 if passed and not failed else 1
 

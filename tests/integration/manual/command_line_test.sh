@@ -153,7 +153,7 @@ run_api_examples() {
   local output="${scratch}/output" ok_count failed_count
   new_cluster docs/api.md || return
   python3 -B tests/integration/harness/api_examples.py "${grpcurl}" "${base_port}" docs/api.md \
-    2>&1 | tee "${output}"
+    tests/integration/manual/api_calls.txt 2>&1 | tee "${output}"
   if [[ "$(tail -n 1 "${output}")" =~ ^([0-9]+)\ passed,\ ([0-9]+)\ failed$ ]]; then
     ok_count="${BASH_REMATCH[1]}" failed_count="${BASH_REMATCH[2]}"
     passed=$((passed + ok_count))
