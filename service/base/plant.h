@@ -276,6 +276,18 @@ enum class Plant {
   kHistoryTrustsWritersTime,
   // A page of History goes on in the snapshot that has overtaken it.
   kHistoryPassesReset,
+  // A lock's queue misses that its key has become absent.
+  kTurnWakeUpLost,
+  // A turn that its waiter does not use never ends.
+  kTurnNeverEnds,
+  // A write waits for a stamp although the leader has answered others all the while.
+  kLiveLeaderKeepsWaiters,
+  // A write that gets no producer id goes unstamped to a leader that may be silent.
+  kWriteWithoutIdGoesAtOnce,
+  // A follower whose early pre-vote has failed waits for a whole new fetch timeout.
+  kLonePreVoteRestartsTimeout,
+  // A write that cannot be repeated waits for a replaced leader that its node does not suspect.
+  kUnsuspectedLeaderKeepsWrite,
 };
 
 #ifdef QUORUM_PLANTS

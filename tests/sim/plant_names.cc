@@ -141,6 +141,12 @@ constexpr NamedPlant kPlants[] = {
     {"KeysHideLevelOfHistory", Plant::kKeysHideLevelOfHistory},
     {"HistoryTrustsWritersTime", Plant::kHistoryTrustsWritersTime},
     {"HistoryPassesReset", Plant::kHistoryPassesReset},
+    {"TurnWakeUpLost", Plant::kTurnWakeUpLost},
+    {"TurnNeverEnds", Plant::kTurnNeverEnds},
+    {"LiveLeaderKeepsWaiters", Plant::kLiveLeaderKeepsWaiters},
+    {"WriteWithoutIdGoesAtOnce", Plant::kWriteWithoutIdGoesAtOnce},
+    {"LonePreVoteRestartsTimeout", Plant::kLonePreVoteRestartsTimeout},
+    {"UnsuspectedLeaderKeepsWrite", Plant::kUnsuspectedLeaderKeepsWrite},
 };
 
 }  // namespace
