@@ -8,17 +8,13 @@ import subprocess
 import unittest
 
 import case_report
-import metrics_table
+import tables
+from tables import anchor
 
 # Bazel runs this file through a symbolic link, which leads to the whole tree.
 ROOT = os.path.normpath(os.path.join(os.path.realpath(__file__), "../../../.."))
 LINK = re.compile(r"\[([^\[\]]*)\]\(([^)#\s]+)[^)]*\)")
 SCREEN_LINES = 50
-CODES = {
-    "CANCELLED", "UNKNOWN", "INVALID_ARGUMENT", "DEADLINE_EXCEEDED", "NOT_FOUND", "ALREADY_EXISTS",
-    "PERMISSION_DENIED", "RESOURCE_EXHAUSTED", "FAILED_PRECONDITION", "ABORTED", "OUT_OF_RANGE",
-    "UNIMPLEMENTED", "INTERNAL", "UNAVAILABLE", "DATA_LOSS", "UNAUTHENTICATED",
-}
 
 
 def read(path):
@@ -99,10 +95,6 @@ def sections(page):
     """The text below each heading of a page, up to the next heading."""
     _, *parts = re.split(r"^#+ (.*)\n", read(page), flags=re.MULTILINE)
     return dict(zip(parts[::2], parts[1::2]))
-
-
-def anchor(heading):
-    return re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-")
 
 
 def broken_links(path, text):
@@ -247,10 +239,8 @@ class OperationsTest(unittest.TestCase):
         self.assertGreater(len(named), 8)
         self.assertLessEqual(named, metrics)
 
-    def test_the_table_of_metrics_is_current_and_complete(self):
+    def test_the_table_of_metrics_is_complete(self):
         page = read("docs/operations/metrics.md")
-        self.assertEqual(page, metrics_table.current_page(),
-                         "run python3 tests/integration/manual/metrics_table.py")
         self.assertCountEqual(
             re.findall(r"^\| `(\w+)` \| (?:counter|gauge|histogram) ", page, re.MULTILINE),
             re.findall(r'"((?:quorum|process)_\w+)"', read("service/server/health/metrics.cc")))
@@ -300,16 +290,15 @@ class ExitCodesTest(unittest.TestCase):
                          re.findall(r"k\w+ = (\d+),", read("client/quorumctl/cli/exit_code.h")))
 
 
-class ErrorsTest(unittest.TestCase):
-    def test_the_table_of_errors_is_that_of_the_schema(self):
-        schema = read("proto/quorum/v1/error.proto").split("enum ErrorReason {")[1]
-        wanted = {}
-        for comment, reason in re.findall(
-            r"((?:  //.*\n)+)  ERROR_REASON_(\w+) = [1-9]\d*;", schema
-        ):
-            wanted[reason] = set(re.findall(r"[A-Z_]{5,}", comment.split(":")[0])) & CODES
-        rows = re.findall(r"^\| ([A-Z_]+) \| ([A-Z_, ]+) \|", read("docs/errors.md"), re.MULTILINE)
-        self.assertEqual({reason: set(codes.split(", ")) for reason, codes in rows}, wanted)
+class GeneratedTablesTest(unittest.TestCase):
+    def test_the_tables_are_current(self):
+        for page, text in tables.from_sources().items():
+            self.assertEqual(read(page), text, f"{page} is old; run ./dev generate")
+
+    def test_the_table_of_errors_has_every_reason_with_a_code(self):
+        reasons = re.findall(r"ERROR_REASON_(\w+) = [1-9]", read("proto/quorum/v1/error.proto"))
+        rows = re.findall(r"(?m)^\| ([A-Z_]+) \| [A-Z_]{5,}\b", read("docs/errors.md"))
+        self.assertCountEqual(rows, reasons)
 
 
 if __name__ == "__main__":
