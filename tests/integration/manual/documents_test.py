@@ -211,7 +211,7 @@ def quotes(document):
 
 class QuotesTest(unittest.TestCase):
     def test_blocks_are_in_the_programs_that_they_are_taken_from(self):
-        found = [quote for page in pages("docs/clients/") for quote in quotes(page)]
+        found = [quote for page in pages("docs/clients") for quote in quotes(page)]
         self.assertGreater(len(found), 8)
         for path, lines in found:
             program = "\n".join(line.strip() for line in read(path).split("\n"))
