@@ -5,6 +5,8 @@ usage: recipes_test.py QUORUMD QUORUMCTL
 operations_test.py runs the pages without a failure, and counter_test.py has the counter.
 """
 
+import base64
+import json
 import os
 import re
 import subprocess
@@ -48,6 +50,7 @@ CREATE = Path(ROOT, "tests/releases/recipes/create.txt").read_text()
 CREATE_FUNCTION = CREATE[:CREATE.index("\n}\n") + 3]
 UPLOAD = SECTIONS["Replace old records with a snapshot of your own"][1].commands
 EXPORT = SECTIONS["Export records"][0].commands
+KCAT, RPK = (block.commands for block in SECTIONS["Import from Kafka or Redpanda"])
 DELETE, UNDELETE = (block.commands for block in SECTIONS["Bring deleted keys back"])
 SAVE_ACLS, = (block.commands for block in SECTIONS["Roles"] if "access list" in block.commands)
 
@@ -130,6 +133,31 @@ class RecipesTest(unittest.TestCase):
     def test_export(self):
         self.must("quorumctl topic create users --partitions=3; quorumctl append users --key=k v")
         self.check(EXPORT, ["tail"])
+
+    def imported(self, recipe, topic, records):
+        """Runs the recipe on an export of these records, whose texts stand for bytes in Latin-1."""
+        lines = (json.dumps(record, ensure_ascii=False) + "\n" for record in records)
+        (self.folder / "export").write_bytes("".join(lines).encode("latin-1"))
+        recipe = re.sub(r"echo '.*'", "cat export", recipe).split("\nquorumctl tail")[0]
+        self.must(f"quorumctl topic create {topic} --partitions=3\n"
+                  + recipe.replace("append copy", f"append {topic} --keep-partitions"))
+        printed = self.must(f"quorumctl tail {topic}:2 --until-end --linearizable -o json")
+        return [json.loads(line) for line in printed.splitlines()]
+
+    def test_records_of_kcat_keep_their_bytes_and_partitions(self):
+        every = bytes(range(256))
+        text, encoded = every.decode("latin-1"), base64.b64encode(every).decode()
+        headers = ["é".encode().decode("latin-1"), text, "none", None]
+        found = self.imported(KCAT, "kcat", [{"partition": 2, "ts": 1, **record} for record in (
+            {"key": text, "payload": text, "headers": headers}, {"key": None, "payload": ""},
+            {"key": "", "payload": None})])
+        self.assertEqual([(one.get("key"), one.get("value")) for one in found],
+                         [(encoded, encoded), (None, ""), ("", None)])
+        self.assertEqual(found[0]["headers"], [{"name": "é", "value": encoded}, {"name": "none"}])
+
+    def test_records_of_rpk_without_keys_keep_their_partitions(self):
+        found = self.imported(RPK, "rpk", [{"partition": 2, "timestamp": 1, "value": "v"}])
+        self.assertEqual([one["value"] for one in found], ["dg=="])
 
     def test_bring_deleted_keys_back(self):
         restore, copy, _ = UNDELETE.splitlines()
