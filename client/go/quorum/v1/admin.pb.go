@@ -1153,9 +1153,9 @@ type AlterTopicRequest struct {
 	// INCONSISTENT_CLUSTER_ID. Empty: not checked.
 	ClusterId string `protobuf:"bytes,8,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	// The new partition count, from the current count to 10,000. The added partitions are empty, and
-	// no record moves. So hashed keys change their partition and lose their order; the server
-	// refuses that only for a topic with `key.partitioner`. Needs format level 3. A topic that
-	// predates a recovery of the metadata log cannot grow.
+	// no record moves. So hashed keys change their partition and lose their order; the server does
+	// not check for keys. Needs format level 3. A topic that predates a recovery of the metadata log
+	// cannot grow.
 	Partitions *uint32 `protobuf:"varint,9,opt,name=partitions,proto3,oneof" json:"partitions,omitempty"`
 	// The new replication factor, from the current one to 15. Each smaller assignment is extended,
 	// and keeps its preferred leader. The new replicas catch up after the response.
@@ -2928,9 +2928,7 @@ func (*RemoveNodeResponse) Descriptor() ([]byte, []int) {
 	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{29}
 }
 
-// Asks leaders to hand over their leadership. Writers see a pause but no error. The call refuses a
-// successor that is unresponsive, loading or full. It fails with REQUEST_TIMED_OUT if the successor
-// does not catch up in time.
+// Asks leaders to hand over their leadership.
 type ElectLeaderRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The partitions, by topic. At least one topic.
@@ -3907,8 +3905,7 @@ func (x *PrincipalQuota) GetCallsMax() uint32 {
 	return 0
 }
 
-// Limits all topics of a pattern together. A new topic must fit every quota whose pattern matches
-// it.
+// Limits all topics of a pattern together.
 type TopicQuota struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// As in AccessGrant.
@@ -3964,8 +3961,7 @@ func (x *TopicQuota) GetPartitionsMax() uint32 {
 }
 
 // Changes grants, tokens and quotas. All lists together have at most 1000 entries. A cluster holds
-// at most 10000 entries of each kind. Deleting what does not exist is no error. A request must not
-// both put and delete an entry.
+// at most 10000 entries of each kind. Deleting what does not exist is no error.
 type AlterAccessRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Grants to add.
@@ -3974,8 +3970,7 @@ type AlterAccessRequest struct {
 	DeleteGrants []*AccessGrant `protobuf:"bytes,2,rep,name=delete_grants,json=deleteGrants,proto3" json:"delete_grants,omitempty"`
 	// Tokens to add. A name that exists must keep its digest, and a digest has one name.
 	PutTokens []*StaticToken `protobuf:"bytes,3,rep,name=put_tokens,json=putTokens,proto3" json:"put_tokens,omitempty"`
-	// The names of tokens to delete. Deleting a token keeps the ACL entries of `token:NAME`, so a
-	// later token with that name inherits them.
+	// The names of tokens to delete.
 	DeleteTokens []string `protobuf:"bytes,4,rep,name=delete_tokens,json=deleteTokens,proto3" json:"delete_tokens,omitempty"`
 	// Quotas to add or replace.
 	PutQuotas []*PrincipalQuota `protobuf:"bytes,5,rep,name=put_quotas,json=putQuotas,proto3" json:"put_quotas,omitempty"`

@@ -26,6 +26,61 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// How the acquire of a lock treats the lock's queue (TurnService in turn.proto). A write with a
+// `turn` needs `if_absent` as its first condition, on a key that it puts with a TTL. Nodes older than
+// 0.8.0 ignore the field.
+type Turn int32
+
+const (
+	// The caller does not use the queue. All such callers of a lock share one place in it.
+	Turn_TURN_UNSPECIFIED Turn = 0
+	// The write also fails with CONDITION_FAILED while others wait for the key, even if it is absent.
+	Turn_TURN_YIELD Turn = 1
+	// The write ignores the queue, because AwaitTurn has called the caller, or the caller cannot wait.
+	Turn_TURN_TAKE Turn = 2
+)
+
+// Enum value maps for Turn.
+var (
+	Turn_name = map[int32]string{
+		0: "TURN_UNSPECIFIED",
+		1: "TURN_YIELD",
+		2: "TURN_TAKE",
+	}
+	Turn_value = map[string]int32{
+		"TURN_UNSPECIFIED": 0,
+		"TURN_YIELD":       1,
+		"TURN_TAKE":        2,
+	}
+)
+
+func (x Turn) Enum() *Turn {
+	p := new(Turn)
+	*p = x
+	return p
+}
+
+func (x Turn) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Turn) Descriptor() protoreflect.EnumDescriptor {
+	return file_quorum_v1_key_proto_enumTypes[0].Descriptor()
+}
+
+func (Turn) Type() protoreflect.EnumType {
+	return &file_quorum_v1_key_proto_enumTypes[0]
+}
+
+func (x Turn) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Turn.Descriptor instead.
+func (Turn) EnumDescriptor() ([]byte, []int) {
+	return file_quorum_v1_key_proto_rawDescGZIP(), []int{0}
+}
+
 // The last write of a key.
 type KeyEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -509,7 +564,9 @@ type PutRequest struct {
 	// The id of the cluster that the caller means, as in AppendRequest. Empty: not checked.
 	ClusterId string `protobuf:"bytes,15,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	// True: entries use only `binary_key` and `binary_value`. Nodes older than 0.6.0 ignore this.
-	Binary        bool `protobuf:"varint,17,opt,name=binary,proto3" json:"binary,omitempty"`
+	Binary bool `protobuf:"varint,17,opt,name=binary,proto3" json:"binary,omitempty"`
+	// Only for the acquire of a lock: how it treats the lock's queue.
+	Turn          Turn `protobuf:"varint,18,opt,name=turn,proto3,enum=quorum.v1.Turn" json:"turn,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -698,6 +755,13 @@ func (x *PutRequest) GetBinary() bool {
 		return x.Binary
 	}
 	return false
+}
+
+func (x *PutRequest) GetTurn() Turn {
+	if x != nil {
+		return x.Turn
+	}
+	return Turn_TURN_UNSPECIFIED
 }
 
 type isPutRequest_KeyKind interface {
@@ -1149,7 +1213,9 @@ type TxnRequest struct {
 	// The id of the cluster that the caller means, as in AppendRequest. Empty: not checked.
 	ClusterId string `protobuf:"bytes,15,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	// True: entries use only `binary_key` and `binary_value`. Nodes older than 0.6.0 ignore this.
-	Binary        bool `protobuf:"varint,17,opt,name=binary,proto3" json:"binary,omitempty"`
+	Binary bool `protobuf:"varint,17,opt,name=binary,proto3" json:"binary,omitempty"`
+	// Only for the acquire of a lock: how it treats the lock's queue.
+	Turn          Turn `protobuf:"varint,18,opt,name=turn,proto3,enum=quorum.v1.Turn" json:"turn,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1259,6 +1325,13 @@ func (x *TxnRequest) GetBinary() bool {
 		return x.Binary
 	}
 	return false
+}
+
+func (x *TxnRequest) GetTurn() Turn {
+	if x != nil {
+		return x.Turn
+	}
+	return Turn_TURN_UNSPECIFIED
 }
 
 // A committed Txn.
@@ -2345,7 +2418,7 @@ const file_quorum_v1_key_proto_rawDesc = "" +
 	"\x0eGetKeyResponse\x12)\n" +
 	"\x05entry\x18\x01 \x01(\v2\x13.quorum.v1.KeyEntryR\x05entry\x12\x1e\n" +
 	"\btopic_id\x18\x02 \x01(\x04H\x00R\atopicId\x88\x01\x01B\v\n" +
-	"\t_topic_id\"\x91\x05\n" +
+	"\t_topic_id\"\xb6\x05\n" +
 	"\n" +
 	"PutRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x12\n" +
@@ -2369,7 +2442,8 @@ const file_quorum_v1_key_proto_rawDesc = "" +
 	"\fforwarded_by\x18\x0e \x01(\x05H\x05R\vforwardedBy\x88\x01\x01\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x0f \x01(\tR\tclusterId\x12\x16\n" +
-	"\x06binary\x18\x11 \x01(\bR\x06binaryB\n" +
+	"\x06binary\x18\x11 \x01(\bR\x06binary\x12#\n" +
+	"\x04turn\x18\x12 \x01(\x0e2\x0f.quorum.v1.TurnR\x04turnB\n" +
 	"\n" +
 	"\bkey_kindB\f\n" +
 	"\n" +
@@ -2413,7 +2487,7 @@ const file_quorum_v1_key_proto_rawDesc = "" +
 	"\x0eDeleteResponse\x12)\n" +
 	"\x05entry\x18\x01 \x01(\v2\x13.quorum.v1.KeyEntryR\x05entry\x12\x1e\n" +
 	"\btopic_id\x18\x02 \x01(\x04H\x00R\atopicId\x88\x01\x01B\v\n" +
-	"\t_topic_id\"\xdb\a\n" +
+	"\t_topic_id\"\x80\b\n" +
 	"\n" +
 	"TxnRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12?\n" +
@@ -2431,7 +2505,8 @@ const file_quorum_v1_key_proto_rawDesc = "" +
 	"\fforwarded_by\x18\x0e \x01(\x05H\x02R\vforwardedBy\x88\x01\x01\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x0f \x01(\tR\tclusterId\x12\x16\n" +
-	"\x06binary\x18\x11 \x01(\bR\x06binary\x1a\xe0\x01\n" +
+	"\x06binary\x18\x11 \x01(\bR\x06binary\x12#\n" +
+	"\x04turn\x18\x12 \x01(\x0e2\x0f.quorum.v1.TurnR\x04turn\x1a\xe0\x01\n" +
 	"\tCondition\x12\x12\n" +
 	"\x03key\x18\x01 \x01(\tH\x00R\x03key\x12\x1f\n" +
 	"\n" +
@@ -2532,7 +2607,12 @@ const file_quorum_v1_key_proto_rawDesc = "" +
 	"\x06synced\x18\x03 \x01(\bR\x06synced\x12!\n" +
 	"\fresume_token\x18\x04 \x01(\tR\vresumeToken\x12\x1e\n" +
 	"\btopic_id\x18\x05 \x01(\x04H\x00R\atopicId\x88\x01\x01B\v\n" +
-	"\t_topic_id2\xea\x02\n" +
+	"\t_topic_id*;\n" +
+	"\x04Turn\x12\x14\n" +
+	"\x10TURN_UNSPECIFIED\x10\x00\x12\x0e\n" +
+	"\n" +
+	"TURN_YIELD\x10\x01\x12\r\n" +
+	"\tTURN_TAKE\x10\x022\xea\x02\n" +
 	"\n" +
 	"KeyService\x12:\n" +
 	"\x03Get\x12\x18.quorum.v1.GetKeyRequest\x1a\x19.quorum.v1.GetKeyResponse\x124\n" +
@@ -2556,64 +2636,68 @@ func file_quorum_v1_key_proto_rawDescGZIP() []byte {
 	return file_quorum_v1_key_proto_rawDescData
 }
 
+var file_quorum_v1_key_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_quorum_v1_key_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_quorum_v1_key_proto_goTypes = []any{
-	(*KeyEntry)(nil),              // 0: quorum.v1.KeyEntry
-	(*GetKeyRequest)(nil),         // 1: quorum.v1.GetKeyRequest
-	(*GetKeyResponse)(nil),        // 2: quorum.v1.GetKeyResponse
-	(*PutRequest)(nil),            // 3: quorum.v1.PutRequest
-	(*PutResponse)(nil),           // 4: quorum.v1.PutResponse
-	(*DeleteRequest)(nil),         // 5: quorum.v1.DeleteRequest
-	(*DeleteResponse)(nil),        // 6: quorum.v1.DeleteResponse
-	(*TxnRequest)(nil),            // 7: quorum.v1.TxnRequest
-	(*TxnResponse)(nil),           // 8: quorum.v1.TxnResponse
-	(*ListRequest)(nil),           // 9: quorum.v1.ListRequest
-	(*ListResponse)(nil),          // 10: quorum.v1.ListResponse
-	(*WatchRequest)(nil),          // 11: quorum.v1.WatchRequest
-	(*WatchResponse)(nil),         // 12: quorum.v1.WatchResponse
-	(*TxnRequest_Condition)(nil),  // 13: quorum.v1.TxnRequest.Condition
-	(*TxnRequest_Put)(nil),        // 14: quorum.v1.TxnRequest.Put
-	(*TxnRequest_Delete)(nil),     // 15: quorum.v1.TxnRequest.Delete
-	(*durationpb.Duration)(nil),   // 16: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 17: google.protobuf.Timestamp
+	(Turn)(0),                     // 0: quorum.v1.Turn
+	(*KeyEntry)(nil),              // 1: quorum.v1.KeyEntry
+	(*GetKeyRequest)(nil),         // 2: quorum.v1.GetKeyRequest
+	(*GetKeyResponse)(nil),        // 3: quorum.v1.GetKeyResponse
+	(*PutRequest)(nil),            // 4: quorum.v1.PutRequest
+	(*PutResponse)(nil),           // 5: quorum.v1.PutResponse
+	(*DeleteRequest)(nil),         // 6: quorum.v1.DeleteRequest
+	(*DeleteResponse)(nil),        // 7: quorum.v1.DeleteResponse
+	(*TxnRequest)(nil),            // 8: quorum.v1.TxnRequest
+	(*TxnResponse)(nil),           // 9: quorum.v1.TxnResponse
+	(*ListRequest)(nil),           // 10: quorum.v1.ListRequest
+	(*ListResponse)(nil),          // 11: quorum.v1.ListResponse
+	(*WatchRequest)(nil),          // 12: quorum.v1.WatchRequest
+	(*WatchResponse)(nil),         // 13: quorum.v1.WatchResponse
+	(*TxnRequest_Condition)(nil),  // 14: quorum.v1.TxnRequest.Condition
+	(*TxnRequest_Put)(nil),        // 15: quorum.v1.TxnRequest.Put
+	(*TxnRequest_Delete)(nil),     // 16: quorum.v1.TxnRequest.Delete
+	(*durationpb.Duration)(nil),   // 17: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 18: google.protobuf.Timestamp
 }
 var file_quorum_v1_key_proto_depIdxs = []int32{
-	16, // 0: quorum.v1.KeyEntry.ttl:type_name -> google.protobuf.Duration
-	17, // 1: quorum.v1.KeyEntry.time:type_name -> google.protobuf.Timestamp
-	16, // 2: quorum.v1.GetKeyRequest.timeout:type_name -> google.protobuf.Duration
-	0,  // 3: quorum.v1.GetKeyResponse.entry:type_name -> quorum.v1.KeyEntry
-	16, // 4: quorum.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
-	16, // 5: quorum.v1.PutRequest.timeout:type_name -> google.protobuf.Duration
-	0,  // 6: quorum.v1.PutResponse.entry:type_name -> quorum.v1.KeyEntry
-	16, // 7: quorum.v1.DeleteRequest.timeout:type_name -> google.protobuf.Duration
-	0,  // 8: quorum.v1.DeleteResponse.entry:type_name -> quorum.v1.KeyEntry
-	13, // 9: quorum.v1.TxnRequest.conditions:type_name -> quorum.v1.TxnRequest.Condition
-	14, // 10: quorum.v1.TxnRequest.puts:type_name -> quorum.v1.TxnRequest.Put
-	15, // 11: quorum.v1.TxnRequest.deletes:type_name -> quorum.v1.TxnRequest.Delete
-	16, // 12: quorum.v1.TxnRequest.timeout:type_name -> google.protobuf.Duration
-	0,  // 13: quorum.v1.TxnResponse.entries:type_name -> quorum.v1.KeyEntry
-	16, // 14: quorum.v1.ListRequest.timeout:type_name -> google.protobuf.Duration
-	0,  // 15: quorum.v1.ListResponse.entries:type_name -> quorum.v1.KeyEntry
-	16, // 16: quorum.v1.WatchRequest.progress_interval:type_name -> google.protobuf.Duration
-	0,  // 17: quorum.v1.WatchResponse.entries:type_name -> quorum.v1.KeyEntry
-	16, // 18: quorum.v1.TxnRequest.Put.ttl:type_name -> google.protobuf.Duration
-	1,  // 19: quorum.v1.KeyService.Get:input_type -> quorum.v1.GetKeyRequest
-	3,  // 20: quorum.v1.KeyService.Put:input_type -> quorum.v1.PutRequest
-	5,  // 21: quorum.v1.KeyService.Delete:input_type -> quorum.v1.DeleteRequest
-	7,  // 22: quorum.v1.KeyService.Txn:input_type -> quorum.v1.TxnRequest
-	9,  // 23: quorum.v1.KeyService.List:input_type -> quorum.v1.ListRequest
-	11, // 24: quorum.v1.KeyService.Watch:input_type -> quorum.v1.WatchRequest
-	2,  // 25: quorum.v1.KeyService.Get:output_type -> quorum.v1.GetKeyResponse
-	4,  // 26: quorum.v1.KeyService.Put:output_type -> quorum.v1.PutResponse
-	6,  // 27: quorum.v1.KeyService.Delete:output_type -> quorum.v1.DeleteResponse
-	8,  // 28: quorum.v1.KeyService.Txn:output_type -> quorum.v1.TxnResponse
-	10, // 29: quorum.v1.KeyService.List:output_type -> quorum.v1.ListResponse
-	12, // 30: quorum.v1.KeyService.Watch:output_type -> quorum.v1.WatchResponse
-	25, // [25:31] is the sub-list for method output_type
-	19, // [19:25] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	17, // 0: quorum.v1.KeyEntry.ttl:type_name -> google.protobuf.Duration
+	18, // 1: quorum.v1.KeyEntry.time:type_name -> google.protobuf.Timestamp
+	17, // 2: quorum.v1.GetKeyRequest.timeout:type_name -> google.protobuf.Duration
+	1,  // 3: quorum.v1.GetKeyResponse.entry:type_name -> quorum.v1.KeyEntry
+	17, // 4: quorum.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	17, // 5: quorum.v1.PutRequest.timeout:type_name -> google.protobuf.Duration
+	0,  // 6: quorum.v1.PutRequest.turn:type_name -> quorum.v1.Turn
+	1,  // 7: quorum.v1.PutResponse.entry:type_name -> quorum.v1.KeyEntry
+	17, // 8: quorum.v1.DeleteRequest.timeout:type_name -> google.protobuf.Duration
+	1,  // 9: quorum.v1.DeleteResponse.entry:type_name -> quorum.v1.KeyEntry
+	14, // 10: quorum.v1.TxnRequest.conditions:type_name -> quorum.v1.TxnRequest.Condition
+	15, // 11: quorum.v1.TxnRequest.puts:type_name -> quorum.v1.TxnRequest.Put
+	16, // 12: quorum.v1.TxnRequest.deletes:type_name -> quorum.v1.TxnRequest.Delete
+	17, // 13: quorum.v1.TxnRequest.timeout:type_name -> google.protobuf.Duration
+	0,  // 14: quorum.v1.TxnRequest.turn:type_name -> quorum.v1.Turn
+	1,  // 15: quorum.v1.TxnResponse.entries:type_name -> quorum.v1.KeyEntry
+	17, // 16: quorum.v1.ListRequest.timeout:type_name -> google.protobuf.Duration
+	1,  // 17: quorum.v1.ListResponse.entries:type_name -> quorum.v1.KeyEntry
+	17, // 18: quorum.v1.WatchRequest.progress_interval:type_name -> google.protobuf.Duration
+	1,  // 19: quorum.v1.WatchResponse.entries:type_name -> quorum.v1.KeyEntry
+	17, // 20: quorum.v1.TxnRequest.Put.ttl:type_name -> google.protobuf.Duration
+	2,  // 21: quorum.v1.KeyService.Get:input_type -> quorum.v1.GetKeyRequest
+	4,  // 22: quorum.v1.KeyService.Put:input_type -> quorum.v1.PutRequest
+	6,  // 23: quorum.v1.KeyService.Delete:input_type -> quorum.v1.DeleteRequest
+	8,  // 24: quorum.v1.KeyService.Txn:input_type -> quorum.v1.TxnRequest
+	10, // 25: quorum.v1.KeyService.List:input_type -> quorum.v1.ListRequest
+	12, // 26: quorum.v1.KeyService.Watch:input_type -> quorum.v1.WatchRequest
+	3,  // 27: quorum.v1.KeyService.Get:output_type -> quorum.v1.GetKeyResponse
+	5,  // 28: quorum.v1.KeyService.Put:output_type -> quorum.v1.PutResponse
+	7,  // 29: quorum.v1.KeyService.Delete:output_type -> quorum.v1.DeleteResponse
+	9,  // 30: quorum.v1.KeyService.Txn:output_type -> quorum.v1.TxnResponse
+	11, // 31: quorum.v1.KeyService.List:output_type -> quorum.v1.ListResponse
+	13, // 32: quorum.v1.KeyService.Watch:output_type -> quorum.v1.WatchResponse
+	27, // [27:33] is the sub-list for method output_type
+	21, // [21:27] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_quorum_v1_key_proto_init() }
@@ -2689,13 +2773,14 @@ func file_quorum_v1_key_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorum_v1_key_proto_rawDesc), len(file_quorum_v1_key_proto_rawDesc)),
-			NumEnums:      0,
+			NumEnums:      1,
 			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
 		GoTypes:           file_quorum_v1_key_proto_goTypes,
 		DependencyIndexes: file_quorum_v1_key_proto_depIdxs,
+		EnumInfos:         file_quorum_v1_key_proto_enumTypes,
 		MessageInfos:      file_quorum_v1_key_proto_msgTypes,
 	}.Build()
 	File_quorum_v1_key_proto = out.File

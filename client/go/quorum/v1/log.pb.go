@@ -902,9 +902,21 @@ type TailRequest struct {
 	LastEpoch *int64 `protobuf:"varint,19,opt,name=last_epoch,json=lastEpoch,proto3,oneof" json:"last_epoch,omitempty"`
 	// True: the stream stays with a replica that cannot vouch for being current, and only says so in
 	// `stalled`. It may then lack committed records for any time.
-	StaleOk       bool `protobuf:"varint,21,opt,name=stale_ok,json=staleOk,proto3" json:"stale_ok,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	StaleOk bool `protobuf:"varint,21,opt,name=stale_ok,json=staleOk,proto3" json:"stale_ok,omitempty"`
+	// True: the reader can use the offsets of records that `quorumctl restore` has brought back. Such
+	// records form the snapshot below the log. The field has no effect on other snapshots, on a topic
+	// with `cleanup.policy=compact`, or on nodes older than 0.8.0.
+	//
+	// A stream that begins with a `reset` still has that, the tokens and `snapshot_end`. But each of
+	// its messages with records also has `next_offset` and `last_epoch`.
+	//
+	// With `topic_id`, a stream from an `offset` among the restored records begins there, like one in
+	// the log: without `reset`, tokens or `snapshot_end`. Without `topic_id`, or below the first
+	// restored record, it begins with the `reset`. A `last_epoch` that does not fit the restored
+	// records gives RECORDS_LOST, as for a reader that was ahead of the backup.
+	RestoredOffsets bool `protobuf:"varint,22,opt,name=restored_offsets,json=restoredOffsets,proto3" json:"restored_offsets,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *TailRequest) Reset() {
@@ -1107,6 +1119,13 @@ func (x *TailRequest) GetStaleOk() bool {
 	return false
 }
 
+func (x *TailRequest) GetRestoredOffsets() bool {
+	if x != nil {
+		return x.RestoredOffsets
+	}
+	return false
+}
+
 type isTailRequest_Start interface {
 	isTailRequest_Start()
 }
@@ -1192,8 +1211,8 @@ type TailResponse struct {
 	//	*TailResponse_SnapshotEnd_
 	Message isTailResponse_Message `protobuf_oneof:"message"`
 	// Set in every message from a `reset` with a snapshot up to, but not in, its `snapshot_end`.
-	// These messages have no `next_offset`. A new Tail continues after this message if it starts at
-	// the token.
+	// These messages have no `next_offset`, except with `restored_offsets`. A new Tail continues after
+	// this message if it starts at the token.
 	ResumeToken []byte `protobuf:"bytes,7,opt,name=resume_token,json=resumeToken,proto3" json:"resume_token,omitempty"`
 	// The epoch that belongs to the `next_offset` or the `reset` of this message. Keep it with that
 	// position, for TailRequest.last_epoch. Absent if the node does not know it, or runs an older
@@ -1519,9 +1538,12 @@ type ReadRequest struct {
 	// INCONSISTENT_CLUSTER_ID. Empty: not checked.
 	ClusterId string `protobuf:"bytes,16,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	// The epoch that belongs to `offset` or `resume_token`, as in TailRequest.
-	LastEpoch     *int64 `protobuf:"varint,17,opt,name=last_epoch,json=lastEpoch,proto3,oneof" json:"last_epoch,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	LastEpoch *int64 `protobuf:"varint,17,opt,name=last_epoch,json=lastEpoch,proto3,oneof" json:"last_epoch,omitempty"`
+	// True: the reader can use the offsets of restored records, as in TailRequest. An answer with
+	// such records may then have both `resume_token` and `next_offset`.
+	RestoredOffsets bool `protobuf:"varint,18,opt,name=restored_offsets,json=restoredOffsets,proto3" json:"restored_offsets,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ReadRequest) Reset() {
@@ -1686,6 +1708,13 @@ func (x *ReadRequest) GetLastEpoch() int64 {
 	return 0
 }
 
+func (x *ReadRequest) GetRestoredOffsets() bool {
+	if x != nil {
+		return x.RestoredOffsets
+	}
+	return false
+}
+
 type isReadRequest_Start interface {
 	isReadRequest_Start()
 }
@@ -1719,8 +1748,8 @@ type ReadResponse struct {
 	Batches []*RecordBatch `protobuf:"bytes,1,rep,name=batches,proto3" json:"batches,omitempty"`
 	// The records, for a request with `as_text`.
 	TextRecords []*TextRecord `protobuf:"bytes,2,rep,name=text_records,json=textRecords,proto3" json:"text_records,omitempty"`
-	// The offset at which to continue. Absent if the answer has a `resume_token`. So the first answer
-	// with this field completes a snapshot.
+	// The offset at which to continue. Absent if the answer has a `resume_token`, except with
+	// `restored_offsets`. The first answer without a token completes a snapshot.
 	NextOffset *int64 `protobuf:"varint,3,opt,name=next_offset,json=nextOffset,proto3,oneof" json:"next_offset,omitempty"`
 	// The high watermark that the answering node knows.
 	HighWatermark *int64 `protobuf:"varint,4,opt,name=high_watermark,json=highWatermark,proto3,oneof" json:"high_watermark,omitempty"`
@@ -4316,7 +4345,7 @@ const file_quorum_v1_log_proto_rawDesc = "" +
 	"\r_leader_epochB\f\n" +
 	"\n" +
 	"_leader_idB\v\n" +
-	"\t_topic_id\"\xa2\x06\n" +
+	"\t_topic_id\"\xcd\x06\n" +
 	"\vTailRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12!\n" +
 	"\tpartition\x18\x02 \x01(\rH\x02R\tpartition\x88\x01\x01\x12\x18\n" +
@@ -4344,7 +4373,8 @@ const file_quorum_v1_log_proto_rawDesc = "" +
 	"min_offset\x18\x12 \x01(\x03H\x05R\tminOffset\x88\x01\x01\x12\"\n" +
 	"\n" +
 	"last_epoch\x18\x13 \x01(\x03H\x06R\tlastEpoch\x88\x01\x01\x12\x19\n" +
-	"\bstale_ok\x18\x15 \x01(\bR\astaleOkB\a\n" +
+	"\bstale_ok\x18\x15 \x01(\bR\astaleOk\x12)\n" +
+	"\x10restored_offsets\x18\x16 \x01(\bR\x0frestoredOffsetsB\a\n" +
 	"\x05startB\x05\n" +
 	"\x03endB\f\n" +
 	"\n" +
@@ -4428,7 +4458,7 @@ const file_quorum_v1_log_proto_rawDesc = "" +
 	"_partition\x1a)\n" +
 	"\bProgress\x12\x1d\n" +
 	"\n" +
-	"open_tails\x18\x01 \x01(\rR\topenTails\"\xcf\x05\n" +
+	"open_tails\x18\x01 \x01(\rR\topenTails\"\xfa\x05\n" +
 	"\vReadRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12!\n" +
 	"\tpartition\x18\x02 \x01(\rH\x01R\tpartition\x88\x01\x01\x12\x18\n" +
@@ -4453,7 +4483,8 @@ const file_quorum_v1_log_proto_rawDesc = "" +
 	"\n" +
 	"cluster_id\x18\x10 \x01(\tR\tclusterId\x12\"\n" +
 	"\n" +
-	"last_epoch\x18\x11 \x01(\x03H\bR\tlastEpoch\x88\x01\x01B\a\n" +
+	"last_epoch\x18\x11 \x01(\x03H\bR\tlastEpoch\x88\x01\x01\x12)\n" +
+	"\x10restored_offsets\x18\x12 \x01(\bR\x0frestoredOffsetsB\a\n" +
 	"\x05startB\f\n" +
 	"\n" +
 	"_partitionB\r\n" +

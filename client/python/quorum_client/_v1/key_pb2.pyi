@@ -5,12 +5,22 @@ import datetime
 from google.protobuf import duration_pb2 as _duration_pb2
 from google.protobuf import timestamp_pb2 as _timestamp_pb2
 from google.protobuf.internal import containers as _containers
+from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
 from collections.abc import Iterable as _Iterable, Mapping as _Mapping
 from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
+
+class Turn(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    TURN_UNSPECIFIED: _ClassVar[Turn]
+    TURN_YIELD: _ClassVar[Turn]
+    TURN_TAKE: _ClassVar[Turn]
+TURN_UNSPECIFIED: Turn
+TURN_YIELD: Turn
+TURN_TAKE: Turn
 
 class KeyEntry(_message.Message):
     __slots__ = ("key", "binary_key", "value", "binary_value", "deleted", "version", "partition", "offset", "leader_epoch", "ttl", "expired", "time")
@@ -75,7 +85,7 @@ class GetKeyResponse(_message.Message):
     def __init__(self, entry: _Optional[_Union[KeyEntry, _Mapping]] = ..., topic_id: _Optional[int] = ...) -> None: ...
 
 class PutRequest(_message.Message):
-    __slots__ = ("topic", "key", "binary_key", "value", "binary_value", "if_version", "if_value", "if_binary_value", "if_absent", "ttl", "partition", "topic_id", "timeout", "no_forward", "forwarded_by", "cluster_id", "binary")
+    __slots__ = ("topic", "key", "binary_key", "value", "binary_value", "if_version", "if_value", "if_binary_value", "if_absent", "ttl", "partition", "topic_id", "timeout", "no_forward", "forwarded_by", "cluster_id", "binary", "turn")
     TOPIC_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     BINARY_KEY_FIELD_NUMBER: _ClassVar[int]
@@ -93,6 +103,7 @@ class PutRequest(_message.Message):
     FORWARDED_BY_FIELD_NUMBER: _ClassVar[int]
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
     BINARY_FIELD_NUMBER: _ClassVar[int]
+    TURN_FIELD_NUMBER: _ClassVar[int]
     topic: str
     key: str
     binary_key: bytes
@@ -110,7 +121,8 @@ class PutRequest(_message.Message):
     forwarded_by: int
     cluster_id: str
     binary: bool
-    def __init__(self, topic: _Optional[str] = ..., key: _Optional[str] = ..., binary_key: _Optional[bytes] = ..., value: _Optional[str] = ..., binary_value: _Optional[bytes] = ..., if_version: _Optional[str] = ..., if_value: _Optional[str] = ..., if_binary_value: _Optional[bytes] = ..., if_absent: _Optional[bool] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., partition: _Optional[int] = ..., topic_id: _Optional[int] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ..., binary: _Optional[bool] = ...) -> None: ...
+    turn: Turn
+    def __init__(self, topic: _Optional[str] = ..., key: _Optional[str] = ..., binary_key: _Optional[bytes] = ..., value: _Optional[str] = ..., binary_value: _Optional[bytes] = ..., if_version: _Optional[str] = ..., if_value: _Optional[str] = ..., if_binary_value: _Optional[bytes] = ..., if_absent: _Optional[bool] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., partition: _Optional[int] = ..., topic_id: _Optional[int] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ..., binary: _Optional[bool] = ..., turn: _Optional[_Union[Turn, str]] = ...) -> None: ...
 
 class PutResponse(_message.Message):
     __slots__ = ("entry", "topic_id")
@@ -161,7 +173,7 @@ class DeleteResponse(_message.Message):
     def __init__(self, entry: _Optional[_Union[KeyEntry, _Mapping]] = ..., topic_id: _Optional[int] = ...) -> None: ...
 
 class TxnRequest(_message.Message):
-    __slots__ = ("topic", "conditions", "puts", "deletes", "partition", "topic_id", "timeout", "no_forward", "forwarded_by", "cluster_id", "binary")
+    __slots__ = ("topic", "conditions", "puts", "deletes", "partition", "topic_id", "timeout", "no_forward", "forwarded_by", "cluster_id", "binary", "turn")
     class Condition(_message.Message):
         __slots__ = ("key", "binary_key", "if_version", "if_value", "if_binary_value", "if_absent")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -208,6 +220,7 @@ class TxnRequest(_message.Message):
     FORWARDED_BY_FIELD_NUMBER: _ClassVar[int]
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
     BINARY_FIELD_NUMBER: _ClassVar[int]
+    TURN_FIELD_NUMBER: _ClassVar[int]
     topic: str
     conditions: _containers.RepeatedCompositeFieldContainer[TxnRequest.Condition]
     puts: _containers.RepeatedCompositeFieldContainer[TxnRequest.Put]
@@ -219,7 +232,8 @@ class TxnRequest(_message.Message):
     forwarded_by: int
     cluster_id: str
     binary: bool
-    def __init__(self, topic: _Optional[str] = ..., conditions: _Optional[_Iterable[_Union[TxnRequest.Condition, _Mapping]]] = ..., puts: _Optional[_Iterable[_Union[TxnRequest.Put, _Mapping]]] = ..., deletes: _Optional[_Iterable[_Union[TxnRequest.Delete, _Mapping]]] = ..., partition: _Optional[int] = ..., topic_id: _Optional[int] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ..., binary: _Optional[bool] = ...) -> None: ...
+    turn: Turn
+    def __init__(self, topic: _Optional[str] = ..., conditions: _Optional[_Iterable[_Union[TxnRequest.Condition, _Mapping]]] = ..., puts: _Optional[_Iterable[_Union[TxnRequest.Put, _Mapping]]] = ..., deletes: _Optional[_Iterable[_Union[TxnRequest.Delete, _Mapping]]] = ..., partition: _Optional[int] = ..., topic_id: _Optional[int] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ..., binary: _Optional[bool] = ..., turn: _Optional[_Union[Turn, str]] = ...) -> None: ...
 
 class TxnResponse(_message.Message):
     __slots__ = ("entries", "topic_id")

@@ -194,7 +194,7 @@ class AppendBatchResponse(_message.Message):
     def __init__(self, topics: _Optional[_Iterable[_Union[AppendBatchResponse.Topic, _Mapping]]] = ...) -> None: ...
 
 class TailRequest(_message.Message):
-    __slots__ = ("topic", "partition", "offset", "earliest", "latest", "timestamp_ms", "resume_token", "max_records", "until_high_watermark", "end_offset", "progress_interval", "no_forward", "forwarded_by", "cluster_id", "as_text", "topic_id", "linearizable", "min_offset", "last_epoch", "stale_ok")
+    __slots__ = ("topic", "partition", "offset", "earliest", "latest", "timestamp_ms", "resume_token", "max_records", "until_high_watermark", "end_offset", "progress_interval", "no_forward", "forwarded_by", "cluster_id", "as_text", "topic_id", "linearizable", "min_offset", "last_epoch", "stale_ok", "restored_offsets")
     TOPIC_FIELD_NUMBER: _ClassVar[int]
     PARTITION_FIELD_NUMBER: _ClassVar[int]
     OFFSET_FIELD_NUMBER: _ClassVar[int]
@@ -215,6 +215,7 @@ class TailRequest(_message.Message):
     MIN_OFFSET_FIELD_NUMBER: _ClassVar[int]
     LAST_EPOCH_FIELD_NUMBER: _ClassVar[int]
     STALE_OK_FIELD_NUMBER: _ClassVar[int]
+    RESTORED_OFFSETS_FIELD_NUMBER: _ClassVar[int]
     topic: str
     partition: int
     offset: int
@@ -235,7 +236,8 @@ class TailRequest(_message.Message):
     min_offset: int
     last_epoch: int
     stale_ok: bool
-    def __init__(self, topic: _Optional[str] = ..., partition: _Optional[int] = ..., offset: _Optional[int] = ..., earliest: _Optional[bool] = ..., latest: _Optional[bool] = ..., timestamp_ms: _Optional[int] = ..., resume_token: _Optional[bytes] = ..., max_records: _Optional[int] = ..., until_high_watermark: _Optional[bool] = ..., end_offset: _Optional[int] = ..., progress_interval: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ..., as_text: _Optional[bool] = ..., topic_id: _Optional[int] = ..., linearizable: _Optional[bool] = ..., min_offset: _Optional[int] = ..., last_epoch: _Optional[int] = ..., stale_ok: _Optional[bool] = ...) -> None: ...
+    restored_offsets: bool
+    def __init__(self, topic: _Optional[str] = ..., partition: _Optional[int] = ..., offset: _Optional[int] = ..., earliest: _Optional[bool] = ..., latest: _Optional[bool] = ..., timestamp_ms: _Optional[int] = ..., resume_token: _Optional[bytes] = ..., max_records: _Optional[int] = ..., until_high_watermark: _Optional[bool] = ..., end_offset: _Optional[int] = ..., progress_interval: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ..., as_text: _Optional[bool] = ..., topic_id: _Optional[int] = ..., linearizable: _Optional[bool] = ..., min_offset: _Optional[int] = ..., last_epoch: _Optional[int] = ..., stale_ok: _Optional[bool] = ..., restored_offsets: _Optional[bool] = ...) -> None: ...
 
 class TailResponse(_message.Message):
     __slots__ = ("records", "progress", "reset", "text_records", "snapshot_piece", "snapshot_end", "resume_token", "last_epoch")
@@ -359,7 +361,7 @@ class TailManyResponse(_message.Message):
     def __init__(self, entries: _Optional[_Iterable[_Union[TailManyResponse.Entry, _Mapping]]] = ..., progress: _Optional[_Union[TailManyResponse.Progress, _Mapping]] = ...) -> None: ...
 
 class ReadRequest(_message.Message):
-    __slots__ = ("topic", "partition", "offset", "earliest", "resume_token", "end_offset", "max_records", "max_bytes", "linearizable", "min_offset", "as_text", "topic_id", "timeout", "no_forward", "forwarded_by", "cluster_id", "last_epoch")
+    __slots__ = ("topic", "partition", "offset", "earliest", "resume_token", "end_offset", "max_records", "max_bytes", "linearizable", "min_offset", "as_text", "topic_id", "timeout", "no_forward", "forwarded_by", "cluster_id", "last_epoch", "restored_offsets")
     TOPIC_FIELD_NUMBER: _ClassVar[int]
     PARTITION_FIELD_NUMBER: _ClassVar[int]
     OFFSET_FIELD_NUMBER: _ClassVar[int]
@@ -377,6 +379,7 @@ class ReadRequest(_message.Message):
     FORWARDED_BY_FIELD_NUMBER: _ClassVar[int]
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
     LAST_EPOCH_FIELD_NUMBER: _ClassVar[int]
+    RESTORED_OFFSETS_FIELD_NUMBER: _ClassVar[int]
     topic: str
     partition: int
     offset: int
@@ -394,7 +397,8 @@ class ReadRequest(_message.Message):
     forwarded_by: int
     cluster_id: str
     last_epoch: int
-    def __init__(self, topic: _Optional[str] = ..., partition: _Optional[int] = ..., offset: _Optional[int] = ..., earliest: _Optional[bool] = ..., resume_token: _Optional[bytes] = ..., end_offset: _Optional[int] = ..., max_records: _Optional[int] = ..., max_bytes: _Optional[int] = ..., linearizable: _Optional[bool] = ..., min_offset: _Optional[int] = ..., as_text: _Optional[bool] = ..., topic_id: _Optional[int] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ..., last_epoch: _Optional[int] = ...) -> None: ...
+    restored_offsets: bool
+    def __init__(self, topic: _Optional[str] = ..., partition: _Optional[int] = ..., offset: _Optional[int] = ..., earliest: _Optional[bool] = ..., resume_token: _Optional[bytes] = ..., end_offset: _Optional[int] = ..., max_records: _Optional[int] = ..., max_bytes: _Optional[int] = ..., linearizable: _Optional[bool] = ..., min_offset: _Optional[int] = ..., as_text: _Optional[bool] = ..., topic_id: _Optional[int] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ..., last_epoch: _Optional[int] = ..., restored_offsets: _Optional[bool] = ...) -> None: ...
 
 class ReadResponse(_message.Message):
     __slots__ = ("batches", "text_records", "next_offset", "high_watermark", "topic_id", "as_of", "snapshot_begin", "snapshot_data", "resume_token", "last_epoch")
