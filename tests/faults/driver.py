@@ -6,6 +6,8 @@ usage: driver.py ROLE NODES TOPIC NAME [OPTION...]
 import asyncio
 import collections
 import contextlib
+import datetime
+import functools
 import itertools
 import logging
 import os
@@ -14,14 +16,18 @@ import sys
 from collections.abc import Mapping
 
 from quorum_client import (
+    Committed,
     ConflictError,
+    HandlerError,
     LockLostError,
     MemberReplacedError,
+    NewRecord,
     Pem,
     Put,
     QuorumError,
     RefusedError,
     aio,
+    history_pb2,
 )
 
 ROLE, NODES, TOPIC, NAME = sys.argv[1:5]
@@ -44,6 +50,8 @@ def number(shard: aio.Shard) -> int:
 async def step(shard: aio.Shard) -> None:
     if "poison" in shard.table:
         raise ValueError("the table has the key poison")
+    if "oversized" in OPTIONS:
+        await shard.send(NewRecord(bytes(2 << 20), "big"))
     try:
         async with asyncio.timeout(OPTIONS["deadline"] / 1000 if "deadline" in OPTIONS else None):
             await shard.put("n", f"{number(shard) + 1} {shard.token}")
@@ -99,16 +107,55 @@ async def member(client: aio.Client) -> None:
 
 async def produce(client: aio.Client) -> None:
     padding = " " + "x" * OPTIONS["pad"] if "pad" in OPTIONS else ""
+    limit = {"batch_bytes_max": OPTIONS["batch-bytes"]} if "batch-bytes" in OPTIONS else {}
+    window = asyncio.Semaphore(OPTIONS.get("window", 1))
+
+    def show(i: int, future: asyncio.Future[Committed]) -> None:
+        if (error := future.exception()) is None:
+            say("acked", i, future.result().partition, future.result().offset)
+        else:
+            say("refused" if isinstance(error, RefusedError) else "unknown", i, error)
+        asyncio.get_running_loop().call_later(0 if "window" in OPTIONS else 0.01, window.release)
+
     await COMMANDS["count"].wait()
-    async with client.producer() as producer:
+    producer = client.producer(**limit)
+    try:
         for i in itertools.count(1):
+            await window.acquire()
             try:
-                value = f"{NAME} {i}{padding}"
-                done = await producer.append(TOPIC, value, partition=i % PARTITIONS)
-                say("acked", i, done.partition, done.offset)
+                sent = await producer.send(TOPIC, f"{NAME} {i}{padding}", partition=i % PARTITIONS)
             except QuorumError as error:
-                say("refused" if isinstance(error, RefusedError) else "unknown", i, error)
-            await asyncio.sleep(0.01)
+                sent = asyncio.get_running_loop().create_future()
+                sent.set_exception(error)
+            sent.add_done_callback(functools.partial(show, i))
+    finally:
+        await (producer.close(check=False) if "window" in OPTIONS else producer.abort())
+
+
+async def handle(batch: aio.Batch) -> None:
+    say("batch", batch.partition, batch.token, *(record.offset for record in batch.records))
+    values = [record.value for record in batch.records]
+    if b"poison" in values:
+        raise ValueError("a record is poison")
+    try:
+        if b"hang" in values:
+            await COMMANDS["return"].wait()
+        await asyncio.sleep(OPTIONS.get("pause", 0) / 1000)
+    except asyncio.CancelledError:
+        say("cancelled", batch.partition, batch.token)
+        raise
+    say("handled", batch.partition, batch.token)
+
+
+async def consume(client: aio.Client) -> None:
+    start = "latest" if "latest" in OPTIONS else "earliest"
+    if "since" in OPTIONS:
+        start = datetime.datetime.fromtimestamp(OPTIONS["since"] / 1000, datetime.UTC)
+    await client.consume(
+        TOPIC, f"{TOPIC}-group", handle, member=NAME, batch_records=OPTIONS.get("batch", 1000),
+        start=start, until_end="until-end" in OPTIONS,
+        on_error=lambda partition, error: say("failed", partition, error),
+    )
 
 
 def show_record(partition: int, offset: int, value: bytes | None) -> None:
@@ -234,12 +281,22 @@ async def answer(start: str, store: aio.KV, words: list[str]) -> None:
         say(start, "refused" if isinstance(error, RefusedError) else "unknown", error)
 
 
+async def history(client: aio.Client, key: str) -> None:
+    try:
+        page = await client.keys().History(history_pb2.HistoryRequest(topic=TOPIC, key=key))
+    except QuorumError as error:
+        return say("done refused", error)
+    say("done ok", *("-" if one.deleted else one.value for one in page.entries))
+
+
 async def kv(client: aio.Client) -> None:
     store = client.kv(TOPIC)
     async with asyncio.TaskGroup() as started:
         while (words := await CALLS.get())[0] != "watch":
             if words[0] == "start":
                 started.create_task(answer(f"ended {words[2]}", store, words[1:]))
+            elif words[0] == "history":
+                await history(client, words[1])
             elif words[0] not in ("fenced", "held", "await-loss", "unlock"):
                 await answer("done", store, words)
     async for changes in store.watch(words[1]):
@@ -248,7 +305,7 @@ async def kv(client: aio.Client) -> None:
 
 async def play() -> None:
     roles = {"member": member, "produce": produce, "tail": tail, "tail-many": tail_many,
-             "table": table, "owners": owners, "keys": keys, "kv": kv}
+             "table": table, "owners": owners, "keys": keys, "kv": kv, "consume": consume}
     tls = "tls" in OPTIONS and Pem(*(
         pathlib.Path(os.environ[f"DRIVER_{name}"]).read_bytes() for name in ("CA", "CERT", "KEY")))
     async with aio.connect(NODES, direct="direct" in OPTIONS, tls=tls) as client:
@@ -276,7 +333,7 @@ async def main() -> str:
             await playing
     except MemberReplacedError:
         return "replaced"
-    except (QuorumError, ValueError, RuntimeError, TimeoutError) as error:
+    except (QuorumError, HandlerError, ValueError, RuntimeError, TimeoutError) as error:
         return f"error {error}"
     finally:
         obeying.cancel()

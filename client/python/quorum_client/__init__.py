@@ -11,10 +11,12 @@
 """
 
 from . import aio
+from ._consumer import Batch
 from ._credentials import Pem
 from ._errors import (
     ConflictError,
     FencedError,
+    HandlerError,
     LockLostError,
     MemberReplacedError,
     QuorumError,
@@ -50,6 +52,7 @@ from ._version import __version__
 
 __all__ = [
     "KV",
+    "Batch",
     "Changes",
     "Client",
     "Committed",
@@ -58,6 +61,7 @@ __all__ = [
     "Entry",
     "Event",
     "FencedError",
+    "HandlerError",
     "KeyState",
     "KeyStub",
     "Lock",

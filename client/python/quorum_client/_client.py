@@ -90,17 +90,17 @@ class ClientCore:
     ) -> None:
         self._given_timeout = None if timeout is None else check_timeout(timeout)
         self.timeout = self._given_timeout or _TIMEOUT_SECONDS
-        self._nodes = Nodes(parse_bootstrap(bootstrap), credentials, check_flag("direct", direct))
+        self.nodes = Nodes(parse_bootstrap(bootstrap), credentials, check_flag("direct", direct))
         self._producers: set[ProducerCore] = set()
         self._readers: set[Stoppable] = set()
         # All KVs of a topic share their producer ids, so a program may make one for each call.
-        make = functools.partial(Committer, self._nodes, self.timeout)
+        make = functools.partial(Committer, self.nodes, self.timeout)
         self._committer_of = functools.lru_cache(_COMMITTERS_MAX)(make)
         self._lock_lines: Lines = {}
 
     async def open(self) -> None:
         try:
-            await self._nodes.open(self.timeout)
+            await self.nodes.open(self.timeout)
         except BaseException:
             await self.abort()
             raise
@@ -122,7 +122,7 @@ class ClientCore:
         tasks = [task for producer in list(self._producers) for task in producer.stop()]
         for reader in list(self._readers):
             tasks += reader.stop(closed("client"))
-        await self._nodes.close()
+        await self.nodes.close()
         await _ended(tasks)
 
     async def create_topic(
@@ -145,7 +145,7 @@ class ClientCore:
         check_flag("exist_ok", exist_ok)
         attempts = Attempts(Kind.IDEMPOTENT if exist_ok else Kind.CHANGE, self.timeout)
         try:
-            return await self._nodes.change(CREATE_TOPIC, request, attempts, _topic_of)
+            return await self.nodes.change(CREATE_TOPIC, request, attempts, _topic_of)
         except QuorumError as error:
             if not exist_ok or error.reason != "TOPIC_ALREADY_EXISTS":
                 raise
@@ -161,14 +161,14 @@ class ClientCore:
     async def describe_topic(self, name: str) -> Topic:
         request = admin_pb2.DescribeTopicRequest(name=check_text("name", name))
         attempts = Attempts(Kind.READ, self.timeout)
-        return await self._nodes.call(DESCRIBE_TOPIC, request, attempts, _topic_of)
+        return await self.nodes.call(DESCRIBE_TOPIC, request, attempts, _topic_of)
 
     async def list_topics(self) -> list[Topic]:
         request = admin_pb2.ListTopicsRequest(page_size=_TOPICS_PER_PAGE)
         topics: list[Topic] = []
         while True:
             attempts = Attempts(Kind.READ, self.timeout)
-            page = await self._nodes.call(LIST_TOPICS, request, attempts, lambda answer: answer)
+            page = await self.nodes.call(LIST_TOPICS, request, attempts, lambda answer: answer)
             topics += map(_described, page.topics)
             if not page.next_page_token:
                 return topics
@@ -201,17 +201,17 @@ class ClientCore:
         )
         request.MergeFrom(change)
         attempts = Attempts(Kind.CHANGE, self.timeout)
-        return await self._nodes.change(ALTER_TOPIC, request, attempts, _topic_of)
+        return await self.nodes.change(ALTER_TOPIC, request, attempts, _topic_of)
 
     async def delete_topic(self, name: str, topic_id: int | None) -> None:
         request = admin_pb2.DeleteTopicRequest(
             name=check_text("name", name), topic_id=_check_topic_id(topic_id)
         )
         attempts = Attempts(Kind.CHANGE, self.timeout)
-        await self._nodes.change(DELETE_TOPIC, request, attempts, lambda answer: None)
+        await self.nodes.change(DELETE_TOPIC, request, attempts, lambda answer: None)
 
     async def get(self, topic: str, key: Data, partition: int | None, stale_ok: bool) -> KeyState:
-        state = await get(self._nodes, topic, key, partition, stale_ok, self.timeout)
+        state = await get(self.nodes, topic, key, partition, stale_ok, self.timeout)
         for producer in list(self._producers):
             producer.warn_if_grown(state)
         return state
@@ -221,11 +221,11 @@ class ClientCore:
             check_partition(partition)
         committer = self._committer_of(check_text("topic", topic))
         return KVCore(
-            self._nodes, committer, topic, partition, self.timeout, self._readers, self._lock_lines
+            self.nodes, committer, topic, partition, self.timeout, self._readers, self._lock_lines
         )
 
     def keys(self) -> AioKeyStub:
-        return AioKeyStub(self._nodes, self.timeout)
+        return AioKeyStub(self.nodes, self.timeout)
 
     def producer(
         self,
@@ -239,7 +239,7 @@ class ClientCore:
         self._check_open()
         seconds = self.timeout if timeout is None else timeout
         producer = ProducerCore(
-            self._nodes, loop, name, seconds, buffer_bytes_max, batch_bytes_max, topic_ids
+            self.nodes, loop, name, seconds, buffer_bytes_max, batch_bytes_max, topic_ids
         )
         self._producers.add(producer)
         return producer
@@ -249,7 +249,7 @@ class ClientCore:
     ) -> tuple[Reader, Position | None]:
         self._check_open()
         cursor = Cursor(topic, partition, start, check_flag("follow", follow))
-        reader = Reader(self._nodes, cursor, self.timeout, _TAIL_HEARTBEAT_SECONDS)
+        reader = Reader(self.nodes, cursor, self.timeout, _TAIL_HEARTBEAT_SECONDS)
         self._readers.add(reader)
         return reader, cursor.position
 
@@ -262,14 +262,14 @@ class ClientCore:
         bytes_max: int,
     ) -> TableCore:
         self._check_open()
-        table = TableCore(self._nodes, topic, partition, Rows(saved, on_change, bytes_max))
+        table = TableCore(self.nodes, topic, partition, Rows(saved, on_change, bytes_max))
         self._readers.add(table)
         return table
 
     def many(self, topic: str, follow: bool) -> ManyCore:
         self._check_open()
         check_flag("follow", follow)
-        many = ManyCore(self._nodes, check_text("topic", topic), follow, self.timeout)
+        many = ManyCore(self.nodes, check_text("topic", topic), follow, self.timeout)
         self._readers.add(many)
         return many
 
@@ -285,7 +285,7 @@ class ClientCore:
     def member(self, options: LeadOptions, work: Work) -> Member:
         if options.append_timeout is None:
             options = dataclasses.replace(options, append_timeout=self._given_timeout)
-        return Member(self._nodes, options, work, self.timeout)
+        return Member(self.nodes, options, work, self.timeout)
 
     async def run_member(self, member: Member) -> BaseException | None:
         self._check_open()
@@ -296,10 +296,10 @@ class ClientCore:
             self._readers.discard(member)
 
     async def owners(self, topic: str, name: str) -> Owners:
-        return await describe_owners(self._nodes, topic, name, self.timeout)
+        return await describe_owners(self.nodes, topic, name, self.timeout)
 
     def watch_owners(self, topic: str, name: str) -> AsyncGenerator[Owners, None]:
-        return watch_owners(self._nodes, topic, name, self.timeout)
+        return watch_owners(self.nodes, topic, name, self.timeout)
 
     async def close_producer(self, producer: ProducerCore, check: bool) -> None:
         try:
@@ -326,5 +326,5 @@ class ClientCore:
         await _ended(self.stop_reader(reader))
 
     def _check_open(self) -> None:
-        if self._nodes.closed:
+        if self.nodes.closed:
             raise closed("client")

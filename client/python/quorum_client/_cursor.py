@@ -1,7 +1,7 @@
 """Turns the messages of Tail into events, and knows where the next stream must begin."""
 
 import math
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from datetime import datetime
 
 import grpc
@@ -38,7 +38,8 @@ def _record_of(batch: record_pb2.RecordBatch, record: record_pb2.Record) -> Reco
 class Cursor:
     """Has no stream and no clock. A Position follows the events that lead up to it.
 
-    With `by_batch`, a Position follows each batch, and none lies inside one."""
+    With `by_batch`, a Position follows each batch, and none lies inside one. A snapshot has
+    Positions only if it is a restored log, and the cursor has asked for its offsets."""
 
     def __init__(
         self, topic: str, partition: int, start: Start, follow: bool, by_batch: bool = False
@@ -54,6 +55,7 @@ class Cursor:
         self._delivered: Position | None = None
         self._snapshot: Position | None = None
         self._resume_token = b""
+        self._has_restored_position = False
         self._end: int | None = None
         self._by_batch = by_batch
         # The base offset of a batch whose last part may still come.
@@ -70,6 +72,16 @@ class Cursor:
             check_position("start", position)
             self._topic_id = position.topic_id
             self.position = self._delivered = position
+        # A bare offset may belong to the topic from before the restore. A table needs whole states.
+        if not by_batch and (start == "earliest" or self._topic_id):
+            self.ask_for_restored_offsets()
+
+    def ask_for_restored_offsets(self) -> None:
+        self._start.restored_offsets = True
+
+    @property
+    def topic_id(self) -> int | None:
+        return self._topic_id
 
     @property
     def done(self) -> bool:
@@ -116,7 +128,10 @@ class Cursor:
         events: list[Event | Position] = []
         if kind == "records":
             self._note_end(message.records)
-            events += self._records(message.records)
+            if self._snapshot is None:
+                events += self._records(message.records)
+            else:
+                events += self._snapshot_records(message.records, epoch)
             if message.records.HasField("next_offset") and not self.done:
                 self._advance(message.records.next_offset, epoch)
             self._close_batch(message.records.high_watermark <= message.records.next_offset)
@@ -142,12 +157,19 @@ class Cursor:
                 events.append(self.position)
         return events
 
+    def _snapshot_records(
+        self, message: log_pb2.TailResponse.Records, epoch: int | None
+    ) -> Sequence[Record | Position]:
+        """A snapshot comes whole, because a part of it is the state at no offset."""
+        records = [_record_of(batch, one) for batch in message.batches for one in batch.records]
+        if not (records and self._start.restored_offsets and message.HasField("next_offset")):
+            return records
+        before = Position(records[0].offset, None, self._topic_id)
+        first = [] if self._has_restored_position else [before]
+        self._has_restored_position = True
+        return [*first, *records, Position(message.next_offset, epoch, self._topic_id)]
+
     def _records(self, message: log_pb2.TailResponse.Records) -> Iterator[Record | Position]:
-        if self._snapshot is not None:
-            # A snapshot comes whole, because a part of it is the state at no offset.
-            for batch in message.batches:
-                yield from (_record_of(batch, record) for record in batch.records)
-            return
         first = 0 if self.position is None else self.position.offset
         end = math.inf if self._end is None else self._end
         for batch in message.batches:
@@ -179,7 +201,9 @@ class Cursor:
     def _reset(self, reset: log_pb2.TailResponse.Reset, epoch: int | None) -> Reset:
         if reset.HasField("snapshot"):
             self._snapshot = Position(reset.snapshot.end_offset, epoch, self._topic_id)
-            return Reset(self._snapshot.offset, snapshot=True)
+            self._has_restored_position = False
+            restored = reset.kind == log_pb2.SNAPSHOT_KIND_RESTORED
+            return Reset(self._snapshot.offset, snapshot=True, restored=restored)
         if not reset.HasField("start_offset"):
             text = "the node sent an unknown kind of reset; upgrade this client"
             raise Failure(text, grpc.StatusCode.UNIMPLEMENTED)

@@ -74,6 +74,22 @@ class RecordsGoneError(RefusedError):
     """The log no longer has the records at a reader's position."""
 
 
+class HandlerError(Exception):
+    """The handler of `consume` has raised `__cause__`, so its batch will come again.
+
+    Attributes:
+        partition, first_offset, last_offset: The records of the batch.
+    """
+
+    def __init__(
+        self, message: str, partition: int = 0, first_offset: int = 0, last_offset: int = 0
+    ) -> None:
+        super().__init__(message)
+        self.partition = partition
+        self.first_offset = first_offset
+        self.last_offset = last_offset
+
+
 def refused(error: QuorumError) -> RefusedError:
     kinds = {"PRODUCER_FENCED": FencedError, "MEMBER_REPLACED": MemberReplacedError}
     kind = kinds.get(error.reason, RefusedError)

@@ -83,8 +83,8 @@ class Granted:
     producer_epoch: int
     # All grants of a member share it, and so their requests.
     gatherer: Gatherer
-    # Runs when the lane ends, before any caller sees the error.
-    on_end: Callable[[], None]
+    # Runs when the lane ends, before any caller sees the error. The flag is True if a caller waits.
+    on_end: Callable[[QuorumError, bool], None]
 
 
 @dataclass(frozen=True)
@@ -148,6 +148,8 @@ class Lane:
         self._appends_max: int | None = None
         self.added = 0
         self.decided = 0
+        # The offset behind the last committed record.
+        self.next_offset = 0
         if (granted := shared.granted) is not None:
             self._commits = True
             self._stamp = log_pb2.ProducerStamp(
@@ -309,6 +311,7 @@ class Lane:
             count = len(append.records)
             append.decide(Committed(self._topic, self._partition, offset, count, epoch, topic_id))
             offset += count
+        self.next_offset = offset
 
     async def _on_failed(
         self, appends: list[Append], stamp: log_pb2.ProducerStamp, error: QuorumError
@@ -347,7 +350,7 @@ class Lane:
         if self._shared.granted is not None and out_of_step:
             self._end = self._end or refused(error)
         if self._shared.granted is not None and self._end is not None:
-            self._shared.granted.on_end()
+            self._shared.granted.on_end(error, all(append.awaited for append in appends))
         self._fail(appends, error)
         if self._end is not None:
             self._refuse_queue(self._end)
@@ -364,9 +367,20 @@ class Lane:
             self._note([append], None)
 
     def _fail(self, appends: list[Append], error: QuorumError) -> None:
+        granted = self._shared.granted
+        # The shard's function has not seen this failure, and its later appends may depend on it.
+        stops = granted and self._end is None and not all(append.awaited for append in appends)
+        if granted and stops:
+            self._end = RefusedError(
+                f"an earlier send to {self._topic}:{self._partition} has failed: {error}",
+                grpc.StatusCode.FAILED_PRECONDITION,
+            )
+            granted.on_end(error, False)
         self._note(appends, error)
         for append in appends:
             append.decide(error)
+        if stops and self._end is not None:
+            self._refuse_queue(self._end)
 
     def _note(self, appends: list[Append], error: QuorumError | None) -> None:
         self.decided += len(appends)

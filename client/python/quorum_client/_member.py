@@ -6,6 +6,7 @@ coordinator would wait a whole timeout for the partition's owner.
 
 import asyncio
 import contextlib
+import functools
 import inspect
 import logging
 import os
@@ -19,7 +20,7 @@ from typing import Any, TypeAlias
 import grpc
 
 from ._attempts import ENDLESS_SECONDS
-from ._errors import QuorumError
+from ._errors import QuorumError, RefusedError
 from ._feeds import Feeds
 from ._gatherer import Gatherer
 from ._lane import Granted
@@ -161,6 +162,18 @@ class Member:
                 await asyncio.wait([session, *self._feeds.close(), *self._gatherer.close()])
         return self._error
 
+    @property
+    def id(self) -> str:
+        return self._join.member
+
+    @property
+    def is_leaving(self) -> bool:
+        return self._leaving.is_set()
+
+    @property
+    def is_cancelled(self) -> bool:
+        return self._cancelled
+
     def leave(self) -> None:
         if not self._leaving.is_set():
             self._leaving.set()
@@ -299,7 +312,8 @@ class Member:
 
     def _make_producer(self, shard: ShardCore) -> ProducerCore:
         grant, topic = shard.grant, self._join.topic
-        granted = Granted(grant.producer_id, grant.producer_epoch, self._gatherer, shard.end)
+        on_end = functools.partial(self._on_append_failed, shard)
+        granted = Granted(grant.producer_id, grant.producer_epoch, self._gatherer, on_end)
         return ProducerCore(
             self._nodes,
             asyncio.get_running_loop(),
@@ -311,6 +325,19 @@ class Member:
             granted,
         )
 
+    def _on_append_failed(self, shard: ShardCore, error: QuorumError, awaited: bool) -> None:
+        """The function may never see the error, and the next grant may fail in the same way."""
+        shard.failure, partition = error, shard.grant.partition
+        is_usual = error.reason == "PRODUCER_FENCED" or (
+            awaited and not isinstance(error, RefusedError)
+        )
+        shard.end()
+        if not is_usual:
+            pause = self._pauses.note_failure(partition)
+            _LOG.error("a failed append has ended the shard %s:%d; restarting in %g s: %s",
+                       self._join.topic, partition, pause, error)
+            self._notify(partition, error)
+
     async def _own(self, shard: ShardCore) -> None:
         partition = shard.grant.partition
         try:
@@ -321,6 +348,7 @@ class Member:
             if await shard.may_begin():
                 await self._call(shard)
             await shard.wait()
+            await shard.finish_sends()
         finally:
             shard.lose()
         self._release(shard)

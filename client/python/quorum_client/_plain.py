@@ -10,10 +10,13 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from types import TracebackType
 from typing import Self
 
+from ._backlog import BATCH_RECORDS
 from ._client import ClientCore, is_interrupt
+from ._consumer import Batch, ConsumeOptions, GroupStart
 from ._credentials import Credentials, Path, Tls, Token
 from ._key_stub import KeyStub
 from ._member import LeadOptions
+from ._plain_consumer import consume
 from ._plain_kv import KV
 from ._plain_lead import Shard, lead
 from ._plain_producer import Producer
@@ -191,6 +194,7 @@ class Client:
 
         Args:
             start: "earliest", "latest", an offset, a time, or the `position` of an earlier tail.
+                Among restored records, only a Position with the restored topic's id is a start.
             follow: False ends the tail after the appends that were acknowledged before this call.
         """
         tail = Tail(self._core, self._thread, topic, partition, start, follow)
@@ -274,8 +278,8 @@ class Client:
                 starts again after a pause of 0.1 s to 10 s.
             leave_on_hang: If a function still runs `lead.timeout.ms` after the end of its shard,
                 the member leaves the group until it has returned.
-            on_error: Gets the partition and the error for each restart and each hang. It runs in
-                the client's thread, and must not block.
+            on_error: Gets the partition and the error for each restart and each hang, also after
+                a failed `Shard.send`. It runs in the client's thread, and must not block.
 
         Raises:
             MemberReplacedError: A newer copy has the id.
@@ -284,6 +288,52 @@ class Client:
         options = LeadOptions(topic, name, member, address, table, table_bytes_max, append_timeout,
                               restart_on_error, leave_on_hang, on_error)
         lead(self._core, self._thread, options, function, stop)
+
+    def consume(
+        self,
+        topic: str,
+        group: str,
+        handle: Callable[[Batch], object],
+        *,
+        member: str | None = None,
+        batch_records: int = BATCH_RECORDS,
+        start: GroupStart = "earliest",
+        until_end: bool = False,
+        on_error: OnError | None = None,
+        stop: threading.Event | None = None,
+    ) -> None:
+        """Shares the partitions of a topic with the other members of a consumer group, and calls
+        `handle` with their records, from the positions that the group has stored.
+
+        Each partition has a thread, which gets its batches in order. When `handle` returns, the
+        position behind its batch is stored, and nothing else stores one. So each record comes at
+        least once: a crash repeats at most one batch of each partition, and a planned move none.
+
+        If `handle` raises, or a position is gone or unreadable, only that partition pauses, for
+        0.1 s to 10 s. The error is logged. The next batch has one record, and each success doubles
+        the limit. So a bad record soon fails alone, and its error has the command that skips it.
+
+        `stop` or Ctrl-C ends the call, once the running handlers have returned. They may take
+        `lead.timeout.ms` of the group; after that, their batches are repeated.
+
+        Args:
+            group: A topic with cleanup.policy=compact, and at least the partitions of `topic`.
+            member: As for `lead`.
+            batch_records: A batch is what has arrived, up to so many records and about 1 MiB.
+            start: "earliest", "latest" or a time. It counts only where no position is stored.
+            until_end: Return when this member's partitions have reached the ends that they had at
+                the call. The first failure is then raised instead of retried.
+            on_error: Gets the partition and the error of each pause, such as a HandlerError. It
+                runs in the client's thread, and must not block.
+
+        Raises:
+            RefusedError: A topic is missing or unfit, access is denied, or the topic has outgrown
+                the group. With `until_end`, also a position that is gone or unreadable.
+            HandlerError: `handle` has raised, with `until_end`.
+            MemberReplacedError: A newer copy has the id.
+        """
+        options = ConsumeOptions(topic, group, member, batch_records, start, until_end, on_error)
+        consume(self._core, self._thread, options, handle, stop)
 
     def owners(self, topic: str, *, name: str = "lead") -> Owners:
         """Returns the members of a group, with their partitions."""

@@ -5,13 +5,14 @@ import contextlib
 import functools
 import inspect
 import threading
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Coroutine, Iterable, Iterator
 from concurrent.futures import Future, wait
+from typing import Any
 
 from ._client import ClientCore
-from ._member import LeadOptions
+from ._member import LeadOptions, Member
 from ._shard import ShardBase, ShardCore
-from ._thread import LoopThread
+from ._thread import LoopThread, Result
 from ._values import Committed, Data, Headers, NewRecord, check_wait
 
 _STOP_POLL_SECONDS = 0.1
@@ -42,6 +43,24 @@ class Shard(ShardBase):
         """Like `put`, for several records. The log gets all of them in a row, or none."""
         return self._thread.run(self._core.append(list(records), ends_by_cancel=False))
 
+    def send(self, *records: NewRecord) -> Future[Committed]:
+        """Begins an append of all these records or none, and returns the future of its outcome.
+
+        Sends share commits, and keep their order. The call waits only while 4 MiB are buffered. The
+        first send that fails ends the shard, and all later appends are refused, so the log has no
+        gap. The member logs the error, calls `on_error`, and starts the shard again after a pause.
+        A partition that is asked back moves only after its sends have their outcomes."""
+        self._thread.check_process()
+        future: Future[Committed] = Future()
+        append = self._core.prepare_send(records, future)
+        if not self._core.producer.offer(append):
+            self._thread.run(self._core.producer.admit(append))
+        return future
+
+    def flush(self) -> None:
+        """Waits for all earlier sends, as `put` does. Raises the error of one that has failed."""
+        self._thread.run(self._core.flush())
+
     def changes(self) -> Iterator[list[bytes]]:
         """Yields all keys of the table, and then the keys that have changed since the last time.
 
@@ -68,7 +87,10 @@ async def _in_thread(
         threading.Thread(target=call, name=name, daemon=True).start()
     except RuntimeError as error:
         return error
-    done = asyncio.wrap_future(outcome)
+    return await await_thread(asyncio.wrap_future(outcome))
+
+
+async def await_thread(done: asyncio.Future[Result]) -> Result:
     while not done.done():
         # A thread cannot be cancelled. It learns of the end from its shard.
         with contextlib.suppress(asyncio.CancelledError):
@@ -85,11 +107,24 @@ def lead(
 ) -> None:
     if not callable(function) or inspect.iscoroutinefunction(function):
         raise TypeError("function must be a plain function; for `async def`, use quorum_client.aio")
-    if stop and not hasattr(stop, "is_set"):
-        raise TypeError(f"stop must be a threading.Event, not {type(stop).__name__}")
+    check_stop(stop)
     thread.check_may_wait()
     member = client.member(options, functools.partial(_in_thread, function, thread))
-    running = asyncio.run_coroutine_threadsafe(client.run_member(member), thread.loop)
+    run_until_stop(thread, member, client.run_member(member), stop)
+
+
+def check_stop(stop: threading.Event | None) -> None:
+    if stop and not hasattr(stop, "is_set"):
+        raise TypeError(f"stop must be a threading.Event, not {type(stop).__name__}")
+
+
+def run_until_stop(
+    thread: LoopThread,
+    member: Member,
+    run: Coroutine[Any, Any, BaseException | None],
+    stop: threading.Event | None,
+) -> None:
+    running = asyncio.run_coroutine_threadsafe(run, thread.loop)
     try:
         while not running.done() and not (stop and stop.is_set()):
             wait([running], _STOP_POLL_SECONDS)

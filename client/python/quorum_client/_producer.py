@@ -50,6 +50,8 @@ _APPEND_OVERHEAD_BYTES = 1800
 _RECORD_OVERHEAD_BYTES = 700
 # Records without a key go to one partition until they have this size, so that they share batches.
 _TURN_BYTES = 16 << 10
+# A failed send is logged if no flush reports it in this time, which also limits the rate of lines.
+_UNHEARD_SECONDS = 1.0
 
 
 def _encode(new: NewRecord) -> record_pb2.Record:
@@ -142,6 +144,8 @@ class ProducerCore:
         )
         self._lanes: dict[tuple[str, int], Lane] = {}
         self._failure: QuorumError | None = None
+        # The number of failed sends that neither a flush nor the log has reported.
+        self._unheard = 0
         self._stopped = False
         self._warned_of_misplaced = False
         self._changed = asyncio.Event()
@@ -271,9 +275,14 @@ class ProducerCore:
         for lane, added in [(lane, lane.added) for lane in self._lanes.values()]:
             while lane.decided < added:
                 await self._changed.wait()
-        failure, self._failure = self._failure, None
+        failure, self._failure, self._unheard = self._failure, None, 0
         if check and failure is not None:
             raise copy.copy(failure)
+
+    def next_offset(self, topic: str, partition: int) -> int:
+        """The offset behind the last committed record, or 0."""
+        lane = self._lanes.get((topic, partition))
+        return 0 if lane is None else lane.next_offset
 
     async def drain(self, check: bool) -> None:
         """Refuses further appends, and waits for the others."""
@@ -333,7 +342,21 @@ class ProducerCore:
             graver = isinstance(error, UnknownOutcomeError)
             if self._failure is None or (graver and isinstance(self._failure, RefusedError)):
                 self._failure = error
+            self._note_unheard([append for append in appends if not append.awaited], error)
         self._notify_all()
+
+    def _note_unheard(self, sends: list[Append], error: QuorumError) -> None:
+        # A member logs for its shards, and a program that aborts its producer knows the result.
+        if self._shared.granted is None and not self._closed:
+            if not self._unheard:
+                self._loop.call_later(_UNHEARD_SECONDS, self._log_unheard, sends[0].topic, error)
+            self._unheard += len(sends)
+
+    def _log_unheard(self, topic: str, error: QuorumError) -> None:
+        count, self._unheard = self._unheard, 0
+        if count and not self._closed:
+            _LOG.error("no flush has reported %d failed sends; the first, to %s: %s",
+                       count, topic, error)
 
     def _notify_all(self) -> None:
         self._changed.set()

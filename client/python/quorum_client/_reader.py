@@ -144,6 +144,16 @@ class Reader(Inbox):
             link.release()
 
 
+def explain_reset(reset: Reset) -> str:
+    if not reset.restored:
+        return f"no longer has the records below offset {reset.offset}"
+    return (
+        f"was restored, and its records below offset {reset.offset} form a snapshot; a reader "
+        "starts among them only with the restored topic's id in its position, not before the first "
+        "of them, and with nodes of 0.8.0 or later"
+    )
+
+
 class Place:
     """The position behind the events that were taken from a reader."""
 
@@ -184,7 +194,7 @@ class TailBase:
     @property
     def position(self) -> Position | None:
         """The place behind all that the tail has handed out, as the `start` of a later tail. It is
-        None inside a snapshot, and until a node has named the start."""
+        None until a node has named the start, and inside a snapshot other than a restored log."""
         return self._place.position
 
     def _settle(self) -> None:
@@ -214,7 +224,7 @@ class TailBase:
             if isinstance(event, SnapshotPiece):
                 raise self._gone("begins with an uploaded snapshot")
             if isinstance(event, Reset) and not self._may_reset:
-                raise self._gone(f"no longer has the records below offset {event.offset}")
+                raise self._gone(explain_reset(event))
             self._place.passed(pending.popleft())
             if isinstance(event, Record):
                 self._may_reset = False

@@ -1,16 +1,19 @@
 """One grant of a partition to a member, and the rules for its appends."""
 
 import asyncio
+import concurrent.futures
 import contextlib
+import copy
 import threading
 import time
-from collections.abc import AsyncGenerator, Callable
+from collections.abc import AsyncGenerator, Callable, Iterable
 from dataclasses import dataclass
 from typing import Any
 
 import grpc
 
 from ._errors import FencedError, QuorumError
+from ._lane import Append
 from ._link import Overdue
 from ._producer import ProducerCore
 from ._replica import Replica
@@ -51,7 +54,12 @@ class ShardCore:
         self.work: asyncio.Task[BaseException | None] | None = None
         self.ended = threading.Event()
         self._over: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        self._lost = False
+        # `lost` is for threads, and `when_lost` for the event loop.
+        self.lost = threading.Event()
+        self.when_lost: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        self._has_sent = False
+        # The error of the append that has ended the shard.
+        self.failure: QuorumError | None = None
         self._changed = asyncio.Event()
         self.producer = make_producer(self)
 
@@ -76,9 +84,10 @@ class ShardCore:
 
     def lose(self) -> None:
         """Also ends the appends that wait, and refuses all later ones."""
-        if self._lost:
+        if self.lost.is_set():
             return
-        self._lost = True
+        self.lost.set()
+        self.when_lost.set_result(None)
         self.end()
         self.wake()
         text = f"this member no longer owns {self.topic}:{self.grant.partition}"
@@ -87,6 +96,10 @@ class ShardCore:
 
     def is_active(self) -> bool:
         return not self.ended.is_set() and self._lease.holds()
+
+    def is_held(self) -> bool:
+        """Unlike `is_active`, this stays True after a revoke."""
+        return not self.lost.is_set() and self._lease.holds()
 
     def wake(self) -> None:
         self._changed.set()
@@ -128,7 +141,7 @@ class ShardCore:
         certainly not in the log. Otherwise the shard is lost, so that nothing is decided twice.
 
         `ends_by_cancel`: a revoke cancels the caller."""
-        if self._lost:
+        if self.lost.is_set():
             # Delivers the cancellation to a function that would repeat this call in a tight loop.
             await asyncio.sleep(0)
         future: asyncio.Future[Committed] = asyncio.get_running_loop().create_future()
@@ -148,14 +161,39 @@ class ShardCore:
                 self.lose()
             raise
 
+    def prepare_send(
+        self,
+        records: Iterable[NewRecord],
+        future: asyncio.Future[Committed] | concurrent.futures.Future[Committed],
+    ) -> Append:
+        """Any thread may call this."""
+        self._has_sent = True
+        return self.producer.prepare(
+            self.topic, self.grant.partition, records, None, future, awaited=False
+        )
+
+    async def flush(self) -> None:
+        await self.producer.flush(check=True)
+        if self.failure is not None:
+            raise copy.copy(self.failure)
+        await self._await_table(self.producer.next_offset(self.topic, self.grant.partition))
+
+    async def finish_sends(self) -> None:
+        """A planned move must not drop what the function has sent. A loss ends this wait."""
+        if self._has_sent:
+            await self.producer.flush(check=False)
+
     async def _finish(self, future: asyncio.Future[Committed]) -> Committed:
         committed = await asyncio.shield(future)
+        await self._await_table(committed.next_offset)
+        return committed
+
+    async def _await_table(self, offset: int) -> None:
         try:
             async with asyncio.timeout(_TABLE_LAG_SECONDS):
-                await self._reach(committed.next_offset, lambda: self._lost)
+                await self._reach(offset, self.lost.is_set)
         except TimeoutError:
             self.lose()
-        return committed
 
     async def _finish_after_revoke(self, future: asyncio.Future[Committed]) -> None:
         try:

@@ -4,7 +4,7 @@ import contextlib
 import math
 import numbers
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Literal, TypeAlias, TypeVar
 
@@ -102,11 +102,13 @@ class Reset:
     """The log no longer has the reader's position, and continues at `offset`.
 
     With `snapshot`, discard all state: the events up to SnapshotEnd stand for the records below
-    `offset`. Another Reset may come before that end.
+    `offset`. Another Reset may come before that end. With `restored`, that snapshot is the content
+    of a backup.
     """
 
     offset: int
     snapshot: bool
+    restored: bool = field(default=False, compare=False, repr=False)
 
 
 @dataclass(frozen=True, slots=True)

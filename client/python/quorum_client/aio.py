@@ -27,7 +27,9 @@ from types import TracebackType
 from typing import Any, Self
 
 from ._aio_kv import KV, Lock, Watch
+from ._backlog import BATCH_RECORDS
 from ._client import ClientCore, is_interrupt
+from ._consumer import Batch, ConsumeOptions, Consumer, GroupStart, calls_in_task
 from ._credentials import Credentials, Path, Tls, Token
 from ._key_stub import AioKeyStub as KeyStub
 from ._member import LeadOptions
@@ -56,6 +58,7 @@ from ._values import (
 
 __all__ = [
     "KV",
+    "Batch",
     "Client",
     "KeyStub",
     "Lock",
@@ -254,6 +257,28 @@ class Client(_Opens):
         if error is not None:
             raise error
 
+    async def consume(
+        self,
+        topic: str,
+        group: str,
+        handle: Callable[[Batch], Awaitable[object]],
+        *,
+        member: str | None = None,
+        batch_records: int = BATCH_RECORDS,
+        start: GroupStart = "earliest",
+        until_end: bool = False,
+        on_error: OnError | None = None,
+    ) -> None:
+        """Calls `handle` with the records of a topic, as a member of a consumer group.
+
+        Each call of `handle` is a task, which is cancelled only if its partition is lost. Cancel
+        `consume` to leave: it then waits for the running calls, and stores their positions.
+        """
+        options = ConsumeOptions(topic, group, member, batch_records, start, until_end, on_error)
+        error = await Consumer(self._core, options, calls_in_task(handle)).run()
+        if error is not None:
+            raise error
+
     async def owners(self, topic: str, *, name: str = "lead") -> Owners:
         """Returns the members of a group, with their partitions."""
         return await self._core.owners(topic, name)
@@ -397,6 +422,19 @@ class Shard(ShardBase):
     async def append_all(self, records: Iterable[NewRecord]) -> Committed:
         """Like `put`, for several records. The log gets all of them in a row, or none."""
         return await self._core.append(list(records), ends_by_cancel=True)
+
+    async def send(self, *records: NewRecord) -> asyncio.Future[Committed]:
+        """Begins an append of all these records or none, and returns the future of its outcome.
+        The first send that fails ends the shard, and all later appends are refused."""
+        future: asyncio.Future[Committed] = asyncio.get_running_loop().create_future()
+        append = self._core.prepare_send(records, future)
+        if not self._core.producer.offer(append):
+            await self._core.producer.admit(append)
+        return future
+
+    async def flush(self) -> None:
+        """Waits for all earlier sends, as `put` does. Raises the error of one that has failed."""
+        await self._core.flush()
 
     def changes(self) -> AsyncGenerator[list[bytes], None]:
         """Yields all keys of the table, and then the keys that have changed since the last time."""

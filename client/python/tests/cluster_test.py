@@ -165,8 +165,8 @@ class FailoverTest(WithCluster):
                 self.assertGreater(len({record.leader_epoch for record in log}), 1)
 
     def test_a_direct_client_learns_no_other_node(self) -> None:
-        self.assertEqual(len(self.connect(3)._core._nodes._links.addresses), 3)
-        self.assertEqual(len(self.connect(3, direct=True)._core._nodes._links.addresses), 1)
+        self.assertEqual(len(self.connect(3)._core.nodes._links.addresses), 3)
+        self.assertEqual(len(self.connect(3, direct=True)._core.nodes._links.addresses), 1)
 
 
 # On a busy machine, a second attempt would turn a refusal into an unknown outcome.

@@ -108,6 +108,11 @@ class ClientTest(Refusals):
             function=[None, coroutine], member=NAMES, address=["x" * 1025, "\udc80", None],
             table=FLAGS, table_bytes_max=SIZES, append_timeout=TIMEOUTS, restart_on_error=FLAGS,
             leave_on_hang=FLAGS, on_error=["print", coroutine], stop=[True])
+        self.refuses(
+            self.client.consume, {"topic": "t", "group": "g", "handle": print}, topic=NAMES,
+            group=NAMES, handle=[None, coroutine], member=NAMES, batch_records=[0, 1.5, 2**31],
+            start=[5, "first", Position(5)], until_end=FLAGS, on_error=["print", coroutine],
+            stop=[True])
         client = self.client
         for ask in (client.owners, lambda **options: next(client.watch_owners(**options))):
             self.refuses(ask, {"topic": "t"}, topic=NAMES, name=NAMES)

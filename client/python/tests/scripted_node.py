@@ -111,6 +111,8 @@ class ScriptedNode:
         self.cluster = cluster
         self.leader_id = 0
         self.partition_count = 3
+        # The settings of each topic.
+        self.configs: dict[str, dict[str, str]] = {}
         self.describes: collections.deque[Step] = collections.deque()
         self.barriers: collections.deque[Step] = collections.deque()
         self.barrier_count = 0
@@ -232,8 +234,9 @@ class ScriptedNode:
         self.deletions += 1
         return b""
 
-    def _describe(self, *unused: Any) -> bytes:
-        topic = {"topic_id": 7, "partition_count": self.partition_count}
+    def _describe(self, data: bytes, context: Any) -> bytes:
+        config = self.configs.get(admin_pb2.DescribeTopicRequest.FromString(data).name)
+        topic = {"topic_id": 7, "partition_count": self.partition_count, "config": config}
         return admin_pb2.DescribeTopicResponse(topic=topic).SerializeToString()
 
     def _init(self, data: bytes, context: Any) -> bytes:

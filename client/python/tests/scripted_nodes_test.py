@@ -107,13 +107,13 @@ class ChoiceTest(TwoNodes):
         for topic in "abc":
             with client.producer() as producer:
                 producer.append(topic, "v", partition=0)
-        self.assertEqual(list(client._core._nodes.leaders), [("b", 0), ("c", 0)])
+        self.assertEqual(list(client._core.nodes.leaders), [("b", 0), ("c", 0)])
 
     def test_a_node_that_has_left_the_cluster_is_forgotten(self) -> None:
         self.enterContext(mock.patch("quorum_client._links._DISCOVERY_SECONDS", 0))
         self.first.leader_id = self.second.leader_id = 2
         client = self.connect()
-        producer, links = client.producer(), client._core._nodes._links
+        producer, links = client.producer(), client._core.nodes._links
         until("the second node gets an append",
               lambda: producer.append("t", "a", partition=0) and self.second.requests)
         self.first.leader_id, self.first.cluster["nodes"] = 1, self.first.cluster["nodes"][:1]

@@ -12,7 +12,7 @@ from unittest import mock
 import case_report
 import quorum_client as quorum
 import scripted_lead_test as scripts
-from quorum_client import Shard, aio
+from quorum_client import NewRecord, RefusedError, Shard, aio
 from scripted_lead_test import CAUGHT_UP, added, ending, grant, held, joined, pairs, row, send
 from scripted_node import Hold, Talk, fail, refuse
 from support import WAIT, until
@@ -63,7 +63,7 @@ class PutTest(Scripted):
 
     def test_a_deadline_before_the_table_has_the_record_ends_the_shard(self) -> None:
         self.check_deadline(lambda: until("the answer has come",
-                                          lambda: self.client._core._nodes.leaders))
+                                          lambda: self.client._core.nodes.leaders))
 
     def test_a_put_that_was_never_sent_is_only_withdrawn(self) -> None:
         async def own(shard: aio.Shard) -> None:
@@ -136,6 +136,71 @@ class PutTest(Scripted):
         joined(talk, (0, 9))
         self.node.appends += [unknown_key] * 3
         self.assertEqual(shard.put("k", "v").offset, 0)
+
+
+class SendTest(Scripted):
+    def send_behind_a_held_batch(self, shard: Shard, values: str) -> tuple[Hold, list[Future]]:
+        hold = self.hold()
+        shard.send(NewRecord("first"))
+        self.assertTrue(hold.reached.wait(WAIT))
+        return hold, [shard.send(NewRecord(value)) for value in values]
+
+    def test_sends_share_a_commit_and_flush_waits_for_the_table(self) -> None:
+        self.lead(table=True)
+        grant(self.admit(), 0, 9)
+        many, feed = self.open_table()
+        hold, futures = self.send_behind_a_held_batch(shard := self.shards.get(timeout=WAIT), "ab")
+        flushing = self.pool.submit(shard.flush)
+        hold.go.set()
+        self.assertEqual([future.result(WAIT).offset for future in futures], [1, 2])
+        self.assertEqual([batch[3] for batch in self.node.batches()], [[b"first"], [b"a", b"b"]])
+        self.assertRaises(TimeoutError, flushing.result, 0.1)
+        send(many, feed, row(2, b"k"))
+        flushing.result(WAIT)
+
+    @mock.patch("quorum_client._pauses._FIRST_SECONDS", 10 * WAIT)
+    def test_a_refused_send_stops_all_later_ones_and_pauses_the_shard(self) -> None:
+        errors: queue.Queue[BaseException] = queue.Queue()
+        leading = self.lead(on_error=lambda _, error: errors.put(error))
+        shard = self.own(talk := self.admit(), 0, 9)
+        hold, futures = self.send_behind_a_held_batch(shard, "abc")
+        too_large = refuse("RECORD_TOO_LARGE", "INVALID_ARGUMENT")
+        self.node.appends += [too_large, lambda _: None, too_large, too_large]
+        with self.assertLogs("quorum_client", "ERROR") as logs:
+            hold.go.set()
+            self.assert_released(talk, 0, 9)
+        self.assertRegex(logs.output[0], "t:0.*RECORD_TOO_LARGE")
+        self.assertEqual(errors.get(timeout=WAIT).reason, "RECORD_TOO_LARGE")
+        self.assertEqual([future.exception(0) is None for future in futures], [True, False, False])
+        self.assertEqual(self.node.batches()[-1][3], [b"b"])
+        for _ in range(2):
+            self.assertRaisesRegex(RefusedError, "RECORD_TOO_LARGE", shard.flush)
+        grant(talk, 0, 12)
+        self.settle(talk)
+        self.assertTrue(self.shards.empty() and errors.empty() and not leading.done())
+
+    def test_a_refused_put_leaves_the_shard_alone(self) -> None:
+        self.lead()
+        shard = self.own(self.admit(), 0, 9)
+        self.node.appends.append(refuse("RECORD_TOO_LARGE", "INVALID_ARGUMENT"))
+        self.assertRaises(RefusedError, shard.put, "k", "v")
+        self.assertEqual((shard.send(NewRecord("v")).result(WAIT).offset, shard.active), (0, True))
+
+    def test_a_revoked_partition_moves_after_its_sends(self) -> None:
+        async def own(shard: aio.Shard) -> None:
+            await shard.send(NewRecord("a"), NewRecord("b"))
+            await asyncio.to_thread(hold.reached.wait, WAIT)
+            self.shards.put(await shard.send(NewRecord("c")))
+            await shard.flush()
+
+        hold = self.hold()
+        self.lead_async(own)
+        last = self.own(talk := self.admit(), 0, 9)
+        talk.say(revoke=held((0, 9)))
+        self.assertRaises(queue.Empty, talk.heard.get, timeout=0.2)
+        hold.go.set()
+        self.assert_released(talk, 0, 9)
+        self.assertEqual(last.result().offset, 2)
 
 
 class ChangesTest(Scripted):

@@ -170,6 +170,14 @@ class ProducerTest(Scripted):
             producer.send("t", "d", partition=0)
         self.assertRaisesRegex(RefusedError, "closed", producer.send, "t", "e", partition=0)
 
+    @mock.patch("quorum_client._producer._UNHEARD_SECONDS", 0)
+    def test_a_failed_send_that_no_flush_reports_is_logged(self) -> None:
+        self.node.appends.append(refuse("RESTORING"))
+        with self.assertLogs("quorum_client", "ERROR") as logs:
+            self.connect().producer().send("t", "a", partition=0)
+            until("the log has a line", lambda: logs.output)
+        self.assertRegex(logs.output[0], "1 failed sends.* to t: RESTORING")
+
     def test_abort_tells_the_appends_on_their_way_from_the_others(self) -> None:
         client, hold = self.connect(), self.hold()
         producer = client.producer()

@@ -1,0 +1,157 @@
+"""The records of a consumer's partitions that have arrived, and wait for their handler.
+
+All partitions share one stream, so a stuck handler must not stop it. While no partition has room,
+the stream is not read, which costs nothing. Otherwise a partition that gets records without having
+room leaves the stream, and returns at its position. The node has then sent some records in vain.
+"""
+
+import asyncio
+import bisect
+import itertools
+
+import grpc
+
+from ._cursor import Cursor
+from ._errors import QuorumError, RecordsGoneError
+from ._feeds import Feed, Feeds
+from ._reader import Place, explain_reset
+from ._values import Event, Position, Record, Reset, SnapshotPiece
+
+BATCH_RECORDS = 1000
+_BATCH_BYTES = 1 << 20
+
+
+def _size_of(record: Record) -> int:
+    size = len(record.key or b"") + len(record.value or b"")
+    for name, value in record.headers:
+        size += len(name) + len(value or b"")
+    return size
+
+
+def records_gone(text: str) -> RecordsGoneError:
+    return RecordsGoneError(text, grpc.StatusCode.OUT_OF_RANGE, "OFFSET_OUT_OF_RANGE")
+
+
+class Intake:
+    """The stream of one member."""
+
+    def __init__(self, feeds: Feeds, batch_records: int) -> None:
+        self.feeds = feeds
+        self.records_full = max(batch_records, BATCH_RECORDS)
+        self._hungry: set[Backlog] = set()
+
+    def note_room(self, backlog: "Backlog", has_room: bool) -> None:
+        (self._hungry.add if has_room else self._hungry.discard)(backlog)
+        (self.feeds.wanted.set if self._hungry else self.feeds.wanted.clear)()
+
+
+class Backlog:
+    """One partition, for one grant.
+
+    Attributes:
+        start: The position before the first record. Without a stored one, it is None until the tail
+            has a record or has caught up, because an earlier one may lie before a reset.
+    """
+
+    def __init__(self, intake: Intake, cursor: Cursor, end: int | None) -> None:
+        """`end`: records from this offset on are left out."""
+        self._intake = intake
+        self._cursor = cursor
+        self._end = end
+        self.start = cursor.position
+        self._place = Place(cursor.position)
+        self._records: list[Record] = []
+        self._sizes: list[int] = []
+        self._bytes = 0
+        self._feed: Feed | None = None
+        # No record follows those that wait. This is the end, or else the error.
+        self._over = False
+        self._error: QuorumError | None = None
+        self._changed = asyncio.Event()
+        self._review()
+
+    async def await_start(self) -> Position:
+        while self.start is None:
+            await self._await_news()
+        return self.start
+
+    async def take(self, limit: int) -> list[Record]:
+        """Waits for a batch. It is empty at the end."""
+        while not self._records:
+            if self._over and self._error is None:
+                return []
+            await self._await_news()
+        totals = list(itertools.accumulate(self._sizes[:limit]))
+        count = min(bisect.bisect_left(totals, _BATCH_BYTES) + 1, len(totals))
+        batch = self._records[:count]
+        del self._records[:count], self._sizes[:count]
+        self._bytes -= totals[count - 1]
+        self._review()
+        return batch
+
+    def close(self) -> None:
+        self._over = True
+        self._review()
+
+    async def _await_news(self) -> None:
+        if self._error is not None:
+            raise self._error
+        self._changed.clear()
+        await self._changed.wait()
+
+    def _has_room(self) -> bool:
+        is_full = len(self._records) >= self._intake.records_full or self._bytes >= _BATCH_BYTES
+        return not is_full and not self._over
+
+    def _review(self) -> None:
+        if self._over:
+            self._leave_stream()
+        elif self._feed is None and self._has_room():
+            self._feed = Feed(self._cursor, self._on_events, self._on_end)
+            self._intake.feeds.add(self._feed)
+        self._intake.note_room(self, self._has_room())
+        self._changed.set()
+
+    def _leave_stream(self) -> None:
+        if self._feed is not None:
+            self._intake.feeds.remove(self._feed)
+            self._feed = None
+
+    def _on_end(self, error: QuorumError | None) -> None:
+        self._error = error
+        self.close()
+
+    def _on_events(self, events: list[Event | Position]) -> None:
+        had_room, count = self._has_room(), len(self._records)
+        try:
+            for event in events:
+                self._accept(event)
+        except QuorumError as error:
+            self._error, self._over = error, True
+        position = self._place.position
+        if self.start is None and self._feed is not None and self._feed.caught_up:
+            self.start = position
+        if self._end is not None and self.start and position and position.offset >= self._end:
+            self._error, self._over = None, True
+        if not had_room and len(self._records) > count:
+            self._leave_stream()
+        self._review()
+
+    def _accept(self, event: Event | Position) -> None:
+        if isinstance(event, Record):
+            if self._place.in_snapshot:
+                raise records_gone(
+                    "the log begins with a snapshot whose records have no positions; restored "
+                    "records need nodes of 0.8.0 or later"
+                )
+            if self.start is None:
+                self.start = Position(event.offset, None, self._cursor.topic_id)
+            if self._end is None or event.offset < self._end:
+                self._records.append(event)
+                self._sizes.append(size := _size_of(event))
+                self._bytes += size
+        elif isinstance(event, SnapshotPiece):
+            raise records_gone("the log begins with an uploaded snapshot")
+        elif isinstance(event, Reset) and self.start is not None:
+            raise records_gone(f"the log {explain_reset(event)}")
+        self._place.passed(event)

@@ -1,0 +1,80 @@
+"""The convention of consumer groups (docs/consume.md): a group is a compacted topic, and its
+partition N has the position in the input's partition N, under the input's name."""
+
+import json
+
+import grpc
+from google.protobuf import json_format
+
+from ._errors import RefusedError
+from ._v1.log_pb2 import TailRequest
+from ._values import Position, Topic, check_position
+
+_FIELDS = {"offset", "topicId", "topic_id", "lastEpoch", "last_epoch"}
+
+
+def format_position(position: Position) -> str:
+    fields = {
+        "topicId": position.topic_id,
+        "offset": position.offset,
+        "lastEpoch": position.last_epoch or None,
+    }
+    texts = {name: str(number) for name, number in fields.items() if number is not None}
+    return json.dumps(texts, separators=(",", ":"))
+
+
+def parse_position(value: bytes) -> Position:
+    """Raises a ValueError that says why the value is no position."""
+    try:
+        fields = json.loads(value.decode())
+    except (ValueError, RecursionError):
+        fields = None
+    if not isinstance(fields, dict):
+        raise ValueError("it is no JSON object")
+    try:
+        known = {name: fields[name] for name in _FIELDS.intersection(fields)}
+        request = json_format.ParseDict(known, TailRequest())
+    except (json_format.ParseError, OverflowError):
+        raise ValueError("offset, topicId and lastEpoch must be whole numbers") from None
+    if not request.HasField("offset"):
+        raise ValueError("it has no offset")
+    topic_id = request.topic_id if request.HasField("topic_id") else None
+    return check_position("offset", Position(request.offset, request.last_epoch or None, topic_id))
+
+
+def invalid(text: str) -> RefusedError:
+    return RefusedError(text, grpc.StatusCode.INVALID_ARGUMENT, "INVALID_REQUEST")
+
+
+def check_input(topic: Topic) -> None:
+    if (policy := topic.config.get("cleanup.policy")) in ("compact", "snapshot"):
+        raise invalid(
+            f"{topic.name} has cleanup.policy={policy}, so a snapshot may replace records before "
+            "they are consumed; use a watch, a table or a tail"
+        )
+
+
+def check_group(group: Topic, topic: Topic) -> None:
+    if group.config.get("cleanup.policy") != "compact":
+        fault = "it needs cleanup.policy=compact"
+    elif group.config.get("key.partitioner", "none") != "none":
+        fault = "its key.partitioner allows a key in only one partition"
+    elif group.partitions < topic.partitions:
+        raise invalid(
+            f"the group {group.name} has {group.partitions} partitions, but {topic.name} has "
+            f"{topic.partitions}; run: quorumctl topic alter {group.name} "
+            f"--partitions={topic.partitions}"
+        )
+    else:
+        return
+    raise invalid(
+        f"the topic {group.name} cannot be a consumer group, because {fault}; choose another "
+        f"name, and run: {command_to_create('GROUP', topic)}"
+    )
+
+
+def command_to_create(group: str, topic: Topic) -> str:
+    return (
+        f"quorumctl topic create {group} --partitions={topic.partitions} "
+        "--config=cleanup.policy=compact --config=segment.bytes=1MiB"
+    )

@@ -1,0 +1,171 @@
+"""Tests positions in a restored log, their text in a group, and a consumer's flow control."""
+
+import logging
+import queue
+import threading
+import unittest
+from typing import Any
+from unittest import mock
+
+import case_report
+import quorum_client as quorum
+import scripted_lead_test as scripts
+from quorum_client import Position, RecordsGoneError
+from quorum_client._cursor import Cursor
+from quorum_client._groups import format_position, parse_position
+from scripted_lead_test import added, ending, grant, send
+from scripted_node import Talk
+from support import WAIT, until
+
+START = {"progress": {"next_offset": 0, "high_watermark": 113, "topic_id": 7}}
+RESET = {"reset": {"snapshot": {"end_offset": 113}, "kind": "SNAPSHOT_KIND_RESTORED"},
+         "resume_token": b"a", "last_epoch": 4}
+END = {"snapshot_end": {"next_offset": 113}}
+
+
+def records(*offsets: int) -> dict[str, Any]:
+    batch = {"leader_epoch": 2, "records": [{"offset_delta": offset} for offset in offsets]}
+    return {"records": {"batches": [batch], "next_offset": offsets[-1] + 1}, "last_epoch": 2}
+
+
+def restored(*offsets: int, old_node: bool = False) -> dict[str, Any]:
+    message = {**records(*offsets), "resume_token": b"b"}
+    if old_node:
+        del message["records"]["next_offset"], message["last_epoch"]
+    return message
+
+
+class PositionTest(unittest.TestCase):
+    def test_a_position_is_the_start_of_a_tail_request_in_json(self) -> None:
+        self.assertEqual(format_position(Position(0, 0, 2**64 - 1)),
+                         '{"topicId":"18446744073709551615","offset":"0"}')
+        for text, position in [
+            ('{"topicId":"7","offset":"797","lastEpoch":"3"}', Position(797, 3, 7)),
+            (' {"topic_id": 7, "offset": 0, "last_epoch": null}\n', Position(0, None, 7)),
+            ('{"offset":"5","earliest":true,"partition":[],"note":1}', Position(5)),
+        ]:
+            self.assertEqual(parse_position(text.encode()), position)
+
+    def test_all_else_is_no_position(self) -> None:
+        for value in [b"", b"5", b"[]", b"\xff", b"{}", b"[" * 10**5, b'{"offset":null}',
+                      b'{"offset":-1}', b'{"offset":"4611686018427387904"}', b'{"offset":1.5}',
+                      b'{"offset":true}', b'{"offset":[1]}', b'{"offset":1e999}',
+                      b'{"offset":1,"topicId":"x"}', b'{"offset":1,"lastEpoch":-1}']:
+            self.assertRaises(ValueError, parse_position, value)
+
+    def test_only_a_tail_that_can_use_restored_offsets_asks_for_them(self) -> None:
+        for start, by_batch, asks in [
+            ("earliest", False, True), (Position(5, None, 7), False, True), (5, False, False),
+            (Position(5, 3), False, False), ("latest", False, False),
+            (Position(5, None, 7), True, False),
+        ]:
+            cursor = Cursor("t", 0, start, True, by_batch)
+            self.assertEqual(cursor.request().restored_offsets, asks, start)
+
+
+class RestoredTailTest(scripts.Scripted):
+    def test_each_restored_record_has_a_position_unless_the_node_is_older(self) -> None:
+        for old_node, wanted in [(False, [Position(51, 2, 7), Position(52, 2, 7)]),
+                                 (True, [None, None])]:
+            image = [restored(50, 51, old_node=old_node), restored(60, old_node=old_node)]
+            self.node.tails.append([START, RESET, *image, END])
+            tail = self.client.tail("t", 0)
+            self.assertEqual([next(tail) and tail.position for _ in range(2)], wanted)
+            self.assertEqual(next(tail).offset, 60)
+            self.assertEqual(next(tail.events()), quorum.SnapshotEnd(113))
+            self.assertEqual(tail.position, Position(113, 4, 7))
+
+    def test_a_bare_offset_is_told_that_the_records_were_restored(self) -> None:
+        self.node.tails.append([START, RESET])
+        self.assertRaisesRegex(RecordsGoneError, "was restored.*topic's id",
+                               next, self.client.tail("t", 0, 108))
+
+
+class BacklogTest(scripts.Scripted):
+    def setUp(self) -> None:
+        super().setUp()
+        self.enterContext(mock.patch("quorum_client._backlog.BATCH_RECORDS", 2))
+        self.enterContext(mock.patch.object(logging.getLogger("quorum_client"), "disabled", True))
+        self.node.configs["g"] = {"cleanup.policy": "compact"}
+        self.batches: queue.Queue[quorum.Batch] = queue.Queue()
+        self.errors: queue.Queue[BaseException] = queue.Queue()
+        self.go = threading.Event()
+        self.addCleanup(self.go.set)
+        self.pool.submit(self.client.consume, "t", "g", self.handle, batch_records=2,
+                         on_error=lambda _, error: self.errors.put(error))
+        self.talk = self.admit()
+        self.many: Talk | None = None
+
+    def handle(self, batch: quorum.Batch) -> None:
+        self.batches.put(batch)
+        if batch.partition == 0:
+            self.go.wait()
+
+    def open(self, partition: int) -> int:
+        grant(self.talk, partition, 9)
+        self.many = self.many or self.node.manys.get(timeout=WAIT)
+        return added(self.many)[0].id
+
+    def offsets(self) -> list[int]:
+        return [record.offset for record in self.batches.get(timeout=WAIT).records]
+
+    def stored(self) -> list[Position]:
+        return [parse_position(batch[3][0]) for batch in self.node.batches()]
+
+    def test_a_stuck_partition_leaves_the_stream_and_returns_at_its_position(self) -> None:
+        stuck, other = self.open(0), self.open(1)
+        send(self.many, stuck, START, records(0))
+        self.assertEqual(self.offsets(), [0])
+        send(self.many, stuck, records(1, 2), records(3), records(4))
+        self.assertEqual(self.many.hear().remove, [stuck])
+        send(self.many, other, START, records(100))
+        self.assertEqual(self.offsets(), [100])
+        self.go.set()
+        (again,) = added(self.many)
+        self.assertEqual((again.tail.offset, again.tail.last_epoch, again.tail.topic_id), (4, 2, 7))
+        self.assertEqual([self.offsets(), self.offsets()], [[1, 2], [3]])
+        self.assertTrue(self.node.manys.empty())
+
+    def test_a_stream_without_room_is_not_read_and_keeps_its_partition(self) -> None:
+        feed = self.open(0)
+        send(self.many, feed, START, records(0, 1, 2))
+        self.assertEqual(self.offsets(), [0])
+        for offset in (3, 4):
+            send(self.many, feed, records(offset))
+        self.assertRaises(queue.Empty, self.many.heard.get, timeout=0.2)
+        self.go.set()
+        until("all is stored", lambda: self.stored()[-1].offset == 5)
+        self.assertTrue(self.many.heard.empty())
+
+    def test_the_first_position_of_a_restored_log_is_that_of_its_first_record(self) -> None:
+        feed = self.open(1)
+        send(self.many, feed, START, RESET, restored(50, 51))
+        until("three positions", lambda: len(self.stored()) == 3)
+        self.assertEqual(self.stored(),
+                         [Position(50, None, 7), Position(51, 2, 7), Position(52, 2, 7)])
+
+    def test_a_restored_record_without_a_position_never_reaches_the_handler(self) -> None:
+        feed = self.open(1)
+        send(self.many, feed, START, RESET, restored(50, old_node=True))
+        self.assertIn("0.8.0", str(self.errors.get(timeout=WAIT)))
+        self.assertEqual((self.stored(), self.batches.qsize()), ([], 0))
+
+    def test_records_before_a_reset_are_handled_and_nothing_is_skipped(self) -> None:
+        feed = self.open(1)
+        send(self.many, feed, START, records(0), {"reset": {"start_offset": 8}}, records(8))
+        error = self.errors.get(timeout=WAIT)
+        self.assertIsInstance(error, RecordsGoneError)
+        self.assertIn(f"{format_position(Position(1, 2, 7))} is gone", str(error))
+        self.assertEqual((self.offsets(), self.batches.qsize()), ([0], 0))
+        self.assertEqual(self.stored()[-1].offset, 1)
+
+    def test_lost_records_pause_the_partition(self) -> None:
+        feed = self.open(1)
+        send(self.many, feed, START, records(0))
+        self.many.say(entries=[{"id": feed, "end": ending("RECORDS_LOST")}])
+        self.assertEqual(self.errors.get(timeout=WAIT).reason, "RECORDS_LOST")
+        self.assertTrue(self.talk.hear().HasField("release"))
+
+
+if __name__ == "__main__":
+    case_report.main()
