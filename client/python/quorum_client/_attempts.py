@@ -131,8 +131,8 @@ class Attempts:
         """The time that the client waits for it, which includes that of a transfer."""
         return max(0.0, min(self.patience.seconds(self.attempt_seconds()), self.left()))
 
-    def after(self, failure: Failure, renew_token: Callable[[], bool]) -> float:
-        """Returns the wait before the next attempt, or raises the outcome of the call."""
+    def note(self, failure: Failure) -> None:
+        """Counts a failed attempt, without judging whether another may follow."""
         self.sending = False
         self.failures += 1
         self._indeterminate |= not self._proves_no_change(failure)
@@ -144,6 +144,10 @@ class Attempts:
             self.patience.transfer |= self._large_response and not failure.reason
         self.patience.note_failure(failure)
         self._short_seconds = None
+
+    def after(self, failure: Failure, renew_token: Callable[[], bool]) -> float:
+        """Returns the wait before the next attempt, or raises the outcome of the call."""
+        self.note(failure)
         again = is_retryable(failure) and (self.may_repeat or not self._indeterminate)
         if failure.is_other_cluster:
             again = False

@@ -7,6 +7,7 @@ young requests to a node wait for an answer, batches gather for the next request
 import asyncio
 import collections
 import contextlib
+import functools
 import time
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
@@ -15,7 +16,7 @@ from typing import TypeAlias
 import grpc
 from google.protobuf.message import Message
 
-from ._attempts import Attempts
+from ._attempts import Attempts, is_node_failure
 from ._errors import Failure
 from ._link import APPEND_BATCH, APPEND_STREAM, Link, failures
 from ._nodes import Nodes, Place
@@ -30,7 +31,8 @@ _STREAMS_MAX = 16
 # has lost its majority limits the others.
 _COUNTED_MAX = 2
 _YOUNG_SECONDS = 0.01
-# A larger request always counts, because many of them would all time out on a slow link.
+# A larger request always counts, because many of them would all time out on a slow link. Batches
+# that are sent ahead are exempt, because their lanes have measured the link.
 _SMALL_REQUEST_BYTES_MAX = 128 << 10
 _REQUEST_BYTES_MAX = 2 << 20
 _REQUEST_BATCHES_MAX = 1000
@@ -38,13 +40,16 @@ _REQUEST_BATCHES_MAX = 1000
 _IDLE_SECONDS = 0.5
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Batch:
     topic: str
     topic_id: int | None
     entry: AppendBatchRequest.Partition
     size: int
     attempts: Attempts
+    # The link of an attempt that may share its request.
+    link: Link | None = None
+    is_ahead: bool = False
 
     @property
     def place(self) -> Place:
@@ -133,15 +138,31 @@ class Gatherer:
 
     async def send(self, batch: Batch, alone: bool) -> Commit:
         """Makes one attempt. If it is `alone` in its request, no other batch waits for it."""
-        self._bytes_in_flight += batch.size
-        # Many small requests fill a slow link as one large request does.
-        batch.attempts.patience.transfer |= self._bytes_in_flight > REQUEST_BYTES_SMALL
+        self._count(batch)
         try:
             commit = await (self._send_alone(batch) if alone else self._send_shared(batch))
         finally:
             self._bytes_in_flight -= batch.size
         self._nodes.note_leader(batch.place, commit.leader_id)
         return commit
+
+    def link_behind(self, batch: Batch) -> Link | None:
+        """Returns the link on which the next batch of the partition may follow this one now."""
+        link = batch.link
+        if link is None or batch.attempts.shortened or not link.is_usable():
+            return None
+        queue = self._queues.get(link)
+        # Batches on two ways would overtake each other, so a better way waits for an empty window.
+        is_best = self._nodes.to_leader(batch.place) in (None, link)
+        return link if is_best and queue is not None and queue.has_spare_streams() else None
+
+    def send_ahead(self, batch: Batch, link: Link) -> asyncio.Future[Commit]:
+        """Begins one attempt. To cancel the result withdraws a batch that has not left yet."""
+        batch.is_ahead = True
+        self._count(batch)
+        future, timer = self._enqueue(batch, link)
+        future.add_done_callback(functools.partial(self._on_ahead_ended, batch, timer))
+        return future
 
     def close(self) -> list[asyncio.Task[None]]:
         """Cancels the workers, and returns them."""
@@ -157,13 +178,7 @@ class Gatherer:
         )
 
     async def _send_shared(self, batch: Batch) -> Commit:
-        link = await self._nodes.route(batch.place, batch.attempts)
-        if link not in self._queues:
-            self._queues = {other: queue for other, queue in self._queues.items() if queue.workers}
-            self._queues[link] = _Queue(self._nodes, link)
-        future = self._queues[link].add(batch)
-        # This runs for each batch, and a plain timer is cheaper than `asyncio.timeout`.
-        timer = future.get_loop().call_later(batch.attempts.left(), _expire, batch, future)
+        future, timer = self._enqueue(batch, await self._nodes.route(batch.place, batch.attempts))
         try:
             return await future
         except Failure:
@@ -172,6 +187,34 @@ class Gatherer:
         finally:
             timer.cancel()
 
+    def _count(self, batch: Batch) -> None:
+        self._bytes_in_flight += batch.size
+        # Many small requests fill a slow link as one large request does.
+        batch.attempts.patience.transfer |= self._bytes_in_flight > REQUEST_BYTES_SMALL
+
+    def _enqueue(
+        self, batch: Batch, link: Link
+    ) -> tuple[asyncio.Future[Commit], asyncio.TimerHandle]:
+        if link not in self._queues:
+            self._queues = {other: queue for other, queue in self._queues.items() if queue.workers}
+            self._queues[link] = _Queue(self._nodes, link)
+        batch.link = link
+        future = self._queues[link].add(batch)
+        # This runs for each batch, and a plain timer is cheaper than `asyncio.timeout`.
+        return future, future.get_loop().call_later(batch.attempts.left(), _expire, batch, future)
+
+    def _on_ahead_ended(
+        self, batch: Batch, timer: asyncio.TimerHandle, future: asyncio.Future[Commit]
+    ) -> None:
+        timer.cancel()
+        self._bytes_in_flight -= batch.size
+        if future.cancelled():
+            return
+        if (failure := future.exception()) is None:
+            self._nodes.note_leader(batch.place, future.result().leader_id)
+        elif isinstance(failure, Failure) and is_node_failure(failure):
+            self._nodes.leaders.pop(batch.place, None)
+
 
 class _Queue:
     """The batches for one node, and the workers that send them."""
@@ -179,7 +222,6 @@ class _Queue:
     def __init__(self, nodes: Nodes, link: Link) -> None:
         self._nodes = nodes
         self._link = link
-        # At most one batch of each partition waits here.
         self._queue: collections.deque[_Waiting] = collections.deque()
         self._woken = asyncio.Event()
         # The streams whose request has no answer, and those whose request counts.
@@ -199,6 +241,10 @@ class _Queue:
             worker.cancel()
         return list(self.workers)
 
+    def has_spare_streams(self) -> bool:
+        """The windows of partitions that hang must not take the streams of all others."""
+        return len(self._busy) < _STREAMS_MAX // 2
+
     def _can_send(self) -> bool:
         return bool(self._queue) and len(self._counted) < _COUNTED_MAX
 
@@ -216,11 +262,11 @@ class _Queue:
         self._wake()
 
     @contextlib.contextmanager
-    def _in_flight(self, stream: _Stream, size: int) -> Iterator[None]:
+    def _in_flight(self, stream: _Stream, ages: bool) -> Iterator[None]:
         self._busy.add(stream)
         self._counted.add(stream)
         aging = None
-        if size <= _SMALL_REQUEST_BYTES_MAX:
+        if ages:
             aging = asyncio.get_running_loop().call_later(_YOUNG_SECONDS, self._uncount, stream)
         # The request may not have had room for all batches.
         self._wake()
@@ -251,6 +297,9 @@ class _Queue:
 
     def _take(self) -> list[_Waiting]:
         taken: list[_Waiting] = []
+        # A request may name a partition only once, so its later batches keep waiting.
+        places: set[Place] = set()
+        skipped: list[_Waiting] = []
         size = 0
         usable = self._link.is_usable()
         while self._queue and len(taken) < _REQUEST_BATCHES_MAX:
@@ -262,10 +311,14 @@ class _Queue:
                 _fail(future, Failure.not_sent(f"the node at {self._link.address} is lost"))
             elif batch.attempts.left_to_send() <= 0:
                 _expire(batch, future)
+            elif batch.place in places:
+                skipped.append((batch, future))
             elif not future.done():
                 batch.attempts.sending = True
+                places.add(batch.place)
                 taken.append((batch, future))
                 size += batch.size
+        self._queue.extendleft(reversed(skipped))
         return taken
 
     async def _serve(self, stream: _Stream, taken: list[_Waiting]) -> None:
@@ -275,8 +328,9 @@ class _Queue:
         self._nodes.complete(request, min(batch.attempts.attempt_seconds() for batch, _ in taken))
         seconds = max(batch.attempts.wait_seconds() for batch, _ in taken)
         size = sum(batch.size for batch, _ in taken)
+        ages = size <= _SMALL_REQUEST_BYTES_MAX or all(batch.is_ahead for batch, _ in taken)
         try:
-            with self._in_flight(stream, size):
+            with self._in_flight(stream, ages):
                 if size > REQUEST_BYTES_SMALL:
                     # A node ends a stream whose next request takes more than a second to arrive.
                     work = self._link.unary(APPEND_BATCH, request, seconds)

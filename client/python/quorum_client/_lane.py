@@ -9,70 +9,37 @@ is missing before it. A producer can therefore make two mistakes after a failure
   batch for the other. So after an unknown outcome the lane takes the next epoch. A producer with a
   name cannot do that without fencing its successor, so its lane ends.
 
-One batch is on its way at a time, so batches cannot overtake each other.
+Batches are decided in order, and the oldest is judged as if it were alone. A producer without a
+name also sends the next ones ahead (_window.py), each with a single attempt. The failure of such an
+attempt may be due to its predecessors, so it decides nothing. If the oldest batch fails with others
+behind it, the lane takes the next epoch too. Otherwise a new batch could fill the gap in the
+numbers, and let a delayed successor commit.
 """
 
 import asyncio
 import collections
-import concurrent.futures
-import copy
+import contextlib
+import functools
 import time
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import Any
 
 import grpc
 
+from ._append import Append
 from ._attempts import Attempts, Kind, is_retryable, send_seconds_min
 from ._errors import ConflictError, Failure, QuorumError, RefusedError, refused, unknown
 from ._gatherer import Batch, Commit, Gatherer
 from ._link import INIT_PRODUCER
 from ._nodes import Nodes
-from ._v1 import log_pb2, record_pb2
-from ._values import Committed, Position
+from ._v1 import log_pb2
+from ._values import Committed
+from ._window import Flight, Window
 
 _EPOCH_MAX = 2**31 - 1
 # The pause before the lane asks for an id again, or sends records under another one.
 _PAUSE_SECONDS = 0.05
 _STALE_ID = ("PRODUCER_FENCED", "UNKNOWN_PRODUCER")
-
-
-@dataclass(slots=True)
-class Append:
-    """An append without an outcome. Without records, it only asks for the producer's id."""
-
-    topic: str
-    partition: int | None
-    records: list[record_pb2.Record]
-    size: int
-    expected_offset: int | None
-    deadline: float
-    future: asyncio.Future[Any] | concurrent.futures.Future[Any]
-    # True if the caller waits for the outcome, so that `flush` need not report it.
-    awaited: bool
-    # For a compare-and-set: the position of its read. The condition then covers only the keys.
-    read_at: Position | None = None
-    claimed: bool = False
-
-    def claim(self) -> bool:
-        """Returns False if the caller has cancelled the append in time."""
-        if not self.claimed:
-            if isinstance(self.future, asyncio.Future):
-                self.claimed = not self.future.cancelled()
-            else:
-                self.claimed = self.future.set_running_or_notify_cancel()
-        return self.claimed
-
-    def decide(self, outcome: Committed | QuorumError | None) -> None:
-        if self.future.done():
-            return
-        if isinstance(outcome, QuorumError):
-            # A copy, because an exception collects the tracebacks of all who raise it.
-            self.future.set_exception(copy.copy(outcome))
-            # `flush` reports the failure, so asyncio need not log it.
-            self.future.exception()
-        else:
-            self.future.set_result(outcome)
 
 
 @dataclass(frozen=True)
@@ -108,8 +75,7 @@ def correct_outcome(
     """Corrects the outcome of a batch, if the last answer also tells about earlier attempts."""
     if error.metadata.get("outcome") != "refused":
         return error
-    if error.reason == "OUT_OF_ORDER_SEQUENCE" and _number(error, "expected_sequence") > sequence:
-        # The log holds records with these numbers, in a batch that it no longer remembers.
+    if _is_forgotten(error, sequence):
         return unknown(error)
     if same_keys and error.reason in ("OFFSET_MISMATCH", "FENCED_LEADER_EPOCH"):
         # Such a refusal may be spurious, so it proves nothing about an attempt in doubt. But a
@@ -123,6 +89,12 @@ def correct_outcome(
         if _number(error, "log_end") > expected_offset:
             return refused(error)
     return error
+
+
+def _is_forgotten(error: QuorumError, sequence: int) -> bool:
+    """Whether the log holds records with these numbers, in a batch that it no longer remembers."""
+    is_out_of_order = error.reason == "OUT_OF_ORDER_SEQUENCE"
+    return is_out_of_order and _number(error, "expected_sequence") > sequence
 
 
 def _number(error: QuorumError, key: str) -> int:
@@ -141,7 +113,10 @@ class Lane:
         self._init_error: QuorumError | None = None
         # The error of all further appends.
         self._end: RefusedError | None = None
-        self._in_flight: tuple[list[Append], Attempts] | None = None
+        self._window = Window(shared.batch_bytes_max)
+        # Runs until the next batch may be sent ahead.
+        self._timer: asyncio.TimerHandle | None = None
+        self._undecided_bytes = 0
         # A batch shares a request only after a commit, because the other batches wait for it.
         self._commits = False
         # Limits the next batch while the lane searches the append that a node has refused.
@@ -160,8 +135,11 @@ class Lane:
 
     def add(self, append: Append) -> None:
         self.added += 1
+        self._undecided_bytes += append.size
         self._queue.append(append)
-        if self._end is not None:
+        if self._window.flights:
+            self._plan_ahead()
+        elif self._end is not None:
             self._refuse_queue(self._end)
         elif self._task is None:
             self._task = asyncio.create_task(self._run())
@@ -173,18 +151,25 @@ class Lane:
 
     def _abandon(self, cause: RefusedError) -> None:
         self._end = cause
-        if self._in_flight is not None:
-            (appends, attempts), self._in_flight = self._in_flight, None
-            self._fail(appends, attempts.outcome(cause))
+        if self._timer is not None:
+            self._timer.cancel()
+        while self._window.flights:
+            flight = self._window.flights.popleft()
+            if flight.ahead is not None:
+                flight.ahead.cancel()
+            if isinstance(result := self._result_ahead(flight), Commit):
+                self._on_committed(flight.appends, result)
+            else:
+                self._fail(flight.appends, flight.batch.attempts.outcome(cause))
         self._refuse_queue(cause)
 
     async def _run(self) -> None:
         try:
-            while self._drop_late():
+            while self._window.flights or self._drop_late():
                 if self._stamp is None:
                     await self._init()
-                elif appends := self._take():
-                    await self._deliver(appends, self._stamp)
+                elif self._window.flights or self._open_window(self._stamp):
+                    await self._deliver(self._window.flights[0], self._stamp)
         except BaseException as error:
             # No future may stay open, for example when the event loop ends.
             self._abandon(self._end or RefusedError(f"the producer was stopped by {error!r}"))
@@ -241,9 +226,8 @@ class Lane:
         latest = self._queue[0].deadline + self._shared.timeout / 10
         while self._queue and len(taken) != self._appends_max:
             append = self._queue[0]
-            alone = append.expected_offset is not None or not append.records
             full = size + append.size > self._shared.batch_bytes_max or append.deadline > latest
-            if taken and (alone or full or append.future.done()):
+            if taken and (append.goes_alone or full or append.future.done() or not append.claim()):
                 break
             self._queue.popleft()
             if not append.claim() or not append.records:
@@ -252,52 +236,159 @@ class Lane:
                 continue
             taken.append(append)
             size += append.size
-            if alone:
+            if append.goes_alone:
                 break
         return taken
 
-    async def _deliver(self, appends: list[Append], stamp: log_pb2.ProducerStamp) -> None:
+    def _open_window(self, stamp: log_pb2.ProducerStamp) -> bool:
+        """Stamps the next batch. Returns False if there is none."""
+        if not (appends := self._take()):
+            return False
+        own_id = self._shared.topic_ids.get(self._topic)
+        read_id = None if appends[0].read_at is None else appends[0].read_at.topic_id
+        if None not in (own_id, read_id) and own_id != read_id:
+            text = f"the state has the topic id {read_id}, and the producer {own_id}"
+            code = grpc.StatusCode.FAILED_PRECONDITION
+            self._fail(appends, RefusedError(text, code, "TOPIC_REPLACED"))
+            return False
+        topic_id = read_id if own_id is None else own_id
+        self._window.add(Flight(appends, self._batch_of(appends, stamp, topic_id)))
+        return True
+
+    def _batch_of(
+        self, appends: list[Append], stamp: log_pb2.ProducerStamp, topic_id: int | None
+    ) -> Batch:
         entry = log_pb2.AppendBatchRequest.Partition(
             partition=self._partition,
             records=[record for append in appends for record in append.records],
             expected_offset=appends[0].expected_offset,
             producer=stamp,
         )
-        shared = self._shared
-        topic_id = shared.topic_ids.get(self._topic)
         if (read_at := appends[0].read_at) is not None:
             entry.same_keys = True
             if read_at.last_epoch:
                 entry.leader_epoch = read_at.last_epoch
-            if topic_id is None:
-                topic_id = read_at.topic_id
-            elif read_at.topic_id not in (None, topic_id):
-                text = f"the state has the topic id {read_at.topic_id}, and the producer {topic_id}"
-                code = grpc.StatusCode.FAILED_PRECONDITION
-                self._fail(appends, RefusedError(text, code, "TOPIC_REPLACED"))
-                return
         # A member outlasts an unknown signing key, so the appends of its shards do too.
-        worked = shared.granted is not None
-        attempts = Attempts(Kind.IDEMPOTENT, shared.timeout, appends[0].deadline, worked=worked)
-        size = sum(append.size for append in appends)
-        batch = Batch(self._topic, topic_id, entry, size, attempts)
+        worked = self._shared.granted is not None
+        timeout = self._shared.timeout
+        attempts = Attempts(Kind.IDEMPOTENT, timeout, appends[0].deadline, worked=worked)
+        return Batch(self._topic, topic_id, entry, sum(one.size for one in appends), attempts)
 
-        def attempt() -> Awaitable[Commit]:
-            return shared.gatherer.send(batch, alone=attempts.failures > 0 or not self._commits)
-
-        self._in_flight = appends, attempts
+    async def _deliver(self, flight: Flight, stamp: log_pb2.ProducerStamp) -> None:
+        """Decides the oldest batch."""
+        entry = flight.batch.entry
+        self._plan_ahead()
         try:
-            commit = await shared.nodes.repeat(attempts, attempt)
+            commit = await self._commit(flight)
         except QuorumError as error:
-            self._in_flight, self._commits = None, False
+            self._window.flights.popleft()
+            self._commits = False
             outcome = correct_outcome(
-                error, stamp.base_sequence, appends[0].expected_offset, entry.same_keys
+                error, stamp.base_sequence, flight.appends[0].expected_offset, entry.same_keys
             )
-            await self._on_failed(appends, stamp, outcome)
+            await self._on_failed(flight.appends, stamp, outcome)
         else:
-            self._in_flight, self._commits = None, True
+            self._window.flights.popleft()
+            self._window.note_commit(flight, commit)
+            self._commits = True
             stamp.base_sequence += len(entry.records)
-            self._on_committed(appends, commit)
+            self._on_committed(flight.appends, commit)
+
+    async def _commit(self, flight: Flight) -> Commit:
+        shared, attempts = self._shared, flight.batch.attempts
+        if (result := await self._await_ahead(flight)) is not None:
+            if isinstance(result, Commit):
+                return result
+            if attempts.left_to_send() <= 0 or shared.nodes.closed:
+                raise attempts.outcome(result)
+
+        async def attempt() -> Commit:
+            alone = attempts.failures > 0 or not self._commits
+            try:
+                return await shared.gatherer.send(flight.batch, alone)
+            except Failure:
+                self._window.note_failure()
+                raise
+
+        return await shared.nodes.repeat(attempts, attempt)
+
+    # --- batches that are sent ahead ---
+
+    def _plan_ahead(self) -> None:
+        """Always uses the timer, so that the appends of this moment share the batch."""
+        if self._timer is None and (seconds := self._seconds_to_next()) is not None:
+            self._timer = asyncio.get_running_loop().call_later(seconds, self._send_ahead)
+
+    def _seconds_to_next(self) -> float | None:
+        # A producer with a name cannot take the next epoch.
+        if self._shared.name is not None or not self._queue or self._appends_max is not None:
+            return None
+        return self._window.seconds_to_next(self._undecided_bytes, self._queue[0].size)
+
+    def _send_ahead(self) -> None:
+        self._timer = None
+        if self._seconds_to_next() != 0:
+            return self._plan_ahead()
+        last, first = self._window.flights[-1], self._queue[0]
+        is_late = first.deadline <= time.monotonic() + send_seconds_min(self._shared.timeout)
+        # An append that is late or cancelled waits too, because `flush` counts on their order.
+        if last.appends[0].goes_alone or first.goes_alone or is_late or first.future.done():
+            return
+        link = self._shared.gatherer.link_behind(last.batch)
+        if link is None or not first.claim():
+            return
+        appends = self._take()
+        batch = self._batch_of(appends, last.batch.entry.producer, last.batch.topic_id)
+        batch.entry.producer.base_sequence += len(last.batch.entry.records)
+        flight = Flight(appends, batch, ahead := self._shared.gatherer.send_ahead(batch, link))
+        ahead.add_done_callback(functools.partial(self._on_answered, flight))
+        self._window.add(flight)
+        self._plan_ahead()
+
+    def _on_answered(self, flight: Flight, attempt: asyncio.Future[Commit]) -> None:
+        flight.answered_at = time.monotonic()
+        if not attempt.cancelled() and attempt.exception() is not None:
+            self._window.note_failure()
+
+    async def _await_ahead(self, flight: Flight) -> Commit | Failure | None:
+        if flight.ahead is not None and not flight.ahead.done():
+            with contextlib.suppress(Failure):
+                await flight.ahead
+        return self._result_ahead(flight)
+
+    def _result_ahead(self, flight: Flight) -> Commit | Failure | None:
+        """Counts the ended attempt as the batch's first. None: there was none, or no answer."""
+        attempt, flight.ahead = flight.ahead, None
+        if attempt is None or attempt.cancelled():
+            return None
+        if not isinstance(failure := attempt.exception(), Failure):
+            return attempt.result()
+        if _is_forgotten(failure, flight.batch.entry.producer.base_sequence):
+            failure = Failure(failure.message, failure.code, failure.reason)
+        flight.batch.attempts.note(failure)
+        self._window.note_failure()
+        return failure
+
+    async def _settle_behind_unknown(self) -> None:
+        """Each batch has the outcome of its one attempt. Behind a refused one, none can commit."""
+        while self._window.flights:
+            flight = self._window.flights[0]
+            result = await self._await_ahead(flight)
+            if isinstance(result, Commit):
+                self._on_committed(self._window.flights.popleft().appends, result)
+            elif result is not None and flight.batch.attempts.in_doubt:
+                self._fail(self._window.flights.popleft().appends, unknown(result))
+            else:
+                self._requeue_window()
+
+    def _requeue_window(self) -> None:
+        while self._window.flights:
+            flight = self._window.flights.pop()
+            if flight.ahead is not None:
+                flight.ahead.cancel()
+            self._queue.extendleft(reversed(flight.appends))
+
+    # --- outcomes ---
 
     def _on_committed(self, appends: list[Append], commit: Commit) -> None:
         topic_id = commit.topic_id if commit.HasField("topic_id") else None
@@ -319,6 +410,10 @@ class Lane:
         named = self._shared.name is not None
         absent = isinstance(error, RefusedError)
         out_of_step = error.reason in _STALE_ID or error.reason == "OUT_OF_ORDER_SEQUENCE"
+        if not named and (self._window.flights or not absent):
+            self._take_next_epoch(stamp, error)
+        if absent:
+            self._requeue_window()
         invalid = absent and error.reason in ("INVALID_REQUEST", "RECORD_TOO_LARGE")
         if invalid and len(appends) > 1 and self._end is None:
             # One append may have caused this, and the others must not fail with it.
@@ -341,19 +436,22 @@ class Lane:
                 "new producer",
                 grpc.StatusCode.FAILED_PRECONDITION,
             )
-        elif not absent and (error.reason in _STALE_ID or stamp.producer_epoch == _EPOCH_MAX):
-            self._stamp = None
-        elif not absent:
-            # The first batch of the next epoch fences the attempts that are still on their way.
-            stamp.producer_epoch += 1
-            stamp.base_sequence = 0
         if self._shared.granted is not None and out_of_step:
             self._end = self._end or refused(error)
         if self._shared.granted is not None and self._end is not None:
             self._shared.granted.on_end(error, all(append.awaited for append in appends))
         self._fail(appends, error)
+        await self._settle_behind_unknown()
         if self._end is not None:
             self._refuse_queue(self._end)
+
+    def _take_next_epoch(self, stamp: log_pb2.ProducerStamp, error: QuorumError) -> None:
+        """The first batch of the next epoch fences the attempts that are still on their way."""
+        if error.reason in _STALE_ID or stamp.producer_epoch == _EPOCH_MAX:
+            self._stamp = None
+        else:
+            stamp.producer_epoch += 1
+            stamp.base_sequence = 0
 
     def _refuse_queue(self, cause: QuorumError) -> None:
         while self._queue:
@@ -384,4 +482,5 @@ class Lane:
 
     def _note(self, appends: list[Append], error: QuorumError | None) -> None:
         self.decided += len(appends)
+        self._undecided_bytes -= sum(append.size for append in appends)
         self._shared.on_decided(appends, error)

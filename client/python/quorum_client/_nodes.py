@@ -176,13 +176,19 @@ class Nodes:
         check_process()
         if place is None:
             return await self.acquire(attempts.left_to_send())
-        if (leader := self.leaders.get(place)) and (link := self._links.to_node(leader)):
-            self._links.refresh(link)
+        if link := self.to_leader(place):
             return link
         link = await self.acquire(attempts.left_to_send())
         if time.monotonic() - self._links.silence_at < _ELECTION_SECONDS:
             attempts.shorten(_FORWARDED_ATTEMPT_SECONDS)
         return link
+
+    def to_leader(self, place: Place) -> Link | None:
+        """Never waits."""
+        if (leader := self.leaders.get(place)) and (link := self._links.to_node(leader)):
+            self._links.refresh(link)
+            return link
+        return None
 
     async def acquire(self, seconds: float) -> Link:
         """Returns a link that is usable."""

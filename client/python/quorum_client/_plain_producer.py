@@ -5,8 +5,8 @@ from concurrent.futures import Future
 from types import TracebackType
 from typing import Any, Self
 
+from ._append import Append
 from ._client import ClientCore, is_interrupt
-from ._lane import Append
 from ._producer import ProducerCore
 from ._thread import LoopThread
 from ._values import Committed, Data, Headers, KeyState, NewRecord
@@ -18,6 +18,9 @@ class Producer:
     The appends to a partition get into the log in the order of their calls. A failed append does
     not stop those behind it. Only a producer with a name ends on a partition, when it is fenced or
     when an outcome is unknown. No producer appends to a topic that was replaced under it.
+
+    A producer without a name has up to five batches of a partition in flight, and one with a name
+    has one. An outage that outlasts the timeout can leave so many batches with unknown outcomes.
     """
 
     def __init__(self, client: ClientCore, core: ProducerCore, thread: LoopThread) -> None:

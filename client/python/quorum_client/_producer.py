@@ -12,10 +12,11 @@ from typing import Any
 
 import grpc
 
+from ._append import Append
 from ._attempts import Attempts, Kind
 from ._errors import QuorumError, RefusedError, UnknownOutcomeError, closed
 from ._gatherer import Gatherer
-from ._lane import Append, Granted, Lane, Shared
+from ._lane import Granted, Lane, Shared
 from ._link import DESCRIBE_TOPIC
 from ._nodes import Nodes
 from ._partitioner import partition_of_key

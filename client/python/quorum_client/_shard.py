@@ -12,8 +12,8 @@ from typing import Any
 
 import grpc
 
+from ._append import Append
 from ._errors import FencedError, QuorumError
-from ._lane import Append
 from ._link import Overdue
 from ._producer import ProducerCore
 from ._replica import Replica
