@@ -96,7 +96,7 @@ class ClientCore:
         # All KVs of a topic share their producer ids, so a program may make one for each call.
         make = functools.partial(Committer, self.nodes, self.timeout)
         self._committer_of = functools.lru_cache(_COMMITTERS_MAX)(make)
-        self._lock_lines: Lines = {}
+        self._lock_lines = Lines()
 
     async def open(self) -> None:
         try:

@@ -19,7 +19,7 @@ from google.protobuf.message import Message
 from ._credentials import Credentials
 from ._errors import Failure
 from ._patience import Patience
-from ._v1 import admin_pb2, commit_pb2, history_pb2, key_pb2, lead_pb2, log_pb2
+from ._v1 import admin_pb2, commit_pb2, history_pb2, key_pb2, lead_pb2, log_pb2, turn_pb2
 from ._version import __version__
 
 Answer = TypeVar("Answer", bound=Message)
@@ -81,6 +81,7 @@ TXN = Method(_KEYS + "Txn", key_pb2.TxnResponse)
 WATCH = Method(_KEYS + "Watch", key_pb2.WatchResponse)
 COMMIT = Method("/quorum.v1.CommitService/Commit", commit_pb2.CommitResponse)
 HISTORY = Method("/quorum.v1.HistoryService/History", history_pb2.HistoryResponse)
+AWAIT_TURN = Method("/quorum.v1.TurnService/AwaitTurn", turn_pb2.AwaitTurnResponse)
 
 _CALL_ERRORS = (
     grpc.aio.AioRpcError,
@@ -292,14 +293,19 @@ class Link:
         return True
 
     async def unary(
-        self, method: Method[Answer], request: Message, seconds: float, stays: bool = False
+        self,
+        method: Method[Answer],
+        request: Message,
+        seconds: float,
+        stays: bool = False,
+        due_seconds: float = 0,
     ) -> Answer:
-        """A call that `stays` keeps waiting for a silent node."""
+        """A call that `stays` keeps waiting for a silent node. `due_seconds`: as in `waiting`."""
         self._check_usable()
         if stays:
-            with Overdue(self.suspect):
+            with Overdue(self.suspect, due_seconds):
                 return await self._call(method, request, seconds)
-        async with self.waiting(None):
+        async with self.waiting(None, due_seconds):
             return await self._call(method, request, seconds)
 
     def read_stream(

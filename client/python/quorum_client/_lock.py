@@ -20,7 +20,7 @@ from typing import Any
 
 import grpc
 
-from ._attempts import ENDLESS_SECONDS, Attempts, Kind
+from ._attempts import ENDLESS_SECONDS, Attempts, Kind, is_retryable
 from ._commit import written
 from ._errors import (
     ConflictError,
@@ -220,6 +220,7 @@ class LockCore:
 
     async def _compete(self, turn: Turn) -> Entry:
         seconds = self._kv.timeout
+        taken: RefusedError | None = None
         if await turn.stand_back():
             seconds = max(self._give_up_at - time.monotonic(), seconds)
         while True:
@@ -227,10 +228,13 @@ class LockCore:
             try:
                 return await self._nodes.repeat(attempts, functools.partial(self._shield, attempts))
             except RefusedError as error:
+                if taken is not None and is_retryable(error):
+                    raise conflict(taken) from error
                 if error.reason != "CONDITION_FAILED":
                     raise
-                if not await turn.await_chance():
-                    raise conflict(error) from None
+                taken = error
+            if not await turn.await_chance():
+                raise conflict(taken)
             # A waiter that has seen the lock taken outlasts any outage.
             seconds = max(self._give_up_at - time.monotonic(), _PAUSE_SECONDS_MAX)
 
@@ -296,6 +300,8 @@ class LockCore:
         """Makes one attempt."""
         put = Put(self.key, self.value, self._ttl)
         request = self._kv.request([condition], [put], [], self._topic_id)
+        if condition.if_absent and self._turn is not None:
+            request.turn = self._turn.kind
         sent_at = time.monotonic()
         answer = await self._nodes.attempt(TXN, request, attempts, lambda answer: answer)
         (entry,) = written(request, answer)

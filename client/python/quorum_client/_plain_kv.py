@@ -170,7 +170,8 @@ class KV:
 
         The client renews the key until the function has returned or raised, and then deletes it.
         Nothing can interrupt a thread, so the function must check `lock.held` or `lock.wait`. The
-        topic needs key.leases=true. Waiters take turns, and the lock is not reentrant.
+        topic needs key.leases=true. The lock is not reentrant. Waiters get it in their order, but a
+        call that does not wait, or has under 0.5 s left, takes a free lock ahead of them.
 
         Args:
             ttl: The lock outlives a dead holder by so many seconds. 15 outlast a failover.

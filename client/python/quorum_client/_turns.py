@@ -1,195 +1,195 @@
-"""Decides when a waiter tries to acquire a lock (docs/client-contract.md, "Taking turns").
+"""Decides when a waiter tries to acquire a lock (turn.proto). No rule here affects exclusion.
 
-A lock is one key, so its waiters cannot see each other, and the last holder would win each race. So
-clients take turns in rounds. Once a client's round is over, its next call rests until the key has
-stayed absent for a while. That happens only when all other waiters have had their turn, and rest or
-yield. Those that rest see this gap, and begin the next round. No rule here affects exclusion.
+The partition's leader has the queue, and calls its first waiter. If a node is too old for that, or
+the queue is full, waiters watch the key and race for it.
 """
 
 import asyncio
+import contextlib
 import math
 import secrets
 import time
+from collections.abc import Hashable
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from ._errors import QuorumError
+from ._attempts import ENDLESS_SECONDS, Attempts, Kind
+from ._errors import Failure, QuorumError, refused
+from ._link import AWAIT_TURN
 from ._rows import TABLE_BYTES
+from ._v1 import key_pb2
+from ._v1.turn_pb2 import AwaitTurnRequest
 
 if TYPE_CHECKING:
     from ._kv import KVCore
 
-_ROUND_SECONDS = 1.5
-# A rest takes a twentieth of the time of a client that has no rival.
-_LONE_ROUND_SECONDS = 3.0
-_REST_SECONDS = 0.15
-# Shorter than a rest, so that the waiters that lose the next race have seen the gap too.
-_GAP_SECONDS = 0.12
-# So many holders end a round early. They also end a rest, because clients that never rest may leave
-# no gap.
-_HOLDERS_MAX = 64
-_YIELD_SECONDS_MIN = 0.04
-_JITTER_SECONDS_FIRST = 0.01
-_JITTER_STEPS_MAX = 4
-# A call with less time left neither rests nor yields, so that it gets a free lock.
+# A call with less time left ignores the queue, so that it gets a free lock.
 _HURRY_SECONDS = 0.5
+# The leader holds an AwaitTurn for so long at most, and its answer may take the rest.
+_AWAIT_SECONDS = 2.0
+_ANSWER_SECONDS = 1.0
+_FALLBACK_SECONDS = 60.0
+# Without the queue, all waiters see a release at once, and the last holder would win each race.
+_JITTER_SECONDS = 0.01
+_YIELD_SECONDS = 0.2
 # `random` may have one seed in all waiters.
 _RANDOM = secrets.SystemRandom()
 
 
-class Line:
-    """Is shared by a client's calls for one lock, and outlives the last by a lone round."""
+@dataclass
+class _Line:
+    """A client's calls for one lock."""
 
-    def __init__(self) -> None:
-        # Held by the waiter that asks the cluster. The others wait for it, in their order.
-        self.front = asyncio.Lock()
-        self.calls = self.waiters = 0
-        self.expiry: asyncio.TimerHandle | None = None
-        # When the client has last acquired or released the lock.
-        self.used_at = -math.inf
-        # The head start of the others, if the last turn had a rival.
-        self.yield_seconds = 0.0
-        self.begin_round(_ROUND_SECONDS)
-
-    def begin_round(self, seconds: float) -> None:
-        self._round_end, self.round_holders = time.monotonic() + seconds, 0
-
-    def is_round_over(self) -> bool:
-        return time.monotonic() > self._round_end or self.round_holders >= _HOLDERS_MAX
+    # Only its holder asks the cluster, because proxies limit streams. The others wait in order.
+    front: asyncio.Lock = field(default_factory=asyncio.Lock)
+    users: int = 0
+    yields_until: float = -math.inf
 
 
-# By topic, partition and key.
-Lines = dict[tuple[str, int | None, bytes], Line]
+@dataclass
+class Lines:
+    """The waiters of a client."""
+
+    by_lock: dict[Hashable, _Line] = field(default_factory=dict)
+    fallback_until: float = -math.inf
 
 
 class Turn:
-    """The place of one call in its line. Only the event loop may use it."""
+    """The wait of one call. Only the event loop may use it.
+
+    Attributes:
+        kind: The `turn` of the next attempt to acquire.
+    """
 
     def __init__(self, kv: "KVCore", key: bytes, seconds: float) -> None:
         self._kv, self._key, self._name = kv, key, (kv.topic, kv.partition, key)
-        self._line = line = kv.lines[self._name] = kv.lines.get(self._name) or Line()
-        line.calls += 1
-        if line.expiry is not None:
-            line.expiry.cancel()
-        self._began = self._woke_at = time.monotonic()
+        self._line = kv.lines.by_lock.setdefault(self._name, _Line())
+        self._line.users += 1
+        self._began = time.monotonic()
         self._give_up_at = self._began + seconds
-        self._acquired_at: float | None = None
-        self._resting = line.is_round_over()
-        self._rested = self._is_front = False
-        # The holders that the call has seen, and its attempts that have met one.
-        self._holders = self._conflicts = 0
-        self._last_holder: bytes | None = None
-
-    @property
-    def has_rival(self) -> bool:
-        return self._holders + self._conflicts > 0
+        self._is_front = self._had_conflict = self._has_acquired = False
+        self.kind = key_pb2.TURN_UNSPECIFIED
 
     async def stand_back(self) -> bool:
         """Precedes the first attempt. Returns whether the call has waited for others."""
-        queues = self._line.waiters > 0
-        if queues or self._is_pause_due():
-            await self._wait()
-        return queues or self.has_rival
+        queues = self._line.front.locked()
+        if (seconds := self._seconds_to_queue()) > 0:
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(seconds):
+                    await self._reach_front()
+                    if (pause := self._line.yields_until - time.monotonic()) > 0:
+                        await asyncio.sleep(pause)
+        self._choose_kind(called=not self._is_front)
+        return queues and seconds > 0
 
     async def await_chance(self) -> bool:
         """Follows a conflict. Returns False when the time to wait is over."""
-        self._conflicts += 1
-        return await self._wait()
+        self._had_conflict = True
+        if self._is_front and self._seconds_to_queue() > 0 and not self._falls_back():
+            await self._await_call()
+            self._choose_kind(called=True)
+        elif self.kind == key_pb2.TURN_YIELD:
+            # The key may be absent.
+            self._choose_kind(called=True)
+        elif await self._await_absence():
+            self._choose_kind(called=False)
+        else:
+            return False
+        return True
 
     def end_wait(self, acquired: bool) -> None:
         """Lets the client's next waiter ask the cluster."""
-        line = self._line
-        if acquired:
-            if self._rested and not self.has_rival:
-                line.begin_round(_LONE_ROUND_SECONDS)
-            elif not self._is_front and self._began - line.used_at >= _GAP_SECONDS:
-                line.begin_round(_ROUND_SECONDS)
-            self._acquired_at = line.used_at = time.monotonic()
-            line.yield_seconds = 0
+        self._has_acquired = acquired
         if self._is_front:
-            line.round_holders += self._holders
-            line.waiters -= 1
-            line.front.release()
+            self._line.front.release()
 
     def end(self) -> None:
         """Follows the release."""
-        line = self._line
-        if self._acquired_at is not None:
-            line.used_at = time.monotonic()
-            if self.has_rival:
-                held = line.used_at - self._acquired_at
-                line.yield_seconds = min(max(held, _YIELD_SECONDS_MIN), _REST_SECONDS)
-        line.calls -= 1
-        if not line.calls:
-            loop = asyncio.get_running_loop()
-            line.expiry = loop.call_later(_LONE_ROUND_SECONDS, self._kv.lines.pop, self._name)
+        if self._has_acquired and self._had_conflict and self._falls_back():
+            self._line.yields_until = time.monotonic() + _YIELD_SECONDS
+            asyncio.get_running_loop().call_later(_YIELD_SECONDS, self._leave_line)
+        else:
+            self._leave_line()
 
-    async def _wait(self) -> bool:
+    def _leave_line(self) -> None:
+        self._line.users -= 1
+        if not self._line.users:
+            del self._kv.lines.by_lock[self._name]
+
+    def _seconds_to_queue(self) -> float:
+        return self._give_up_at - _HURRY_SECONDS - time.monotonic()
+
+    def _falls_back(self) -> bool:
+        return time.monotonic() < self._kv.lines.fallback_until
+
+    def _choose_kind(self, called: bool) -> None:
+        if self._falls_back():
+            # New nodes give all callers without `turn` a shared place in their queue.
+            self.kind = key_pb2.TURN_UNSPECIFIED
+        elif called or self._seconds_to_queue() <= 0:
+            self.kind = key_pb2.TURN_TAKE
+        else:
+            self.kind = key_pb2.TURN_YIELD
+
+    async def _reach_front(self) -> None:
+        self._is_front = self._is_front or await self._line.front.acquire()
+
+    async def _await_call(self) -> None:
+        """Also returns when the call must hurry, or the queue is of no use."""
+        try:
+            async with asyncio.timeout(self._seconds_to_queue() + _HURRY_SECONDS / 2):
+                while self._seconds_to_queue() > 0:
+                    attempts = Attempts(Kind.READ, ENDLESS_SECONDS, worked=True)
+                    if await self._kv.nodes.repeat(attempts, self._ask):
+                        return
+        except TimeoutError:
+            return
+        except QuorumError:
+            # A proxy may deny the method too. The next attempt to acquire reports a real error.
+            self._kv.lines.fallback_until = time.monotonic() + _FALLBACK_SECONDS
+
+    async def _ask(self) -> bool:
+        nodes = self._kv.nodes
+        with nodes.using(await nodes.acquire(_AWAIT_SECONDS)) as link:
+            seconds = max(0.001, min(_AWAIT_SECONDS, self._seconds_to_queue()))
+            request = AwaitTurnRequest(
+                topic=self._kv.topic,
+                partition=self._kv.partition,
+                binary_key=self._key,
+                cluster_id=nodes.cluster_id,
+            )
+            request.timeout.FromMicroseconds(int(1e6 * seconds))
+            request.waited.FromMicroseconds(int(1e6 * (time.monotonic() - self._began)))
+            try:
+                answer = await link.unary(
+                    AWAIT_TURN, request, seconds + _ANSWER_SECONDS, due_seconds=seconds
+                )
+            except Failure as failure:
+                if failure.reason == "THROTTLED":
+                    raise refused(failure) from None
+                raise
+        return answer.called
+
+    async def _await_absence(self) -> bool:
         if (seconds := self._give_up_at - time.monotonic()) <= 0:
             return False
         try:
             async with asyncio.timeout(seconds):
-                if not self._is_front:
-                    await self._reach_front()
-                was_slow = time.monotonic() - self._woke_at > _REST_SECONDS
-                if was_slow and self._conflicts > _JITTER_STEPS_MAX:
-                    # A crowd of waiters may be overloading the cluster.
-                    await asyncio.sleep(_RANDOM.random())
-                if self._conflicts:
-                    await self._watch(None)
-                    self._woke_at = time.monotonic()
-                elif self._is_pause_due():
-                    await self._watch(self._line.used_at)
+                await self._reach_front()
+                await self._watch()
         except TimeoutError:
             return False
         return True
 
-    async def _reach_front(self) -> None:
-        self._line.waiters += 1
+    async def _watch(self) -> None:
+        watch = self._kv.watch("", self._key, TABLE_BYTES)
         try:
-            await self._line.front.acquire()
-        except asyncio.CancelledError:
-            self._line.waiters -= 1
-            raise
-        self._is_front, self._resting = True, self._line.is_round_over()
-
-    async def _watch(self, absent_at: float | None) -> None:
-        """Returns once the key has stayed absent for the pause. It counts as absent since
-        `absent_at`, so that a slow watch cannot delay a free lock."""
-        watch, pause = self._kv.watch("", self._key, TABLE_BYTES), self._pause()
-        try:
-            while changes := await watch.next(
-                None if absent_at is None else absent_at + pause - time.monotonic()
-            ):
-                if (holder := changes.rows.get(self._key)) is not None:
-                    self._note_absence(absent_at)
-                    self._holders += holder != self._last_holder
-                    self._last_holder, absent_at = holder, None
-                elif absent_at is None:
-                    absent_at, pause = time.monotonic(), self._pause()
-            self._note_absence(absent_at)
+            while (changes := await watch.next()) and self._key in changes.rows:
+                pass
+            pause = _JITTER_SECONDS if self._falls_back() else 0
         except QuorumError:
             # The next write tells whether the error lasts.
-            if self._conflicts:
-                await asyncio.sleep(_RANDOM.random())
+            pause = 1
         finally:
             self._kv.stop_watch(watch)
-
-    def _is_pause_due(self) -> bool:
-        return time.monotonic() < self._line.used_at + self._pause()
-
-    def _pause(self) -> float:
-        """Returns the time for which the key must be absent before the next attempt."""
-        if self._give_up_at - time.monotonic() < _HURRY_SECONDS:
-            return 0
-        rest = _REST_SECONDS if self._resting and self._holders < _HOLDERS_MAX else 0
-        if not self.has_rival:
-            return rest + self._line.yield_seconds
-        # All waiters see a deletion at the same moment.
-        steps = min(max(self._conflicts, 1), _JITTER_STEPS_MAX)
-        return rest + _RANDOM.uniform(0, steps * _JITTER_SECONDS_FIRST)
-
-    def _note_absence(self, since: float | None) -> None:
-        """Begins a round if the absence was a gap."""
-        if self._resting and since is not None and time.monotonic() - since >= _GAP_SECONDS:
-            self._resting, self._rested, self._holders = False, True, min(self._holders, 1)
-            self._line.begin_round(_ROUND_SECONDS)
+        await asyncio.sleep(_RANDOM.uniform(0, pause))

@@ -252,60 +252,6 @@ class LockTest(WithKV):
         seen = self.lock(lambda lock: (self.sent(), lock.token))
         self.assertEqual(seen, ("acquire renew acquire renew", 3))
 
-    def test_a_waiter_watches_its_key(self):
-        self.node.writes += [FALSE] * 3
-        self.assertRaises(ConflictError, self.lock, wait=False)
-        self.node.key_watches.append([state(k="x"), taken := Hold(), {"entries": entries(k=None)}])
-        waiter = self.pool.submit(self.lock)
-        self.assertTrue(taken.reached.wait(WAIT))
-        self.assertRaises(ConflictError, self.lock, timeout=0.2)
-        taken.go.set()
-        self.assertEqual((waiter.result(WAIT), self.node.watch_requests[0].binary_key), (4, b"k"))
-
-    def test_the_waiters_of_a_client_queue_behind_one_watch(self):
-        self.node.writes.append(FALSE)
-        self.node.key_watches.append([state(k="x"), taken := Hold(), {"entries": entries(k=None)}])
-        kv, order = aio.KV(self.kv._core), []
-
-        def start(number):
-            return asyncio.create_task(
-                kv.lock("k", lambda _: asyncio.sleep(0, order.append(number)), ttl=TTL))
-
-        async def main():
-            calls = [start(0)]
-            await asyncio.to_thread(taken.reached.wait, WAIT)
-            calls += map(start, range(1, 5))
-            await asyncio.sleep(0.1)
-            calls[2].cancel()
-            seen = self.sent(), len(self.node.watch_requests)
-            taken.go.set()
-            await asyncio.wait(calls)
-            return seen
-
-        self.assertEqual((self.client._thread.run(main()), order), (("acquire", 1), [0, 1, 3, 4]))
-
-    @mock.patch.multiple("quorum_client._turns", _REST_SECONDS=WAIT, _YIELD_SECONDS_MIN=WAIT,
-                         _ROUND_SECONDS=WAIT, _LONE_ROUND_SECONDS=WAIT)
-    def test_after_a_contended_turn_another_holder_comes_first(self):
-        self.node.writes.append(FALSE)
-        self.node.key_watches += [[state()], [state(), state(k="x"), state()]]
-        self.lock()
-        self.lock()
-        self.assertEqual(len(self.node.watch_requests), 2)
-
-    @mock.patch.multiple("quorum_client._turns", _REST_SECONDS=WAIT, _GAP_SECONDS=WAIT,
-                         _ROUND_SECONDS=0, _LONE_ROUND_SECONDS=WAIT, _HOLDERS_MAX=2)
-    def test_after_its_round_a_client_rests_unless_it_may_not_wait(self):
-        self.node.key_watches.append([state(k="x"), state(), lambda _: time.sleep(0.1),
-                                      last := Hold(), state(k="y"), state()])
-        self.lock()
-        self.lock(wait=False)
-        resting = self.pool.submit(self.lock)
-        until("it watches", lambda: last.reached.is_set() or resting.done())
-        seen = self.sent()
-        last.go.set()
-        self.assertEqual((seen, resting.result(WAIT)), ("acquire release acquire release", 5))
-
     def cancel_at(self, hold):
         async def main():
             call = asyncio.create_task(
@@ -428,8 +374,9 @@ class LockTest(WithKV):
 
     def test_closing_the_client_ends_holders_and_waiters(self):
         self.node.writes.append(FALSE)
+        self.node.turns += [Hold() for _ in range(9)]
         waiter = self.pool.submit(self.lock)
-        until("it waits", lambda: self.node.watch_requests)
+        until("it waits", lambda: self.node.turn_requests)
         with self.assertRaisesRegex(LockLostError, "closed"):
             self.kv.lock("other", lambda lock: self.client.close() or lock.wait(WAIT))
         self.assertRaisesRegex(RefusedError, "closed", waiter.result, WAIT)

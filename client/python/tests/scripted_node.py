@@ -11,7 +11,7 @@ from typing import Any
 
 import grpc
 from google.rpc import error_details_pb2, status_pb2
-from quorum_client._v1 import admin_pb2, commit_pb2, key_pb2, lead_pb2, log_pb2
+from quorum_client._v1 import admin_pb2, commit_pb2, key_pb2, lead_pb2, log_pb2, turn_pb2
 from support import WAIT
 
 Step = Callable[[grpc.ServicerContext], None]
@@ -104,7 +104,8 @@ class ScriptedNode:
     each WatchOwners with `watches`. DescribeCluster, ListOffsets and Get run steps too.
 
     Txn and Commit run the steps of `writes`, and one that returns True marks a duplicate. Each
-    Watch of keys takes a list of `key_watches`."""
+    Watch of keys takes a list of `key_watches`. AwaitTurn runs the steps of `turns`, and calls
+    the waiter unless one returns False."""
 
     def __init__(self, port: int = 0, **cluster: Any) -> None:
         # The fields of the answer to DescribeCluster.
@@ -131,6 +132,8 @@ class ScriptedNode:
         self.write_requests: list[Any] = []
         self.key_watches: collections.deque[list[Any]] = collections.deque()
         self.watch_requests: list[key_pb2.WatchRequest] = []
+        self.turns: collections.deque[Step] = collections.deque()
+        self.turn_requests: list[turn_pb2.AwaitTurnRequest] = []
         self.deletions = 0
         self.has_stream = True
         # The method and the entries of each request.
@@ -154,6 +157,9 @@ class ScriptedNode:
             }),
             grpc.method_handlers_generic_handler("quorum.v1.CommitService", {
                 "Commit": unary(self._write, commit_pb2.CommitRequest.FromString),
+            }),
+            grpc.method_handlers_generic_handler("quorum.v1.TurnService", {
+                "AwaitTurn": unary(self._await_turn, turn_pb2.AwaitTurnRequest.FromString),
             }),
             grpc.method_handlers_generic_handler("quorum.v1.LogService", {
                 "InitProducer": unary(self._init),
@@ -221,6 +227,11 @@ class ScriptedNode:
         if txn is not request:
             answer = commit_pb2.CommitResponse(txn=answer, duplicate=duplicate)
         return answer.SerializeToString()
+
+    def _await_turn(self, request: Any, context: Any) -> bytes:
+        self.turn_requests.append(request)
+        called = not self.turns or self.turns.popleft()(context) is not False
+        return turn_pb2.AwaitTurnResponse(called=called).SerializeToString()
 
     def _watch_keys(self, data: bytes, context: Any) -> Iterator[bytes]:
         self.watch_requests.append(key_pb2.WatchRequest.FromString(data))
