@@ -14,6 +14,7 @@ from typing import TypeAlias
 import grpc
 
 from ._fork import making_channel
+from ._names import Seed
 from ._values import check_flag, check_type, naming, to_bytes
 
 _LOG = logging.getLogger("quorum_client")
@@ -71,10 +72,16 @@ class Credentials:
             self._token = self._load_token()
         self._token_read_at = time.monotonic()
 
-    def dial(self, address: str, options: Sequence[tuple[str, int | str]]) -> grpc.aio.Channel:
+    def dial(
+        self, address: str | Seed, options: Sequence[tuple[str, int | str]]
+    ) -> grpc.aio.Channel:
         """Makes a channel with the present certificates."""
+        server_name = self._server_name
+        if isinstance(address, Seed) and server_name is None:
+            options = [*options, ("grpc.default_authority", address.name)]
+            server_name = address.name.rpartition(":")[0]
         # Without a scheme, gRPC takes a host such as "unix" for one.
-        target = f"dns:///{address}"
+        target = f"dns:///{address.target if isinstance(address, Seed) else address}"
         if self._tls is None:
             with making_channel():
                 return grpc.aio.insecure_channel(target, options)
@@ -82,8 +89,8 @@ class Credentials:
             self._tls = self._load_tls()
         except Exception as error:
             _LOG.warning("reload failed, keeping the previous certificates: %s", error)
-        if self._server_name is not None:
-            options = [*options, ("grpc.ssl_target_name_override", self._server_name)]
+        if server_name is not None:
+            options = [*options, ("grpc.ssl_target_name_override", server_name)]
         with making_channel():
             return grpc.aio.secure_channel(target, self._tls, options)
 

@@ -18,6 +18,7 @@ from google.protobuf.message import Message
 
 from ._credentials import Credentials
 from ._errors import Failure
+from ._names import Seed
 from ._patience import Patience
 from ._v1 import admin_pb2, commit_pb2, history_pb2, key_pb2, lead_pb2, log_pb2, turn_pb2
 from ._version import __version__
@@ -191,12 +192,12 @@ class Link:
 
     def __init__(
         self,
-        address: str,
+        address: str | Seed,
         credentials: Credentials,
         on_unused: Callable[["Link"], None],
         on_late: Callable[["Link"], None],
     ) -> None:
-        self.address = address
+        self.address = str(address)
         self.node_id = 0
         self.failed = False
         self.silent = False
@@ -283,6 +284,14 @@ class Link:
     async def describe(self, seconds: float) -> admin_pb2.DescribeClusterResponse:
         request = admin_pb2.DescribeClusterRequest(no_forward=True)
         return await self._call(DESCRIBE_CLUSTER, request, seconds)
+
+    async def reaches_controller(self, seconds: float) -> bool:
+        """A node that is cut off may still name a controller, so the controller must answer."""
+        try:
+            answer = await self.unary(DESCRIBE_CLUSTER, admin_pb2.DescribeClusterRequest(), seconds)
+        except Failure:
+            return False
+        return answer.HasField("controller_id") and answer.node_id == answer.controller_id
 
     async def replies(self, seconds: float) -> bool:
         """A refusal too shows that the node is alive."""

@@ -20,6 +20,7 @@ from ._credentials import Credentials
 from ._errors import Failure
 from ._identity import Identity
 from ._link import SILENCE_SECONDS, Link
+from ._names import Seed, is_name, seeds_of
 from ._v1.admin_pb2 import DescribeClusterResponse
 from ._values import naming
 
@@ -72,6 +73,16 @@ def _client_addresses(cluster: DescribeClusterResponse) -> dict[int, str]:
     return addresses
 
 
+async def _first_result(checks: set[asyncio.Task[Link | None]], seconds: float) -> Link | None:
+    deadline = time.monotonic() + seconds
+    while not (found := [link for one in checks if one.done() and (link := one.result())]):
+        running = [one for one in checks if not one.done()]
+        if not running or (left := deadline - time.monotonic()) <= 0:
+            return None
+        await asyncio.wait(running, timeout=left, return_when=asyncio.FIRST_COMPLETED)
+    return found[0]
+
+
 class Links:
     def __init__(self, bootstrap: list[str], credentials: Credentials, direct: bool) -> None:
         self._bootstrap = bootstrap
@@ -79,6 +90,9 @@ class Links:
         self._direct = direct
         # An address that fails moves to the end. Chance spreads many clients over the nodes.
         self.addresses = random.sample(bootstrap, len(bootstrap))
+        self._names = [] if direct else list(filter(is_name, bootstrap))
+        # The single addresses of these names, once a name has led to no node that can serve.
+        self._seeds: dict[str, Seed] = {}
         self._advertised: dict[int, str] = {}
         self._discover_after = 0.0
         # The newest link of each address, and of each node id.
@@ -122,6 +136,49 @@ class Links:
     # --- choice ---
 
     async def find(self) -> Link | None:
+        """Returns a usable link. Behind a name, it prefers a node that reaches the controller."""
+        link = await self._find_any()
+        # A name that a node advertises stands for that node alone.
+        shared = {*self._names, *self._seeds}.difference(self._advertised.values())
+        if shared and (link is None or link.address in shared):
+            link = await self._find_behind_names(link) or link
+        return link
+
+    async def _find_behind_names(self, first: Link | None) -> Link | None:
+        async def serves(link: Link) -> Link | None:
+            is_usable = await self._first_usable([link], _SEARCH_SECONDS) is not None
+            return link if is_usable and await link.reaches_controller(_SEARCH_SECONDS) else None
+
+        checks = set() if first is None else {self.spawn(serves(first))}
+        if link := await _first_result(checks, _STAGGER_SECONDS):
+            return link
+        await self._look_up_names()
+        others = [self._dial(address) for address in list(self._seeds)]
+        if not others:
+            return None
+        checks |= {self.spawn(serves(link)) for link in others if link is not first}
+        # Partitions work without the controller, so any node is better than none.
+        link = await _first_result(checks, _SEARCH_SECONDS)
+        return link or await self._first_usable([first, *others] if first else others, 0)
+
+    async def _look_up_names(self) -> None:
+        found = await asyncio.gather(*(seeds_of(name, _SEARCH_SECONDS) for name in self._names))
+        for name, seeds in zip(self._names, found, strict=True):
+            if seeds is None:
+                continue
+            for address, seed in list(self._seeds.items()):
+                if seed.name == name and seed not in seeds:
+                    self._forget(address)
+            random.shuffle(seeds)
+            self._seeds |= {str(seed): seed for seed in seeds}
+        self.addresses = list(dict.fromkeys([*self.addresses, *self._seeds]))
+
+    def _forget(self, address: str) -> None:
+        del self._seeds[address]
+        self.addresses.remove(address)
+        self._drop(address)
+
+    async def _find_any(self) -> Link | None:
         """Tries the addresses in their order, and returns the first link that is usable."""
         tried: list[Link] = []
         for address in list(self.addresses):
@@ -198,7 +255,8 @@ class Links:
                 return link
         if link is None or link.needs_replacement(renew):
             self._drop(address)
-            link = Link(address, self._credentials, self._on_unused, self._suspect)
+            target = self._seeds.get(address, address)
+            link = Link(target, self._credentials, self._on_unused, self._suspect)
             self._links[address] = link
             self._open.add(link)
         if not link.is_usable():
@@ -273,7 +331,7 @@ class Links:
         if self._direct or not cluster.nodes:
             return
         self._advertised = _client_addresses(cluster)
-        known = [*self._bootstrap, *self._advertised.values()]
+        known = [*self._bootstrap, *self._seeds, *self._advertised.values()]
         # A node that lags may not list one that works, so a usable link keeps its address.
         known += [address for address, link in self._links.items() if link.is_usable()]
         for address in set(self.addresses).difference(known):

@@ -101,7 +101,7 @@ def _talks(talks: queue.Queue[Talk], request: Any, answer: Any) -> Any:
 class ScriptedNode:
     """Each request of an append runs the next step of `appends`, and commits if that returns. Each
     Tail takes the next list of `tails`, with messages and steps, and then stays silent. So does
-    each WatchOwners with `watches`. DescribeCluster, ListOffsets and Get run steps too.
+    each WatchOwners with `watches`. DescribeCluster, ListOffsets, Get and History run steps too.
 
     Txn and Commit run the steps of `writes`, and one that returns True marks a duplicate. Each
     Watch of keys takes a list of `key_watches`. AwaitTurn runs the steps of `turns`, and calls
@@ -134,6 +134,7 @@ class ScriptedNode:
         self.watch_requests: list[key_pb2.WatchRequest] = []
         self.turns: collections.deque[Step] = collections.deque()
         self.turn_requests: list[turn_pb2.AwaitTurnRequest] = []
+        self.histories: collections.deque[Step] = collections.deque()
         self.deletions = 0
         self.has_stream = True
         # The method and the entries of each request.
@@ -157,6 +158,9 @@ class ScriptedNode:
             }),
             grpc.method_handlers_generic_handler("quorum.v1.CommitService", {
                 "Commit": unary(self._write, commit_pb2.CommitRequest.FromString),
+            }),
+            grpc.method_handlers_generic_handler("quorum.v1.HistoryService", {
+                "History": unary(self._history),
             }),
             grpc.method_handlers_generic_handler("quorum.v1.TurnService", {
                 "AwaitTurn": unary(self._await_turn, turn_pb2.AwaitTurnRequest.FromString),
@@ -227,6 +231,11 @@ class ScriptedNode:
         if txn is not request:
             answer = commit_pb2.CommitResponse(txn=answer, duplicate=duplicate)
         return answer.SerializeToString()
+
+    def _history(self, data: bytes, context: Any) -> bytes:
+        if self.histories:
+            self.histories.popleft()(context)
+        return b""
 
     def _await_turn(self, request: Any, context: Any) -> bytes:
         self.turn_requests.append(request)

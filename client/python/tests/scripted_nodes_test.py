@@ -2,6 +2,7 @@
 
 import asyncio
 import functools
+import socket
 import threading
 import time
 import unittest
@@ -11,7 +12,7 @@ from unittest import mock
 
 import case_report
 import quorum_client as quorum
-from quorum_client import RefusedError, key_pb2
+from quorum_client import RefusedError, history_pb2, key_pb2
 from quorum_client._attempts import Attempts
 from scripted_node import Hold, ScriptedNode, fail
 from support import WAIT, until
@@ -78,6 +79,16 @@ class ChoiceTest(TwoNodes):
         self.assertIn(f"{self.first.address} is unresponsive", logs.output[0])
         self.assertEqual(self.first.batches(), self.second.batches())
         self.assertEqual(reading.result(WAIT).offset, 0)
+
+    def test_history_leaves_a_silent_node(self) -> None:
+        client = self.connect()
+        self.first.histories.append(Hold())
+        self.first.describes += [Hold() for _ in range(9)]
+        self.second.histories.append(fail("UNAVAILABLE", "THROTTLED"))
+        with self.assertLogs("quorum_client", "WARNING"):
+            request = history_pb2.HistoryRequest(topic="t")
+            self.pool.submit(client.keys().History, request).result(WAIT)
+        self.assertFalse(self.first.histories or self.second.histories)
 
     def test_a_node_that_answers_probes_keeps_a_slow_call(self) -> None:
         self.never_silent()
@@ -163,6 +174,61 @@ class ChoiceTest(TwoNodes):
         levels = [record.levelname for record in logs.records]
         self.assertEqual((levels.count("DEBUG"), levels.count("WARNING")), (20, 1))
         self.assertNotIn("secret", "".join(logs.output))
+
+
+class OneNameTest(TwoNodes):
+    """gRPC resolves the name to the first node alone, and the client's own lookup to both."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.never_silent()
+        # The addresses that the nodes advertise are of no use to this client.
+        self.first.cluster["nodes"] = self.second.cluster["nodes"] = []
+        self.second.cluster["controller_id"] = 2
+        self.bad = Proxy(lambda _: self.first.address)
+        self.addCleanup(self.bad.close)
+        port = int(self.bad.address.split(":")[1])
+        self.addCleanup(Proxy(lambda _: self.second.address, port, "127.0.0.2").close)
+        self.name = f"localhost:{port}"
+        found = [(socket.AF_INET, socket.SOCK_STREAM, 6, "", (f"127.0.0.{at}", port))
+                 for at in (1, 2)]
+        self.lookup = mock.Mock(return_value=found)
+        real = socket.getaddrinfo
+        self.enterContext(mock.patch("socket.getaddrinfo", lambda host, *others: (
+            self.lookup() if host == "localhost" else real(host, *others))))
+
+    def writers(self, **options: Any) -> list[bool]:
+        with quorum.connect(self.name, timeout=WAIT, **options) as client:
+            client.kv("t").put("k", "v")
+        return [bool(node.write_requests) for node in (self.first, self.second)]
+
+    def test_an_empty_node_is_passed(self) -> None:
+        del self.first.cluster["founding_number"]
+        self.assertEqual(self.writers(), [False, True])
+
+    def test_a_node_that_is_cut_off_from_the_controller_it_names_is_passed(self) -> None:
+        self.first.cluster["controller_id"] = 2
+        self.first.describes += [lambda _: None, *(Hold() for _ in range(9))]
+        self.assertEqual(self.writers(), [False, True])
+
+    def test_a_dead_node_is_passed(self) -> None:
+        self.enterContext(mock.patch("quorum_client._links._SEARCH_SECONDS", 0.5))
+        self.bad.hold = lambda _: time.sleep(WAIT)
+        self.assertEqual(self.writers(), [False, True])
+
+    def test_without_a_controller_any_node_serves(self) -> None:
+        del self.second.cluster["controller_id"]
+        self.assertEqual(self.writers(), [True, False])
+
+    def test_a_failed_lookup_leaves_the_name(self) -> None:
+        self.lookup.side_effect = socket.gaierror
+        self.assertEqual(self.writers(), [True, False])
+
+    def test_direct_and_a_node_that_serves_need_no_lookup(self) -> None:
+        self.enterContext(mock.patch("quorum_client._links._STAGGER_SECONDS", WAIT))
+        self.writers(direct=True)
+        self.first.cluster["controller_id"] = 1
+        self.assertEqual((self.writers(), self.lookup.call_count), ([True, False], 0))
 
 
 class DetourTest(TwoNodes):

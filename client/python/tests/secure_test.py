@@ -14,6 +14,10 @@ import case_report
 import generated_stubs
 import quorum_client as quorum
 from quorum_client import RefusedError
+from quorum_client._credentials import Credentials
+from quorum_client._link import Link
+from quorum_client._names import Seed
+from quorum_client._thread import LoopThread
 from local_cluster import wait_until
 from secure_cluster import Authority, SecureCluster
 from support import WAIT, quorumd, until
@@ -48,6 +52,19 @@ class TlsTest(Secure):
         for value in "ab":
             client.producer().append(self.topic, value, key="k")
         self.assertEqual(client.table(self.topic, 0)["k"], b"b")
+
+    def test_one_address_of_a_name_is_verified_as_that_name(self) -> None:
+        async def replies(name: str, server_name: str | None) -> bool:
+            credentials = Credentials(False, CLUSTER.admin_dir, server_name, None)
+            link = Link(Seed(f"{name}:7101", CLUSTER.addresses[1]), credentials, print, print)
+            try:
+                return await link.replies(WAIT)
+            finally:
+                await link.close()
+
+        for name, server_name, wanted in [("quorum", None, True), ("other", None, False),
+                                          ("other", "quorum", True), ("quorum", "other", False)]:
+            self.assertEqual(LoopThread.shared().run(replies(name, server_name)), wanted)
 
     def test_the_cas_of_the_system(self) -> None:
         self.token.write_text(CLUSTER.issuer.token("api"))
