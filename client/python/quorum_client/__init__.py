@@ -8,6 +8,11 @@
             print(record.key, record.value)
 
 `quorum_client.aio` has the same for asyncio, and `quorum_client.testing` starts a node for tests.
+
+Keys and values may be given as text, which becomes UTF-8, and always return as bytes. A bad option
+raises a TypeError, ValueError or OSError that names it, before a request is sent. Only the cluster
+judges a topic's settings. A boolean option takes any value, as `if` does, but "false" or "0" is an
+error, because such a text would count as true.
 """
 
 from . import aio

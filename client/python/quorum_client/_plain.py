@@ -232,7 +232,8 @@ class Client:
             saved: The `state()` of an earlier table of this partition.
             bytes_max: The table fails if its rows need more memory. A snapshot that is being loaded
                 may take as much again.
-            timeout: The seconds for the loading, which ends as `Table.sync` does.
+            timeout: The seconds for the loading, which ends as `Table.sync` does. A large table on
+                a slow link needs more than the client's.
         """
         seconds = self._core.timeout if timeout is None else check_timeout(timeout)
         core = self._core.table(topic, partition, saved, on_change, bytes_max)

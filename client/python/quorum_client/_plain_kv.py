@@ -172,6 +172,7 @@ class KV:
         Nothing can interrupt a thread, so the function must check `lock.held` or `lock.wait`. The
         topic needs key.leases=true. The lock is not reentrant. Waiters get it in their order, but a
         call that does not wait, or has under 0.5 s left, takes a free lock ahead of them.
+        A returned generator or coroutine would run after the release, so it causes a warning.
 
         Args:
             ttl: The lock outlives a dead holder by so many seconds. 15 outlast a failover.

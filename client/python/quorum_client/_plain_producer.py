@@ -118,7 +118,8 @@ class Producer:
         """Waits for the outcomes of all earlier appends.
 
         If a `send` has failed since the last flush, this raises its error, so that no record is
-        lost silently. Pass `check=False` if you look at each future yourself.
+        lost silently. Pass `check=False` if you look at each future yourself. A failure that no
+        flush reports within a second is also logged.
         """
         self._thread.run(self._core.flush(check))
 
