@@ -258,7 +258,7 @@ class OperationsTest(unittest.TestCase):
     def test_flags_exist(self):
         text = read("service/server/cli/flags.cc")
         flags = set(re.findall(r'(?:Flag\(|return \{)\s*"(\w+)",', text))
-        flags.add("flagfile")
+        flags |= {"flagfile", "help"}
         flags |= {f"no{flag}" for flag in re.findall(r'BoolFlag\(\s*"(\w+)",', text)}
         for document in pages("docs/operations/") + ["docs/reference.md", "deploy/README.md"]:
             named = re.findall(r"`--([a-z-]+)", read(document))
