@@ -16,6 +16,9 @@ import io.grpc.StatusRuntimeException;
 import io.grpc.protobuf.StatusProto;
 import io.quorum.v1.GetKeyRequest;
 import io.quorum.v1.GetKeyResponse;
+import io.quorum.v1.HistoryRequest;
+import io.quorum.v1.HistoryResponse;
+import io.quorum.v1.HistoryServiceGrpc;
 import io.quorum.v1.ListRequest;
 import io.quorum.v1.ListResponse;
 import io.quorum.v1.TxnRequest;
@@ -47,6 +50,19 @@ class KeyFailoverTest extends KeysFixture {
     assertEquals(Status.Code.UNAVAILABLE, code(watch));
     held.reply(written(5));
     assertEquals(written(5), write.get());
+  }
+
+  @Test
+  void historyLeavesStoppingAndSilentNodes() throws Exception {
+    var stub = HistoryServiceGrpc.newBlockingStub(client.channel());
+    var history = start(() -> stub.history(HistoryRequest.getDefaultInstance()));
+    keys.histories.take().refuse("SHUTTING_DOWN");
+    int silent = keys.histories.take().node();
+    nodes.get(silent - 1).ignoreProbes();
+    var third = keys.histories.take();
+    assertNotEquals(silent, third.node());
+    third.reply(HistoryResponse.newBuilder().setTopicId(7).build());
+    assertEquals(7, history.get().getTopicId());
   }
 
   @Test

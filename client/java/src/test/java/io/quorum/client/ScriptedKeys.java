@@ -12,6 +12,9 @@ import io.quorum.v1.CommitResponse;
 import io.quorum.v1.CommitServiceGrpc;
 import io.quorum.v1.GetKeyRequest;
 import io.quorum.v1.GetKeyResponse;
+import io.quorum.v1.HistoryRequest;
+import io.quorum.v1.HistoryResponse;
+import io.quorum.v1.HistoryServiceGrpc;
 import io.quorum.v1.KeyEntry;
 import io.quorum.v1.KeyServiceGrpc;
 import io.quorum.v1.ListRequest;
@@ -56,6 +59,8 @@ final class ScriptedKeys {
   final BlockingQueue<Asked<TxnRequest, TxnResponse>> txns = new LinkedBlockingQueue<>();
   final BlockingQueue<Asked<WatchRequest, WatchResponse>> watches = new LinkedBlockingQueue<>();
   final BlockingQueue<Asked<CommitRequest, CommitResponse>> commits = new LinkedBlockingQueue<>();
+  final BlockingQueue<Asked<HistoryRequest, HistoryResponse>> histories =
+      new LinkedBlockingQueue<>();
 
   static TxnResponse written(long offset) {
     var entry = KeyEntry.newBuilder().setKey("k").setLeaderEpoch(3).setOffset(offset);
@@ -95,6 +100,15 @@ final class ScriptedKeys {
       @Override
       public void watch(WatchRequest request, StreamObserver<WatchResponse> answers) {
         watches.add(asked(node, request, answers));
+      }
+    };
+  }
+
+  HistoryServiceGrpc.HistoryServiceImplBase historyService(int node) {
+    return new HistoryServiceGrpc.HistoryServiceImplBase() {
+      @Override
+      public void history(HistoryRequest request, StreamObserver<HistoryResponse> answers) {
+        histories.add(asked(node, request, answers));
       }
     };
   }

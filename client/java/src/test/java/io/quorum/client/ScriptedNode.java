@@ -127,6 +127,7 @@ final class ScriptedNode implements AutoCloseable {
             .addService(new Lead())
             .addService(keys.keyService(id))
             .addService(keys.commitService(id))
+            .addService(keys.historyService(id))
             .addTransportFilter(
                 new ServerTransportFilter() {
                   @Override

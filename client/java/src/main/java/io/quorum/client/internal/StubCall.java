@@ -10,6 +10,8 @@ import io.grpc.Metadata;
 import io.grpc.MethodDescriptor;
 import io.grpc.Status;
 import io.quorum.v1.GetKeyRequest;
+import io.quorum.v1.HistoryRequest;
+import io.quorum.v1.HistoryServiceGrpc;
 import io.quorum.v1.KeyServiceGrpc;
 import io.quorum.v1.ListRequest;
 import io.quorum.v1.WatchRequest;
@@ -17,8 +19,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * One attempt of a user's stub. It keeps the user's options, headers and threads. A late call of
- * KeyService causes a probe, so that the next ones avoid a silent node. Reads and watches then end
- * with UNAVAILABLE. A write stays, because its node may still answer.
+ * KeyService or HistoryService causes a probe, so that the next ones avoid a silent node. Reads and
+ * watches then end with UNAVAILABLE. A write stays, because its node may still answer.
  */
 final class StubCall<Q, R> extends ForwardingClientCall<Q, R> {
   // The default of key.proto.
@@ -45,7 +47,9 @@ final class StubCall<Q, R> extends ForwardingClientCall<Q, R> {
     this.connection = connection;
     this.limitMs = limitMs;
     loop = connection.cluster.loop;
-    isOfKeys = KeyServiceGrpc.SERVICE_NAME.equals(method.getServiceName());
+    isOfKeys =
+        KeyServiceGrpc.SERVICE_NAME.equals(method.getServiceName())
+            || HistoryServiceGrpc.SERVICE_NAME.equals(method.getServiceName());
     CallOptions observed = connection.traffic.observe(options);
     call =
         connection
@@ -115,7 +119,10 @@ final class StubCall<Q, R> extends ForwardingClientCall<Q, R> {
     if (closed) {
       return;
     }
-    boolean reads = request instanceof GetKeyRequest || request instanceof ListRequest;
+    boolean reads =
+        request instanceof GetKeyRequest
+            || request instanceof ListRequest
+            || request instanceof HistoryRequest;
     if (request instanceof WatchRequest watch) {
       reads = true;
       progressMs =

@@ -10,15 +10,16 @@ import io.grpc.Metadata;
 import io.grpc.MethodDescriptor;
 import io.grpc.Status;
 import io.quorum.v1.GetKeyRequest;
+import io.quorum.v1.HistoryRequest;
 import io.quorum.v1.ListRequest;
 import java.util.Objects;
 import java.util.concurrent.Executor;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A Get or List of a user's stub, which moves to another node if that may help. The user sees the
- * last attempt as gRPC has reported it. No attempt begins after the call's deadline, the request's
- * {@code timeout} or the client's.
+ * A Get, List or History of a user's stub, which moves to another node if that may help. The user
+ * sees the last attempt as gRPC has reported it. No attempt begins after the call's deadline, the
+ * request's {@code timeout} or the client's.
  */
 final class StubRead<Q, R> extends ClientCall<Q, R> {
   private final ClientCore client;
@@ -72,6 +73,8 @@ final class StubRead<Q, R> extends ClientCall<Q, R> {
       limitMs = get.hasTimeout() ? Time.millis(get.getTimeout()) : Time.NEVER;
     } else if (message instanceof ListRequest list && !list.getNoForward()) {
       limitMs = list.hasTimeout() ? Time.millis(list.getTimeout()) : Time.NEVER;
+    } else if (message instanceof HistoryRequest history) {
+      limitMs = history.hasTimeout() ? Time.millis(history.getTimeout()) : Time.NEVER;
     }
     retryUntil = Math.min(retryUntil, Time.now() + limitMs);
   }
