@@ -42,6 +42,12 @@
       <version>${grpc.version}</version>
       <scope>runtime</scope>
     </dependency>
+    <!-- Reads the positions of consumers. gRPC depends on this version already. -->
+    <dependency>
+      <groupId>com.google.code.gson</groupId>
+      <artifactId>gson</artifactId>
+      <version>2.14.0</version>
+    </dependency>
     <dependency>
       <groupId>org.jspecify</groupId>
       <artifactId>jspecify</artifactId>
@@ -76,7 +82,7 @@
             <sourceDirectory>../../proto</sourceDirectory>
           </sourceDirectories>
           <includes>
-            <include>quorum/v1/{admin,commit,common,error,history,key,lead,log,record}.proto</include>
+            <include>quorum/v1/{admin,commit,common,error,history,key,lead,log,record,turn}.proto</include>
           </includes>
           <embedSourcesInClassOutputs>false</embedSourcesInClassOutputs>
           <binaryMavenPlugins>
@@ -218,6 +224,7 @@
                 <configuration>
                   <compileSourceRoots>
                     <root>${project.basedir}/../examples/java/src/main/java</root>
+                    <root>${project.basedir}/../examples/java/consumer</root>
                     <root>${project.basedir}/../../tests</root>
                   </compileSourceRoots>
                   <outputDirectory>${output}/other-classes</outputDirectory>

@@ -2,8 +2,11 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static java.util.concurrent.TimeUnit.MILLISECONDS;
 
 import com.google.protobuf.ByteString;
+import io.grpc.StatusRuntimeException;
+import io.quorum.client.Batch;
 import io.quorum.client.Committed;
 import io.quorum.client.ConflictException;
+import io.quorum.client.ConsumeOptions;
 import io.quorum.client.GetOptions;
 import io.quorum.client.KV;
 import io.quorum.client.KeyState;
@@ -28,12 +31,17 @@ import io.quorum.client.TailMany;
 import io.quorum.client.Txn;
 import io.quorum.client.WriteOptions;
 import io.quorum.client.Writer;
+import io.quorum.v1.HistoryRequest;
+import io.quorum.v1.HistoryResponse;
+import io.quorum.v1.HistoryServiceGrpc;
+import io.quorum.v1.KeyEntry;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
@@ -53,7 +61,7 @@ final class FaultDriver {
 
   private final String topic;
   private final String name;
-  private final Map<String, Integer> options = new HashMap<>();
+  private final Map<String, Long> options = new HashMap<>();
   private final CountDownLatch counting = new CountDownLatch(1);
   private final CountDownLatch returning = new CountDownLatch(1);
   private final Semaphore syncs = new Semaphore(0);
@@ -65,7 +73,7 @@ final class FaultDriver {
     name = words.get(3);
     for (String option : words.subList(4, words.size())) {
       String[] parts = option.split("=", 2);
-      options.put(parts[0], parts.length == 1 ? 1 : Integer.parseInt(parts[1]));
+      options.put(parts[0], parts.length == 1 ? 1 : Long.parseLong(parts[1]));
     }
   }
 
@@ -75,6 +83,9 @@ final class FaultDriver {
     commands.setDaemon(true);
     commands.start();
     var builder = QuorumClient.builder(words[1]).direct(driver.has("direct"));
+    if (driver.has("batch-bytes")) {
+      builder.batchBytes(driver.option("batch-bytes", 0));
+    }
     if (driver.has("tls")) {
       builder.tlsDir(linkTlsFiles());
     }
@@ -119,13 +130,14 @@ final class FaultDriver {
   private void play(String role, QuorumClient client) throws InterruptedException {
     switch (role) {
       case "member" -> member(client);
+      case "consume" -> consume(client);
       case "produce" -> produce(client);
       case "tail" -> tail(client);
       case "tail-many" -> tailMany(client);
       case "table" -> table(client);
       case "owners" -> owners(client);
       case "keys" -> keys(client);
-      case "kv" -> kv(client.kv(topic));
+      case "kv" -> kv(client);
       default -> throw new IllegalArgumentException("unknown role " + role);
     }
   }
@@ -146,6 +158,10 @@ final class FaultDriver {
 
   private boolean has(String option) {
     return options.containsKey(option);
+  }
+
+  private int option(String option, long absent) {
+    return Math.toIntExact(options.getOrDefault(option, absent));
   }
 
   private static void say(Object... words) {
@@ -222,6 +238,13 @@ final class FaultDriver {
     }
     Writer writer =
         has("deadline") ? shard.withTimeout(Duration.ofMillis(options.get("deadline"))) : shard;
+    if (has("oversized")) {
+      var unused = shard.send(List.of(NewRecord.of("big", "x".repeat(2 << 20))));
+      if (has("stop-at-failure")) {
+        // The library has no such option. A flush keeps the next append from passing the failure.
+        shard.flush();
+      }
+    }
     try {
       writer.put("n", (number(shard) + 1) + " " + shard.token().offset());
     } catch (QuorumException e) {
@@ -244,24 +267,84 @@ final class FaultDriver {
   }
 
   private void produce(QuorumClient client) throws InterruptedException {
-    String padding = has("pad") ? " " + "x".repeat(options.get("pad")) : "";
+    String padding = has("pad") ? " " + "x".repeat(option("pad", 0)) : "";
     while (!counting.await(POLL.toMillis(), MILLISECONDS)) {
       if (inputEnded.isDone()) {
         return;
       }
     }
     Producer producer = client.producer(topic);
+    var window = new Semaphore(option("window", 1));
     for (int i = 1; !inputEnded.isDone(); i++) {
-      var record = NewRecord.ofValue(ByteString.copyFromUtf8(name + " " + i + padding));
+      var records = List.of(NewRecord.ofValue(ByteString.copyFromUtf8(name + " " + i + padding)));
+      Writer writer = producer.partition(i % option("partitions", 1));
+      if (has("window")) {
+        int number = i;
+        window.acquire();
+        var sent = writer.send(records).whenComplete((done, e) -> sayOutcome(number, done, e));
+        var unused = sent.whenComplete((done, e) -> window.release());
+        continue;
+      }
       try {
-        Committed done =
-            producer.partition(i % options.getOrDefault("partitions", 1)).append(List.of(record));
-        say("acked", i, done.partition(), done.offset());
+        sayOutcome(i, writer.append(records), null);
       } catch (QuorumException e) {
-        say(e instanceof RefusedException ? "refused" : "unknown", i, e.getMessage());
+        sayOutcome(i, null, e);
       }
       Thread.sleep(10);
     }
+    try {
+      producer.flush();
+    } catch (QuorumException printed) {
+      // Each failure has had its line.
+    }
+  }
+
+  private static void sayOutcome(int number, Committed done, Throwable error) {
+    if (error == null) {
+      say("acked", number, done.partition(), done.offset());
+    } else {
+      say(error instanceof RefusedException ? "refused" : "unknown", number, error.getMessage());
+    }
+  }
+
+  private void consume(QuorumClient client) throws InterruptedException {
+    var consume =
+        ConsumeOptions.builder()
+            .member(name)
+            .batchRecords(option("batch", 1000))
+            .untilEnd(has("until-end"))
+            .onError(error -> say("failed", error.partition(), error.getMessage()));
+    if (has("latest")) {
+      consume.start(Start.latest());
+    } else if (has("since")) {
+      consume.start(Start.from(Instant.ofEpochMilli(options.get("since"))));
+    }
+    Member member = client.consume(topic, topic + "-group", consume.build(), this::handle);
+    var unused = inputEnded.thenRun(member::close);
+    member.await();
+  }
+
+  private void handle(Batch batch) throws InterruptedException {
+    var offsets = batch.entries().stream().map(entry -> Long.toString(entry.offset()));
+    String grant = batch.partition() + " " + batch.token().offset();
+    say("batch", grant, offsets.collect(Collectors.joining(" ")));
+    if (hasValue(batch, "poison")) {
+      throw new IllegalStateException("a value is poison");
+    }
+    boolean lost = false;
+    while (hasValue(batch, "hang") && returning.getCount() > 0 && !lost) {
+      lost = batch.awaitLoss(POLL);
+    }
+    if (lost || (has("pause") && batch.awaitLoss(Duration.ofMillis(options.get("pause"))))) {
+      say("cancelled", grant);
+      throw new IllegalStateException("the partition is lost");
+    }
+    say("handled", grant);
+  }
+
+  private static boolean hasValue(Batch batch, String text) {
+    ByteString value = ByteString.copyFromUtf8(text);
+    return batch.entries().stream().anyMatch(entry -> value.equals(entry.value()));
   }
 
   private void tail(QuorumClient client) throws InterruptedException {
@@ -273,7 +356,7 @@ final class FaultDriver {
 
   private void tailMany(QuorumClient client) throws InterruptedException {
     TailMany tails = client.tailMany();
-    for (int partition = 0; partition < options.getOrDefault("partitions", 1); partition++) {
+    for (int partition = 0; partition < option("partitions", 1); partition++) {
       tails.add(topic, partition, Start.earliest());
     }
     while (!inputEnded.isDone()) {
@@ -289,7 +372,7 @@ final class FaultDriver {
 
   private void table(QuorumClient client) throws InterruptedException {
     Table table = client.table(topic, 0);
-    for (String shown = ""; !inputEnded.isDone(); Thread.sleep(options.getOrDefault("poll", 50))) {
+    for (String shown = ""; !inputEnded.isDone(); Thread.sleep(option("poll", 50))) {
       String view = view(table);
       if (!view.equals(shown)) {
         shown = view;
@@ -360,11 +443,13 @@ final class FaultDriver {
     }
   }
 
-  private void kv(KV kv) throws InterruptedException {
+  private void kv(QuorumClient client) throws InterruptedException {
+    KV kv = client.kv(topic);
     for (var words = nextCall(); words.length > 0; words = nextCall()) {
       switch (words[0]) {
         case "start" -> start(kv, Stream.of(words).skip(1).toArray(String[]::new));
         case "watch" -> mirror(kv.watch(words[1]));
+        case "history" -> history(client, words[1]);
         case "fenced", "held", "await-loss", "unlock" -> {}
         default -> {
           try {
@@ -374,6 +459,24 @@ final class FaultDriver {
           }
         }
       }
+    }
+  }
+
+  private void history(QuorumClient client, String key) {
+    var stub = HistoryServiceGrpc.newBlockingStub(client.channel());
+    var request = HistoryRequest.newBuilder().setTopic(topic).setKey(key);
+    var line = new StringBuilder("done ok");
+    try {
+      do {
+        HistoryResponse page = stub.history(request.build());
+        for (KeyEntry entry : page.getEntriesList()) {
+          line.append(' ').append(entry.getDeleted() ? "-" : entry.getValue());
+        }
+        request.setPageToken(page.getNextPageToken());
+      } while (!request.getPageToken().isEmpty());
+      say(line);
+    } catch (StatusRuntimeException e) {
+      say("done refused", e.getMessage());
     }
   }
 

@@ -157,6 +157,30 @@ class PageTest(Case):
         self.run_programs(1)
 
 
+class ConsumerExampleTest(Case):
+    def test_billing_resumes_after_sigterm(self):
+        from quorum.v1 import log_pb2, log_pb2_grpc
+
+        library = run("tools/install/java_client.sh").strip()
+        run(f"javac -proc:none -Xlint:all -Werror -cp '{library}' -d {self.folder} "
+            "client/examples/java/consumer/Billing.java")
+        cluster = self.enterContext(LocalCluster(QUORUMD, self.folder, nodes=1))
+        cluster.start()
+        cluster.create_topic("orders", replicas=1)
+        cluster.create_topic("billing", replicas=1,
+                             config={"cleanup.policy": "compact", "lead.timeout.ms": "120000"})
+        log = log_pb2_grpc.LogServiceStub(self.enterContext(cluster.channel(1)))
+        for order in ("tea", "cake"):
+            log.Append(log_pb2.AppendRequest(topic="orders", partition=0,
+                                             text_records=[{"value": order}]), timeout=WAIT_SECONDS)
+            member = self.start("java", *JVM_FLAGS, "-cp", f"{self.folder}:{library}", "Billing",
+                                cluster.addresses[1])
+            self.wait(member, "it charges", lambda member=member: member.lines)
+            member.process.terminate()
+            member.wait()
+            self.assertEqual(member.lines, [f"charged {order}"])
+
+
 class RotationTest(Case):
     """The node gets another CA and another key for tokens, and accepts the old ones no longer."""
 

@@ -139,8 +139,9 @@ public final class LeadOptions {
 
     /**
      * Reports each restart and hang, on the thread that completes the futures of {@link
-     * Writer#send}. The cause of a hang is a {@link TimeoutException}. A listener that throws ends
-     * the member.
+     * Writer#send}. A shard also restarts, with or without {@link #restartOnError}, if the failure
+     * of an append has ended it. The cause of a hang is a {@link TimeoutException}. A listener that
+     * throws ends the member.
      */
     public Builder onError(Consumer<ShardFailedException> listener) {
       onError = requireNonNull(listener, "onError");

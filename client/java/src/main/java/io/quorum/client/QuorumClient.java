@@ -105,6 +105,33 @@ public interface QuorumClient extends AutoCloseable {
    */
   Member lead(String topic, LeadOptions options, ShardFunction function);
 
+  /** Consumes with the default options. */
+  default Member consume(String topic, String group, BatchHandler handler) {
+    return consume(topic, group, ConsumeOptions.builder().build(), handler);
+  }
+
+  /**
+   * Joins a consumer group, and returns once it has joined. Its members share the topic's
+   * partitions, and resume at the stored positions. Each record reaches a handler at least once,
+   * and in the order of its partition.
+   *
+   * <p>A failure of the handler pauses only its partition. So does a position that is unreadable or
+   * gone, because nothing is ever skipped by itself. An error of a whole topic ends the member.
+   * Closing the member lets each handler finish its batch, so that no record is repeated.
+   *
+   * <p>The client needs the role {@code read} on the topic, and {@code fence} and {@code read} on
+   * the group.
+   *
+   * @param topic the input, whose policy is neither {@code compact} nor {@code snapshot}
+   * @param group the topic of the positions. It needs {@code cleanup.policy=compact}, no {@code
+   *     key.partitioner}, and at least as many partitions as the input.
+   * @throws RefusedException if a topic is missing or does not fit
+   */
+  default Member consume(String topic, String group, ConsumeOptions options, BatchHandler handler) {
+    // The default keeps older implementations compiling.
+    throw new UnsupportedOperationException(getClass().getName() + " does not implement consume");
+  }
+
   /**
    * Returns the coordinator's present view of a group, such as {@link LeadOptions#DEFAULT_GROUP}.
    */

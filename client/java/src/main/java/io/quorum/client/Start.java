@@ -23,7 +23,11 @@ public interface Start {
     return from(new Position(offset, 0, 0));
   }
 
-  /** Resumes at the position of an earlier tail or a table. */
+  /**
+   * Resumes at the position of an earlier tail or a table. To carry a position over a restore, give
+   * it the restored topic's id. Without an id, or below the first restored record, the tail begins
+   * with a {@link TailEvent.Reset} and all restored records.
+   */
   static Start from(Position position) {
     return new Values.AtPosition(requireNonNull(position, "position"));
   }

@@ -18,7 +18,8 @@ public interface Tail extends AutoCloseable {
 
   /**
    * Returns the position behind the polled events, for {@link Start#from(Position)}. It is empty
-   * inside a snapshot, and until a node has named the start.
+   * until a node has named the start, and inside a snapshot. Restored records have positions if the
+   * tail began at the earliest record, or at a position with a topic id.
    */
   Optional<Position> position();
 

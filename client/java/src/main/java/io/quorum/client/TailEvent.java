@@ -34,7 +34,7 @@ public interface TailEvent {
     Instant timestamp();
   }
 
-  /** The log no longer has some records, because of retention or compaction. */
+  /** The log no longer has some records, because of retention, compaction or a restore. */
   interface Reset extends TailEvent {
     /** Returns the offset below which the records are gone. */
     long offset();

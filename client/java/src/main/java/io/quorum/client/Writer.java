@@ -30,6 +30,10 @@ public interface Writer {
    * Appends without waiting for the outcome. It blocks only while the buffer is full. Cancelling
    * the future does not cancel the append.
    *
+   * <p>Later appends go on after a failure. So a pipeline must not send a position behind results
+   * that may still fail: put both into one append, or flush between them. The library logs a
+   * failure that no callback, waiting thread or flush has received within a second.
+   *
    * <p>One thread per client completes these futures and runs their callbacks. A callback may
    * append, but must not wait for the future of another {@code send}.
    */

@@ -1,6 +1,5 @@
 package io.quorum.client;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
@@ -27,54 +26,16 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.LinkedBlockingQueue;
-import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
-import org.junit.jupiter.api.AfterAll;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeAll;
-import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledIfEnvironmentVariable;
 import org.junit.jupiter.api.function.Executable;
 
 /** The API with a real node. tests/faults has the cases with faults. */
 @EnabledIfEnvironmentVariable(named = "QUORUMD", matches = ".+")
-class DevNodeTest {
-  private static final Duration WAIT = KeysFixture.WAIT;
-  private static final AtomicInteger TOPICS = new AtomicInteger();
+class DevNodeTest extends DevNodeFixture {
   private static final Map<String, String> LEASES =
       Map.of("cleanup.policy", "compact", "key.partitioner", "murmur2", "key.leases", "true");
-  private static Process node;
-  private static String address;
-
-  private QuorumClient client;
-  private String topic;
-
-  @BeforeAll
-  static void startNode() throws IOException {
-    node =
-        new ProcessBuilder(System.getenv("QUORUMD"), "dev", "--listen-address=127.0.0.1:0")
-            .redirectError(ProcessBuilder.Redirect.DISCARD)
-            .start();
-    address = node.inputReader(UTF_8).readLine().replaceAll(".*address=(\\S+).*", "$1");
-  }
-
-  @AfterAll
-  static void stopNode() throws InterruptedException {
-    node.destroy();
-    node.waitFor();
-  }
-
-  @BeforeEach
-  void connect() {
-    client = QuorumClient.builder(address).timeout(WAIT).connect();
-    topic = "t" + TOPICS.incrementAndGet();
-  }
-
-  @AfterEach
-  void close() {
-    client.close();
-  }
 
   @Test
   void sendsArriveInOrderAndTailResumes() throws Exception {

@@ -26,6 +26,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
+import java.util.concurrent.LinkedBlockingQueue;
 import java.util.logging.Logger;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -171,6 +172,32 @@ class OutcomesTest {
     thread.get().interrupt();
     var failed = assertThrows(ShardFailedException.class, member::await);
     assertEquals("checked", requireNonNull(failed.getCause()).getMessage());
+  }
+
+  @Test
+  void onlyFailedSendThatNobodyReceivesIsLogged() throws Exception {
+    try (var log = new CapturedLog("nobody awaits")) {
+      var handled = send(writer, "a").exceptionally(error -> null);
+      node.next().refuse("ACCESS_DENIED");
+      handled.get();
+      var unused = send(writer, "b");
+      node.next().refuse("RECORD_TOO_LARGE");
+      assertTrue(log.take().endsWith("(1 in all); the first was to t:0: RECORD_TOO_LARGE: "));
+    }
+  }
+
+  @Test
+  void refusalThatEndsShardIsReportedAndMemberGoesOn() throws Exception {
+    var errors = new LinkedBlockingQueue<ShardFailedException>();
+    var options = LeadOptions.builder().noTable(true).onError(errors::add).build();
+    try (var log = new CapturedLog("restarting")) {
+      Member member = client.lead("t", options, shard -> shard.put("k", ""));
+      node.expect("9/0/0 [k]").refuse("UNKNOWN_PRODUCER");
+      assertEquals("UNKNOWN_PRODUCER", errors.take().reason());
+      assertTrue(log.take().startsWith("restarting t:0 in 100 ms"));
+      member.close();
+      member.await();
+    }
   }
 
   @Test

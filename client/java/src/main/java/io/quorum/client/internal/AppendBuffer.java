@@ -6,10 +6,12 @@ import io.grpc.Status;
 import io.quorum.client.QuorumException;
 import io.quorum.client.RefusedException;
 import io.quorum.client.UnknownOutcomeException;
+import java.lang.System.Logger.Level;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.LinkedHashMap;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.ReentrantLock;
 import org.jspecify.annotations.Nullable;
@@ -19,6 +21,7 @@ final class AppendBuffer {
   // The memory of the objects around an append, and around each of its records.
   private static final int APPEND_OVERHEAD = 500;
   private static final int RECORD_OVERHEAD = 150;
+  private static final long UNHEARD_MS = 1000;
 
   private final long capacity;
   private final ReentrantLock lock = new ReentrantLock();
@@ -30,6 +33,9 @@ final class AppendBuffer {
   private long admitted;
   private long used;
   private @Nullable QuorumException unreported;
+  // The failed sends that nobody has received, and the first of them.
+  private long unheard;
+  private String firstUnheard = "";
   private @Nullable Failure closed;
 
   AppendBuffer(long capacity) {
@@ -74,6 +80,35 @@ final class AppendBuffer {
     }
   }
 
+  /**
+   * Otherwise a program that ignores its futures, and never flushes, would lose records silently.
+   */
+  void logUnlessFlushed(TopicPartition place, QuorumException error) {
+    lock.lock();
+    try {
+      if (unheard++ == 0) {
+        firstUnheard = place + ": " + error.getMessage();
+        CompletableFuture.delayedExecutor(UNHEARD_MS, MILLISECONDS, Runnable::run)
+            .execute(this::logUnheard);
+      }
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  private void logUnheard() {
+    lock.lock();
+    try {
+      if (unheard > 0) {
+        String text = "a send has failed, and nobody awaits it (%d in all); the first was to %s";
+        Log.write(Level.ERROR, text.formatted(unheard, firstUnheard));
+        unheard = 0;
+      }
+    } finally {
+      lock.unlock();
+    }
+  }
+
   /** A refusal must not hide that another append may be in the log. */
   static QuorumException graver(@Nullable QuorumException first, QuorumException second) {
     boolean hides = first instanceof RefusedException && second instanceof UnknownOutcomeException;
@@ -90,6 +125,7 @@ final class AppendBuffer {
       }
       QuorumException error = unreported;
       unreported = null;
+      unheard = 0;
       if (error != null) {
         throw error;
       }

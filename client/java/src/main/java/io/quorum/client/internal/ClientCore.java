@@ -6,6 +6,8 @@ import static java.util.concurrent.TimeUnit.MILLISECONDS;
 import com.google.protobuf.ByteString;
 import io.grpc.Channel;
 import io.grpc.Status;
+import io.quorum.client.BatchHandler;
+import io.quorum.client.ConsumeOptions;
 import io.quorum.client.GetOptions;
 import io.quorum.client.KV;
 import io.quorum.client.KeyState;
@@ -173,6 +175,15 @@ public final class ClientCore implements QuorumClient {
             requireNonNull(options, "options"),
             requireNonNull(function, "function"));
     return open(member, GroupMember::open);
+  }
+
+  @Override
+  public Member consume(String topic, String group, ConsumeOptions options, BatchHandler handler) {
+    return new GroupConsumer(
+            new ConsumerGroup(this, Checks.name("topic", topic), Checks.name("group", group)),
+            requireNonNull(options, "options"),
+            requireNonNull(handler, "handler"))
+        .open();
   }
 
   @Override

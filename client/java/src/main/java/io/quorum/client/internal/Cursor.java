@@ -21,9 +21,17 @@ final class Cursor {
   interface Sink {
     void onEvent(TailEvent event);
 
+    /** The epoch belongs to the position behind the entry, and may be {@code NO_POSITION}. */
+    default void onEntry(TailEvent.Entry entry, long epoch) {
+      onEvent(entry);
+    }
+
     /** The events so far are the whole log below this position, which is not inside a batch. */
     default void onBoundary(Position position) {}
   }
+
+  /** Marks a record of a snapshot behind which no stream can begin. */
+  static final long NO_POSITION = -1;
 
   private static final long NO_BATCH = -1;
 
@@ -36,12 +44,21 @@ final class Cursor {
   private @Nullable Position delivered;
   // The end of the snapshot that is being read.
   private @Nullable Position snapshot;
+  // The position inside that snapshot, if it has restored records and the node reports one.
+  private @Nullable Position restored;
   private ByteString resumeToken = ByteString.EMPTY;
   // The base offset of a batch whose last part may still come.
   private long openBatch = NO_BATCH;
 
-  /** The start must not be {@code latest}, which a second stream could not repeat. */
+  /**
+   * Makes the cursor of a table, which takes restored records as one snapshot. No start may be
+   * {@code latest}, which a second stream could not repeat.
+   */
   Cursor(TopicPartition place, Start from) {
+    this(place, from, false);
+  }
+
+  private Cursor(TopicPartition place, Start from, boolean restoredOffsets) {
     this.place = place;
     var request = TailRequest.newBuilder().setTopic(place.topic()).setPartition(place.partition());
     if (from instanceof Values.AtPosition at) {
@@ -53,14 +70,27 @@ final class Cursor {
     } else {
       request.setEarliest(true);
     }
-    start = request.build();
+    start = request.setRestoredOffsets(restoredOffsets).build();
   }
 
-  /** Null inside a snapshot, and until a node has named the start. */
+  /** A bare offset may belong to another topic, so it does not start among restored records. */
+  static Cursor ofTail(TopicPartition place, Start from) {
+    boolean namesTopic = from instanceof Values.AtPosition at && at.position().topicId() != 0;
+    return new Cursor(place, from, namesTopic || from == Values.Edge.EARLIEST);
+  }
+
+  /** A consumer needs positions from any start, and knows the topic's id beforehand. */
+  static Cursor ofConsumer(TopicPartition place, Start from, long topicId) {
+    Cursor cursor =
+        from instanceof Values.AtTime ? new Cursor(place, from, true) : ofTail(place, from);
+    cursor.topicId = topicId;
+    return cursor;
+  }
+
+  /** Null until a node has named the start, and inside a snapshot unless it is restored. */
   @Nullable Position position() {
-    return snapshot != null || position == null
-        ? null
-        : at(position.offset(), position.lastEpoch());
+    Position known = snapshot != null ? restored : position;
+    return known == null ? null : at(known.offset(), known.lastEpoch());
   }
 
   TailRequest.Builder request() {
@@ -95,7 +125,9 @@ final class Cursor {
     if (!message.getResumeToken().isEmpty()) {
       resumeToken = message.getResumeToken();
     }
-    if (message.hasRecords()) {
+    if (message.hasRecords() && snapshot != null) {
+      acceptInSnapshot(message.getRecords(), epoch, sink);
+    } else if (message.hasRecords()) {
       TailResponse.Records records = message.getRecords();
       records.getBatchesList().forEach(batch -> acceptBatch(batch, sink));
       if (records.hasNextOffset()) {
@@ -127,17 +159,21 @@ final class Cursor {
       moveTo(snapshot);
     }
     Position reached = position();
-    if (reached != null && openBatch == NO_BATCH) {
+    if (reached != null && snapshot == null && openBatch == NO_BATCH) {
       sink.onBoundary(reached);
     }
     return null;
   }
 
-  private void acceptBatch(RecordBatch batch, Sink sink) {
-    if (snapshot != null) {
-      batch.getRecordsList().forEach(record -> sink.onEvent(entry(batch, record)));
-      return;
+  private void acceptInSnapshot(TailResponse.Records records, long epoch, Sink sink) {
+    restored = records.hasNextOffset() ? at(records.getNextOffset(), epoch) : null;
+    for (RecordBatch batch : records.getBatchesList()) {
+      long batchEpoch = restored != null ? batch.getLeaderEpoch() : NO_POSITION;
+      batch.getRecordsList().forEach(record -> sink.onEntry(entry(batch, record), batchEpoch));
     }
+  }
+
+  private void acceptBatch(RecordBatch batch, Sink sink) {
     if (openBatch != NO_BATCH && openBatch != batch.getBaseOffset()) {
       openBatch = NO_BATCH;
       sink.onBoundary(requireNonNull(delivered));
@@ -147,7 +183,7 @@ final class Cursor {
     for (Record record : batch.getRecordsList()) {
       TailEvent.Entry entry = entry(batch, record);
       if (entry.offset() >= next) {
-        sink.onEvent(entry);
+        sink.onEntry(entry, batch.getLeaderEpoch());
         next = entry.offset() + 1;
       }
     }
@@ -183,6 +219,7 @@ final class Cursor {
 
   private TailEvent reset(TailResponse.Reset reset, long epoch) {
     openBatch = NO_BATCH;
+    restored = null;
     long offset = reset.hasSnapshot() ? reset.getSnapshot().getEndOffset() : reset.getStartOffset();
     if (reset.hasSnapshot()) {
       snapshot = at(offset, epoch);

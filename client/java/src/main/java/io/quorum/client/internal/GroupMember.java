@@ -1,7 +1,5 @@
 package io.quorum.client.internal;
 
-import static java.util.Objects.requireNonNull;
-
 import io.grpc.Status;
 import io.quorum.client.LeadOptions;
 import io.quorum.client.Member;
@@ -23,7 +21,6 @@ import java.util.Set;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
-import java.util.concurrent.ThreadFactory;
 import java.util.concurrent.TimeoutException;
 import org.jspecify.annotations.Nullable;
 
@@ -35,7 +32,7 @@ import org.jspecify.annotations.Nullable;
  * new coordinator would wait a whole timeout for the partition's owner. Heartbeats go on until the
  * last function has returned, so that no successor starts earlier.
  */
-final class GroupMember implements Member, Resource, LeadSession.Listener {
+final class GroupMember implements Member, Resource, LeadSession.Listener, OwnedShard.Listener {
   // A table that fails for one of these reasons cannot be read again, and neither can the others.
   private static final Set<String> FAILURES_OF_TOPIC =
       Set.of(
@@ -45,14 +42,12 @@ final class GroupMember implements Member, Resource, LeadSession.Listener {
           "TOPIC_REPLACED",
           "UNAUTHENTICATED",
           "UNKNOWN_TOPIC_OR_PARTITION");
-  // Set on the threads of functions, which must not wait for their own member.
-  private static final ThreadLocal<GroupMember> CALLER = new ThreadLocal<>();
 
   private final ClientCore client;
   private final EventLoop loop;
   private final String topic;
   private final LeadOptions options;
-  private final ShardFunction function;
+  private final ShardThreads threads;
   private final LeadRequest.Join identity;
   private final LeadSession session;
   private final MemberTables tables;
@@ -88,8 +83,8 @@ final class GroupMember implements Member, Resource, LeadSession.Listener {
     this.client = client;
     this.topic = topic;
     this.options = options;
-    this.function = function;
     loop = client.loop;
+    threads = new ShardThreads(loop, topic, options, function);
     long instance = new SecureRandom().nextLong() | 1;
     String host = Objects.toString(System.getenv("HOSTNAME"), "java");
     String unique =
@@ -134,12 +129,30 @@ final class GroupMember implements Member, Resource, LeadSession.Listener {
   public void close() {
     loop.execute(this::leave);
     try {
-      if (!equals(CALLER.get()) && !loop.inCallback()) {
+      if (!threads.includeCaller() && !loop.inCallback()) {
         closed.await();
       }
     } catch (InterruptedException e) {
       loop.execute(this::stop);
       Thread.currentThread().interrupt();
+    }
+  }
+
+  /** Any thread may ask. */
+  String id() {
+    return identity.getMember();
+  }
+
+  /** Any thread may ask. */
+  boolean hasLeft() {
+    return closed.getCount() == 0;
+  }
+
+  /** Begins the handover, after which {@link #await} throws the error. */
+  void fail(QuorumException cause) {
+    if (!stopped && error == null) {
+      noteError(cause);
+      leave();
     }
   }
 
@@ -318,8 +331,7 @@ final class GroupMember implements Member, Resource, LeadSession.Listener {
         options.noTable() ? null : tables.retain(partition, topicId, backoff.leftMs(partition));
     var place = new TopicPartition(topic, partition);
     claims.put(
-        partition,
-        new OwnedShard(client, place, topicId, grant, feed, this::leaseHolds, this::onEnded));
+        partition, new OwnedShard(client, place, topicId, grant, feed, this::leaseHolds, this));
     startIfReady(partition);
   }
 
@@ -349,7 +361,8 @@ final class GroupMember implements Member, Resource, LeadSession.Listener {
     reviewTable(shard.partition());
   }
 
-  private void onEnded(OwnedShard shard) {
+  @Override
+  public void onEnded(OwnedShard shard) {
     if (isRunning(shard)) {
       shard.timer.set(groupTimeoutMs, () -> onHang(shard));
     } else {
@@ -408,41 +421,7 @@ final class GroupMember implements Member, Resource, LeadSession.Listener {
     } else if (shard.isLoaded() && leaseHolds()) {
       shard.started = true;
       running.put(partition, shard);
-      loop.workers().execute(() -> spawn(shard));
-    }
-  }
-
-  /** Runs on a worker, because the thread factory is user code. */
-  private void spawn(OwnedShard shard) {
-    String name = "quorum-shard-" + topic + ":" + shard.partition();
-    ThreadFactory factory = options.threadFactory().orElse(task -> EventLoop.daemon(name, task));
-    try {
-      requireNonNull(factory.newThread(() -> call(shard)), "threadFactory returned null").start();
-    } catch (RuntimeException | Error e) {
-      loop.execute(() -> onReturned(shard, e));
-    }
-  }
-
-  /** Runs on the shard's thread. */
-  private void call(OwnedShard shard) {
-    CALLER.set(this);
-    try {
-      function.run(shard);
-      awaitSends(shard);
-      loop.execute(() -> onReturned(shard, null));
-    } catch (Throwable e) {
-      loop.execute(() -> onReturned(shard, e));
-    } finally {
-      CALLER.remove();
-    }
-  }
-
-  /** A failure is only logged, because the function may have handled it through its future. */
-  private static void awaitSends(OwnedShard shard) {
-    try {
-      shard.flush();
-    } catch (QuorumException e) {
-      Log.write(Level.WARNING, "a send of the " + shard + " has failed: " + e.getMessage());
+      threads.start(shard, thrown -> onReturned(shard, thrown));
     }
   }
 
@@ -483,16 +462,33 @@ final class GroupMember implements Member, Resource, LeadSession.Listener {
   }
 
   private void onShardFailed(int partition, Throwable cause) {
-    var failed = new ShardFailedException(topic, partition, cause);
-    long pauseMs = backoff.onFailure(partition);
+    ShardFailedException failed =
+        cause instanceof PartitionFailure own
+            ? own.failed
+            : new ShardFailedException(topic, partition, cause);
     if (options.restartOnError()) {
-      Log.write(
-          Level.ERROR, "restarting " + topic + ":" + partition + " in " + pauseMs + " ms", cause);
-      notifyUser(failed);
+      restart(failed);
     } else {
+      var unused = backoff.onFailure(partition);
       noteError(failed);
       leave();
     }
+  }
+
+  /** The member goes on, because programs rely on the next grant. But it must not spin silently. */
+  @Override
+  public void onAppendFailed(OwnedShard shard, Failure failure) {
+    restart(new ShardFailedException(topic, shard.partition(), failure.toException()));
+  }
+
+  private void restart(ShardFailedException failed) {
+    long pauseMs = backoff.onFailure(failed.partition());
+    String text = "restarting %s:%d in %d ms: %s";
+    Log.write(
+        Level.ERROR,
+        text.formatted(topic, failed.partition(), pauseMs, failed.getMessage()),
+        failed.getCause());
+    notifyUser(failed);
   }
 
   private void notifyUser(ShardFailedException failed) {

@@ -20,12 +20,18 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
-import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /** The {@link Shard}: one grant. Any thread may call its public methods. */
 final class OwnedShard implements Shard, Sequencer.Owner {
   private static final long BUFFER_BYTES = 4 << 20;
+
+  interface Listener {
+    void onEnded(OwnedShard shard);
+
+    /** A node's answer to an append is about to end the shard, although nobody has fenced it. */
+    void onAppendFailed(OwnedShard shard, Failure failure);
+  }
 
   final LeadResponse.Grant.Partition grant;
 
@@ -37,7 +43,7 @@ final class OwnedShard implements Shard, Sequencer.Owner {
   private final EventLoop loop;
   private final TopicPartition place;
   private final BooleanSupplier leaseHolds;
-  private final Consumer<OwnedShard> onEnded;
+  private final Listener listener;
   private final @Nullable TableReader table;
   private final AppendBuffer buffer = new AppendBuffer(BUFFER_BYTES);
   private final Sequencer sequencer;
@@ -46,7 +52,9 @@ final class OwnedShard implements Shard, Sequencer.Owner {
   // The committed appends that the table does not show yet, in order.
   private final Deque<Append> unshown = new ArrayDeque<>();
   private final EventLoop.Timer tableWatchdog;
-  private boolean lost;
+  private final CountDownLatch loss = new CountDownLatch(1);
+  private volatile boolean lost;
+  private Runnable afterEnd = () -> {};
 
   OwnedShard(
       ClientCore client,
@@ -55,11 +63,11 @@ final class OwnedShard implements Shard, Sequencer.Owner {
       LeadResponse.Grant.Partition grant,
       @Nullable TableFeed feed,
       BooleanSupplier leaseHolds,
-      Consumer<OwnedShard> onEnded) {
+      Listener listener) {
     this.place = place;
     this.grant = grant;
     this.leaseHolds = leaseHolds;
-    this.onEnded = onEnded;
+    this.listener = listener;
     loop = client.loop;
     timer = client.loop.newTimer();
     tableWatchdog = client.loop.newTimer();
@@ -105,7 +113,8 @@ final class OwnedShard implements Shard, Sequencer.Owner {
       if (table != null) {
         table.feed.rows.wake();
       }
-      onEnded.accept(this);
+      afterEnd.run();
+      listener.onEnded(this);
     }
   }
 
@@ -116,6 +125,7 @@ final class OwnedShard implements Shard, Sequencer.Owner {
       return;
     }
     lost = true;
+    loss.countDown();
     revoke();
     tableWatchdog.cancel();
     buffer.close(fenced());
@@ -124,6 +134,32 @@ final class OwnedShard implements Shard, Sequencer.Owner {
       table.end(fenced());
     }
     onTableUpdate();
+  }
+
+  /** Runs one task once the shard is revoked or lost. */
+  void whenEnded(Runnable task) {
+    if (ended()) {
+      task.run();
+    } else {
+      afterEnd = task;
+    }
+  }
+
+  /** Like {@link #held}, but also true after a revoke. Any thread may ask. */
+  boolean acceptsAppends() {
+    return leaseHolds.getAsBoolean() && !lost;
+  }
+
+  /** Any thread but the loop may wait. */
+  boolean awaitLoss(Duration timeout) throws InterruptedException {
+    return loss.await(Checks.waitNanos(timeout), TimeUnit.NANOSECONDS);
+  }
+
+  @Override
+  public void onFatal(Failure failure) {
+    if (!ended() && !failure.is("PRODUCER_FENCED")) {
+      listener.onAppendFailed(this, failure);
+    }
   }
 
   @Override

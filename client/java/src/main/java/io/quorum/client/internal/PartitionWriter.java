@@ -50,8 +50,7 @@ final class PartitionWriter implements Writer {
     try {
       submit(records, null, append -> loop.callbacks().execute(() -> deliver(append, future)));
     } catch (RefusedException e) {
-      buffer.report(e);
-      future.completeExceptionally(e);
+      fail(future, e);
     }
     return future;
   }
@@ -75,11 +74,18 @@ final class PartitionWriter implements Writer {
     try {
       future.complete(append.outcome.await(loop));
     } catch (QuorumException e) {
-      buffer.report(e);
-      future.completeExceptionally(e);
+      fail(future, e);
     } finally {
       buffer.release(append);
     }
+  }
+
+  private void fail(CompletableFuture<Committed> future, QuorumException error) {
+    buffer.report(error);
+    if (future.getNumberOfDependents() == 0) {
+      buffer.logUnlessFlushed(sequencer.place, error);
+    }
+    future.completeExceptionally(error);
   }
 
   private Append submit(

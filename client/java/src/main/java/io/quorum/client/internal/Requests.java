@@ -16,6 +16,8 @@ import io.quorum.v1.LeadServiceGrpc;
 import io.quorum.v1.ListOffsetsRequest;
 import io.quorum.v1.ListOffsetsResponse;
 import io.quorum.v1.LogServiceGrpc;
+import java.util.Comparator;
+import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.jspecify.annotations.Nullable;
 
@@ -87,40 +89,61 @@ final class Requests {
    */
   static Position readBarrier(
       Cluster cluster, String topic, int partition, AtomicInteger leaderId, long timeoutMs) {
+    var call = ends(cluster, topic, List.of(partition), leaderId);
+    ListOffsetsResponse answer = call.await(timeoutMs);
+    leaderId.set(answer.getTopics(0).getPartitions(0).getLeaderId());
+    return endsIn(answer).get(0);
+  }
+
+  /** Asks for the read barriers of some partitions, or with none for those of all. */
+  static UnaryCall<?, ListOffsetsResponse> ends(
+      Cluster cluster, String topic, List<Integer> partitions) {
+    return ends(cluster, topic, partitions, new AtomicInteger());
+  }
+
+  /** Returns the read barriers by rising partition. */
+  static List<Position> endsIn(ListOffsetsResponse answer) {
+    ListOffsetsResponse.Topic topic = answer.getTopics(0);
+    return topic.getPartitionsList().stream()
+        .sorted(Comparator.comparing(ListOffsetsResponse.Partition::getPartition))
+        .map(end -> new Position(end.getLatestOffset(), end.getLeaderEpoch(), topic.getTopicId()))
+        .toList();
+  }
+
+  private static UnaryCall<?, ListOffsetsResponse> ends(
+      Cluster cluster, String topic, List<Integer> partitions, AtomicInteger leaderId) {
     var asked =
-        ListOffsetsRequest.Topic.newBuilder().setTopic(topic).addPartitions(partition).build();
-    var call =
-        new UnaryCall<>(cluster, LogServiceGrpc.getListOffsetsMethod()) {
-          @Override
-          ListOffsetsRequest request(String clusterId, com.google.protobuf.Duration timeout) {
-            return ListOffsetsRequest.newBuilder()
-                .addTopics(asked)
-                .setLinearizable(true)
-                .setClusterId(clusterId)
-                .build();
-          }
+        ListOffsetsRequest.Topic.newBuilder().setTopic(topic).addAllPartitions(partitions).build();
+    return new UnaryCall<>(cluster, LogServiceGrpc.getListOffsetsMethod()) {
+      @Override
+      ListOffsetsRequest request(String clusterId, com.google.protobuf.Duration timeout) {
+        return ListOffsetsRequest.newBuilder()
+            .addTopics(asked)
+            .setLinearizable(true)
+            .setClusterId(clusterId)
+            .build();
+      }
 
-          @Override
-          int takeLeaderId() {
-            return leaderId.getAndSet(0);
-          }
+      @Override
+      int takeLeaderId() {
+        return leaderId.getAndSet(0);
+      }
 
-          @Override
-          @Nullable Failure failureIn(ListOffsetsResponse answer) {
-            for (var one : answer.getTopicsList()) {
-              if (one.hasError()) {
-                return Failure.of(one.getError());
-              } else if (one.getPartitionsCount() > 0) {
-                var end = one.getPartitions(0);
-                return end.hasError() ? Failure.of(end.getError()) : null;
-              }
-            }
-            return Failure.lost("the response lacks the partition");
+      @Override
+      @Nullable Failure failureIn(ListOffsetsResponse answer) {
+        for (var one : answer.getTopicsList()) {
+          if (one.hasError()) {
+            return Failure.of(one.getError());
+          } else if (one.getPartitionsCount() > 0) {
+            return one.getPartitionsList().stream()
+                .filter(ListOffsetsResponse.Partition::hasError)
+                .findFirst()
+                .map(end -> Failure.of(end.getError()))
+                .orElse(null);
           }
-        };
-    ListOffsetsResponse.Topic answer = call.await(timeoutMs).getTopics(0);
-    ListOffsetsResponse.Partition end = answer.getPartitions(0);
-    leaderId.set(end.getLeaderId());
-    return new Position(end.getLatestOffset(), end.getLeaderEpoch(), answer.getTopicId());
+        }
+        return Failure.lost("the response lacks the partition");
+      }
+    };
   }
 }

@@ -39,12 +39,15 @@ final class Sequencer {
     /** Runs before any caller sees the failure that has ended the producer. */
     void lose();
 
+    /** Precedes {@link #lose} if a node's answer ends the producer. */
+    void onFatal(Failure failure);
+
     Failure fenced();
   }
 
+  final TopicPartition place;
   private final Cluster cluster;
   private final int batchBytes;
-  private final TopicPartition place;
   private final long topicId;
   private final @Nullable Owner owner;
   private final Retry retry;
@@ -270,6 +273,9 @@ final class Sequencer {
     if (failure.is("TOPIC_REPLACED")
         || cluster.isClosed()
         || (owner != null && (inDoubt || unknownToLog))) {
+      if (owner != null && !cluster.isClosed()) {
+        owner.onFatal(failure);
+      }
       close(failure);
     } else if (inDoubt) {
       failBatch(failure.with(Failure.Effect.UNKNOWN));

@@ -56,7 +56,7 @@ final class TailSet implements TailMany, Resource {
               client.cluster, topic, partition, new AtomicInteger(), client.timeoutMs);
       fixed = Start.from(new Position(end.offset(), 0, end.topicId()));
     }
-    var part = new Part(new Cursor(place, fixed));
+    var part = new Part(Cursor.ofTail(place, fixed));
     lock.lock();
     try {
       checkOpen();

@@ -10,11 +10,15 @@ import com.google.protobuf.ByteString;
 import io.quorum.client.Position;
 import io.quorum.client.RefusedException;
 import io.quorum.client.Start;
+import io.quorum.client.TailEvent;
 import io.quorum.v1.Record;
 import io.quorum.v1.RecordBatch;
 import io.quorum.v1.TailResponse;
+import java.time.Instant;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
 /** A cursor that feeds rows, with messages that depend on sizes and recoveries. */
@@ -50,6 +54,53 @@ class CursorTest {
     accept(TailResponse.newBuilder().setSnapshotEnd(TailResponse.SnapshotEnd.getDefaultInstance()));
     assertEquals(Set.of(ByteString.copyFromUtf8("new")), rows.state().rows().keySet());
     assertEquals(new Position(10, 3, 0), rows.position());
+  }
+
+  @Test
+  void onlyTailsThatKnowTheirTopicAskForRestoredOffsets() {
+    var place = new TopicPartition("t", 0);
+    Start named = Start.from(new Position(5, 1, 7));
+    assertEquals(
+        List.of(true, true, false, false),
+        Stream.of(Start.earliest(), named, Start.from(5), Start.from(Instant.EPOCH))
+            .map(start -> Cursor.ofTail(place, start).request().getRestoredOffsets())
+            .toList());
+    assertFalse(new Cursor(place, named).request().getRestoredOffsets());
+    assertFalse(Cursor.ofConsumer(place, Start.from(5), 7).request().getRestoredOffsets());
+    assertTrue(
+        Cursor.ofConsumer(place, Start.from(Instant.EPOCH), 7).request().getRestoredOffsets());
+  }
+
+  @Test
+  void restoredRecordsHavePositionsOnlyIfNodeReportsThem() {
+    Cursor tail = Cursor.ofConsumer(new TopicPartition("t", 0), Start.earliest(), 7);
+    var epochs = new ArrayList<Long>();
+    var sink =
+        new Cursor.Sink() {
+          @Override
+          public void onEvent(TailEvent event) {}
+
+          @Override
+          public void onEntry(TailEvent.Entry entry, long epoch) {
+            epochs.add(epoch);
+          }
+        };
+    var reset = TailResponse.newBuilder().setLastEpoch(3);
+    reset.getResetBuilder().getSnapshotBuilder().setEndOffset(10);
+    tail.accept(reset.build(), sink);
+    assertNull(tail.position());
+    var part = records(batch(4, 0, "a"), 5, 12).setLastEpoch(1);
+    tail.accept(part.setResumeToken(ByteString.copyFromUtf8("2")).build(), sink);
+    assertEquals(new Position(5, 1, 7), tail.position());
+    assertEquals("2", tail.request().getResumeToken().toStringUtf8());
+    assertEquals(3, tail.request().getLastEpoch());
+
+    // The stream has moved to an older node.
+    part = records(batch(5, 0, "b"), 0, 12);
+    part.getRecordsBuilder().clearNextOffset();
+    tail.accept(part.build(), sink);
+    assertNull(tail.position());
+    assertEquals(List.of(1L, Cursor.NO_POSITION), epochs);
   }
 
   @Test

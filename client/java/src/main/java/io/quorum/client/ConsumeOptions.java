@@ -1,0 +1,123 @@
+package io.quorum.client;
+
+import static java.util.Objects.requireNonNull;
+
+import io.quorum.client.internal.Checks;
+import io.quorum.client.internal.Values;
+import java.util.Optional;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/** The immutable options of {@link QuorumClient#consume}. */
+public final class ConsumeOptions {
+  private final @Nullable String member;
+  private final int batchRecords;
+  private final Start start;
+  private final boolean untilEnd;
+  private final Consumer<ShardFailedException> onError;
+
+  private ConsumeOptions(Builder builder) {
+    member = builder.member;
+    batchRecords = builder.batchRecords;
+    start = builder.start;
+    untilEnd = builder.untilEnd;
+    onError = builder.onError;
+  }
+
+  /** Returns a builder with the defaults. */
+  public static Builder builder() {
+    return new Builder();
+  }
+
+  /** Returns the value of {@link Builder#member}. */
+  public Optional<String> member() {
+    return Optional.ofNullable(member);
+  }
+
+  /** Returns the value of {@link Builder#batchRecords}. */
+  public int batchRecords() {
+    return batchRecords;
+  }
+
+  /** Returns the value of {@link Builder#start}. */
+  public Start start() {
+    return start;
+  }
+
+  /** Returns the value of {@link Builder#untilEnd}. */
+  public boolean untilEnd() {
+    return untilEnd;
+  }
+
+  /** Returns the value of {@link Builder#onError}. */
+  public Consumer<ShardFailedException> onError() {
+    return onError;
+  }
+
+  /**
+   * A bad value throws {@link IllegalArgumentException}, and null throws {@link
+   * NullPointerException}. Both name the option. A builder belongs to one thread.
+   */
+  public static final class Builder {
+    private @Nullable String member;
+    private int batchRecords = 1000;
+    private Start start = Start.earliest();
+    private boolean untilEnd;
+    private Consumer<ShardFailedException> onError = error -> {};
+
+    private Builder() {}
+
+    /** Sets the member's id, as {@link LeadOptions.Builder#member} does. */
+    public Builder member(String member) {
+      this.member = Checks.name("member", member);
+      return this;
+    }
+
+    /**
+     * Limits the records of a batch. The default is 1,000. A batch also ends at about 1 MiB, and
+     * never waits for more records. A rebalance waits one {@code lead.timeout.ms} of the group for
+     * a handler, so choose batches that end in that time.
+     */
+    public Builder batchRecords(int records) {
+      batchRecords = (int) Checks.atLeast("batchRecords", records, 1);
+      return this;
+    }
+
+    /**
+     * Sets the start of each partition that has no stored position: {@link Start#earliest()}, which
+     * is the default, {@link Start#latest()} or a time.
+     */
+    public Builder start(Start start) {
+      if (!(requireNonNull(start, "start") instanceof Values.Edge
+          || start instanceof Values.AtTime)) {
+        throw new IllegalArgumentException(
+            "start must be earliest, latest or a time, because an offset fits only one partition");
+      }
+      this.start = start;
+      return this;
+    }
+
+    /**
+     * Ends the member once its partitions have reached the ends that they had at its start. Every
+     * failure of a partition then ends it too, and {@link Member#await()} throws that failure.
+     */
+    public Builder untilEnd(boolean untilEnd) {
+      this.untilEnd = untilEnd;
+      return this;
+    }
+
+    /**
+     * Reports each failure that pauses a partition, as {@link LeadOptions.Builder#onError} does. If
+     * the handler has thrown, that is the cause. The library also logs these failures.
+     */
+    public Builder onError(Consumer<ShardFailedException> listener) {
+      onError = requireNonNull(listener, "onError");
+      return this;
+    }
+
+    /** Returns the options. */
+    public ConsumeOptions build() {
+      return new ConsumeOptions(this);
+    }
+  }
+}

@@ -1,0 +1,252 @@
+package io.quorum.client.internal;
+
+import static java.util.Objects.requireNonNull;
+
+import com.google.protobuf.ByteString;
+import io.grpc.Status;
+import io.quorum.client.Header;
+import io.quorum.client.Position;
+import io.quorum.client.Start;
+import io.quorum.client.TailEvent;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Deque;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Reads one partition of a consumer's input during one grant. The loop fills the feed, and the
+ * grant's thread takes from it.
+ *
+ * <p>The partitions of a member share a stream, so pausing it for one slow handler would stop them
+ * all. A full feed leaves the stream instead, and later returns at its cursor.
+ */
+final class InputFeed implements TailMultiplexer.Subscriber {
+  private static final long BATCH_BYTES = 1 << 20;
+  // The messages that are on their way when a feed leaves are sent again, so it should leave
+  // rarely. It returns while it still has a batch, so that the handler need not wait.
+  private static final long LEAVE_BYTES = 3 * BATCH_BYTES;
+  // The memory of the objects around a record.
+  private static final int ENTRY_OVERHEAD = 150;
+
+  /** The next position to store, and the records that must be handled first, if any. */
+  record Step(List<TailEvent.Entry> entries, Position end) {}
+
+  private record Item(TailEvent.Entry entry, long epoch, long bytes) {}
+
+  private final Cluster cluster;
+  private final TailMultiplexer multiplexer;
+  private final TopicPartition place;
+
+  private @Nullable UnaryCall<?, ?> barrier;
+  private @Nullable Cursor cursor;
+  private TailMultiplexer.@Nullable Subscription subscription;
+  // The records of the message that the loop is reading.
+  private final List<Item> incoming = new ArrayList<>();
+  // From here on, a reset would skip records.
+  private boolean started;
+
+  // The monitor guards the fields below.
+  private final Deque<Item> items = new ArrayDeque<>();
+  private long bytes;
+  private long topicId;
+  private long stopAt;
+  private @Nullable Position unstoredStart;
+  private @Nullable Position taken;
+  private boolean atEnd;
+  private @Nullable Failure failure;
+  private boolean closed;
+
+  /** Any thread may make the object. It has no records at or above {@code stopAt}. */
+  InputFeed(Cluster cluster, TailMultiplexer multiplexer, TopicPartition place, long stopAt) {
+    this.cluster = cluster;
+    this.multiplexer = multiplexer;
+    this.place = place;
+    this.stopAt = stopAt;
+  }
+
+  /** Begins to read. A position counts as stored, and any other start gives a first step. */
+  void open(Start start) {
+    var call = Requests.ends(cluster, place.topic(), List.of(place.partition()));
+    barrier = call;
+    call.start(
+        Time.NEVER, answer -> onBarrier(start, Requests.endsIn(answer).get(0)), this::onFailure);
+  }
+
+  /** Discards the records, and wakes {@link #take}. */
+  synchronized void close() {
+    closed = true;
+    if (barrier != null) {
+      barrier.cancel();
+    }
+    leave();
+    notifyAll();
+  }
+
+  /** Waits in the grant's thread. Returns null at the end, after a failure, or once closed. */
+  synchronized @Nullable Step take(int recordsMax) throws InterruptedException {
+    while (!closed && unstoredStart == null && items.isEmpty() && !atEnd && failure == null) {
+      wait();
+    }
+    Position start = unstoredStart;
+    unstoredStart = null;
+    if (closed || (start == null && items.isEmpty())) {
+      return null;
+    }
+    Step step = start != null ? new Step(List.of(), start) : takeBatch(recordsMax);
+    taken = step.end;
+    return step;
+  }
+
+  /** The stored position, or the end of the last step. Any thread may ask. */
+  synchronized @Nullable Position taken() {
+    return taken;
+  }
+
+  /** Whether {@link #take} has returned all records below the end. Any thread may ask. */
+  synchronized boolean isAtEnd() {
+    return atEnd && items.isEmpty();
+  }
+
+  /** Any thread may ask. */
+  synchronized @Nullable Failure failure() {
+    return closed ? null : failure;
+  }
+
+  private Step takeBatch(int recordsMax) {
+    var entries = new ArrayList<TailEvent.Entry>();
+    long before = bytes;
+    Item last;
+    do {
+      last = items.remove();
+      entries.add(last.entry);
+      bytes -= last.bytes;
+    } while (!items.isEmpty()
+        && entries.size() < recordsMax
+        && before - bytes + items.element().bytes <= BATCH_BYTES);
+    if (before > BATCH_BYTES && bytes <= BATCH_BYTES) {
+      cluster.loop.execute(this::subscribe);
+    }
+    return new Step(
+        List.copyOf(entries), new Position(last.entry.offset() + 1, last.epoch, topicId));
+  }
+
+  private synchronized void onBarrier(Start start, Position end) {
+    topicId = end.topicId();
+    Start from = start == Values.Edge.LATEST ? Start.from(end.offset()) : start;
+    if (start instanceof Values.AtPosition stored) {
+      started = true;
+      taken = stored.position();
+      check(stored.position(), end);
+    }
+    if (stopAt != Long.MAX_VALUE) {
+      // The topic may have been replaced by a shorter one.
+      stopAt = Math.min(stopAt, end.offset());
+    }
+    cursor = Cursor.ofConsumer(place, from, topicId);
+    subscribe();
+  }
+
+  private void check(Position stored, Position end) {
+    if (stored.topicId() != 0 && stored.topicId() != end.topicId()) {
+      String text =
+          "the topic was replaced, and now has the id " + Long.toUnsignedString(end.topicId());
+      onFailure(Failure.local(Status.Code.FAILED_PRECONDITION, "TOPIC_REPLACED", text));
+    } else if (stored.offset() > end.offset()) {
+      String text = "it is above the end of the log, which is offset " + end.offset();
+      onFailure(Failure.local(Status.Code.OUT_OF_RANGE, "OFFSET_OUT_OF_RANGE", text));
+    }
+  }
+
+  private synchronized void subscribe() {
+    if (subscription == null && !closed && !atEnd && failure == null) {
+      subscription = multiplexer.newSubscription(requireNonNull(cursor), this);
+      if (stopAt != Long.MAX_VALUE) {
+        subscription.reportPosition();
+      }
+      subscription.start();
+    }
+  }
+
+  private void leave() {
+    if (subscription != null) {
+      subscription.cancel();
+      subscription = null;
+    }
+  }
+
+  @Override
+  public void onEntry(TailEvent.Entry entry, long epoch) {
+    if (epoch == Cursor.NO_POSITION) {
+      String text =
+          "the partition begins with a snapshot whose records have no positions; if it was"
+              + " restored, upgrade the nodes to 0.8.0";
+      onFailure(Failure.local(Status.Code.FAILED_PRECONDITION, "", text));
+    } else {
+      incoming.add(new Item(entry, epoch, sizeOf(entry)));
+    }
+  }
+
+  @Override
+  public void onEvent(TailEvent event) {
+    if (event instanceof TailEvent.SnapshotPiece) {
+      String text = "the partition begins with an uploaded snapshot, which has no records";
+      onFailure(Failure.local(Status.Code.FAILED_PRECONDITION, "", text));
+    } else if (event instanceof TailEvent.Reset reset && started) {
+      onFailure(explain(reset));
+    }
+  }
+
+  @Override
+  public synchronized void onMessage(int size) {
+    Position reached = requireNonNull(cursor).position();
+    atEnd = failure == null && reached != null && reached.offset() >= stopAt;
+    // An earlier position may lie below the first record, and would not survive a restore.
+    boolean idle = atEnd || (subscription != null && subscription.hasCaughtUp());
+    if (!started && (idle || !incoming.isEmpty())) {
+      unstoredStart =
+          incoming.isEmpty() ? reached : new Position(incoming.get(0).entry.offset(), 0, topicId);
+      started = unstoredStart != null;
+    }
+    for (Item item : incoming) {
+      if (item.entry.offset() < stopAt) {
+        items.add(item);
+        bytes += item.bytes;
+      }
+    }
+    incoming.clear();
+    if (atEnd || bytes >= LEAVE_BYTES) {
+      leave();
+    }
+    notifyAll();
+  }
+
+  @Override
+  public synchronized void onFailure(Failure cause) {
+    failure = cause;
+    leave();
+    notifyAll();
+  }
+
+  private static Failure explain(TailEvent.Reset reset) {
+    String text =
+        reset.snapshot()
+            ? "a snapshot stands for the records below offset %d; a position among restored records"
+                + " needs the topic's id, an offset from the first record on, and nodes of 0.8.0"
+            : "the records below offset %d were deleted before they were consumed";
+    return Failure.local(
+        Status.Code.OUT_OF_RANGE, "OFFSET_OUT_OF_RANGE", text.formatted(reset.offset()));
+  }
+
+  private static long sizeOf(TailEvent.Entry entry) {
+    long size = ENTRY_OVERHEAD + sizeOf(entry.key()) + sizeOf(entry.value());
+    for (Header header : entry.headers()) {
+      size += ENTRY_OVERHEAD + header.name().length() + sizeOf(header.value());
+    }
+    return size;
+  }
+
+  private static long sizeOf(@Nullable ByteString bytes) {
+    return bytes == null ? 0 : bytes.size();
+  }
+}

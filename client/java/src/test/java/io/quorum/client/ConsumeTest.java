@@ -1,0 +1,246 @@
+package io.quorum.client;
+
+import static java.util.Objects.requireNonNull;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertSame;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import com.google.protobuf.ByteString;
+import io.quorum.v1.AdminServiceGrpc;
+import io.quorum.v1.AlterTopicRequest;
+import io.quorum.v1.TrimTopicRequest;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledIfEnvironmentVariable;
+
+/** Consumer groups on a real node. tests/faults has the cases with faults and restores. */
+@EnabledIfEnvironmentVariable(named = "QUORUMD", matches = ".+")
+class ConsumeTest extends DevNodeFixture {
+  private static final Map<String, String> COMPACT = Map.of("cleanup.policy", "compact");
+
+  @Test
+  void batchesDoubleAndNextRunResumes() throws Exception {
+    create(1, 3);
+    append(0, 0, 20, 0);
+    var sizes = new CopyOnWriteArrayList<Integer>();
+    var options = ConsumeOptions.builder().untilEnd(true).batchRecords(6).build();
+    client.consume(topic, group(), options, batch -> sizes.add(batch.entries().size())).await();
+    assertEquals(List.of(1, 2, 4, 6, 6, 1), sizes);
+    assertEquals(List.of(), readToEnd(Start.earliest()));
+    append(0, 20, 22, 0);
+    assertEquals(List.of(20, 21), readToEnd(Start.latest()));
+  }
+
+  @Test
+  void idleMemberStoresItsFirstPosition() throws Exception {
+    create(1, 1);
+    append(0, 0, 3, 0);
+    assertEquals(List.of(), readToEnd(Start.latest()));
+    append(0, 3, 5, 0);
+    assertEquals(List.of(3, 4), readToEnd(Start.latest()));
+  }
+
+  @Test
+  void stuckPartitionHoldsUpNoOtherAndLosesNothing() throws Exception {
+    create(2, 2);
+    append(0, 0, 2000, 10_000);
+    append(1, 0, 2000, 10_000);
+    var otherEnded = new CountDownLatch(1);
+    List<List<Integer>> seen = List.of(new ArrayList<>(), new ArrayList<>());
+    BatchHandler handler =
+        batch -> {
+          if (batch.partition() == 0) {
+            otherEnded.await();
+          }
+          assertTrue(batch.entries().size() * 10_000 <= 1 << 20);
+          seen.get(batch.partition()).addAll(numbers(batch));
+          if (batch.partition() == 1 && seen.get(1).size() == 2000) {
+            otherEnded.countDown();
+          }
+        };
+    client.consume(topic, group(), untilEnd(Start.earliest()), handler).await();
+    List<Integer> all = IntStream.range(0, 2000).boxed().toList();
+    assertEquals(List.of(all, all), seen);
+  }
+
+  @Test
+  void badRecordFailsAloneUntilItsCommandSkipsIt() throws Exception {
+    create(1, 1);
+    append(0, 0, 8, 0);
+    var errors = new LinkedBlockingQueue<ShardFailedException>();
+    var handled = new LinkedBlockingQueue<Integer>();
+    var poison = new IOException("poison");
+    BatchHandler handler =
+        batch -> {
+          if (numbers(batch).contains(4)) {
+            throw poison;
+          }
+          handled.addAll(numbers(batch));
+        };
+    var options = ConsumeOptions.builder().onError(errors::add).build();
+    try (var log = new CapturedLog("poison");
+        var member = client.consume(topic, group(), options, handler)) {
+      ShardFailedException error;
+      do {
+        error = errors.take();
+        assertSame(poison, error.getCause());
+        assertTrue(log.take().endsWith(error.getMessage()));
+      } while (error.getMessage().contains("on offsets"));
+      assertEquals(List.of(0, 1, 2, 3), List.copyOf(handled));
+      String[] words = error.getMessage().split("quorumctl put ", 2)[1].split(" ", -1);
+      assertEquals(List.of(group() + ":0", topic), List.of(words[0], words[1]));
+      client.producer(group()).put(topic, words[2].replace("'", ""));
+      for (int number : List.of(0, 1, 2, 3, 5, 6, 7)) {
+        assertEquals(number, handled.take());
+      }
+    }
+  }
+
+  @Test
+  void closeLetsHandlerFinishAndStoresItsPosition() throws Exception {
+    create(1, 1);
+    append(0, 0, 2, 0);
+    var running = new CountDownLatch(1);
+    var held = new LinkedBlockingQueue<Boolean>();
+    try (var log = new CapturedLog("still runs");
+        var member =
+            client.consume(
+                topic,
+                group(),
+                batch -> {
+                  running.countDown();
+                  held.add(!batch.awaitLoss(Duration.ofMillis(500)) && batch.held());
+                })) {
+      running.await();
+      member.close();
+      member.await();
+      assertEquals(List.of(), log.rest());
+    }
+    assertFalse(held.contains(false));
+    assertEquals(2, held.size() + readToEnd(Start.earliest()).size());
+  }
+
+  @Test
+  void positionThatIsGoneOrUnreadableIsNeverOverwritten() throws Exception {
+    create(1, 1);
+    Committed last = append(0, 0, 5, 0);
+    var trim = TrimTopicRequest.newBuilder();
+    trim.addTopicsBuilder()
+        .setTopic(topic)
+        .addPartitionsBuilder()
+        .setPartition(0)
+        .setBeforeOffset(last.offset());
+    AdminServiceGrpc.newBlockingStub(client.channel()).trimTopic(trim.build());
+    for (var pair :
+        Map.of(
+                "{\"offset\":" + (last.offset() - 1) + "}",
+                "were deleted before",
+                "{\"offset\":1000}",
+                "above the end",
+                "{\"offset\":0,\"topicId\":\"1\"}",
+                "was replaced",
+                "seven",
+                "is no position")
+            .entrySet()) {
+      client.producer(group()).put(topic, pair.getKey());
+      var failed = assertThrows(ShardFailedException.class, () -> readToEnd(Start.earliest()));
+      assertTrue(failed.getMessage().contains(pair.getValue()), failed.getMessage());
+      assertEquals(pair.getKey(), client.get(group(), topic).value().orElseThrow().toStringUtf8());
+    }
+    client.producer(group()).delete(topic);
+    assertEquals(List.of(4), readToEnd(Start.earliest()));
+  }
+
+  @Test
+  void addedPartitionIsReadWholeUntilInputOutgrowsGroup() throws Exception {
+    create(1, 2);
+    var handled = new LinkedBlockingQueue<Integer>();
+    var options = ConsumeOptions.builder().start(Start.latest()).build();
+    Member member =
+        client.consume(topic, group(), options, batch -> handled.addAll(numbers(batch)));
+    grow(2);
+    append(1, 7, 8, 0);
+    assertEquals(7, handled.take());
+    grow(3);
+    String message = assertThrows(RefusedException.class, member::await).getMessage();
+    assertTrue(message.endsWith("quorumctl topic alter " + group() + " --partitions=3"), message);
+  }
+
+  @Test
+  void topicsThatDoNotFitAreRefusedBeforeJoining() {
+    client.createTopic(topic, 2, Map.of());
+    client.createTopic(topic + "plain", 2, Map.of());
+    client.createTopic(topic + "small", 1, COMPACT);
+    client.createTopic(
+        topic + "hashed", 2, Map.of("cleanup.policy", "compact", "key.partitioner", "murmur2"));
+    assertRefused(topic, group(), "quorumctl topic create " + group() + " --partitions=2");
+    assertRefused(topic, topic, "the input itself");
+    assertRefused(topic, topic + "plain", "needs cleanup.policy=compact");
+    assertRefused(topic, topic + "small", "--partitions=2");
+    assertRefused(topic, topic + "hashed", "key.partitioner");
+    assertRefused(topic + "small", topic + "hashed", "no sequence of events");
+    assertThrows(IllegalArgumentException.class, () -> ConsumeOptions.builder().batchRecords(0));
+    assertThrows(
+        IllegalArgumentException.class, () -> ConsumeOptions.builder().start(Start.from(5)));
+  }
+
+  private void assertRefused(String input, String group, String text) {
+    var refused =
+        assertThrows(RefusedException.class, () -> client.consume(input, group, batch -> {}));
+    assertTrue(refused.getMessage().contains(text), refused.getMessage());
+  }
+
+  private String group() {
+    return topic + "-group";
+  }
+
+  private void create(int partitions, int groupPartitions) {
+    client.createTopic(topic, partitions, Map.of("cleanup.policy", "delete"));
+    client.createTopic(
+        group(), groupPartitions, Map.of("cleanup.policy", "compact", "lead.timeout.ms", "120000"));
+  }
+
+  private void grow(int partitions) {
+    var request = AlterTopicRequest.newBuilder().setName(topic).setPartitions(partitions);
+    AdminServiceGrpc.newBlockingStub(client.channel()).alterTopic(request.build());
+  }
+
+  /** Appends records with these numbers as keys, and returns the commit of the last. */
+  private Committed append(int partition, int from, int to, int valueBytes) {
+    ByteString value = ByteString.copyFrom(new byte[valueBytes]);
+    try (Producer producer = client.producer(topic)) {
+      Writer writer = producer.partition(partition);
+      return IntStream.range(from, to)
+          .mapToObj(i -> writer.send(List.of(NewRecord.of(ByteString.copyFromUtf8("" + i), value))))
+          .toList()
+          .get(to - from - 1)
+          .join();
+    }
+  }
+
+  private List<Integer> readToEnd(Start start) throws InterruptedException {
+    var seen = new CopyOnWriteArrayList<Integer>();
+    client.consume(topic, group(), untilEnd(start), batch -> seen.addAll(numbers(batch))).await();
+    return seen;
+  }
+
+  private static ConsumeOptions untilEnd(Start start) {
+    return ConsumeOptions.builder().untilEnd(true).start(start).build();
+  }
+
+  private static List<Integer> numbers(Batch batch) {
+    return batch.entries().stream()
+        .map(entry -> Integer.parseInt(requireNonNull(entry.key()).toStringUtf8()))
+        .toList();
+  }
+}
