@@ -228,7 +228,7 @@ class LockCore:
             try:
                 return await self._nodes.repeat(attempts, functools.partial(self._shield, attempts))
             except RefusedError as error:
-                if taken is not None and is_retryable(error):
+                if taken is not None and is_retryable(error) and not self._nodes.closed:
                     raise conflict(taken) from error
                 if error.reason != "CONDITION_FAILED":
                     raise
