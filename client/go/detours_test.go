@@ -21,6 +21,7 @@ import (
 
 type fakeKeys struct {
 	pb.UnimplementedKeyServiceServer
+	pb.UnimplementedHistoryServiceServer
 	node *fakeNode
 }
 
@@ -42,6 +43,10 @@ func (n *fakeNode) DeleteTopic(
 
 func (k fakeKeys) Get(ctx context.Context, r *pb.GetKeyRequest) (*pb.GetKeyResponse, error) {
 	return &pb.GetKeyResponse{}, k.node.forward(ctx, r.Timeout.AsDuration())
+}
+
+func (k fakeKeys) History(ctx context.Context, r *pb.HistoryRequest) (*pb.HistoryResponse, error) {
+	return &pb.HistoryResponse{}, k.node.forward(ctx, r.Timeout.AsDuration())
 }
 
 func (k fakeKeys) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
@@ -92,6 +97,9 @@ func TestReadsOfKeysGoAroundAFailedNode(t *testing.T) {
 	for _, get := range []func(context.Context, *Client) error{
 		func(ctx context.Context, c *Client) error {
 			return errorIn(c.Keys().Get(ctx, &pb.GetKeyRequest{}))
+		},
+		func(ctx context.Context, c *Client) error {
+			return errorIn(c.History().History(ctx, &pb.HistoryRequest{}))
 		},
 		func(ctx context.Context, c *Client) error { _, _, err := c.KV("t").Get(ctx, "k"); return err },
 	} {

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	quorum "github.com/quorum-log/quorum/client/go"
+	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
 )
 
 func Example() {
@@ -71,6 +72,31 @@ func ExampleProducer_CompareAndSet() {
 	}
 	fmt.Printf("%s\n", must(client.Get(ctx, "settings", "visits", nil)).Value)
 	// Output: 1
+}
+
+func ExampleClient_History() {
+	ctx := context.Background()
+	client := must(quorum.Connect(ctx, nodes()))
+	defer client.Close()
+	config := map[string]string{"cleanup.policy": "compact", "history.ms": "86400000"}
+	check(client.CreateTopic(ctx, "app", &quorum.TopicOptions{Config: config}))
+	must(client.KV("app").Put(ctx, "web/color", []byte("blue"), nil))
+	must(client.KV("app").Put(ctx, "web/color", []byte("green"), nil))
+
+	request := &pb.HistoryRequest{Topic: "app", Keys: &pb.HistoryRequest_Key{Key: "web/color"}}
+	for more := true; more; more = request.PageToken != "" {
+		page, err := client.History().History(ctx, request)
+		if err != nil {
+			log.Fatal(err)
+		}
+		for _, entry := range page.Entries {
+			fmt.Println(entry.GetValue())
+		}
+		request.PageToken = page.NextPageToken
+	}
+	// Output:
+	// blue
+	// green
 }
 
 // Send does not wait, so records share batches.

@@ -97,6 +97,7 @@ func (c *fakeCluster) start(id int32, answer *pb.DescribeClusterResponse) *fakeN
 	pb.RegisterAdminServiceServer(n.server, n)
 	pb.RegisterLeadServiceServer(n.server, n)
 	pb.RegisterKeyServiceServer(n.server, fakeKeys{node: n})
+	pb.RegisterHistoryServiceServer(n.server, fakeKeys{node: n})
 	healthpb.RegisterHealthServer(n.server, healthOf(healthpb.HealthCheckResponse_SERVING))
 	go func() { _ = n.server.Serve(freezingListener{n.listener, n}) }()
 	if old, found := c.nodes.Swap(fmt.Sprintf("node%d:1", id), n); found {

@@ -18,6 +18,12 @@ const defaultProgressInterval = 5 * time.Second
 // attempt. The caller handles unknown outcomes and resumes a Watch; [Client.KV] does both.
 func (c *Client) Keys() pb.KeyServiceClient { return pb.NewKeyServiceClient(keyConnection{c}) }
 
+// History returns the generated stub of HistoryService, with the client's nodes and credentials.
+// Its calls are repeated after transient errors, and leave a node that does not answer.
+func (c *Client) History() pb.HistoryServiceClient {
+	return pb.NewHistoryServiceClient(keyConnection{c})
+}
+
 // keyConnection gives each call of the stub a route. Requests and errors pass unchanged.
 type keyConnection struct{ client *Client }
 
