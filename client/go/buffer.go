@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
@@ -40,12 +41,17 @@ type Pending struct {
 	share int64
 	// Whether Flush must report a failure.
 	async bool
+	// Whether the program has asked for the outcome.
+	awaited atomic.Bool
 	// Whether it needs a batch of its own.
 	apart bool
 }
 
 // Done returns a channel that is closed when the append has its outcome.
-func (p *Pending) Done() <-chan struct{} { return p.done }
+func (p *Pending) Done() <-chan struct{} {
+	p.awaited.Store(true)
+	return p.done
+}
 
 // Wait returns the outcome. If the context ends first, the error is [ErrUnknown], the append goes
 // on, and Wait may be called again.
@@ -53,6 +59,7 @@ func (p *Pending) Wait(ctx context.Context) (Committed, error) {
 	if !p.await(ctx) {
 		return Committed{}, p.writer.describe(interrupted(ctx, nil).with(ErrUnknown))
 	}
+	p.awaited.Store(true)
 	return p.committed, p.err
 }
 
@@ -85,6 +92,10 @@ type buffer struct {
 	closed bool
 	// The gravest failure of a Send that no Flush has returned.
 	unreported error
+	// The failed Sends that will be logged, unless the program asks for them first.
+	unheard []*Pending
+	// The calls of Flush and Close that are waiting.
+	flushes int
 }
 
 func newBuffer(c *Client, options ProducerOptions) *buffer {
@@ -124,12 +135,31 @@ func (b *buffer) reserve(ctx context.Context, p *Pending) *Error {
 // settle gives an append its outcome. The caller holds the mutex.
 func (b *buffer) settle(p *Pending, committed Committed, err error) {
 	p.committed, p.err, p.records = committed, err, nil
-	if p.async {
+	if p.async && err != nil {
 		b.unreported = graver(b.unreported, err)
+		if b.unheard = append(b.unheard, p); len(b.unheard) == 1 {
+			time.AfterFunc(unheardDelay, b.logUnheard)
+		}
 	}
 	delete(b.open, p)
 	b.budget.Release(p.share)
 	close(p.done)
+}
+
+// The time that a program has to ask for a failed Send. It also limits the rate of the log.
+const unheardDelay = time.Second
+
+// logUnheard logs the failed Sends that nobody has asked for, because their records are lost.
+func (b *buffer) logUnheard() {
+	b.mutex.Lock()
+	unheard := slices.DeleteFunc(b.unheard, func(p *Pending) bool { return p.awaited.Load() })
+	flushing := b.flushes > 0
+	b.unheard = nil
+	b.mutex.Unlock()
+	if len(unheard) > 0 && !flushing {
+		b.client.logger().Error("quorum: a Send has failed, and nobody awaits it",
+			"sends", len(unheard), "error", unheard[0].err)
+	}
 }
 
 // graver returns the first error, unless only the second one is an unknown outcome. A caller would
@@ -141,7 +171,26 @@ func graver(first, second error) error {
 	return first
 }
 
-func (b *buffer) flush(ctx context.Context) error {
+// report runs a Flush or a Close of the program, which thereby learns of the failed Sends.
+func (b *buffer) report(ctx context.Context, wait func(context.Context) error) error {
+	b.mutex.Lock()
+	b.flushes++
+	b.mutex.Unlock()
+	defer func() {
+		b.mutex.Lock()
+		defer b.mutex.Unlock()
+		if b.flushes--; b.unreported == nil {
+			b.unheard = nil
+		}
+	}()
+	return wait(ctx)
+}
+
+func (b *buffer) flush(ctx context.Context) error { return b.report(ctx, b.awaitOpen) }
+
+func (b *buffer) close(ctx context.Context) error { return b.report(ctx, b.drain) }
+
+func (b *buffer) awaitOpen(ctx context.Context) error {
 	b.mutex.Lock()
 	open := slices.Collect(maps.Keys(b.open))
 	b.mutex.Unlock()
@@ -161,12 +210,13 @@ func (b *buffer) flush(ctx context.Context) error {
 	return failed
 }
 
-func (b *buffer) close(ctx context.Context) error {
+// drain refuses new appends, and waits for the open ones.
+func (b *buffer) drain(ctx context.Context) error {
 	b.mutex.Lock()
 	b.closed = true
 	b.mutex.Unlock()
 	defer b.end(ErrClosed)
 	// The end of the buffer's life decides all appends at once.
 	defer context.AfterFunc(ctx, func() { b.end(ErrClosed) })()
-	return b.flush(context.WithoutCancel(ctx))
+	return b.awaitOpen(context.WithoutCancel(ctx))
 }

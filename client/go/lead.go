@@ -53,7 +53,9 @@ type LeadOptions struct {
 	// ended, so that other copies get all shards. The member joins again when the function returns.
 	LeaveOnHang bool
 	// OnError gets each error that restarts a shard, and [ErrHung] for each function that hangs. Both
-	// are logged too. It runs on any goroutine, and must not block.
+	// are logged too. A refused append that ends its shard, as with [ProducerOptions.StopAtFailure],
+	// restarts it in this way even without RestartOnError. OnError runs on any goroutine, and must
+	// not block.
 	OnError func(partition uint32, err error)
 }
 
@@ -93,10 +95,7 @@ func (c *Client) LeadWith(
 	if failure != nil {
 		return failure.during("lead " + topic)
 	}
-	if o.Member == "" {
-		host, _ := os.Hostname()
-		o.Member = cmp.Or(host, "member") + "-" + strings.ToLower(rand.Text()[:8])
-	}
+	o.Member = cmp.Or(o.Member, newMemberID())
 	m := newMember(ctx, c, topic, o, work)
 	for {
 		if err := m.run(ctx); err != nil || !m.hung || ctx.Err() != nil {
@@ -104,6 +103,11 @@ func (c *Client) LeadWith(
 		}
 		m = m.successor()
 	}
+}
+
+func newMemberID() string {
+	host, _ := os.Hostname()
+	return cmp.Or(host, "member") + "-" + strings.ToLower(rand.Text()[:8])
 }
 
 // Token is a fencing token: the position of an ownership grant, a [Lock], or a [Machine]'s command.

@@ -4,6 +4,7 @@ package quorum
 
 import (
 	"context"
+	"errors"
 	"time"
 )
 
@@ -13,6 +14,9 @@ const (
 	// A partition that has not failed for so long begins with the first pause again.
 	restartBackoffReset = time.Minute
 )
+
+// errReported restarts a shard whose function has reported its failure itself.
+var errReported = errors.New("the failure is already reported")
 
 // restartBackoff is the pause after the last failure of a partition.
 type restartBackoff struct {
@@ -30,6 +34,10 @@ func (m *member) supervise(shard *Shard, needs start, timeout time.Duration) {
 			m.events.post(func() { m.onFailure(shard.Partition(), err) })
 		}
 		<-shard.life.Done()
+		if refusal := shard.refusal(); refusal != nil {
+			m.events.post(func() { m.onRefusal(shard.Partition(), refusal) })
+		}
+		shard.writer.buffer.logUnheard()
 		close(shard.done)
 		m.events.post(func() { m.finished = append(m.finished, shard) })
 	}()
@@ -59,13 +67,25 @@ func (m *member) onFailure(partition uint32, err error) {
 		m.leave(err)
 		return
 	}
+	m.delayRestart(partition)
+	if !errors.Is(err, errReported) {
+		m.alert(partition, "quorum: a shard has failed, and will restart", err)
+	}
+}
+
+// onRefusal never ends the member, because programs may rely on the next grant.
+func (m *member) onRefusal(partition uint32, err error) {
+	m.delayRestart(partition)
+	m.alert(partition, "quorum: a refused append has ended a shard, which will restart", err)
+}
+
+func (m *member) delayRestart(partition uint32) {
 	last, now := m.restartBackoffs[partition], time.Now()
 	pause := min(2*last.pause, restartBackoffMax)
 	if now.Sub(last.until) > restartBackoffReset {
 		pause = restartBackoffFirst
 	}
 	m.restartBackoffs[partition] = restartBackoff{pause, now.Add(pause)}
-	m.alert(partition, "quorum: a shard has failed, and will restart", err)
 }
 
 // onHang releases the partition without waiting for its function. That allows no second call here,

@@ -47,6 +47,9 @@ func (s *Shard) Held() bool {
 }
 
 // Send is [Writer.Send]. The shard is handed over only after these appends have their outcomes.
+//
+// A Send that fails does not stop the later ones. So set [ProducerOptions.StopAtFailure] in
+// [LeadOptions.Producer] if a later record, such as a position, must not commit without it.
 func (s *Shard) Send(ctx context.Context, records ...Record) *Pending {
 	return s.writer.Send(ctx, records...)
 }
@@ -161,11 +164,24 @@ func (s *Shard) run(needs start, work func(context.Context, *Shard) error) error
 		defer cancel()
 	}
 	// After a loss this returns at once.
-	flushed := s.writer.buffer.close(flushing)
+	flushed := s.writer.buffer.drain(flushing)
 	if ended || err == nil && (flushed == nil || s.ended()) {
 		return nil
 	}
 	return fmt.Errorf("quorum: the function for %s failed: %w", s.writer.at, cmp.Or(err, flushed))
+}
+
+// refusal returns the refused append that has ended the shard, or nil. Fencing is no such failure,
+// because it only shows that the partition has a new owner.
+func (s *Shard) refusal() *Error {
+	w := s.writer
+	w.buffer.mutex.Lock()
+	defer w.buffer.mutex.Unlock()
+	if w.ended == nil || context.Cause(s.life) != error(w.ended) ||
+		w.endedBy.outcome != ErrRefused || w.endedBy.Is(ErrFenced) {
+		return nil
+	}
+	return w.endedBy
 }
 
 // ended takes the mutex because a writer fails its appends before it ends the context.

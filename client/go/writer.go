@@ -47,6 +47,8 @@ type Writer struct {
 	running bool
 	// The answer to all later appends; nil while the writer works.
 	ended *Error
+	// The failure that has ended the writer.
+	endedBy *Error
 	// The newest failed attempt since the last commit. It explains why appends wait.
 	lastFailure *Error
 
@@ -64,7 +66,8 @@ func newWriter(b *buffer, at partitionName, topicID uint64, id identity) *Writer
 }
 
 // Send copies the records and returns without waiting for their outcome. It blocks only while the
-// producer's buffer is full, and the context limits only that wait.
+// producer's buffer is full, and the context limits only that wait. A failure is logged unless
+// [Pending.Wait], [Pending.Done], Flush or Close picks it up within a second.
 func (w *Writer) Send(ctx context.Context, records ...Record) *Pending {
 	return w.enqueue(ctx, &Pending{async: true}, records)
 }
@@ -192,7 +195,7 @@ func (w *Writer) stop(failure *Error) {
 	if w.ended != nil {
 		return
 	}
-	w.ended = failure.with(ErrRefused)
+	w.ended, w.endedBy = failure.with(ErrRefused), w.describe(failure)
 	w.ended.cause = ErrEnded
 	if w.onEnd != nil {
 		w.onEnd(w.ended)
