@@ -22,6 +22,8 @@ type reader interface {
 // It makes no call itself.
 type cursor struct {
 	start Start
+	// Whether the reader can use positions among restored records.
+	restoredOffsets bool
 	// Its offset is valid only if placed is set. It stays at 0 inside a snapshot.
 	next   Position
 	placed bool
@@ -31,6 +33,8 @@ type cursor struct {
 	// Nil outside of a snapshot.
 	snapshotEnd *int64
 	resumeToken []byte
+	// Whether the entries of this message have positions although they are part of a snapshot.
+	restored bool
 	// The content of the last snapshot.
 	snapshotKind pb.SnapshotKind
 	// The offset before which the reader stops; nil if it never does.
@@ -55,13 +59,22 @@ func newCursor(start Start) *cursor {
 	return &cursor{start: start, next: at, delivered: at, placed: start.position != nil}
 }
 
+// newTailCursor is for a caller that gets positions. An offset without a topic id may be one of the
+// topic before its restore, so such a start keeps its reset.
+func newTailCursor(start Start) *cursor {
+	c := newCursor(start)
+	c.restoredOffsets = start == Start{} || c.next.TopicID != 0
+	return c
+}
+
 func (c *cursor) done() bool {
 	return c.end != nil && c.placed && c.snapshotEnd == nil && c.next.Offset >= *c.end
 }
 
 // request returns the start and the end of the next stream.
 func (c *cursor) request() *pb.TailRequest {
-	r := &pb.TailRequest{TopicId: unlessZero(c.next.TopicID), LastEpoch: unlessZero(c.next.LastEpoch)}
+	r := &pb.TailRequest{TopicId: unlessZero(c.next.TopicID), LastEpoch: unlessZero(c.next.LastEpoch),
+		RestoredOffsets: c.restoredOffsets}
 	switch {
 	case c.snapshotEnd != nil && len(c.resumeToken) > 0:
 		r.Start = &pb.TailRequest_ResumeToken{ResumeToken: c.resumeToken}
@@ -168,6 +181,7 @@ func (c *cursor) acceptOwn(records []*pb.Record, offset, epoch int64, to reader)
 
 // acceptRecords leaves the last batch open if it has no checksum, because it may have been cut.
 func (c *cursor) acceptRecords(records *pb.TailResponse_Records, to reader) error {
+	c.restored = c.restoredOffsets && records.NextOffset != nil
 	for i, batch := range records.Batches {
 		if err := c.acceptBatch(batch, batch.Crc != nil || i+1 < len(records.Batches), to); err != nil {
 			return err
@@ -194,6 +208,8 @@ func (c *cursor) acceptBatch(batch *pb.RecordBatch, ends bool, to reader) error 
 			}
 			c.advance(new(offset+1), header.epoch)
 			c.delivered, entry.Next, c.open = c.next, c.next, &header
+		} else if c.restored {
+			entry.Next.Offset, entry.Next.LastEpoch = offset+1, header.epoch
 		}
 		if err := to.entry(entry); err != nil {
 			return err

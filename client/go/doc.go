@@ -5,8 +5,9 @@
 //	committed, err := producer.Put(ctx, "order-17", []byte("paid"))
 //	for entry, err := range client.Tail(ctx, "orders", committed.Partition, nil) {
 //
-// [Client.Lead] shares the partitions of a topic among the copies of a program. [Client.Machine]
-// replicates a state machine, in place of a Raft library. [Client.KV] has keys, watches and locks.
+// [Client.Consume] reads a topic as a consumer group, which resumes where it stopped. [Client.Lead]
+// shares the partitions of a topic among the copies of a program. [Client.Machine] replicates a
+// state machine, in place of a Raft library. [Client.KV] has keys, watches and locks.
 //
 // A [Producer] appends each record once, and a [NamedProducer] also shuts out its predecessors.
 // [Client.Tail] reads a partition, [Client.TailMany] reads thousands, and a [Table] keeps the last

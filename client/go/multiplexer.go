@@ -29,6 +29,8 @@ type feed struct {
 	untilEnd, staleOK bool
 	// Called when the reader has all that a current node has. May be nil.
 	onCurrent func()
+	// Called after each message. An error ends the feed. May be nil.
+	onMessage func() error
 	// Called once. The failure is nil at the end that the feed has named.
 	onEnd func(*Error)
 
@@ -298,7 +300,11 @@ func (m *multiplexer) accept(f *feed, message *pb.TailResponse) {
 	} else {
 		delete(f.lane.behind, f.id)
 	}
-	if err := f.cursor.accept(message, f.to); err != nil {
+	err := f.cursor.accept(message, f.to)
+	if err == nil && f.onMessage != nil {
+		err = f.onMessage()
+	}
+	if err != nil {
 		m.end(f, &Error{Code: codes.Aborted, cause: err})
 		return
 	}

@@ -30,7 +30,9 @@ type Entry struct {
 	// Offset rises with each entry. It has gaps, because the system has records of its own.
 	Offset int64
 	// Next is where a later tail continues. Inside a snapshot its offset is 0, because a part of a
-	// snapshot is no state to continue from.
+	// snapshot is no state to continue from. The restored records of a topic that is not compacted
+	// do have positions, if the tail starts at the earliest record or at a position with a topic id,
+	// and the node has version 0.8.0 or newer.
 	Next Position
 }
 
@@ -41,7 +43,7 @@ type Start struct {
 	latest   bool
 }
 
-// From starts at a saved position.
+// From starts at a saved position. To carry one over a restore, give it the restored topic's id.
 func From(position Position) Start { return Start{position: &position} }
 
 // FromOffset starts at an offset. If the log is shorter, the tail waits for it.
@@ -60,6 +62,13 @@ type Reset struct {
 	// Snapshot is set if a snapshot of the records below the offset comes first. The reader must
 	// discard all that it has built from earlier records. Another reset may interrupt the snapshot.
 	Snapshot bool
+}
+
+func (r Reset) explain() string {
+	if r.Snapshot {
+		return fmt.Sprintf("a snapshot stands for the records below offset %d", r.Offset)
+	}
+	return fmt.Sprintf("it continues at offset %d", r.Offset)
 }
 
 // TailOptions are the options of [Client.Tail].
@@ -94,7 +103,7 @@ func (c *Client) Tail(
 		ctx, release := c.bind(ctx)
 		defer release()
 		to := &loop{options: o, yield: yield, fresh: o.Start == Start{}}
-		s := &streams{client: c, at: at, cursor: newCursor(o.Start), to: to,
+		s := &streams{client: c, at: at, cursor: newTailCursor(o.Start), to: to,
 			untilEnd: o.UntilEnd, staleOK: o.StaleOK, heartbeat: 5 * time.Second}
 		if failure := s.follow(ctx); failure != nil && failure.cause != errLeft {
 			yield(Entry{}, failure.during("tail "+at.String()))
@@ -130,7 +139,11 @@ func (l *loop) reset(reset Reset) error {
 	if l.fresh {
 		return nil
 	}
-	return fmt.Errorf("%w; it continues at offset %d", ErrRecordsGone, reset.Offset)
+	if reset.Snapshot {
+		return fmt.Errorf("%w; %s. If the topic was restored, start at a position with its topic id, "+
+			"or at the earliest record", ErrRecordsGone, reset.explain())
+	}
+	return fmt.Errorf("%w; %s", ErrRecordsGone, reset.explain())
 }
 
 func (l *loop) snapshotData(data []byte) error {

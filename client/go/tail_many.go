@@ -37,7 +37,7 @@ func (c *Client) TailMany() *Tails {
 // again. With [TailOptions.UntilEnd], a failover may move the end up. The options may be nil.
 func (t *Tails) Add(topic string, partition uint32, options *TailOptions) {
 	o := orZero(options)
-	f := &feed{at: partitionName{topic, partition}, cursor: newCursor(o.Start),
+	f := &feed{at: partitionName{topic, partition}, cursor: newTailCursor(o.Start),
 		untilEnd: o.UntilEnd, staleOK: o.StaleOK}
 	f.to = &loop{options: o, fresh: o.Start == Start{}, yield: func(entry Entry, _ error) bool {
 		return t.has(f) && t.give(PartitionEntry{topic, partition, entry}, nil)

@@ -83,6 +83,18 @@ func (o LeadOptions) check() *Error {
 		checkText("LeadOptions.Address", o.Address, addressBytesMax))
 }
 
+func (o ConsumeOptions) check(hasHandler bool) *Error {
+	if !hasHandler {
+		return invalid("the function handle is nil")
+	}
+	if o.Start.position != nil {
+		return invalid("ConsumeOptions.Start is a position, which fits only one partition; " +
+			"store it in the group's topic instead")
+	}
+	return cmp.Or(checkNotNegative("ConsumeOptions.BatchRecords", o.BatchRecords),
+		checkText("ConsumeOptions.Member", o.Member, nameBytesMax))
+}
+
 func (o LockOptions) check(hasFunction bool) *Error {
 	if !hasFunction {
 		return invalid("the function is nil")

@@ -1,0 +1,27 @@
+// Command consume prints the records of the topic "orders", as a member of the group "billing".
+//
+// usage: consume HOST:PORT,...
+package main
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"os"
+
+	quorum "github.com/quorum-log/quorum/client/go"
+)
+
+func main() {
+	client, err := quorum.Connect(context.Background(), os.Args[1])
+	if err != nil {
+		log.Fatal(err)
+	}
+	charge := func(_ context.Context, batch quorum.Batch) error {
+		for _, entry := range batch.Entries {
+			fmt.Printf("%s\n", entry.Value)
+		}
+		return nil // stores the position behind the batch
+	}
+	log.Fatal(client.Consume(context.Background(), "orders", "billing", nil, charge))
+}

@@ -1,0 +1,200 @@
+package quorum
+
+// The records that wait for a consumer's handler. All partitions share one stream, which a slow
+// handler must neither block nor drain into memory. So a partition with a full inbox leaves the
+// stream, and returns behind its last record.
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+)
+
+const consumeBatchBytes = 1 << 20
+
+var (
+	errAtEnd       = errors.New("the partition has reached its end")
+	errInboxFull   = errors.New("the inbox is full")
+	errNoPositions = errors.New("the log begins with a snapshot whose records have no positions; " +
+		"a restored topic needs nodes of version 0.8.0 or newer")
+)
+
+// missingRecords is [ErrRecordsGone] with its reason.
+type missingRecords string
+
+func (m missingRecords) Error() string { return ErrRecordsGone.Error() + "; " + string(m) }
+func (missingRecords) Unwrap() error   { return ErrRecordsGone }
+
+// inbox is the reader of one partition. The multiplexer's goroutine fills it.
+type inbox struct {
+	tails *multiplexer
+	at    partitionName
+	// So many records fill it, as do consumeBatchBytes.
+	recordsFull int
+	// No record at or above it enters; may be nil.
+	end *Position
+	// Has a value if there may be news.
+	changed chan struct{}
+	// Only the taker uses it.
+	feed *feed
+
+	mutex   sync.Mutex
+	entries []Entry
+	bytes   int
+	// The part of these that the current message has brought.
+	newRecords, newBytes int
+	// The position before the first record, nil until it is known; and that behind the last one.
+	first *Position
+	last  Position
+	// The end of the feed.
+	ended *Error
+}
+
+func newInbox(tails *multiplexer, at partitionName, batchRecords int) *inbox {
+	return &inbox{tails: tails, at: at, recordsFull: max(batchRecords, defaultBatchRecords),
+		changed: make(chan struct{}, 1)}
+}
+
+// open must not be called while a feed runs.
+func (in *inbox) open(start Start) {
+	if in.ended = nil; in.first == nil {
+		in.first = start.position
+	}
+	c := newTailCursor(start)
+	// A time before the end of restored records starts at the first one, which needs a position too.
+	c.restoredOffsets = c.restoredOffsets || start.time != nil
+	// The member has worked, so its tails wait for a new signing key too.
+	c.worked = true
+	in.feed = &feed{at: in.at, cursor: c, to: in, onMessage: in.messageEnd, onEnd: in.feedEnd,
+		onCurrent: func() {
+			if c.placed && c.snapshotEnd == nil {
+				in.caughtUp(c.next)
+			}
+		}}
+	in.tails.add(in.feed, 0)
+}
+
+func (in *inbox) close() { in.tails.remove(in.feed) }
+
+// take never waits. It returns the failure of the feed only after all its records.
+func (in *inbox) take(limit int) (entries []Entry, first *Position, _ *Error) {
+	in.mutex.Lock()
+	defer in.mutex.Unlock()
+	count, bytes := 0, 0
+	for ; count < min(limit, len(in.entries)) && bytes < consumeBatchBytes; count++ {
+		bytes += in.entries[count].size()
+	}
+	entries = slices.Clone(in.entries[:count])
+	clear(in.entries[:count])
+	in.entries, in.bytes = in.entries[count:], in.bytes-bytes
+	if len(in.entries) == 0 {
+		in.entries = nil
+	}
+	if in.ended != nil && in.ended.cause == errInboxFull && !in.isFull(0, 0) {
+		in.open(From(in.last))
+	}
+	if count > 0 {
+		return entries, in.first, nil
+	}
+	return nil, in.first, in.ended
+}
+
+func (in *inbox) await(ctx context.Context) {
+	select {
+	case <-in.changed:
+	case <-ctx.Done():
+	}
+}
+
+// isFull leaves out so many records and bytes. The caller holds the mutex.
+func (in *inbox) isFull(records, bytes int) bool {
+	return len(in.entries)-records >= in.recordsFull || in.bytes-bytes >= consumeBatchBytes
+}
+
+func (in *inbox) signal() {
+	select {
+	case in.changed <- struct{}{}:
+	default:
+	}
+}
+
+func (in *inbox) entry(entry Entry) error {
+	if entry.Next.Offset == 0 {
+		return errNoPositions
+	}
+	in.mutex.Lock()
+	defer in.mutex.Unlock()
+	if in.first == nil {
+		in.first = &Position{TopicID: entry.Next.TopicID, Offset: entry.Offset}
+	}
+	if in.end != nil && entry.Offset >= in.end.Offset {
+		return errAtEnd
+	}
+	bytes := entry.size()
+	in.entries, in.bytes, in.last = append(in.entries, entry), in.bytes+bytes, entry.Next
+	in.newRecords, in.newBytes = in.newRecords+1, in.newBytes+bytes
+	return nil
+}
+
+func (in *inbox) reached(position Position) error {
+	if in.end == nil || position.Offset < in.end.Offset {
+		return nil
+	}
+	in.caughtUp(position)
+	return errAtEnd
+}
+
+// caughtUp gives the first position of a partition without a record to read. An earlier one could
+// lie below the first record, and would then be gone after a restore.
+func (in *inbox) caughtUp(position Position) {
+	in.mutex.Lock()
+	defer in.mutex.Unlock()
+	if in.first == nil {
+		in.first = &position
+		in.signal()
+	}
+}
+
+func (in *inbox) reset(reset Reset) error {
+	in.mutex.Lock()
+	defer in.mutex.Unlock()
+	if in.first == nil {
+		return nil
+	}
+	return missingRecords(reset.explain())
+}
+
+func (*inbox) snapshotData([]byte) error { return errUploaded }
+
+func (*inbox) batchEnd() error { return nil }
+
+// messageEnd does not count the newest message, so that a handler that keeps up never leaves.
+func (in *inbox) messageEnd() error {
+	in.mutex.Lock()
+	defer in.mutex.Unlock()
+	defer in.signal()
+	full := in.newRecords > 0 && in.isFull(in.newRecords, in.newBytes)
+	if in.newRecords, in.newBytes = 0, 0; full {
+		return errInboxFull
+	}
+	return nil
+}
+
+func (in *inbox) feedEnd(failure *Error) {
+	in.mutex.Lock()
+	defer in.mutex.Unlock()
+	if failure == nil {
+		failure = &Error{Message: "malformed response: the tail has ended"}
+	}
+	in.ended = failure
+	in.signal()
+}
+
+func (r Record) size() int {
+	bytes := len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		bytes += len(h.Name) + len(h.Value)
+	}
+	return bytes
+}
