@@ -2,8 +2,8 @@ package quorum
 
 // The way of a writer's appends into the log. The log knows a batch by its producer id, epoch and
 // sequence, and takes it only if no sequence is missing before it. So a batch that may be in the
-// log never gets another stamp, and the sequence of a refused batch is used again. A writer has one
-// batch on its way at a time.
+// log never gets another stamp, and the sequence of a refused batch is used again. This file
+// decides the oldest batch of a writer, and ahead.go sends those that follow it.
 
 import (
 	"context"
@@ -35,18 +35,24 @@ type stamp struct {
 	needsNewID bool
 }
 
+// raise fences the attempts that may still arrive.
+func (s *stamp) raise() {
+	s.needsNewID = s.epoch == math.MaxInt32
+	s.epoch, s.sequence = s.epoch+1, 0
+}
+
 // run works until the queue is empty.
 func (w *Writer) run() {
 	for resends := 0; ; {
 		if w.concurrent {
 			yieldWhileGrowing(&w.buffer.mutex, &w.queue)
 		}
-		batch := w.take()
-		if batch == nil {
+		f := w.take()
+		if f == nil {
 			return
 		}
-		ctx, cancel := context.WithDeadline(w.buffer.life, batch[len(batch)-1].deadline)
-		if failure := w.write(ctx, batch); failure != nil {
+		ctx, cancel := context.WithDeadline(w.buffer.life, f.deadline())
+		if failure := w.write(ctx, f); failure != nil {
 			// A node whose answers contradict each other must not keep a processor busy.
 			w.buffer.client.backOff(ctx, resends, w.describe(failure))
 			resends++
@@ -57,11 +63,19 @@ func (w *Writer) run() {
 	}
 }
 
-// take refuses the appends whose time is over, and returns the next batch.
-func (w *Writer) take() []*Pending {
+// take returns the next oldest batch. It refuses the appends of the queue whose time is over.
+func (w *Writer) take() *flight {
 	b := w.buffer
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
+	if v := &w.window; len(v.followers) > 0 {
+		f := v.followers[0]
+		v.followers = slices.Delete(v.followers, 0, 1)
+		if !f.early.hasFailed() {
+			w.sendAhead()
+		}
+		return f
+	}
 	for now := time.Now(); len(w.queue) > 0; {
 		if b.life.Err() == nil && now.Before(w.queue[0].deadline) {
 			break
@@ -74,10 +88,14 @@ func (w *Writer) take() []*Pending {
 		w.queue, w.running = nil, false
 		return nil
 	}
+	return &flight{appends: w.popBatch()}
+}
+
+func (w *Writer) popBatch() []*Pending {
 	count, bytes, records := 0, 0, 0
 	for _, p := range w.queue {
 		bytes, records = bytes+p.bytes, records+len(p.records)
-		full := bytes > b.options.BatchBytes || records > batchRecordsMax
+		full := bytes > w.buffer.options.BatchBytes || records > batchRecordsMax
 		if count > 0 && (full || p.apart || w.queue[0].apart) {
 			break
 		}
@@ -90,37 +108,55 @@ func (w *Writer) pop(count int) []*Pending {
 	first := slices.Clone(w.queue[:count])
 	clear(w.queue[:count])
 	w.queue = w.queue[count:]
+	w.queueBytes -= bytesOf(first)
 	return first
+}
+
+func (w *Writer) requeue(appends []*Pending) {
+	w.queue, w.queueBytes = append(appends, w.queue...), w.queueBytes+bytesOf(appends)
+}
+
+func bytesOf(appends []*Pending) (bytes int) {
+	for _, p := range appends {
+		bytes += p.bytes
+	}
+	return bytes
+}
+
+func (w *Writer) stampFlight(f *flight, id int64, epoch int32, sequence int64) {
+	first := f.appends[0]
+	entry := &pb.AppendBatchRequest_Partition{
+		Partition: &w.at.index, ExpectedOffset: first.expected, SameKeys: first.sameKeys,
+		LeaderEpoch: first.leaderEpoch, Producer: &pb.ProducerStamp{
+			ProducerId: &id, ProducerEpoch: &epoch, BaseSequence: &sequence}}
+	for _, p := range f.appends {
+		entry.Records = append(entry.Records, p.records...)
+	}
+	f.try = attempt{at: w.at, topicID: w.topicID, entry: entry, bytes: bytesOf(f.appends)}
+	f.sentAt = time.Now()
 }
 
 // write decides the appends of a batch. If it puts them back into the queue instead, for another
 // stamp, it returns the reason, unless they only need batches of their own.
-func (w *Writer) write(ctx context.Context, batch []*Pending) *Error {
+func (w *Writer) write(ctx context.Context, f *flight) *Error {
 	if w.stamp.needsNewID {
 		id, _, failure := w.buffer.client.initProducer(ctx, &pb.InitProducerRequest{})
 		if failure != nil {
-			return w.handleFailure(batch, failure.with(ErrRefused), verdict{})
+			return w.handleFailure(f.appends, failure.with(ErrRefused), verdict{})
 		}
 		w.stamp = stamp{identity: id}
 	}
-	next := w.stamp
-	entry := &pb.AppendBatchRequest_Partition{
-		Partition: &w.at.index, ExpectedOffset: batch[0].expected, SameKeys: batch[0].sameKeys,
-		LeaderEpoch: batch[0].leaderEpoch, Producer: &pb.ProducerStamp{
-			ProducerId: &next.id, ProducerEpoch: &next.epoch, BaseSequence: &next.sequence}}
-	bytes := 0
-	for _, p := range batch {
-		entry.Records = append(entry.Records, p.records...)
-		bytes += p.bytes
+	if f.early == nil {
+		w.stampFlight(f, w.stamp.id, w.stamp.epoch, w.stamp.sequence)
 	}
-	committed, failure, indeterminate := w.deliver(ctx, attempt{
-		at: w.at, topicID: w.topicID, entry: entry, bytes: bytes})
+	entry := f.try.entry
+	committed, failure, indeterminate := w.deliver(ctx, f)
 	if failure == nil {
 		w.stamp.sequence += int64(len(entry.Records))
 		if w.onCommit != nil {
 			w.onCommit(entry.Records, committed)
 		}
-		w.commit(batch, committed)
+		w.commit(f, committed)
 		return nil
 	}
 	failure = failure.with(outcomeOf(failure, indeterminate, entry))
@@ -128,18 +164,48 @@ func (w *Writer) write(ctx context.Context, batch []*Pending) *Error {
 	if entry.SameKeys && unmet && failure.outcome == ErrRefused && failure.cause == nil {
 		failure.cause = ErrConflict
 	}
-	return w.handleFailure(batch, failure, w.stamp.judge(failure, len(batch)))
+	followers, before := w.takeFollowers(), w.stamp
+	v := w.stamp.judge(failure, len(f.appends))
+	if len(followers) > 0 && w.stamp == before {
+		w.stamp.raise()
+	}
+	if failure.outcome == ErrRefused {
+		w.recall(followers)
+	} else {
+		defer w.settleFollowers(followers)
+	}
+	return w.handleFailure(f.appends, failure, v)
+}
+
+// sendingContext limits all attempts of a batch. A transfer, or the queue behind one, could
+// otherwise outlast the batch's time by minutes.
+func (w *Writer) sendingContext(f *flight) (context.Context, context.CancelFunc) {
+	return context.WithDeadline(w.buffer.life, f.deadline().Add(attemptTimeMin+answerGrace))
+}
+
+func attemptTimeUntil(deadline time.Time, limit time.Duration) time.Duration {
+	return min(max(time.Until(deadline), attemptTimeMin), limit)
 }
 
 // deliver repeats a batch until it is committed, fails permanently, or its time is over. It reports
 // whether an attempt may have reached the log.
 func (w *Writer) deliver(
-	ctx context.Context, try attempt,
+	ctx context.Context, f *flight,
 ) (_ *pb.AppendBatchResponse_Committed, _ *Error, indeterminate bool) {
-	client := w.buffer.client
-	deadline, _ := ctx.Deadline()
-	// A transfer, or the queue behind one, could otherwise outlast the batch's time by minutes.
-	sending, cancel := context.WithDeadline(w.buffer.life, deadline.Add(attemptTimeMin+answerGrace))
+	if f.early != nil {
+		r := w.awaitEarly(f)
+		if r.failure == nil {
+			w.leader = r.committed.GetLeaderId()
+			return r.committed, nil, false
+		}
+		// The failure may be due to the batches before this one, so it decides nothing.
+		w.closeWindow(f)
+		if indeterminate = r.failure.outcome == ErrUnknown; ctx.Err() != nil {
+			return nil, interrupted(ctx, r.failure), indeterminate
+		}
+	}
+	client, try := w.buffer.client, f.try
+	sending, cancel := w.sendingContext(f)
 	defer cancel()
 	try.pace.transfer = try.bytes > promptBytesMax
 	w.buffer.mutex.Lock()
@@ -147,14 +213,13 @@ func (w *Writer) deliver(
 	alone := w.lastFailure != nil
 	w.buffer.mutex.Unlock()
 	for failures := 0; ; failures++ {
-		node, limit := client.nodes.plan(w.leader)
-		try.timeout = min(max(time.Until(deadline), attemptTimeMin), limit)
-		result := client.gathererOf(node).send(sending, try, alone)
+		result := w.attemptOnce(sending, f, try, alone)
 		w.leader = result.committed.GetLeaderId()
 		failure := result.failure
 		if failure == nil {
 			return result.committed, nil, false
 		}
+		w.closeWindow(f)
 		if r := result.route; r != nil {
 			// A node that is cut off from its peers answers probes, but would hold the retry too.
 			try.avoid, _ = r.taken()
@@ -180,6 +245,19 @@ func (w *Writer) deliver(
 			return nil, interrupted(ctx, failure), indeterminate
 		}
 	}
+}
+
+func (w *Writer) attemptOnce(ctx context.Context, f *flight, try attempt, alone bool) result {
+	node, limit := w.buffer.client.nodes.plan(w.leader)
+	g := w.buffer.client.gathererOf(node)
+	if try.timeout = attemptTimeUntil(f.deadline(), limit); alone {
+		return g.sendAlone(ctx, try)
+	}
+	posted := g.post(try)
+	if !f.sentAt.IsZero() && !w.stamp.named && !f.appends[0].apart {
+		w.openWindow(posted)
+	}
+	return posted.await(ctx)
 }
 
 // outcomeOf judges all attempts of a batch together, by the last failure.
@@ -223,13 +301,11 @@ func (s *stamp) judge(failure *Error, appends int) verdict {
 		s.needsNewID = !s.named
 		return verdict{stop: s.named, resend: refused && !s.named}
 	case !refused || reason == "OUT_OF_ORDER_SEQUENCE":
-		// The next epoch fences attempts that may still arrive. Only InitProducer gives one to a
-		// name, and that would fence a successor.
+		// Only InitProducer gives a name its next epoch, and that would fence a successor.
 		if s.named {
 			return verdict{stop: true}
 		}
-		s.needsNewID = s.epoch == math.MaxInt32
-		s.epoch, s.sequence = s.epoch+1, 0
+		s.raise()
 		return verdict{resend: refused}
 	case reason == "RECORD_TOO_LARGE" || reason == "INVALID_REQUEST":
 		return verdict{resend: appends > 1, apart: true}
@@ -247,7 +323,7 @@ func (w *Writer) handleFailure(batch []*Pending, failure *Error, v verdict) *Err
 		}
 		return nil
 	}
-	w.queue = append(batch, w.queue...)
+	w.requeue(batch)
 	if !v.apart {
 		w.lastFailure = failure
 		return failure
@@ -258,12 +334,15 @@ func (w *Writer) handleFailure(batch []*Pending, failure *Error, v verdict) *Err
 	return nil
 }
 
-func (w *Writer) commit(batch []*Pending, answer *pb.AppendBatchResponse_Committed) {
+func (w *Writer) commit(f *flight, answer *pb.AppendBatchResponse_Committed) {
 	w.buffer.mutex.Lock()
 	defer w.buffer.mutex.Unlock()
-	w.lastFailure, w.concurrent = nil, len(batch)+len(w.queue) > 1
+	if !w.stamp.named {
+		w.window.noteCommit(f, answer.GetLeaderId())
+	}
+	w.lastFailure, w.concurrent = nil, len(f.appends)+len(w.queue) > 1
 	next := Position{w.topicID, answer.GetBaseOffset(), answer.GetLeaderEpoch()}
-	for _, p := range batch {
+	for _, p := range f.appends {
 		first := next.Offset
 		next.Offset += int64(len(p.records))
 		w.buffer.settle(p, Committed{w.at.topic, w.at.index, first, next}, nil)

@@ -20,8 +20,8 @@ import (
 const (
 	// A stream carries one request at a time.
 	streamsMax = 16
-	// So many requests may always be in flight.
-	requestsFree = 4
+	// So many requests may always be in flight, so that one writer can fill its window.
+	requestsFree = 1 + followersMax
 	// Further ones may while fewer than two count. A request counts while it is young, so that
 	// neither a long round trip nor a partition without a leader limits the others.
 	countedMax = 2
@@ -44,10 +44,46 @@ type attempt struct {
 	entry   *pb.AppendBatchRequest_Partition
 	bytes   int
 	timeout time.Duration
-	result  chan result
 	// The link of the last failure, which a call of its own takes last. May be nil.
 	avoid *link
 	pace  pace
+
+	// Only an attempt that was posted has these. The gatherer's mutex guards the time.
+	gatherer *gatherer
+	leftAt   time.Time
+	// Closed when the result is set.
+	done   chan struct{}
+	result result
+}
+
+func (a *attempt) isDone() bool {
+	select {
+	case <-a.done:
+		return true
+	default:
+		return false
+	}
+}
+
+func (a *attempt) hasFailed() bool { return a.isDone() && a.result.failure != nil }
+
+// await returns as soon as the context ends, and then takes the attempt back if it still can.
+func (a *attempt) await(ctx context.Context) result {
+	select {
+	case <-a.done:
+	case <-ctx.Done():
+	}
+	if a.isDone() {
+		return a.result
+	}
+	g := a.gatherer
+	g.mutex.Lock()
+	defer g.mutex.Unlock()
+	if i := slices.Index(g.queue, a); i >= 0 {
+		g.queue = slices.Delete(g.queue, i, i+1)
+		return result{failure: interrupted(ctx, nil).with(ErrRefused)}
+	}
+	return result{failure: interrupted(ctx, nil).with(ErrUnknown)}
 }
 
 type result struct {
@@ -115,33 +151,34 @@ func yieldWhileGrowing[T any](mutex *sync.Mutex, queue *[]T) {
 	}
 }
 
-// send returns as soon as the context ends. An attempt that goes alone has a call of its own.
-func (g *gatherer) send(ctx context.Context, try attempt, alone bool) result {
-	if alone {
-		answer, r, failure := g.call(ctx, g.requestOf([]*attempt{&try}),
-			routeOptions{avoid: try.avoid, pace: try.pace})
-		if failure != nil {
-			return result{failure: failure, route: r}
-		}
-		return resultOf(entriesOf(answer)[try.at]).via(r)
+// sendAlone gives the attempt a call of its own.
+func (g *gatherer) sendAlone(ctx context.Context, try attempt) result {
+	answer, r, failure := g.call(ctx, g.requestOf([]*attempt{&try}),
+		routeOptions{avoid: try.avoid, pace: try.pace})
+	if failure != nil {
+		return result{failure: failure, route: r}
 	}
-	try.result = make(chan result, 1)
-	g.mutex.Lock()
-	g.queue = append(g.queue, &try)
-	g.wakeWorker()
-	g.mutex.Unlock()
-	select {
-	case r := <-try.result:
-		return r
-	case <-ctx.Done():
-	}
+	return resultOf(entriesOf(answer)[try.at]).via(r)
+}
+
+// post queues the attempt for a shared request. The caller must await it.
+func (g *gatherer) post(try attempt) *attempt {
+	try.gatherer, try.done = g, make(chan struct{})
 	g.mutex.Lock()
 	defer g.mutex.Unlock()
-	if i := slices.Index(g.queue, &try); i >= 0 {
-		g.queue = slices.Delete(g.queue, i, i+1)
-		return result{failure: interrupted(ctx, nil).with(ErrRefused)}
+	g.queue = append(g.queue, &try)
+	g.wakeWorker()
+	return &try
+}
+
+// timeSinceLeaving returns 0 while the attempt is in the queue.
+func (g *gatherer) timeSinceLeaving(try *attempt) time.Duration {
+	g.mutex.Lock()
+	defer g.mutex.Unlock()
+	if try.leftAt.IsZero() {
+		return 0
 	}
-	return result{failure: interrupted(ctx, nil).with(ErrUnknown)}
+	return time.Since(try.leftAt)
 }
 
 // hasRoom tells whether a further request may leave. The caller holds the mutex.
@@ -190,10 +227,11 @@ func (g *gatherer) serve(stream *appendStream, tries []*attempt, bytes int) {
 	entries := entriesOf(answer)
 	for _, try := range tries {
 		if failure != nil {
-			try.result <- result{failure: failure, shared: true, route: r}
+			try.result = result{failure: failure, shared: true, route: r}
 		} else {
-			try.result <- resultOf(entries[try.at]).via(r)
+			try.result = resultOf(entries[try.at]).via(r)
 		}
+		close(try.done)
 	}
 	g.mutex.Lock()
 	defer g.mutex.Unlock()
@@ -224,14 +262,14 @@ func (g *gatherer) take() (tries []*attempt, bytes int) {
 		g.idle++
 		return nil, 0
 	}
-	named := map[partitionName]bool{}
+	named, now := map[partitionName]bool{}, time.Now()
 	for _, try := range g.queue {
 		full := bytes+try.bytes > requestBytesMax || len(tries) == requestBatchesMax
 		// Two producers may write to one partition, which a request must not name twice.
 		if len(tries) > 0 && (full || named[try.at]) {
 			break
 		}
-		tries, named[try.at] = append(tries, try), true
+		tries, named[try.at], try.leftAt = append(tries, try), true, now
 		bytes += try.bytes
 	}
 	g.queue = slices.Delete(g.queue, 0, len(tries))

@@ -16,9 +16,9 @@ func TestRequestsInFlightToADistantNode(t *testing.T) {
 		pause time.Duration
 		want  int32
 	}{
-		"young requests make batches gather": {1, time.Microsecond, 4},
+		"young requests make batches gather": {1, time.Microsecond, 5},
 		"old requests do not":                {1, 20 * time.Millisecond, 16},
-		"unless they are large":              {200 << 10, 20 * time.Millisecond, 4},
+		"unless they are large":              {200 << 10, 20 * time.Millisecond, 5},
 	} {
 		t.Run(name, timeless(func(t *testing.T) {
 			var requests atomic.Int32

@@ -16,7 +16,8 @@ type ProducerOptions struct {
 	// BufferBytes limits the memory for appends without an outcome, 32 MiB by default. While it is
 	// used up, new appends wait. A single append may be larger if the producer holds no other one.
 	BufferBytes int
-	// BatchBytes limits a batch of several appends, 512 KiB by default and 4 MiB at most.
+	// BatchBytes limits a batch of several appends, 512 KiB by default and 4 MiB at most. A partition
+	// takes at most five batches in each round trip, so raise it for a distant cluster.
 	BatchBytes int
 	// Timeout is how long an append may wait to be sent, 30 seconds by default. A batch is repeated
 	// until the time of its newest append is over, and its last attempt may take two seconds more.

@@ -27,9 +27,10 @@ const (
 //   - The records of one append are in one batch, so the log has all of them or none.
 //   - The writer ends with [ErrTopicReplaced] if the topic is restored or created again.
 //
-// Batches form without a timer: appends gather while the batch before them is on its way. The
-// batches for one leader share a request, so a partition that loses its majority delays the others
-// once, by six seconds at most.
+// Batches form without a timer: appends gather while the batches before them are on their way. A
+// [Producer] keeps up to five in flight, so an outage beyond [ProducerOptions.Timeout] can leave
+// five unknown. A [NamedProducer] and a [Shard] keep one. The batches for one leader share a
+// request, so a partition that loses its majority delays the others once, by six seconds at most.
 type Writer struct {
 	buffer  *buffer
 	at      partitionName
@@ -42,7 +43,9 @@ type Writer struct {
 	onCommit func([]*pb.Record, *pb.AppendBatchResponse_Committed)
 
 	// The buffer's mutex guards these.
-	queue []*Pending
+	queue      []*Pending
+	queueBytes int
+	window     window
 	// Whether a goroutine works on the queue.
 	running bool
 	// The answer to all later appends; nil while the writer works.
@@ -126,7 +129,8 @@ func (w *Writer) enqueue(ctx context.Context, p *Pending, records []Record) *Pen
 		return p
 	}
 	b.open[p] = struct{}{}
-	w.queue = append(w.queue, p)
+	w.queue, w.queueBytes = append(w.queue, p), w.queueBytes+p.bytes
+	w.sendAhead()
 	return p
 }
 
@@ -167,7 +171,7 @@ func (w *Writer) withdraw(ctx context.Context, p *Pending) *Error {
 	defer w.buffer.mutex.Unlock()
 	failure := interrupted(ctx, w.lastFailure)
 	if i := slices.Index(w.queue, p); i >= 0 {
-		w.queue = slices.Delete(w.queue, i, i+1)
+		w.queue, w.queueBytes = slices.Delete(w.queue, i, i+1), w.queueBytes-p.bytes
 		w.fail([]*Pending{p}, failure.with(ErrRefused))
 	} else if _, open := w.buffer.open[p]; open {
 		return w.describe(failure.with(ErrUnknown))
@@ -200,7 +204,5 @@ func (w *Writer) stop(failure *Error) {
 	if w.onEnd != nil {
 		w.onEnd(w.ended)
 	}
-	waiting := w.queue
-	w.queue = nil
-	w.fail(waiting, w.ended)
+	w.fail(w.pop(len(w.queue)), w.ended)
 }
