@@ -72,9 +72,10 @@ func (lostLock) Unwrap() error { return ErrLost }
 var errNotRenewed = errors.New("it was not renewed within its TTL")
 
 // Lock waits until it holds a key, calls work once, and deletes the key, also after a panic. The
-// topic needs key.leases=true. Waiters take turns, and outlast any outage until their context
-// ends. The lock is not reentrant: a second call for the key waits for the first. The options may
-// be nil.
+// topic needs key.leases=true. Waiters get the lock in their order, if the nodes have version 0.8.0
+// or newer, and outlast any outage until their context ends. A call that does not wait, or has less
+// than half a second left, takes a free lock out of turn. The lock is not reentrant: a second call
+// for the key waits for the first. The options may be nil.
 //
 // The function's context ends with that of the caller, or with the cause [ErrLost]. The key is
 // renewed until the function returns. Lock returns ErrLost if the lock was lost by then, and
@@ -89,9 +90,9 @@ func (kv *KV) Lock(
 		return failure.with(ErrRefused).during(action)
 	}
 	turn := kv.newTurn(key)
-	defer turn.end()
 	failure := l.acquire(ctx, turn)
-	if turn.endWait(failure == nil); failure != nil {
+	defer turn.end(failure == nil)
+	if failure != nil {
 		l.abandon(ctx)
 		return failure.with(ErrRefused).during(action)
 	}
@@ -159,10 +160,10 @@ func (l *Lock) acquire(ctx context.Context, turn *lockTurn) *Error {
 	ctx, waiting, release := l.limits(ctx)
 	defer release()
 	isWaitOver := func() bool { return waiting.Err() != nil && ctx.Err() == nil }
-	turn.standBack(waiting)
+	defer turn.beginWait(waiting)()
 	for failures := 0; ctx.Err() == nil; {
 		renews := l.value != nil
-		failure, again := l.claim(ctx, failures)
+		failure, again := l.claim(ctx, turn, failures)
 		switch age := time.Since(l.sentAt); {
 		case failure == nil && (age < l.options.TTL/3 || renews && age < l.leaseTime()):
 			return nil
@@ -192,11 +193,11 @@ func (l *Lock) acquire(ctx context.Context, turn *lockTurn) *Error {
 
 // claim makes one attempt to acquire, or to renew a value that the key may have. It also reports
 // whether a failure may pass.
-func (l *Lock) claim(ctx context.Context, failures int) (*Error, bool) {
-	renews, conditions := l.value != nil, l.ifHeld()
+func (l *Lock) claim(ctx context.Context, turn *lockTurn, failures int) (*Error, bool) {
+	renews, conditions, kind := l.value != nil, l.ifHeld(), noTurn
 	if !renews {
 		l.value, l.topicID, l.token = newLockValue(l.options.Holder), nil, Token{}
-		conditions = []Condition{{Key: l.key, IfAbsent: true}}
+		conditions, kind = []Condition{{Key: l.key, IfAbsent: true}}, turn.next()
 	}
 	sentAt := time.Now()
 	var answer *pb.TxnResponse
@@ -207,7 +208,7 @@ func (l *Lock) claim(ctx context.Context, failures int) (*Error, bool) {
 		defer close(done)
 		ctx, release := l.kv.client.bind(context.WithoutCancel(ctx))
 		defer release()
-		answer, failure, again = l.send(ctx, l.put(conditions), failures)
+		answer, failure, again = l.send(ctx, l.put(conditions), kind, failures)
 	})
 	select {
 	case <-done:
@@ -249,7 +250,7 @@ func (l *Lock) abandon(ctx context.Context) {
 func (l *Lock) renew() {
 	for failures := 0; sleep(l.life, l.options.TTL/3-l.age()) && l.Held(); {
 		sentAt := time.Now()
-		switch _, failure, _ := l.send(l.life, l.put(l.ifHeld()), failures); {
+		switch _, failure, _ := l.send(l.life, l.put(l.ifHeld()), noTurn, failures); {
 		case failure == nil:
 			l.extend(sentAt)
 			failures = 0
@@ -288,7 +289,7 @@ func (l *Lock) release(ctx context.Context, limit time.Duration, held bool) (los
 	failures, inDoubt := 0, orZero(failure).outcome == ErrUnknown
 	if !held || failure != nil && !l.provesLoss(failure) {
 		_, failure = retryLoop(ctx, l.kv.client, func(ctx context.Context) (any, *Error, bool) {
-			_, failure, again := l.send(ctx, deletion, failures)
+			_, failure, again := l.send(ctx, deletion, noTurn, failures)
 			failures, inDoubt = failures+1, inDoubt || orZero(failure).outcome == ErrUnknown
 			return nil, failure, again
 		})
@@ -342,11 +343,14 @@ func (l *Lock) put(conditions []Condition) Txn {
 }
 
 // send makes one attempt, after so many failures in a row.
-func (l *Lock) send(ctx context.Context, txn Txn, failures int) (*pb.TxnResponse, *Error, bool) {
+func (l *Lock) send(
+	ctx context.Context, txn Txn, turn pb.Turn, failures int,
+) (*pb.TxnResponse, *Error, bool) {
 	request, failure := l.kv.requestOf(txn, l.topicID)
 	if failure != nil {
 		return nil, failure, false
 	}
+	request.Turn = turn
 	c, w := l.kv.client, routeOptions{avoid: l.avoid}
 	if failures == 0 {
 		w.avoid = nil

@@ -148,11 +148,7 @@ func TestEachAttemptToAcquireHasANewValue(t *testing.T) {
 		first := s.next("acquire", connectionLost)
 		expectEqual(s.T, s.next("renew", conditionFalse), first)
 		second := s.next("acquire", conditionFalse)
-		watch := <-s.calls
-		watch.answer(`reset: true`, `entries {key: "k" value: "other"} synced: true`, `reset: true`)
-		time.Sleep(time.Second)
-		expectEqual(s.T, len(s.calls), 0)
-		watch.answer(`synced: true`)
+		(<-s.calls).answer(`called: true`)
 		third := s.next("acquire", connectionLost)
 		expectEqual(s.T, len(map[string]bool{first: true, second: true, third: true}), 3)
 		s.cancel()

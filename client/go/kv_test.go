@@ -38,7 +38,7 @@ func (c keyCall) answer(answers ...any) {
 	synctest.Wait()
 }
 
-// keyPuppet returns a KV whose node shows each call of KeyService and CommitService to the test.
+// keyPuppet returns a KV whose node shows each call about keys to the test.
 func keyPuppet(t *testing.T, options ...grpc.DialOption) (*KV, chan keyCall) {
 	calls := make(chan keyCall, 999)
 	server := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
@@ -49,6 +49,8 @@ func keyPuppet(t *testing.T, options ...grpc.DialOption) (*KV, chan keyCall) {
 			pb.KeyService_Txn_FullMethodName:       {&pb.TxnRequest{}, &pb.TxnResponse{}},
 			pb.KeyService_Watch_FullMethodName:     {&pb.WatchRequest{}, &pb.WatchResponse{}},
 			pb.CommitService_Commit_FullMethodName: {&pb.CommitRequest{}, &pb.CommitResponse{}},
+
+			pb.TurnService_AwaitTurn_FullMethodName: {&pb.AwaitTurnRequest{}, &pb.AwaitTurnResponse{}},
 		}[method]
 		call := keyCall{pair[0], make(chan any, 99)}
 		if err := stream.RecvMsg(call.request); err != nil {

@@ -1,38 +1,36 @@
 package quorum
 
-// Decides when a waiter tries to acquire a lock (docs/client-contract.md, "Taking turns").
-//
-// A lock is one key, so its waiters cannot see each other, and the last holder would win each race.
-// So clients take turns in rounds. Once a client's round is over, its next call rests until the key
-// has stayed absent for a while. That happens only when all other waiters have had their turn, and
-// rest or yield. Those that rest see this gap, and begin the next round. No rule here affects
-// exclusion.
+// Decides when a waiter tries to acquire a lock. The waiters queue at the key's leader
+// (proto/quorum/v1/turn.proto). The queue only advises, so no rule here affects exclusion.
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"math"
 	"math/rand/v2"
 	"sync"
 	"time"
+
+	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/types/known/durationpb"
 )
 
 const (
-	roundTime = 1500 * time.Millisecond
-	// A rest takes a twentieth of the time of a client that has no rival.
-	loneRoundTime = 3 * time.Second
-	restTime      = 150 * time.Millisecond
-	// Shorter than a rest, so that the waiters that lose the next race have seen the gap too.
-	gapTime = 120 * time.Millisecond
-	// So many holders end a round early. They also end a rest, because clients that never rest may
-	// leave no gap.
-	holdersMax     = 64
-	yieldMin       = 40 * time.Millisecond
-	jitterFirst    = 10 * time.Millisecond
-	jitterStepsMax = 4
-	// A call with less time left neither rests nor yields, so that it gets a free lock.
+	noTurn = pb.Turn_TURN_UNSPECIFIED
+
+	turnWaitMin, turnWaitMax = 10 * time.Millisecond, 2 * time.Second
+	// A call with less time left ignores the queue, so that it still gets a free lock.
 	hurryTime = 500 * time.Millisecond
+
+	// How long a client does without the queue, after a node was too old or too busy for it.
+	noQueueTime = time.Minute
+	// Without the queue, all waiters see a deletion at the same moment.
+	lockJitterMax = 10 * time.Millisecond
+	// Without the queue, the last holder would win each race.
+	lockYieldTime = 200 * time.Millisecond
+	// A client that wins each race meets no conflict. So after this time in a loop, it asks whether
+	// there is a queue, and yields if there is none.
+	lockStreakMax = 3 * time.Second
 )
 
 type lockName struct {
@@ -44,44 +42,40 @@ type lockName struct {
 // lockLines has the lines of a client. Its mutex guards their fields too.
 type lockLines struct {
 	sync.Mutex
-	byName map[lockName]*lockLine
+	byName       map[lockName]*lockLine
+	noQueueUntil time.Time
 }
 
-// lockLine is shared by a client's calls for one lock. It outlives the last by loneRoundTime.
+func (l *lockLines) hasQueue() bool {
+	l.Lock()
+	defer l.Unlock()
+	return !time.Now().Before(l.noQueueUntil)
+}
+
+// lockLine is shared by a client's calls for one lock. Only the first waiter asks the cluster,
+// because each wait takes a stream, and proxies limit these. The line outlives a turn by
+// lockYieldTime.
 type lockLine struct {
 	// Has a value while a waiter asks the cluster. The others block on it, in their order.
-	front  chan struct{}
-	calls  int
-	expiry *time.Timer
-
-	roundEnd     time.Time
-	roundHolders int
-	// When the client has last acquired or released the lock.
-	usedAt time.Time
-	// The head start of the others, if the last turn had a rival.
-	yield time.Duration
-}
-
-func (l *lockLine) beginRound(length time.Duration) {
-	l.roundEnd, l.roundHolders = time.Now().Add(length), 0
-}
-
-func (l *lockLine) isRoundOver() bool {
-	return time.Now().After(l.roundEnd) || l.roundHolders >= holdersMax
+	front                   chan struct{}
+	calls                   int
+	streakSince, yieldUntil time.Time
 }
 
 // lockTurn is the place of one call in its line.
 type lockTurn struct {
 	kv    *KV
-	key   string
+	name  lockName
 	lines *lockLines
 	line  *lockLine
+	began time.Time
+	// Ends at hurryAt, which is zero if the call has no limit.
+	queueing context.Context
+	hurryAt  time.Time
 
-	began, wokeAt, acquiredAt time.Time
-	isFront, resting, rested  bool
-	// The holders that the call has seen, and its attempts that have met one.
-	holders, conflicts int
-	lastHolder         []byte
+	isFront, called bool
+	// Whether the last attempt had a place in the queue, and whether any has met a holder.
+	queued, contended bool
 }
 
 func (kv *KV) newTurn(key string) *lockTurn {
@@ -91,161 +85,167 @@ func (kv *KV) newTurn(key string) *lockTurn {
 	}
 	lines.Lock()
 	defer lines.Unlock()
-	line := lines.byName[name]
-	if line == nil {
-		line = &lockLine{front: make(chan struct{}, 1), roundEnd: time.Now().Add(roundTime)}
-		line.expiry = time.AfterFunc(loneRoundTime, func() {
-			lines.Lock()
-			defer lines.Unlock()
-			if line.calls == 0 && lines.byName[name] == line {
-				delete(lines.byName, name)
-			}
-		})
-		lines.byName[name] = line
+	if lines.byName[name] == nil {
+		lines.byName[name] = &lockLine{front: make(chan struct{}, 1), streakSince: time.Now()}
 	}
-	line.calls++
-	return &lockTurn{kv: kv, key: key, lines: lines, line: line, began: time.Now(),
-		resting: line.isRoundOver()}
+	lines.byName[name].calls++
+	return &lockTurn{kv: kv, name: name, lines: lines, line: lines.byName[name], began: time.Now()}
 }
 
-// standBack precedes the first attempt, which reports any error.
-func (t *lockTurn) standBack(ctx context.Context) {
-	if len(t.line.front) == 0 && t.dueSince(ctx).IsZero() || !t.reachFront(ctx) {
-		return
+// beginWait precedes the first attempt. The caller must call the result when it stops waiting.
+func (t *lockTurn) beginWait(waiting context.Context) (endWait func()) {
+	// A deadline would make the pool avoid a node that merely holds the wait, as it should.
+	var hurry context.CancelFunc
+	t.queueing, hurry = context.WithCancel(waiting)
+	stopTimer := func() bool { return false }
+	if limit, limited := waiting.Deadline(); limited {
+		t.hurryAt = limit.Add(-hurryTime)
+		if stopTimer = time.AfterFunc(time.Until(t.hurryAt), hurry).Stop; time.Until(t.hurryAt) <= 0 {
+			hurry()
+		}
 	}
-	if usedAt := t.dueSince(ctx); !usedAt.IsZero() {
-		_ = t.watch(ctx, usedAt)
+	if t.reachFront(t.queueing) {
+		t.standBack()
+	}
+	return func() {
+		stopTimer()
+		if hurry(); t.isFront {
+			<-t.line.front
+		}
 	}
 }
 
-// dueSince returns the time of the client's last use, unless the pause after it is over.
-func (t *lockTurn) dueSince(ctx context.Context) time.Time {
-	pause := t.pause(ctx)
+// standBack gives the others a chance if the cluster has no queue.
+func (t *lockTurn) standBack() {
 	t.lines.Lock()
-	defer t.lines.Unlock()
-	if time.Since(t.line.usedAt) >= pause {
-		return time.Time{}
+	yield, inStreak := time.Until(t.line.yieldUntil), time.Since(t.line.streakSince) > lockStreakMax
+	if inStreak {
+		t.line.streakSince = time.Now()
 	}
-	return t.line.usedAt
-}
-
-// awaitChance follows a conflict.
-func (t *lockTurn) awaitChance(ctx context.Context) *Error {
-	t.conflicts++
-	if !t.reachFront(ctx) {
-		return interrupted(ctx, nil)
+	t.lines.Unlock()
+	if inStreak {
+		if t.awaitCall(); !t.lines.hasQueue() {
+			yield = lockYieldTime
+		}
 	}
-	if t.conflicts > jitterStepsMax && time.Since(t.wokeAt) > restTime {
-		// The attempt was slow, so a crowd of waiters may be overloading the cluster.
-		sleep(ctx, rand.N(backoffMax))
+	if yield > 0 {
+		sleep(t.queueing, yield)
 	}
-	defer func() { t.wokeAt = time.Now() }()
-	return t.watch(ctx, time.Time{})
 }
 
 func (t *lockTurn) reachFront(ctx context.Context) bool {
 	if !t.isFront && ctx.Err() == nil {
 		select {
 		case t.line.front <- struct{}{}:
-			t.lines.Lock()
-			defer t.lines.Unlock()
-			t.isFront, t.resting = true, t.line.isRoundOver()
+			t.isFront = true
 		case <-ctx.Done():
 		}
 	}
 	return ctx.Err() == nil
 }
 
-// watch returns once the key has stayed absent for the pause. Unless absentAt is zero, the key
-// counts as absent since then, so that a slow watch cannot delay a free lock.
-func (t *lockTurn) watch(ctx context.Context, absentAt time.Time) (failure *Error) {
-	watching, wake := context.WithCancel(ctx)
-	defer wake()
-	timer := time.AfterFunc(math.MaxInt64, wake)
-	defer timer.Stop()
-	if !absentAt.IsZero() {
-		timer.Reset(t.pause(ctx) - time.Since(absentAt))
+// next returns the field `turn` of the next attempt to acquire.
+func (t *lockTurn) next() pb.Turn {
+	hasQueue := t.lines.hasQueue()
+	switch t.queued = hasQueue && t.queueing.Err() == nil; {
+	case !hasQueue:
+		return noTurn
+	case t.called || !t.queued:
+		return pb.Turn_TURN_TAKE
 	}
-	for changes, err := range t.kv.WatchKey(watching, t.key) {
-		if errors.As(err, &failure) {
-			break
-		}
-		switch entry, taken := changes.Rows[t.key]; {
-		case taken:
-			timer.Stop()
-			t.noteAbsence(absentAt)
-			absentAt = time.Time{}
-			if !bytes.Equal(entry.Value, t.lastHolder) {
-				t.holders, t.lastHolder = t.holders+1, entry.Value
-			}
-		case absentAt.IsZero():
-			absentAt = time.Now()
-			timer.Reset(t.pause(ctx))
-		}
+	return pb.Turn_TURN_YIELD
+}
+
+// awaitChance follows a conflict.
+func (t *lockTurn) awaitChance(waiting context.Context) *Error {
+	if t.called, t.contended = false, true; t.queued {
+		t.awaitCall()
+	} else if t.reachFront(waiting) {
+		return t.awaitAbsence(waiting)
 	}
-	if watching.Err() == nil || ctx.Err() != nil {
-		return failure
+	if waiting.Err() != nil {
+		return interrupted(waiting, nil)
 	}
-	t.noteAbsence(absentAt)
 	return nil
 }
 
-func (t *lockTurn) hasRival() bool { return t.holders+t.conflicts > 0 }
-
-// pause returns the time for which the key must be absent before the next attempt.
-func (t *lockTurn) pause(ctx context.Context) (pause time.Duration) {
-	if deadline, limited := ctx.Deadline(); limited && time.Until(deadline) < hurryTime {
-		return 0
+// awaitCall also returns when the call must hurry, or must do without the queue.
+func (t *lockTurn) awaitCall() {
+	c := t.kv.client
+	var w routeOptions
+	for failures := 0; !t.called && t.lines.hasQueue(); {
+		switch failure := t.ask(&w); {
+		case t.queueing.Err() != nil:
+			return
+		case failure == nil:
+			failures, w = 0, routeOptions{}
+		case failure.Reason != "THROTTLED" && c.retryable(failure) || renewable(failure, false, true):
+			c.backOff(t.queueing, failures, failure.during("await a lock of "+t.kv.topic))
+			failures++
+		default:
+			// A proxy may also deny the call. The next acquire reports an error that concerns the lock.
+			t.lines.Lock()
+			t.lines.noQueueUntil = time.Now().Add(noQueueTime)
+			t.lines.Unlock()
+		}
 	}
-	if t.resting && t.holders < holdersMax {
-		pause = restTime
-	}
-	if t.hasRival() {
-		// All waiters see a deletion at the same moment.
-		return pause + rand.N(jitterFirst*time.Duration(min(max(t.conflicts, 1), jitterStepsMax)))
-	}
-	t.lines.Lock()
-	defer t.lines.Unlock()
-	return pause + t.line.yield
 }
 
-// noteAbsence begins a round if the absence was a gap.
-func (t *lockTurn) noteAbsence(since time.Time) {
-	if t.resting && !since.IsZero() && time.Since(since) >= gapTime {
+// ask makes one AwaitTurn. If that fails, it changes the options to avoid its node.
+func (t *lockTurn) ask(w *routeOptions) *Error {
+	c, timeout := t.kv.client, turnWaitMax
+	if !t.hurryAt.IsZero() {
+		timeout = max(min(timeout, time.Until(t.hurryAt)), turnWaitMin)
+	}
+	r := c.nodes.route(t.queueing, *w)
+	defer r.close()
+	r.require(timeout, timeout+answerGrace)
+	answer, err := c.turns.AwaitTurn(r.ctx, &pb.AwaitTurnRequest{
+		ClusterId: c.clusterID, Topic: t.kv.topic, Partition: t.kv.options.Partition,
+		KeyKind: &pb.AwaitTurnRequest_BinaryKey{BinaryKey: []byte(t.name.key)},
+		Waited:  durationpb.New(time.Since(t.began)), Timeout: durationpb.New(timeout),
+	}, grpc.WaitForReady(true))
+	if t.called = answer.GetCalled(); err == nil {
+		return nil
+	}
+	failure := errorOf(r.statusOf(err))
+	w.avoid, _ = r.taken()
+	w.pace.note(r, failure)
+	return failure
+}
+
+// awaitAbsence returns even if the key is taken again during the pause, because a refused attempt
+// renews the place that callers without a `turn` share.
+func (t *lockTurn) awaitAbsence(ctx context.Context) *Error {
+	for changes, err := range t.kv.WatchKey(ctx, t.name.key) {
+		if failure, failed := errors.AsType[*Error](err); failed {
+			return failure
+		}
+		if _, taken := changes.Rows[t.name.key]; !taken {
+			break
+		}
+	}
+	sleep(ctx, rand.N(lockJitterMax))
+	return nil
+}
+
+// end follows the release, or the end of a call that has not held the lock.
+func (t *lockTurn) end(held bool) {
+	leave := func() {
 		t.lines.Lock()
 		defer t.lines.Unlock()
-		t.resting, t.rested, t.holders = false, true, min(t.holders, 1)
-		t.line.beginRound(roundTime)
-	}
-}
-
-// endWait lets the client's next waiter ask the cluster.
-func (t *lockTurn) endWait(acquired bool) {
-	t.lines.Lock()
-	defer t.lines.Unlock()
-	if now := time.Now(); acquired {
-		if !t.hasRival() && t.rested {
-			t.line.beginRound(loneRoundTime)
-		} else if !t.isFront && t.began.Sub(t.line.usedAt) >= gapTime {
-			t.line.beginRound(roundTime)
-		}
-		t.acquiredAt, t.line.usedAt, t.line.yield = now, now, 0
-	}
-	if t.isFront {
-		t.line.roundHolders += t.holders
-		<-t.line.front
-	}
-}
-
-// end follows the release.
-func (t *lockTurn) end() {
-	t.lines.Lock()
-	defer t.lines.Unlock()
-	if !t.acquiredAt.IsZero() {
-		if t.line.usedAt = time.Now(); t.hasRival() {
-			t.line.yield = min(max(time.Since(t.acquiredAt), yieldMin), restTime)
+		if t.line.calls--; t.line.calls == 0 {
+			delete(t.lines.byName, t.name)
 		}
 	}
-	t.line.calls--
-	t.line.expiry.Reset(loneRoundTime)
+	if !held {
+		leave()
+		return
+	}
+	if t.contended && !t.lines.hasQueue() {
+		t.lines.Lock()
+		t.line.yieldUntil = time.Now().Add(lockYieldTime)
+		t.lines.Unlock()
+	}
+	time.AfterFunc(lockYieldTime, leave)
 }

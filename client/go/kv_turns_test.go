@@ -14,6 +14,9 @@ import (
 
 	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 )
 
 const (
@@ -29,6 +32,26 @@ type lockStore struct {
 	mutex   sync.Mutex
 	value   []byte
 	watches map[chan lockEvent]bool
+	watched int
+	// The start of each wait. It is nil at an older node.
+	waiters map[chan struct{}]time.Time
+	// Whether a waiter is called, and has not acquired yet.
+	calling bool
+}
+
+// callFirst needs the mutex.
+func (s *lockStore) callFirst() {
+	var first chan struct{}
+	for waiter, since := range s.waiters {
+		if first == nil || since.Before(s.waiters[first]) {
+			first = waiter
+		}
+	}
+	if first != nil && s.value == nil && !s.calling {
+		delete(s.waiters, first)
+		close(first)
+		s.calling = true
+	}
 }
 
 type lockEvent struct {
@@ -36,14 +59,19 @@ type lockEvent struct {
 	value []byte
 }
 
-func newLockStore() *lockStore {
-	return &lockStore{writing: make(chan struct{}, 1), watches: map[chan lockEvent]bool{}}
+func newLockStore(hasQueue bool) *lockStore {
+	s := &lockStore{writing: make(chan struct{}, 1), watches: map[chan lockEvent]bool{}}
+	if hasQueue {
+		s.waiters = map[chan struct{}]time.Time{}
+	}
+	return s
 }
 
 // lockNode is a client's way to the store.
 type lockNode struct {
 	pb.UnimplementedKeyServiceServer
 	pb.UnimplementedCommitServiceServer
+	pb.UnimplementedTurnServiceServer
 	*lockStore
 	link time.Duration
 }
@@ -52,6 +80,9 @@ func (s *lockStore) connect(t *testing.T, link time.Duration) *KV {
 	server := grpc.NewServer()
 	pb.RegisterKeyServiceServer(server, lockNode{lockStore: s, link: link})
 	pb.RegisterCommitServiceServer(server, lockNode{lockStore: s, link: link})
+	if s.waiters != nil {
+		pb.RegisterTurnServiceServer(server, lockNode{lockStore: s, link: link})
+	}
 	pb.RegisterLogServiceServer(server, &scriptedLog{})
 	pb.RegisterAdminServiceServer(server, scriptedAdmin{})
 	t.Cleanup(func() { time.Sleep(time.Second) }) // The handlers end.
@@ -63,7 +94,10 @@ func (n lockNode) Txn(_ context.Context, txn *pb.TxnRequest) (*pb.TxnResponse, e
 	defer time.Sleep(n.link)
 	n.writing <- struct{}{}
 	defer func() { <-n.writing }()
-	if !bytes.Equal(txn.Conditions[0].GetIfBinaryValue(), n.value) {
+	n.mutex.Lock()
+	yields := txn.Turn == pb.Turn_TURN_YIELD && (n.calling || len(n.waiters) > 0)
+	n.mutex.Unlock()
+	if yields || !bytes.Equal(txn.Conditions[0].GetIfBinaryValue(), n.value) {
 		return nil, conditionFalse
 	}
 	time.Sleep(lockCommitTime)
@@ -75,7 +109,31 @@ func (n lockNode) Txn(_ context.Context, txn *pb.TxnRequest) (*pb.TxnResponse, e
 	for events := range n.watches {
 		events <- lockEvent{time.Now(), n.value}
 	}
+	n.calling = false
+	n.callFirst()
 	return &pb.TxnResponse{Entries: []*pb.KeyEntry{{}}}, nil
+}
+
+func (n lockNode) AwaitTurn(
+	ctx context.Context, r *pb.AwaitTurnRequest,
+) (*pb.AwaitTurnResponse, error) {
+	time.Sleep(n.link)
+	defer time.Sleep(n.link)
+	called := make(chan struct{})
+	n.mutex.Lock()
+	n.waiters[called] = time.Now().Add(-r.Waited.AsDuration())
+	n.callFirst()
+	n.mutex.Unlock()
+	select {
+	case <-called:
+	case <-time.After(r.Timeout.AsDuration()):
+	case <-ctx.Done():
+	}
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	_, waits := n.waiters[called]
+	delete(n.waiters, called)
+	return &pb.AwaitTurnResponse{Called: !waits}, nil
 }
 
 func (n lockNode) Commit(ctx context.Context, r *pb.CommitRequest) (*pb.CommitResponse, error) {
@@ -88,6 +146,7 @@ func (n lockNode) Watch(_ *pb.WatchRequest, stream pb.KeyService_WatchServer) er
 	events := make(chan lockEvent, 200)
 	n.mutex.Lock()
 	n.watches[events] = true
+	n.watched++
 	events <- lockEvent{time.Now(), n.value}
 	n.mutex.Unlock()
 	defer func() { n.mutex.Lock(); delete(n.watches, events); n.mutex.Unlock() }()
@@ -132,103 +191,152 @@ func takeTurns(t *testing.T, callers []*KV, turns int, hold time.Duration) []int
 	return counts
 }
 
-func TestEachClientGetsItsTurns(t *testing.T) {
-	const long = 200 * time.Millisecond
-	for _, c := range []struct {
-		clients        int
-		lastLink, hold time.Duration
-		turns, least   int
-	}{
-		{2, nearLink, long, 100, 40},
-		{2, farLink, long, 100, 40},
-		// A resting client may take its rival's yield of 150 ms for a gap. Their rounds then stay out
-		// of phase, which leaves a client 100 ms away about a quarter of the turns. The contract
-		// promises only a turn in every round, which takes about 2 s. A farther client misses some.
-		{2, 50 * time.Millisecond, long, 100, 15},
-		{2, 2 * farLink, long, 100, 5},
-		{2, farLink, 0, 1000, 1},
-		{4, farLink, long, 100, 5},
-		{50, farLink, 0, 500, 1},
-		{50, farLink, long, 150, 1},
-	} {
-		t.Run(fmt.Sprint(c.clients, c.lastLink, c.hold), timeless(func(t *testing.T) {
-			store := newLockStore()
-			var callers []*KV
-			for range c.clients - 1 {
+func TestClientsShareALockEvenly(t *testing.T) {
+	for _, clients := range []int{2, 12} {
+		synctest.Test(t, func(t *testing.T) {
+			store := newLockStore(true)
+			callers := []*KV{store.connect(t, farLink)}
+			for range clients - 1 {
 				callers = append(callers, store.connect(t, nearLink))
 			}
-			began := time.Now()
-			counts := takeTurns(t, append(callers, store.connect(t, c.lastLink)), c.turns, c.hold)
-			t.Log(counts, time.Since(began))
-			if slices.Min(counts) < c.least {
-				t.Errorf("a client has had fewer than %d turns", c.least)
-			}
-		}))
+			counts := takeTurns(t, callers, 10*clients, 200*time.Millisecond)
+			expectEqual(t, fmt.Sprint(slices.Compact(counts)), "[10]")
+			expectEqual(t, store.watched, 0)
+		})
 	}
 }
 
-func TestALoneLoopRestsForATwentiethOfItsTime(t *testing.T) {
+func TestClientsShareALockAtOlderNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const turn = 100 * time.Millisecond
-		kv, began := newLockStore().connect(t, 0), time.Now()
-		takeTurns(t, []*KV{kv}, 300, turn-2*lockCommitTime)
-		expectEqual(t, time.Since(began), 300*turn+10*restTime)
-		time.Sleep(loneRoundTime + time.Second)
+		store := newLockStore(false)
+		callers := []*KV{store.connect(t, farLink), store.connect(t, nearLink)}
+		if counts := takeTurns(t, callers, 100, 200*time.Millisecond); slices.Min(counts) < 30 {
+			t.Errorf("got %v", counts)
+		}
+	})
+}
+
+func TestALoneLoopNeverWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		kv, began := newLockStore(true).connect(t, 0), time.Now()
+		takeTurns(t, []*KV{kv}, 50, time.Second-2*lockCommitTime)
+		expectEqual(t, time.Since(began), 50*time.Second)
+		time.Sleep(time.Second)
 		kv.client.lockLines.Lock()
 		defer kv.client.lockLines.Unlock()
 		expectEqual(t, len(kv.client.lockLines.byName), 0)
 	})
 }
 
-func TestAShortLimitStillGetsAFreeLock(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		kv, work := newLockStore().connect(t, 0), holdFor(loneRoundTime, func() {})
-		for _, options := range []*LockOptions{nil, {NoWait: true}, {WaitMax: restTime / 2}} {
-			began := time.Now()
-			expectError(t, kv.Lock(t.Context(), "k", options, work), nil)
-			expectEqual(t, time.Since(began), loneRoundTime+2*lockCommitTime)
-		}
-	})
+// step answers the next call, which must be of this kind: the `turn` of an acquire, or a method.
+func step(t *testing.T, calls chan keyCall, want string, answers ...any) keyCall {
+	t.Helper()
+	call := <-calls
+	got := string(proto.MessageName(call.request).Name())
+	if txn, ok := call.request.(*pb.TxnRequest); ok {
+		got = txn.Turn.String()
+	}
+	expectEqual(t, got, want)
+	call.answer(answers...)
+	return call
 }
 
-func TestARestEndsBesideClientsThatLeaveNoGap(t *testing.T) {
+const (
+	yield, take, plain = "TURN_YIELD", "TURN_TAKE", "TURN_UNSPECIFIED"
+	awaitTurn          = "AwaitTurnRequest"
+	keyTaken           = `entries {key: "k" value: "other"} synced: true`
+	keyDeleted         = `entries {key: "k" deleted: true}`
+)
+
+func TestAWaiterKeepsItsPlaceThroughTimeoutsFailuresAndLostRaces(t *testing.T) {
 	lockTest(t, func(s *lockScene) {
-		s.next("acquire", txnDone)
-		time.Sleep(2 * roundTime)
-		expectError(s.T, s.finish(nil, txnDone), nil)
-		done := inBackground(func() error { return s.kv.Lock(s.Context(), "k", nil, s.work) })
-		watch := <-s.calls
-		for holder := range holdersMax {
-			expectEqual(s.T, len(s.calls), 0)
-			watch.answer(fmt.Sprintf(`entries {key: "k" value: "%d"} synced: true`, holder),
-				`entries {key: "k" deleted: true}`)
-			time.Sleep(gapTime / 2)
+		began := time.Now()
+		step(s.T, s.calls, yield, conditionFalse)
+		for _, answer := range []any{"", stopping, connectionLost, "called: true"} {
+			call := step(s.T, s.calls, awaitTurn)
+			request := call.request.(*pb.AwaitTurnRequest)
+			expectEqual(s.T, request.Waited.AsDuration(), time.Since(began))
+			expectEqual(s.T, request.Timeout.AsDuration(), turnWaitMax)
+			time.Sleep(turnWaitMax)
+			call.answer(answer)
 		}
-		expectEqual(s.T, len(s.calls), 1)
-		s.next("acquire", denied)
-		expectError(s.T, <-done, ErrAccessDenied)
+		step(s.T, s.calls, take, conditionFalse)
+		// A node that never answers is left.
+		step(s.T, s.calls, awaitTurn)
+		step(s.T, s.calls, awaitTurn, "called: true")
+		step(s.T, s.calls, take, throttled)
+		step(s.T, s.calls, take, txnDone)
+		step(s.T, s.calls, plain, txnDone)
+		expectError(s.T, s.finish(nil, txnDone), nil)
 	})
 }
 
-func TestAWaiterBacksOffOnlyAfterSlowAttempts(t *testing.T) {
-	for _, delay := range []time.Duration{2 * farLink, 2 * restTime} {
-		lockTest(t, func(s *lockScene) {
-			for conflicts := 1; conflicts <= jitterStepsMax+1; conflicts++ {
-				s.pauses <- delay
-				s.next("acquire", conditionFalse)
-				began := time.Now()
-				(<-s.calls).answer(`synced: true`)
-				expectEqual(s.T, time.Since(began) > delay, conflicts > jitterStepsMax && delay > restTime)
+func lockAside(t *testing.T, kv *KV, options *LockOptions) <-chan error {
+	work := holdFor(0, func() {})
+	return inBackground(func() error { return kv.Lock(t.Context(), "k", options, work) })
+}
+
+func TestACallNearItsLimitIgnoresTheQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		kv, calls := keyPuppet(t)
+		done := lockAside(t, kv, &LockOptions{NoWait: true})
+		step(t, calls, take, conditionFalse)
+		expectError(t, <-done, ErrConflict)
+
+		for _, released := range []bool{false, true} {
+			began := time.Now()
+			done = lockAside(t, kv, &LockOptions{WaitMax: time.Second})
+			step(t, calls, yield, conditionFalse)
+			wait := step(t, calls, awaitTurn).request.(*pb.AwaitTurnRequest)
+			expectEqual(t, wait.Timeout.AsDuration(), time.Second-hurryTime)
+			step(t, calls, take, conditionFalse)
+			expectEqual(t, time.Since(began), time.Second-hurryTime)
+			if watch := step(t, calls, "WatchRequest", keyTaken); released {
+				watch.answer(keyDeleted)
+				step(t, calls, take, txnDone)
+				step(t, calls, "CommitRequest", commitDone)
+				expectError(t, <-done, nil)
+			} else {
+				expectError(t, <-done, ErrConflict)
+				expectEqual(t, time.Since(began), time.Second)
 			}
-			s.next("acquire", txnDone)
-			expectError(s.T, s.finish(nil, txnDone), nil)
+		}
+	})
+}
+
+func TestAClientDoesWithoutTheQueueForAMinute(t *testing.T) {
+	for _, answer := range []error{status.Error(codes.Unimplemented, ""), throttled, denied} {
+		synctest.Test(t, func(t *testing.T) {
+			kv, calls := keyPuppet(t)
+			acquire := func(done <-chan error, turn string) {
+				step(t, calls, turn, txnDone)
+				step(t, calls, "CommitRequest", commitDone)
+				expectError(t, <-done, nil)
+			}
+			done := lockAside(t, kv, nil)
+			step(t, calls, yield, conditionFalse)
+			step(t, calls, awaitTurn, answer)
+			step(t, calls, plain, conditionFalse)
+			watch := step(t, calls, "WatchRequest", "reset: true", keyTaken, "reset: true")
+			time.Sleep(time.Second)
+			expectEqual(t, len(calls), 0)
+			watch.answer("synced: true")
+			acquire(done, plain)
+			// Only a contended turn is followed by a pause.
+			for _, pause := range []time.Duration{lockYieldTime, 0} {
+				began := time.Now()
+				acquire(lockAside(t, kv, nil), plain)
+				expectEqual(t, time.Since(began), pause)
+			}
+			time.Sleep(noQueueTime)
+			acquire(lockAside(t, kv, nil), yield)
 		})
 	}
 }
 
-func TestTheWaitersOfAClientQueueBehindOneWatch(t *testing.T) {
+func TestTheWaitersOfAClientQueueBehindOneCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := newLockStore()
+		store := newLockStore(true)
 		kv := store.connect(t, nearLink)
 		var order []int
 		var calls sync.WaitGroup
@@ -244,7 +352,7 @@ func TestTheWaitersOfAClientQueueBehindOneWatch(t *testing.T) {
 			time.Sleep(10 * time.Millisecond)
 		}
 		store.mutex.Lock()
-		expectEqual(t, len(store.watches), 1)
+		expectEqual(t, len(store.watches)+len(store.waiters), 1)
 		store.mutex.Unlock()
 		calls.Wait()
 		expectEqual(t, fmt.Sprint(order), "[0 2 3 4 6 7 8]")
