@@ -35,6 +35,7 @@ func balancedConfig() string {
 type (
 	poolKey       struct{}
 	discoveredKey struct{}
+	siblingKey    struct{}
 )
 
 type balancerBuilder struct{}
@@ -77,7 +78,8 @@ func (b *nodeBalancer) UpdateClientConnState(state balancer.ClientConnState) err
 			b.connect(l)
 		}
 		//lint:ignore SA1019 The resolver sends no endpoints, so only the address can carry this.
-		p.links[slices.IndexFunc(p.links, same)].seed = address.BalancerAttributes == nil
+		l, marks := p.links[slices.IndexFunc(p.links, same)], address.BalancerAttributes
+		l.seed, l.sibling = marks == nil, marks.Value(siblingKey{}) != nil
 	}
 	for _, l := range old {
 		same := func(other *link) bool { return other.address.Addr == l.address.Addr }

@@ -63,6 +63,9 @@ type Client struct {
 // at once if the handshake or the caller's identity is refused. The client then learns the
 // addresses of the other nodes, unless [WithDirect] forbids it. The context limits only this call.
 //
+// A name leads to one of its addresses. If that node cannot serve, the client also connects to the
+// name's other addresses, unless it has [WithDirect] or a dialer of its own.
+//
 // The client stays in the cluster of that first answer, and ignores addresses that lead to another
 // one. With grpc.WithDefaultServiceConfig, the balancer of that config chooses the nodes. The
 // client then checks only discovered addresses, each once, and neither prefers leaders nor probes.
@@ -71,12 +74,21 @@ func Connect(ctx context.Context, nodes string, options ...grpc.DialOption) (*Cl
 	if err != nil {
 		return nil, err
 	}
+	return connect(ctx, nodes, list, options)
+}
+
+func connect(
+	ctx context.Context, nodes string, list nodeList, options []grpc.DialOption,
+) (_ *Client, err error) {
 	s := settingsOf(options)
 	c := &Client{onRetry: s.onRetry, ownLogger: s.logger}
 	c.nodes, c.newTopics.until = newPool(c), map[string]time.Time{}
 	c.lockLines.byName = map[lockName]*lockLine{}
 	c.life, c.end = context.WithCancelCause(context.Background())
 	list.discovered, list.pool = &discoveredNodes{changed: make(chan struct{}, 1)}, c.nodes
+	if !s.direct {
+		list.stuck = c.nodes.stuck
+	}
 	c.connection, c.token, err = dial(list, append([]grpc.DialOption{
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(messageBytesMax)),
 		// With windows of a fixed size, gRPC sends no ping with each answer.
@@ -146,6 +158,9 @@ func (c *Client) refreshNodes(use func(addresses []string)) {
 func (c *Client) adopt(use func(addresses []string), cluster *pb.DescribeClusterResponse) {
 	if c.nodes.admit(cluster) == nil {
 		use(clientAddresses(cluster))
+	}
+	if len(cluster.Nodes) < 2 && cluster.ControllerId == nil {
+		c.nodes.reportStuck()
 	}
 }
 

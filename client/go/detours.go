@@ -3,7 +3,8 @@ package quorum
 // Two faults that the probes of silence.go cannot settle. A node that is cut off from its peers
 // answers them, but holds each call until its timeout. So a node where that happens becomes the
 // last choice. And a client behind a load balancer has no second node to compare or to choose. So
-// it opens spare connections to its one address, which may lead to other nodes.
+// it opens spare connections to its one address, which may lead to other nodes. And it asks the
+// resolver for the other addresses of its names.
 
 import (
 	"cmp"
@@ -55,7 +56,7 @@ func (p *pool) findBest(fits func(*link) bool) *link {
 func (p *pool) onlySeed() (seed *link) {
 	for _, l := range p.links {
 		switch {
-		case l.spare:
+		case l.spare, l.sibling:
 		case l.seed && seed == nil:
 			seed = l
 		case l.seed || l.checked:
@@ -63,6 +64,23 @@ func (p *pool) onlySeed() (seed *link) {
 		}
 	}
 	return seed
+}
+
+func (p *pool) reportStuck() {
+	select {
+	case p.stuck <- struct{}{}:
+	default:
+	}
+}
+
+// checkStuck is called while a caller waits. A new connection first gets its time.
+func (p *pool) checkStuck() {
+	p.mutex.Lock()
+	defer p.mutex.Unlock()
+	old := func(l *link) bool { return time.Since(l.openedAt) >= spareDelay }
+	if p.find(p.isPrompt) == nil && slices.ContainsFunc(p.links, old) {
+		p.reportStuck()
+	}
 }
 
 // openSpare is called while a caller waits. It never ends a handshake, which may merely be slow.

@@ -27,7 +27,7 @@ var ServiceConfig string
 // Dial returns a connection to all nodes. Their addresses are given as "HOST:PORT,HOST:PORT". gRPC
 // for Go has no target with several addresses, so Dial adds one. An entry "dns:///NAME:PORT"
 // stands for all addresses of the name, which is looked up every second after a connection has
-// failed.
+// failed. A name without that prefix leads to only one of its addresses.
 //
 // The options are [WithTLS], [WithTLSDir], [WithTLSConfig], [WithTLSServerName], [WithToken],
 // [WithTokenFile], [WithTokenFunc], [WithDirect] and those of gRPC, which replace those of Dial.

@@ -29,6 +29,8 @@ type link struct {
 	seed bool
 	// Whether an earlier link has the same address (detours.go).
 	spare bool
+	// Whether it is a further address of a seed's name (resolve.go).
+	sibling bool
 	// The node that the address has last led to, and whether it ever led into the client's cluster.
 	node         int32
 	everVerified bool
@@ -86,6 +88,8 @@ func (l *link) differs(other *link) bool {
 // pool holds the links of a client, and is the picker of its channel.
 type pool struct {
 	client *Client
+	// Has a value if no node serves the client, so that the resolver should look for more.
+	stuck chan struct{}
 
 	mutex sync.Mutex
 	// Nil while the channel has no nodeBalancer.
@@ -105,7 +109,8 @@ type pool struct {
 
 // Chance spreads the streams of many clients over the nodes.
 func newPool(c *Client) *pool {
-	return &pool{client: c, turn: rand.N(1 << 16), avoidedUntil: map[int32]time.Time{}}
+	return &pool{client: c, stuck: make(chan struct{}, 1), turn: rand.N(1 << 16),
+		avoidedUntil: map[int32]time.Time{}}
 }
 
 // publish wakes the calls that wait for a link. The caller holds the mutex.
@@ -121,6 +126,7 @@ func (p *pool) publish() {
 			p.client.logAsync(func() { p.client.warn("quorum: no node can be reached", err) })
 		}
 		p.reachable = false
+		p.reportStuck()
 	}
 	p.balancer.channel.UpdateState(balancer.State{ConnectivityState: state, Picker: p})
 }
@@ -175,7 +181,7 @@ func (p *pool) outage() error {
 	pending, onlyOtherClusters := false, true
 	for _, l := range p.links {
 		// A cluster that merely has a discovered address must not refuse calls in the name of ours.
-		if isDenial(l.problem) && (l.seed || l.everVerified) {
+		if isDenial(l.problem) && (l.seed || l.sibling || l.everVerified) {
 			return l.problem
 		}
 		if l.problem == nil {

@@ -30,6 +30,9 @@ type nodeList struct {
 	// Whether each address carries the name that its node's certificate must have. Credentials of
 	// the caller have their own name, which that would replace.
 	nameHosts bool
+	// Gets a value while no node serves the client. From then on, the other addresses of each single
+	// name are added. The name itself stays, because NO_PROXY may match only that. May be nil.
+	stuck <-chan struct{}
 	// Both are nil for a connection of Dial.
 	discovered *discoveredNodes
 	pool       *pool
@@ -74,6 +77,10 @@ func (list nodeList) Build(
 	if options.DialCreds != nil && options.DialCreds.Info().SecurityProtocol == "insecure" {
 		list.nameHosts = true
 	}
+	// Only the caller's dialer knows what its names mean.
+	if options.Dialer != nil {
+		list.stuck = nil
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	watch := nodeWatch{failed: make(chan struct{}, 1), cancel: cancel}
 	go list.follow(ctx, watch.failed, connection)
@@ -86,8 +93,13 @@ func (list nodeList) follow(ctx context.Context, failed <-chan struct{}, to reso
 	if list.discovered != nil {
 		discovered = list.discovered.changed
 	}
+	// Nil once the siblings are wanted, so that further reports wait for the pause.
+	firstStuck := list.stuck
 	for left := 0; ctx.Err() == nil; left-- {
 		state := list.resolve(ctx, known)
+		if firstStuck != list.stuck {
+			list.addSiblings(ctx, &state, known)
+		}
 		if list.pool != nil {
 			state.Attributes = attributes.New(poolKey{}, list.pool)
 		}
@@ -96,6 +108,9 @@ func (list nodeList) follow(ctx context.Context, failed <-chan struct{}, to reso
 		select {
 		case <-time.After(lookUpPause):
 		case <-discovered:
+			continue
+		case <-firstStuck:
+			firstStuck = nil
 			continue
 		case <-ctx.Done():
 		}
@@ -106,6 +121,8 @@ func (list nodeList) follow(ctx context.Context, failed <-chan struct{}, to reso
 		case <-failed:
 			left = lookUpsAfterFailure
 		case <-discovered:
+		case <-list.stuck:
+			firstStuck = nil
 		case <-ctx.Done():
 		}
 	}
@@ -118,11 +135,7 @@ func (list nodeList) resolve(ctx context.Context, known map[string][]string) res
 	defer cancel()
 	var state resolver.State
 	add := func(node, given string) {
-		address := resolver.Address{Addr: node}
-		if list.nameHosts {
-			address.ServerName = given
-		}
-		state.Addresses = append(state.Addresses, address)
+		state.Addresses = append(state.Addresses, list.address(node, given, nil))
 	}
 	for _, node := range list.single {
 		add(node, node)
@@ -141,13 +154,47 @@ func (list nodeList) resolve(ctx context.Context, known map[string][]string) res
 	for _, node := range list.discovered.get() {
 		same := func(address resolver.Address) bool { return address.Addr == node }
 		if !slices.ContainsFunc(state.Addresses, same) {
-			add(node, node)
-			mark := attributes.New(discoveredKey{}, true)
-			//lint:ignore SA1019 Attributes would be part of the identity of the address.
-			state.Addresses[len(state.Addresses)-1].BalancerAttributes = mark
+			state.Addresses = append(state.Addresses, list.address(node, node, discoveredKey{}))
 		}
 	}
 	return state
+}
+
+// addSiblings keeps a discovered address beside an equal sibling, because the node's certificate
+// may have only one of their names.
+func (list nodeList) addSiblings(
+	ctx context.Context, state *resolver.State, known map[string][]string,
+) {
+	ctx, cancel := context.WithTimeout(ctx, lookUpTimeout)
+	defer cancel()
+	for _, name := range list.single {
+		host, port, _ := net.SplitHostPort(name)
+		if found, err := list.lookUp(ctx, host); err == nil {
+			known[name] = found
+		}
+		for _, ip := range known[name] {
+			sibling := list.address(net.JoinHostPort(ip, port), name, siblingKey{})
+			same := func(other resolver.Address) bool {
+				return other.Addr == sibling.Addr && other.ServerName == sibling.ServerName
+			}
+			if len(known[name]) > 1 && !slices.ContainsFunc(state.Addresses, same) {
+				state.Addresses = append(state.Addresses, sibling)
+			}
+		}
+	}
+}
+
+// address takes the key that tells the balancer of its origin, or nil for a seed.
+func (list nodeList) address(node, given string, origin any) resolver.Address {
+	address := resolver.Address{Addr: node}
+	if list.nameHosts {
+		address.ServerName = given
+	}
+	if origin != nil {
+		//lint:ignore SA1019 Attributes would be part of the identity of the address.
+		address.BalancerAttributes = attributes.New(origin, true)
+	}
+	return address
 }
 
 type nodeWatch struct {

@@ -290,6 +290,7 @@ func (r *route) heard() {
 func (r *route) late() {
 	r.pool.suspect(func(l *link) bool { return l == r.link })
 	r.pool.openSpare()
+	r.pool.checkStuck()
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
 	if r.usual > 0 && time.Since(r.since) >= r.pace.limit(r.usual) {
