@@ -91,7 +91,7 @@ class DataCase(unittest.TestCase):
                 self.assertFalse(missing, f"{command}: {line}")
 
     def check_answers(self, note, ignored=()):
-        for command, recorded in note["answers"].items():
+        for command, recorded in (note["answers"] | note.get("history", {})).items():
             wanted = [{name: line[name] for name in line if name not in ignored}
                       for line in recorded]
             # A node that has just started may not know yet how far its log is committed.

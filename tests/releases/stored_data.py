@@ -13,6 +13,7 @@ data_test.py reads the notes. A note has these members:
   inherited  partitions that were added after a restore, with the epoch that their leaders exceed
   digests    a restore that the cluster must take for done, and one of another backup
   keys       the notes of key_data.py, by topic; only from format level 5 on
+  history    commands, with the past writes that they print; only from format level 6 on
   time       of the recording, in seconds since 1970
 """
 
@@ -75,6 +76,8 @@ class Recorder:
                 self._store_level_four()
             if self._programs.has_key_service:
                 self._store_keys()
+            if self._programs.has_history:
+                self._store_history()
             if self._programs.has_lead:
                 self._keep_series()
             if self._programs.has_format_levels:
@@ -265,6 +268,18 @@ class Recorder:
         filler = json.loads(self._ctl(f"put {KEYS} {STAMPED} x -o json"))
         self._fold(f"{KEYS}:{filler['partition']}", STAMPED)
         self._keys.change("compacted")
+
+    def _store_history(self) -> None:
+        """Stores the settings of format level 6, and writes that only a history keeps."""
+        self._ctl("topic create past --keys --replicas=3 --config=history.ms=7d "
+                  "--config=history.bytes=1MiB --config=segment.bytes=4096")
+        for value in ("first", "x" * 5000, "y" * 5000, "last"):
+            self._ctl(f"put past changed {value}")
+        self._ctl("put past deleted value")
+        self._ctl("delete past deleted")
+        self._tables.append("past:0")
+        commands = [f"quorumctl history past {key} -o json" for key in ("changed", "deleted")]
+        self._note["history"] = {command: self._lines(command) for command in commands}
 
     def _keep_merged_series(self) -> None:
         """Keeps the end of a pruned series, whose files are partly merged and partly linked."""
