@@ -168,9 +168,7 @@ class ReferencesTest(unittest.TestCase):
             self.assertEqual(len(list(faults(path, wrong))), 1, wrong)
 
     def test_the_readme_leads_to_every_page(self):
-        index = "docs/README.md"
-        self.assertIn(f"]({index})", read("README.md"))
-        linked = {index} | {f"docs/{target}" for _, target in LINK.findall(read(index))}
+        linked = {target for _, target in LINK.findall(read("README.md"))}
         self.assertEqual({page for page in manual() if page.startswith("docs/")} - linked, set())
 
     def test_each_question_of_the_readme_is_answered_on_one_screen(self):
