@@ -1,4 +1,4 @@
-// The driver of the fault suite for the Go library. README.md describes its protocol.
+// The driver of the fault suite for the Go library. driver.py describes its protocol.
 //
 //	driver ROLE NODES TOPIC NAME [OPTION...]
 package main
@@ -20,6 +20,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	quorum "github.com/quorum-log/quorum/client/go"
@@ -39,6 +40,8 @@ var (
 )
 
 func has(option string) bool { return options[option] != 0 }
+
+func millis(word string) time.Duration { return time.Duration(options[word]) * time.Millisecond }
 
 func say(words ...any) {
 	line := strings.TrimSuffix(fmt.Sprintln(words...), "\n")
@@ -78,8 +81,11 @@ func step(ctx context.Context, shard *quorum.Shard) error {
 	}
 	if has("deadline") {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, time.Duration(options["deadline"])*time.Millisecond)
+		ctx, cancel = context.WithTimeout(ctx, millis("deadline"))
 		defer cancel()
+	}
+	if has("oversized") {
+		shard.Send(ctx, quorum.Record{Key: []byte("big"), Value: make([]byte, 2<<20)})
 	}
 	token := shard.Token().Offset
 	_, err := shard.Put(ctx, "n", fmt.Append(nil, number(shard)+1, token))
@@ -139,6 +145,7 @@ func work(ctx context.Context, shard *quorum.Shard) error {
 func member(ctx context.Context, client *quorum.Client) error {
 	lead := &quorum.LeadOptions{Member: name, Address: "at-" + name,
 		RestartOnError: has("restart"), LeaveOnHang: has("leave-stuck")}
+	lead.Producer.StopAtFailure = has("stop-at-failure")
 	lead.Table = func(uint32) quorum.TableOptions {
 		return quorum.TableOptions{OnChange: func(key string, _ []byte) {
 			if has("panic") && key == "panic" {
@@ -155,24 +162,68 @@ func produce(ctx context.Context, client *quorum.Client) error {
 		padding = " " + strings.Repeat("x", options["pad"])
 	}
 	await(ctx, counting)
-	producer, err := client.Producer(ctx, topic, nil)
+	producer, err := client.Producer(ctx, topic,
+		&quorum.ProducerOptions{BatchBytes: options["batch-bytes"]})
 	if err != nil {
 		return err
 	}
+	var outcomes sync.WaitGroup
+	defer outcomes.Wait()
+	window := make(chan struct{}, options["window"])
 	for i := 1; ctx.Err() == nil; i++ {
 		record := quorum.Record{Value: fmt.Appendf(nil, "%s %d%s", name, i, padding)}
 		writer := producer.Partition(uint32(i % options["partitions"]))
-		switch committed, err := writer.Append(context.Background(), record); {
-		case err == nil:
-			say("acked", i, committed.Partition, committed.Offset)
-		case errors.Is(err, quorum.ErrRefused):
-			say("refused", i, err)
-		default:
-			say("unknown", i, err)
+		report := func(committed quorum.Committed, err error) {
+			sayNumbered(i, err, "acked", i, committed.Partition, committed.Offset)
 		}
-		await(ctx, time.After(10*time.Millisecond))
+		if has("window") {
+			window <- struct{}{}
+			pending := writer.Send(context.Background(), record)
+			outcomes.Go(func() { report(pending.Wait(context.Background())); <-window })
+		} else {
+			report(writer.Append(context.Background(), record))
+			await(ctx, time.After(10*time.Millisecond))
+		}
 	}
 	return nil
+}
+
+func sayNumbered(i int, err error, success ...any) {
+	switch {
+	case err == nil:
+		say(success...)
+	case errors.Is(err, quorum.ErrRefused):
+		say("refused", i, err)
+	default:
+		say("unknown", i, err)
+	}
+}
+
+func handle(ctx context.Context, batch quorum.Batch) error {
+	line, values := []any{"batch", batch.Partition, batch.Token.Offset}, map[string]bool{}
+	for _, entry := range batch.Entries {
+		line, values[string(entry.Value)] = append(line, entry.Offset), true
+	}
+	if say(line...); values["poison"] {
+		return errors.New("a value is poison")
+	}
+	if values["hang"] && !await(ctx, returning) || !await(ctx, time.After(millis("pause"))) {
+		say("cancelled", batch.Partition, batch.Token.Offset)
+		return ctx.Err()
+	}
+	say("handled", batch.Partition, batch.Token.Offset)
+	return nil
+}
+
+func consume(ctx context.Context, client *quorum.Client) error {
+	o := &quorum.ConsumeOptions{Member: name, BatchRecords: options["batch"],
+		UntilEnd: has("until-end"), OnError: func(p uint32, err error) { say("failed", p, err) }}
+	if has("latest") {
+		o.Start = quorum.FromLatest()
+	} else if has("since") {
+		o.Start = quorum.FromTime(time.UnixMilli(int64(options["since"])))
+	}
+	return client.Consume(ctx, topic, topic+"-group", o, handle)
 }
 
 func show(partition uint32, entry quorum.Entry) {
@@ -215,8 +266,7 @@ func table(ctx context.Context, client *quorum.Client) error {
 		rows := table.State().Rows
 		return cmp.Or(string(rows["a"]), "-") + " " + cmp.Or(string(rows["b"]), "-")
 	}
-	pause := time.Duration(options["poll"]) * time.Millisecond
-	for shown := ""; table.Err() == nil && await(ctx, time.After(pause)); {
+	for shown := ""; table.Err() == nil && await(ctx, time.After(millis("poll"))); {
 		if now := view(); now != shown {
 			shown = now
 			say("rows", now)
@@ -327,6 +377,8 @@ func keyValues(ctx context.Context, client *quorum.Client) error {
 			idle := func(context.Context, *quorum.Lock) error { return nil }
 			sayOutcome(nil, kv.Lock(limited, words[1], &quorum.LockOptions{TTL: time.Hour}, idle))
 			cancel()
+		case "history":
+			sayHistory(ctx, client, words[1])
 		case "echo":
 			if entry, err := kv.Put(ctx, words[1], []byte(words[2]), nil); err != nil {
 				sayOutcome(nil, err)
@@ -336,6 +388,20 @@ func keyValues(ctx context.Context, client *quorum.Client) error {
 		}
 	}
 	return nil
+}
+
+func sayHistory(ctx context.Context, client *quorum.Client, key string) {
+	page, err := client.History().History(ctx,
+		&pb.HistoryRequest{Topic: topic, Keys: &pb.HistoryRequest_Key{Key: key}})
+	if err != nil {
+		say("done refused", err)
+		return
+	}
+	line := []any{"done ok"}
+	for _, entry := range page.Entries {
+		line = append(line, cmp.Or(entry.GetValue(), "-"))
+	}
+	say(line...)
 }
 
 func sayEntries(line string, entries []quorum.KeyEntry) {
@@ -435,15 +501,10 @@ func holdUpload(ctx context.Context, method string, request, reply any, conn *gr
 
 func propose(m *quorum.Machine, i int) {
 	command := fmt.Appendf(nil, "%s %d %s", name, i, strings.Repeat("x", options["pad"]))
-	switch count, err := m.Propose(context.Background(), command); {
-	case err == nil:
-		say("applied", i, count)
-	case errors.Is(err, quorum.ErrResultLost):
+	if count, err := m.Propose(context.Background(), command); errors.Is(err, quorum.ErrResultLost) {
 		say("no-result", i)
-	case errors.Is(err, quorum.ErrRefused):
-		say("refused", i, err)
-	default:
-		say("unknown", i, err)
+	} else {
+		sayNumbered(i, err, "applied", i, count)
 	}
 }
 
@@ -496,7 +557,7 @@ func obey(stop context.CancelFunc) {
 
 func run(ctx context.Context) error {
 	roles := map[string]func(context.Context, *quorum.Client) error{"member": member,
-		"machine": machine, "keys": keys, "kv": keyValues,
+		"machine": machine, "keys": keys, "kv": keyValues, "consume": consume,
 		"produce": produce, "tail": tail, "tail-many": tailMany, "table": table, "owners": owners}
 	dial := []grpc.DialOption{grpc.WithChainUnaryInterceptor(holdUpload)}
 	if has("direct") {
