@@ -32,6 +32,9 @@ _FALLBACK_SECONDS = 60.0
 # Without the queue, all waiters see a release at once, and the last holder would win each race.
 _JITTER_SECONDS = 0.01
 _YIELD_SECONDS = 0.2
+# A client that locks in a tight loop never meets a conflict, and so would never learn that its
+# nodes have no queue. It asks after so many seconds, and yields if they have none.
+_STREAK_SECONDS = 3.0
 # `random` may have one seed in all waiters.
 _RANDOM = secrets.SystemRandom()
 
@@ -43,6 +46,7 @@ class _Line:
     # Only its holder asks the cluster, because proxies limit streams. The others wait in order.
     front: asyncio.Lock = field(default_factory=asyncio.Lock)
     users: int = 0
+    streak_began: float = field(default_factory=lambda: time.monotonic())
     yields_until: float = -math.inf
 
 
@@ -73,20 +77,23 @@ class Turn:
     async def stand_back(self) -> bool:
         """Precedes the first attempt. Returns whether the call has waited for others."""
         queues = self._line.front.locked()
+        called = False
         if (seconds := self._seconds_to_queue()) > 0:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(seconds):
                     await self._reach_front()
+                    if time.monotonic() - self._line.streak_began > _STREAK_SECONDS:
+                        called = await self._end_streak()
                     if (pause := self._line.yields_until - time.monotonic()) > 0:
                         await asyncio.sleep(pause)
-        self._choose_kind(called=not self._is_front)
+        self._choose_kind(called or not self._is_front)
         return queues and seconds > 0
 
     async def await_chance(self) -> bool:
         """Follows a conflict. Returns False when the time to wait is over."""
         self._had_conflict = True
         if self._is_front and self._seconds_to_queue() > 0 and not self._falls_back():
-            await self._await_call()
+            await self._await_call(self._seconds_to_queue())
             self._choose_kind(called=True)
         elif self.kind == key_pb2.TURN_YIELD:
             # The key may be absent.
@@ -107,6 +114,7 @@ class Turn:
         """Follows the release."""
         if self._has_acquired and self._had_conflict and self._falls_back():
             self._line.yields_until = time.monotonic() + _YIELD_SECONDS
+        if self._has_acquired:
             asyncio.get_running_loop().call_later(_YIELD_SECONDS, self._leave_line)
         else:
             self._leave_line()
@@ -134,19 +142,30 @@ class Turn:
     async def _reach_front(self) -> None:
         self._is_front = self._is_front or await self._line.front.acquire()
 
-    async def _await_call(self) -> None:
-        """Also returns when the call must hurry, or the queue is of no use."""
+    async def _end_streak(self) -> bool:
+        """Returns whether the leader has called. The wait is short, because an outage must still
+        fail a call that has not seen the lock taken."""
+        self._line.streak_began = time.monotonic()
+        called = not self._falls_back() and await self._await_call(_AWAIT_SECONDS)
+        if self._falls_back():
+            self._line.yields_until = time.monotonic() + _YIELD_SECONDS
+        return called
+
+    async def _await_call(self, seconds: float) -> bool:
+        """Returns False after so many seconds, or if the queue is of no use."""
+        deadline = time.monotonic() + seconds
         try:
-            async with asyncio.timeout(self._seconds_to_queue() + _HURRY_SECONDS / 2):
-                while self._seconds_to_queue() > 0:
+            async with asyncio.timeout(seconds + _HURRY_SECONDS / 2):
+                while time.monotonic() < deadline:
                     attempts = Attempts(Kind.READ, ENDLESS_SECONDS, worked=True)
                     if await self._kv.nodes.repeat(attempts, self._ask):
-                        return
+                        return True
         except TimeoutError:
-            return
+            pass
         except QuorumError:
             # A proxy may deny the method too. The next attempt to acquire reports a real error.
             self._kv.lines.fallback_until = time.monotonic() + _FALLBACK_SECONDS
+        return False
 
     async def _ask(self) -> bool:
         nodes = self._kv.nodes

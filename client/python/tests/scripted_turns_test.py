@@ -24,6 +24,7 @@ class TurnsTest(WithKV):
         self.enterContext(mock.patch("quorum_client._turns.time", clock))
         self.enterContext(mock.patch("quorum_client._turns._ANSWER_SECONDS", WAIT))
         self.enterContext(mock.patch("quorum_client._turns._FALLBACK_SECONDS", 10 * WAIT))
+        self.enterContext(mock.patch("quorum_client._turns._STREAK_SECONDS", 100 * WAIT))
 
     def skip(self, seconds):
         self.skipped += seconds
@@ -42,7 +43,7 @@ class TurnsTest(WithKV):
     def test_a_free_lock_costs_one_write_and_leaves_no_line(self):
         self.lock()
         self.assertEqual((self.acquires(), self.node.turn_requests), ("yield", []))
-        self.assertEqual(self.kv._core.lines.by_lock, {})
+        until("the line is gone", lambda: not self.kv._core.lines.by_lock)
 
     def test_a_waiter_keeps_its_place_through_timeouts_elections_and_lost_races(self):
         self.node.writes += [FALSE, FALSE, LOST, FALSE]
@@ -134,6 +135,23 @@ class TurnsTest(WithKV):
         pausing = aio.KV(self.kv._core).lock("k", lambda _: asyncio.sleep(0))
         self.assertRaises(TimeoutError, self.client._thread.run, asyncio.wait_for(pausing, 0.3))
         self.assertEqual(self.acquires(), "yield none none")
+
+    @mock.patch.multiple("quorum_client._turns", _YIELD_SECONDS=WAIT, _AWAIT_SECONDS=WAIT)
+    def test_a_tight_loop_asks_for_the_queue_and_pauses_if_there_is_none(self):
+        async def main():
+            pausing = asyncio.create_task(aio.KV(self.kv._core).lock("k", asyncio.sleep))
+            await asyncio.to_thread(until, "it has asked", lambda: not self.node.turns)
+            await asyncio.wait_for(pausing, 0.3)
+
+        self.lock()
+        self.skip(101 * WAIT)
+        self.lock()
+        self.lock()
+        self.assertEqual((self.acquires(), len(self.node.turn_requests)), ("yield take yield", 1))
+        self.skip(101 * WAIT)
+        self.node.turns.append(OLD_NODE)
+        self.assertRaises(TimeoutError, self.client._thread.run, main())
+        self.assertEqual(self.acquires(), "")
 
 
 if __name__ == "__main__":
