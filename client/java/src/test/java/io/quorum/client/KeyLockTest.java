@@ -13,8 +13,10 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import com.google.protobuf.Any;
 import io.grpc.Status;
 import io.grpc.protobuf.StatusProto;
+import io.quorum.v1.AwaitTurnResponse;
 import io.quorum.v1.CommitResponse;
 import io.quorum.v1.KeyEntry;
+import io.quorum.v1.Turn;
 import io.quorum.v1.TxnRequest;
 import io.quorum.v1.TxnResponse;
 import java.io.IOException;
@@ -37,9 +39,7 @@ class KeyLockTest extends KeysFixture {
     var call = lock(600);
     var first = expect("acquire");
     first.refuse("CONDITION_FAILED");
-    var watch = keys.watches.take();
-    assertEquals("k", watch.request().getBinaryKey().toStringUtf8());
-    KeyWatchTest.send(watch, "reset k=other synced", "reset synced");
+    keys.turns.take().reply(AwaitTurnResponse.newBuilder().setCalled(true).build());
     var second = expect("acquire");
     second.fail(Status.UNAVAILABLE);
     expect("renew").refuse("CONDITION_FAILED");
@@ -174,18 +174,6 @@ class KeyLockTest extends KeysFixture {
     call.get();
   }
 
-  @Test
-  void onlyTheFirstWaiterOfClientAsksTheCluster() throws Exception {
-    var first = lock(600);
-    expect("acquire").refuse("CONDITION_FAILED");
-    KeyWatchTest.send(keys.watches.take(), "reset k=other synced");
-    var second = lock(600);
-    assertNull(keys.txns.poll(300, MILLISECONDS));
-    first.cancel(true);
-    expect("acquire").refuse("ACCESS_DENIED");
-    failure(RefusedException.class, second);
-  }
-
   private Future<Boolean> lock(int ttlSeconds) {
     var options = LockOptions.builder().ttl(Duration.ofSeconds(ttlSeconds)).build();
     return start(
@@ -218,6 +206,7 @@ class KeyLockTest extends KeysFixture {
     var asked = keys.txns.take();
     String put = asked.request().getConditions(0).getIfAbsent() ? "acquire" : "renew";
     assertEquals(kind, asked.request().getPutsCount() == 0 ? "delete" : put);
+    assertEquals(kind.equals("acquire"), asked.request().getTurn() != Turn.TURN_UNSPECIFIED);
     return asked;
   }
 

@@ -7,6 +7,8 @@ import io.grpc.Status;
 import io.grpc.protobuf.StatusProto;
 import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.StreamObserver;
+import io.quorum.v1.AwaitTurnRequest;
+import io.quorum.v1.AwaitTurnResponse;
 import io.quorum.v1.CommitRequest;
 import io.quorum.v1.CommitResponse;
 import io.quorum.v1.CommitServiceGrpc;
@@ -19,6 +21,7 @@ import io.quorum.v1.KeyEntry;
 import io.quorum.v1.KeyServiceGrpc;
 import io.quorum.v1.ListRequest;
 import io.quorum.v1.ListResponse;
+import io.quorum.v1.TurnServiceGrpc;
 import io.quorum.v1.TxnRequest;
 import io.quorum.v1.TxnResponse;
 import io.quorum.v1.WatchRequest;
@@ -60,6 +63,8 @@ final class ScriptedKeys {
   final BlockingQueue<Asked<WatchRequest, WatchResponse>> watches = new LinkedBlockingQueue<>();
   final BlockingQueue<Asked<CommitRequest, CommitResponse>> commits = new LinkedBlockingQueue<>();
   final BlockingQueue<Asked<HistoryRequest, HistoryResponse>> histories =
+      new LinkedBlockingQueue<>();
+  final BlockingQueue<Asked<AwaitTurnRequest, AwaitTurnResponse>> turns =
       new LinkedBlockingQueue<>();
 
   static TxnResponse written(long offset) {
@@ -109,6 +114,15 @@ final class ScriptedKeys {
       @Override
       public void history(HistoryRequest request, StreamObserver<HistoryResponse> answers) {
         histories.add(asked(node, request, answers));
+      }
+    };
+  }
+
+  TurnServiceGrpc.TurnServiceImplBase turnService(int node) {
+    return new TurnServiceGrpc.TurnServiceImplBase() {
+      @Override
+      public void awaitTurn(AwaitTurnRequest request, StreamObserver<AwaitTurnResponse> answers) {
+        turns.add(asked(node, request, answers));
       }
     };
   }

@@ -31,13 +31,16 @@ import io.quorum.v1.TailManyRequest;
 import io.quorum.v1.TailManyResponse;
 import io.quorum.v1.TopicDescription;
 import java.io.IOException;
-import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.util.Map;
+import java.util.Queue;
 import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 
 /** A node on loopback whose appends, gets, tails and Lead streams the test answers by hand. */
 final class ScriptedNode implements AutoCloseable {
@@ -98,6 +101,8 @@ final class ScriptedNode implements AutoCloseable {
   final BlockingQueue<Exchange<TailManyRequest, TailManyResponse>> tails =
       new LinkedBlockingQueue<>();
   final BlockingQueue<Exchange<LeadRequest, LeadResponse>> leads = new LinkedBlockingQueue<>();
+  final Queue<ServerCallStreamObserver<?>> ignored = new ConcurrentLinkedQueue<>();
+  volatile boolean knowsController;
   volatile boolean refusesIds;
   volatile boolean withholdsIds;
   volatile int partitions = 20;
@@ -117,9 +122,13 @@ final class ScriptedNode implements AutoCloseable {
   }
 
   ScriptedNode(int id, ScriptedKeys keys) throws IOException {
+    this(id, keys, "127.0.0.1", 0);
+  }
+
+  ScriptedNode(int id, ScriptedKeys keys, String host, int port) throws IOException {
     producers = keys.producers;
     this.id = id;
-    var loopback = new InetSocketAddress(InetAddress.getLoopbackAddress(), 0);
+    var loopback = new InetSocketAddress(host, port);
     server =
         NettyServerBuilder.forAddress(loopback)
             .addService(new Admin())
@@ -127,6 +136,7 @@ final class ScriptedNode implements AutoCloseable {
             .addService(new Lead())
             .addService(keys.keyService(id))
             .addService(keys.commitService(id))
+            .addService(keys.turnService(id))
             .addService(keys.historyService(id))
             .addTransportFilter(
                 new ServerTransportFilter() {
@@ -164,6 +174,11 @@ final class ScriptedNode implements AutoCloseable {
         return batch;
       }
     }
+  }
+
+  /** Returns null if no batch comes in this time. */
+  @Nullable Batch poll(long millis) throws InterruptedException {
+    return batches.poll(millis, TimeUnit.MILLISECONDS);
   }
 
   /** Takes the next batch, and checks its summary. */
@@ -215,7 +230,10 @@ final class ScriptedNode implements AutoCloseable {
         DescribeClusterRequest request, StreamObserver<DescribeClusterResponse> answers) {
       if (!ignoresProbes) {
         var answer = DescribeClusterResponse.newBuilder().setClusterId("c").setFoundingNumber(1);
-        reply(answers, answer.setNodeId(id).build());
+        reply(
+            answers, (knowsController ? answer.setControllerId(id) : answer).setNodeId(id).build());
+      } else {
+        ignored.add((ServerCallStreamObserver<?>) answers);
       }
     }
 

@@ -13,6 +13,7 @@ import io.quorum.client.RefusedException;
 import io.quorum.client.Token;
 import io.quorum.client.Txn;
 import io.quorum.client.UnknownOutcomeException;
+import io.quorum.v1.Turn;
 import io.quorum.v1.TxnRequest;
 import io.quorum.v1.TxnResponse;
 import java.time.Duration;
@@ -53,7 +54,7 @@ final class KeyLock implements KV.Lock, Resource {
   // Guarded by this.
   private @Nullable Failure loss;
 
-  KeyLock(TopicKeys keys, ByteString key, String value, Duration ttl) {
+  KeyLock(TopicKeys keys, ByteString key, String value, Duration ttl, Turn turn) {
     this.keys = keys;
     this.key = key;
     this.value = ByteString.copyFromUtf8(value);
@@ -61,7 +62,7 @@ final class KeyLock implements KV.Lock, Resource {
     put = Txn.builder().put(key, this.value, ttl).build();
     ttlMs = ttl.toMillis();
     attemptMs = Math.max(ATTEMPT_MS_MIN, Math.min(ttlMs / 6, Retry.ATTEMPT_MS));
-    TxnRequest.Builder first = keys.address(put);
+    TxnRequest.Builder first = keys.address(put).setTurn(turn);
     first.addConditionsBuilder().setBinaryKey(key).setIfAbsent(true);
     claim = new KeyWrite.Claim(client.cluster, first.build(), attemptMs);
     timer = client.loop.newTimer();

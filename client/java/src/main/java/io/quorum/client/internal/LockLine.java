@@ -8,66 +8,53 @@ import java.util.concurrent.Semaphore;
 
 /** The state that a client's {@link LockTurn}s for one lock share. Any thread may use it. */
 final class LockLine {
-  static final long ROUND_MS = 1500;
-  // A rest takes a twentieth of the time of a client that has no rival.
-  static final long LONE_ROUND_MS = 3000;
-  // So many holders end a round early. They also end a rest, because clients that never rest may
-  // leave no gap.
-  static final int HOLDERS_MAX = 64;
+  /** A pause that lets rivals acquire without a queue. A line outlives its calls by this time. */
+  static final long YIELD_MS = 200;
 
-  /** The lines of a client. Each outlives its last use by a lone round. */
+  /** The lines of a client. */
   static final class Table {
+    private static final long SWEEP_MS = 1000;
+
     private record Name(String topic, OptionalInt partition, ByteString key) {}
+
+    /** The client does without the leaders' queues until this time. */
+    volatile long queuelessUntil;
 
     private final Map<Name, LockLine> lines = new HashMap<>();
     private long sweptAt;
 
     synchronized LockLine enter(TopicKeys keys, ByteString key) {
-      if (Time.now() - sweptAt > LONE_ROUND_MS) {
+      if (Time.now() - sweptAt > SWEEP_MS) {
         sweptAt = Time.now();
-        lines.values().removeIf(LockLine::isExpired);
+        lines.values().removeIf(line -> line.isIdle());
       }
+      var name = new Name(keys.topic(), keys.onlyPartition(), key);
       LockLine line =
-          lines.compute(
-              new Name(keys.topic(), keys.onlyPartition(), key),
-              (name, old) -> old == null || old.isExpired() ? new LockLine() : old);
-      line.addCalls(1);
+          lines.compute(name, (same, old) -> old == null || old.isIdle() ? new LockLine() : old);
+      line.calls++;
       return line;
+    }
+
+    synchronized void exit(LockLine line) {
+      line.calls--;
+      line.idleAt = Time.now() + YIELD_MS;
     }
   }
 
-  // Held by the waiter that asks the cluster. The others wait for it, in their order.
+  /** Held by the waiter that asks the cluster, because proxies limit a connection's streams. */
   final Semaphore front = new Semaphore(1, true);
-  // When the client has last acquired or released the lock.
-  volatile long usedAt = -Time.NEVER;
-  // The head start of the others, if the last turn had a rival.
-  volatile long yieldMs;
+
+  /** Without a queue, the client leaves the lock to its rivals until this time. */
+  volatile long yieldUntil;
+
+  /** The client has used the lock without a pause since this time. */
+  volatile long busySince = Time.now();
+
+  // The table guards these.
   private int calls;
-  private long roundEnd = Time.now() + ROUND_MS;
-  private long roundHolders;
+  private long idleAt;
 
-  boolean hasWaiters() {
-    return front.hasQueuedThreads() || front.availablePermits() == 0;
-  }
-
-  synchronized void addCalls(int count) {
-    calls += count;
-  }
-
-  synchronized void addHolders(int count) {
-    roundHolders += count;
-  }
-
-  synchronized void beginRound(long millis) {
-    roundEnd = Time.now() + millis;
-    roundHolders = 0;
-  }
-
-  synchronized boolean isRoundOver() {
-    return Time.now() > roundEnd || roundHolders >= HOLDERS_MAX;
-  }
-
-  private synchronized boolean isExpired() {
-    return calls == 0 && Time.now() - usedAt > LONE_ROUND_MS;
+  private boolean isIdle() {
+    return calls == 0 && Time.now() >= idleAt;
   }
 }

@@ -5,174 +5,189 @@ import static java.util.concurrent.TimeUnit.MILLISECONDS;
 import com.google.protobuf.ByteString;
 import io.quorum.client.KV;
 import io.quorum.client.RefusedException;
+import io.quorum.v1.AwaitTurnRequest;
+import io.quorum.v1.AwaitTurnResponse;
+import io.quorum.v1.Turn;
+import io.quorum.v1.TurnServiceGrpc;
 import io.quorum.v1.WatchRequest;
+import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.concurrent.ThreadLocalRandom;
 
 /**
- * Decides when one call tries to acquire a lock (docs/client-contract.md, "Taking turns").
- *
- * <p>A lock is one key, so its waiters cannot see each other, and the last holder would win each
- * race. So clients take turns in rounds. Once a client's round is over, its next call rests until
- * the key has stayed absent for a while. That happens only when all other waiters have had their
- * turn, and rest or yield. Those that rest see this gap, and begin the next round. No rule here
- * affects exclusion.
+ * Decides when one call tries to acquire a lock. The leader's queue gives the order; see
+ * turn.proto. Without one, the call watches the key. No rule here affects exclusion.
  */
 final class LockTurn implements AutoCloseable {
-  private static final long REST_MS = 150;
-  // Shorter than a rest, so that the waiters that lose the next race have seen the gap too.
-  private static final long GAP_MS = 120;
-  private static final long YIELD_MS_MIN = 40;
-  private static final long JITTER_MS_FIRST = 10;
-  private static final int JITTER_STEPS_MAX = 4;
-  private static final long BACKOFF_MS_MAX = 1000;
-  // A call with less time left neither rests nor yields, so that it gets a free lock.
+  // A call leaves the queue so long before its limit, so that it still gets a free lock.
   private static final long HURRY_MS = 500;
+  // A leader answers after this time at the latest.
+  private static final long WAIT_MS_MAX = 2000;
+  private static final long ANSWER_MS = 1000;
+  private static final long QUEUELESS_MS = 60_000;
+  // Without a queue, all waiters see a deletion at once.
+  private static final long JITTER_MS = 10;
+  private static final long BUSY_MS_MAX = 3000;
 
   private final TopicKeys keys;
   private final ByteString key;
+  private final LockLine.Table lines;
   private final LockLine line;
   private final long began = Time.now();
   private final long giveUpAt;
-  private long acquiredAt = Time.NEVER;
-  private long wokeAt;
+  private final long hurryAt;
+  private Turn turn = Turn.TURN_YIELD;
   private boolean isFront;
-  private boolean resting;
-  private boolean rested;
-  // The holders that the call has seen, and its attempts that have met one.
-  private int holders;
-  private int conflicts;
-  private ByteString lastHolder = ByteString.EMPTY;
+  private boolean contended;
+  private boolean acquired;
 
   LockTurn(TopicKeys keys, ByteString key, long giveUpAt) {
     this.keys = keys;
     this.key = key;
     this.giveUpAt = giveUpAt;
-    line = keys.client().lockLines.enter(keys, key);
-    resting = line.isRoundOver();
+    hurryAt = giveUpAt - HURRY_MS;
+    lines = keys.client().lockLines;
+    line = lines.enter(keys, key);
   }
 
-  /** Precedes the first attempt. Returns whether the call has waited for others. */
+  /** Precedes the first attempt. Returns whether other calls of this client were waiting. */
   boolean standBack() throws InterruptedException {
-    boolean queues = line.hasWaiters();
-    if ((queues || isPauseDue()) && reachFront() && isPauseDue()) {
-      try {
-        var unused = watch(line.usedAt);
-      } catch (RefusedException e) {
-        // The attempt tells whether the error matters.
-      }
+    boolean queues = line.front.availablePermits() == 0;
+    if (!reachFront(hurryAt)) {
+      return queues;
     }
-    return queues || hasRival();
+    // A tight loop wins every race, so no conflict would ever show it that the leader has no queue.
+    if (Time.now() - line.busySince > BUSY_MS_MAX) {
+      // The call has not seen the lock taken, so it must not outlast an outage.
+      if (!isQueueless() && awaitCall(Math.min(hurryAt, Time.now() + keys.timeoutMs()))) {
+        turn = Turn.TURN_TAKE;
+      }
+      line.busySince = Time.now();
+      line.yieldUntil = Time.now() + LockLine.YIELD_MS;
+    }
+    if (isQueueless()) {
+      MILLISECONDS.sleep(Math.min(line.yieldUntil, hurryAt) - Time.now());
+    }
+    return queues;
+  }
+
+  /** Returns how the next attempt treats the queue. */
+  Turn nextAttempt() {
+    if (isQueueless()) {
+      turn = Turn.TURN_UNSPECIFIED;
+    } else if (Time.now() >= hurryAt) {
+      turn = Turn.TURN_TAKE;
+    }
+    return turn;
   }
 
   /** Follows a conflict. Returns false if the time to wait is over. */
   boolean awaitChance() throws InterruptedException {
-    conflicts++;
-    if (conflicts > JITTER_STEPS_MAX && Time.now() - wokeAt > REST_MS) {
-      // The attempt was slow, so a crowd of waiters may be overloading the cluster.
-      long backoffMs = ThreadLocalRandom.current().nextLong(BACKOFF_MS_MAX);
-      MILLISECONDS.sleep(Math.min(backoffMs, giveUpAt - Time.now()));
+    contended = true;
+    boolean yielded = turn == Turn.TURN_YIELD;
+    turn = Turn.TURN_TAKE;
+    if (!isQueueless() && Time.now() < hurryAt) {
+      var unused = awaitCall(hurryAt);
+      return true;
     }
-    return reachFront() && watch(Time.NEVER);
+    // After an attempt that has yielded, the key may be absent.
+    return yielded || (reachFront(giveUpAt) && awaitAbsence());
   }
 
   void noteAcquired() {
-    if (rested && !hasRival()) {
-      line.beginRound(LockLine.LONE_ROUND_MS);
-    } else if (!isFront && began - line.usedAt >= GAP_MS) {
-      line.beginRound(LockLine.ROUND_MS);
-    }
-    acquiredAt = Time.now();
-    line.usedAt = acquiredAt;
-    line.yieldMs = 0;
+    acquired = true;
     leaveFront();
   }
 
   /** Follows the release. */
   @Override
   public void close() {
-    leaveFront();
-    if (acquiredAt != Time.NEVER) {
-      line.usedAt = Time.now();
-      if (hasRival()) {
-        line.yieldMs = Math.min(Math.max(Time.now() - acquiredAt, YIELD_MS_MIN), REST_MS);
-      }
+    if (acquired && contended) {
+      line.yieldUntil = Time.now() + LockLine.YIELD_MS;
     }
-    line.addCalls(-1);
+    leaveFront();
+    lines.exit(line);
   }
 
-  private boolean reachFront() throws InterruptedException {
-    long leftMs = giveUpAt - Time.now();
-    if (!isFront && leftMs > 0 && line.front.tryAcquire(leftMs, MILLISECONDS)) {
-      isFront = true;
-      resting = line.isRoundOver();
-    }
+  private boolean isQueueless() {
+    return Time.now() < lines.queuelessUntil;
+  }
+
+  private boolean reachFront(long until) throws InterruptedException {
+    long leftMs = until - Time.now();
+    isFront = isFront || (leftMs > 0 && line.front.tryAcquire(leftMs, MILLISECONDS));
     return isFront && leftMs > 0;
   }
 
   private void leaveFront() {
     if (isFront) {
       isFront = false;
-      line.addHolders(holders);
       line.front.release();
     }
   }
 
-  /**
-   * Returns true once the key has stayed absent for the pause. It counts as absent since the given
-   * time, so that a slow watch cannot delay a free lock.
-   */
-  private boolean watch(long absentAt) throws InterruptedException {
+  /** Returns false if the time passes before the leader calls, or the queue is unusable. */
+  private boolean awaitCall(long until) {
+    boolean called = false;
+    try {
+      while (!called && Time.now() < until) {
+        called = new AwaitTurn(until).await(until + HURRY_MS / 2 - Time.now()).getCalled();
+      }
+    } catch (RefusedException e) {
+      if (Thread.currentThread().isInterrupted()) {
+        throw e;
+      } else if (Time.now() < until) {
+        // A proxy may also deny the method. The next attempt tells whether the error matters.
+        Log.write(Level.DEBUG, "locks do without a queue for a minute, after " + e.getMessage());
+        lines.queuelessUntil = Time.now() + QUEUELESS_MS;
+      }
+    }
+    return called;
+  }
+
+  /** Returns false if the key stays until the call's limit. */
+  private boolean awaitAbsence() throws InterruptedException {
     try (KV.Watch watch = keys.openWatch(WatchRequest.newBuilder().setBinaryKey(key))) {
-      for (long pauseMs = pauseMs(); Time.now() < giveUpAt; ) {
-        long until = Math.min(absentAt + pauseMs, giveUpAt);
-        Optional<KV.Changes> step = watch.poll(Duration.ofMillis(Math.max(0, until - Time.now())));
-        if (step.isEmpty()) {
-          noteAbsence(absentAt);
-          wokeAt = Time.now();
-          return until < giveUpAt;
-        } else if (!step.get().rows().isEmpty()) {
-          noteAbsence(absentAt);
-          absentAt = Time.NEVER;
-          ByteString holder = step.get().rows().values().iterator().next().value();
-          holders += holder.equals(lastHolder) ? 0 : 1;
-          lastHolder = holder;
-        } else if (absentAt == Time.NEVER) {
-          absentAt = Time.now();
-          pauseMs = pauseMs();
+      while (Time.now() < giveUpAt) {
+        Optional<KV.Changes> step = watch.poll(Duration.ofMillis(giveUpAt - Time.now()));
+        if (step.isPresent() && step.get().rows().isEmpty()) {
+          long pauseMs = ThreadLocalRandom.current().nextLong(JITTER_MS);
+          MILLISECONDS.sleep(Math.min(pauseMs, hurryAt - Time.now()));
+          return true;
         }
       }
       return false;
     }
   }
 
-  private boolean hasRival() {
-    return holders + conflicts > 0;
-  }
+  private final class AwaitTurn extends UnaryCall<AwaitTurnRequest, AwaitTurnResponse> {
+    private final long until;
 
-  private boolean isPauseDue() {
-    return Time.now() < line.usedAt + pauseMs();
-  }
-
-  /** Returns the time for which the key must be absent before the next attempt. */
-  private long pauseMs() {
-    if (giveUpAt - Time.now() < HURRY_MS) {
-      return 0;
+    AwaitTurn(long until) {
+      super(keys.client().cluster, TurnServiceGrpc.getAwaitTurnMethod(), WAIT_MS_MAX + ANSWER_MS);
+      this.until = until;
     }
-    long restMs = resting && holders < LockLine.HOLDERS_MAX ? REST_MS : 0;
-    // All waiters see a deletion at the same moment.
-    long jitterMs = JITTER_MS_FIRST * Math.min(Math.max(conflicts, 1), JITTER_STEPS_MAX);
-    return restMs + (hasRival() ? ThreadLocalRandom.current().nextLong(jitterMs) : line.yieldMs);
-  }
 
-  /** Begins a round if the absence was a gap. */
-  private void noteAbsence(long since) {
-    if (resting && Time.now() - since >= GAP_MS) {
-      resting = false;
-      rested = true;
-      holders = Math.min(holders, 1);
-      line.beginRound(LockLine.ROUND_MS);
+    @Override
+    long dueMs() {
+      return Math.max(1, Math.min(WAIT_MS_MAX, until - Time.now()));
+    }
+
+    @Override
+    AwaitTurnRequest request(String clusterId, com.google.protobuf.Duration timeout) {
+      var request = AwaitTurnRequest.newBuilder().setTopic(keys.topic()).setBinaryKey(key);
+      keys.onlyPartition().ifPresent(request::setPartition);
+      return request
+          .setWaited(Time.duration(Time.now() - began))
+          .setTimeout(Time.duration(dueMs()))
+          .setClusterId(clusterId)
+          .build();
+    }
+
+    @Override
+    boolean mayRetry(Failure failure) {
+      return !failure.is("THROTTLED");
     }
   }
 }

@@ -43,7 +43,7 @@ final class LockWaiter {
     try {
       long deadline = turn.standBack() ? waiterDeadline() : Time.now() + keys.timeoutMs();
       while (true) {
-        var lock = new KeyLock(keys, key, newValue(), options.ttl());
+        var lock = new KeyLock(keys, key, newValue(), options.ttl(), turn.nextAttempt());
         try {
           if (lock.acquire(deadline)) {
             return lock;

@@ -62,6 +62,11 @@ abstract class UnaryCall<Q, R> {
     return true;
   }
 
+  /** The time for which a node may hold an attempt on purpose, so that it is not late. */
+  long dueMs() {
+    return 0;
+  }
+
   /** Returns the partition's leader, 0 if it is unknown, or -1 if the call needs none. */
   int takeLeaderId() {
     return -1;
@@ -134,7 +139,7 @@ abstract class UnaryCall<Q, R> {
         };
     Q request = request(cluster.id(), Time.nodeTimeout(limitMs));
     attempt = Call.unary(connection, method, request, onAnswered, onFailed);
-    attempt.expect(0, limitMs);
+    attempt.expect(dueMs(), limitMs);
   }
 
   private void onAttemptFailed(Failure failure) {
