@@ -4,8 +4,10 @@ import static java.util.Objects.requireNonNull;
 
 import io.quorum.v1.DescribeClusterResponse;
 import io.quorum.v1.Endpoint;
+import java.net.InetAddress;
 import java.net.URI;
 import java.net.URISyntaxException;
+import java.net.UnknownHostException;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Optional;
@@ -53,6 +55,21 @@ public final class Addresses {
       return new URI(null, host, null, null).getHost() != null;
     } catch (URISyntaxException e) {
       return false;
+    }
+  }
+
+  /**
+   * Returns a <i>pinned</i> address, {@code NAME:PORT@IP}, for each IP address of a name that has
+   * several. This may block.
+   */
+  static List<String> pinAll(String address) {
+    try {
+      InetAddress[] all = InetAddress.getAllByName(address.substring(0, address.lastIndexOf(':')));
+      var pinned = Stream.of(all).map(one -> address + "@" + one.getHostAddress()).distinct();
+      return all.length > 1 ? pinned.toList() : List.of();
+    } catch (UnknownHostException e) {
+      // The dial of the name reports this.
+      return List.of();
     }
   }
 

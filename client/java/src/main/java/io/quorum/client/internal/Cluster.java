@@ -11,6 +11,7 @@ import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Consumer;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -41,6 +42,9 @@ final class Cluster {
   private @Nullable Connection current;
   private @Nullable NodeSearch search;
   private @Nullable Failure closed;
+  // Whether a seed has had several IP addresses, and whether any node has named a controller.
+  private boolean hasPods;
+  private boolean controllerSeen;
   private long learnAt;
   private long silenceAt = -Time.NEVER;
   private long warnedAt = -Time.NEVER;
@@ -69,7 +73,7 @@ final class Cluster {
     } else {
       waiters.add(new Waiter(onFound, onFailure));
       if (search == null) {
-        search = new NodeSearch(loop, dialers, this::onSearched);
+        search = new NodeSearch(loop, dialers, this::isGood, this::onSearched);
         search.tryNext();
       }
     }
@@ -78,16 +82,33 @@ final class Cluster {
   /** Like {@link #acquire}, but prefers the leader if it is connected. 0 stands for none. */
   void route(int leaderId, Consumer<Connection> onFound, Consumer<Failure> onFailure) {
     if (leaderId != 0 && closed == null) {
-      for (Dialer dialer : dialers) {
-        Connection connection = dialer.usable();
-        if (connection != null && connection.nodeId == leaderId) {
-          onFound.accept(refreshed(connection));
-          return;
-        }
+      Connection leader = connectionTo(leaderId);
+      if (leader != null) {
+        onFound.accept(refreshed(leader));
+        return;
       }
       dialLeader(leaderId);
     }
     acquire(onFound, onFailure);
+  }
+
+  /** Whether {@link #route} would choose this connection again. */
+  boolean stillRoutes(int leaderId, Connection connection) {
+    Connection leader = connectionTo(leaderId);
+    if (leader == null) {
+      dialLeader(leaderId);
+    }
+    return connection.equals(leader != null ? leader : current) && refreshed(connection).isUsable();
+  }
+
+  private @Nullable Connection connectionTo(int nodeId) {
+    for (Dialer dialer : dialers) {
+      Connection connection = dialer.usable();
+      if (connection != null && connection.nodeId == nodeId) {
+        return connection;
+      }
+    }
+    return null;
   }
 
   /** Sends the next attempts to another node, if that may help. */
@@ -140,8 +161,55 @@ final class Cluster {
     if (dialer.failure() != null) {
       demote(dialer.address);
     }
+    Connection fresh = dialer.usable();
+    if (hasPods && fresh != null && fresh.knewController && !controllerSeen) {
+      // The search may have given up on this address, and settled for a pod that cannot serve.
+      current = current != null ? fresh : null;
+    }
     if (search != null) {
       search.review();
+    }
+    controllerSeen |= fresh != null && fresh.knewController;
+  }
+
+  /** Any thread may ask. */
+  boolean pinsAddressesOf(String address) {
+    return !direct && seeds.contains(address);
+  }
+
+  /**
+   * Adds the IP addresses of a seed. A name may list a pod that is dead, empty or cut off, and gRPC
+   * would stay with the first one that it tries. They are dialed only if no earlier address serves.
+   */
+  void onResolved(String seed, List<String> pinned) {
+    if (closed != null) {
+      return;
+    }
+    hasPods |= !pinned.isEmpty();
+    var added = new ArrayList<>(pinned);
+    dropUnused(address -> !added.remove(address) && address.startsWith(seed + "@"));
+    Collections.shuffle(added);
+    for (String address : added) {
+      var dialer = new Dialer(this, address, true);
+      dialers.add(dialer);
+      if (search != null) {
+        search.add(dialer);
+      }
+    }
+  }
+
+  /** Later searches take any node, because an election must not slow a failover down. */
+  private boolean isGood(Connection connection) {
+    return connection.knewController || controllerSeen || !hasPods;
+  }
+
+  private void dropUnused(Predicate<String> isUnwanted) {
+    for (Dialer dialer : List.copyOf(dialers)) {
+      // A node that lags may not list one that works.
+      if (isUnwanted.test(dialer.address) && dialer.usable() == null && !dialer.isDialing()) {
+        dialer.discard();
+        dialers.remove(dialer);
+      }
     }
   }
 
@@ -180,13 +248,9 @@ final class Cluster {
     }
     var wanted = new LinkedHashSet<>(advertised.values());
     wanted.addAll(seeds);
-    for (Dialer dialer : List.copyOf(dialers)) {
-      // A node that lags may not list one that works.
-      if (!wanted.remove(dialer.address) && dialer.usable() == null && !dialer.isDialing()) {
-        dialer.discard();
-        dialers.remove(dialer);
-      }
-    }
+    // A search may still need the pinned addresses. Otherwise the next dial of a seed finds them
+    // again.
+    dropUnused(address -> !wanted.remove(address) && (search == null || !address.contains("@")));
     wanted.forEach(address -> dialers.add(new Dialer(this, address, false)));
     return null;
   }

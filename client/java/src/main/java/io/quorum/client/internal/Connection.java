@@ -30,6 +30,9 @@ final class Connection {
   /** 0 until the node has proved that it belongs to the cluster. */
   int nodeId;
 
+  /** False for a node that was cut off or empty when it was dialed, and during an election. */
+  boolean knewController;
+
   long silenceMs = SILENCE_MS;
   boolean silent;
 
@@ -58,8 +61,9 @@ final class Connection {
     return appends;
   }
 
-  void verified(int id) {
-    nodeId = id;
+  void verified(DescribeClusterResponse answer) {
+    nodeId = answer.getNodeId();
+    knewController = answer.hasControllerId();
     channel.notifyWhenStateChanged(
         ConnectivityState.READY, () -> cluster.loop.execute(this::onDisconnected));
   }

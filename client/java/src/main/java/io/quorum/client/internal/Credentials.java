@@ -35,7 +35,7 @@ public record Credentials(
   /**
    * Reads the TLS files, and so may block. An unchecked exception means that the setup is wrong.
    */
-  ManagedChannel newChannel(String address) throws UnknownHostException {
+  ManagedChannel newChannel(String target) throws UnknownHostException {
     GrpcProviders.registerMissing();
     ChannelCredentials security;
     if (files != null) {
@@ -43,6 +43,9 @@ public record Credentials(
     } else {
       security = tls ? TlsChannelCredentials.create() : InsecureChannelCredentials.create();
     }
+    // A pinned address keeps its name, for TLS and for proxies.
+    String[] parts = target.split("@", 2);
+    String address = parts[0];
     int colon = address.lastIndexOf(':');
     int port = Integer.parseInt(address.substring(colon + 1));
     String host = address.substring(0, colon);
@@ -57,6 +60,10 @@ public record Credentials(
       InetAddress[] found = InetAddress.getAllByName(host);
       host = found[ThreadLocalRandom.current().nextInt(found.length)].getHostAddress();
     }
+    if (parts.length > 1) {
+      authority = Objects.requireNonNullElse(serverName, address);
+      host = parts[1];
+    }
     var builder =
         Grpc.newChannelBuilderForAddress(host, port, security)
             .userAgent("quorum-client-java/" + VERSION)
@@ -64,7 +71,7 @@ public record Credentials(
             // A node accepts one ping per 4 s.
             .keepAliveTime(15, SECONDS)
             .keepAliveTimeout(20, SECONDS)
-            .proxyDetector(target -> null)
+            .proxyDetector(any -> null)
             .disableRetry()
             .disableServiceConfigLookUp()
             .defaultServiceConfig(SERVICE_CONFIG);

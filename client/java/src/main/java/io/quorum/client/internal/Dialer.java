@@ -123,6 +123,10 @@ final class Dialer {
   /** Runs on a worker. */
   private void createChannel() {
     try {
+      if (cluster.pinsAddressesOf(address)) {
+        List<String> pinned = Addresses.pinAll(address);
+        cluster.loop.execute(() -> cluster.onResolved(address, pinned));
+      }
       ManagedChannel channel = cluster.credentials.newChannel(address);
       cluster.loop.execute(() -> verify(new Connection(cluster, address, channel)));
     } catch (UnknownHostException e) {
@@ -158,7 +162,7 @@ final class Dialer {
           unverified.remove(fresh);
           if (mismatch == null) {
             connection = fresh;
-            fresh.verified(answer.getNodeId());
+            fresh.verified(answer);
             closeUnverified();
           } else {
             fresh.close();
