@@ -94,10 +94,10 @@ class ConsumeTest extends DevNodeFixture {
       do {
         error = errors.take();
         assertSame(poison, error.getCause());
-        assertTrue(log.take().endsWith(error.getMessage()));
-      } while (error.getMessage().contains("on offsets"));
+        assertTrue(log.take().endsWith(requireNonNull(error.getMessage())));
+      } while (error.toString().contains("on offsets"));
       assertEquals(List.of(0, 1, 2, 3), List.copyOf(handled));
-      String[] words = error.getMessage().split("quorumctl put ", 2)[1].split(" ", -1);
+      String[] words = error.toString().split("quorumctl put ", 2)[1].split(" ", -1);
       assertEquals(List.of(group() + ":0", topic), List.of(words[0], words[1]));
       client.producer(group()).put(topic, words[2].replace("'", ""));
       for (int number : List.of(0, 1, 2, 3, 5, 6, 7)) {
@@ -154,7 +154,7 @@ class ConsumeTest extends DevNodeFixture {
             .entrySet()) {
       client.producer(group()).put(topic, pair.getKey());
       var failed = assertThrows(ShardFailedException.class, () -> readToEnd(Start.earliest()));
-      assertTrue(failed.getMessage().contains(pair.getValue()), failed.getMessage());
+      assertTrue(failed.toString().contains(pair.getValue()), failed.toString());
       assertEquals(pair.getKey(), client.get(group(), topic).value().orElseThrow().toStringUtf8());
     }
     client.producer(group()).delete(topic);
@@ -172,7 +172,7 @@ class ConsumeTest extends DevNodeFixture {
     append(1, 7, 8, 0);
     assertEquals(7, handled.take());
     grow(3);
-    String message = assertThrows(RefusedException.class, member::await).getMessage();
+    String message = assertThrows(RefusedException.class, member::await).toString();
     assertTrue(message.endsWith("quorumctl topic alter " + group() + " --partitions=3"), message);
   }
 
@@ -197,7 +197,7 @@ class ConsumeTest extends DevNodeFixture {
   private void assertRefused(String input, String group, String text) {
     var refused =
         assertThrows(RefusedException.class, () -> client.consume(input, group, batch -> {}));
-    assertTrue(refused.getMessage().contains(text), refused.getMessage());
+    assertTrue(refused.toString().contains(text), refused.toString());
   }
 
   private String group() {
