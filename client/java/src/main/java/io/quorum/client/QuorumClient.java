@@ -202,8 +202,8 @@ public interface QuorumClient extends AutoCloseable {
 
     /**
      * Limits a batch of several appends, for producers and shards. The default is 512 KiB, and the
-     * maximum 4 MiB. A partition gets one batch for each commit, so larger batches raise the rate
-     * between regions. On a slow link, they delay all other calls.
+     * maximum 4 MiB. A producer has up to five batches of a partition in flight, and a shard one,
+     * so larger batches raise the rate between regions. On a slow link, they delay all other calls.
      */
     public Builder batchBytes(int bytes) {
       batchBytes = (int) Checks.between("batchBytes", bytes, 1, 4 << 20);

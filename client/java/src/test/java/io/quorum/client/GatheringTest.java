@@ -16,7 +16,7 @@ class GatheringTest {
 
   @Test
   void largeRequestsMakeNoRoom() throws Exception {
-    assertGathersBehind(2, "x".repeat(200 << 10));
+    assertGathersBehind(5, "x".repeat(200 << 10));
   }
 
   @Test

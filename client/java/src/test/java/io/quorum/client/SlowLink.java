@@ -39,6 +39,11 @@ final class SlowLink implements AutoCloseable {
     return "127.0.0.1:" + listener.getLocalPort();
   }
 
+  /** Counts both directions, until {@link #freezeAfter}. */
+  long bytesCarried() {
+    return Long.MAX_VALUE - bytesLeft.get();
+  }
+
   /** After so many more bytes, all connections stay open and carry nothing. */
   void freezeAfter(long bytes) {
     bytesLeft.set(bytes);

@@ -126,6 +126,27 @@ class SlowLinkTest {
   }
 
   @Test
+  void burstAfterSmallAppendsGoesOneBatchAtTime() throws Exception {
+    Writer writer = client.producer("t").partition(0);
+    for (int i = 0; i < 5; i++) {
+      var small = writer.send(List.of(NewRecord.of("k", "v")));
+      node.next().commit(i);
+      small.get();
+    }
+    // Two of these exceed a batch, and one needs more than a second.
+    var large = List.of(NewRecord.ofValue(LARGE.substring(0, 270_000)));
+    var first = writer.send(large);
+    var second = writer.send(large);
+    var batch = node.next();
+    // A second batch would have shared the link, and so would arrive about now.
+    assertNull(node.poll(500));
+    assertTrue(link.bytesCarried() < 400_000, "the second batch has gone ahead");
+    batch.commit(5);
+    node.next().commit(6);
+    assertEquals(List.of(5L, 6L), List.of(first.get().offset(), second.get().offset()));
+  }
+
+  @Test
   void largeAppendOpensItsOwnStream() throws Exception {
     Writer writer = client.producer("t").partition(0);
     var small = List.of(NewRecord.of("k", "v"));

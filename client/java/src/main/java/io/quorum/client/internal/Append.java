@@ -23,6 +23,9 @@ final class Append {
   /** Set while a shard's table has yet to show the records. */
   @Nullable Committed committed;
 
+  /** True while an {@link AppendQueue} holds the append. */
+  boolean queued;
+
   private final Consumer<Append> onDecided;
 
   Append(
@@ -39,6 +42,14 @@ final class Append {
     deadline = Time.now() + timeoutMs;
     lastSendAt = deadline - Math.min(200, timeoutMs / 2);
     timer = loop.newTimer();
+  }
+
+  static long bytesOf(List<Append> batch) {
+    return batch.stream().mapToLong(append -> append.bytes).sum();
+  }
+
+  static long recordsOf(List<Append> batch) {
+    return batch.stream().mapToLong(append -> append.records.size()).sum();
   }
 
   void succeed(Committed result) {

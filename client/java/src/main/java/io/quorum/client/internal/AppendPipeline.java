@@ -24,11 +24,13 @@ import org.jspecify.annotations.Nullable;
 final class AppendPipeline {
   // A node answers one request of a stream at a time.
   private static final int STREAMS = 16;
-  // A request counts only while it is young, so that neither a long round trip nor a partition
-  // without a majority limits the others.
-  private static final int COUNTED_MAX = 2;
+  // A small request counts only while it is young, so that neither a long round trip nor a
+  // partition without a majority limits the others.
+  private static final int YOUNG_MAX = 2;
   private static final long YOUNG_MS = 10;
   // A larger request always counts, because many of them would share a slow link, and all be late.
+  // The limit still lets one partition fill its window.
+  private static final int COUNTED_MAX = Window.BATCHES_MAX;
   private static final int SMALL_REQUEST_BYTES_MAX = 128 << 10;
   private static final int REQUEST_BYTES_MAX = 2 << 20;
   private static final int REQUEST_BATCHES_MAX = 1000;
@@ -77,6 +79,7 @@ final class AppendPipeline {
   private final Deque<Attempt> queue = new ArrayDeque<>();
   private final List<AppendStream> streams = new ArrayList<>();
   private final Set<AppendStream> counted = new HashSet<>();
+  private final Set<AppendStream> young = new HashSet<>();
   private boolean flushIsDue;
   // The last request had several batches, or ran beside another. A lone writer need not wait.
   private boolean concurrent;
@@ -131,7 +134,8 @@ final class AppendPipeline {
       fail(stranded, Failure.notSent("the connection to " + connection.address + " was lost"));
     }
     for (AppendStream stream : streams) {
-      if (stream.inFlight.isEmpty() && !queue.isEmpty() && counted.size() < COUNTED_MAX) {
+      boolean hasRoom = young.size() < YOUNG_MAX && counted.size() < COUNTED_MAX;
+      if (stream.inFlight.isEmpty() && !queue.isEmpty() && hasRoom) {
         stream.send(take());
       }
     }
@@ -146,10 +150,11 @@ final class AppendPipeline {
       int size = attempt.batch.getSerializedSize();
       if (attempt.cancelled) {
         rest.remove();
-      } else if (!taken.isEmpty() && bytes + size > REQUEST_BYTES_MAX) {
-        break;
       } else if (places.add(attempt.place)) {
-        // Two producers may write to one partition, but a request may name it only once.
+        // A request may name a partition only once, so its later batches wait in their order.
+        if (!taken.isEmpty() && bytes + size > REQUEST_BYTES_MAX) {
+          break;
+        }
         rest.remove();
         taken.add(attempt);
         bytes += size;
@@ -240,6 +245,7 @@ final class AppendPipeline {
       counted.add(this);
       concurrent = attempts.size() > 1 || counted.size() > 1;
       if (request.getSerializedSize() <= SMALL_REQUEST_BYTES_MAX) {
+        young.add(this);
         timer.set(YOUNG_MS, this::uncount);
       }
       call.send(request);
@@ -248,6 +254,7 @@ final class AppendPipeline {
 
     private void uncount() {
       counted.remove(this);
+      young.remove(this);
       flushSoon();
     }
 
@@ -278,6 +285,7 @@ final class AppendPipeline {
       List<Attempt> landed = inFlight;
       inFlight = List.of();
       counted.remove(this);
+      young.remove(this);
       return landed;
     }
 

@@ -196,6 +196,14 @@ record Failure(
     return text.matches("\\d{1,18}") ? Long.parseLong(text) : -1;
   }
 
+  /** Whether the log may have, or may yet get, the batch of an attempt that has failed so. */
+  boolean mayHaveStored(long sequence) {
+    // A higher expectation means that the log holds these numbers, in a batch that it has
+    // forgotten.
+    return effect == Effect.UNKNOWN
+        || (is("OUT_OF_ORDER_SEQUENCE") && number("expected_sequence") > sequence);
+  }
+
   boolean isRetryable() {
     return blamesNode() || RETRY_LATER.contains(reason);
   }

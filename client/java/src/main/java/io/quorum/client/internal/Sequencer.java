@@ -8,10 +8,8 @@ import io.quorum.v1.AppendBatchRequest;
 import io.quorum.v1.AppendBatchResponse;
 import io.quorum.v1.InitProducerResponse;
 import io.quorum.v1.ProducerStamp;
-import java.util.ArrayDeque;
-import java.util.ArrayList;
-import java.util.Deque;
 import java.util.List;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -23,11 +21,12 @@ import org.jspecify.annotations.Nullable;
  * repeated unchanged. If its callers give up, the producer moves to the next epoch, which fences
  * the old attempts. A shard cannot do that, and is lost instead.
  *
- * <p>One batch is in flight at a time, so batches cannot overtake each other.
+ * <p>Only the oldest batch is judged, as if it were alone. Further batches may follow it, with one
+ * attempt each; see {@link Window}. That attempt counts as the first when its batch becomes the
+ * oldest. If the oldest batch is dissolved or given up, the next epoch fences its followers too. So
+ * a shard sends nothing ahead.
  */
 final class Sequencer {
-  // A node takes 100,000 records in a batch.
-  private static final int BATCH_RECORDS_MAX = 50_000;
   private static final long INIT_TIMEOUT_MS = 30_000;
   private static final long NEW_ID_PAUSE_MS = 50;
 
@@ -47,16 +46,28 @@ final class Sequencer {
 
   final TopicPartition place;
   private final Cluster cluster;
-  private final int batchBytes;
   private final long topicId;
   private final @Nullable Owner owner;
   private final Retry retry;
   private final EventLoop.Timer pause;
-  private final Deque<Append> queue = new ArrayDeque<>();
-  // The appends that are in flight or in doubt.
+  private final AppendQueue queue;
+  private final Window window;
+  private final Pace pace = new Pace();
+  private final EventLoop.Timer aheadTimer;
+  // The oldest batch, whose numbers are in the stamp.
   private List<Append> batch = List.of();
+  private long batchBytes;
   private boolean inDoubt;
   private AppendPipeline.@Nullable Attempt attempt;
+  // When the first attempt has left; NEVER once it has failed.
+  private long firstSentAt;
+  // The follower whose attempt has become that of the oldest batch.
+  private Window.@Nullable Follower promoted;
+  // The connection that further batches may take. After a failure, there is none until all stamped
+  // batches are decided.
+  private @Nullable Connection aheadVia;
+  // The oldest batch is unknown, and `resume` waits for the answer to a follower.
+  private boolean settling;
   private @Nullable ProducerStamp stamp;
   // True from the start of one step until `resume`.
   private boolean busy;
@@ -74,7 +85,9 @@ final class Sequencer {
       @Nullable Owner owner,
       @Nullable ProducerStamp stamp) {
     cluster = client.cluster;
-    batchBytes = client.batchBytes;
+    queue = new AppendQueue(client.batchBytes);
+    window = new Window(queue);
+    aheadTimer = cluster.loop.newTimer();
     this.place = place;
     this.topicId = topicId;
     this.owner = owner;
@@ -97,6 +110,8 @@ final class Sequencer {
       // The appends that already wait in the loop join this batch.
       busy = true;
       cluster.loop.execute(this::resume);
+    } else if (!aheadTimer.isSet()) {
+      planAhead();
     }
   }
 
@@ -105,10 +120,16 @@ final class Sequencer {
     if (append.outcome.isDecided()) {
       return;
     }
-    if (attempt != null && !attempt.isSent() && !inDoubt && batch.contains(append)) {
-      cancelAttempt();
+    if (!append.queued) {
+      window.withdrawUnsent();
+    }
+    boolean absent = !inDoubt && (attempt == null || !attempt.isSent());
+    if (!append.queued && absent && !batch.isEmpty()) {
+      if (attempt != null) {
+        cancelAttempt();
+        cluster.loop.execute(this::resume);
+      }
       requeue();
-      cluster.loop.execute(this::resume);
     }
     if (queue.remove(append)) {
       append.fail(cause.with(Failure.Effect.REFUSED));
@@ -132,15 +153,26 @@ final class Sequencer {
     if (owner != null) {
       owner.lose();
     }
-    failBatch(cause.with(unknown ? Failure.Effect.UNKNOWN : Failure.Effect.REFUSED));
-    failQueue(closed);
+    aheadTimer.cancel();
+    if (unknown || batch.isEmpty()) {
+      giveUpBatch(cause);
+      var unused = window.settle(this::succeed, cause);
+    } else {
+      refuseBatch(cause);
+    }
+    queue.refuseAll(closed);
   }
 
   private void resume() {
     if (inDoubt && batch.stream().allMatch(append -> append.outcome.isDecided())) {
-      batch = List.of();
-      inDoubt = false;
+      var unused = takeBatch();
       stamp = nextEpoch();
+    } else if (!inDoubt && batch.stream().anyMatch(append -> Time.now() > append.lastSendAt)) {
+      requeue();
+    }
+    settling = batch.isEmpty() && !window.settle(this::succeed, null);
+    if (settling) {
+      return;
     }
     busy = closed == null && !(batch.isEmpty() && queue.isEmpty());
     if (!busy) {
@@ -164,73 +196,179 @@ final class Sequencer {
 
   private void onInitFailed(Failure failure) {
     if (closed == null && !retry.schedule(failure, this::resume)) {
-      failQueue(failure);
+      queue.refuseAll(failure);
       resume();
     }
   }
 
   private void send(Connection connection) {
-    if (batch.isEmpty()) {
-      batch = take();
+    if (batch.isEmpty() && stamp != null) {
+      batch = queue.take(appendsMax, retry::timeout);
+      batchBytes = Append.bytesOf(batch);
+      firstSentAt = Time.now();
+      boolean plain = !batch.isEmpty() && batch.get(0).condition == null;
+      boolean mayLead = owner == null && leaderId != 0 && appendsMax == Integer.MAX_VALUE;
+      aheadVia = plain && mayLead ? connection : null;
     }
     if (batch.isEmpty()) {
       resume();
       return;
     }
-    var entry = AppendBatchRequest.Partition.newBuilder().setPartition(place.partition());
-    entry.setProducer(requireNonNull(stamp));
-    long deadline = Time.now() + retry.attemptMs(connection.nodeId != leaderId);
-    for (Append append : batch) {
-      entry.addAllRecords(append.records);
-      if (!append.outcome.isDecided()) {
-        deadline = Math.min(deadline, append.deadline);
-      }
-    }
-    Condition condition = batch.get(0).condition;
-    if (condition != null) {
-      condition.addTo(entry);
-    }
-    attempt =
-        new AppendPipeline.Attempt(
-            place, topicId, entry.build(), deadline, this::onCommit, this::onFailure);
+    long limitMs = retry.attemptMs(connection.nodeId != leaderId);
+    attempt = newAttempt(batch, requireNonNull(stamp), limitMs, this::onCommit, this::onFailure);
+    pace.onSent(Time.now());
     if (leaderId == 0) {
       connection.appends().sendAlone(attempt);
     } else {
       connection.appends().sendShared(attempt);
     }
+    planAhead();
   }
 
-  private List<Append> take() {
-    var taken = new ArrayList<Append>();
-    long now = Time.now();
-    long bytes = 0;
-    long records = 0;
-    while (!queue.isEmpty() && taken.size() < appendsMax) {
-      Append next = queue.element();
-      boolean alone = next.condition != null;
-      if (now > next.lastSendAt) {
-        queue.remove().fail(retry.timeout().with(Failure.Effect.REFUSED));
-        continue;
-      }
-      bytes += next.bytes;
-      records += next.records.size();
-      if (!taken.isEmpty() && (alone || bytes > batchBytes || records > BATCH_RECORDS_MAX)) {
-        break;
-      }
-      taken.add(queue.remove());
-      if (alone) {
-        break;
+  private AppendPipeline.Attempt newAttempt(
+      List<Append> appends,
+      ProducerStamp numbers,
+      long limitMs,
+      Consumer<AppendBatchResponse.Committed> onCommit,
+      Consumer<Failure> onFailure) {
+    var entry = AppendBatchRequest.Partition.newBuilder().setPartition(place.partition());
+    entry.setProducer(numbers);
+    long deadline = Time.now() + limitMs;
+    for (Append append : appends) {
+      entry.addAllRecords(append.records);
+      if (!append.outcome.isDecided()) {
+        deadline = Math.min(deadline, append.deadline);
       }
     }
-    return taken;
+    Condition condition = appends.get(0).condition;
+    if (condition != null) {
+      condition.addTo(entry);
+    }
+    return new AppendPipeline.Attempt(place, topicId, entry.build(), deadline, onCommit, onFailure);
   }
 
+  // Batches that go ahead.
+
+  private long aheadDelayMs() {
+    if (aheadVia == null || window.isFull() || !queue.nextMayFollow()) {
+      return Time.NEVER;
+    }
+    long bytes = batchBytes + window.bytes() + queue.nextBytes();
+    return pace.delayMs(bytes, queue.hasFullBatch(), Time.now());
+  }
+
+  /** Even without a delay, the appends that already wait in the loop join the batch. */
+  private void planAhead() {
+    aheadTimer.set(aheadDelayMs(), this::sendAhead);
+  }
+
+  private void sendAhead() {
+    Connection connection = aheadVia;
+    if (connection == null || !cluster.stillRoutes(leaderId, connection)) {
+      // Batches on two connections would overtake each other.
+      aheadVia = null;
+      return;
+    }
+    List<Append> appends = aheadDelayMs() == 0 ? queue.take(appendsMax, retry::timeout) : List.of();
+    if (!appends.isEmpty() && appends.get(0).condition != null) {
+      // The appends before it have just expired.
+      queue.putBack(appends);
+    } else if (!appends.isEmpty()) {
+      follow(connection, appends);
+    }
+    planAhead();
+  }
+
+  private void follow(Connection connection, List<Append> appends) {
+    long sequence =
+        requireNonNull(stamp).getBaseSequence() + Append.recordsOf(batch) + window.records();
+    var follower = new Window.Follower(appends, sequence);
+    follower.attempt =
+        newAttempt(
+            appends,
+            stamp.toBuilder().setBaseSequence(sequence).build(),
+            retry.attemptMs(connection.nodeId != leaderId),
+            commit -> {
+              follower.commit = commit;
+              onAnswered(follower);
+            },
+            failure -> {
+              follower.failure = failure;
+              stopGoingAhead();
+              onAnswered(follower);
+            });
+    window.add(follower);
+    pace.onSent(follower.sentAt);
+    connection.appends().sendShared(follower.attempt);
+  }
+
+  private void stopGoingAhead() {
+    aheadVia = null;
+    pace.onFailure();
+  }
+
+  private void onAnswered(Window.Follower follower) {
+    follower.answeredAt = Time.now();
+    if (follower.equals(promoted)) {
+      judge(follower);
+    } else if (settling) {
+      resume();
+    }
+  }
+
+  private void promote(Window.Follower follower) {
+    batch = follower.appends;
+    batchBytes = follower.bytes;
+    firstSentAt = follower.sentAt;
+    attempt = follower.attempt;
+    promoted = follower;
+    judge(follower);
+  }
+
+  /** A failure decides nothing, because it may be due to the batches before this one. */
+  private void judge(Window.Follower follower) {
+    if (follower.commit != null) {
+      onCommit(follower.commit, follower.answeredAt);
+    } else if (follower.failure != null) {
+      noteFailure(follower.failure);
+      resume();
+    } else {
+      planAhead();
+    }
+  }
+
+  // The outcomes of the oldest batch.
+
   private void onCommit(AppendBatchResponse.Committed commit) {
+    onCommit(commit, Time.now());
+  }
+
+  private void onCommit(AppendBatchResponse.Committed commit, long answeredAt) {
+    Connection via = aheadVia;
     List<Append> appends = takeBatch();
     attempt = null;
+    promoted = null;
     leaderId = commit.getLeaderId();
     appendsMax = appends.size() == appendsMax ? 2 * appendsMax : Integer.MAX_VALUE;
     retry.reset();
+    if (firstSentAt != Time.NEVER) {
+      pace.onCommit(leaderId, batchBytes, firstSentAt, answeredAt);
+    }
+    succeed(appends, commit);
+    long sequence = requireNonNull(stamp).getBaseSequence() + Append.recordsOf(appends);
+    stamp = stamp.toBuilder().setBaseSequence(sequence).build();
+    Window.Follower next = window.promote();
+    if (next != null) {
+      aheadVia = via;
+      promote(next);
+    } else if (appends.size() + queue.size() > 1) {
+      cluster.loop.executeAfterBurst(this::resume);
+    } else {
+      resume();
+    }
+  }
+
+  private void succeed(List<Append> appends, AppendBatchResponse.Committed commit) {
     long offset = commit.getBaseOffset();
     for (Append append : appends) {
       var end = new Position(offset + append.records.size(), commit.getLeaderEpoch(), topicId);
@@ -242,24 +380,25 @@ final class Sequencer {
       }
       offset = end.offset();
     }
-    long sequence = requireNonNull(stamp).getBaseSequence() + offset - commit.getBaseOffset();
-    stamp = stamp.toBuilder().setBaseSequence(sequence).build();
-    if (appends.size() + queue.size() > 1) {
-      cluster.loop.executeAfterBurst(this::resume);
-    } else {
-      resume();
-    }
+  }
+
+  private void noteFailure(Failure failure) {
+    attempt = null;
+    promoted = null;
+    firstSentAt = Time.NEVER;
+    stopGoingAhead();
+    inDoubt = isInDoubtAfter(failure);
   }
 
   private void onFailure(Failure failure) {
     if (closed != null) {
       return;
     }
-    attempt = null;
     leaderId = 0;
-    inDoubt = isInDoubtAfter(failure);
+    noteFailure(failure);
     if (retry.schedule(failure, this::resume)) {
-      if (!inDoubt) {
+      // The numbers of followers depend on the size of this batch.
+      if (!inDoubt && window.isEmpty()) {
         requeue();
       }
       return;
@@ -278,7 +417,7 @@ final class Sequencer {
       }
       close(failure);
     } else if (inDoubt) {
-      failBatch(failure.with(Failure.Effect.UNKNOWN));
+      giveUpBatch(failure);
       stamp = unknownToLog ? null : nextEpoch();
     } else if (unknownToLog) {
       requeue();
@@ -290,21 +429,19 @@ final class Sequencer {
       appendsMax = batch.size() / 2;
       requeue();
     } else if (batch.isEmpty()) {
-      failQueue(failure);
+      queue.refuseAll(failure);
     } else {
-      failBatch(failure.with(Failure.Effect.REFUSED));
+      refuseBatch(failure);
     }
     resume();
   }
 
   /** The answer to one attempt can also tell about the earlier ones. */
   private boolean isInDoubtAfter(Failure failure) {
-    if (batch.isEmpty() || failure.effect() != Failure.Effect.REFUSED) {
-      return inDoubt || (!batch.isEmpty() && failure.effect() == Failure.Effect.UNKNOWN);
+    if (batch.isEmpty()) {
+      return false;
     }
-    if (failure.is("OUT_OF_ORDER_SEQUENCE")
-        && failure.number("expected_sequence") > requireNonNull(stamp).getBaseSequence()) {
-      // The log holds records with these numbers, in a batch that it no longer remembers.
+    if (failure.mayHaveStored(requireNonNull(stamp).getBaseSequence()) || window.hasCommit()) {
       return true;
     }
     Condition condition = batch.get(0).condition;
@@ -323,6 +460,7 @@ final class Sequencer {
     if (attempt != null) {
       attempt.cancel();
       attempt = null;
+      promoted = null;
     }
   }
 
@@ -330,26 +468,30 @@ final class Sequencer {
     List<Append> taken = batch;
     batch = List.of();
     inDoubt = false;
+    aheadVia = null;
     return taken;
   }
 
   /** Dissolves a batch that is certainly not in the log. */
   private void requeue() {
-    List<Append> appends = takeBatch();
-    for (int i = appends.size() - 1; i >= 0; i--) {
-      if (!appends.get(i).outcome.isDecided()) {
-        queue.addFirst(appends.get(i));
-      }
-    }
+    withdrawFollowers();
+    queue.putBack(takeBatch());
   }
 
-  private void failBatch(Failure failure) {
-    takeBatch().forEach(append -> append.fail(failure));
+  private void refuseBatch(Failure cause) {
+    withdrawFollowers();
+    takeBatch().forEach(append -> append.fail(cause.with(Failure.Effect.REFUSED)));
   }
 
-  private void failQueue(Failure failure) {
-    while (!queue.isEmpty()) {
-      queue.remove().fail(failure.with(Failure.Effect.REFUSED));
+  private void giveUpBatch(Failure cause) {
+    takeBatch().forEach(append -> append.fail(cause.with(Failure.Effect.UNKNOWN)));
+  }
+
+  /** In this epoch, a new batch could fill the gap, and let a delayed follower commit. */
+  private void withdrawFollowers() {
+    if (!window.isEmpty()) {
+      window.withdrawAll();
+      stamp = nextEpoch();
     }
   }
 }
