@@ -99,7 +99,7 @@ class PageTest(Case):
         cluster.start()
         self.project = self.folder / "project"
         (self.project / "src/main/java").mkdir(parents=True)
-        for name in ("Cleanup", "Controller", "Orders", "Visits"):
+        for name in ("Cleanup", "Controller", "Mailer", "Orders", "Past", "Visits"):
             source = block("java", f"class {name}").replace("127.0.0.1:7101", cluster.addresses[1])
             (self.project / f"src/main/java/{name}.java").write_text(source)
         local = self.local_repository_without_quorum()
@@ -125,6 +125,11 @@ class PageTest(Case):
                          "tail: paid\ntable: paid\n")
         self.assertEqual(run(java.replace("Controller", "Visits"), self.project),
                          f"visit {owner}\n")
+        self.assertEqual(run(java.replace("Controller", "Past"), self.project),
+                         "".join(f"was {number + 1}\n" for number in range(owner)))
+        # A second run gets only its own record.
+        self.assertEqual(run(java.replace("Controller", "Mailer"), self.project),
+                         "welcome ada@example.com\n")
         controller = self.start("env", f"--chdir={self.project}", "bash", "-c", java)
         self.wait(controller, "it owns both partitions", lambda: len(controller.lines) > 1)
         controller.process.terminate()
