@@ -63,7 +63,7 @@ def check_group(group: Topic, topic: Topic) -> None:
         raise invalid(
             f"the group {group.name} has {group.partitions} partitions, but {topic.name} has "
             f"{topic.partitions}; run: quorumctl topic alter {group.name} "
-            f"--partitions={topic.partitions}"
+            f"--partitions={topic.partitions} --force"
         )
     else:
         return

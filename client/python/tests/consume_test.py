@@ -223,7 +223,7 @@ class ConsumeTest(WithNode):
             (self.topic, self.topic, "its own group"),
             (self.topic, made("plain", 2, {}), "needs cleanup.policy=compact"),
             (self.topic, made("keys", 2, {**COMPACT, "key.partitioner": "murmur2"}), "partitioner"),
-            (self.topic, made("small", 1, COMPACT), "small --partitions=2"),
+            (self.topic, made("small", 1, COMPACT), "small --partitions=2 --force$"),
             (f"{self.topic}small", self.group, "has cleanup.policy=compact"),
             (made("state", 1, {"cleanup.policy": "snapshot"}), self.group, "use a watch"),
         ]:
