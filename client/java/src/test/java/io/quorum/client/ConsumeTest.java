@@ -173,7 +173,8 @@ class ConsumeTest extends DevNodeFixture {
     assertEquals(7, handled.take());
     grow(3);
     String message = assertThrows(RefusedException.class, member::await).toString();
-    assertTrue(message.endsWith("quorumctl topic alter " + group() + " --partitions=3"), message);
+    assertTrue(
+        message.endsWith("quorumctl topic alter " + group() + " --partitions=3 --force"), message);
   }
 
   @Test

@@ -35,7 +35,7 @@ record ConsumerGroup(ClientCore client, String input, String name) {
     } else if (group.getPartitionCount() < topic.getPartitionCount()) {
       throw unfit(
           ("the group has %d partitions, and the input %d; to grow the group, run: quorumctl topic"
-                  + " alter %s --partitions=%d")
+                  + " alter %s --partitions=%d --force")
               .formatted(
                   group.getPartitionCount(),
                   topic.getPartitionCount(),
