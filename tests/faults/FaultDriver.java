@@ -55,7 +55,7 @@ import java.util.concurrent.Semaphore;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
-/** The driver of the fault suite for the Java library. README.md describes its protocol. */
+/** The driver of the fault suite for the Java library. driver.py describes its protocol. */
 final class FaultDriver {
   private static final Duration POLL = Duration.ofMillis(50);
 
