@@ -24,8 +24,20 @@ TEXT
   mv "${paths}.$$" "${paths}"
 fi
 
+# Bazel's Linux sandbox maps only the caller into its user namespace. So root loses its right to
+# enter the private folder of another user there, such as a home folder under sudo.
+settings=("--bazelrc=${paths}")
+if ((EUID == 0)); then
+  folders=()
+  for folder in "$(pwd -P)" "$(realpath "${cxx}")"; do
+    while [[ -n "${folder}" ]]; do folders+=("${folder}") && folder="${folder%/*}"; done
+  done
+  [[ -z "$(find "${folders[@]}" -maxdepth 0 ! -uid 0 ! -perm -o+x)" ]] ||
+    settings+=("--bazelrc=${QUORUM_ROOT}/tools/dev/unsandboxed.bazelrc")
+fi
+
 [[ "${caller}/" != "${QUORUM_ROOT}/"* ]] || cd "${caller}"
 # The package's own script splits arguments at spaces. Bazel's helper programs find their libraries
 # only below the output root that it names.
-JAVA_HOME="${bazel}/lib/jvm" exec "${bazel}/bin/bazel-real" --nosystem_rc "--bazelrc=${paths}" \
+JAVA_HOME="${bazel}/lib/jvm" exec "${bazel}/bin/bazel-real" --nosystem_rc "${settings[@]}" \
   "--output_user_root=${bazel}/share/bazel" "$@"
