@@ -46,6 +46,16 @@ jobs:
           "$(./dev toolchain crane)/bin/crane" auth login "${REGISTRY}" \
             --username="${GITHUB_ACTOR}" --password-stdin <<<"${GH_TOKEN}"
           tools/release/push.sh dist "${REGISTRY}/${GITHUB_REPOSITORY,,}"
+      # Go finds a module in a folder only by a tag with that folder as its prefix. Its proxy keeps a
+      # version permanently, so this comes after every step that can refuse the release.
+      - name: Tag the Go module
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          git -c safe.directory="*" \
+            -c "credential.helper=!f() { echo username=x-access-token; echo password=\$GH_TOKEN; }; f" \
+            push "${GITHUB_SERVER_URL}/${GITHUB_REPOSITORY}" \
+            "HEAD:refs/tags/client/go/${GITHUB_REF_NAME}"
       - name: Attach the files
         env:
           GH_TOKEN: ${{ github.token }}

@@ -20,7 +20,7 @@ require_programs() {
 # Debian 12, which refuses the files of today's. Its release needs root.
 build_release() {
   ./dev release && mkdir -p programs &&
-    tar -xf dist/quorum-*-linux-x86_64.tar.gz -C programs --strip-components=1 &&
+    tar -xf dist/quorum-*-linux-*.tar.gz -C programs --strip-components=1 &&
     ln -sf bin/quorumd bin/quorumctl programs/
   [[ -x programs/quorumd ]] || return 1
   [[ ! -e bazel-out ]] || ./dev bazel clean --expunge

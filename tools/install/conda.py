@@ -13,7 +13,7 @@ import sys
 import tempfile
 from typing import Any
 
-from locks import FOLDER, TOOLS, Package, ToolchainError
+from locks import FOLDER, TOOLS, Package, ToolchainError, platform_name
 
 _CHANNEL = "conda-forge"
 _REQUIREMENTS = FOLDER / "requirements.txt"
@@ -102,7 +102,7 @@ def solve(specs: list[str]) -> list[Package]:
     try:
         records = asyncio.run(rattler.solve(
             [channel_url()], specs, rattler.Gateway(cache_dir=TOOLS / "conda-index"),
-            platforms=["linux-64", "noarch"], virtual_packages=machine))
+            platforms=[platform_name("conda"), "noarch"], virtual_packages=machine))
     except Exception as error:  # The errors of py-rattler share no other base class.
         raise ToolchainError(
             f"conda-forge has no solution, or cannot be reached: {error}") from error

@@ -21,7 +21,7 @@ class ToolchainError(Exception):
 
 @dataclasses.dataclass(frozen=True)
 class Package:
-    # Relative to the channel, such as linux-64/zlib-1.3.2-h25fd6f3_3.conda.
+    # Relative to the channel, such as PLATFORM/zlib-1.3.2-h25fd6f3_3.conda.
     path: str
     size: int
     sha256: str
@@ -35,6 +35,13 @@ class Package:
         """The conda spec that accepts any build of this version."""
         name, version, _ = self.file_name.rsplit("-", 2)
         return f"{name} =={version}"
+
+
+def platform_name(kind: str) -> str:
+    """Returns one of the names in platform.ini."""
+    parser = configparser.ConfigParser()
+    parser.read(FOLDER / "platform.ini", encoding="utf-8")
+    return parser["platform"][kind]
 
 
 def wanted() -> dict[str, dict[str, str]]:

@@ -26,13 +26,14 @@ _DEFAULT = ["bazel", "cxx", "python"]
 
 def check_platform(system: str, machine: str, libc: tuple[str, str]) -> None:
     glibc = tuple(int(part) for part in libc[1].split(".")[:2]) if libc[0] == "glibc" else ()
-    if (system, machine) == ("Linux", "x86_64") and glibc >= (2, 28):
+    if (system, machine) == ("Linux", locks.platform_name("machine")) and glibc >= (2, 28):
         return
     found = f"{system} on {machine}"
     if system == "Linux":
         found += f" with glibc {libc[1]}" if glibc else " without glibc"
-    raise ToolchainError(f"Quorum builds on x86-64 Linux with glibc 2.28 or newer, and this is "
-                         f"{found}. Use the Dockerfile or the dev container (CONTRIBUTING.md)")
+    raise ToolchainError(f"Quorum builds on {locks.platform_name('title')} Linux with glibc 2.28 "
+                         f"or newer, and this is {found}. Use the Dockerfile or the dev container "
+                         "(CONTRIBUTING.md)")
 
 
 def _disk_is_full(needed: int) -> ToolchainError:

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from archive import Entry, Tree, below, compress, folder, tar, text, timestamp
-from programs import LOADER, SUMMARY, Programs, Refusal, inspect, notices
+from programs import PLATFORM, SUMMARY, Programs, Refusal, inspect, notices
 
 USER = 65532
 MEDIA = "application/vnd.oci.image"
@@ -31,7 +31,7 @@ def system_layer(programs: Programs) -> Tree:
         {"name": package.name, "version": package.version, "build": package.build,
          "license": package.license})) for package in programs.packages}
     return below("usr/lib64", libraries) | below("usr/conda-meta", records) | {
-        f"lib64/{LOADER}": Entry(programs.loader, 0o755),
+        PLATFORM["loader"].lstrip("/"): Entry(programs.loader, 0o755),
         "etc/passwd": text("root:x:0:0::/:/sbin/nologin\n"
                            f"quorum:x:{USER}:{USER}::/var/lib/quorum:/sbin/nologin\n"),
         "etc/group": text(f"root:x:0:\nquorum:x:{USER}:\n"),
@@ -52,7 +52,7 @@ def configuration(programs: Programs, layers: list[bytes]) -> dict[str, Any]:
               "version": programs.version, "revision": programs.commit, "created": created,
               "licenses": "Apache-2.0"}
     return {
-        "architecture": "amd64",
+        "architecture": PLATFORM["architecture"],
         "os": "linux",
         "created": created,
         "config": {
@@ -110,7 +110,8 @@ def image(programs: Programs, tag: str | None = None) -> bytes:
     manifest = store("manifest.v1+json", encode({
         "schemaVersion": 2, "mediaType": f"{MEDIA}.manifest.v1+json",
         "config": config, "layers": layers}))
-    manifest |= {"annotations": names, "platform": {"architecture": "amd64", "os": "linux"}}
+    manifest |= {"annotations": names,
+                 "platform": {"architecture": PLATFORM["architecture"], "os": "linux"}}
     tree["oci-layout"] = Entry(encode({"imageLayoutVersion": "1.0.0"}))
     tree["index.json"] = Entry(encode({
         "schemaVersion": 2, "mediaType": f"{MEDIA}.index.v1+json", "manifests": [manifest]}))

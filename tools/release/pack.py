@@ -11,7 +11,7 @@ from pathlib import Path
 
 from archive import Entry, Tree, ar, below, compress, copy, link, tar, text
 from image import image
-from programs import ROOT, SUMMARY, Programs, Refusal, inspect, notices, output, toolchain
+from programs import PLATFORM, ROOT, SUMMARY, Programs, Refusal, inspect, notices, output, toolchain
 
 
 def runtime(programs: Programs, scratch: Path) -> Tree:
@@ -40,7 +40,7 @@ def debian_package(programs: Programs, files: Tree, documents: Tree) -> bytes:
     control = f"""\
 Package: quorum
 Version: {programs.version}
-Architecture: amd64
+Architecture: {PLATFORM["architecture"]}
 Maintainer: The Quorum authors
 Installed-Size: {sum(len(entry.data) for entry in tree.values()) // 1024}
 Depends: passwd
@@ -76,9 +76,9 @@ def artefacts(programs: Programs, scratch: Path) -> dict[str, bytes]:
     packed_chart = chart(programs)
     files, documents = runtime(programs, scratch), notices(programs)
     made = {
-        f"{name}-linux-x86_64.tar.gz": compress(tar(below(name, files | documents))),
+        f"{name}-linux-{PLATFORM['machine']}.tar.gz": compress(tar(below(name, files | documents))),
         f"{name}-image.tar": image(programs),
-        f"{name}-amd64.deb": debian_package(programs, files, documents),
+        f"{name}-{PLATFORM['architecture']}.deb": debian_package(programs, files, documents),
         f"{name}.tgz": packed_chart,
         f"{name}-licenses.tar.gz": compress(tar(below(name, documents))),
         "LIBRARIES.txt": documents["LIBRARIES.txt"].data,

@@ -1,5 +1,6 @@
 """The two programs, the libraries of the toolchain that they load, and the packages of those."""
 
+import configparser
 import functools
 import json
 import os
@@ -12,15 +13,19 @@ from pathlib import Path
 from archive import Tree, copy, text
 
 ROOT = Path(os.path.abspath(__file__)).parents[2]
-LOADER = "ld-linux-x86-64.so.2"
+_SETTINGS = configparser.ConfigParser()
+_SETTINGS.read(ROOT / "third_party/toolchain/platform.ini", encoding="utf-8")
+PLATFORM = _SETTINGS["platform"]
+LOADER = os.path.basename(PLATFORM["loader"])
 SUMMARY = "replicated logs over gRPC"
 # glibc loads these by name when it resolves a host or a user, so no program lists them.
 _NAME_SERVICES = ("libnss_dns.so.2", "libnss_files.so.2", "libresolv.so.2")
-# Linked statically (third_party/system), so the loader does not list them.
-_STATIC_PACKAGES = ("libarchive",)
+# Linked statically, or compiled in from their headers (third_party/system), so the loader does not
+# list them.
+_STATIC_PACKAGES = ("cli11", "cpp-httplib", "libarchive", "nlohmann_json")
 # The packages of GCC's runtime have only its exception, and not the GPL that it extends.
 _GCC_LICENCES = ("share/licenses/gcc-libs/RUNTIME.LIBRARY.EXCEPTION",
-                 "licenses/binutils_impl_linux-64/COPYING3")
+                 f"licenses/binutils_impl_{PLATFORM['conda']}/COPYING3")
 
 
 class Refusal(Exception):
@@ -120,7 +125,7 @@ def inspect(quorumd: Path, quorumctl: Path) -> Programs:
         raise Refusal(f"quorumd has version {versions['quorumd'][0]}, but quorumctl has "
                       f"{versions['quorumctl'][0]}; build both from one commit")
     files = {name: _relocated_program(path) for name, path in paths.items()}
-    glibc = toolchain() / "x86_64-conda-linux-gnu/sysroot/lib64"
+    glibc = toolchain() / f"{PLATFORM['machine']}-conda-linux-gnu/sysroot/lib64"
     libraries = {name: glibc / name for name in _NAME_SERVICES}
     for path in paths.values():
         listed = output(glibc / LOADER, "--library-path", glibc, "--list", path)

@@ -25,6 +25,7 @@ import case_report
 import operations_document
 import yaml
 from installation import ROOT, Installation, conda_tool, run, scratch_folder, wait_until
+from workflow import run_step
 
 parser = argparse.ArgumentParser()
 for flag in ("--quorumd", "--quorumctl", "--dist", "--debian"):
@@ -103,7 +104,8 @@ class FilesTest(unittest.TestCase):
         self.assertEqual({name for _, names in entries for name in names.split()},
                          shipped | {"ld-linux-x86-64.so.2"})
         self.assertLessEqual({licence for licence, _ in entries}, paths)
-        self.assertIn(("licenses/libarchive.txt", ""), entries)
+        for name in ("cli11", "cpp-httplib", "libarchive", "nlohmann_json"):
+            self.assertIn((f"licenses/{name}.txt", ""), entries)
 
     def test_no_library_looks_for_files_in_the_home_of_the_builder(self):
         toolchain = bytes(conda_tool("clang", "cxx").parents[1])
@@ -138,11 +140,7 @@ class WorkflowTest(unittest.TestCase):
             "GITHUB_ACTOR": "actor", "GITHUB_REPOSITORY": "Owner/Fork"}
 
     def step(self, name, code=0, **variables):
-        workflow = yaml.safe_load((ROOT / ".github/workflows/release.yaml").read_text())
-        script, = (step["run"] for step in workflow["jobs"]["release"]["steps"]
-                   if step.get("name") == name)
-        return run("bash", "-euo", "pipefail", "-c", script, code=code, cwd=self.folder,
-                   env=self.environment | variables)
+        return run_step(name, self.folder, self.environment | variables, code)
 
     def tool(self, name, *words):
         return run(conda_tool(name, name), *words, cwd=self.folder, env=self.environment)

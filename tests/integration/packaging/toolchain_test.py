@@ -168,6 +168,14 @@ class LockTest(unittest.TestCase):
             with self.assertRaisesRegex(locks.ToolchainError, f"{named}.*Dockerfile"):
                 installer.check_platform(*platform)
 
+    def test_only_one_file_names_the_platform_for_the_tools(self):
+        names = list(map(locks.platform_name, ("title", "machine", "conda", "architecture")))
+        self.assertEqual([path for path in (ROOT / "tools").rglob("*")
+                          if path.suffix in (".py", ".sh", ".bash")
+                          and any(name in path.read_text() for name in names)], [])
+        self.assertIn(f"sysroot_{locks.platform_name('conda')}", locks.wanted()["cxx"])
+        self.assertIn(f"=linux/{names[-1]}", (ROOT / "Dockerfile").read_text())
+
     def test_each_lock_has_the_wanted_versions(self):
         for environment, wanted in locks.wanted().items():
             locked = dict(one.same_version.split(" ==") for one in locks.read(environment))

@@ -31,7 +31,7 @@ unpack_image() {
 launcher_of() {
   cat <<END
 #!/bin/sh
-exec "$1/lib64/ld-linux-x86-64.so.2" --library-path "$1/usr/lib64" "$1/usr/local/bin/$2" "\$@"
+exec "$1"/lib*/ld-linux-* --library-path "$1/usr/lib64" "$1/usr/local/bin/$2" "\$@"
 END
 }
 

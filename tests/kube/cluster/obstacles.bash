@@ -5,8 +5,8 @@
 obstacle() {
   if [[ -e "$1/cgroup.controllers" ]]; then
     echo "this machine has cgroup v2, and the cluster's confinement supports only v1"
-  elif [[ "$(uname -m)" != x86_64 ]]; then
-    echo "the image is for x86-64"
+  elif ! grep -qx "machine = $(uname -m)" third_party/toolchain/platform.ini; then
+    echo "the image is for another processor"
   elif ((EUID != 0)); then
     echo "a kubelet needs root's rights"
   elif ! command -v apt-get >/dev/null; then
