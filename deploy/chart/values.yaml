@@ -25,7 +25,8 @@ service:
   # always: both do, so some connections to NAME-any fail while a pod is down.
   # never: neither does, so both can be empty while a majority runs.
   unreadyPods: auto
-  # Declares their port as TCP instead of HTTP/2, for a service mesh. TLS implies it.
+  # Declares their port as TCP instead of HTTP/2. A service mesh always needs this, because Istio
+  # forbids two protocols on one port of a pod. TLS implies it.
   tcp: false
 
 # auto: pod 1 bootstraps a new cluster only if its volume is empty, no peer has ever joined one,
