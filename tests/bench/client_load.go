@@ -1,10 +1,10 @@
-// The Go library in the run `clients` of ./dev bench.
+// The Go library in the run `writers` of ./dev bench.
 //
 //	client_load HOST:PORT,... TOPIC CLIENT WRITERS WARMUP_SECONDS SECONDS
 //
 // Each writer puts one record after the other, and the writers take the partitions in turn. They
-// share one Producer (the client "producer"), or the shards of one member ("shard"). The program prints
-// "begin", "end" and a line of JSON, as quorum_bench does.
+// share one Producer (the client "producer"), or the shards of one member ("shard"). The program
+// prints "begin", "end" and a line of JSON, as quorum_bench does.
 package main
 
 import (

@@ -3,13 +3,18 @@
 from collections.abc import Sequence
 
 from far_cases import FAR_CASES
+from goodput import SETTINGS
+from producer_cases import PRODUCER_CASES
 
 KEY_CASES = ("calls", "tls", "updates", "watchers", "many-watchers", "large", "batching")
 FAULT_CASES = ("failovers", "counter", "frozen-watch", "cut", "moved")
 CASES = {"far": FAR_CASES, "keys": KEY_CASES + FAULT_CASES,
          "outages": ("silence", "short-silence", "open-puts", "troubles"),
+         "goodput": tuple(SETTINGS), "producers": PRODUCER_CASES,
+         "consumers": ("takeover", "silent-node", "backlog", "stuck"),
+         "locks": ("turns", "order", "frozen-waiter", "old-clients", "waiters"),
          "history": ("history-calls", "history-idle", "history-watcher", "undo"),
-         "leases": ("locks", "turns", "import", "expiry", "idle-leases", "holders")}
+         "leases": ("locks", "import", "expiry", "idle-leases", "holders")}
 ALL_CASES = [case for own in CASES.values() for case in own]
 
 

@@ -384,6 +384,10 @@ class Kafka(Peer):
                 "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
                 "-cp", f"{self.tools}:{self.tools}/*"]
 
+    def listeners(self, node: int) -> list[str]:
+        return [f"listeners=PLAINTEXT://{self.address(self.client_ports + node)},"
+                f"CONTROLLER://{self.address(self.peer_ports + node)}"]
+
     def set_up(self) -> None:
         voters = ",".join(f"{n}@{self.address(self.peer_ports + n)}" for n in NODES)
         formats = []
@@ -392,8 +396,7 @@ class Kafka(Peer):
             config.write_text("\n".join([
                 "process.roles=broker,controller", f"node.id={node}",
                 f"controller.quorum.voters={voters}", "controller.listener.names=CONTROLLER",
-                f"listeners=PLAINTEXT://{self.address(self.client_ports + node)},"
-                f"CONTROLLER://{self.address(self.peer_ports + node)}",
+                *self.listeners(node),
                 f"log.dirs={self.folder}/{node}", "log.flush.interval.messages=1",
                 "min.insync.replicas=2", ""]))
             formats.append(self.spawn("format", [

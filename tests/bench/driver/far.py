@@ -8,7 +8,6 @@ import contextlib
 import math
 import socket
 import statistics
-import subprocess
 import sys
 import time
 from collections.abc import Iterator, Sequence
@@ -16,8 +15,8 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, replace
 from pathlib import Path
 
-import clients
 import lead
+import libraries
 from clusters import NODES, OPEN_CALLS_MAX, Cluster, Load
 from far_cases import BULK_RATE, BULK_VALUE_BYTES, COMMITS, RATES, Case
 from far_clusters import PARTITIONS, Delays, Far, NarrowQuorum, far_clusters
@@ -33,10 +32,6 @@ LAG_RECORDS = 160
 NARROW_VALUE_BYTES, NARROW_BYTES_PER_SECOND = 3125, 1e6 / 8
 # A tenth of the lag, so that a leader reads from its disk.
 CATCH_UP_FLAGS = ("--cache-bytes=4MiB",)
-# The Java producer's default, and a larger size. Its writers queue several such batches.
-BATCH_KIB = (512, 2048)
-# The size is that of tests/bench/ClientLoad.java.
-JAVA_WRITERS, JAVA_VALUE_BYTES, JAVA_WARMUP_SECONDS = 160, 50_000, 3
 
 
 class _Floor(Cluster):
@@ -255,26 +250,10 @@ def _traffic(session: Session, delays: Delays) -> None:
                   {"run": "traffic", "part": "traffic", "bytes": size}, f"{size:.0f} bytes")
 
 
-def _batches(session: Session, delays: Delays) -> None:
-    java = clients.Bench(session).build_java()
-    with _started(session, far_clusters(session, delays)[:1], [], True) as clusters:
-        for cluster, kib in session.turns([(one, kib) for one in clusters for kib in BATCH_KIB]):
-            command = [*java, cluster.address(1), "bulk", "bulk", JAVA_WRITERS, JAVA_WARMUP_SECONDS,
-                       session.options.seconds, kib << 10]
-            with cluster.spawn("java", command, True) as client:
-                run = cluster.follow(client)
-            rate = run["calls"] * JAVA_VALUE_BYTES / run["seconds"] / 1e6
-            _note(session, delays, "batches", cluster.name,
-                  {"run": f"batches_{kib}", "part": "batches", "mb_per_second": rate},
-                  f"{kib} KiB, {rate:.1f} MB/s")
-
-
 def build_tools(tools: Path) -> None:
     lead.build_go("tests/integration/harness/slow_link.go", tools / "slow_link")
     lead.build_go("tests/bench/slow_sync.go", tools / "slow_sync")
-    words = ["go", "build", "-C", "tests/bench/far_load", "-buildvcs=false", "-o", f"{tools}/"]
-    if subprocess.run(words, check=False).returncode:
-        raise Failure("tests/bench/far_load could not be built (above)")
+    libraries.build_module("far_load", tools / "far_load")
 
 
 def far(session: Session) -> None:
@@ -290,5 +269,3 @@ def far(session: Session) -> None:
     farthest = Delays(max(options.rtt_ms), options.fsync_ms, tools)
     if "traffic" in options.cases:
         _traffic(session, farthest)
-    if "batches" in options.cases and "quorum" in options.systems:
-        _batches(session, farthest)

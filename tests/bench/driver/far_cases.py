@@ -40,4 +40,4 @@ RATES = {
                  "wide"),
     "flood": Case("64 bulk writers on one, MB/s", Load(outstanding=64), "bulk"),
 }
-FAR_CASES = (*COMMITS, *RATES, "catchup", "narrow", "traffic", "batches")
+FAR_CASES = (*COMMITS, *RATES, "catchup", "narrow", "traffic")

@@ -1,13 +1,13 @@
-"""The clusters of the runs `keys`, `leases` and `outages`, with tests/bench/keys_load."""
+"""The clusters of the runs that use tests/bench/keys_load."""
 
 import contextlib
-import subprocess
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import replace
 
 import clients
+import libraries
 from clusters import Cluster, Etcd, Quorum
-from processes import Failure, Process, Run
+from processes import Process, Run
 from secure import SecureQuorum
 from session import Session
 
@@ -17,14 +17,6 @@ LOOP_SECONDS_MAX = 3
 FLAGS = ("--balance-after-ms=0",)
 # The ports of six clusters fit between each other.
 PORT_SHIFTS = (0, 3, 6, 30, 33, 36)
-
-
-def _build_client(session: Session) -> None:
-    # etcd was built without cgo, so its packages are in Go's cache that way.
-    words = ["env", "CGO_ENABLED=0", "go", "build", "-C", "tests/bench/keys_load",
-             "-buildvcs=false", "-o", f"{session.place.folder}/"]
-    if subprocess.run(words, check=False).returncode:
-        raise Failure("tests/bench/keys_load could not be built (above)")
 
 
 class KeyCluster:
@@ -125,7 +117,7 @@ class Case:
 
 
 def run_cases(session: Session, run: str, cases: Mapping[str, Callable[[Case], None]]) -> None:
-    _build_client(session)
+    libraries.build_module("keys_load", session.place.folder / "keys_load")
     for name, work in cases.items():
         if name in session.options.cases:
             with session.attempt(f"{run}, {name}"):

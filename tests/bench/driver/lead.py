@@ -58,6 +58,9 @@ class Group:
         self._read += len(text)
         for words in map(str.split, text.decode(errors="replace").splitlines()):
             if len(words) == 4 and words[0] in ("own", "end"):
+                # A consumer does not learn that it has lost a partition.
+                for others in self.owned.values() if words[0] == "own" else ():
+                    others.discard(int(words[2]))
                 owned = self.owned.get(words[1], set())
                 (owned.add if words[0] == "own" else owned.discard)(int(words[2]))
                 (self.begins if words[0] == "own" else self.ends).append(int(words[3]) / 1e9)

@@ -3,7 +3,6 @@
 import signal
 import time
 
-import lock_turns
 from key_cluster import Case, KeyCluster, run_cases
 from keys import MANY_CALLERS, WATCHERS
 from session import Session
@@ -96,7 +95,7 @@ def _waits(case: Case) -> None:
 
 def leases(session: Session) -> None:
     run_cases(session, "leases", {
-        "locks": _locks, "turns": lock_turns.turns,
+        "locks": _locks,
         "import": lambda case: case.alone(case.systems, _import),
         "expiry": lambda case: case.alone(session.turns(case.systems), _expiry),
         "idle-leases": lambda case: case.alone((side.name for side in case.sides), _idle),

@@ -1,21 +1,34 @@
-"""The case `turns`: how the Go library shares a lock, beside etcd's mutex. The library of 0.6.0,
-which takes no turns, runs on the same cluster and shows what fairness costs."""
+"""The run `locks`: how the Go library shares a lock, beside etcd's mutex.
 
-import shutil
-import subprocess
-import tarfile
-import tempfile
+Quorum has a fourth node without a replica. The clients are spread over all nodes.
+"""
+
+import contextlib
+import itertools
+import signal
+import time
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
 import lead
-from key_cluster import Case, KeyCluster
-from processes import Failure, Run
+import libraries
+from clusters import NODES
+from key_cluster import Case, KeyCluster, run_cases
+from processes import Process, Run
+from session import Session
 
-RELEASED_SOURCES = "tests/releases/247e625/source.tar.gz"
+# The libraries that wait without the queue.
+RELEASES = {"0.6.0": "247e625", "0.7.0": "137e0a5"}
 FAR_MS = 60
-# No cluster of this case has the port at this distance from the first.
-LINK_PORT_SHIFT = 31
+OUTSIDER = 4
+# Four nodes do not fit between the usual shifts.
+PORT_SHIFTS = {"quorum": 0, "against": 5, "etcd": 30}
+LINK_PORT_SHIFT = 29
+WAITERS = 12
+SHARED_HOLD_MS, SHARED_SECONDS = 50, 3
+# Half a thousand writes a second at each node, which is less than the waiters' calls.
+WRITE_QUOTA = "512KiB"
 
 
 class Contest(NamedTuple):
@@ -25,50 +38,158 @@ class Contest(NamedTuple):
     has_far_client: bool = False
 
 
-CONTESTS = {"lock_pair": Contest(2, 50, 200), "lock_far": Contest(2, 50, 200, True),
-            "lock_crowd": Contest(50, 500, 0), "lock_free": Contest(1, 1000, 0)}
+CONTESTS = {"lock_far": Contest(2, 50, 200, True), "lock_crowd": Contest(50, 300, 0),
+            "lock_free": Contest(1, 500, 0)}
+_keys = itertools.count()
 
 
-def _build(tree: Path, program: Path) -> None:
-    words = ["env", "CGO_ENABLED=0", "go", "build", "-C", f"{tree}/tests/bench/lock_load",
-             "-buildvcs=false", "-o", str(program)]
-    if subprocess.run(words, check=False).returncode:
-        raise Failure(f"{program.name} could not be built (above)")
+@contextlib.contextmanager
+def _started(case: Case, systems: Sequence[str]) -> Iterator[list[KeyCluster]]:
+    with contextlib.ExitStack() as stack:
+        clusters = [stack.enter_context(case.started(system, port_shift=PORT_SHIFTS[system]))
+                    for system in systems]
+        for one in clusters:
+            one.create("live", "--leases")
+            if one.is_quorum:
+                one.cluster.start(OUTSIDER)
+                one.cluster.await_ready(OUTSIDER)
+        yield clusters
 
 
-def _build_clients(folder: Path) -> None:
-    lead.build_go("tests/integration/harness/slow_link.go", folder / "slow_link")
-    _build(Path(), folder / "lock_load")
-    with tempfile.TemporaryDirectory() as tree, tarfile.open(RELEASED_SOURCES) as sources:
-        sources.extractall(tree)
-        for module in ("tests/bench/lock_load", "tests/bench/peers/go"):
-            shutil.copytree(module, Path(tree, module))
-        _build(Path(tree), folder / "released_lock_load")
+def _addresses(one: KeyCluster, count: int, without_leader: bool = False) -> list[str]:
+    """The first is the leader's."""
+    leader = one.leader("live")
+    nodes = [leader] * (not without_leader) + sorted(set(one.cluster.nodes) - {leader})
+    return [one.cluster.address(nodes[number % len(nodes)]) for number in range(count)]
 
 
-def _run(one: KeyCluster, program: str, contest: Contest) -> Run:
-    """The clients are spread over the nodes, and the first is at the leader."""
+def _client(one: KeyCluster, key: int, *words: object, library: str = "") -> Process:
+    """A side has its own library, and etcd has the program of this tree."""
+    library = library or ("against" if one.cluster.name == "against" else "quorum")
+    return one.cluster.spawn("lock_load", [_program(one.session, library),
+                                           "quorum" if one.is_quorum else "etcd", "live", key,
+                                           *words], True)
+
+
+def _program(session: Session, library: str) -> Path:
+    return session.place.folder / f"lock_load-{library}"
+
+
+def _go_on(client: Process) -> None:
+    client.hear(lead.WAIT_SECONDS)
+    client.say("")
+
+
+def _result(client: Process) -> Run:
+    return client.result(lambda _: None, lead.WAIT_SECONDS)
+
+
+def _compete(one: KeyCluster, contest: Contest) -> Run:
     cluster, place = one.cluster, one.session.place
-    nodes, leader = cluster.addresses(0).split(","), one.leader("live") - 1
-    addresses = [nodes[(leader + number) % len(nodes)] for number in range(contest.clients)]
+    addresses = _addresses(one, contest.clients)
     far = f"127.0.0.1:{place.base_port + LINK_PORT_SHIFT}"
     with cluster.spawn("link", [place.folder / "slow_link", FAR_MS, f"{far}={addresses[-1]}"],
                        True) as link:
         link.hear(cluster.silence_max)
         if contest.has_far_client:
             addresses[-1] = far
-        words = [place.folder / program, "quorum" if one.is_quorum else "etcd", "live",
-                 contest.turns, f"{contest.hold_ms}ms", *addresses]
-        with cluster.spawn(program, words, True) as client:
-            return cluster.follow(client) | contest._asdict()
+        with _client(one, next(_keys), "turns", ",".join(addresses), f"{contest.hold_ms}ms",
+                     contest.turns) as client:
+            return _result(client) | contest._asdict()
 
 
-def turns(case: Case) -> None:
-    _build_clients(case.session.place.folder)
-    with case.side_by_side(live="--leases") as clusters:
-        players = [(one, prefix) for one in clusters for prefix in ("", "released_")
-                   if not prefix or one.cluster.name == "quorum"]
+def _turns(case: Case) -> None:
+    lead.build_go("tests/integration/harness/slow_link.go", case.session.place.folder / "slow_link")
+    with _started(case, case.systems) as clusters:
         for kind, contest in CONTESTS.items():
-            for one, prefix in case.session.turns(players):
-                with case.session.attempt(f"{one.row}, {prefix}{kind}"):
-                    one.note(prefix + kind, _run(one, f"{prefix}lock_load", contest))
+            if case.session.options.quick:
+                contest = contest._replace(turns=contest.turns // 4)
+            for one in case.session.turns(clusters):
+                with case.session.attempt(f"{one.row}, {kind}"):
+                    one.note(kind, _compete(one, contest))
+
+
+def _order(one: KeyCluster, kills: bool) -> Run:
+    """A client has one address, so none may be at a leader that is killed."""
+    addresses = ",".join(_addresses(one, 1 + WAITERS, without_leader=kills))
+    leader = one.leader("live")
+    with _client(one, next(_keys), "order", addresses) as client:
+        _go_on(client)
+        client.hear(lead.WAIT_SECONDS)
+        if kills:
+            one.cluster.nodes[leader].kill()
+        # The holder releases at once, so the waiters and the release race to the next leader.
+        client.say("")
+        run = _result(client)
+    if kills:
+        one.restart(leader)
+    return run
+
+
+def _orders(case: Case) -> None:
+    # etcd's client gives up a release whose leader dies.
+    with _started(case, [side.name for side in case.sides]) as clusters:
+        for kind, kills in (("lock_order", False), ("lock_failover", True)):
+            for one in case.session.turns(clusters):
+                with case.session.attempt(f"{one.row}, {kind}"):
+                    one.note(kind, _order(one, kills))
+
+
+def _frozen_waiter(case: Case) -> None:
+    with _started(case, [side.name for side in case.sides]) as clusters:
+        for one in case.session.turns(clusters):
+            key, (first, *others) = next(_keys), _addresses(one, 3)
+            with (_client(one, key, "share", first, "0s", "1m") as frozen,
+                  _client(one, key, "order", ",".join(others)) as client):
+                client.hear(lead.WAIT_SECONDS)
+                _go_on(frozen)
+                time.sleep(0.2)
+                frozen.popen.send_signal(signal.SIGSTOP)
+                client.say("")
+                _go_on(client)
+                one.note("lock_frozen", _result(client))
+
+
+def _old_clients(case: Case) -> None:
+    session = case.session
+    for version, commit in RELEASES.items():
+        libraries.build_module("lock_load", _program(session, version),
+                               libraries.tree_of_commit(session, commit))
+    with _started(case, ["quorum"]) as (one,):
+        for version in session.turns(list(RELEASES)):
+            key, addresses = next(_keys), _addresses(one, 2, without_leader=True)
+            with contextlib.ExitStack() as stack:
+                pair = [stack.enter_context(_client(one, key, "share", address,
+                                                    f"{SHARED_HOLD_MS}ms", f"{SHARED_SECONDS}s",
+                                                    library=library))
+                        for address, library in zip(addresses, (version, "quorum"), strict=True)]
+                for client in pair:
+                    client.hear(lead.WAIT_SECONDS)
+                for client in pair:
+                    client.say("")
+                old, new = (_result(client)["turns"] for client in pair)
+            one.note(f"lock_beside_{version}", {"ratio": old / new if new else float("inf")})
+
+
+def _waiters(case: Case) -> None:
+    with case.started("secure") as one:
+        # The client's grant covers this name.
+        one.create("bench-locks", "--leases")
+        for kind in ("lock_waiters", "lock_quota"):
+            if kind == "lock_quota":
+                one.control(f"quota set jwt:bench --write-bytes-per-second={WRITE_QUOTA}")
+            for _ in case.session.turns([one]):
+                words = [_program(case.session, "quorum"), "crowd", one.cluster.folder,
+                         "bench-locks", one.cluster.addresses(0, NODES)]
+                with one.cluster.spawn("lock_load", words, True) as client:
+                    case.note("quorum", kind, _result(client))
+
+
+def locks(session: Session) -> None:
+    for side in session.sides:
+        libraries.build_module("lock_load", _program(session, side.name),
+                               libraries.tree_of(session, side))
+    own = {"order": _orders, "frozen-waiter": _frozen_waiter, "old-clients": _old_clients,
+           "waiters": _waiters}
+    run_cases(session, "locks", {"turns": _turns} | (own if "quorum" in session.options.systems
+                                                     else {}))

@@ -14,18 +14,21 @@ from pathlib import Path
 
 import backups
 import chart
-import clients
+import consumers
 import disks
 import far
 import far_chart
+import goodput
 import history
 import instructions
 import keys
 import lead
 import leases
+import lock_turns
 import options as flags
 import outages
 import pages
+import producers
 import replays
 import report
 import report_far
@@ -43,18 +46,20 @@ GENERATOR = "tests/bench/quorum_bench"
 RUNS = {
     "writers": writers.writers, "load": runs.loads, "pair": runs.pair, "kills": runs.kills,
     "many": runs.many, "instructions": instructions.instructions, "syncs": runs.syncs,
-    "relayed": runs.relayed, "lead": lead.lead, "clients": clients.clients,
+    "relayed": runs.relayed, "lead": lead.lead, "producers": producers.producers,
     "tables": lead.idle_tables, "overload": runs.overload, "far": far.far, "keys": keys.keys,
     "replays": replays.replays, "backups": backups.backups, "leases": leases.leases,
     "disks": disks.disks, "outages": outages.outages, "history": history.history,
+    "goodput": goodput.goodput, "consumers": consumers.consumers, "locks": lock_turns.locks,
 }
 # The other runs have clients of their own.
 GENERATOR_RUNS = {"writers", "load", "pair", "kills", "many", "instructions", "syncs", "relayed",
                   "overload"}
 # The runs that measure peers, with these peers.
 PEERS_OF = {"load": PEERS, "syncs": PEERS, "kills": PEERS, "lead": ("etcd",),
-            "clients": ("etcd", "nats"), "writers": PEERS, "far": ("etcd", "nats"),
-            "keys": ("etcd",), "leases": ("etcd",), "outages": ("etcd",)}
+            "producers": ("kafka",), "writers": PEERS, "far": ("etcd", "nats"),
+            "keys": ("etcd",), "leases": ("etcd",), "outages": ("etcd",), "locks": ("etcd",),
+            "consumers": ("nats",)}
 
 
 def _output(*command: object) -> str:
@@ -96,7 +101,7 @@ def _sides(options: argparse.Namespace) -> list[Programs]:
         folders.append(Path(folder))
         sides.append(Programs("against", _program("service/server/quorumd", Path(folder)),
                               (options.against_generator or generator).resolve()))
-    if "keys" in options.runs and "cut" in options.cases:
+    if "producers" in options.runs or "keys" in options.runs and "cut" in options.cases:
         sides = [replace(side, quorumctl=_program("client/quorumctl/quorumctl", folder))
                  for side, folder in zip(sides, folders, strict=True)]
     return sides

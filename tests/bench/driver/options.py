@@ -9,20 +9,23 @@ from pathlib import Path
 
 from cases import ALL_CASES, CASES, selected
 from clusters import OPEN_CALLS_MAX, Load
+from goodput import CALLS
 from processes import Run
+from producer_cases import LIBRARIES
 from troubles import TROUBLES
 
 SYSTEMS = ("quorum", "etcd", "nats", "kafka", "floors")
 DEFAULT_RUNS = ("writers", "kills", "many", "relayed", "tables", "overload")
-OTHER_RUNS = ("load", "syncs", "instructions", "lead", "clients", "far", "replays", "backups",
-              "keys", "leases", "disks", "outages", "history")
+OTHER_RUNS = ("load", "syncs", "instructions", "lead", "far", "replays", "backups", "keys",
+              "leases", "locks", "disks", "outages", "history", "goodput", "producers", "consumers")
 CLIENTS = ("append", "producer", "batch", "idempotent")
 # Each saved figure is the median of at least so many rounds.
 SAVED_ROUNDS_MIN = 3
 # The value of each flag without and with --quick.
 DEFAULTS = {"seconds": (10, 1), "kafka_warmup": (60, 5), "kills": (0, 2),
             "many": (10_000, 1000), "settle": (10, 2),
-            "backups": (1000, 100), "keys": (1_000_000, 20_000), "trouble_seconds": (600, 10)}
+            "backups": (1000, 100), "records": (1_000_000, 20_000),
+            "keys": (1_000_000, 20_000), "trouble_seconds": (600, 10)}
 EXAMPLES = """\
   ./dev bench --save                      the default runs, saved in docs/benchmarks.md
   ./dev bench --quick                     short runs, whose figures are only rough
@@ -127,6 +130,12 @@ def _add_runs(add: Callable[..., object]) -> None:
     add("--cases", type=_names(ALL_CASES), default=[], metavar="LIST",
         help="parts of a run; by default all. "
              + "; ".join(f"{run}: {', '.join(own)}" for run, own in CASES.items()))
+    add("--calls", type=_names(CALLS), default=",".join(CALLS), metavar="LIST",
+        help="those of goodput (default %(default)s)")
+    add("--libraries", type=_names(list(LIBRARIES)), default=",".join(LIBRARIES), metavar="LIST",
+        help="those of producers (default %(default)s)")
+    add("--records", type=_whole(10_000, 10**8), metavar="N",
+        help="the backlog of consumers; stuck also has ten times as many (default 1000000)")
     add("--troubles", type=_names(list(TROUBLES)), default=",".join(TROUBLES), metavar="LIST",
         help="those of outages, which run at the same time (default %(default)s)")
     add("--trouble-seconds", type=_seconds, metavar="S",
@@ -165,7 +174,8 @@ def parse(arguments: Sequence[str]) -> argparse.Namespace:
         help="quorum_bench (default: that of --bin, or else of bazel-bin)")
     add("--against", metavar="COMMIT|DIR",
         help="another quorumd for writers, kills, many, overload, instructions, far, disks, keys, "
-        "leases, outages, replays and --load. Its figures are never saved")
+        "leases, outages, goodput, replays and --load. In locks and producers, it gets the "
+        "libraries of its commit. Its figures are never saved")
     add("--against-generator", type=Path, metavar="FILE",
         help="another quorum_bench for that side, to compare two clients")
     add("--quorumd", type=str.split, default=[], metavar="FLAGS",

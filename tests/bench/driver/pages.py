@@ -13,6 +13,7 @@ import report
 import report_keys
 from clusters import PEERS, Load
 from processes import Failure, Run
+from producer_cases import LOADS
 from tables import NAMES, part
 from writers import PLAYERS
 
@@ -44,6 +45,10 @@ def _systems_beside(run: Run) -> Sequence[str]:
         return ["quorum", "kafka", *(name for name in PEERS if name in players)]
     if part(run) == "kills":
         return ["quorum", *PEERS]
+    if part(run) == "backlog":
+        return ["quorum", "nats"] if run["run"] == "go_consume" else []
+    if run["run"] == "producers":
+        return ["quorum", "kafka"] if LOADS[part(run)].has_kafka else []
     if part(run) == "far":
         client = run.get("load", {}).get("client")
         has_etcd = run["case"] == "catchup" or client in ("append", "read")

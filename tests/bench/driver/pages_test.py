@@ -47,13 +47,17 @@ class SaveTest(unittest.TestCase):
         self.assertIn("records/s", saved(page, compared))
 
     def test_a_section_is_replaced_whole_or_not_at_all(self):
-        traffic = {"run": "traffic", "row": "traffic", "rtt_ms": 60, "bytes": 7}
-        batches = {"run": "batches_512", "row": "batches", "rtt_ms": 60, "mb_per_second": 5}
-        page = saved(page_with("links"), [traffic, batches, batches | {"run": "batches_2048"}])
-        self.assertEqual(saved(page, [traffic | {"bytes": 8}]), page)
-        self.assertEqual(pages.partial(page, [traffic]), {"links": ["batches"]})
-        page = saved(page, [traffic | {"bytes": 8}, batches])
-        self.assertEqual([row[1] for row in cells(page)], ["8", "5.0"])
+        def stuck(records):
+            return {"run": "stuck", "records": records, "mib": 1}
+
+        pauses = [{"run": "takeover", "ms": 7},
+                  {"run": "silent_node", "row": "silent-node", "ms": 7},
+                  {"run": "go_tail", "row": "backlog", "seconds": 1}]
+        page = saved(page_with("consumers"), [*pauses, stuck(1), stuck(10)])
+        self.assertEqual(len(cells(page)), 4)
+        self.assertEqual(saved(page, pauses), page)
+        self.assertEqual(pages.partial(page, complete(pauses)), {"consumers": ["stuck"]})
+        self.assertEqual(len(cells(saved(page, [*pauses, stuck(2)]))), 3)
 
     def test_other_sections_stay_even_if_an_end_marker_is_lost(self):
         page = saved(page_with("far", "writers"), [load("quorum", 1, "writers")])

@@ -5,12 +5,14 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
 
-import report_clients
+import report_consumers
 import report_disk
 import report_far
+import report_goodput
 import report_history
 import report_keys
 import report_page
+import report_producers
 import report_summary
 from cases import CASES, FAULT_CASES, KEY_CASES
 from processes import Run
@@ -108,7 +110,7 @@ def _syncs(runs: Sequence[Run]) -> list[str]:
 _PARTS = {"keys": " ".join(KEY_CASES),
           "leases": " ".join(CASES["leases"]),
           "faults": " ".join([*FAULT_CASES, "owner", *CASES["outages"]]),
-          "links": "traffic batches"}
+          "locks": " ".join(CASES["locks"]), "links": "traffic"}
 # The name of each section, its title, its parts, and the function for its lines.
 SECTIONS: list[tuple[str, str, str, Callable[[Sequence[Run]], Iterable[str]]]] = [
     ("pair", "The load", "pair", _pair),
@@ -126,8 +128,11 @@ SECTIONS: list[tuple[str, str, str, Callable[[Sequence[Run]], Iterable[str]]]] =
     ("backups", "Frequent backups", "backups", report_disk.backups),
     ("history", "History", "history-calls history-idle history-watcher", report_history.costs),
     ("undo", "Undo", "undo", report_history.undo),
+    ("goodput", "Overload", " ".join(CASES["goodput"]), report_goodput.lines),
     ("summary", "", "writers kills calls", report_summary.lines),
-    ("clients", "The libraries", "clients", report_clients.lines),
+    ("producers", "Producers", " ".join(CASES["producers"]), report_producers.lines),
+    ("gains", "Ratios of the producers", " ".join(CASES["producers"]), report_producers.ratios),
+    ("consumers", "Consumers", " ".join(CASES["consumers"]), report_consumers.lines),
     ("instructions", "Instructions of an append", "instructions", _instructions),
     ("syncs", "Syncs before the answer", "syncs", _syncs),
 ]

@@ -1,12 +1,12 @@
-"""The tables that have one figure in each row, beside etcd's: keys, leases, faults and links."""
+"""The tables that have one figure in each row, beside etcd's: keys, locks, faults and so on."""
 
 import statistics
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 from keys import APPENDERS, CALLERS, MANY_CALLERS, WATCHERS
 from leases import ABANDONED_TTL, FAULTS, HOLDER_TTL, HOLDERS
-from lock_turns import FAR_MS
+from lock_turns import FAR_MS, RELEASES
 from outages import CALLERS_OF, OPEN_RATE, SHORT_SILENCE_MS, SILENCES
 from processes import Run
 from tables import RATE, cell, figure, marked, number, of_kind, part, player, table
@@ -49,15 +49,6 @@ def _longest_life(lives: list[float]) -> float:
 _CALLS = [(verb, f"{count} caller{'s' * (count > 1)}", f"{verb.lower()}_{count}")
           for verb in ("Put", "Get") for count in (1, MANY_CALLERS)]
 RATES = [Row(f"{verb}s/s, {callers}", kind, RATE) for verb, callers, kind in _CALLS]
-PUTS = RATES[1]
-TURNS = [
-    Row("two clients that lock for {hold_ms} ms in a loop, the smaller share of turns", "lock_pair",
-        "least_share", 2, combine=min),
-    Row(f"the same if one is {FAR_MS} ms farther away", "lock_far", "least_share", 2, combine=min),
-    Row("of {clients} clients, those without a turn in {turns}", "lock_crowd", "starved",
-        combine=max),
-    Row("their mean ms per turn", "lock_crowd", "turn_ms", 1),
-    Row("one client that locks in a loop, mean ms per turn", "lock_free", "turn_ms", 2)]
 
 
 def _silence_rows(silence: str, label: str) -> list[Row]:
@@ -107,7 +98,6 @@ TABLES = {
             has_etcd=False)],
     "leases": [
         Row("acquire and release a lock, p50 ms", "lock", "p50_ms", 2),
-        *TURNS,
         Row("CPU µs of a renewal", "renew", "cpu_us"),
         Row(f"renewals/s, {MANY_CALLERS} callers", "renewals", RATE),
         Row("renewal beside an import into another topic, p99 ms", "import_0", "p99_ms", 1),
@@ -122,6 +112,21 @@ TABLES = {
             f"{ABANDONED_TTL // 3} s, s", "abandoned", "life", combine=_longest_life),
         Row("{partitions:,} idle partitions with leases, % of a core on the busiest node",
             "idle_leases", "percent", 2, has_etcd=False)],
+    "locks": [
+        Row("one client that locks in a loop, ms per turn", "lock_free", "turn_ms", 2),
+        Row("{clients} such clients, ms per turn", "lock_crowd", "turn_ms", 1),
+        Row(f"two that hold for {{hold_ms}} ms, one {FAR_MS} ms away: the smaller share of turns",
+            "lock_far", "least_share", 2, combine=min),
+        Row("of {waiters} waiters, overtaken", "lock_order", "overtaken", combine=max,
+            has_etcd=False),
+        Row("the same through a killed leader", "lock_failover", "overtaken", combine=max,
+            has_etcd=False),
+        Row("delay behind a frozen waiter, ms", "lock_frozen", "first_ms", has_etcd=False),
+        *(Row(f"turns of a client of {version} / a new one's", f"lock_beside_{version}", "ratio", 2,
+              has_etcd=False) for version in RELEASES),
+        Row("of {locks} held locks, lost beside {waiters:,} waiters", "lock_waiters", "lost",
+            combine=max, has_etcd=False),
+        Row("the same under a write quota", "lock_quota", "lost", combine=max, has_etcd=False)],
     "faults": [
         *(Row(f"failed or doubled Puts of {CALLERS} callers at a follower, in {{count}} {fault}s "
               "of the leader", f"survive_{fault}", "wrong", combine=sum)
@@ -143,16 +148,15 @@ TABLES = {
               "elections", combine=sum) for name, trouble in TROUBLES.items())],
     "links": [
         Row("bytes between the nodes for each append of 256 bytes, at {rtt_ms} ms", "traffic",
-            "bytes"),
-        *(Row(f"MB/s of a Java producer with a deep queue at {{rtt_ms}} ms, batches of {size}",
-              f"batches_{kib}", "mb_per_second", 1, has_etcd=False)
-          for size, kib in (("512 KiB", 512), ("2 MiB", 2048)))],
+            "bytes")],
 }
 ROWS = [row for rows in TABLES.values() for row in rows]
 # Only the terminal shows these.
 DETAILS = [
-    *(replace(row, label=f"library of 0.6.0: {row.label}", kind=f"released_{row.kind}")
-      for row in TURNS),
+    Row("of {clients} clients, those without a turn in {turns}", "lock_crowd", "starved",
+        combine=max),
+    *(Row(f"{kind}: waiters that have failed", kind, "failed", combine=max)
+      for kind in ("lock_waiters", "lock_quota")),
     *(Row(f"CPU µs of a {verb}, {callers}", kind, "cpu_us") for verb, callers, kind in _CALLS),
     *(Row("CPU of a Put with {watchers:,} watchers / with one", kind, "cpu_ratio", 2)
       for kind in (f"watch_{WATCHERS}", "watch_many")),

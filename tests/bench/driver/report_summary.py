@@ -1,27 +1,28 @@
-"""The table of README.md. A row shows the peers whose clients work like Quorum's in that row."""
+"""The table of README.md. A row shows the best of the peers that also fsync, and whose clients
+work like Quorum's in that row."""
 
 from collections.abc import Iterator, Sequence
 
-from clusters import Etcd, Kafka, Nats
+from clusters import PEERS, Etcd, Kafka, Nats
+from keys import MANY_CALLERS
 from processes import Run
-from report_keys import PUTS
 from runs import SILENCE_TIMEOUT_MS
 from tables import NAMES, RATE, marked, median, number, of_kind, table
 
-# The last one does not fsync, so it is no rival.
-SYSTEMS = ("quorum", "etcd", "nats", "kafka", "kafka-no-fsync")
 # Kafka's producer batches concurrent records. The other peers get a request for each.
-UNBATCHED, BATCHED = ("quorum", "etcd", "nats"), ("quorum", "kafka", "kafka-no-fsync")
+UNBATCHED, BATCHED = ("quorum", "etcd", "nats"), ("quorum", "kafka")
 FULL_LOAD = {"outstanding": 1000, "partitions": 1}
 DEFAULT_TIMEOUTS_MS = {"quorum": SILENCE_TIMEOUT_MS, "etcd": Etcd.timeout_ms,
                        "nats": Nats.timeout_ms, "kafka": Kafka.timeout_ms}
 
 
 def _row(label: str, runs: Sequence[Run], name: str) -> Iterator[list[str]]:
-    groups = [[run for run in runs if run["system"] == system] for system in SYSTEMS]
-    ours, *theirs = (median(group, name) if group else None for group in groups)
-    if ours is not None:
-        yield [label, marked(ours, theirs[:-1], name, 0), *(number(one, 0) for one in theirs)]
+    figures = {system: median(group, name) for system in ("quorum", *PEERS)
+               if (group := [run for run in runs if run["system"] == system])}
+    if (ours := figures.pop("quorum", None)) is not None and figures:
+        rival = (max if name == RATE else min)(figures, key=figures.__getitem__)
+        yield [label, marked(ours, [figures[rival]], name, 0), number(figures[rival], 0),
+               NAMES[rival]]
 
 
 def _writers(runs: Sequence[Run], client: str, systems: Sequence[str], **load: int) -> list[Run]:
@@ -30,8 +31,7 @@ def _writers(runs: Sequence[Run], client: str, systems: Sequence[str], **load: i
 
 
 def _rows(runs: Sequence[Run]) -> Iterator[list[str]]:
-    if of_kind(runs, PUTS.kind):
-        yield [PUTS.title(runs), *PUTS.cells(runs), "", "", ""]
+    yield from _row(f"Puts/s, {MANY_CALLERS} callers", of_kind(runs, f"put_{MANY_CALLERS}"), RATE)
     yield from _row("records/s, 1,000 callers, a call each",
                     _writers(runs, "append", UNBATCHED, **FULL_LOAD), RATE)
     for label, load in (("1,000 outstanding", FULL_LOAD),
@@ -45,4 +45,4 @@ def _rows(runs: Sequence[Run]) -> Iterator[list[str]]:
 
 
 def lines(runs: Sequence[Run]) -> list[str]:
-    return table(["", *(NAMES[system] for system in SYSTEMS)], _rows(runs))
+    return table(["", "Quorum", "best rival that also fsyncs", "its name"], _rows(runs))

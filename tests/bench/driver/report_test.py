@@ -102,13 +102,16 @@ class PageTest(unittest.TestCase):
         runs = [load("quorum", 2500, "writers", full | {"client": "producer"}),
                 load("quorum", 1000, "writers", full), load("kafka", 2000, "writers", full),
                 load("kafka-no-fsync", 3000, "writers", full), load("nats", 1500, "writers", full),
-                load("quorum", 2200, "put_64", part="calls")]
+                load("etcd", 1200, "writers", full),
+                load("quorum", 2200, "put_64", part="calls"),
+                load("etcd", 900, "put_64", part="calls")]
         runs += [{"run": "gap", "system": system, "timeout_ms": timeout, "frozen": True,
                   "next_commit_ms": timeout + 100} for system, timeout in (
-                      ("quorum", 300), ("quorum", 750), ("etcd", 1000), ("etcd", 2000))]
+                      ("quorum", 300), ("quorum", 750), ("etcd", 1000), ("etcd", 2000),
+                      ("nats", 4000))]
         self.assertEqual([row[1:] for row in rows_of(runs, "summary")], [
-            ["2,200", "-", "", "", ""], ["**1,000**", "-", "1,500", "-", "-"],
-            ["2,500", "-", "-", "2,000", "3,000"], ["850", "1,100", "-", "-", "-"]])
+            ["2,200", "900", "etcd"], ["**1,000**", "1,500", "JetStream"],
+            ["2,500", "2,000", "Kafka"], ["850", "1,100", "etcd"]])
 
 
 class KeysTest(unittest.TestCase):
@@ -144,6 +147,39 @@ class KeysTest(unittest.TestCase):
         runs = [{"run": "counter", "uncounted": n, "failed": 0} for n in (0, 2, 0, 1, 0)]
         self.assertEqual(self.cells("faults", "counter", runs), [["3", "-"]])
         self.assertIn("in 5 kills", text_of(runs))
+
+
+class GoodputTest(unittest.TestCase):
+    def test_a_collapse_in_one_round_and_the_commonest_failures_are_shown(self):
+        runs = [{"run": "goodput", "part": "slow-disks", "call": "put", "limit": "fsyncs",
+                 "sustained": 1000, "offered": 3000, "timely_per_second": rate,
+                 "ratio": rate / 1000, "failures": failures}
+                for rate, failures in ((900, {"THROTTLED": 2}), (0, {"DeadlineExceeded": 1}),
+                                       (800, {"THROTTLED": 1}))]
+        self.assertEqual(rows_of(runs, "goodput")[0][3:], [
+            "fsyncs", "1,000", "3,000", "800", "0.80 (0.00-0.90)",
+            "THROTTLED 75%, DeadlineExceeded 25%"])
+
+
+class LibrariesTest(unittest.TestCase):
+    def test_a_producer_is_compared_with_kafka_a_stub_and_its_own_older_version(self):
+        def paced(system, library, ms):
+            return load(system, 200, "producers", part="far-paced", library=library, p50_ms=ms)
+
+        runs = [paced("quorum", "go", 66), paced("quorum", "java", 90), paced("quorum", "stub", 60),
+                paced("kafka", "java", 80), paced("against", "java", 100)]
+        self.assertEqual([row[1:] for row in rows_of(runs, "producers")],
+                         [["66.0", "**90.0**", "-", "80.0"], ["1.10", "1.50", "-", "-"]])
+        self.assertEqual([row[1:] for row in rows_of(runs, "gains")], [["-", "0.90", "-"]])
+
+    def test_a_consumer_is_compared_with_jetstream_and_with_the_tail_of_its_own_client(self):
+        runs = [{"run": kind, "row": "backlog", "system": system, "records": 9, "seconds": seconds}
+                for kind, system, seconds in (
+                    ("go_consume", "quorum", 3), ("go_tail", "quorum", 2),
+                    ("go_consume", "nats", 1), ("quorumctl_consume", "quorum", 8),
+                    ("quorumctl_tail", "quorum", 4))]
+        self.assertEqual([row[1:] for row in rows_of(runs, "consumers")],
+                         [["**3.00**", "1.00"], ["1.50", "-"], ["8.00", "-"], ["2.00", "-"]])
 
 
 class DiskTest(unittest.TestCase):

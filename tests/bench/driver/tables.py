@@ -10,8 +10,7 @@ NAMES = {"quorum": "Quorum", "etcd": "etcd", "nats": "JetStream", "kafka": "Kafk
          "kafka-no-fsync": "Kafka, no fsync", "secure": "Quorum secured"}
 CLIENTS = {"append": "Append", "producer": "C++ Producer", "batch": "AppendBatch",
            "idempotent": "idempotent Append", "go-producer": "Go Producer",
-           "go-shard": "`Shard.Put`", "java-producer": "Java Producer",
-           "python-producer": "Python producer"}
+           "go-shard": "`Shard.Put`"}
 # A 99th percentile needs ten samples above it.
 P99_SAMPLES_MIN = 1000
 RATE = "records_per_second"

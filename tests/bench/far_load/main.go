@@ -1,19 +1,25 @@
-// Quorum's client in the run `far` of ./dev bench. It shares loop.Serve with the peers' client.
+// Quorum's Go client in the runs `far`, `disks` and `producers` of ./dev bench. It shares
+// loop.Serve with the peers' client.
 //
-//	far_load HOST:PORT VALUE_BYTES
+//	far_load HOST:PORT,... VALUE_BYTES
 //
-// All calls go to that node. The client of a load is "append" for unary calls, "go-producer",
-// "go-shard", or "read" for linearizable reads of one record.
+// With one address, all calls go to that node. The client of a load is "append" for unary calls,
+// "go-producer", "go-shard", or "read" for linearizable reads of one record. Only a producer takes
+// several records in a call.
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
 	"log"
 	"os"
 	"strconv"
+	"strings"
 	"sync/atomic"
+
+	"google.golang.org/grpc"
 
 	quorum "github.com/quorum-log/quorum/client/go"
 	quorumv1 "github.com/quorum-log/quorum/client/go/quorum/v1"
@@ -21,7 +27,15 @@ import (
 	"quorum/bench/loop"
 )
 
-type putter func(ctx context.Context, key string, value []byte) (quorum.Committed, error)
+// The keys are those of tests/bench/workload.h.
+var (
+	keys   [10_000][]byte
+	number atomic.Int64
+	value  []byte
+	ctx    = context.Background()
+)
+
+func nextKey() []byte { return keys[number.Add(1)%int64(len(keys))] }
 
 func must[T any](value T, err error) T {
 	if err != nil {
@@ -30,12 +44,33 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-func appender(client *quorum.Client, topic string, partition uint32) putter {
+func appender(client *quorum.Client, topic string, partition uint32) loop.Write {
 	stub := quorumv1.NewLogServiceClient(client.Conn())
-	return func(ctx context.Context, key string, value []byte) (quorum.Committed, error) {
+	return func(int) error {
 		_, err := stub.Append(ctx, &quorumv1.AppendRequest{Topic: topic, Partition: &partition,
-			Records: []*quorumv1.Record{{Key: []byte(key), Value: value}}})
-		return quorum.Committed{}, err
+			Records: []*quorumv1.Record{{Key: nextKey(), Value: value}}})
+		return err
+	}
+}
+
+func sender(writer *quorum.Writer) loop.Write {
+	return func(records int) (err error) {
+		sent := make([]*quorum.Pending, records)
+		for i := range sent {
+			sent[i] = writer.Send(ctx, quorum.Record{Key: nextKey(), Value: value})
+		}
+		for _, pending := range sent {
+			_, failure := pending.Wait(ctx)
+			err = cmp.Or(err, failure)
+		}
+		return err
+	}
+}
+
+func putter(shard *quorum.Shard) loop.Write {
+	return func(int) error {
+		_, err := shard.Put(ctx, string(nextKey()), value)
+		return err
 	}
 }
 
@@ -43,23 +78,25 @@ func reader(client *quorum.Client, topic string) loop.Write {
 	stub := quorumv1.NewLogServiceClient(client.Conn())
 	request := &quorumv1.ReadRequest{Topic: topic, Partition: new(uint32), Linearizable: true,
 		Start: &quorumv1.ReadRequest_Earliest{Earliest: true}, MaxRecords: new(int64(1))}
-	return func() error {
-		_, err := stub.Read(context.Background(), request)
+	return func(int) error {
+		_, err := stub.Read(ctx, request)
 		return err
 	}
 }
 
-func open(ctx context.Context, client *quorum.Client, target loop.Target) []putter {
-	putters := make([]putter, target.Partitions)
+func open(client *quorum.Client, target loop.Target) []loop.Write {
+	writes := make([]loop.Write, target.Partitions)
 	switch target.Client {
+	case "read":
+		return []loop.Write{reader(client, target.Topic)}
 	case "append":
-		for i := range putters {
-			putters[i] = appender(client, target.Topic, uint32(i))
+		for i := range writes {
+			writes[i] = appender(client, target.Topic, uint32(i))
 		}
 	case "go-producer":
 		producer := must(client.Producer(ctx, target.Topic, nil))
-		for i := range putters {
-			putters[i] = producer.Partition(uint32(i)).Put
+		for i := range writes {
+			writes[i] = sender(producer.Partition(uint32(i)))
 		}
 	case "go-shard":
 		owned := make(chan *quorum.Shard)
@@ -70,35 +107,29 @@ func open(ctx context.Context, client *quorum.Client, target loop.Target) []putt
 				return nil
 			}))
 		}()
-		for i := range putters {
-			putters[i] = (<-owned).Put
+		for i := range writes {
+			writes[i] = putter(<-owned)
 		}
 	default:
 		log.Fatalf("%q is no client", target.Client)
 	}
-	return putters
+	return writes
 }
 
 func main() {
 	if len(os.Args) != 3 {
-		log.Fatal("usage: far_load HOST:PORT VALUE_BYTES")
+		log.Fatal("usage: far_load HOST:PORT,... VALUE_BYTES")
 	}
-	ctx := context.Background()
-	client := must(quorum.Connect(ctx, os.Args[1], quorum.WithDirect()))
-	value := make([]byte, must(strconv.Atoi(os.Args[2])))
+	var options []grpc.DialOption
+	if !strings.Contains(os.Args[1], ",") {
+		options = append(options, quorum.WithDirect())
+	}
+	client := must(quorum.Connect(ctx, os.Args[1], options...))
+	value = make([]byte, must(strconv.Atoi(os.Args[2])))
 	rand.Read(value)
-	var number atomic.Int64
-	must(0, loop.Serve(os.Stdin, os.Stdout, func(target loop.Target) (writes []loop.Write) {
-		if target.Client == "read" {
-			return []loop.Write{reader(client, target.Topic)}
-		}
-		for _, put := range open(ctx, client, target) {
-			writes = append(writes, func() error {
-				// The keys are those of tests/bench/workload.h.
-				_, err := put(ctx, fmt.Sprintf("k%07d", number.Add(1)%10_000), value)
-				return err
-			})
-		}
-		return writes
-	}))
+	for i := range keys {
+		keys[i] = fmt.Appendf(nil, "k%07d", i)
+	}
+	must(0, loop.Serve(os.Stdin, os.Stdout,
+		func(target loop.Target) []loop.Write { return open(client, target) }))
 }

@@ -1,4 +1,4 @@
-// The client in the runs `keys`, `leases` and `outages` of ./dev bench, for both systems.
+// The client in the runs `keys`, `leases`, `outages` and `goodput` of ./dev bench.
 //
 //	keys_load (quorum | etcd) HOST:PORT,... TOPIC VERB NUMBER...
 //
@@ -232,6 +232,13 @@ var verbs = map[string]struct {
 	"next-commit":  {"SURVIVOR_NODE", bench.nextCommit},
 	"open-puts":    {"SURVIVOR_NODE RATE", bench.openPuts},
 	"steady":       {"KEYS SECONDS", bench.steadyWrites},
+
+	"sustain-put":    {"CALLERS " + floodNumbers, sustain(floodPut)},
+	"sustain-get":    {"CALLERS " + floodNumbers, sustain(floodGet)},
+	"sustain-append": {"CALLERS " + floodNumbers, sustain(floodAppend)},
+	"offer-put":      {"RATE " + floodNumbers, offer(floodPut)},
+	"offer-get":      {"RATE " + floodNumbers, offer(floodGet)},
+	"offer-append":   {"RATE " + floodNumbers, offer(floodAppend)},
 }
 
 func main() {

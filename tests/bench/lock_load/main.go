@@ -1,19 +1,24 @@
-// The client in the case `turns` of ./dev bench: separate clients take one lock in a loop, with
-// KV.Lock or with etcd's Mutex. It must also build with the Go library of 0.6.0.
+// The client in the run `locks` of ./dev bench: separate clients take one lock, with KV.Lock or
+// with etcd's Mutex. It must also build with the Go library of 0.6.0.
 //
-//	lock_load (quorum | etcd) TOPIC TURNS HOLD HOST:PORT...
+//	lock_load (quorum | etcd) TOPIC KEY turns HOST:PORT,... HOLD TURNS
+//	lock_load (quorum | etcd) TOPIC KEY share HOST:PORT,... HOLD LENGTH
+//	lock_load (quorum | etcd) TOPIC KEY order HOST:PORT,...
+//	lock_load crowd FOLDER TOPIC HOST:PORT,...
 //
-// Each address gets one client. The output is a line of JSON.
+// In the first three forms, each address gets one client. The output ends with a line of JSON.
 package main
 
 import (
+	"bufio"
 	"context"
-	"crypto/rand"
 	"encoding/json"
+	"fmt"
 	"log"
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -25,7 +30,7 @@ import (
 // A locker runs a function under the lock.
 type locker func(work func()) error
 
-var ctx = context.Background()
+var ctx, input = context.Background(), bufio.NewReader(os.Stdin)
 
 func must[T any](value T, err error) T {
 	check(err)
@@ -36,6 +41,12 @@ func check(err error) {
 	if err != nil {
 		log.Fatal(err)
 	}
+}
+
+// ask prints an event, and waits for a line from the driver.
+func ask(event string) {
+	fmt.Println(event)
+	must(input.ReadString('\n'))
 }
 
 func connectQuorum(address, topic, key string) locker {
@@ -79,18 +90,9 @@ func compete(clients []locker, hold time.Duration) <-chan int {
 	return holders
 }
 
-func main() {
-	connectors := map[string]func(address, topic, key string) locker{
-		"quorum": connectQuorum, "etcd": connectEtcd}
-	if len(os.Args) < 6 || connectors[os.Args[1]] == nil {
-		log.Fatal("usage: lock_load (quorum | etcd) TOPIC TURNS HOLD HOST:PORT...")
-	}
-	turns, hold := must(strconv.Atoi(os.Args[3])), must(time.ParseDuration(os.Args[4]))
-	var clients []locker
-	key := rand.Text()
-	for _, address := range os.Args[5:] {
-		clients = append(clients, connectors[os.Args[1]](address, os.Args[2], key))
-	}
+// turns lets the clients compete for so many turns.
+func turns(clients []locker, words []string) any {
+	hold, turns := must(time.ParseDuration(words[0])), must(strconv.Atoi(words[1]))
 	counts, starved := make([]int, len(clients)), len(clients)
 	began, holders := time.Now(), compete(clients, hold)
 	for range turns {
@@ -100,7 +102,39 @@ func main() {
 		}
 	}
 	elapsed := time.Since(began)
-	check(json.NewEncoder(os.Stdout).Encode(map[string]any{
+	return map[string]any{
 		"counts": counts, "starved": starved, "turn_ms": elapsed.Seconds() * 1000 / float64(turns),
-		"least_share": float64(slices.Min(counts)) / float64(turns)}))
+		"least_share": float64(slices.Min(counts)) / float64(turns)}
 }
+
+// share counts the turns that the clients get in a given time, beside those of another process.
+func share(clients []locker, words []string) any {
+	ask("ready")
+	holders := compete(clients, must(time.ParseDuration(words[0])))
+	for end, turns := time.After(must(time.ParseDuration(words[1]))), 0; ; turns++ {
+		select {
+		case <-holders:
+		case <-end:
+			return map[string]any{"turns": turns}
+		}
+	}
+}
+
+func run(words []string) any {
+	connectors := map[string]func(address, topic, key string) locker{
+		"quorum": connectQuorum, "etcd": connectEtcd}
+	verbs := map[string]func([]locker, []string) any{"turns": turns, "share": share, "order": order}
+	if len(words) == 4 && words[0] == "crowd" {
+		return crowd(words[1], words[2], strings.Split(words[3], ","))
+	}
+	if len(words) < 5 || connectors[words[0]] == nil || verbs[words[3]] == nil {
+		log.Fatal("usage: lock_load (quorum | etcd) TOPIC KEY VERB HOST:PORT,... WORD...")
+	}
+	var clients []locker
+	for address := range strings.SplitSeq(words[4], ",") {
+		clients = append(clients, connectors[words[0]](address, words[1], words[2]))
+	}
+	return verbs[words[3]](clients, words[5:])
+}
+
+func main() { check(json.NewEncoder(os.Stdout).Encode(run(os.Args[1:]))) }

@@ -26,7 +26,7 @@ func serveFar(system string, addresses []string, valueBytes string) {
 	err = loop.Serve(os.Stdin, os.Stdout, func(target loop.Target) (writes []loop.Write) {
 		if target.Client == "read" {
 			client := connect(etcdLeader, addresses)
-			return []loop.Write{func() error {
+			return []loop.Write{func(int) error {
 				_, err := client.Get(context.Background(), keys[1])
 				return err
 			}}
@@ -38,7 +38,7 @@ func serveFar(system string, addresses []string, valueBytes string) {
 			writers = streamWriters(addresses, target.Topic, target.Partitions)
 		}
 		for _, write := range writers {
-			writes = append(writes, func() error { return write(1) })
+			writes = append(writes, loop.Write(write))
 		}
 		return writes
 	})

@@ -2,6 +2,7 @@
 //
 //	client far (etcd | nats) HOST:PORT,... VALUE_BYTES
 //	client etcd-election HOST:PORT,... TOPIC SHARDS TTL_SECONDS NAME
+//	client nats-backlog HOST:PORT,... (fill | create | drain) STREAMS WORD...
 //	client nats HOST:PORT,... failover
 //	client (etcd | nats) HOST:PORT,...
 //
@@ -41,6 +42,10 @@ func main() {
 	}
 	if words := os.Args[1:]; len(words) == 4 && words[0] == "far" {
 		serveFar(words[1], strings.Split(words[2], ","), words[3])
+		return
+	}
+	if words := os.Args[1:]; len(words) >= 5 && words[0] == "nats-backlog" {
+		backlog(strings.Split(words[1], ","), words[2:])
 		return
 	}
 	if words := os.Args[1:]; len(words) == 3 && words[0] == "nats" && words[2] == "failover" {

@@ -14,17 +14,18 @@ type Target struct {
 	Partitions    int
 }
 
-// A Write writes one record to one partition, and waits for the acknowledgement.
-type Write func() error
+// A Write sends so many records to one partition, each by itself, and waits until all are
+// acknowledged.
+type Write func(records int) error
 
-// Serve measures the loads of the run `far`, which it reads as JSON. It answers each with "begin",
-// "end" and a line of JSON. It opens each target once, because that takes many round trips.
+// Serve measures the loads that it reads as JSON. It answers each with "begin", "end" and a
+// line of JSON. It opens each target once, because that takes many round trips.
 func Serve(input io.Reader, output io.Writer, open func(Target) []Write) error {
 	opened := map[Target][]Write{}
 	for orders := json.NewDecoder(input); orders.More(); {
 		var order struct {
 			Target
-			Outstanding, Rate int
+			Outstanding, Records, Rate int
 			// In seconds.
 			Warmup, Length, Pause float64
 		}
@@ -34,8 +35,9 @@ func Serve(input io.Reader, output io.Writer, open func(Target) []Write) error {
 		if opened[order.Target] == nil {
 			opened[order.Target] = open(order.Target)
 		}
-		load := Load{order.Outstanding, 1, order.Rate, time.Duration(order.Warmup * 1e9),
-			time.Duration(order.Length * 1e9), time.Duration(order.Pause * 1e9)}
+		load := Load{order.Outstanding, max(1, order.Records), order.Rate,
+			time.Duration(order.Warmup * 1e9), time.Duration(order.Length * 1e9),
+			time.Duration(order.Pause * 1e9)}
 		result := Run(SystemClock{}, load, spread(opened[order.Target], load),
 			func(event string) { fmt.Fprintln(output, event) })
 		if err := json.NewEncoder(output).Encode(result); err != nil {
@@ -47,9 +49,9 @@ func Serve(input io.Reader, output io.Writer, open func(Target) []Write) error {
 
 // spread divides the callers of a closed loop evenly among the partitions. An open loop picks them
 // at random, because a fixed order would give each partition the longest possible rest.
-func spread(writes []Write, load Load) Write {
+func spread(writes []Write, load Load) func() error {
 	if load.Rate > 0 {
-		return func() error { return writes[rand.IntN(len(writes))]() }
+		return func() error { return writes[rand.IntN(len(writes))](load.Records) }
 	}
 	idle := make(chan Write, load.Outstanding)
 	for i := range load.Outstanding {
@@ -58,6 +60,6 @@ func spread(writes []Write, load Load) Write {
 	return func() error {
 		write := <-idle
 		defer func() { idle <- write }()
-		return write()
+		return write(load.Records)
 	}
 }

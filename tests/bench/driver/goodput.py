@@ -1,0 +1,148 @@
+"""The run `goodput`: the rate of timely answers when more calls arrive than the nodes can serve.
+
+Closed loops of growing size find the highest sustained rate. An open loop then offers a multiple of
+it. All calls go to a follower, because the path through it has every queue.
+"""
+
+import contextlib
+import os
+import signal
+import time
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+
+import lead
+from clusters import NODES, Quorum
+from key_cluster import FLAGS, Case, KeyCluster, run_cases
+from processes import Failure, Run
+from session import Session
+
+CALLS = ("put", "append", "get")
+FSYNC_MS = 800
+TOPICS = 24
+# The client shares the cores with the nodes, so it cannot offer much more than they can serve.
+OFFERS = {"fsyncs": 3, "CPU": 1.5}
+# CPU limits a loop that leaves less than a quarter of the cores idle.
+BUSY_SHARE = 0.75
+# The search ends when three times the callers raise the rate by less.
+GROWTH_MIN = 1.15
+CALLERS_MAX = 65_536
+CONTROLLER = 4
+# Longer than the fetch timeout, so that every node has noticed the controller's silence.
+SILENCE_SECONDS = 2.5
+RATE = "timely_per_second"
+
+
+@dataclass(frozen=True)
+class Setting:
+    label: str
+    topics: int = 1
+    slow_fsyncs: bool = False
+    silent_controller: bool = False
+    deadline: float = 2
+    # The first closed loop, and the time that each needs to become steady.
+    callers: int = 64
+    warmup: float = 0.5
+
+
+SETTINGS = {
+    "fast-disks": Setting("one topic"),
+    "slow-disks": Setting(f"fsyncs of {FSYNC_MS} ms", slow_fsyncs=True, deadline=5, callers=1024,
+                          warmup=3),
+    "many-topics": Setting(f"{TOPICS} topics", TOPICS),
+    "no-controller": Setting(f"{TOPICS} topics, silent controller", TOPICS, silent_controller=True),
+}
+
+
+class _SlowQuorum(Quorum):
+    """Its fsyncs are slow while the file `slow` exists."""
+
+    def command(self, node: int) -> Sequence[object]:
+        return [self.place.folder / "slow_sync", f"-while={self.folder}/slow", FSYNC_MS,
+                *super().command(node)]
+
+
+@contextlib.contextmanager
+def _started(case: Case, system: str, setting: Setting) -> Iterator[KeyCluster]:
+    side = case.session.sides[system == "against"]
+    side = replace(side, flags=[*FLAGS, *side.flags])
+    with (_SlowQuorum if setting.slow_fsyncs else Quorum)(side, case.session.place) as cluster:
+        one = KeyCluster(case, cluster)
+        for number in range(setting.topics):
+            one.create(f"t{number or ''}", "--keys")
+        if setting.silent_controller:
+            # A controller among the three would be replaced within a second.
+            cluster.start(CONTROLLER)
+            cluster.await_ready(CONTROLLER)
+            one.control(f"quorum alter __metadata:0 --nodes={CONTROLLER} --wait")
+        if setting.slow_fsyncs:
+            (cluster.folder / "slow").touch()
+        yield one
+
+
+def _loop(one: KeyCluster, setting: Setting, verb: str, size: float, warmup: float,
+          seconds: float) -> Run:
+    follower = one.leader("t") % len(NODES) + 1
+    return one.call("t", verb, size, follower, setting.topics, setting.deadline, warmup, seconds)
+
+
+def _is_busy(run: Run) -> bool:
+    used = sum(run["cpu_share_by_node"]) + run["client_cpu_share"] + run["foreign_cpu_share"]
+    return bool(used > BUSY_SHARE * len(os.sched_getaffinity(0)))
+
+
+def _sustained(one: KeyCluster, setting: Setting, call: str) -> Run:
+    # A whole number of commits, because slow ones answer their calls in bursts.
+    seconds = 4 * FSYNC_MS / 1000 if setting.slow_fsyncs else min(1, one.seconds)
+    best: Run = {RATE: 0}
+    callers = setting.callers
+    while callers <= CALLERS_MAX:
+        run = _loop(one, setting, f"sustain-{call}", callers, setting.warmup, seconds)
+        one.session.tell(f"{call}, {callers:,} callers: {run[RATE]:,.0f} a second")
+        is_level = run[RATE] < GROWTH_MIN * best[RATE]
+        best = max(run, best, key=lambda loop: loop[RATE])
+        if not best[RATE]:
+            raise Failure(f"no call was answered in time: {run['failures']}")
+        if is_level:
+            break
+        callers *= 3
+    return best
+
+
+def _measure(one: KeyCluster, setting: Setting, call: str) -> None:
+    sustained = _sustained(one, setting, call)
+    limit = "fsyncs" if setting.slow_fsyncs and not _is_busy(sustained) else "CPU"
+    if setting.silent_controller:
+        one.cluster.nodes[CONTROLLER].popen.send_signal(signal.SIGSTOP)
+        time.sleep(SILENCE_SECONDS)
+    # After this time, a queue without a limit holds only calls that are past their deadline.
+    warmup = setting.deadline / (OFFERS[limit] - 1) + 1
+    rate = sustained[RATE]
+    while True:
+        offered = OFFERS[limit] * rate
+        run = _loop(one, setting, f"offer-{call}", offered, warmup, one.seconds)
+        if run[RATE] < GROWTH_MIN * rate:
+            break
+        # The closed loops have missed the highest rate, so this was less than the wanted overload.
+        rate = run[RATE]
+    one.note("goodput", run | {"call": call, "limit": limit, "offered": offered, "sustained": rate,
+                               "ratio": run[RATE] / rate})
+
+
+def _case(setting: Setting, case: Case) -> None:
+    """Each call gets a new cluster, because an overload leaves work behind."""
+    session = case.session
+    if setting.slow_fsyncs:
+        lead.build_go("tests/bench/slow_sync.go", session.place.folder / "slow_sync")
+    for call in session.options.calls:
+        for side in session.turns(case.sides):
+            with (session.attempt(f"{case.row(side.name)}, {call}"),
+                  _started(case, side.name, setting) as one):
+                one.row += f", {call}"
+                _measure(one, setting, call)
+
+
+def goodput(session: Session) -> None:
+    run_cases(session, "goodput",
+              {name: partial(_case, setting) for name, setting in SETTINGS.items()})
