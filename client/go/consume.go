@@ -200,8 +200,8 @@ func (k *consumer) checkTopics(ctx context.Context) *Error {
 			"same key; " + k.creation("NAME", input))
 	case group.PartitionCount < input.PartitionCount:
 		return invalid(fmt.Sprintf("the topic has %d partitions, but the group has only %d; run: "+
-			"quorumctl topic alter %s --partitions=%[1]d", input.PartitionCount, group.PartitionCount,
-			k.group))
+			"quorumctl topic alter %s --partitions=%[1]d --force",
+			input.PartitionCount, group.PartitionCount, k.group))
 	}
 	k.count.Store(input.PartitionCount)
 	k.keepsStandbys.Store(group.Config["lead.standbys"] == "1")

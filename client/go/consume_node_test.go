@@ -105,7 +105,7 @@ func TestConsumeRefusesTopicsThatDoNotFit(t *testing.T) {
 		{topic: "in", group: "in", want: "the topic itself"},
 		{topic: "in", group: "plain", want: "needs cleanup.policy=compact"},
 		{topic: "in", group: "keys", want: "has key.partitioner"},
-		{topic: "in", group: "small", want: "quorumctl topic alter small --partitions=2"},
+		{topic: "in", group: "small", want: "quorumctl topic alter small --partitions=2 --force"},
 		{topic: "small", group: "keys", want: "has cleanup.policy=compact"},
 		{"in", "g", quorum.ConsumeOptions{BatchRecords: -1}, "BatchRecords"},
 		{"in", "g", quorum.ConsumeOptions{Start: quorum.FromOffset(3)}, "Start"},
