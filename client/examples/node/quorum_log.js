@@ -184,6 +184,11 @@ async function* messages(stub, method, request, patience) {
   }
 }
 
+/** Yields the messages of one Tail. Fails if its node is silent. */
+export function tail(log, request) {
+  return messages(log, 'tail', request, (log.patience ??= { millis: SILENCE_MS }));
+}
+
 /** Yields the messages of one Watch of KeyService. Fails if its node is silent. */
 export function watch(keys, request) {
   return messages(keys, 'watch', request, (keys.patience ??= { millis: SILENCE_MS }));
