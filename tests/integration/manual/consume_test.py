@@ -1,0 +1,209 @@
+"""Runs docs/consume.md as it is written, and then its programs under faults.
+
+usage: consume_test.py QUORUMD QUORUMCTL PROMTOOL
+"""
+
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import textwrap
+import unittest
+from pathlib import Path
+
+import case_report
+import first_hour_test
+import operations_document
+from generated_stubs import ROOT
+from operations_document import Block, Shell
+
+PROMTOOL = os.path.abspath(sys.argv[3])
+PAGE = Path(ROOT, "docs/consume.md").read_text()
+FENCED = re.compile(r"(?s)```(\w+)\n(.*?)```")
+RECORDS = re.compile(r"\b(?:ann|bob|eve|joe|declined|kim|lea)\b")
+NODES = "127.0.0.1:7101,127.0.0.1:7102,127.0.0.1:7103"
+# `feed TOPIC FIRST LAST` appends numbers, the even ones to partition 0.
+HELPERS = """
+feed() { seq $2 2 $3 | quorumctl append $1:$(($2 % 2)); seq $(($2 + 1)) 2 $3 |
+  quorumctl append $1:$((($2 + 1) % 2)); }
+values() { quorumctl tail $1 --until-end --linearizable -o json-text |
+  jq -r 'select(.keyText != "_position").valueText'; }
+is_current() { quorumctl lag $1 --group=$2 -o json |
+  jq -e 'all(.partitions[]; .state == "current")'; }
+await() { until eval "$1"; do sleep 0.2; done; }
+"""
+
+
+def download():
+    """The page downloads these on first use, but the test has no network."""
+    subprocess.run(["bash", "-ec", """
+        ./dev toolchain grpcurl bazel cxx python
+        "$(./dev toolchain go)/bin/go" list -C client/examples/go -buildvcs=false -deps ./pipeline
+        tools/install/npm_tools.sh client/examples/node
+    """], cwd=ROOT, check=True, stdout=subprocess.DEVNULL)
+
+
+def blocks(title):
+    section = FENCED.sub("", PAGE).split(f"\n## {title}\n")[1].split("\n## ")[0]
+    return list(operations_document._blocks(section))
+
+
+class ConsumeTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        folder = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        cls.clone = folder / "clone"
+        first_hour_test.make_clone(cls.clone)
+        for part in ("proto", "client/examples/node"):
+            shutil.copytree(Path(ROOT, part), cls.clone / part, dirs_exist_ok=True,
+                            ignore=shutil.ignore_patterns("node_modules"))
+        cls.shell = cls.enterClassContext(Shell(str(folder), [first_hour_test.QUORUMCTL]))
+        cls.bash(f"""
+            set -u
+            unset QUORUM_CLUSTER_DIR
+            cd {cls.clone}
+            modules=$("$(./dev toolchain go)/bin/go" env GOMODCACHE)
+            export GOPROXY=file://$modules/cache/download GOSUMDB=off no_proxy=127.0.0.1
+            export TMPDIR={folder} npm_config_offline=true
+            ./dev up --detach
+        """)
+        cls.printed = {title: [cls.shell.run(block) for block in blocks(title)]
+                       for title in re.findall(r"(?m)^## (.*)", PAGE)}
+        cls.bash(f"export QUORUM_BOOTSTRAP={NODES}\n{HELPERS}")
+
+    @classmethod
+    def bash(cls, commands, *expected):
+        return cls.shell.run(Block(commands, expected))
+
+    def test_no_step_of_the_page_repeats_a_record(self):
+        for title, step, wanted in [("With any command", 1, ["joe"]), ("Skip a record", 1, ["kim"]),
+                                    ("Carry a group over a restore", 0, ["lea"])]:
+            self.assertEqual(RECORDS.findall(self.printed[title][step]), wanted, title)
+        self.assertEqual(self.bash("./dev ctl consume payments --group=billing --until-end -- "
+                                   "cat 2>/dev/null"), "")
+
+    def test_the_quoted_programs_are_the_examples(self):
+        def stripped(text):
+            return "\n".join(line.strip() for line in text.splitlines())
+
+        quotes = re.findall(r"(?s)\]\((\S+)\):\n\n```(?:go|python)\n(.*?)```", PAGE)
+        self.assertEqual(len(quotes), 3)
+        for path, quote in quotes:
+            self.assertIn(stripped(quote), stripped(Path(ROOT, "docs", path).read_text()), path)
+
+    def test_the_alert_fires_for_old_records_gone_positions_and_missing_data(self):
+        lines = (self.clone / ".quorum/lag.prom").read_text().splitlines()
+        samples = dict(line.split() for line in lines)
+        labels = '{topic="payments",group="billing",partition="1"}'
+        age, blocked = f"consumer_lag_seconds{labels}", f"consumer_blocked{labels}"
+        self.assertGreater(float(samples[age]), 0)
+        self.assertEqual(float(samples[age.replace('"1"', '"0"')]), 0)
+        cases = [(samples, 0), (samples | {age: 601}, 1), (samples | {blocked: 1}, 1), ({}, 1)]
+        (self.clone / "rules.yaml").write_text(dict(FENCED.findall(PAGE))["yaml"])
+        (self.clone / "cases.json").write_text(json.dumps({"rule_files": ["rules.yaml"], "tests": [{
+            "interval": "1m",
+            "input_series": [{"series": name, "values": f"{value}+0x10"}
+                             for name, value in series.items()],
+            "promql_expr_test": [{
+                "expr": 'count(ALERTS{alertstate="firing"}) or vector(0)', "eval_time": "8m",
+                "exp_samples": [{"labels": "{}", "value": firing}]}],
+        } for series, firing in cases]}))
+        self.bash(f"{PROMTOOL} test rules cases.json")
+
+    def test_the_filter_reports_a_position_that_is_gone(self):
+        export = blocks("Watch the lag")[1].commands.replace("billing", "gone")
+        self.bash(f"""
+            quorumctl topic create gone --partitions=2 --config=cleanup.policy=compact
+            quorumctl put gone:1 payments '{{"offset":"1000"}}'
+            {export.replace("lag.", "x.")}
+            cat .quorum/x.prom
+        """, 'consumer_blocked{topic="payments",group="gone",partition="1"} 1')
+
+    def test_the_stub_resumes_and_shares_its_position(self):
+        self.assertEqual(self.bash("poll 1"), "")
+        self.assertEqual(self.bash("poll 0 >/dev/null; poll 0"), "")
+        self.bash("is_current payments audit")
+
+    def test_rival_withdrawals_never_overdraw(self):
+        printed = self.bash("""
+            book bob deposit 4
+            rivals=()
+            for id in {1..6}; do { book bob $id -1 && echo paid || true; } & rivals+=($!); done
+            wait "${rivals[@]}"
+        """)
+        self.assertEqual((printed.count("paid"), printed.count("insufficient funds")), (4, 2))
+        self.assertEqual(self.bash("quorumctl list accounts --prefix=bob/ -o json | wc -l"), "5\n")
+
+    def through_faults(self, program, topic, count):
+        """Two copies read 900 numbers. One is frozen until the other has taken over, which is then
+        killed. `count` prints how many numbers have arrived."""
+        self.bash(textwrap.dedent(f"""
+            member=a; {program} & first=$!
+            member=b; {program} & second=$!
+            feed {topic} 1 300
+            await '(( $({count}) > 0 ))'
+            kill -STOP $first
+            feed {topic} 301 600
+            await '(( $({count}) >= 600 ))'
+            feed {topic} 601 900 & feeding=$!
+            kill -CONT $first
+            kill -KILL $second
+            wait $feeding
+            await '(( $({count}) >= 900 ))'
+        """))
+
+    def test_the_pipeline_writes_each_result_once(self):
+        self.bash("for topic in in out; do quorumctl topic create $topic --partitions=2 "
+                  "--config=lead.timeout.ms=3s; done")
+        self.through_faults(f".quorum/pipeline {NODES} in out", "in",
+                            "values out | sort -u | wc -l")
+        self.bash("kill $first; wait $first")
+        for partition in range(2):
+            self.assertEqual(self.bash(f"values out:{partition}"),
+                             self.bash(f"values in:{partition}"))
+
+    def test_the_pipeline_stops_at_a_refused_result(self):
+        # In upper case, each of these bytes becomes a replacement character of three bytes.
+        self.bash(f"""
+            for topic in big small; do quorumctl topic create $topic; done
+            {{ echo a; head -c 500000 /dev/zero | tr '\\0' '\\377'; echo; echo b; }} |
+              quorumctl append big:0 --batch=1
+            .quorum/pipeline {NODES} big small 2>refusals & pipeline=$!
+            await '(( $(grep -c "will restart" refusals) > 2 ))'
+            kill $pipeline
+        """)
+        self.assertEqual(self.bash("values small"), "A\n")
+
+    def test_node_js_loses_nothing_and_skips_nothing(self):
+        self.bash("""
+            quorumctl topic create js --partitions=2
+            quorumctl topic create js-group --partitions=2 --config=cleanup.policy=compact \\
+              --config=lead.timeout.ms=3s
+            touch printed
+        """)
+        program = f"node client/examples/node/consume.js {NODES} js js-group $member >>printed"
+        self.through_faults(program, "js", "sort -u printed | wc -l")
+        self.bash(f"""
+            await 'is_current js js-group'
+            kill $first
+            quorumctl append js:0 restored
+            quorumctl backup js --to=js-backup
+            quorumctl restore js --from=js-backup --replace -o json >restored
+            quorumctl put js-group:0 js "$(jq -c --argjson old "$(quorumctl get js-group:0 js)" \\
+              '$old + {{topicId}}' restored)"
+            : >printed
+            {program} 2>errors & first=$!
+            await 'grep restored printed && grep "partition 1" errors'
+            kill $first
+        """)
+        self.assertEqual(self.bash("wc -l <printed"), "1\n")
+
+
+if __name__ == "__main__":
+    if "QUORUM_OPERATIONS" not in os.environ:
+        download()
+    operations_document.enter_namespaces("--mount-proc")
+    case_report.main()
