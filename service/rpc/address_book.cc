@@ -1,20 +1,15 @@
 #include "service/rpc/address_book.h"
 
 #include <algorithm>
-#include <chrono>
 #include <cstddef>
 #include <iterator>
 #include <tuple>
 #include <utility>
 
 #include "service/base/plant.h"
-#include "service/rpc/wire_limits.h"
 
 namespace quorum::transport {
 namespace {
-
-// After this time a keepalive ping has closed the connection to a node that is still silent.
-constexpr Duration kSilenceMemory = std::chrono::milliseconds(2 * kPeerKeepaliveMs);
 
 // Both addresses belong to one data directory.
 bool IsNewer(const KnownAddress& word, const KnownAddress& known) {
@@ -161,7 +156,6 @@ void AddressBook::Answered(const ReplicaKey& key, const std::string& address) {
   const auto found = nodes_.find(key.id);
   if (found == nodes_.end()) return;
   ++found->second.answers;
-  silent_.erase(key.id);
   for (Directory& directory : found->second.directories) {
     if (directory.in_use().key != key) continue;
     for (size_t i = 0; i < directory.current; ++i) {
@@ -202,30 +196,6 @@ void AddressBook::Misled(const ReplicaKey& key, const std::string& address,
 bool AddressBook::TakeMiss() {
   MutexLock lock(&mutex_);
   return std::exchange(missed_, false);
-}
-
-void AddressBook::NoteSilent(NodeId node, uint64_t answers_before, MonoTime now) {
-  MutexLock lock(&mutex_);
-  const auto found = nodes_.find(node);
-  if (found != nodes_.end() && found->second.answers == answers_before) {
-    silent_[node] = now + kSilenceMemory;
-  }
-}
-
-void AddressBook::NoteHeard(NodeId node) {
-  MutexLock lock(&mutex_);
-  silent_.erase(node);
-}
-
-std::vector<NodeId> AddressBook::SilentNodes(MonoTime now) {
-  std::vector<NodeId> nodes;
-  MutexLock lock(&mutex_);
-  for (auto next = silent_.begin(); next != silent_.end();) {
-    const bool over = now >= next->second;
-    if (!over) nodes.push_back(next->first);
-    next = over ? silent_.erase(next) : std::next(next);
-  }
-  return nodes;
 }
 
 std::vector<KnownAddress> AddressBook::List() const {

@@ -18,10 +18,6 @@
 // the failure is old news. So each answer is counted, and each failure names the count at the time
 // of its call.
 //
-// A frozen machine closes no connection, so its channels stay ready until a keepalive ping fails.
-// Only a call without an answer shows that earlier. Such a node is remembered as *silent*, so that
-// the next call need not lose its own time there.
-//
 // Thread: any.
 
 #pragma once
@@ -38,7 +34,6 @@
 #include "service/base/cluster/known_address.h"
 #include "service/base/ids.h"
 #include "service/base/mutex.h"
-#include "service/base/time.h"
 
 namespace quorum::transport {
 
@@ -84,13 +79,6 @@ class AddressBook {
   // True if an address was unknown or has failed since the last call. Other nodes may know better.
   bool TakeMiss();
 
-  // A call has ended without an answer of the node.
-  void NoteSilent(NodeId node, uint64_t answers_before, MonoTime now);
-  // The node has answered a call that Answers does not count.
-  void NoteHeard(NodeId node);
-  // Returns the nodes that have lately left a call unanswered, and have answered none since.
-  std::vector<NodeId> SilentNodes(MonoTime now);
-
   // Returns the newest address of each node, this one included, in the order of node ids.
   std::vector<KnownAddress> List() const;
   // Returns all addresses of the other nodes, in the order of node ids, each node's best one first.
@@ -131,8 +119,6 @@ class AddressBook {
   std::map<NodeId, Node> nodes_ ABSL_GUARDED_BY(mutex_);
   // Bounded by the catalog.
   std::set<ReplicaKey> retired_ ABSL_GUARDED_BY(mutex_);
-  // Until when each silent node counts as silent. Bounded by the nodes that were called.
-  std::map<NodeId, MonoTime> silent_ ABSL_GUARDED_BY(mutex_);
   bool missed_ ABSL_GUARDED_BY(mutex_) = false;
 };
 

@@ -2,14 +2,10 @@
 // answers of other nodes. A hint may be old. Then a call goes to the wrong node first, which
 // refuses it; nothing worse can happen.
 //
-// It also knows which nodes will probably not answer, so that calls stop waiting for them once
-// another node leads.
-//
 // Thread: any.
 
 #pragma once
 
-#include <atomic>
 #include <cstddef>
 #include <map>
 #include <optional>
@@ -19,7 +15,6 @@
 #include "service/base/generation.h"
 #include "service/base/ids.h"
 #include "service/base/mutex.h"
-#include "service/base/time.h"
 #include "service/shard/api/client_calls.h"
 
 namespace quorum::transport {
@@ -59,26 +54,6 @@ class LeaderHints {
     return found == hints_.end() ? OffsetAndEpoch{} : found->second.committed;
   }
 
-  // Each shard reports the beginning and the end of a suspicion (silence_detector.h). Returns true
-  // for the first beginning.
-  bool NoteSuspicion(NodeId node, bool begins) {
-    MutexLock lock(&mutex_);
-    if (begins) return ++suspicions_[node] == 1;
-    if (--suspicions_.at(node) == 0) suspicions_.erase(node);
-    return false;
-  }
-  bool IsSuspected(NodeId node) const {
-    MutexLock lock(&mutex_);
-    return suspicions_.count(node) > 0;
-  }
-
-  // Whether an fsync of this node hangs. Only one thread may report that.
-  void NoteDisk(bool stalled, MonoTime now) {
-    if (stalled || IsDiskStalled()) disk_stalled_until_ = stalled ? kNever : now;
-  }
-  bool IsDiskStalled() const { return disk_stalled_until() == kNever; }
-  MonoTime disk_stalled_until() const { return disk_stalled_until_; }
-
  private:
   struct Entry {
     shard::LeaderHint hint;
@@ -95,8 +70,6 @@ class LeaderHints {
 
   mutable Mutex mutex_;
   std::map<PartitionId, Entry> hints_ ABSL_GUARDED_BY(mutex_);
-  std::map<NodeId, int> suspicions_ ABSL_GUARDED_BY(mutex_);
-  std::atomic<MonoTime> disk_stalled_until_{MonoTime::min()};
 };
 
 }  // namespace quorum::transport

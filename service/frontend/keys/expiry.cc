@@ -104,7 +104,7 @@ void Expiry::OnRefreshed(PartitionId id, const Hold& hold, const Refreshed& refr
   const bool is_full = refreshed.replica.storage_full;
   // A sole voter leads through a stalled fsync, which keeps holders from renewing as an election
   // does.
-  const MonoTime stalled_until = parts_.hints.disk_stalled_until();
+  const MonoTime stalled_until = parts_.liveness.disk_stalled_until();
   const bool may_expire = !is_full && stalled_until != kNever;
   std::vector<std::string> keys;
   MonoTime next = kNever;

@@ -154,7 +154,7 @@ bool WatchFeed::ShouldRetryLocally() const {
   if (parts_.clock.Now() < tail_began_ + kLocalRetryPause || !tail_->IsRelayed()) return false;
   const auto topic = parts_.catalog.FindTopic(maker_.partition.topic);
   return topic != nullptr && HasReplicaHere(parts_, *topic, maker_.partition.index) &&
-         !parts_.hints.IsDiskStalled();
+         !parts_.liveness.IsDiskStalled();
 }
 
 // The tail leaves a stalled replica by itself, but would wait for a replica that loads a snapshot.

@@ -96,8 +96,8 @@ class AttemptWatch::Loop : public std::enable_shared_from_this<Loop> {
   }
 
   bool IsSilent(NodeId node) const {
-    return node == parts_.self.self.id ? parts_.hints.IsDiskStalled()
-                                       : parts_.hints.IsSuspected(node);
+    return node == parts_.self.self.id ? parts_.liveness.IsDiskStalled()
+                                       : parts_.liveness.IsSuspected(node);
   }
 
   bool IsReplaced(const Attempt& attempt, MonoTime now) const {

@@ -19,6 +19,7 @@
 #include "service/rpc/dispatch/memory_budget.h"
 #include "service/rpc/leader_hints.h"
 #include "service/rpc/peer_calls.h"
+#include "service/rpc/peer_liveness.h"
 #include "service/rpc/receiver.h"
 #include "service/rpc/scheduler.h"
 #include "service/shard/api/shard_api.h"
@@ -75,6 +76,7 @@ struct ClientParts {
   controller::ControllerApi& controller;
   LeaderHints& hints;
   AddressBook& addresses;
+  PeerLiveness& liveness;
   Peers& peers;
   const Clock& clock;
   Scheduler& scheduler;

@@ -54,7 +54,7 @@ void RoutedCall::Begin() {
                                });
   }
   partition_ = std::get<FoundPartition>(std::move(found));
-  if (options_.may_forward) avoided_ = parts_.addresses.SilentNodes(parts_.clock.Now());
+  if (options_.may_forward) avoided_ = parts_.liveness.UnresponsiveNodes(parts_.clock.Now());
   std::vector<NodeId> replicas = partition_.replicas;
   for (const NodeId node : avoided_) {
     replicas.erase(std::remove(replicas.begin(), replicas.end(), node), replicas.end());
@@ -88,7 +88,8 @@ void RoutedCall::Do(const CallRoute::Next& next) {
 }
 
 bool RoutedCall::AvoidsOwnDisk() const {
-  if (!parts_.hints.IsDiskStalled() || !(options_.may_forward || options_.forwarded)) return false;
+  if (!parts_.liveness.IsDiskStalled() || !(options_.may_forward || options_.forwarded))
+    return false;
   return Leader().value_or(rules_.self) != rules_.self;
 }
 
@@ -118,7 +119,7 @@ void RoutedCall::Forward(NodeId target) {
 // Often runs on the thread of a shard. The next attempt encodes or copies the whole request, which
 // would take too long there, so the workers do it.
 void RoutedCall::Ended(AttemptResult result) {
-  if (way_ != nullptr && result == AttemptResult::kDone) parts_.addresses.NoteHeard(target_);
+  if (way_ != nullptr && result == AttemptResult::kDone) parts_.liveness.NoteHeard(target_);
   const CallRoute::Next next = route_->After(result, Leader(), parts_.clock.Now());
   if (next.step == CallRoute::Step::kHere || next.step == CallRoute::Step::kForward) {
     parts_.workers.Post([self = shared_from_this(), next] { self->Do(next); });
@@ -160,7 +161,7 @@ bool RoutedCall::LeaveWrongPort(const google::rpc::Status& status) {
 AttemptResult RoutedCall::ResultOf(const google::rpc::Status& status, bool proven) {
   if (LeaveWrongPort(status)) return AttemptResult::kNotSent;
   if (way_ != nullptr && IsUnanswered(status)) {
-    parts_.addresses.NoteSilent(target_, answers_before_, parts_.clock.Now());
+    parts_.liveness.NoteUnanswered(target_, answers_before_, parts_.clock.Now());
   }
   if (!proven) return AttemptResult::kUnknown;
   const std::optional<shard::LeaderHint> hint = HintIn(parts_, status);

@@ -13,9 +13,9 @@
 //   };
 //   std::make_shared<Question>(...)->Start();
 //
-// A call avoids the nodes that this node remembers as silent (address_book.h), also if a hint
-// names one as the leader. It asks the other replicas instead. If one of them names that leader
-// too, the call goes there, because the node may have been merely slow.
+// A call avoids unresponsive nodes (peer_liveness.h), also if a hint names one as the leader. It
+// asks the other replicas instead. If one of them names that leader too, the call goes there,
+// because the node may have been merely slow.
 //
 // Lifecycle: owned by shared_ptr. Completions hold a reference, so the call lives until its client
 // is answered; `parts` must live as long. Thread: any, but one at a time, because each step begins
@@ -167,7 +167,7 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall> {
   const ChannelUse channel_use_;
   FoundPartition partition_;
   std::optional<CallRoute> route_;
-  // The nodes that were silent at the last Begin.
+  // The nodes that were unresponsive at the last Begin.
   std::vector<NodeId> avoided_;
   // The leader that a replica has named, until the call has tried it.
   std::optional<NodeId> confirmed_;

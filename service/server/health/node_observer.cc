@@ -257,7 +257,7 @@ void NodeObserver::OnScrubbed(size_t bytes, Duration behind) {
 }
 
 void NodeObserver::OnSuspicion(NodeId node, bool begins) {
-  if (outputs_.hints == nullptr || !outputs_.hints->NoteSuspicion(node, begins)) return;
+  if (outputs_.liveness == nullptr || !outputs_.liveness->NoteSuspicion(node, begins)) return;
   Add(&stats_.suspicions, 1);
   LOG(WARNING) << "node " << node << " is suspected, because it has been silent for longer than "
                << "--silence-timeout-ms; its followers here begin a pre-vote";

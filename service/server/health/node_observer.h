@@ -27,6 +27,7 @@
 #include "service/raft/trace.h"
 #include "service/raft/voter_plan.h"
 #include "service/rpc/leader_hints.h"
+#include "service/rpc/peer_liveness.h"
 #include "service/server/health/partition_facts.h"
 #include "service/server/health/shard_stats.h"
 #include "service/server/process/trace_file.h"
@@ -42,6 +43,8 @@ class NodeObserver : public shard::ShardObserver {
     // The place where others look up the leader. May be null, as may the trace.
     transport::LeaderHints* hints = nullptr;
     TraceFile* trace = nullptr;
+    // Gets the suspicions. May be null.
+    transport::PeerLiveness* liveness = nullptr;
     // True if the catalog lists the directory. Called on the shard's thread.
     std::function<bool(const ReplicaKey&)> is_member = [](const ReplicaKey&) { return false; };
   };

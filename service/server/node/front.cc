@@ -123,6 +123,7 @@ Front::Front(const ServeConfig& config, const Parts& parts)
                     parts.controller,
                     parts.hints,
                     parts.channels.addresses(),
+                    parts.channels.liveness(),
                     peers_,
                     parts.clock,
                     transport::PollerScheduler(),

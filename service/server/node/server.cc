@@ -259,6 +259,7 @@ void Server::Node::MakeShards() {
   outputs.topic_name = [this](TopicId id) { return NameTopic(id); };
   outputs.is_member = [this](const ReplicaKey& key) { return IsMember(controller->view(), key); };
   outputs.hints = &hints;
+  outputs.liveness = &channels.liveness();
   outputs.trace = trace.get();
   shards = std::make_unique<ShardPool>(
       shard_config, config.shards,
@@ -375,7 +376,7 @@ MonoTime Server::Node::RunController() {
 
 MonoTime Server::Node::WatchSyncs() {
   const MonoTime next = watchdog->Round();
-  hints.NoteDisk(watchdog->stalled(), clock.Now());
+  channels.liveness().NoteDisk(watchdog->stalled(), clock.Now());
   return next;
 }
 

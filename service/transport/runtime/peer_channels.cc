@@ -201,7 +201,7 @@ void PeerChannels::OnDone(NodeId node, PeerRoute& route, const grpc::Status& sta
       << "node " << node << " cannot be reached at " << route.address << ", " << failures
       << " calls in a row: " << status.error_message();
   addresses_.Failed(node, route.address, answers_before);
-  addresses_.NoteSilent(node, answers_before, clock_.Now());
+  liveness_.NoteUnanswered(node, answers_before, clock_.Now());
 }
 
 void PeerChannels::DropUnused() {

@@ -41,6 +41,7 @@
 #include "service/base/time.h"
 #include "service/rpc/address_book.h"
 #include "service/rpc/peer_calls.h"
+#include "service/rpc/peer_liveness.h"
 #include "service/transport/runtime/stream_pool.h"
 
 namespace quorum::transport {
@@ -79,6 +80,7 @@ class PeerChannels {
   explicit PeerChannels(AddressBook& addresses) : addresses_(addresses) {}
 
   AddressBook& addresses() const { return addresses_; }
+  PeerLiveness& liveness() { return liveness_; }
 
   // Returns the connection to the node's current address, or null if the address is not known. gRPC
   // connects later, by itself. Ask again for each call, because the connection may be replaced.
@@ -131,6 +133,7 @@ class PeerChannels {
 
   const SystemClock clock_{};
   AddressBook& addresses_;
+  PeerLiveness liveness_{addresses_};
   Mutex mutex_;
   // One entry per node and use: bounded by the address book.
   std::map<Key, Routes> routes_ ABSL_GUARDED_BY(mutex_);

@@ -202,9 +202,10 @@ TEST_F(SilentLeaderTest, ACallAvoidsTheNodeThatLeftAFetchUnanswered) {
 
 TEST_F(SilentLeaderTest, ACallGoesToASilentNodeThatAnotherReplicaStillFollows) {
   TimeOutAFetch();
-  ASSERT_EQ(one_.addresses.SilentNodes(one_.clock.Now()), std::vector<NodeId>{NodeId(2)});
+  ASSERT_EQ(one_.parts.liveness.UnresponsiveNodes(one_.clock.Now()),
+            std::vector<NodeId>{NodeId(2)});
   EXPECT_EQ(Ask(), plain_);
-  EXPECT_TRUE(one_.addresses.SilentNodes(one_.clock.Now()).empty());
+  EXPECT_TRUE(one_.parts.liveness.UnresponsiveNodes(one_.clock.Now()).empty());
 }
 
 TEST_F(SilentLeaderTest, ACallIsNotExecutedByAnotherClusterWithTheSameId) {
@@ -235,10 +236,10 @@ TEST_F(SilentLeaderTest, ACallLeavesAnOldAddressThatRefusesConnections) {
 TEST_F(SilentLeaderTest, AnyAnswerEndsTheSilence) {
   TimeOutAFetch();
   one_.addresses.Answered(KeyOf(2), two_.Address());
-  EXPECT_TRUE(one_.addresses.SilentNodes(one_.clock.Now()).empty());
+  EXPECT_TRUE(one_.parts.liveness.UnresponsiveNodes(one_.clock.Now()).empty());
   // This call began before that answer.
-  one_.addresses.NoteSilent(NodeId(2), 0, one_.clock.Now());
-  EXPECT_TRUE(one_.addresses.SilentNodes(one_.clock.Now()).empty());
+  one_.parts.liveness.NoteUnanswered(NodeId(2), 0, one_.clock.Now());
+  EXPECT_TRUE(one_.parts.liveness.UnresponsiveNodes(one_.clock.Now()).empty());
 }
 
 TEST_F(BindingsTest, RefusalsNameTheirReason) {

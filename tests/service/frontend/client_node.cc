@@ -15,6 +15,7 @@ ClientNode::ClientNode(int32_t node, const ClientLimits& limits)
             controller,
             hints,
             addresses,
+            channels.liveness(),
             peers,
             clock,
             PollerScheduler(),

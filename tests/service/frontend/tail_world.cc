@@ -347,6 +347,7 @@ struct TailWorld::Node final : Peers {
               controller,
               hints,
               addresses,
+              liveness,
               *this,
               world,
               world,
@@ -375,6 +376,7 @@ struct TailWorld::Node final : Peers {
   FakeController controller;
   LeaderHints hints;
   AddressBook addresses;
+  PeerLiveness liveness{addresses};
   ClientParts parts;
   LogService service{parts};
 };

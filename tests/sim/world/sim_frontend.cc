@@ -114,9 +114,17 @@ transport::ClientLimits FrontendLimits(const SimOptions& options) {
 struct SimFrontend::Services {
   Services(World* world, SimScheduler* scheduler, const Parts& from)
       : seams(&world->calls, scheduler, from),
-        parts{
-            from.self,      seams, from.catalog, from.controller, from.hints,
-            from.addresses, seams, from.clock,   *scheduler,      FrontendLimits(world->options)} {}
+        parts{from.self,
+              seams,
+              from.catalog,
+              from.controller,
+              from.hints,
+              from.addresses,
+              from.liveness,
+              seams,
+              from.clock,
+              *scheduler,
+              FrontendLimits(world->options)} {}
 
   FrontendSeams seams;
   transport::ClientParts parts;

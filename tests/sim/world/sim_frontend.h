@@ -20,6 +20,7 @@
 #include "service/rpc/address_book.h"
 #include "service/rpc/key_stats.h"
 #include "service/rpc/leader_hints.h"
+#include "service/rpc/peer_liveness.h"
 #include "service/rpc/receiver.h"
 #include "service/shard/api/client_calls.h"
 #include "tests/sim/world/sim_calls.h"
@@ -40,6 +41,7 @@ class SimFrontend final : public CallListener {
     controller::ControllerApi& controller;
     transport::LeaderHints& hints;
     transport::AddressBook& addresses;
+    transport::PeerLiveness& liveness;
     const SimClock& clock;
     const WorldTime& paused_until;
     // May be empty.

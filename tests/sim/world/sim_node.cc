@@ -157,6 +157,7 @@ SimFrontend& SimNode::Frontend() {
                                  *controller_,
                                  *hints_,
                                  *addresses_,
+                                 *liveness_,
                                  clock_,
                                  paused_until_,
                                  on_lead_step_};
@@ -175,6 +176,7 @@ void SimNode::CancelCalls(bool power_cut) {
 // cluster.
 void SimNode::OpenAddresses(const storage::RecoveredStore& store) {
   addresses_ = std::make_unique<transport::AddressBook>();
+  liveness_.emplace(*addresses_);
   addresses_->SetSelf({key_, store.node.incarnation, address_});
   for (const storage::RecoveredReplica& replica : store.replicas) {
     if (replica.partition != kMetadataPartition) continue;

@@ -31,6 +31,7 @@
 #include "service/controller/node_controller.h"
 #include "service/rpc/address_book.h"
 #include "service/rpc/leader_hints.h"
+#include "service/rpc/peer_liveness.h"
 #include "service/shard/api/peer_transport.h"
 #include "service/shard/api/shard_api.h"
 #include "service/shard/api/shard_config.h"
@@ -270,7 +271,7 @@ class SimNode : public NetworkHost,
   void DialBack(const ReplicaKey& voter, Duration timeout, std::function<void(bool)> done) override;
   void Submit(storage::WriteSet set, std::function<void()> on_durable) override;
   void OnTrace(PartitionId partition, const raft::TraceEvent& event) override;
-  void OnSuspicion(NodeId node, bool begins) override { hints_->NoteSuspicion(node, begins); }
+  void OnSuspicion(NodeId node, bool begins) override { liveness_->NoteSuspicion(node, begins); }
   void OnQuarantine(PartitionId partition, const std::string& reason) override;
   void OnMessageLeaves(PartitionId partition) override;
   void OnVoteLeaves(PartitionId partition, Epoch epoch, const ReplicaKey& candidate) override;
@@ -301,6 +302,7 @@ class SimNode : public NetworkHost,
   std::string address_;
   int moves_ = 0;
   std::unique_ptr<transport::AddressBook> addresses_;
+  std::optional<transport::PeerLiveness> liveness_;
   std::optional<transport::LeaderHints> hints_;
   std::vector<std::function<void(shard::ShardCall&)>> call_watchers_;
   // Rises with each start and each end of a process. An event that was scheduled for an earlier

@@ -167,7 +167,7 @@ void SimNode::Send(shard::LaneRequest request, Duration timeout, shard::PeerDone
                       [this, done = std::move(done)](shard::PeerResult result) {
                         if (result.response.has_value()) {
                           world_.voters.OnHeard(id_, result.response->responder.key);
-                          addresses_->NoteHeard(result.response->responder.key.id);
+                          liveness_->NoteHeard(result.response->responder.key.id);
                         }
                         if (!healed_ && PausesAfter(result, world_.options.seed)) {
                           const Duration pause =
@@ -279,8 +279,8 @@ void SimNode::Housekeep() {
   world_.queue.After(period, [this] { Housekeep(); });
   if (!up() || world_.queue.now() < paused_until_) return;
   const MonoTime now = clock_.Now();
-  hints_->NoteDisk(disk_.watchdog().Outstanding(now) > world_.options.raft.fetch_timeout, now);
-  if (hints_->IsDiskStalled()) {
+  liveness_->NoteDisk(disk_.watchdog().Outstanding(now) > world_.options.raft.fetch_timeout, now);
+  if (liveness_->IsDiskStalled()) {
     world_.tracer.Note(id_, "the disk does not answer: hands over");
     for (const auto& shard : slots_) (void)shard->Post(shard::ResignAllCall{});
   }

@@ -219,6 +219,7 @@ class KeyThreadsTest : public testing::Test, private shard::ShardDirectory, priv
   FakeController controller_;
   LeaderHints hints_;
   AddressBook addresses_;
+  PeerLiveness liveness_{addresses_};
   CallOptions options_;
   // The workers of the parts may still use these while they end.
   std::shared_ptr<KeyTables> tables_;
@@ -230,6 +231,7 @@ class KeyThreadsTest : public testing::Test, private shard::ShardDirectory, priv
                      controller_,
                      hints_,
                      addresses_,
+                     liveness_,
                      *this,
                      time_,
                      time_,
