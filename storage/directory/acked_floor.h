@@ -67,6 +67,7 @@ class AckedFloor {
 
   DirectoryId directory() const { return directory_; }
   uint64_t number() const { return number_; }
+  int descriptor() const { return descriptor_; }
   // Why the directory must not be started; absent when it may be.
   const std::optional<std::string>& fence() const { return fence_; }
 

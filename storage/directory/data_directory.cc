@@ -47,6 +47,22 @@ OpenFile::~OpenFile() {
   if (descriptor >= 0) close(descriptor);
 }
 
+FileIdentity IdentityOfPath(const std::string& path) {
+  struct stat info;
+  return stat(path.c_str(), &info) == 0 ? FileIdentity{info.st_dev, info.st_ino} : FileIdentity();
+}
+
+FileIdentity IdentityOfDescriptor(int descriptor) {
+  struct stat info;
+  return fstat(descriptor, &info) == 0 ? FileIdentity{info.st_dev, info.st_ino} : FileIdentity();
+}
+
+bool IsGoneOrReplaced(const std::string& path, FileIdentity identity) {
+  struct stat info;
+  if (stat(path.c_str(), &info) != 0) return errno == ENOENT;
+  return info.st_dev != identity.device || info.st_ino != identity.inode;
+}
+
 bool WriteAll(int descriptor, absl::string_view bytes, size_t position) {
   while (!bytes.empty()) {
     const ssize_t written =

@@ -114,6 +114,17 @@ struct OpenFile {
   const int descriptor;
 };
 
+// Tells a file from a copy of it. While a descriptor is open, no other file gets the same values.
+struct FileIdentity {
+  uint64_t device = 0;
+  uint64_t inode = 0;
+};
+// Both are zero if the file cannot be examined, and then match no file.
+FileIdentity IdentityOfPath(const std::string& path);
+FileIdentity IdentityOfDescriptor(int descriptor);
+// Whether `path` no longer leads to that file. An error of access does not count.
+bool IsGoneOrReplaced(const std::string& path, FileIdentity identity);
+
 // Writes all of `bytes` at `position`; false with errno otherwise.
 bool WriteAll(int descriptor, absl::string_view bytes, size_t position);
 

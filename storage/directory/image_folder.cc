@@ -108,6 +108,7 @@ absl::Status ImageFolder::Sync(const std::string& name) {
 }
 
 void ImageFolder::Remove(const std::string& name) {
+  if (keeps_files_()) return;
   const std::string path = PathOf(name);
   if (unlink(path.c_str()) == 0 || errno == ENOENT) return;
   const absl::Status failure = Failure("Cannot remove", path);

@@ -11,8 +11,10 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <string>
+#include <utility>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -28,6 +30,8 @@ class ImageFolder : public ImageFiles {
 
   // So many free bytes of the disk do not count as room.
   void KeepFree(uint64_t bytes) { keep_free_ = bytes; }
+  // Remove does nothing while `keeps` returns true. Must be called before any Remove.
+  void KeepFilesWhile(std::function<bool()> keeps) { keeps_files_ = std::move(keeps); }
 
   // List knows only the files whose names end in ".image". Others are never removed.
   absl::StatusOr<std::map<std::string, uint64_t>> List() const override;
@@ -44,6 +48,7 @@ class ImageFolder : public ImageFiles {
   const std::string directory_;
   const std::string folder_;
   std::atomic<uint64_t> keep_free_{0};
+  std::function<bool()> keeps_files_ = [] { return false; };
   // The name of the folder is known to be durable.
   std::atomic<bool> folder_synced_{false};
 };

@@ -10,12 +10,10 @@
 namespace quorum::storage {
 namespace {
 
-std::string FileNameOf(const std::string& path) { return path.substr(path.rfind('/') + 1); }
-
 class PreparedWal : public rocksdb::FSWritableFileOwnerWrapper {
  public:
   PreparedWal(std::unique_ptr<rocksdb::FSWritableFile> file, size_t step_bytes, std::string path,
-              WrittenWal* written)
+              WrittenFiles* written)
       : FSWritableFileOwnerWrapper(std::move(file)), path_(std::move(path)), written_(*written) {
     target()->SetPreallocationBlockSize(step_bytes);
   }
@@ -35,19 +33,19 @@ class PreparedWal : public rocksdb::FSWritableFileOwnerWrapper {
 
  private:
   rocksdb::IOStatus NoteWrite(rocksdb::IOStatus status) {
-    if (status.ok() && !std::exchange(has_record_, true)) written_.Set(path_);
+    if (status.ok() && !std::exchange(has_record_, true)) written_.NoteFirstRecord(path_);
     return status;
   }
 
   const std::string path_;
-  WrittenWal& written_;
+  WrittenFiles& written_;
   bool has_record_ = false;
 };
 
 class PreparingFileSystem : public rocksdb::FileSystemWrapper {
  public:
   PreparingFileSystem(const std::shared_ptr<rocksdb::FileSystem>& files, size_t step_bytes,
-                      WrittenWal* written)
+                      WrittenFiles* written)
       : FileSystemWrapper(files), step_bytes_(step_bytes), written_(written) {}
 
   const char* Name() const override { return "PreparingFileSystem"; }
@@ -55,13 +53,30 @@ class PreparingFileSystem : public rocksdb::FileSystemWrapper {
   rocksdb::IOStatus NewWritableFile(const std::string& path, const rocksdb::FileOptions& options,
                                     std::unique_ptr<rocksdb::FSWritableFile>* file,
                                     rocksdb::IODebugContext* debug) override {
-    if (!absl::EndsWith(path, ".log")) return target()->NewWritableFile(path, options, file, debug);
-    rocksdb::FileOptions growing = options;
-    growing.fallocate_with_keep_size = false;
-    rocksdb::IOStatus status = target()->NewWritableFile(path, growing, file, debug);
-    if (!status.ok()) return status;
+    const absl::string_view name = absl::string_view(path).substr(path.rfind('/') + 1);
+    const bool is_wal = absl::EndsWith(name, ".log");
+    rocksdb::FileOptions chosen = options;
+    if (is_wal) chosen.fallocate_with_keep_size = false;
+    rocksdb::IOStatus status = target()->NewWritableFile(path, chosen, file, debug);
+    if (status.ok() && absl::StartsWith(name, "MANIFEST-")) written_->NoteNewManifest(path);
+    if (!status.ok() || !is_wal) return status;
+    written_->NoteNewWal(path);
     *file = std::make_unique<PreparedWal>(std::move(*file), step_bytes_, path, written_);
     return status;
+  }
+
+  rocksdb::IOStatus RenameFile(const std::string& from, const std::string& to,
+                               const rocksdb::IOOptions& options,
+                               rocksdb::IODebugContext* debug) override {
+    rocksdb::IOStatus status = target()->RenameFile(from, to, options, debug);
+    if (status.ok() && absl::EndsWith(to, "/CURRENT")) written_->NoteInstalled();
+    return status;
+  }
+
+  rocksdb::IOStatus DeleteFile(const std::string& path, const rocksdb::IOOptions& options,
+                               rocksdb::IODebugContext* debug) override {
+    if (!written_->manifest().IsDisplaced()) return target()->DeleteFile(path, options, debug);
+    return rocksdb::IOStatus::IOError(path, "is kept, because the open manifest is lost");
   }
 
   // RocksDB splits a record that exceeds its buffer at any byte. The kernel could write a sector
@@ -83,23 +98,13 @@ class PreparingFileSystem : public rocksdb::FileSystemWrapper {
   }
 
   const size_t step_bytes_;
-  WrittenWal* const written_;
+  WrittenFiles* const written_;
 };
 
 }  // namespace
 
-void WrittenWal::Set(const std::string& path) {
-  MutexLock lock(&mutex_);
-  name_ = FileNameOf(path);
-}
-
-bool WrittenWal::Is(const std::string& path) const {
-  MutexLock lock(&mutex_);
-  return name_ == FileNameOf(path);
-}
-
 std::unique_ptr<rocksdb::Env> PrepareWals(rocksdb::Env* env, size_t step_bytes,
-                                          WrittenWal* written) {
+                                          WrittenFiles* written) {
   return rocksdb::NewCompositeEnv(
       std::make_shared<PreparingFileSystem>(env->GetFileSystem(), step_bytes, written));
 }

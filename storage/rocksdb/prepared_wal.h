@@ -14,28 +14,17 @@
 
 #include <cstddef>
 #include <memory>
-#include <string>
 
-#include "absl/base/thread_annotations.h"
-#include "service/base/mutex.h"
+#include "storage/rocksdb/written_files.h"
 
 namespace quorum::storage {
 
-// Names the newest WAL that has a record. A WAL's size cannot tell, because zeros are allocated
-// ahead. Nor can the memtables, because RocksDB switches them only after the WAL.
-class WrittenWal {
- public:
-  void Set(const std::string& path);
-  bool Is(const std::string& path) const;
-
- private:
-  mutable Mutex mutex_;
-  std::string name_ ABSL_GUARDED_BY(mutex_);
-};
-
-// An Env that wraps `env`, and whose WALs grow in steps of `step_bytes`. It sets `written` after
-// the first write to each. `env` and `written` outlive it.
+// An Env that wraps `env`, and whose WALs grow in steps of `step_bytes`. It keeps `written` up to
+// date. `env` and `written` outlive it.
+//
+// It refuses every deletion while the manifest that RocksDB writes is not the one on the disk. A
+// flush or compaction is then recorded nowhere, so the files that it retires are still needed.
 std::unique_ptr<rocksdb::Env> PrepareWals(rocksdb::Env* env, size_t step_bytes,
-                                          WrittenWal* written);
+                                          WrittenFiles* written);
 
 }  // namespace quorum::storage

@@ -18,10 +18,10 @@
 #include "storage/layout/image.h"
 #include "storage/layout/store_error.h"
 #include "storage/rocksdb/background_pace.h"
-#include "storage/rocksdb/prepared_wal.h"
 #include "storage/rocksdb/rocks_options.h"
 #include "storage/rocksdb/torn_tail.h"
 #include "storage/rocksdb/write_mark.h"
+#include "storage/rocksdb/written_files.h"
 
 namespace quorum::storage {
 
@@ -88,7 +88,7 @@ class RocksDatabase : public Database {
   }
   rocksdb::DB* db() const { return db_.get(); }
   BackgroundPace& pace() const { return *pace_; }
-  const WrittenWal& written_wal() const { return written_wal_; }
+  const WrittenFiles& written_files() const { return written_files_; }
   // The parts of the log files that were read. The files must be cut to them before the database at
   // this path is opened for writing. Empty if the database is open for writing.
   const WholeSizes& whole_sizes() const { return whole_sizes_; }
@@ -111,7 +111,7 @@ class RocksDatabase : public Database {
 
   WholeSizes whole_sizes_;
   WriteMark last_mark_;
-  WrittenWal written_wal_;
+  WrittenFiles written_files_;
   // Each of the three wraps the one before it, and all outlive the database.
   std::unique_ptr<rocksdb::Env> cutting_env_;
   std::unique_ptr<rocksdb::Env> preparing_env_;

@@ -1,5 +1,7 @@
 #include "storage/rocksdb/rocks_store.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <future>
 #include <map>
@@ -96,7 +98,8 @@ std::optional<FatalError> RocksStore::Open(const StoreOptions& options,
     return error;
   }
   opened->directory_ = options.directory;
-  opened->vital_files_.emplace(options.directory, opened->database_.get());
+  opened->vital_files_.emplace(options.directory, opened->database_.get(),
+                               IdentityOfDescriptor(floor->descriptor()));
   opened->WatchDisk();
   opened->recovered_ = std::move(recovered.store);
   opened->collector_ = std::make_unique<GarbageCollector>(
@@ -123,6 +126,9 @@ std::optional<FatalError> RocksStore::Open(const StoreOptions& options,
 std::optional<FatalError> RocksStore::OpenImages(const StoreOptions& options) {
   images_ =
       std::make_unique<ImageThreads>(directory_, options.images, database_.get(), writer_.get());
+  // A copy of the database still names the images that this process has replaced.
+  images_->folder().KeepFilesWhile(
+      [&written = database_->written_files()] { return written.manifest().IsDisplaced(); });
   // Until the owner names a limit, images leave as much free as the reserve does.
   KeepFreeOfImages(OpeningBytesMax(options.tuning) / 2);
   absl::StatusOr<WriteSet> deletions = images_->keeper().Open(&recovered_);
@@ -182,6 +188,18 @@ std::vector<std::string> RocksStore::GuardVitalFiles() {
   lacks_vital_files_ = !lost.empty();
   collector_->SetPaused(!lost.empty());
   return lost;
+}
+
+// RocksDB writes a new manifest when it closes with another one on the disk. So a flush just before
+// turns a copy of the database into the real one.
+void RocksStore::SaveBeforeClose() {
+  const bool is_copy = database_->written_files().manifest().IsDisplaced() &&
+                       access((DatabasePath(directory_) + "/CURRENT").c_str(), F_OK) == 0;
+  if (is_copy) {
+    (void)ReplaceWal();
+  } else {
+    (void)GuardVitalFiles();
+  }
 }
 
 // The memtables have all that the WAL had, and a flush begins a new WAL.

@@ -110,6 +110,8 @@ class RocksStore {
   // there are any, writes survive no restart. Background work then pauses, because its failure
   // would end a process that may hold the last copy. One thread at a time; it blocks.
   std::vector<std::string> GuardVitalFiles();
+  // The last repair, for a store that is about to be destroyed.
+  void SaveBeforeClose();
   // As ImageKeeper::FindLost.
   void FindLostImages(std::function<void(const std::vector<LostImage>&)> done);
 

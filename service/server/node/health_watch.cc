@@ -245,9 +245,11 @@ void HealthWatch::AddLostFiles(HealthInputs* inputs) {
   const std::string text = absl::StrCat(
       count, " files of the data directory are lost, the first is ",
       (vital.empty() ? inputs->lost_record_files : vital).front(),
-      vital.empty() ? "; `quorumd verify` names the partitions whose batches they held"
-                    : "; this node acknowledges no records, and cannot start again, so run "
-                      "`quorumctl backup` before you stop it");
+      vital.empty()
+          ? "; `quorumd verify` names the partitions whose batches they held"
+          : "; this node acknowledges no records, and cannot start again, so run "
+            "`quorumctl backup` before you stop it. A rename brings a moved file back, but "
+            "a copy does not");
   LOG_IF(ERROR, is_news) << text;
   inputs->faults.push_back(text);
 }

@@ -577,7 +577,7 @@ Server::~Server() {
     node.files_thread.Stop();
     node.peers_file->Save();
     // The WAL may have been lost since the last look.
-    (void)node.store->GuardVitalFiles();
+    node.store->SaveBeforeClose();
   }
   node.store.reset();
   node.watchdog_thread.Stop();

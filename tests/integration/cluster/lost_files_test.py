@@ -6,6 +6,7 @@ usage: lost_files_test.py QUORUMD QUORUMCTL
 import os
 import secrets
 import shutil
+import subprocess
 
 import case_report
 from local_cluster import LocalCluster, wait_until
@@ -49,6 +50,9 @@ class EveryKind:
 
     def assert_backup_has_all_keys(self):
         self.ctl(f"backup --all --to={self.root}/backup")
+        self.assert_restore_has_all_keys()
+
+    def assert_restore_has_all_keys(self):
         (self.root / "new").mkdir()
         with LocalCluster(QUORUMD, self.root / "new", 1, SMALL_NODES) as new:
             new.start()
@@ -171,6 +175,40 @@ class OnlyNodeTest(EveryKind, LostFilesCase):
         moved.rename(floor)
         self.cluster.await_page(1, "readyz")
         self.assert_writes_survive_a_crash()
+
+    def copy_away(self, path):
+        """As mv does between two file systems. Returns the copy, once the loss is reported."""
+        copy = shutil.copytree(path, self.root / "away")
+        while path.exists():
+            shutil.rmtree(path, ignore_errors=True)
+        self.await_report(str(self.root))
+        return copy
+
+    def assert_a_crash_leaves_all_keys(self):
+        # The refusal also gives the node the time for two looks at its files.
+        self.assertNotEqual(self.ctl("put cfg late v --timeout=5s", None).returncode, 0)
+        self.cluster.await_page(1, "readyz", 503, "a copy does not")
+        self.cluster.kill(1)
+        subprocess.run([QUORUMD, "dump", "backup", f"--data-dir={self.root}/data1", "--topic=cfg",
+                        f"--to={self.root}/backup"], check=True, capture_output=True)
+        self.assert_restore_has_all_keys()
+
+    def test_a_database_that_was_copied_back_survives_a_crash(self):
+        database = self.root / "data1/db"
+        shutil.copytree(self.copy_away(database), database)
+        self.assert_a_crash_leaves_all_keys()
+
+    def test_a_database_that_was_copied_back_starts_after_a_graceful_stop(self):
+        database = self.root / "data1/db"
+        shutil.copytree(self.copy_away(database), database)
+        self.assertEqual(self.cluster.terminate(1), 0)
+        self.cluster.start()
+        self.assert_writes_survive_a_crash()
+
+    def test_a_directory_that_was_replaced_by_a_link_to_its_copy_survives_a_crash(self):
+        directory = self.root / "data1"
+        directory.symlink_to(self.copy_away(directory))
+        self.assert_a_crash_leaves_all_keys()
 
     def test_flushes_and_compactions_lose_no_file(self):
         self.ctl("topic create events --config=cleanup.policy=delete "

@@ -1,4 +1,4 @@
-// What VitalFiles takes for a lost WAL, with the real database.
+// What VitalFiles takes for a lost file, with the real database.
 
 #include "storage/rocksdb/vital_files.h"
 
@@ -19,7 +19,8 @@ class VitalFilesTest : public ::testing::Test {
   void SetUp() override {
     FormatOrDie(directory_);
     ASSERT_FALSE(RocksDatabase::Open(DatabasePath(directory_), RocksTuning(), DieOf, &database_));
-    files_ = std::make_unique<VitalFiles>(directory_, database_.get());
+    files_ = std::make_unique<VitalFiles>(directory_, database_.get(),
+                                          IdentityOfPath(FloorPath(directory_)));
   }
 
   void Write() {
@@ -31,6 +32,12 @@ class VitalFilesTest : public ::testing::Test {
 
   void FlushLog() {
     ASSERT_TRUE(database_->db()->Flush({}, database_->handle(ColumnFamily::kLog)).ok());
+  }
+
+  // As `mv` does between two file systems.
+  static void MoveByCopy(const std::string& from, const std::string& to) {
+    std::filesystem::copy(from, to, std::filesystem::copy_options::recursive);
+    std::filesystem::remove_all(from);
   }
 
   const std::string directory_ = FreshPath("data");
@@ -57,6 +64,50 @@ TEST_F(VitalFilesTest, AWalThatIsTruncatedBeforeTheFirstLookAtItIsLost) {
   EXPECT_EQ(files_->FindLost(), std::vector<std::string>{wal});
   Write();
   EXPECT_EQ(files_->FindLost(), std::vector<std::string>{wal}) << "the write has left a hole";
+}
+
+TEST_F(VitalFilesTest, ACopyIsNotTheOpenFileEvenAfterALookThatFoundNone) {
+  Write();
+  const std::string wal = NewestFile(directory_, ".log");
+  const std::string manifest = database_->written_files().manifest().path;
+  const std::string away = FreshPath("away");
+  MoveByCopy(directory_, away);
+  ASSERT_FALSE(files_->FindLost().empty());
+  MoveByCopy(away, directory_);
+  EXPECT_EQ(files_->FindLost(), (std::vector{FloorPath(directory_), wal, manifest}));
+}
+
+TEST_F(VitalFilesTest, ARenameBringsEveryFileBack) {
+  Write();
+  const std::string away = FreshPath("away");
+  std::filesystem::rename(directory_, away);
+  ASSERT_FALSE(files_->FindLost().empty());
+  std::filesystem::rename(away, directory_);
+  EXPECT_EQ(files_->FindLost(), std::vector<std::string>());
+}
+
+TEST_F(VitalFilesTest, ACurrentThatNamesAnotherManifestIsLost) {
+  const std::string current = DatabasePath(directory_) + "/CURRENT";
+  WriteFile(current, "MANIFEST-000001\n");
+  EXPECT_EQ(files_->FindLost(), std::vector<std::string>{current});
+}
+
+TEST_F(VitalFilesTest, NoFlushOrCompactionDeletesAFileOfACopy) {
+  Write();
+  FlushLog();
+  Write();
+  const std::string away = FreshPath("away");
+  MoveByCopy(directory_, away);
+  std::filesystem::create_directory_symlink(away, directory_);
+  std::vector<std::filesystem::path> copied;
+  for (const auto& file : std::filesystem::directory_iterator(away + "/db")) copied.push_back(file);
+  rocksdb::CompactRangeOptions whole;
+  whole.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForce;
+  for (const ColumnFamily family : kColumnFamilies) {
+    ASSERT_TRUE(
+        database_->db()->CompactRange(whole, database_->handle(family), nullptr, nullptr).ok());
+  }
+  for (const auto& file : copied) EXPECT_TRUE(std::filesystem::exists(file)) << file;
 }
 
 }  // namespace
