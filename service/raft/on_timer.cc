@@ -166,9 +166,12 @@ void Expire(State& state, Follower& role, StepContext& context) {
   if (WaitsInstead(state, &role.fetch_deadline, context)) return;
   const bool leader_gone = role.leader_gone;
   const char* reason = leader_gone ? "the leader's process has ended" : "the fetch timer fired";
-  if (role.deadline_before_suspicion.has_value()) reason = "the leader's node is silent";
+  const std::optional<MonoTime> deadline = role.deadline_before_suspicion;
+  if (deadline.has_value()) reason = "the leader's node is silent";
   BecomeProspective(state, reason, context);
-  std::get<Prospective>(state.role).leader_gone = leader_gone;
+  auto& poll = std::get<Prospective>(state.role);
+  poll.leader_gone = leader_gone;
+  poll.deadline_before_suspicion = deadline;
   ConcludeElection(state, context);
 }
 

@@ -348,11 +348,16 @@ void ConcludeElection(State& state, StepContext& context) {
 
 void LeaveProspective(State& state, const char* reason, StepContext& context) {
   CHECK(std::holds_alternative<Prospective>(state.role));
-  if (state.election.leader.has_value() && *state.election.leader != state.self) {
-    BecomeFollower(state, state.election.epoch, *state.election.leader, reason, context);
-  } else {
-    BecomeUnattached(state, state.election.epoch, reason, context);
+  if (!state.election.leader.has_value() || *state.election.leader == state.self) {
+    return BecomeUnattached(state, state.election.epoch, reason, context);
   }
+  const std::optional<MonoTime> usual = std::get<Prospective>(state.role).deadline_before_suspicion;
+  BecomeFollower(state, state.election.epoch, *state.election.leader, reason, context);
+  if (!usual.has_value() || Planted(Plant::kLonePreVoteRestartsTimeout)) return;
+  // The other voters may only now begin to miss the leader. If this replica has the longest log, a
+  // whole new timeout would make the failover slower than one without a suspicion.
+  const MonoTime soon = RoundUp(context.now + state.config.retry_backoff, state.config.timer_grid);
+  std::get<Follower>(state.role).fetch_deadline = std::max(*usual, soon);
 }
 
 }  // namespace quorum::raft

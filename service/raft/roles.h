@@ -37,6 +37,8 @@ struct Prospective {
   // The replica polls because the process of its leader seems to have ended. An answer from that
   // very leader ends the poll.
   bool leader_gone = false;
+  // The poll rests only on a suspicion. If it fails, the replica follows until this time.
+  std::optional<MonoTime> deadline_before_suspicion = std::nullopt;
 };
 
 // Has raised the epoch, has voted for itself, and asks the other voters for their votes.

@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <initializer_list>
 #include <utility>
 
@@ -94,6 +95,20 @@ TEST_F(DeadLeader, C223_TheEndOfASuspicionRestoresTheFollower) {
   replica.Step(raft::LeaderSuspected{false});
   EXPECT_EQ(replica.deadline(), deadline);
   EXPECT_FALSE(replica.RequestPreVote(1, Epoch(5), End(0, 0)).granted);
+}
+
+TEST_F(DeadLeader, C223_AnEarlyPreVoteThatFailsDoesNotRestartTheFetchTimeout) {
+  ReplicaHarness replica(1, Key(1));
+  replica.Voters(3);
+  replica.FollowAndFetch(2, Epoch(5));
+  const MonoTime deadline = replica.deadline();
+  replica.Step(raft::LeaderSuspected{true});
+  replica.FireTimer();
+  ASSERT_EQ(replica.role(), RoleKind::kProspective);
+  while (replica.role() == RoleKind::kProspective) replica.FireTimer();
+  ASSERT_EQ(replica.role(), RoleKind::kFollower);
+  replica.Advance(std::max(replica.Until(deadline), Duration(Ms(40))));
+  EXPECT_EQ(replica.role(), RoleKind::kProspective);
 }
 
 TEST_F(DeadLeader, C223_AVoterThatMissesItsLeaderGrantsPolls) {
