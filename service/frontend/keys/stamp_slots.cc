@@ -5,6 +5,15 @@
 #include "service/base/plant.h"
 
 namespace quorum::transport {
+namespace {
+
+// The controller may be the node that is down, so the stock of ids must last. A burst leaves ids
+// for the reserves of other topics, and those leave ids for first slots, behind which writes can
+// wait.
+constexpr int64_t kSparedForReserves = 400;
+constexpr int64_t kSparedForFirstSlots = 200;
+
+}  // namespace
 
 StampSlots::Offer StampSlots::Take(PartitionId partition, Kind kind, Waiter waiter) {
   MutexLock lock(&mutex_);
@@ -12,27 +21,32 @@ StampSlots::Offer StampSlots::Take(PartitionId partition, Kind kind, Waiter wait
   Topic& topic = topics_[partition.topic];
   Writes& writes = topic.writes[partition.index];
   Offer offer;
-  if (!writes.queues[kind].empty() || !Admit(kind, &topic, &writes, &offer.taken)) {
+  if (!writes.queues[kind].empty() ||
+      !Admit(kind, /*answered=*/false, &topic, &writes, &offer.taken)) {
     offer.ticket = ++last_ticket_;
-    writes.queues[kind].emplace(last_ticket_, std::move(waiter));
+    writes.queues[kind].emplace(last_ticket_, Waiting{std::move(waiter)});
   }
   if (writes.end == 0) topic.writes.erase(partition.index);
   return offer;
 }
 
-bool StampSlots::Admit(Kind kind, Topic* topic, Writes* writes, std::optional<Taken>* taken) {
+bool StampSlots::Admit(Kind kind, bool answered, Topic* topic, Writes* writes,
+                       std::optional<Taken>* taken) {
   const bool is_reserved = writes->busy[kind] < reserve_;
-  if (!is_reserved && writes->end - writes->free.size() >= shared_) return false;
+  if (!is_reserved && writes->in_use() >= shared_) return false;
   const size_t slot = writes->free.empty() ? writes->end : *writes->free.begin();
   if (slot == topic->slots.size()) topic->slots.emplace_back();
   std::optional<ProducerStamp>& stamp = topic->slots[slot];
+  int64_t spared = is_reserved ? kSparedForFirstSlots : kSparedForReserves;
+  if (writes->in_use() == 0) spared = 0;
   if (stamp.has_value() && stamp->epoch < counter_max_) {
     ++stamp->epoch;
-  } else if (const std::optional<int64_t> id = new_id_(is_reserved)) {
+  } else if (const std::optional<int64_t> id = new_id_(spared)) {
     stamp = ProducerStamp{*id, 0, 0};
   } else {
-    // The outage may have taken the controller too, so a write waits if enough slots have ids.
-    return is_reserved;
+    // Beyond the reserve, the busy slots are enough to serve the queue.
+    return is_reserved &&
+           (answered || writes->in_use() == 0 || Planted(Plant::kWriteWithoutIdGoesAtOnce));
   }
   if (writes->free.erase(slot) == 0) ++writes->end;
   ++writes->busy[kind];
@@ -47,8 +61,9 @@ bool StampSlots::Withdraw(PartitionId partition, Kind kind, uint64_t ticket) {
   return writes != all.end() && writes->second.queues[kind].erase(ticket) > 0;
 }
 
-void StampSlots::Release(PartitionId partition, const Taken& taken, bool spoiled) {
-  std::vector<std::pair<Waiter, std::optional<Taken>>> served;
+void StampSlots::Release(PartitionId partition, const Taken& taken, Outcome outcome, MonoTime now) {
+  const bool answered = outcome == Outcome::kAnswered;
+  Served served;
   {
     MutexLock lock(&mutex_);
     Topic& topic = topics_.at(partition.topic);
@@ -56,17 +71,29 @@ void StampSlots::Release(PartitionId partition, const Taken& taken, bool spoiled
     writes.free.insert(taken.slot);
     --writes.busy[taken.kind];
     std::optional<ProducerStamp>& stamp = topic.slots[taken.slot];
-    if (spoiled && stamp.has_value() && stamp->id == taken.stamp.id) stamp.reset();
-    for (const Kind kind : {kRenewal, taken.kind, kPlain, kConditional}) {
-      std::map<uint64_t, Waiter>& queue = writes.queues[kind];
-      for (std::optional<Taken> next; !queue.empty() && Admit(kind, &topic, &writes, &next);
+    if (outcome == Outcome::kSpoiled && stamp.has_value() && stamp->id == taken.stamp.id)
+      stamp.reset();
+    for (const Kind kind : {kRenewal, taken.kind, kPlain, kConditional, kThrottled}) {
+      Queue& queue = writes.queues[kind];
+      const bool frees = answered && kind != kThrottled;
+      for (std::optional<Taken> next; !queue.empty() && Admit(kind, frees, &topic, &writes, &next);
            next.reset()) {
-        served.emplace_back(std::move(queue.extract(queue.begin()).mapped()), next);
+        served.emplace_back(std::move(queue.extract(queue.begin()).mapped().waiter), next);
       }
+      if (frees && !Planted(Plant::kLiveLeaderKeepsWaiters)) FreeOverdue(now, &queue, &served);
     }
-    if (writes.free.size() == writes.end) topic.writes.erase(partition.index);
+    if (writes.in_use() == 0) topic.writes.erase(partition.index);
   }
   for (const auto& [waiter, slot] : served) waiter(slot);
+}
+
+void StampSlots::FreeOverdue(MonoTime now, Queue* queue, Served* served) {
+  for (auto last = queue->rbegin(); last != queue->rend() && !last->second.passed_at; ++last) {
+    last->second.passed_at = now;
+  }
+  while (!queue->empty() && now - *queue->begin()->second.passed_at >= kPatience) {
+    served->emplace_back(std::move(queue->extract(queue->begin()).mapped().waiter), std::nullopt);
+  }
 }
 
 void StampSlots::ForgetDeletedTopics() {

@@ -4,8 +4,13 @@
 // write takes the lowest free slot, so a partition remembers only as many producers as it had
 // writes at once. Topics share no slot, because a writer that sees an id can make it useless.
 //
-// A write that finds all slots busy waits for one, because an outage is what makes them busy. Each
-// kind of write has its own queue, and a reserve that the other kinds cannot take.
+// A write that finds all slots busy, or no id for a new one, waits, because an outage causes both.
+// Each kind of write has its own queue, and a reserve that the other kinds cannot take.
+//
+// The queues are for outages, and must not limit a leader that is merely slow. So a waiter is
+// *freed*, which means that it goes on without a stamp, once answers have shown that the leader
+// lives. One answer frees a write that lacks only an id. Any other waiter needs two answers that
+// are kPatience apart, so that a burst and the backlog of an outage keep their stamps.
 //
 // Thread: any.
 
@@ -13,6 +18,7 @@
 
 #include <algorithm>
 #include <array>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -26,18 +32,32 @@
 #include "service/base/ids.h"
 #include "service/base/log/record_batch.h"
 #include "service/base/mutex.h"
+#include "service/base/time.h"
 
 namespace quorum::transport {
 
 class StampSlots {
  public:
+  static constexpr Duration kPatience = std::chrono::milliseconds(500);
+
   enum Kind : size_t {
     kPlain,
     // It may wait for the load of a table.
     kConditional,
     // Its delay may cost a lease.
     kRenewal,
+    // It was freed, and the leader had no room for it. So it waits for a slot however long it
+    // takes.
+    kThrottled,
     kKinds,
+  };
+  // What a write has learned while it held its slot.
+  enum class Outcome {
+    kNoAnswer,
+    // The leader has committed the write, or found a condition false.
+    kAnswered,
+    // Somebody else has used the id.
+    kSpoiled,
   };
 
   struct Taken {
@@ -45,19 +65,19 @@ class StampSlots {
     Kind kind = kPlain;
     ProducerStamp stamp;
   };
-  // With neither, there is no producer id.
+  // With neither, there is no producer id, and no write whose slot is worth waiting for.
   struct Offer {
     std::optional<Taken> taken;
     // The write's place in the queue.
     std::optional<uint64_t> ticket;
   };
-  // Gets the slot of a write that has waited, or nothing if there is no id. It runs inside Release,
+  // Gets the slot of a write that has waited, or nothing if it is freed. It runs inside Release,
   // without the lock.
   using Waiter = std::function<void(const std::optional<Taken>&)>;
 
   // All kinds share `slots`, and a reserve is a sixteenth of that. Both functions run under a lock.
-  // `new_id` returns an unused producer id, if there is one.
-  StampSlots(size_t slots, std::function<std::optional<int64_t>(bool is_reserved)> new_id,
+  // `new_id` returns an unused producer id, if more than `spared` are left.
+  StampSlots(size_t slots, std::function<std::optional<int64_t>(int64_t spared)> new_id,
              std::function<bool(TopicId)> exists, int32_t counter_max = INT32_MAX)
       : shared_(slots),
         reserve_(std::max<size_t>(slots / 16, 1)),
@@ -68,18 +88,27 @@ class StampSlots {
   Offer Take(PartitionId partition, Kind kind, Waiter waiter);
   // Leaves the queue. Returns false if the waiter has been served.
   bool Withdraw(PartitionId partition, Kind kind, uint64_t ticket);
-  // `spoiled` says that somebody else has used the id.
-  void Release(PartitionId partition, const Taken& taken, bool spoiled);
+  void Release(PartitionId partition, const Taken& taken, Outcome outcome, MonoTime now);
 
  private:
+  struct Waiting {
+    Waiter waiter;
+    // The time of the first answer that has left it waiting.
+    std::optional<MonoTime> passed_at = std::nullopt;
+  };
+  // By ticket.
+  using Queue = std::map<uint64_t, Waiting>;
+  using Served = std::vector<std::pair<Waiter, std::optional<Taken>>>;
   // The writes of one partition.
   struct Writes {
+    size_t in_use() const { return end - free.size(); }
+
     // The slots below `end` are busy, except the `free` ones.
     size_t end = 0;
     std::set<size_t> free;
     std::array<size_t, kKinds> busy = {};
-    // By ticket. A queue has waiters only while the reserve of its kind is busy.
-    std::array<std::map<uint64_t, Waiter>, kKinds> queues;
+    // A queue has waiters only while a slot is busy.
+    std::array<Queue, kKinds> queues;
   };
   struct Topic {
     // The last stamp of each slot.
@@ -89,13 +118,15 @@ class StampSlots {
   };
 
   // Returns false if the write must wait. Otherwise it sets `taken`, unless there is no id.
-  bool Admit(Kind kind, Topic* topic, Writes* writes, std::optional<Taken>* taken)
+  // `answered` says that the leader has just answered.
+  bool Admit(Kind kind, bool answered, Topic* topic, Writes* writes, std::optional<Taken>* taken)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  static void FreeOverdue(MonoTime now, Queue* queue, Served* served);
   void ForgetDeletedTopics() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   const size_t shared_;
   const size_t reserve_;
-  const std::function<std::optional<int64_t>(bool is_reserved)> new_id_;
+  const std::function<std::optional<int64_t>(int64_t spared)> new_id_;
   const std::function<bool(TopicId)> exists_;
   const int32_t counter_max_;
   Mutex mutex_;

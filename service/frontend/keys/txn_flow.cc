@@ -17,8 +17,6 @@ namespace {
 
 // In the metadata of COMMIT_UNKNOWN.
 constexpr char kFinalKey[] = "final";
-// A burst leaves so many ids to other topics, because the controller may be the node that is down.
-constexpr int64_t kSparedProducerIds = 400;
 
 bool RefusesProducer(const google::rpc::Status& error) {
   return HasReason(error, v1::ERROR_REASON_PRODUCER_FENCED) ||
@@ -57,6 +55,7 @@ class TxnFlow final : public RoutedCall {
   }
 
   StampSlots::Kind kind() const {
+    if (was_throttled_) return StampSlots::kThrottled;
     const bool acquires = !request().conditions().empty() && request().conditions(0).if_absent();
     if (write_->txn.HasTtl() && !acquires) return StampSlots::kRenewal;
     return request().conditions().empty() ? StampSlots::kPlain : StampSlots::kConditional;
@@ -70,18 +69,20 @@ class TxnFlow final : public RoutedCall {
     }
     // A call that this node may not forward, it does not repeat either.
     if (stamp().has_value() || !options().may_forward) return true;
+    if (std::exchange(may_skip_queue_, false)) return true;
     // Once it is queued, the write may go on in another thread, and end.
     Scheduler& scheduler = parts_.scheduler;
     const Duration left = options().deadline - parts_.clock.Now();
-    const StampSlots::Offer offer = shared_.slots.Take(id_, kind(), Then(&TxnFlow::OnSlot));
-    if (offer.ticket.has_value()) {
-      scheduler.RunAfter(left, [this, weak = weak_from_this(), ticket = *offer.ticket] {
-        if (const std::shared_ptr<RoutedCall> self = weak.lock()) LeaveQueue(ticket);
-      });
-      return false;
+    const StampSlots::Kind queue = kind();
+    const StampSlots::Offer offer = shared_.slots.Take(id_, queue, Then(&TxnFlow::OnSlot));
+    if (!offer.ticket.has_value()) {
+      UseSlot(offer.taken);
+      return true;
     }
-    UseSlot(offer.taken);
-    return true;
+    scheduler.RunAfter(left, [this, weak = weak_from_this(), queue, ticket = *offer.ticket] {
+      if (const std::shared_ptr<RoutedCall> self = weak.lock()) LeaveQueue(queue, ticket);
+    });
+    return false;
   }
 
   void UseSlot(const std::optional<StampSlots::Taken>& slot) {
@@ -91,18 +92,21 @@ class TxnFlow final : public RoutedCall {
 
   void OnSlot(const std::optional<StampSlots::Taken>& slot) {
     UseSlot(slot);
+    has_queued_ = true;
+    may_skip_queue_ = !slot.has_value();
     parts_.workers.Post([this, self = shared_from_this()] { Begin(); });
   }
 
-  void LeaveQueue(uint64_t ticket) {
-    if (!shared_.slots.Withdraw(id_, kind(), ticket)) return;
+  void LeaveQueue(StampSlots::Kind queue, uint64_t ticket) {
+    if (!shared_.slots.Withdraw(id_, queue, ticket)) return;
     Refuse(CallError(v1::ERROR_REASON_REQUEST_TIMED_OUT,
                      "earlier writes to the partition were still under way when the timeout "
                      "expired: nothing was written, so retry"));
   }
 
-  void ReleaseSlot(bool spoiled) {
-    if (slot_.has_value()) shared_.slots.Release(id_, *std::exchange(slot_, std::nullopt), spoiled);
+  void ReleaseSlot(StampSlots::Outcome outcome) {
+    if (!slot_.has_value()) return;
+    shared_.slots.Release(id_, *std::exchange(slot_, std::nullopt), outcome, parts_.clock.Now());
   }
 
   void TryHere() override {
@@ -170,7 +174,7 @@ class TxnFlow final : public RoutedCall {
   // Only the creator of the stamp knows that no attempt is under way.
   void OnOlderNode(NodeId target, PeerChannel& channel) {
     if (slot_.has_value() && (!has_unknown_ || Planted(Plant::kFallbackAfterUnknown))) {
-      ReleaseSlot(/*spoiled=*/false);
+      ReleaseSlot(StampSlots::Outcome::kNoAnswer);
       return ForwardPlain(channel);
     }
     status_ = {grpc::StatusCode::UNIMPLEMENTED,
@@ -187,7 +191,7 @@ class TxnFlow final : public RoutedCall {
     const google::rpc::Status error = RpcStatusOf(status);
     if (slot_.has_value() && !has_unknown_ && (response_.duplicate() || RefusesProducer(error))) {
       // Readers see the ids, and somebody else has used this one.
-      ReleaseSlot(/*spoiled=*/true);
+      ReleaseSlot(StampSlots::Outcome::kSpoiled);
       return Ended(AttemptResult::kElsewhere);
     }
     if (status.ok() && !response_.txn().entries().empty()) {
@@ -198,21 +202,28 @@ class TxnFlow final : public RoutedCall {
     AttemptResult result = ResultOf(error, IsRefused(error));
     if (result == AttemptResult::kUnknown) {
       if (!stamp().has_value() && options().may_forward) ++shared_.unknown_unstamped_writes;
-      // Here kRefused only stops the retries. The client gets `status_`, which says "unknown".
-      if (!stamp().has_value() || !IsRetryable(status, error))
-        return Ended(AttemptResult::kRefused);
+      if (!stamp().has_value() || !IsRetryable(status, error)) {
+        return Ended(AttemptResult::kUnknownAndFinal);
+      }
       has_unknown_ = true;
       if (options().may_forward) ++shared_.repeated_writes;
     } else if (has_unknown_ && (HasReason(error, v1::ERROR_REASON_THROTTLED) ||
                                 HasReason(error, v1::ERROR_REASON_REQUEST_TIMED_OUT))) {
       result = AttemptResult::kUnknown;
+    } else if (has_queued_ && HasReason(error, v1::ERROR_REASON_THROTTLED)) {
+      // Freed writes have filled the leader. This one would have succeeded in the queue, so it
+      // returns there, or backs off if it has a slot.
+      was_throttled_ = true;
+      result = AttemptResult::kElsewhere;
     }
     Ended(result);
   }
 
   void Answer() override {
     if (!stamp().has_value() && options().may_forward && status_.ok()) ++shared_.unstamped_writes;
-    ReleaseSlot(/*spoiled=*/false);
+    const bool answered =
+        status_.ok() || HasReason(RpcStatusOf(status_), v1::ERROR_REASON_CONDITION_FAILED);
+    ReleaseSlot(answered ? StampSlots::Outcome::kAnswered : StampSlots::Outcome::kNoAnswer);
     // The duplicate is this node's own, so the client must not take it for another write.
     if (has_unknown_ && !Planted(Plant::kRelayKeepsDuplicateMark)) response_.clear_duplicate();
     const bool is_certain = status_.ok() || !IsInDoubt() || Planted(Plant::kTxnRefusalHidesUnknown);
@@ -257,6 +268,10 @@ class TxnFlow final : public RoutedCall {
   OffsetAndEpoch committed_before_ = write_->committed_before;
   // A stamped attempt of this node has an unknown outcome.
   bool has_unknown_ = false;
+  // StampSlots has freed the write for its next attempt.
+  bool may_skip_queue_ = false;
+  bool has_queued_ = false;
+  bool was_throttled_ = false;
   v1::CommitResponse response_;
 };
 
@@ -267,9 +282,7 @@ TxnParts::TxnParts(const std::shared_ptr<KeyTables>& key_tables)
       expiry(std::make_shared<Expiry>(key_tables)),
       slots(
           tables.parts().limits.stamp_slots,
-          [&parts = tables.parts()](bool is_reserved) {
-            return parts.producer_ids.Take(is_reserved ? 0 : kSparedProducerIds);
-          },
+          [&parts = tables.parts()](int64_t spared) { return parts.producer_ids.Take(spared); },
           [&parts = tables.parts()](TopicId id) {
             return parts.catalog.FindTopic(id) != nullptr;
           }) {}

@@ -26,6 +26,7 @@ CallRoute::Next CallRoute::After(AttemptResult result, std::optional<NodeId> lea
   switch (result) {
     case AttemptResult::kDone:
     case AttemptResult::kRefused:
+    case AttemptResult::kUnknownAndFinal:
       return Next{Step::kAnswer, {}, {}};
     case AttemptResult::kUnknown:
       if (Planted(Plant::kForwarderRepeatsUnknown) && may_attempt) return Attempt(leader);

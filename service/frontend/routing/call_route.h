@@ -37,8 +37,8 @@
 // (*) Fails at once if another node has forwarded the call, because that node waits instead.
 //
 // Guarantees:
-//   1. After kDone and kRefused the only step is kAnswer. So it is after kUnknown, unless
-//      rules.may_repeat is set.
+//   1. After kDone, kRefused and kUnknownAndFinal the only step is kAnswer. So it is after
+//      kUnknown, unless rules.may_repeat is set.
 //   2. kForward never names this node, and is never returned if rules.may_forward is false.
 //   3. After `deadline` no further attempt begins.
 //   4. At most three attempts follow each other without a wait.
@@ -83,6 +83,8 @@ enum class AttemptResult {
   kRefused,
   // The call may have been executed, or may still be executed.
   kUnknown,
+  // The same, and no further attempt is safe or could settle it.
+  kUnknownAndFinal,
 };
 
 class CallRoute {

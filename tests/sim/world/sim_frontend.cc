@@ -147,10 +147,12 @@ SimFrontend::SimFrontend(World* world, const Parts& parts, Prng prng)
                                                 world->options.round_cost, prng)),
       services_(std::make_unique<Services>(world, scheduler_.get(), parts)),
       lacks_commit_(prng.Fork("commit").Chance(world->options.keys.without_commit_ppm)) {
-  // The stock never runs low, because no simulated service allocates ids. The users have block 0.
+  // The users have block 0.
   constexpr uint32_t kIds = 1 << 20;
   const auto block = static_cast<int64_t>(1 + prng.Fork("ids").Below(uint64_t{1} << 40));
-  services_->parts.producer_ids.Add(kKeyStampIds + block * kIds, kIds);
+  services_->parts.producer_ids.Add(kKeyStampIds + block * kIds, world->options.keys.producer_ids);
+  // This refill never ends, as if the controller were silent.
+  CHECK(services_->parts.producer_ids.BeginRefill(INT64_MAX));
   if (world->options.keys.late_commit_ppm > 0) {
     services_->seams.lookup_delay = 2 * world->options.raft.election_timeout;
   }

@@ -261,6 +261,8 @@ struct KeyOptions {
   size_t table_memory = size_t{1} << 30;
   size_t page_entries_max = 1'000;
   size_t stamp_slots = 1'024;
+  // The stock of each process. No simulated service refills it.
+  uint32_t producer_ids = 1 << 20;
   bool warm_tables = false;
   Duration sweep = Duration::zero();
   Duration grace_max = Duration::zero();

@@ -112,6 +112,7 @@ void DrawKeyUsers(Prng prng, SimOptions* options) {
   // A partition must remember a stamp while its write is retried, and wrong clocks jump by a year
   // in each direction (docs/internals/keys.md, "Stamps").
   options->producers.expiry = std::chrono::hours(3 * 365 * 24);
+  if (prng.Chance(80'000)) keys.producer_ids = static_cast<uint32_t>(prng.Below(3));
 }
 
 }  // namespace quorum::sim

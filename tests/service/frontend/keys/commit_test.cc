@@ -233,14 +233,14 @@ using Slots = transport::StampSlots;
 TEST(StampSlotsTest, TheLowestFreeSlotCountsUpUntilItNeedsANewId) {
   int64_t ids = 0;
   Slots slots(
-      64, [&ids](bool) { return ids++; }, [](TopicId) { return true; }, /*counter_max=*/1);
+      64, [&ids](int64_t) { return ids++; }, [](TopicId) { return true; }, /*counter_max=*/1);
   const auto take = [&slots](PartitionId at) { return slots.Take(at, Slots::kPlain, {}).taken; };
   const PartitionId id{TopicId(2), 0};
   std::string stamps;
   for (int i = 0; i < 3; ++i) {
     const auto taken = take(id).value();
     absl::StrAppend(&stamps, taken.stamp.id, ":", taken.stamp.epoch, " ");
-    slots.Release(id, taken, /*spoiled=*/false);
+    slots.Release(id, taken, Slots::Outcome::kNoAnswer, MonoTime());
   }
   EXPECT_EQ(stamps, "0:0 0:1 1:0 ");
   for (size_t i = 0; i < 64; ++i) EXPECT_EQ(take(id)->slot, i);
@@ -253,7 +253,7 @@ TEST(StampSlotsTest, TheLowestFreeSlotCountsUpUntilItNeedsANewId) {
 TEST(StampSlotsTest, WaitersKeepTheirOrderAndDelayNoOtherKind) {
   int64_t ids = 0;
   Slots slots(
-      2, [&ids](bool) { return ids++; }, [](TopicId) { return true; });
+      2, [&ids](int64_t) { return ids++; }, [](TopicId) { return true; });
   const PartitionId id{TopicId(2), 0};
   std::string served;
   std::vector<Slots::Offer> offers;
@@ -262,10 +262,12 @@ TEST(StampSlotsTest, WaitersKeepTheirOrderAndDelayNoOtherKind) {
         slots.Take(id, Slots::kConditional, [&served, name](auto) { served += name; }));
   }
   for (const Slots::Kind kind : {Slots::kRenewal, Slots::kPlain}) {
-    slots.Release(id, slots.Take(id, kind, {}).taken.value(), /*spoiled=*/false);
+    slots.Release(id, slots.Take(id, kind, {}).taken.value(), Slots::Outcome::kNoAnswer,
+                  MonoTime());
   }
   EXPECT_TRUE(slots.Withdraw(id, Slots::kConditional, offers[3].ticket.value()));
-  for (size_t i = 0; i < 2; ++i) slots.Release(id, offers[i].taken.value(), /*spoiled=*/false);
+  for (size_t i = 0; i < 2; ++i)
+    slots.Release(id, offers[i].taken.value(), Slots::Outcome::kNoAnswer, MonoTime());
   EXPECT_EQ(served, "ce");
   EXPECT_FALSE(slots.Withdraw(id, Slots::kConditional, offers[2].ticket.value()));
 }
@@ -273,7 +275,7 @@ TEST(StampSlotsTest, WaitersKeepTheirOrderAndDelayNoOtherKind) {
 TEST(StampSlotsTest, WithoutAnIdAWriteWaitsOnlyIfOtherSlotsHaveOne) {
   std::optional<int64_t> stock;
   Slots slots(
-      16, [&stock](bool) { return std::exchange(stock, std::nullopt); },
+      16, [&stock](int64_t) { return std::exchange(stock, std::nullopt); },
       [](TopicId) { return true; });
   const PartitionId id{TopicId(2), 0};
   const Slots::Offer none = slots.Take(id, Slots::kPlain, {});
@@ -281,6 +283,66 @@ TEST(StampSlotsTest, WithoutAnIdAWriteWaitsOnlyIfOtherSlotsHaveOne) {
   stock = 7;
   EXPECT_TRUE(slots.Take(id, Slots::kPlain, {}).taken.has_value());
   EXPECT_TRUE(slots.Take(id, Slots::kPlain, {}).ticket.has_value());
+}
+
+TEST(StampSlotsTest, AnAnswerFreesTheWritesThatLackAnIdAndATimeoutDoesNot) {
+  for (const bool answered : {true, false}) {
+    std::optional<int64_t> stock = 7;
+    Slots slots(
+        64, [&stock](int64_t) { return std::exchange(stock, std::nullopt); },
+        [](TopicId) { return true; });
+    const PartitionId id{TopicId(2), 0};
+    const Slots::Taken first = slots.Take(id, Slots::kPlain, {}).taken.value();
+    std::string served;
+    for (int i = 0; i < 3; ++i) {
+      slots.Take(id, Slots::kPlain, [&served](auto slot) { served += slot ? "S" : "-"; });
+    }
+    slots.Release(id, first, answered ? Slots::Outcome::kAnswered : Slots::Outcome::kNoAnswer,
+                  MonoTime());
+    EXPECT_EQ(served, answered ? "S--" : "S");
+  }
+}
+
+TEST(StampSlotsTest, OnlyTwoAnswersHalfASecondApartFreeAWaiter) {
+  int64_t ids = 0;
+  Slots slots(
+      1, [&ids](int64_t) { return ids++; }, [](TopicId) { return true; });
+  const PartitionId id{TopicId(2), 0};
+  Slots::Taken held = slots.Take(id, Slots::kPlain, {}).taken.value();
+  ASSERT_TRUE(slots.Take(id, Slots::kThrottled, {}).taken.has_value());
+  slots.Take(id, Slots::kThrottled, [](auto) { ADD_FAILURE() << "it needs a slot"; });
+  std::string served;
+  const auto wait = [&](int count) {
+    for (int i = 0; i < count; ++i) {
+      slots.Take(id, Slots::kPlain, [&](const std::optional<Slots::Taken>& slot) {
+        served += slot.has_value() ? "S" : "-";
+        held = slot.value_or(held);
+      });
+    }
+  };
+  const auto release = [&](Slots::Outcome outcome, int ms) {
+    slots.Release(id, held, outcome, MonoTime() + milliseconds(ms));
+    return std::exchange(served, "");
+  };
+  wait(6);
+  EXPECT_EQ(release(Slots::Outcome::kAnswered, 5'000), "S");
+  EXPECT_EQ(release(Slots::Outcome::kAnswered, 5'499), "S");
+  EXPECT_EQ(release(Slots::Outcome::kNoAnswer, 6'000), "S");
+  wait(2);
+  EXPECT_EQ(release(Slots::Outcome::kAnswered, 6'000), "S--") << "the two newest stay";
+}
+
+TEST(StampSlotsTest, BusyTopicsLeaveIdsForTheFirstWriteOfOthers) {
+  int64_t stock = 1'000;
+  const auto take = [&stock](int64_t spared) {
+    return stock > spared ? std::optional(stock--) : std::nullopt;
+  };
+  Slots slots(1'024, take, [](TopicId) { return true; });
+  for (uint64_t topic = 2; topic < 200; ++topic) {
+    const PartitionId id{TopicId(topic), 0};
+    ASSERT_TRUE(slots.Take(id, Slots::kPlain, {}).taken.has_value()) << topic;
+    for (int i = 0; i < 100; ++i) slots.Take(id, Slots::kPlain, {});
+  }
 }
 
 }  // namespace

@@ -13,7 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "quorum/v1/history.pb.h"
 #include "quorum/v1/log.pb.h"
-#include "service/base/plant_testing.h"
+#include "service/base/plant.h"
 #include "service/base/topics/topic_config.h"
 #include "service/frontend/keys/table_size.h"
 #include "service/rpc/call_deadline.h"
@@ -60,14 +60,6 @@ class HistoryCluster : public KeyCluster {
 
   PartitionId id;
 };
-
-// The scenario holds, and fails with the planted bug.
-void ExpectOnlyPlantFails(Plant plant, bool (*holds)()) {
-  EXPECT_TRUE(holds());
-  plants::SetPlant(plant);
-  EXPECT_FALSE(holds());
-  plants::SetPlant(Plant::kNone);
-}
 
 TEST(HistoryTest, AMistakeDirectlyAboveTheImageStaysForItsTimeAndTheLogThenRests) {
   HistoryCluster cluster(topics::TopicConfig{{"history.ms", "60000"}});

@@ -1,10 +1,13 @@
 #include "tests/service/frontend/keys/key_cluster.h"
 
+#include <gtest/gtest.h>
+
 #include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
+#include "service/base/plant_testing.h"
 #include "service/rpc/call_error.h"
 
 namespace quorum::sim {
@@ -68,6 +71,13 @@ v1::WatchRequest WatchOf(const std::string& topic, const std::string& prefix) {
   request.set_topic(topic);
   request.set_prefix(prefix);
   return request;
+}
+
+void ExpectOnlyPlantFails(Plant plant, bool (*holds)()) {
+  EXPECT_TRUE(holds());
+  plants::SetPlant(plant);
+  EXPECT_FALSE(holds());
+  plants::SetPlant(Plant::kNone);
 }
 
 KeyCluster::KeyCluster(const SimOptions& options)

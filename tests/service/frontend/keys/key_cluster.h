@@ -15,6 +15,7 @@
 
 #include "quorum/v1/commit.pb.h"
 #include "quorum/v1/key.pb.h"
+#include "service/base/plant.h"
 #include "service/rpc/peer_calls.h"
 #include "tests/sim/world/sim_cluster.h"
 
@@ -54,6 +55,9 @@ v1::PutRequest PutOf(const std::string& topic, const std::string& key, const std
 v1::GetKeyRequest GetOf(const std::string& topic, const std::string& key);
 v1::ListRequest ListOf(const std::string& topic);
 v1::WatchRequest WatchOf(const std::string& topic, const std::string& prefix = "");
+
+// The scenario must hold, and must fail with the planted bug.
+void ExpectOnlyPlantFails(Plant plant, bool (*holds)());
 
 class KeyCluster {
  public:
