@@ -193,7 +193,7 @@ class StreamSearch final : public CoordinatorSearch {
         PathOf<std::decay_t<decltype(head)>>(), PrincipalOf(options().caller.get()));
     // A coordinator that is alive ends its streams itself.
     const auto attempt = parts_.streams.Add(
-        partition().id, target, GiveUp::kIfReplacedAndSilent, [weak = std::weak_ptr(peer)] {
+        partition().id, target, GiveUp::kIfReplacedAndSuspected, [weak = std::weak_ptr(peer)] {
           if (const std::shared_ptr<PeerStream> open = weak.lock()) open->Cancel();
         });
     const auto on_end = [this, self = shared_from_this(), attempt](const grpc::Status& status,

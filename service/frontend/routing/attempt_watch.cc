@@ -7,6 +7,7 @@
 
 #include "quorum/v1/log.pb.h"
 #include "service/base/mutex.h"
+#include "service/base/plant.h"
 #include "service/frontend/routing/client_parts.h"
 #include "service/frontend/routing/forward_call.h"
 #include "service/frontend/routing/partition_lookup.h"
@@ -16,7 +17,7 @@ namespace {
 
 // A leader that has handed over gets this time for its answer, which is certain.
 constexpr Duration kHandOverGrace = std::chrono::milliseconds(100);
-// A node that was not taken for the leader should refuse within this time.
+// A node that was not taken for the leader should refuse within this time, and answer a probe.
 constexpr Duration kRefusalTime = std::chrono::seconds(1);
 // Other replicas are asked about attempts of this age, and so often.
 constexpr Duration kLeaderQuestionAge = std::chrono::milliseconds(500);
@@ -53,6 +54,12 @@ class AttemptWatch::Loop : public std::enable_shared_from_this<Loop> {
   }
 
  private:
+  struct Questions {
+    // The targets of attempts that are overdue, and not known to be replaced.
+    std::map<PartitionId, NodeId> overdue;
+    std::map<NodeId, std::vector<std::weak_ptr<Attempt>>> probes;
+  };
+
   void LookLater() {
     parts_.scheduler.RunAfter(pause_, [weak = weak_from_this()] {
       if (const std::shared_ptr<Loop> self = weak.lock()) self->Look();
@@ -75,29 +82,61 @@ class AttemptWatch::Loop : public std::enable_shared_from_this<Loop> {
       if (!runs_) return;
     }
     const MonoTime now = parts_.clock.Now();
-    std::map<PartitionId, NodeId> overdue;
-    for (const auto& attempt : open) {
-      const bool is_silent = IsSilent(attempt->target_);
-      if (attempt->decided_ || (attempt->rule_ != GiveUp::kIfReplaced && !is_silent)) continue;
-      if (!IsReplaced(*attempt, now)) {
-        if (now >= attempt->began_ + kLeaderQuestionAge)
-          overdue[attempt->partition_] = attempt->target_;
-        continue;
-      }
-      attempt->replaced_at_ = std::min(attempt->replaced_at_, now);
-      if (!is_silent && now < attempt->replaced_at_ + kHandOverGrace) continue;
-      if (const std::function<void()> on_replaced = attempt->Take()) on_replaced();
-    }
-    if (!overdue.empty() && now >= asks_at_) {
+    Questions questions;
+    for (const auto& attempt : open) Judge(attempt, now, &questions);
+    if (!questions.overdue.empty() && now >= asks_at_) {
       asks_at_ = now + kLeaderQuestionPause;
-      AskForLeaders(overdue, hold);
+      AskForLeaders(questions.overdue, hold);
     }
+    for (auto& [node, attempts] : questions.probes) Probe(node, std::move(attempts), hold);
     LookLater();
   }
 
-  bool IsSilent(NodeId node) const {
-    return node == parts_.self.self.id ? parts_.liveness.IsDiskStalled()
-                                       : parts_.liveness.IsSuspected(node);
+  // Ends the attempt, or adds what must be asked before that can be decided.
+  void Judge(const std::shared_ptr<Attempt>& attempt, MonoTime now, Questions* questions) const {
+    if (attempt->decided_) return;
+    const bool is_own = attempt->target_ == parts_.self.self.id;
+    const bool is_silent =
+        is_own ? parts_.liveness.IsDiskStalled()
+               : attempt->probe_failed_ || parts_.liveness.IsSuspected(attempt->target_);
+    const bool may_give_up = is_silent || attempt->rule_ == GiveUp::kIfReplaced;
+    const bool may_probe = !is_own && attempt->rule_ == GiveUp::kIfReplacedAndSilent &&
+                           !Planted(Plant::kUnsuspectedLeaderKeepsWrite);
+    if (!may_give_up && !may_probe) return;
+    if (!IsReplaced(*attempt, now)) {
+      if (now >= attempt->began_ + kLeaderQuestionAge) {
+        questions->overdue[attempt->partition_] = attempt->target_;
+      }
+      return;
+    }
+    attempt->replaced_at_ = std::min(attempt->replaced_at_, now);
+    if (may_give_up) {
+      if (!is_silent && now < attempt->replaced_at_ + kHandOverGrace) return;
+      if (const std::function<void()> on_replaced = attempt->Take()) on_replaced();
+    } else if (now >= attempt->probes_at_) {
+      attempt->probes_at_ = now + kRefusalTime;
+      questions->probes[attempt->target_].push_back(attempt);
+    }
+  }
+
+  // Any answer shows that the node lives. The question is about the metadata log, which every node
+  // has, and it is valid, so that no metric counts an error.
+  void Probe(NodeId node, std::vector<std::weak_ptr<Attempt>> attempts,
+             const std::shared_ptr<void>& hold) {
+    const std::shared_ptr<PeerChannel> channel = parts_.peers.Find(node, ChannelUse::kForward);
+    if (channel == nullptr || !channel->IsReady()) return;
+    const auto done = [hold, waiting = std::move(attempts)](const grpc::Status& status,
+                                                            const v1::ListOffsetsResponse&) {
+      if (status.error_code() != grpc::StatusCode::DEADLINE_EXCEEDED) return;
+      for (const std::weak_ptr<Attempt>& weak : waiting) {
+        if (const std::shared_ptr<Attempt> attempt = weak.lock()) attempt->probe_failed_ = true;
+      }
+    };
+    v1::ListOffsetsRequest request;
+    request.set_stale_ok(true);
+    request.add_topics()->set_topic(parts_.catalog.FindTopic(kMetadataPartition.topic)->name);
+    ForwardCall<v1::ListOffsetsResponse>(parts_, /*caller=*/nullptr, *channel, request,
+                                         parts_.clock.Now() + kRefusalTime - kHopSlack, done);
   }
 
   bool IsReplaced(const Attempt& attempt, MonoTime now) const {

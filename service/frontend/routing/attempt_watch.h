@@ -26,9 +26,13 @@ struct ClientParts;
 // When an attempt ends without its answer. Its own partition must have another leader by then.
 enum class GiveUp {
   kIfReplaced,
-  // The old leader must also be suspected, or be this node with a hung disk. This is for a write
-  // that cannot be repeated: after a planned move, its answer is still to come.
+  // The old leader must also be silent. This is for a write that cannot be repeated: after a
+  // planned move, its answer is still to come. A node without a replica suspects nobody, so an old
+  // leader that leaves a probe unanswered counts as silent too.
   kIfReplacedAndSilent,
+  // The old leader must also be suspected, or be this node with a hung disk. This is for a stream,
+  // which is never overdue, and so must cause no questions or probes.
+  kIfReplacedAndSuspected,
 };
 
 class AttemptWatch {
@@ -56,8 +60,10 @@ class AttemptWatch {
     MonoTime began_;
     std::function<void()> on_replaced_;
     std::atomic<bool> decided_ = false;
-    // Only the timer uses it.
+    std::atomic<bool> probe_failed_ = false;
+    // Only the timer uses these two.
     MonoTime replaced_at_ = kNever;
+    MonoTime probes_at_ = MonoTime::min();
   };
 
   // Looks at the attempts after each `pause`. `parts` must outlive this object.

@@ -71,6 +71,57 @@ TEST(OutageTest, ANodeWithoutAReplicaAsksForTheSuccessor) {
   EXPECT_EQ(get->reason(), "OK");
 }
 
+TEST(OutageTest, ANodeWithoutAReplicaGivesUpAPlainAppendToASilentLeader) {
+  ExpectOnlyPlantFails(Plant::kUnsuspectedLeaderKeepsWrite, [] {
+    SimOptions options = WithDetector();
+    options.observer_nodes = 1;
+    KeyCluster cluster(options);
+    const PartitionId id = cluster.Create("cfg");
+    // A voter of the metadata log would suspect the controller.
+    const int node = 4;
+    cluster.Await(cluster.Send<v1::PutResponse>(node, PutOf("cfg", "k/", "v")));
+    const int leader = cluster.LeaderOf(id);
+    EXPECT_EQ(cluster.node(node).Find(id), nullptr);
+    cluster.Await(SendAppend(cluster, node));
+    cluster.node(leader).Pause(seconds(15));
+    const auto append = SendAppend(cluster, node);
+    cluster.RunFor(milliseconds(2'500));
+    return append->status.has_value() && cluster.Await(SendAppend(cluster, node)).reason() == "OK";
+  });
+}
+
+// Returns the time in which a Put at the follower with the longer log outlives a frozen leader. The
+// other follower has just paused, so it suspects nobody for a while.
+Duration FailoverWithOneCalmFollower(SimOptions options, uint64_t seed) {
+  options.seed = seed;
+  KeyCluster cluster(options);
+  const PartitionId id = cluster.Create("cfg");
+  const int leader = cluster.LeaderOf(id);
+  const int ahead = cluster.Beside(id);
+  const int calm = 6 - leader - ahead;
+  cluster.node(calm).Pause(milliseconds(900));
+  cluster.RunFor(milliseconds(800));
+  for (int i = 0; i < 3; ++i) cluster.Call(ahead, PutOf("cfg", "k/", "v"));
+  cluster.node(leader).Pause(seconds(15));
+  const WorldTime began = cluster.world().queue.now();
+  EXPECT_EQ(cluster.Call(ahead, PutOf("cfg", "k/", "v")).reason(), "OK");
+  return cluster.world().queue.now() - began;
+}
+
+TEST(OutageTest, ASuspicionOfOneFollowerDelaysNoFailover) {
+  ExpectOnlyPlantFails(Plant::kLonePreVoteRestartsTimeout, [] {
+    SimOptions without = CalmKeyOptions();
+    without.raft.silence_timeout = Duration::zero();
+    Duration with_detector = Duration::zero();
+    Duration without_detector = Duration::zero();
+    for (uint64_t seed = 1; seed <= 20; ++seed) {
+      with_detector += FailoverWithOneCalmFollower(WithDetector(), seed);
+      without_detector += FailoverWithOneCalmFollower(without, seed);
+    }
+    return with_detector <= without_detector * 105 / 100;
+  });
+}
+
 TEST(OutageTest, WatchersShareOneRelayWithoutAHealthyReplica) {
   for (const std::string fault : {"no replica", "hung disk", "full disk"}) {
     SCOPED_TRACE(fault);
