@@ -153,7 +153,7 @@ class RoutedBinding : public RoutedCall {
     as_append.refusal = result.refusal;
     as_append.hint = result.hint;
     error_ = ErrorOf(parts_, as_append, parts_.clock.Now() >= options().deadline);
-    Ended(transport::ResultOf(as_append));
+    Ended(ResultOf(as_append));
   }
 
   void TryAt(NodeId node, const std::shared_ptr<PeerChannel>& channel) override {

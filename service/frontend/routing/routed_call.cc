@@ -11,6 +11,8 @@
 namespace quorum::transport {
 namespace {
 
+constexpr Duration kFilesLostPatience = std::chrono::seconds(1);
+
 // A relay cancels the stream that its node does not acknowledge in time.
 bool IsUnanswered(const google::rpc::Status& status) {
   const auto code = static_cast<grpc::StatusCode>(status.code());
@@ -166,7 +168,7 @@ AttemptResult RoutedCall::ResultOf(const google::rpc::Status& status, bool prove
   if (!proven) return AttemptResult::kUnknown;
   const std::optional<shard::LeaderHint> hint = HintIn(parts_, status);
   if (hint.has_value()) Note(*hint);
-  if (MetadataText(status, kFilesLostKey).has_value()) return AttemptResult::kRefused;
+  if (MetadataText(status, kFilesLostKey).has_value()) return AfterFilesLost();
   for (const v1::ErrorReason reason :
        {v1::ERROR_REASON_NOT_LEADER, v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
         v1::ERROR_REASON_SHUTTING_DOWN, v1::ERROR_REASON_STORAGE_FAILED,
@@ -178,6 +180,28 @@ AttemptResult RoutedCall::ResultOf(const google::rpc::Status& status, bool prove
   const bool behind = HasReason(status, v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION) &&
                       partition_.id != kMetadataPartition;
   return behind ? AttemptResult::kElsewhere : AttemptResult::kRefused;
+}
+
+AttemptResult RoutedCall::ResultOf(const shard::AppendResult& result) {
+  if (result.outcome == shard::AppendResult::Outcome::kCommitted) return AttemptResult::kDone;
+  if (result.outcome != shard::AppendResult::Outcome::kRefused) return AttemptResult::kUnknown;
+  if (result.refusal == shard::AppendRefusal::kFilesLost) return AfterFilesLost();
+  if (result.refusal != shard::AppendRefusal::kNone) return AttemptResult::kRefused;
+  const bool elsewhere = result.error == raft::RaftError::kUnknownTopicOrPartition ||
+                         result.error == raft::RaftError::kNotLeaderOrFollower ||
+                         result.error == raft::RaftError::kBrokerNotAvailable;
+  return elsewhere ? AttemptResult::kElsewhere : AttemptResult::kRefused;
+}
+
+// A new leader may hear the voter that has lost its files before it hears a sound one, and refuses
+// records until then. The retries end before the deadline, so that the client learns the cause.
+AttemptResult RoutedCall::AfterFilesLost() {
+  const MonoTime now = parts_.clock.Now();
+  files_lost_at_ = std::min(files_lost_at_, now);
+  const bool retries = options_.may_forward && rules_.may_wait &&
+                       now < files_lost_at_ + kFilesLostPatience &&
+                       now + kFilesLostPatience / 4 < options_.deadline;
+  return retries ? AttemptResult::kElsewhere : AttemptResult::kRefused;
 }
 
 AttemptResult RoutedCall::ResultOfRepeatable(const google::rpc::Status& status) {

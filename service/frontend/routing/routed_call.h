@@ -137,6 +137,8 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall> {
   // Returns the result of a forwarded attempt that failed with `status`, and remembers the leader
   // that the status names. `proven` is true if the status proves that the attempt was not executed.
   AttemptResult ResultOf(const google::rpc::Status& status, bool proven);
+  // The same for the answer of this node's shard.
+  AttemptResult ResultOf(const shard::AppendResult& result);
   // Returns true if a forwarded attempt has reached the client port of the other node, or a node
   // of another cluster, which has not read it. Later attempts use the next address. ResultOf calls
   // this too.
@@ -155,6 +157,7 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall> {
  private:
   // Whether the call should spare this node's replica, because its answer would wait for the disk.
   bool AvoidsOwnDisk() const;
+  AttemptResult AfterFilesLost();
   void Do(const CallRoute::Next& next);
   void Forward(NodeId target);
   // The hinted leader, unless the call avoids it.
@@ -176,6 +179,8 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall> {
   NodeId target_;
   std::shared_ptr<PeerChannel> way_;
   uint64_t answers_before_ = 0;
+  // When a leader first refused the call because voters have lost files.
+  MonoTime files_lost_at_ = kNever;
 };
 
 // Returns false if the shard has no room. Its answers wait for the fsync of a new epoch, so an

@@ -57,8 +57,7 @@ class AppendFlow : public RoutedCall {
     Note(result.hint);
     if (result.outcome != shard::AppendResult::Outcome::kCommitted) {
       return FailAppend(ErrorOf(parts_, result, parts_.clock.Now() >= options().deadline),
-                        result.outcome == shard::AppendResult::Outcome::kRefused,
-                        transport::ResultOf(result));
+                        result.outcome == shard::AppendResult::Outcome::kRefused, ResultOf(result));
     }
     v1::AppendBatchResponse::Committed& committed = *outcome_.mutable_committed();
     committed.set_base_offset(result.base_offset.value());
@@ -104,7 +103,7 @@ class AppendFlow : public RoutedCall {
       error.set_code(static_cast<int>(grpc::StatusCode::UNAVAILABLE));
       error.set_message("the leader's answer does not say whether it appended the batch");
     }
-    FailAppend(error, refused, RoutedCall::ResultOf(error, refused));
+    FailAppend(error, refused, ResultOf(error, refused));
   }
 
   // Ends an attempt that has not committed the batch.

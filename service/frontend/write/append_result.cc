@@ -108,16 +108,6 @@ CallError RefusalOf(const ClientParts& parts, const shard::AppendResult& result)
 
 }  // namespace
 
-AttemptResult ResultOf(const shard::AppendResult& result) {
-  if (result.outcome == shard::AppendResult::Outcome::kCommitted) return AttemptResult::kDone;
-  if (result.outcome != shard::AppendResult::Outcome::kRefused) return AttemptResult::kUnknown;
-  if (result.refusal != shard::AppendRefusal::kNone) return AttemptResult::kRefused;
-  const bool elsewhere = result.error == raft::RaftError::kUnknownTopicOrPartition ||
-                         result.error == raft::RaftError::kNotLeaderOrFollower ||
-                         result.error == raft::RaftError::kBrokerNotAvailable;
-  return elsewhere ? AttemptResult::kElsewhere : AttemptResult::kRefused;
-}
-
 google::rpc::Status ErrorOf(const ClientParts& parts, const shard::AppendResult& result,
                             bool deadline_passed) {
   if (result.outcome == shard::AppendResult::Outcome::kUnknown) {

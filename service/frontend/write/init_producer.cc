@@ -87,7 +87,7 @@ class NamedInit : public RoutedCall {
     as_append.refusal = result.refusal;
     as_append.hint = result.hint;
     status_ = StatusOf(ErrorOf(parts_, as_append, parts_.clock.Now() >= options().deadline));
-    Ended(transport::ResultOf(as_append));
+    Ended(ResultOf(as_append));
   }
 
   void TryAt(NodeId /*target*/, const std::shared_ptr<PeerChannel>& channel) override {
@@ -99,7 +99,7 @@ class NamedInit : public RoutedCall {
           response_ = std::move(response);
           if (status.ok()) return Ended(AttemptResult::kDone);
           const google::rpc::Status error = RpcStatusOf(status);
-          Ended(RoutedCall::ResultOf(error, IsRefused(error)));
+          Ended(ResultOf(error, IsRefused(error)));
         });
   }
 

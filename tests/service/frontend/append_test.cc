@@ -94,6 +94,25 @@ class AppendTest : public testing::Test {
   v1::AppendResponse response_;
 };
 
+TEST_F(AppendTest, ARefusalForLostFilesIsFinalOnlyAfterASecond) {
+  std::atomic<int> refusals = 0;
+  const auto answer = [&refusals](const shard::AppendCall& call) {
+    shard::AppendResult lost;
+    lost.refusal = shard::AppendRefusal::kFilesLost;
+    call.done(refusals-- > 0 ? lost : Committed(5, 2));
+  };
+  LeadAtTwo(answer);
+  for (ClientNode* node : {&one_, &two_}) {
+    for (const int count : {1, 1'000'000}) {
+      refusals = count;
+      grpc::ClientContext context;
+      const grpc::Status status = node->log().Append(&context, Request(), &response_);
+      EXPECT_EQ(status.ok(), count == 1) << status.error_message();
+      if (count > 1) ExpectRefused(status, v1::ERROR_REASON_STORAGE_FAILED);
+    }
+  }
+}
+
 TEST_F(AppendTest, CommittedHere) {
   BatchDraft draft;
   PartitionId partition;
