@@ -288,6 +288,8 @@ enum class Plant {
   kLonePreVoteRestartsTimeout,
   // A write that cannot be repeated waits for a replaced leader that its node does not suspect.
   kUnsuspectedLeaderKeepsWrite,
+  // A preferred leader that was deposed never asks for its leadership again.
+  kDeposedLeaderStaysAway,
 };
 
 #ifdef QUORUM_PLANTS

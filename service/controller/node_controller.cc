@@ -167,6 +167,11 @@ void NodeController::Introduce(std::vector<ReplicaKey> peers) {
       [impl = impl_.get(), nodes = std::move(peers)] { impl->follower.Introduce(nodes); });
 }
 
+void NodeController::NoteDeposed(PartitionId partition) {
+  impl_->loop.Later(
+      [impl = impl_.get(), partition] { impl->preferred_election.NoteDeposed(partition); });
+}
+
 const CatalogView& NodeController::view() const { return impl_->loop.views; }
 
 const Catalog& NodeController::catalog() const { return impl_->follower.catalog(); }

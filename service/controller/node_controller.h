@@ -76,6 +76,9 @@ class NodeController : public ControllerApi {
   void ServeNode(NodeRequest request, ControllerDone done) override;
   void TakeReport(NodeReport report) override;
 
+  // This node's replica has lost its leadership (raft::TraceEvent::deposed). Any thread.
+  void NoteDeposed(PartitionId partition);
+
   // Names nodes that may know the leader of `__metadata`. They are asked for the catalog while this
   // node's own replica cannot be read. Any thread.
   void Introduce(std::vector<ReplicaKey> peers);

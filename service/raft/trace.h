@@ -54,6 +54,9 @@ struct TraceEvent {
   const char* reason = "";
   // Only for kClaimRefused: the claim may be true, but the replica does not know its sender.
   bool sender_unknown = false;
+  // Only for kTransition: a leadership has ended, although the replica neither transferred it nor
+  // stood back for a better one.
+  bool deposed = false;
 };
 
 }  // namespace quorum::raft

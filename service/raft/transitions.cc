@@ -114,6 +114,8 @@ void TransitionTo(State& state, Role role, const ElectionState& next, const char
   const bool led = from == RoleKind::kLeader;
   const bool leader_changed =
       next.epoch != state.election.epoch || next.leader != state.election.leader || led;
+  const bool deposed = led && !std::get<Leader>(state.role).hand_over.has_value() &&
+                       !state.shutting_down && !(state.stand_back > 0);
   Role old = std::exchange(state.role, std::move(role));
   ++state.incarnation;
   state.fetch = FetchState{};
@@ -121,8 +123,9 @@ void TransitionTo(State& state, Role role, const ElectionState& next, const char
   Persist(state, next, context);
   context.Emit(WithdrawFromSessions{state.Header(RaftError::kNotLeaderOrFollower)});
   if (led) SettleLostLeadership(state, std::get<Leader>(old), context);
-  context.Emit(Trace{TraceEvent{TraceKind::kTransition, next.epoch, from, to, next.leader,
-                                std::nullopt, state.log.end(), reason}});
+  context.Emit(
+      Trace{TraceEvent{TraceKind::kTransition, next.epoch, from, to, next.leader, std::nullopt,
+                       state.log.end(), reason, /*sender_unknown=*/false, deposed}});
   if (leader_changed) context.Emit(LeadershipChanged{next.epoch, next.leader, false});
 }
 

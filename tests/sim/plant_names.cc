@@ -147,6 +147,7 @@ constexpr NamedPlant kPlants[] = {
     {"WriteWithoutIdGoesAtOnce", Plant::kWriteWithoutIdGoesAtOnce},
     {"LonePreVoteRestartsTimeout", Plant::kLonePreVoteRestartsTimeout},
     {"UnsuspectedLeaderKeepsWrite", Plant::kUnsuspectedLeaderKeepsWrite},
+    {"DeposedLeaderStaysAway", Plant::kDeposedLeaderStaysAway},
 };
 
 }  // namespace

@@ -1,9 +1,12 @@
 #include "service/controller/local/preferred_election.h"
 
+#include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <iterator>
 #include <utility>
 
+#include "service/base/plant.h"
 #include "service/controller/catalog/plans.h"
 
 namespace quorum::controller {
@@ -14,6 +17,8 @@ constexpr int kRequestsMax = 6;
 // The check is not urgent, and it runs while the node copies. To describe a thousand replicas at
 // once takes their shard 3 ms, which the appends of that moment would wait for.
 constexpr size_t kCheckedAtOnce = 64;
+// The longest wait of a deposed node. As much time without a loss resets the wait.
+constexpr Duration kDeposedWaitMax = std::chrono::hours(1);
 
 bool IsSwitchedOn(const ControllerConfig& config) {
   return config.leader_return_after > Duration::zero();
@@ -93,6 +98,18 @@ void PreferredLeaderElection::AskNext() {
 
 void PreferredLeaderElection::RequestPreferredElection(PartitionId id) {
   if (IsPreferred(id, config_.self)) pending_[id] = {};
+}
+
+void PreferredLeaderElection::NoteDeposed(PartitionId id) {
+  if (!IsPreferred(id, config_.self) || Planted(Plant::kDeposedLeaderStaysAway)) return;
+  // One pause costs many leaderships, which count as one loss.
+  if (loop_.now >= deposed_until_) {
+    const bool is_repeated = loop_.now < deposed_until_ + kDeposedWaitMax;
+    const Duration doubled = std::min(2 * deposed_wait_, kDeposedWaitMax);
+    deposed_wait_ = std::max(is_repeated ? doubled : Duration::zero(), config_.leader_return_after);
+    deposed_until_ = loop_.now + deposed_wait_;
+  }
+  pending_[id] = {deposed_until_};
 }
 
 // Without a running check there is nothing to do, because the next one begins with all replicas.

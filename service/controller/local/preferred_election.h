@@ -1,5 +1,5 @@
 // Preferred leader election: brings leaderships back to the first replica of the assignment, after
-// its node has started and after a reassignment.
+// its node has started, after a reassignment, and after the replica was deposed.
 //
 // The preferred leader asks, because only it knows whether all its replicas have caught up. A node
 // that took leaderships earlier would serve its clients while its disk is busy with old records.
@@ -31,6 +31,9 @@ class PreferredLeaderElection : CatalogUser {
   void NoteOpened(PartitionId id) { pending_[id] = ElectionRequest(); }
   // This node will ask for the leadership if it is the preferred leader of the partition.
   void RequestPreferredElection(PartitionId id);
+  // The same after a lost leadership that nobody has asked to transfer. The wait doubles with each
+  // such loss, so that a sick machine causes few failovers.
+  void NoteDeposed(PartitionId id);
   // A reassignment has given this node a new replica. This node requests no leadership until that
   // replica has caught up.
   void AwaitCopy(PartitionId id);
@@ -64,6 +67,9 @@ class PreferredLeaderElection : CatalogUser {
   ReplicaPoll behind_;
   // The time of the next request. Absent while some replica is behind.
   std::optional<MonoTime> request_at_;
+  // The wait after the last loss of leaderships, and its end.
+  Duration deposed_wait_ = Duration::zero();
+  MonoTime deposed_until_ = MonoTime::min();
 };
 
 }  // namespace quorum::controller

@@ -32,6 +32,7 @@ void NodeObserver::OnTrace(PartitionId partition, const raft::TraceEvent& event)
   switch (event.kind) {
     case raft::TraceKind::kTransition:
       if (outputs_.hints != nullptr) outputs_.hints->Note(partition, {event.leader, event.epoch});
+      if (event.deposed) outputs_.on_deposed(partition);
       if (event.from == event.to) break;
       Add(&stats_.role_changes, 1);
       if (event.to == raft::RoleKind::kCandidate) Add(&stats_.elections, 1);

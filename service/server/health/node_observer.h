@@ -47,6 +47,8 @@ class NodeObserver : public shard::ShardObserver {
     transport::PeerLiveness* liveness = nullptr;
     // True if the catalog lists the directory. Called on the shard's thread.
     std::function<bool(const ReplicaKey&)> is_member = [](const ReplicaKey&) { return false; };
+    // See raft::TraceEvent::deposed. Called on the shard's thread.
+    std::function<void(PartitionId)> on_deposed = [](PartitionId) {};
   };
 
   // All of them outlive the observer.

@@ -258,6 +258,7 @@ void Server::Node::MakeShards() {
   // This uses the controller, which is made later. That is safe, because no shard runs before.
   outputs.topic_name = [this](TopicId id) { return NameTopic(id); };
   outputs.is_member = [this](const ReplicaKey& key) { return IsMember(controller->view(), key); };
+  outputs.on_deposed = [this](PartitionId id) { controller->NoteDeposed(id); };
   outputs.hints = &hints;
   outputs.liveness = &channels.liveness();
   outputs.trace = trace.get();

@@ -243,6 +243,10 @@ void SimNode::OnTrace(PartitionId partition, const raft::TraceEvent& event) {
     hints_->Note(partition, {event.leader, event.epoch});
   if (event.kind == raft::TraceKind::kHighWatermark)
     hints_->NoteCommitted(partition, {event.offset, event.epoch});
+  // Seeds without the detector keep their runs.
+  const bool returns = world_.options.raft.silence_timeout.has_value() &&
+                       world_.options.voters.leader_return_after > Duration::zero();
+  if (event.deposed && returns && controller_ != nullptr) controller_->NoteDeposed(partition);
   if (forgetful_) return;
   world_.oracle.OnTrace(process(), partition, event);
   const bool resigns = event.kind == raft::TraceKind::kTransition &&

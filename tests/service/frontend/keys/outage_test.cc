@@ -91,14 +91,23 @@ TEST(OutageTest, ANodeWithoutAReplicaGivesUpAPlainAppendToASilentLeader) {
 }
 
 // Returns the time in which a Put at the follower with the longer log outlives a frozen leader. The
-// other follower has just paused, so it suspects nobody for a while.
+// other follower has just suspected the controller, so it suspects nobody else for a while.
 Duration FailoverWithOneCalmFollower(SimOptions options, uint64_t seed) {
   options.seed = seed;
   KeyCluster cluster(options);
   const PartitionId id = cluster.Create("cfg");
   const int leader = cluster.LeaderOf(id);
-  const int ahead = cluster.Beside(id);
+  while (cluster.LeaderOf(kMetadataPartition) == leader) {
+    const shard::ResignCall resign{kMetadataPartition, std::nullopt, [](auto, auto) {}};
+    EXPECT_TRUE(cluster.node(leader).Post(kMetadataPartition, resign));
+    cluster.RunFor(seconds(3));
+  }
+  const int ahead = cluster.LeaderOf(kMetadataPartition);
   const int calm = 6 - leader - ahead;
+  cluster.world().network.Cut(NodeId(ahead), NodeId(calm));
+  cluster.RunFor(milliseconds(1'200));
+  cluster.world().network.Mend(NodeId(ahead), NodeId(calm));
+  cluster.RunFor(seconds(3));
   cluster.node(calm).Pause(milliseconds(900));
   cluster.RunFor(milliseconds(800));
   for (int i = 0; i < 3; ++i) cluster.Call(ahead, PutOf("cfg", "k/", "v"));
@@ -192,6 +201,37 @@ TEST(OutageTest, ShortStallsAndAPauseOfAllNodesDeposeNobody) {
     cluster.RunFor(milliseconds(1'000 + 37 * i));
   }
   EXPECT_EQ(EpochOf(cluster, id), before);
+}
+
+TEST(OutageTest, ALeaderThatHasPausedReturnsAfterAWaitThatDoubles) {
+  ExpectOnlyPlantFails(Plant::kDeposedLeaderStaysAway, [] {
+    SimOptions options = WithDetector();
+    options.voters.leader_return_after = seconds(20);
+    KeyCluster cluster(options);
+    const PartitionId id = cluster.Create("cfg");
+    const int preferred = cluster.LeaderOf(id);
+    for (const int wait : {20, 40, 80}) {
+      cluster.node(preferred).Pause(seconds(4));
+      cluster.RunFor(seconds(wait));
+      EXPECT_NE(cluster.LeaderOf(id), preferred) << wait;
+      cluster.RunFor(seconds(15));
+      if (cluster.LeaderOf(id) != preferred) return false;
+    }
+    return true;
+  });
+}
+
+TEST(OutageTest, ALeadershipThatWasTransferredStaysAway) {
+  SimOptions options = WithDetector();
+  options.voters.leader_return_after = seconds(5);
+  KeyCluster cluster(options);
+  const PartitionId id = cluster.Create("cfg");
+  cluster.RunFor(seconds(20));
+  const int preferred = cluster.LeaderOf(id);
+  ASSERT_TRUE(
+      cluster.node(preferred).Post(id, shard::ResignCall{id, std::nullopt, [](auto, auto) {}}));
+  cluster.RunFor(seconds(60));
+  EXPECT_NE(cluster.LeaderOf(id), preferred);
 }
 
 TEST(OutageTest, OneBadLinkDeposesNobody) {
