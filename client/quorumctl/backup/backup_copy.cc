@@ -19,6 +19,7 @@
 #include "client/quorumctl/backup/backup_stream.h"
 #include "client/quorumctl/backup/paced_reader.h"
 #include "client/quorumctl/cli/file.h"
+#include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/node_views.h"
 #include "client/read.h"
 #include "service/base/backup/manifest.h"
@@ -328,6 +329,7 @@ class BackupRun {
     Result<File> file = File::Open(RecordsPath(path_, topic, index), File::Mode::kWritePrivate);
     if (!file.ok()) return file.error();
     if (auto error = Copy(topic, index, file.value())) {
+      error->metadata.try_emplace("topic", topic.name);
       // Only the first error is told. If saving fails too, the next run repeats more work.
       if (!file.value().Sync().has_value()) Save();
       return error;
@@ -405,7 +407,15 @@ class BackupRun {
   std::optional<Error> omission_;
 };
 
+bool IsLostSnapshot(const Error& error) { return error.Detail("snapshot_lost") == "true"; }
+
+std::string AdviceAfterLostSnapshot(const Error& error) {
+  return absl::StrCat("if quorumctl doctor finds the snapshot on no replica, ",
+                      LostSnapshotAdvice(error.Detail("topic")));
+}
+
 std::string AdviceAfterCopy(const Error& error, const Backup& command) {
+  if (IsLostSnapshot(error)) return AdviceAfterLostSnapshot(error);
   if (command.advice.has_value()) return *command.advice;
   switch (error.reason) {
     case v1::ERROR_REASON_TOPIC_REPLACED:
@@ -473,7 +483,10 @@ ExitCode CopyTopics(const Backup& command, const Session& session) {
     TellTopic("saved", topic, manifest.value(), session);
   WarnOfGaps(manifest.value(), session);
   const std::optional<Error>& omission = run.omission();
-  return omission.has_value() ? session.GiveUp(what, *omission, kRerunAdvice) : ExitCode::kDone;
+  if (!omission.has_value()) return ExitCode::kDone;
+  return session.GiveUp(
+      what, *omission,
+      IsLostSnapshot(*omission) ? AdviceAfterLostSnapshot(*omission) : kRerunAdvice);
 }
 
 }  // namespace quorum::client::quorumctl

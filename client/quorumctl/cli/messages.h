@@ -21,6 +21,16 @@ inline std::string Coloured(const std::string& text, Colour colour, bool on) {
   return absl::StrCat(colour == Colour::kRed ? "\033[31m" : "\033[33m", text, "\033[0m");
 }
 
+// For a partition whose snapshot no replica has.
+inline std::string LostSnapshotAdvice(const std::string& topic) {
+  return absl::StrCat(
+      "stop no node, because its memory may hold the last copy of the keys. Save them "
+      "with quorumctl list ",
+      topic,
+      " -o json, then create the topic again and use "
+      "quorumctl import; a topic without keys needs a backup");
+}
+
 // Makes a sentence safe for one line of a terminal, whichever parts of it come from a user or a
 // server. Each word is escaped and truncated by text::Shown. Backslashes stay, so that a part which
 // is escaped already does not change.

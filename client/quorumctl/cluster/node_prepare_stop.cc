@@ -15,6 +15,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/bootstrap.h"
 #include "client/quorumctl/cli/handshake.h"
+#include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/node_views.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/cli/waiting.h"
@@ -106,7 +107,7 @@ class StopPreparation {
     bool may_stop = false;
     std::string why;
     std::vector<std::string> partitions = {};
-    const char* advice = "bring back the missing nodes; quorumctl status shows them";
+    std::string advice = "bring back the missing nodes; quorumctl status shows them";
   };
 
   Step Look() {
@@ -132,13 +133,9 @@ class StopPreparation {
       return {true, "it does not run"};
     }
     if (!Notify("wanted")) return Silent();
-    if (!address_.empty() && HasLostVitalFiles(address_, self_, session_.options)) {
+    if (std::optional<Step> refusal = KeepLastCopy()) {
       silent_since_.reset();
-      return {
-          false,
-          "it has lost files of its data directory, and cannot start again",
-          {},
-          "run quorumctl backup; then stop the node without this command, and replace its disk"};
+      return *std::move(refusal);
     }
     Result<std::vector<StatusRow>> rows = ReadRows(session_.admin, {}, waiting_.Call());
     if (!rows.ok()) return Failed(rows.error());
@@ -157,6 +154,28 @@ class StopPreparation {
     silent_since_.reset();
     if (verdict.drain && !own->draining()) BeginOwnDrain();
     return {verdict.partitions.empty(), verdict.why, verdict.partitions};
+  }
+
+  // Refuses the stop of a process that may hold data which no disk has.
+  std::optional<Step> KeepLastCopy() const {
+    if (address_.empty()) return std::nullopt;
+    const v1::DescribeNodeResponse report = ReportOfNode(address_, self_, session_.options);
+    if (report.lost_vital_file_count() > 0) {
+      return Step{
+          false,
+          "it has lost files of its data directory, and cannot start again",
+          {},
+          "run quorumctl backup; then stop the node without this command, and replace its disk"};
+    }
+    for (const auto& lost : report.lost_snapshots()) {
+      if (!lost.has_keys()) continue;
+      const std::string name = PartitionName{lost.topic(), lost.partition()}.ToString();
+      return Step{false,
+                  absl::StrCat("it has lost the snapshot of ", name),
+                  {name},
+                  "unless a peer replaces the snapshot, " + LostSnapshotAdvice(lost.topic())};
+    }
+    return std::nullopt;
   }
 
   // Sets the notice by a call, or else through the page. Returns false if neither is answered.

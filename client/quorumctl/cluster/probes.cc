@@ -137,9 +137,10 @@ PeerStopView AskPeers(const ClusterDescription& cluster, int32_t self,
   return around;
 }
 
-bool HasLostVitalFiles(const std::string& address, int32_t node, const ClientOptions& options) {
+v1::DescribeNodeResponse ReportOfNode(const std::string& address, int32_t node,
+                                      const ClientOptions& options) {
   const auto report = NodeBehind(FreshChannel(address, options.credentials.get()));
-  return report.node_id() == node && report.lost_vital_file_count() > 0;
+  return report.node_id() == node ? report : v1::DescribeNodeResponse();
 }
 
 NoticeResult SetStopNotice(const std::string& http, const std::string& stage) {

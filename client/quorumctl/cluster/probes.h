@@ -24,8 +24,9 @@ namespace quorum::client::quorumctl {
 PeerStopView AskPeers(const ClusterDescription& cluster, int32_t self,
                       const ClientOptions& options);
 
-// Whether `node` answers at `address` that it has lost files which its next start needs.
-bool HasLostVitalFiles(const std::string& address, int32_t node, const ClientOptions& options);
+// Returns an empty report unless that node answers at the address.
+v1::DescribeNodeResponse ReportOfNode(const std::string& address, int32_t node,
+                                      const ClientOptions& options);
 
 // Sets the stop notice of the node whose HTTP port is `http`. `stage` is none, wanted or begun.
 enum class NoticeResult { kYes, kUnsupported, kDenied, kRefused, kSilent };

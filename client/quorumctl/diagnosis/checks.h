@@ -47,6 +47,7 @@ void CheckLargePackets(const Survey& survey, Findings* found);
 void CheckPacketLoss(const Survey& survey, Findings* found);
 
 // checks_of_partitions.cc
+void CheckSnapshots(const Survey& survey, Findings* found);
 void CheckPartitions(const Survey& survey, Findings* found);
 void CheckReplication(const Survey& survey, Findings* found);
 void CheckLogTimes(const Survey& survey, Findings* found);

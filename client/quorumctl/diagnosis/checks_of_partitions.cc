@@ -4,10 +4,12 @@
 #include <chrono>
 #include <cstddef>
 #include <map>
+#include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/diagnosis/checks.h"
 
 namespace quorum::client::quorumctl {
@@ -126,6 +128,36 @@ std::vector<int32_t> SpreadOverRacks(const std::vector<int32_t>& voters,
 }
 
 }  // namespace
+
+// While one voter has the snapshot, the others download it by themselves.
+void CheckSnapshots(const Survey& survey, Findings* found) {
+  std::map<std::pair<std::string, uint32_t>, std::set<int32_t>> losers;
+  for (const SurveyedNode& node : survey.nodes) {
+    if (!node.report.has_value()) continue;
+    for (const auto& lost : node.report->lost_snapshots()) {
+      losers[{lost.topic(), lost.partition()}].insert(node.entry.node_id());
+    }
+  }
+  std::map<std::string, std::vector<PartitionName>> by_topic;
+  for (const StatusRow& row : survey.partitions) {
+    const auto nodes = losers.find({row.partition.topic, row.partition.index});
+    const auto& voters = row.quorum.current_voters();
+    if (nodes == losers.end() || voters.empty()) continue;
+    const auto has_lost = [&](const auto& voter) {
+      return nodes->second.count(voter.node_id()) > 0;
+    };
+    if (std::all_of(voters.begin(), voters.end(), has_lost)) {
+      by_topic[row.partition.topic].push_back(row.partition);
+    }
+  }
+  for (const auto& [topic, partitions] : by_topic) {
+    AddFinding(found, Severity::kCritical, "partitions",
+               "no replica has the snapshot of " + PartitionsNamed(partitions))
+        .Advise(LostSnapshotAdvice(topic), absl::StrCat("quorumctl list ", topic, " -o json"),
+                "Files of the data directory are lost")
+        .partitions = partitions;
+  }
+}
 
 void CheckPartitions(const Survey& survey, Findings* found) {
   if (survey.partitions_error.has_value()) return CheckWithoutList(survey, found);

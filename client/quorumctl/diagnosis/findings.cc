@@ -18,8 +18,8 @@ std::vector<Finding> Diagnose(const Survey& survey) {
   for (const auto check :
        {CheckReachability, CheckLinks, CheckLargePackets, CheckPacketLoss, CheckDiskSpace,
         CheckKeyTables, CheckLeases, CheckFsyncs, CheckCertificates, CheckClocks, CheckLogTimes,
-        CheckVersions, CheckPartitions, CheckReplication, CheckRacks, CheckReadiness,
-        CheckRestoredDisks}) {
+        CheckVersions, CheckSnapshots, CheckPartitions, CheckReplication, CheckRacks,
+        CheckReadiness, CheckRestoredDisks}) {
     check(survey, &found);
   }
   std::stable_sort(found.begin(), found.end(),

@@ -49,6 +49,8 @@ KeyService::KeyService(const std::shared_ptr<KeyTables>& tables)
 
 void KeyService::Start() { writes_->expiry->Start(); }
 
+bool KeyService::IsLoaded(PartitionId partition) const { return tables_->IsLoaded(partition); }
+
 bool KeyService::IsLoading(PartitionId partition) const { return tables_->IsLoading(partition); }
 
 KeyStats KeyService::stats() const {

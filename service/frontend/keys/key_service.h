@@ -24,7 +24,8 @@ class KeyService : public ClientService {
   // Begins to expire keys. That ends when the node shuts down.
   void Start();
   KeyStats stats() const;
-  // See KeyTables::IsLoading.
+  // See KeyTables.
+  bool IsLoaded(PartitionId partition) const;
   bool IsLoading(PartitionId partition) const;
   TxnParts& writes() { return *writes_; }
 

@@ -106,6 +106,12 @@ bool KeyTables::Has(PartitionId partition) const {
   return found != entries_.end() && found->second.table != nullptr;
 }
 
+bool KeyTables::IsLoaded(PartitionId partition) const {
+  MutexLock lock(&mutex_);
+  const auto found = entries_.find(partition);
+  return found != entries_.end() && found->second.loaded;
+}
+
 bool KeyTables::IsLoading(PartitionId partition) const {
   MutexLock lock(&mutex_);
   const auto found = entries_.find(partition);

@@ -75,6 +75,8 @@ class KeyTables final : public TableRefresh::Owner, public std::enable_shared_fr
   void Read(const std::string& topic, const FoundPartition& partition, TableRequest request);
   // Whether the table is loaded, or being loaded.
   bool Has(PartitionId partition) const;
+  // Whether the table is loaded.
+  bool IsLoaded(PartitionId partition) const;
   // Whether a load is under way that takes long enough to need a slot.
   bool IsLoading(PartitionId partition) const;
   // The error for a new or larger key in a partition with leases, if it has no room. Call this from

@@ -50,8 +50,13 @@ CallError ReplicaFailed() {
                    "this node cannot serve its replica of the partition");
 }
 
-// For a replica that loads a snapshot, is being rebuilt, or lacks its image.
+// For a replica that loads a snapshot, or is being rebuilt.
 CallError ReplicaLoading() { return Behind("is loading a snapshot"); }
+
+CallError SnapshotLost() {
+  return Behind("has lost its snapshot, and is loading a copy if a peer has one")
+      .With("snapshot_lost", "true");
+}
 
 // Returns null if the records cannot be turned into text.
 std::shared_ptr<const TailMessage> RecordsMessage(const grpc::ByteBuffer& records, bool as_text,
@@ -91,7 +96,7 @@ Action Reader::On(const Described& event) {
   if (HasEpochChanged()) return SendProgress();
   if (plan_.phase() == Phase::kImage) return ReadImage();
   // The status does not show when a lost image is back, so the stream must try again.
-  if (plan_.StayIn(replica.image)) return LeaveOrHold(ReplicaLoading(), Action::kRetry);
+  if (plan_.StayIn(replica.image)) return LeaveOrHold(SnapshotLost(), Action::kRetry);
   return Reset(replica);
 }
 

@@ -71,6 +71,7 @@ struct NodeStats {
   storage::DiskSpace disk_space;
   shard::DiskRoom disk_room = shard::DiskRoom::kPlenty;
   uint64_t lost_vital_files = 0;
+  std::vector<LostSnapshot> lost_snapshots;
   Duration silence_timeout = Duration::zero();
   // See DiskSpaceMonitor::low_water_mark.
   uint64_t disk_low_water_mark = 0;

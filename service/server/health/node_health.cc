@@ -27,6 +27,14 @@ std::string JudgeStop(const HealthInputs& inputs) {
     return "files of the data directory are lost, so this process may hold the last copy of its "
            "records; run `quorumctl backup` first";
   }
+  for (const LostSnapshot& lost : inputs.lost_snapshots) {
+    if (!lost.has_keys) continue;
+    return absl::StrCat("the snapshot of ", lost.topic, ":", lost.index,
+                        " is lost, so this process may hold the last copy of its keys; unless a "
+                        "peer replaces it, save them with `quorumctl list ",
+                        lost.topic,
+                        " -o json`, then create the topic again and use `quorumctl import`");
+  }
   if (!inputs.margin.has_value()) return kMarginUnknown;
   if (inputs.margin->rests_on_this == 0) return "";
   return absl::StrCat("partitions that lose their majority when this node stops: ",

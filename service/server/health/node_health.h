@@ -88,6 +88,7 @@ struct HealthInputs {
   // See FileWatch.
   std::vector<std::string> lost_vital_files;
   std::vector<std::string> lost_record_files;
+  std::vector<LostSnapshot> lost_snapshots;
   // The faults of this node, one sentence each. A node with a fault is not ready.
   std::vector<std::string> faults;
   // The number of partitions that would lose their majority with one more node. `assigned` counts

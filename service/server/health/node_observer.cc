@@ -238,6 +238,12 @@ void NodeObserver::OnHistoryLost(PartitionId partition, shard::HistoryLoss cause
 void NodeObserver::OnDownloaded(size_t bytes) { Add(&stats_.downloaded_bytes, bytes); }
 
 void NodeObserver::OnAlarm(PartitionId partition, shard::Alarm alarm, const std::string& text) {
+  if (alarm == shard::Alarm::kImageMissing) {
+    lost_images_.Update([&](std::set<PartitionId>* lost) {
+      lost->erase(partition);
+      if (!text.empty()) lost->insert(partition);
+    });
+  }
   for (size_t i = 0; i < kAlarms.size(); ++i) {
     if (kAlarms[i].first != alarm) continue;
     const char* name = kAlarms[i].second;

@@ -74,6 +74,9 @@ class NodeObserver : public shard::ShardObserver {
   // class may not know the names of their topics yet when a process starts. Any thread.
   std::vector<QuarantinedReplica> Quarantined() const { return quarantined_.Get(); }
 
+  // The replicas with the alarm kImageMissing. Any thread.
+  std::set<PartitionId> LostImages() const { return lost_images_.Get(); }
+
   // A plan that waits for one reason for this long gets a line in the log.
   static constexpr Duration kPlanPatience = std::chrono::seconds(10);
   struct WaitingPlan {
@@ -124,6 +127,7 @@ class NodeObserver : public shard::ShardObserver {
   };
   absl::flat_hash_map<PartitionId, PreVotes> pre_votes_;
   Board<std::vector<QuarantinedReplica>> quarantined_;
+  Board<std::set<PartitionId>> lost_images_;
   // The alarms that are up, by their index in kAlarms. Bounded by the replicas of the shard.
   std::set<std::pair<PartitionId, size_t>> alarms_;
   // Why each plan waits, and since when; kNever once it is logged.

@@ -91,6 +91,18 @@ void ReportCredentials(const CredentialStats& credentials, NodeAnswer* report) {
   }
 }
 
+void ReportLosses(const NodeStats& stats, NodeAnswer* report) {
+  constexpr int kLostSnapshotsMax = 1'000;
+  report->set_lost_vital_file_count(stats.lost_vital_files);
+  for (const LostSnapshot& lost : stats.lost_snapshots) {
+    if (report->lost_snapshots_size() == kLostSnapshotsMax) break;
+    NodeAnswer::LostSnapshot& entry = *report->add_lost_snapshots();
+    entry.set_topic(lost.topic);
+    entry.set_partition(lost.index);
+    entry.set_has_keys(lost.has_keys);
+  }
+}
+
 }  // namespace
 
 v1::DescribeNodeResponse NodeReport(const NodeStats& stats) {
@@ -108,7 +120,7 @@ v1::DescribeNodeResponse NodeReport(const NodeStats& stats) {
     }
     if (report.not_ready_reasons().empty()) report.add_not_ready_reasons("the node is starting");
   }
-  report.set_lost_vital_file_count(stats.lost_vital_files);
+  ReportLosses(stats, &report);
   for (const auto& [topic, index] : stats.full_producer_tables) {
     if (report.full_producer_tables_size() == 100) break;
     report.add_full_producer_tables(absl::StrCat(topic, ":", index));

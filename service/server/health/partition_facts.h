@@ -46,6 +46,14 @@ struct QuarantinedReplica {
   std::string reason;
 };
 
+// A replica whose snapshot is missing or corrupt.
+struct LostSnapshot {
+  std::string topic;
+  uint32_t index = 0;
+  // This process has the partition's key table, which may be the last copy.
+  bool has_keys = false;
+};
+
 template <typename T>
 class Board {
  public:

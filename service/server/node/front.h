@@ -83,7 +83,8 @@ class Front {
 
   // Adds the calls, their errors and memory, and the credentials.
   NodeStats AddStats(NodeStats stats) const;
-  // Any thread may call it.
+  // Any thread may call these two.
+  bool HasKeys(PartitionId partition) const { return key_service_.IsLoaded(partition); }
   bool LoadsKeys(PartitionId partition) const { return key_service_.IsLoading(partition); }
 
   // Takes no new calls, and ends the streams. Unary calls of clients get up to `grace` to finish.

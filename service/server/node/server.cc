@@ -115,6 +115,7 @@ struct Server::Node {
   void HandOver(StopGuard* guard);
   [[noreturn]] void GiveUpStop() const;
   NodeStats Stats() const;
+  std::vector<LostSnapshot> LostSnapshots() const;
 
   const storage::NodeIdentity& identity() const { return store_state.node; }
   ReplicaKey self() const { return identity().key(); }
@@ -410,6 +411,14 @@ void Server::Node::TellGrowth() {
   founding.SetGrowth(alone ? Growth::kAlone : Growth::kHasObservers);
 }
 
+std::vector<LostSnapshot> Server::Node::LostSnapshots() const {
+  std::vector<LostSnapshot> lost;
+  for (const PartitionId id : shards->LostImages()) {
+    lost.push_back({NameTopic(id.topic), id.index, front != nullptr && front->HasKeys(id)});
+  }
+  return lost;
+}
+
 void Server::Node::UpdateHealth() {
   HealthInputs inputs;
   const MonoTime now = clock.Now();
@@ -428,6 +437,7 @@ void Server::Node::UpdateHealth() {
   inputs.draining = draining;
   inputs.lost_vital_files = files->lost_vital();
   inputs.lost_record_files = files->lost_records();
+  inputs.lost_snapshots = LostSnapshots();
   inputs.disk_full = disk_space->room() == shard::DiskRoom::kNone;
   if (!health_watch->Update(std::move(inputs))) return;
   const auto after = std::chrono::duration_cast<std::chrono::milliseconds>(now - started);
@@ -486,6 +496,7 @@ NodeStats Server::Node::Stats() const {
   stats.compaction_reserve = disk_space->largest_fold();
   stats.disk_use = files->disk_use();
   stats.lost_vital_files = files->lost_vital().size();
+  stats.lost_snapshots = LostSnapshots();
   const Census census = shards->census();
   stats.uncompacted_bytes = census.uncompacted;
   for (const PartitionId id : census.full_producer_tables) {

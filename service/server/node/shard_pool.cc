@@ -162,6 +162,12 @@ std::vector<QuarantinedReplica> ShardPool::Quarantined() const {
   return all;
 }
 
+std::set<PartitionId> ShardPool::LostImages() const {
+  std::set<PartitionId> all;
+  for (const auto& runner : runners_) all.merge(runner->observer.LostImages());
+  return all;
+}
+
 std::vector<PartitionFacts> ShardPool::facts() const {
   std::vector<PartitionFacts> all;
   if (replica_count() > parts_.facts_max) return all;

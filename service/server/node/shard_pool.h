@@ -17,6 +17,7 @@
 #include <cstddef>
 #include <functional>
 #include <memory>
+#include <set>
 #include <vector>
 
 #include "service/base/cluster/known_starts.h"
@@ -93,6 +94,7 @@ class ShardPool : public shard::ShardDirectory {
   void AskForCensus(MonoTime event);
   // Replicas that are quarantined now.
   std::vector<QuarantinedReplica> Quarantined() const;
+  std::set<PartitionId> LostImages() const;
   // The facts of every replica, from the census. Empty if there are too many replicas.
   std::vector<PartitionFacts> facts() const;
   // The time since the newest round of the slowest shard began. About a second if the node is idle.

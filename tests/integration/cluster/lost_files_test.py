@@ -244,6 +244,28 @@ class AllThreeTest(EveryKind, LostFilesCase):
             wait_until("the image is missed", lambda node=node: "image_missing" in self.log(node))
         self.assert_has_all_keys()
 
+    def test_a_node_may_not_stop_while_it_has_the_last_copy_of_the_keys(self):
+        self.make_image()
+        self.assert_has_all_keys()
+        self.delete(IMAGES)
+        for node in self.victims:
+            self.cluster.await_page(node, "stoppable", 503, "quorumctl list cfg -o json")
+        refused = self.ctl(
+            f"node prepare-stop 1 --http={self.cluster.http_addresses[1]} --timeout=3s", 1)
+        self.assertIn("quorumctl list cfg -o json", refused.stderr)
+        findings = self.ctl("doctor", 10).stdout
+        self.assertRegex(findings, r"(?i)critical.*no replica has the snapshot")
+        failed = self.ctl(f"backup cfg --to={self.root}/backup --timeout=3s", None)
+        self.assertIn("quorumctl list cfg -o json", failed.stderr)
+        saved = self.ctl("list cfg -o json").stdout
+        # A process without the keys must not block the restarts that other topics need.
+        self.crash()
+        self.cluster.await_page(1, "stoppable")
+        self.ctl("topic delete cfg --yes")
+        self.ctl("topic create cfg --keys")
+        self.ctl("import cfg -", stdin=saved)
+        self.assert_has_all_keys()
+
     def test_a_backup_saves_a_wiped_directory_with_tables_and_blob_files(self):
         self.crash()
         self.put("unflushed")
