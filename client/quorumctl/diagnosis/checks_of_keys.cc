@@ -57,12 +57,15 @@ void CheckKeyTables(const Survey& survey, Findings* found) {
   for (const SurveyedNode& node : survey.nodes) {
     if (!node.report.has_value()) continue;
     if (const auto& full = node.report->full_producer_tables(); !full.empty()) {
-      AddFinding(found, Severity::kWarning, "room",
+      // Each run of a script takes an id, so this may last, and no script can avoid it.
+      AddFinding(found, Severity::kNote, "room",
                  absl::StrCat("the producer table of ", absl::StrJoin(full, ", "),
                               " is full, so each new producer id evicts the longest idle one"),
                  {node.entry.node_id()})
-          .Advise("keep clients open for longer, or let short-lived ones call Put without a stamp",
-                  "quorumctl quorum describe " + full[0], kKeysHeading);
+          .Advise(
+              "keep named producers that may be idle out of partitions that scripts or short-lived "
+              "clients write",
+              "quorumctl quorum describe " + full[0], kKeysHeading);
     }
     const v1::DescribeNodeResponse::KeyTables& tables = node.report->key_tables();
     const auto size = static_cast<double>(tables.size_bytes());

@@ -3,6 +3,7 @@
 usage: key_commit_test.py QUORUMD QUORUMCTL
 """
 
+import json
 import threading
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
@@ -180,6 +181,8 @@ class FailoverTest(KeyCase):
         fill_producer_table(nodes[0].channel, "crowded")
         wait_until("doctor names the table", lambda: "producer table of crowded:0" in self.ctl(
             "doctor", None).stdout, pause=1)
+        self.assertEqual([finding["severity"] for finding in self.json("doctor", None)["findings"]
+                          if "producer table" in finding["summary"]], ["note"])
         self.check_burst_at_a_frozen_leader(nodes, 30)
 
 
