@@ -249,6 +249,7 @@ std::optional<Duration> CallFlow::DelayAfter(const Error& error) {
   // All given addresses lead to another cluster (Unreached).
   if (state_ == State::kConnecting && error.origin == Error::Origin::kServer) return std::nullopt;
   if (settings_.repeats_only_refusals && unproven_) return std::nullopt;
+  if (settings_.is_final && settings_.is_final(error)) return std::nullopt;
   const bool refused_token = error.reason == v1::ERROR_REASON_UNAUTHENTICATED;
   const bool expired_token = error.reason == v1::ERROR_REASON_CREDENTIAL_EXPIRED;
   Credentials* const credentials = core_.options.credentials.get();

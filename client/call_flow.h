@@ -55,6 +55,8 @@ struct CallSettings {
   bool may_transfer = false;
   // No attempt follows an error that fails ProvesRefusal.
   bool repeats_only_refusals = false;
+  // No attempt follows an error for which this returns true. May be empty.
+  std::function<bool(const Error&)> is_final = nullptr;
 };
 
 class CallFlow : public std::enable_shared_from_this<CallFlow> {

@@ -54,12 +54,24 @@ class CommitSlots {
     return now < shortage_end_;
   }
 
+  // A node has answered that it has no id. For a while, no write asks for one.
+  void NoteEmptyStock(MonoTime now) {
+    MutexLock lock(&mutex_);
+    empty_stock_end_ = now + kShortageTime;
+  }
+
+  bool IsStockEmpty(MonoTime now) {
+    MutexLock lock(&mutex_);
+    return now < empty_stock_end_;
+  }
+
  private:
   static constexpr Duration kShortageTime = std::chrono::seconds(30);
 
   Mutex mutex_;
   std::vector<Slot> free_ ABSL_GUARDED_BY(mutex_);
   MonoTime shortage_end_ ABSL_GUARDED_BY(mutex_) = MonoTime::min();
+  MonoTime empty_stock_end_ ABSL_GUARDED_BY(mutex_) = MonoTime::min();
 };
 
 }  // namespace quorum::client

@@ -18,6 +18,8 @@ namespace {
 constexpr char kTxnMethod[] = "/quorum.v1.KeyService/Txn";
 // A write gets a new stamp if its topic was replaced, or if somebody else has used its id.
 constexpr int kStampsMax = 3;
+// A node without producer ids waits so long for the controller, which a write does not need.
+constexpr Duration kIdWaitMax = std::chrono::seconds(1);
 
 template <typename Request, typename Response>
 typename UnaryCall<Request, Response>::Steps StepsOfMethod(
@@ -50,17 +52,33 @@ Error AsUnwritten(Error error) {
   return error;
 }
 
+// Whether a node has answered that it could get no producer id in time.
+bool ShowsEmptyStock(const Error& error) {
+  return error.origin == Error::Origin::kServer &&
+         (error.reason == v1::ERROR_REASON_LEADER_NOT_AVAILABLE ||
+          error.reason == v1::ERROR_REASON_REQUEST_TIMED_OUT ||
+          error.reason == v1::ERROR_REASON_COMMIT_UNKNOWN);
+}
+
 std::optional<CommitSlots::Slot> TakeCommitSlot(const std::shared_ptr<ClientCore>& core,
                                                 CallOptions options, Duration time_max) {
   if (auto slot = core->commit_slots.Take()) return slot;
+  if (core->commit_slots.IsStockEmpty(core->clock.Now())) return std::nullopt;
   const bool is_lease = time_max < KeyCalls::kNoStepMax;
   if (is_lease && core->commit_slots.HasShortage(core->clock.Now())) return std::nullopt;
   // The write can do without an id, so it keeps half of its time.
   options.timeout = std::min<Duration>(options.timeout / 2, time_max);
   auto steps = StepsOf<v1::InitProducerRequest, v1::InitProducerResponse>();
-  steps.set_timeout = &SetTimeout<v1::InitProducerRequest>;
+  steps.set_timeout = [](v1::InitProducerRequest* request, Duration timeout) {
+    SetTimeout(request, std::min(timeout, kIdWaitMax));
+  };
+  CallSettings settings{CallKind::kIdempotent, std::nullopt, options};
+  settings.is_final = &ShowsEmptyStock;
   const auto result = Call<v1::InitProducerRequest, v1::InitProducerResponse>(
-      core, {CallKind::kIdempotent, std::nullopt, options}, {}, std::move(steps));
+      core, std::move(settings), {}, std::move(steps));
+  if (!result.ok() && ShowsEmptyStock(result.error())) {
+    core->commit_slots.NoteEmptyStock(core->clock.Now());
+  }
   if (!result.ok() || !result.value().has_producer_id()) {
     if (is_lease) core->commit_slots.NoteShortage(core->clock.Now());
     return std::nullopt;

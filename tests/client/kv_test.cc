@@ -194,6 +194,20 @@ TEST_F(KVTest, AfterAVainWaitForAnId_LeasesTakeOnlyAFreeOne) {
                                                         std::chrono::seconds(30)));
 }
 
+TEST_F(KVTest, NodeWithoutIds_IsAskedOnceAndForOneSecond) {
+  node_.init_producer.Always(FailWith({google::rpc::UNAVAILABLE, "LEADER_NOT_AVAILABLE"}));
+  for (int i = 0; i < 3; ++i) ASSERT_TRUE(kv_.Put("k", "v").ok());
+  ASSERT_EQ(node_.init_producer.requests().size(), 1u);
+  EXPECT_EQ(node_.init_producer.requests()[0].timeout().seconds(), 1);
+  EXPECT_EQ(Stamps(), "");
+}
+
+TEST_F(KVTest, NoAnswerAboutAnId_LetsNoWriteGoWithoutOne) {
+  node_.init_producer.Then(FailWith(grpc::StatusCode::UNAVAILABLE));
+  ASSERT_TRUE(kv_.Put("k", "v").ok());
+  EXPECT_EQ(Stamps(), "100.0 ");
+}
+
 TEST_F(KVTest, ShortLivedWrite_TakesNoIdAndIsNotRepeatedWithoutARefusal) {
   node_.txn.Then(FailWith({google::rpc::UNAVAILABLE, "SHUTTING_DOWN"}));
   KVOptions options;

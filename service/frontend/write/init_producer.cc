@@ -151,6 +151,14 @@ void RefillIds(ClientParts& parts, const std::shared_ptr<void>& hold, MonoTime f
 
 grpc::Status NoProducerIds(const grpc::Status& status) {
   google::rpc::Status error = RpcStatusOf(status);
+  // The controller has not answered. Without a reason, the client would blame this node for that.
+  if (status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED && !ErrorInfoOf(error)) {
+    return CallError(
+               v1::ERROR_REASON_REQUEST_TIMED_OUT,
+               "this node has no producer ids left, and the controller, which allocates them, "
+               "has not answered in time: retry, or use another node")
+        .ToGrpc();
+  }
   if (!HasReason(error, v1::ERROR_REASON_LEADER_NOT_AVAILABLE)) return status;
   error.set_message(
       "this node has no producer ids left, and the metadata log, which allocates them, has no "

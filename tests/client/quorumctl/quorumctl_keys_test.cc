@@ -46,19 +46,20 @@ TEST_F(KeyVerbsTest, DryRunThatLosesItsListHalfway_PrintsEachKeyOnce) {
   EXPECT_TRUE(node_.txn.requests().empty());
 }
 
-TEST_F(KeyVerbsTest, PutWithATtl_WaitsASixthOfItForAProducerIdUnlessItHasACondition) {
+TEST_F(KeyVerbsTest, Put_WaitsASecondForAProducerIdOrASixthOfItsTtlIfItHasNoCondition) {
   SetAnswer(node_.get_key, v1::GetKeyResponse());
   v1::TxnResponse written;
   written.add_entries();
   SetAnswer(node_.txn, written);
   SetAnswer(node_.init_producer, v1::InitProducerResponse());
-  EXPECT_EQ(Run({"put", "live", "k", "v", "--ttl=18s", "--topic-id=7"}).code, ExitCode::kDone);
-  EXPECT_EQ(Run({"put", "live", "k", "v", "--ttl=18s", "--topic-id=7", "--if-absent"}).code,
+  EXPECT_EQ(Run({"put", "live", "k", "v", "--ttl=3s", "--topic-id=7"}).code, ExitCode::kDone);
+  EXPECT_EQ(Run({"put", "live", "k", "v", "--ttl=3s", "--topic-id=7", "--if-absent"}).code,
             ExitCode::kDone);
   const auto asked = node_.init_producer.requests();
   ASSERT_EQ(asked.size(), 2u);
-  EXPECT_LE(asked[0].timeout().seconds(), 3);
-  EXPECT_GT(asked[1].timeout().seconds(), 3);
+  EXPECT_EQ(asked[0].timeout().seconds(), 0);
+  EXPECT_LE(asked[0].timeout().nanos(), 500'000'000);
+  EXPECT_EQ(asked[1].timeout().seconds(), 1);
 }
 
 TEST_F(KeyVerbsTest, Lock_NamesTheHolderOnlyAtATerminal) {
