@@ -49,6 +49,10 @@ void Router::Describe(HostedReplica& hosted, const DescribeCall& call) {
   description.image_epoch = EpochOfImage(ExposedLogOf(replica), description.image);
   const PointState* start = hosted.points().start().state.get();
   description.log_bytes = hosted.log.derived.BytesAbove(start);
+  const std::vector<SharedPoint>& points = hosted.points().above_start();
+  description.oldest_segment_bytes =
+      *description.log_bytes -
+      (points.empty() ? 0 : hosted.log.derived.BytesAbove(points.front().get()));
   // An estimate covers only batches below the first point, so a trim removes it.
   description.log_bytes_estimated =
       start == nullptr && hosted.log.derived.producers().summary().bytes_estimated;

@@ -10,6 +10,7 @@
 
 #include "service/shard/router.h"
 #include "service/shard/snapshots/lag_budget.h"
+#include "service/shard/snapshots/retention.h"
 
 namespace quorum::shard {
 
@@ -93,7 +94,7 @@ void Router::OnCatalogView(const CatalogViewCall& call) {
 }
 
 void Router::PlanUpkeep(const HostedReplica& hosted) {
-  if (hosted.policy.kind != CleanupPolicy::Kind::kNone || hosted.points().Newest() != nullptr ||
+  if (hosted.points().Newest() != nullptr || NeedsFirstPoint(hosted) ||
       hosted.replica.loading().has_value() || hosted.replica.quarantine().has_value() ||
       plans_.NeedsLook(hosted)) {
     agenda_.LookNow(hosted.id);

@@ -77,6 +77,8 @@ TEST_F(Retention, TheSizeOfALogWithoutAPolicyIsExactAfterARestart) {
 }
 
 TEST_F(Retention, TheSizeOfAnOlderLogStaysAnEstimateUntilItIsTrimmed) {
+  // An older log has no point.
+  policy_.segment_bytes = 1'000 * kSegmentBytes;
   Begin(Kind::kNone);
   for (const uint32_t level : {kLevelOfLogBytes - 1, kLevelOfLogBytes}) {
     view_.format_level = level;
@@ -89,7 +91,7 @@ TEST_F(Retention, TheSizeOfAnOlderLogStaysAnEstimateUntilItIsTrimmed) {
     EXPECT_EQ(Describe(3).log_bytes == before, level == kLevelOfLogBytes);
   }
   policy_.kind = Kind::kDelete;
-  policy_.retention_bytes = kSegmentBytes;
+  policy_.retention_bytes = policy_.segment_bytes = kSegmentBytes;
   TellSettings();
   Fill(50);
   ExpectInStep(3);
@@ -232,11 +234,14 @@ TEST_F(Retention, C170_C190_NoPointIsWrittenBelowItsLevel) {
   EXPECT_GT(Start(2), Offset(52));
 }
 
-TEST_F(Retention, C170_APartitionWithoutAPolicyGetsNoPoint) {
+TEST_F(Retention, C170_APartitionWithoutAPolicyKeepsItsStart) {
   Begin(Kind::kNone);
   Fill(50);
+  Wait(kMinute);
+  const Offset end = End(1);
   EXPECT_EQ(Trim(Offset(10)).refusal, StartRefusal::kWrongPolicy);
-  EXPECT_EQ(End(1), Offset(52));
+  EXPECT_EQ(End(1), end);
+  EXPECT_EQ(Start(1), Offset(0));
 }
 
 TEST_F(Retention, C170_BUG113_ATrimThatCannotMoveTheStartWritesNothing) {

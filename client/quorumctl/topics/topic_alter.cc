@@ -151,6 +151,7 @@ struct TopicAlter : Command {
   ExitCode Finish(const Result<Topic>& result, const Session& session) const {
     if (!result.ok()) return FailSettings("alter", name, result.error(), config, session);
     const Topic& topic = result.value();
+    WarnOfOldSegments(topic, config, session);
     const std::string counts = absl::StrCat(": partitions ", topic.partition_count(), ", replicas ",
                                             topic.replica_count());
     return session.Done(ToJson(topic),

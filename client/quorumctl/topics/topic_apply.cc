@@ -14,6 +14,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/cli/waiting.h"
+#include "client/quorumctl/topics/topic_settings.h"
 #include "client/quorumctl/topics/topics_file.h"
 
 namespace quorum::client::quorumctl {
@@ -153,6 +154,7 @@ class TopicApplication {
                   : session_.admin.AlterTopic(spec.name, spec.config, {}, waiting_.Call());
       changed_ = changed_ || topic.ok() || MayHaveHappened(topic.error());
       if (!topic.ok()) return ObstacleOf(CallKind::kChange, spec.name, topic.error());
+      if (!creates) WarnOfOldSegments(topic.value(), spec.config, session_);
       if (creates && !spec.replicas.has_value() && topic.value().replica_count() < 3) {
         session_.Warn(absl::StrCat("fewer than three nodes are live, so ", spec.name, " has only ",
                                    topic.value().replica_count(),

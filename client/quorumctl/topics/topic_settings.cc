@@ -6,7 +6,10 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "client/quorumctl/cli/disk_space.h"
+#include "client/quorumctl/cli/messages.h"
 #include "service/base/text/quantities.h"
 
 namespace quorum::client::quorumctl {
@@ -71,6 +74,39 @@ ExitCode FailSettings(const std::string& action, const std::string& topic, const
   return session.Report(
       absl::StrCat(action, " topic ", topic), error, code, "quorumctl topic describe " + topic,
       error.reason == v1::ERROR_REASON_INVALID_REQUEST ? UnitAdvice(settings) : "");
+}
+
+void WarnOfOldSegments(const Topic& topic, const TopicConfig& settings, const Session& session) {
+  const auto has = [&settings](const char* name) { return settings.count(name) > 0; };
+  const auto policy = topic.config().find("cleanup.policy");
+  const auto segment = topic.config().find("segment.bytes");
+  int64_t segment_bytes = 0;
+  if (!(has("cleanup.policy") || has("retention.ms") || has("retention.bytes")) ||
+      policy == topic.config().end() || policy->second != "delete" ||
+      segment == topic.config().end() || !absl::SimpleAtoi(segment->second, &segment_bytes)) {
+    return;
+  }
+  PartitionName largest{topic.name(), 0};
+  int64_t most = 0;
+  for (const PartitionQuorum& quorum : SizedPartitions(topic.name(), session)) {
+    // An older node does not tell, and has written no point without a policy.
+    const bool is_known = quorum.has_oldest_segment_bytes();
+    const int64_t unknown = has("cleanup.policy") ? quorum.log_bytes() : 0;
+    const int64_t bytes = is_known ? quorum.oldest_segment_bytes() : unknown;
+    // A long log keeps only some of its points, so all its segments grow.
+    if (bytes / 2 <= segment_bytes || bytes <= quorum.log_bytes() / 8 || bytes <= most) continue;
+    most = bytes;
+    largest.index = quorum.partition();
+  }
+  if (most == 0) return;
+  session.Warn(absl::StrCat("the oldest ", RoughSize(static_cast<double>(most)), " of ",
+                            largest.ToString(),
+                            " are one segment, because a release before 0.8.0 or a larger "
+                            "segment.bytes has written them. "
+                            "Retention deletes them only together, and dates them by the end of "
+                            "that segment, which may be "
+                            "the upgrade or this change. quorumctl topic trim frees them at once "
+                            "if it covers all of them"));
 }
 
 }  // namespace quorum::client::quorumctl

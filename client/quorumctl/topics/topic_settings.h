@@ -29,4 +29,8 @@ std::string UnitAdvice(const TopicConfig& settings);
 ExitCode FailSettings(const std::string& action, const std::string& topic, const Error& error,
                       const TopicConfig& settings, const Session& session);
 
+// For a topic that has just been altered with these settings. If they set a retention, warns of old
+// records that it can delete only late and all at once.
+void WarnOfOldSegments(const Topic& topic, const TopicConfig& settings, const Session& session);
+
 }  // namespace quorum::client::quorumctl

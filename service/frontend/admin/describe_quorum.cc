@@ -95,6 +95,7 @@ void EncodeStart(const shard::PartitionDescription& own,
                  v1::DescribeQuorumResponse::Partition* answer) {
   if (own.log_bytes.has_value()) answer->set_log_bytes(static_cast<int64_t>(*own.log_bytes));
   answer->set_log_bytes_estimated(own.log_bytes_estimated);
+  answer->set_oldest_segment_bytes(static_cast<int64_t>(own.oldest_segment_bytes));
   answer->set_compacted(own.compacted);
   answer->set_alarm(own.alarm);
   answer->set_loading(own.loading);

@@ -50,8 +50,11 @@ void CompactionTrigger::OnDescribed(const shard::ReplicaStatus& replica) {
   if (std::exchange(image_end_, replica.image.end) != replica.image.end) owner_.on_compacted();
   const MonoTime now = parts_.clock.Now();
   const auto topic = parts_.catalog.FindTopic(partition_.topic);
-  if (topic == nullptr || !replica.ready_leader || replica.data_end <= image_end_ ||
-      replica.storage_full || now < asks_from_) {
+  // A restored image has every record of its backup, also the overwritten ones.
+  is_restored_ = replica.image.kind == ImageKind::kRestored && replica.image.IsStored();
+  const bool is_compacted = replica.data_end <= image_end_ && !is_restored_;
+  if (topic == nullptr || !replica.ready_leader || is_compacted || replica.storage_full ||
+      now < asks_from_) {
     return LookAfter(kTriggerPause);
   }
   asks_from_ = now + backoff_;
@@ -97,8 +100,10 @@ void CompactionTrigger::OnRead(const std::shared_ptr<Scan>& scan, const v1::Read
   if (page.next_offset() < request.end_offset()) return ReadNext(scan);
   scanned_end_ = Offset(request.end_offset());
   scanned_size_ = scan->size.bytes();
-  if (scanned_size_ <= scan->room && scan->fits_from <= image_end_) scanned_size_ = SIZE_MAX;
-  scanned_size_ <= scan->room ? Ask(scan->fits_from) : LookAfter(kTriggerPause);
+  if (scanned_size_ <= scan->room && scan->fits_from <= image_end_ && !is_restored_)
+    scanned_size_ = SIZE_MAX;
+  if (scanned_size_ > scan->room) return LookAfter(kTriggerPause);
+  Ask(std::max(scan->fits_from, image_end_));
 }
 
 void CompactionTrigger::Ask(Offset below) {

@@ -60,6 +60,7 @@ class CompactionTrigger : public std::enable_shared_from_this<CompactionTrigger>
   const PartitionId partition_;
   const Owner owner_;
   Offset image_end_;
+  bool is_restored_ = false;
   // The end of the last whole scan, and the size of the table there. SIZE_MAX if the old values
   // were not to blame.
   Offset scanned_end_;

@@ -64,8 +64,7 @@ void Cleaner::Look(const HostedReplica& hosted, Steps& steps) {
   if (IsRestoring(hosted)) return;
   const PointState* newest = hosted.points().Newest();
   if (newest == nullptr) {
-    // The digest and the count of bytes begin with the first point.
-    if (kind != Kind::kNone) points_.Append(hosted, steps);
+    if (NeedsFirstPoint(hosted)) points_.Append(hosted, steps);
     return;
   }
 
@@ -74,8 +73,7 @@ void Cleaner::Look(const HostedReplica& hosted, Steps& steps) {
     dispute = absl::StrCat("The logs differ below offset ", newest->offset().value(),
                            ", so nothing is trimmed: ", logs.dispute, ".");
   }
-  const bool done = kind == Kind::kNone ||
-                    (kind == Kind::kCompact && Compact(hosted, &dispute, steps)) ||
+  const bool done = (kind == Kind::kCompact && Compact(hosted, &dispute, steps)) ||
                     (kind == Kind::kDelete && Retain(hosted, steps));
   // The followers report a new point a moment later. An alarm must not end in between.
   if (logs.agreed || !dispute.empty()) agenda_.SetAlarm(hosted.id, Alarm::kDigestsDiffer, dispute);
@@ -186,7 +184,11 @@ bool Cleaner::Compact(const HostedReplica& hosted, std::string* dispute, Steps& 
     return offer(needs_all ? hosted.data_end() : image_end, HistoryLoss::kErasure);
   }
   const Offset asked = std::min(hosted.fold_below, hosted.data_end());
-  if (image_end < asked) return offer(asked, HistoryLoss::kTable);
+  // A restored image is not compacted yet, although no record may lie above it.
+  const bool is_restored = hosted.points().Newest()->adopted.image.kind == ImageKind::kRestored;
+  if (image_end < asked || (is_restored && hosted.fold_below >= image_end)) {
+    return offer(asked, HistoryLoss::kTable);
+  }
   // The bound of a history grows with the image, so a large segment must not keep that small.
   const uint64_t bytes_min = is_early ? 1 : PointDistance(hosted);
   if (!IsWorthAFold(hosted, foldable, bytes_min) && paced_.count(hosted.id) == 0) {

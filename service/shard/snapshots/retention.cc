@@ -53,6 +53,11 @@ uint64_t PointDistance(const HostedReplica& hosted) {
   return std::min(hosted.policy.segment_bytes, std::max(kPointDistanceMin, share));
 }
 
+bool NeedsFirstPoint(const HostedReplica& hosted) {
+  return hosted.policy.kind != CleanupPolicy::Kind::kNone ||
+         hosted.log.derived.BytesAbove(nullptr) >= hosted.policy.segment_bytes;
+}
+
 const PointState* Retention::FindExpired(const HostedReplica& hosted) {
   const RetentionRule rule = RuleOf(hosted);
   const std::optional<AgreedTime> time =

@@ -22,6 +22,11 @@ namespace quorum::shard {
 // The bytes between two points: segment.bytes, or fewer if the topic keeps little more than that.
 uint64_t PointDistance(const HostedReplica& hosted);
 
+// Whether a log without a point needs one. The digest and the count of bytes begin there. A log
+// without a policy gets points too, so that a later retention can free its space. Its first one
+// waits for a whole segment, so that small logs spend no offset on it.
+bool NeedsFirstPoint(const HostedReplica& hosted);
+
 // All functions need a replica that leads, and whose log has a point.
 class Retention {
  public:

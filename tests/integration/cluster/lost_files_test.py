@@ -261,9 +261,9 @@ class AllThreeTest(EveryKind, LostFilesCase):
         # A process without the keys must not block the restarts that other topics need.
         self.crash()
         self.cluster.await_page(1, "stoppable")
-        self.ctl("topic delete cfg --yes")
+        self.ctl("topic delete cfg")
         self.ctl("topic create cfg --keys")
-        self.ctl("import cfg -", stdin=saved)
+        self.ctl("import cfg", stdin=saved)
         self.assert_has_all_keys()
 
     def test_a_backup_saves_a_wiped_directory_with_tables_and_blob_files(self):

@@ -181,7 +181,8 @@ class FailoverTest(KeyCase):
         fill_producer_table(nodes[0].channel, "crowded")
         wait_until("doctor names the table", lambda: "producer table of crowded:0" in self.ctl(
             "doctor", None).stdout, pause=1)
-        self.assertEqual([finding["severity"] for finding in self.json("doctor", None)["findings"]
+        findings = json.loads(self.ctl("doctor -o json", None).stdout)["findings"]
+        self.assertEqual([finding["severity"] for finding in findings
                           if "producer table" in finding["summary"]], ["note"])
         self.check_burst_at_a_frozen_leader(nodes, 30)
 
