@@ -44,6 +44,8 @@ struct PartitionView {
   std::vector<ReplicaKey> leaving = {};
   // kNone once the leader has reported that the committed voters equal the assignment.
   MoveReason reason = MoveReason::kNone;
+  // See TopicCreation.
+  Epoch after_epoch = {};
 
   bool moving() const { return reason != MoveReason::kNone; }
 };

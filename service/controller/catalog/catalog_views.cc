@@ -14,7 +14,8 @@ namespace {
 PartitionView MakePartitionView(const PartitionPlan& plan) {
   return PartitionView{plan.assignment, plan.life == PartitionLife::kCreated,
                        plan.version,    plan.origin,
-                       plan.leaving,    plan.reason};
+                       plan.leaving,    plan.reason,
+                       plan.after_epoch};
 }
 
 NodeView MakeNodeView(const Catalog& catalog, const Broker& broker) {

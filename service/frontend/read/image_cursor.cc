@@ -118,7 +118,7 @@ ImagePage ImageCursor::Take(std::string bytes, int64_t records_max, MessageBudge
   while (const ImageEntry* entry = parser_->Next()) {
     if (!TakeEntry(*entry, records_max, &room, &page)) break;
   }
-  if (page.empty()) {
+  if (page.empty() && !page.reaches_end) {
     page.malformed |=
         !parser_->status().ok() || place_.position + pending_bytes_ >= place_.image.size;
     return page;
@@ -148,6 +148,7 @@ bool ImageCursor::TakePiece(const ImageEntry& entry, MessageBudget* room, ImageP
 
 bool ImageCursor::TakeEntry(const ImageEntry& entry, int64_t records_max, MessageBudget* room,
                             ImagePage* page) {
+  met_application_ |= entry.application;
   if (entry.application) return TakePiece(entry, room, page);
   if (page->piece.has_value()) return false;
   const auto all = static_cast<int64_t>(entry.records.size());
@@ -156,9 +157,16 @@ bool ImageCursor::TakeEntry(const ImageEntry& entry, int64_t records_max, Messag
     page->malformed = true;
     return false;
   }
+  const auto first = entry.records.begin() + place_.records_taken;
+  const auto is_wanted = [this](const RecordView& record) { return record.offset < end_; };
+  const int64_t wanted = std::partition_point(first, entry.records.end(), is_wanted) - first;
+  page->reaches_end = wanted == 0;
+  if (page->reaches_end) return false;
   const int64_t count = room->TakeRecords(entry.bytes, place_.records_taken,
-                                          std::min(left, records_max - page->records));
+                                          std::min(wanted, records_max - page->records));
   if (count == 0) return false;
+  page->next = {first[count - 1].offset + 1, first[count - 1].epoch};
+  page->reaches_end = count == wanted && wanted < left;
   page->batches.push_back(count == all ? std::string(entry.bytes)
                                        : CutBatch(entry.bytes, place_.records_taken, count));
   page->records += count;

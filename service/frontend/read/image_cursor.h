@@ -52,6 +52,10 @@ struct ImagePage {
   // Serialized v1::RecordBatch messages, and the number of their records.
   std::vector<std::string> batches;
   int64_t records = 0;
+  // The offset after the last of these records, with that record's epoch.
+  OffsetAndEpoch next = {};
+  // The next record lies at or above the cursor's end.
+  bool reaches_end = false;
   // The bytes at the position of the reader are not an entry.
   bool malformed = false;
 
@@ -60,7 +64,9 @@ struct ImagePage {
 
 class ImageCursor {
  public:
-  explicit ImageCursor(const ImagePlace& place) : place_(place) {}
+  // The cursor takes no record at or above `end`.
+  explicit ImageCursor(const ImagePlace& place, Offset end = kOffsetLimit)
+      : place_(place), end_(end) {}
 
   // Returns the call that reads the next bytes, without its `done`.
   shard::ReadImageCall NextRead(size_t max_bytes) const;
@@ -71,6 +77,8 @@ class ImageCursor {
   // Whether the reader has the whole image.
   bool done() const { return place_.position >= place_.image.size; }
   const ImagePlace& place() const { return place_; }
+  // Whether the cursor has passed bytes of an application.
+  bool met_application() const { return met_application_; }
   // The bytes of an unfinished entry that the cursor holds.
   size_t pending_bytes() const { return pending_bytes_; }
 
@@ -81,6 +89,8 @@ class ImageCursor {
                  ImagePage* page);
 
   ImagePlace place_;
+  Offset end_;
+  bool met_application_ = false;
   // Exists only until a page is complete, so that a slow reader holds nothing except its message.
   std::optional<RecordImageParser> parser_;
   size_t pending_bytes_ = 0;

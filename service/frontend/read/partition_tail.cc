@@ -69,7 +69,9 @@ void PartitionTail::Begin(const TailStart& start) {
   }
   // From here on the stream belongs to this topic, also on other nodes.
   request_.set_topic_id(partition_.topic.value());
-  reader_.emplace(start, parts_.memory, parts_.clock.Now());
+  // The id that was just added must not give the field an effect on another node.
+  request_.set_restored_offsets(start.restored_offsets);
+  reader_.emplace(start, parts_.memory, parts_.clock.Now(), &shared_.restored);
   Describe();
 }
 
@@ -218,14 +220,13 @@ void PartitionTail::OnRead(SharedRead& read) {
 }
 
 void PartitionTail::ReadImage() {
-  const ImageCursor& cursor = reader_->plan().cursor();
-  shard::ReadImageCall call = cursor.NextRead(MessageBytes());
-  if (!Hold(cursor.pending_bytes() + call.max_bytes)) return;
+  shard::ReadImageCall call = reader_->plan().NextImageRead(MessageBytes());
+  if (!Hold(reader_->plan().pending_image_bytes() + call.max_bytes)) return;
   Post(std::move(call), [self = shared_from_this()](shard::ReadImageResult result) {
     if (self->sink_->HasEnded()) return;
     self->PostBulk([self, read = Share(std::move(result))] {
       if (self->MustEnd(/*checks_topic=*/false)) return;
-      if (self->Hold(self->reader_->plan().cursor().pending_bytes())) {
+      if (self->Hold(self->reader_->plan().pending_image_bytes())) {
         self->Step(Reader::ImageRead{*read});
       }
     });

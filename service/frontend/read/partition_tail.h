@@ -41,6 +41,7 @@ struct ReadParts {
   ClientParts& parts;
   const std::shared_ptr<TailFeeds> feeds;
   RelayLinks links{parts};
+  RestoredIndex restored{};
 };
 
 class PartitionTail : public std::enable_shared_from_this<PartitionTail> {

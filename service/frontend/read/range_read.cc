@@ -51,6 +51,7 @@ std::optional<CallError> CheckRead(const v1::ReadRequest& request, TailStart* st
   tail.set_min_offset(request.min_offset());
   tail.set_last_epoch(request.last_epoch());
   tail.set_as_text(request.as_text());
+  tail.set_restored_offsets(request.restored_offsets());
   tail.set_linearizable(request.linearizable());
   if (request.has_max_records()) start->records_max = request.max_records();
   start->page.emplace();
@@ -108,9 +109,11 @@ class PageOutlet final : public TailSink {
     const TailPlan& plan = reader.plan();
     page_.set_high_watermark(CommittedEnd(reader.replica()).value());
     if (const auto& as_of = reader.replica().as_of) EncodeDuration(*as_of, page_.mutable_as_of());
-    if (plan.has_offset()) page_.set_next_offset(plan.next().value());
+    const std::optional<OffsetAndEpoch> restored = plan.restored_position();
+    const OffsetAndEpoch next = restored.value_or(OffsetAndEpoch{plan.next(), plan.last_epoch()});
+    if (plan.has_offset() || restored.has_value()) page_.set_next_offset(next.offset.value());
     page_.set_resume_token(plan.ResumeToken());
-    if (plan.last_epoch() > Epoch(0)) page_.set_last_epoch(plan.last_epoch().value());
+    if (next.epoch > Epoch(0)) page_.set_last_epoch(next.epoch.value());
     page_.set_topic_id(plan.start().partition.topic.value());
   }
 
@@ -169,6 +172,7 @@ class RangeRead : public RoutedCall {
     request.clear_linearizable();
     request.set_min_offset(start_.min_offset.value());
     request.set_topic_id(partition().id.topic.value());
+    request.set_restored_offsets(start_.restored_offsets);
     const size_t bytes = std::clamp<size_t>(MessageBytesMax(parts_), 1, start_.page->bytes_max);
     request.set_max_bytes(static_cast<int64_t>(bytes));
     call_.charge.Resize(bytes);

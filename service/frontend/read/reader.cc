@@ -94,10 +94,10 @@ Action Reader::On(const Described& event) {
   }
   if (plan_.phase() == Phase::kLog) return ReadLog();
   if (HasEpochChanged()) return SendProgress();
-  if (plan_.phase() == Phase::kImage) return ReadImage();
+  if (plan_.phase() != Phase::kResetDue) return ReadImage();
   // The status does not show when a lost image is back, so the stream must try again.
   if (plan_.StayIn(replica.image)) return LeaveOrHold(SnapshotLost(), Action::kRetry);
-  return Reset(replica);
+  return plan_.Seek(index_, replica.image, replica.image_epoch) ? ReadImage() : Reset(replica);
 }
 
 Action Reader::On(const Searched& event) {
@@ -146,7 +146,7 @@ Action Reader::On(Sent) {
   if (is_one_message() && has_sent_records_) return EndPage();
   if (plan_.phase() == Phase::kNew || plan_.phase() == Phase::kResetDue) return {Action::kDescribe};
   if (plan_.ended()) return {Action::kEnd};
-  if (plan_.phase() == Phase::kImage) return ReadImage();
+  if (plan_.phase() != Phase::kLog) return ReadImage();
   return has_read_ && HasCaughtUp() ? SendProgress() : ReadLog();
 }
 
@@ -156,7 +156,12 @@ Action Reader::EndPage() {
 }
 
 Action Reader::ReadImage() {
-  if (!plan_.cursor().done()) return {Action::kReadImage};
+  if (plan_.phase() == Phase::kSeek || !plan_.cursor().done()) return {Action::kReadImage};
+  // A reader that has entered the image at an offset sees no border between it and the log.
+  if (plan_.has_offset()) {
+    plan_.LeaveImage();
+    return plan_.ended() ? Action{Action::kEnd} : ReadLog();
+  }
   if (is_one_message()) return EndPage();
   plan_.LeaveImage();
   v1::TailResponse message;
@@ -172,11 +177,30 @@ Action Reader::On(const ImageRead& event) {
     plan_.NeedReset();
     return {Action::kDescribe};
   }
+  if (plan_.phase() == Phase::kSeek) return TakeSought(event.read.bytes);
   ImagePage page = plan_.TakeImage(std::move(event.read.bytes));
   if (page.malformed) return EndWith(UnreadableImage());
-  if (page.empty()) return ReadImage();
-  return SendRecords(RecordsMessage(EncodeImagePage(std::move(page), plan_.ResumeToken()),
-                                    start().as_text, memory_));
+  if (page.empty()) return page.reaches_end ? Action{Action::kEnd} : ReadImage();
+  const grpc::ByteBuffer message = EncodeImagePage(
+      std::move(page), plan_.ResumeToken(), plan_.restored_position(), replica_.high_watermark);
+  return SendRecords(RecordsMessage(message, start().as_text, memory_));
+}
+
+Action Reader::TakeSought(const std::string& bytes) {
+  switch (plan_.TakeSought(bytes)) {
+    case RestoredSeek::Result::kNeedsMore:
+      // The first scan of a large image takes longer than a client waits for a heartbeat.
+      return !is_page() && IsProgressDue() ? SendProgress() : ReadImage();
+    case RestoredSeek::Result::kFound:
+      return ReadImage();
+    case RestoredSeek::Result::kNeedsReset:
+      return {Action::kDescribe};
+    case RestoredSeek::Result::kLost:
+      return EndWith(LostByRestore(plan_.position(), replica_.image.end));
+    case RestoredSeek::Result::kMalformed:
+      break;
+  }
+  return EndWith(UnreadableImage());
 }
 
 Action Reader::ReadLog() {

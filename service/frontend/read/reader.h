@@ -24,6 +24,7 @@
 #include <array>
 #include <memory>
 #include <optional>
+#include <string>
 #include <variant>
 
 #include "quorum/v1/log.pb.h"
@@ -102,9 +103,9 @@ class Reader {
     shard::Stall stall = shard::Stall::kNone;
   };
 
-  // Messages are charged to `memory`.
-  Reader(const TailStart& start, MemoryBudget& memory, MonoTime now)
-      : plan_(start), memory_(memory), last_message_(now) {}
+  // Messages are charged to `memory`. Only a reader with `restored_offsets` needs `index`.
+  Reader(const TailStart& start, MemoryBudget& memory, MonoTime now, RestoredIndex* index = nullptr)
+      : plan_(start), memory_(memory), index_(index), last_message_(now) {}
 
   Action Step(const Event& event, MonoTime now);
 
@@ -133,6 +134,7 @@ class Reader {
   Action AwaitStart();
   Action Reset(const shard::PartitionDescription& replica);
   Action ReadImage();
+  Action TakeSought(const std::string& bytes);
   Action ReadLog();
   Action TakeRecords(const LogRead& event);
   SharedRead::Taken Take(SharedRead& read);
@@ -163,6 +165,7 @@ class Reader {
 
   TailPlan plan_;
   MemoryBudget& memory_;
+  RestoredIndex* index_;
   MonoTime now_;
   shard::ReplicaStatus replica_;
   // Whether `replica_` comes from a read, so that the replica has accepted the position.

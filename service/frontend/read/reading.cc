@@ -7,6 +7,7 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
+#include "service/controller/api/catalog_api.h"
 #include "service/frontend/routing/leader_watermark.h"
 #include "service/frontend/routing/partition_lookup.h"
 #include "service/frontend/routing/routed_call.h"
@@ -36,6 +37,31 @@ StallWords WordsOfStall(shard::Stall stall) {
       return {"behind", "it is far behind the leader"};
   }
   return {"no_leader", "it reaches no leader of the partition"};
+}
+
+// Takes `restored_offsets` back where the policy leaves it no effect. Returns the error for a
+// reader that was ahead of the backup. The catalog can tell that even after retention has deleted
+// the image.
+std::optional<CallError> ApplyRestore(const ClientParts& parts, TailStart* start) {
+  if (!start->restored_offsets) return std::nullopt;
+  const auto topic = parts.catalog.FindTopic(start->partition.topic);
+  if (topic == nullptr || start->partition.index >= topic->partitions.size()) return std::nullopt;
+  // A token does not tell whether the image has begun with bytes of an application.
+  const bool may_have_bytes = topic->policy.kind == CleanupPolicy::Kind::kSnapshot &&
+                              start->from == TailStart::From::kToken;
+  if (topic->policy.kind == CleanupPolicy::Kind::kCompact || may_have_bytes) {
+    start->restored_offsets = false;
+    return std::nullopt;
+  }
+  const controller::PartitionView& partition = topic->partitions[start->partition.index];
+  const OffsetAndEpoch origin = partition.origin.value_or(OffsetAndEpoch());
+  // Every record above the origin has a higher epoch than these two.
+  const bool is_foreign = start->last_epoch > Epoch(0) &&
+                          start->last_epoch <= std::max(origin.epoch, partition.after_epoch);
+  if (start->from != TailStart::From::kOffset || start->offset <= origin.offset || !is_foreign) {
+    return std::nullopt;
+  }
+  return LostByRestore({start->offset, start->last_epoch}, origin.offset);
 }
 
 }  // namespace
@@ -96,6 +122,7 @@ void LocateReader(ClientParts& parts, const CallOptions& options, const std::str
     const auto found = LookUp(parts, resolved, topic, start.partition.index, start.topic_id);
     if (const auto* error = std::get_if<CallError>(&found)) return done(error->ToGrpc(), start);
     start.partition = std::get<FoundPartition>(found).id;
+    if (const auto error = ApplyRestore(parts, &start)) return done(error->ToGrpc(), start);
     if (!start.linearizable) return done(grpc::Status::OK, start);
     AskLeaderWatermark(parts, resolved, topic, start.partition,
                        [start, done](const grpc::Status& status, Offset watermark) mutable {

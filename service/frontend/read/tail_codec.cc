@@ -42,14 +42,23 @@ grpc::ByteBuffer EncodeTailRecords(const TailRecords& records,
   return rope.Finish();
 }
 
-grpc::ByteBuffer EncodeImagePage(ImagePage page, std::string resume_token) {
+grpc::ByteBuffer EncodeImagePage(ImagePage page, std::string resume_token,
+                                 std::optional<OffsetAndEpoch> position,
+                                 std::optional<Offset> high_watermark) {
   v1::TailResponse rest;
   rest.set_resume_token(std::move(resume_token));
   if (page.piece.has_value()) {
     rest.mutable_snapshot_piece()->set_data(*std::move(page.piece));
     return Serialized(rest);
   }
-  size_t size = 0;
+  v1::TailResponse::Records positions;
+  if (position.has_value()) {
+    positions.set_next_offset(position->offset.value());
+    if (high_watermark.has_value()) positions.set_high_watermark(high_watermark->value());
+    if (position->epoch > Epoch(0)) rest.set_last_epoch(position->epoch.value());
+  }
+  const std::string tail = positions.SerializeAsString();
+  size_t size = tail.size();
   for (const std::string& batch : page.batches) size += DelimitedSize(batch.size());
   WireRope rope;
   rope.AddPrefix(v1::TailResponse::kRecordsFieldNumber, size);
@@ -57,6 +66,7 @@ grpc::ByteBuffer EncodeImagePage(ImagePage page, std::string resume_token) {
     rope.AddPrefix(v1::TailResponse::Records::kBatchesFieldNumber, batch.size());
     rope.AddBytes(batch);
   }
+  rope.AddBytes(tail);
   rope.AddBytes(rest.SerializeAsString());
   return rope.Finish();
 }

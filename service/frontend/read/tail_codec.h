@@ -20,7 +20,10 @@ namespace quorum::transport {
 
 grpc::ByteBuffer EncodeTailRecords(const TailRecords& records,
                                    std::optional<Offset> high_watermark);
-grpc::ByteBuffer EncodeImagePage(ImagePage page, std::string resume_token);
+// `position` and `high_watermark` are only for restored records.
+grpc::ByteBuffer EncodeImagePage(ImagePage page, std::string resume_token,
+                                 std::optional<OffsetAndEpoch> position = std::nullopt,
+                                 std::optional<Offset> high_watermark = std::nullopt);
 
 std::string FlatBytes(const grpc::ByteBuffer& message);
 // Parses an encoded v1::TailResponse without its batches, text records or snapshot data. The result

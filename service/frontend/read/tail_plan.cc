@@ -90,6 +90,9 @@ std::optional<CallError> CheckTail(const v1::TailRequest& request, TailStart* st
   start->min_offset = Offset(request.min_offset());
   start->partition.index = request.partition();
   start->as_text = request.as_text();
+  // Offsets of two topics look alike, so whoever carries one over must name the restored topic.
+  const bool has_place = request.has_offset() ? request.has_topic_id() : !request.has_latest();
+  start->restored_offsets = request.restored_offsets() && has_place;
   start->linearizable = request.linearizable();
   start->stale_ok = request.stale_ok();
   start->no_forward = request.no_forward();
@@ -151,8 +154,8 @@ OffsetAndEpoch TailPlan::position() const {
 }
 
 bool TailPlan::ended() const {
-  if (phase_ == Phase::kImage) return RecordsLeft() <= 0 && !cursor_->done();
-  if (phase_ != Phase::kLog) return false;
+  if (phase_ == Phase::kImage && !has_offset_) return RecordsLeft() <= 0 && !cursor_->done();
+  if (phase_ != Phase::kLog && phase_ != Phase::kImage) return false;
   return RecordsLeft() <= 0 || (end_.has_value() && next_ >= *end_);
 }
 
@@ -167,7 +170,9 @@ bool TailPlan::MustWaitAfter(const shard::ReadResult& read) const {
 
 v1::TailResponse::Reset TailPlan::Reset(const ImageId& image, Epoch epoch) {
   last_epoch_ = epoch;
-  skips_older_ = false;
+  skips_older_ = may_seek_ = false;
+  seek_.reset();
+  restored_position_.reset();
   // A whole log has an empty image at 0. A reader that comes from the image of another replica gets
   // it as a snapshot, because it must discard its state.
   if (image.kind != ImageKind::kEmpty || image.end == Offset(0)) {
@@ -183,21 +188,74 @@ v1::TailResponse::Reset TailPlan::Reset(const ImageId& image, Epoch epoch) {
 }
 
 bool TailPlan::StayIn(const ImageId& adopted) {
-  if (!cursor_.has_value() || cursor_->place().image != adopted) return false;
-  phase_ = Phase::kImage;
+  if (cursor_.has_value() && cursor_->place().image == adopted) {
+    phase_ = Phase::kImage;
+  } else if (seek_.has_value() && seek_->place().image == adopted) {
+    phase_ = Phase::kSeek;
+  }
+  return phase_ != Phase::kResetDue;
+}
+
+bool TailPlan::Seek(RestoredIndex* index, const ImageId& image, Epoch epoch) {
+  const bool has_records = image.kind == ImageKind::kRestored && image.size > 0;
+  if (!start_.restored_offsets || !may_seek_ || !has_offset_ || !has_records ||
+      next_ >= image.end) {
+    return false;
+  }
+  may_seek_ = false;
+  seek_.emplace(index, start_.partition, image, position(), epoch);
+  phase_ = Phase::kSeek;
   return true;
+}
+
+RestoredSeek::Result TailPlan::TakeSought(const std::string& bytes) {
+  const RestoredSeek::Result result = seek_->Take(bytes);
+  if (result == RestoredSeek::Result::kFound) {
+    cursor_.emplace(seek_->place(), end_.value_or(kOffsetLimit));
+    image_epoch_ = seek_->end_epoch();
+    phase_ = Phase::kImage;
+  } else if (result == RestoredSeek::Result::kNeedsReset) {
+    NeedReset();
+  }
+  if (phase_ != Phase::kSeek) seek_.reset();
+  return result;
+}
+
+shard::ReadImageCall TailPlan::NextImageRead(size_t max_bytes) const {
+  return seek_.has_value() ? seek_->NextRead() : cursor_->NextRead(max_bytes);
+}
+
+size_t TailPlan::pending_image_bytes() const {
+  return seek_.has_value() ? seek_->pending_bytes() : cursor_->pending_bytes();
 }
 
 ImagePage TailPlan::TakeImage(std::string bytes) {
   ImagePage page = cursor_->Take(std::move(bytes), RecordsLeft(), MessageBudget(start_.as_text));
   records_sent_ += page.records;
+  const bool is_restored =
+      cursor_->place().image.kind == ImageKind::kRestored && !cursor_->met_application();
+  if (!start_.restored_offsets || !is_restored) return page;
+  if (has_offset_) {
+    if (page.records > 0) last_epoch_ = page.next.epoch;
+    next_ = page.reaches_end ? *end_ : std::max(next_, page.next.offset);
+    restored_position_ = position();
+  } else if (page.records > 0) {
+    restored_position_ = page.next;
+  }
   return page;
 }
 
-void TailPlan::LeaveImage() { EnterLog(cursor_->place().image.end); }
+void TailPlan::LeaveImage() {
+  const Offset image_end = cursor_->place().image.end;
+  // A reader that has entered the image must not be taken beyond its own end.
+  if (has_offset_ && end_.value_or(kOffsetLimit) < image_end) return EnterLog(*end_);
+  if (has_offset_) last_epoch_ = image_epoch_;
+  EnterLog(image_end);
+}
 
 void TailPlan::EnterLog(Offset offset) {
   cursor_.reset();
+  restored_position_.reset();
   phase_ = Phase::kLog;
   next_ = offset;
   has_offset_ = true;
@@ -205,7 +263,7 @@ void TailPlan::EnterLog(Offset offset) {
 }
 
 std::string TailPlan::ResumeToken() const {
-  return cursor_.has_value() ? EncodeResumeToken(cursor_->place()) : "";
+  return cursor_.has_value() && !has_offset_ ? EncodeResumeToken(cursor_->place()) : "";
 }
 
 TailRecords TailPlan::Take(const shard::ReadResult& read) {
@@ -265,7 +323,7 @@ void TailPlan::Follow(const TailRecords& taken) {
 }
 
 void TailPlan::Resume(v1::TailRequest* request) const {
-  if (cursor_.has_value()) {
+  if (cursor_.has_value() && !has_offset_) {
     request->set_resume_token(ResumeToken());
   } else if (has_offset_ && !skips_older_) {
     request->set_offset(next_.value());

@@ -4,7 +4,9 @@
 // and cuts batches: the client gets exactly the records that it asked for, each of them once.
 //
 // A reader that needs records which are gone is reset. It then gets the whole image, if there is
-// one, and the log from the end of the image.
+// one, and the log from the end of the image. Restored records are an image too, but none of them
+// is missing. So a reader with `restored_offsets` may *enter* that image at its offset, without a
+// reset.
 //
 // Thread: one at a time.
 
@@ -22,6 +24,7 @@
 #include "service/base/log/record_batch.h"
 #include "service/base/time.h"
 #include "service/frontend/read/image_cursor.h"
+#include "service/frontend/read/restored_seek.h"
 #include "service/rpc/call_error.h"
 #include "service/shard/api/client_calls.h"
 
@@ -65,6 +68,8 @@ struct TailStart {
   Duration progress_interval = std::chrono::seconds(5);
   // Records take more room in a message as text.
   bool as_text = false;
+  // As in the request, but false where that field has no effect.
+  bool restored_offsets = false;
   // These four are as in the request. `forwarded` stands for its `forwarded_by`.
   bool linearizable = false;
   bool stale_ok = false;
@@ -106,6 +111,8 @@ class TailPlan {
     kNew,
     // The reader must be reset before it gets anything else.
     kResetDue,
+    // The reader's offset is being looked for in a restored image.
+    kSeek,
     kImage,
     kLog,
   };
@@ -125,7 +132,8 @@ class TailPlan {
   bool continues() const { return continues_; }
   // The offset from which to read next.
   Offset next() const { return next_; }
-  // False inside an image, and while only the start in the request describes the position.
+  // False inside an image that began with a reset, and while only the start in the request
+  // describes the position.
   bool has_offset() const { return has_offset_; }
   // The epoch that belongs to the offset or the token of the stream; 0 if it is not known.
   Epoch last_epoch() const { return last_epoch_; }
@@ -163,11 +171,21 @@ class TailPlan {
   // Takes NeedReset back and returns true if the reader is inside `adopted`. Its replica then has
   // no other image to offer, and will load this one again.
   bool StayIn(const ImageId& adopted);
+  // Instead of Reset: begins to look for the offset in `image`. Returns false if the reader cannot
+  // enter it.
+  bool Seek(RestoredIndex* index, const ImageId& image, Epoch epoch);
+  // Valid in kSeek. After kFound the phase is kImage, and after kNeedsReset it is kResetDue.
+  RestoredSeek::Result TakeSought(const std::string& bytes);
+  // These two are valid in kSeek and kImage. The call lacks `done`.
+  shard::ReadImageCall NextImageRead(size_t max_bytes) const;
+  size_t pending_image_bytes() const;
+  // The position behind the last restored record that was taken, if the reader may use it.
+  std::optional<OffsetAndEpoch> restored_position() const { return restored_position_; }
   // These three are valid in kImage. LeaveImage goes on with the log when the cursor is done.
   const ImageCursor& cursor() const { return *cursor_; }
   ImagePage TakeImage(std::string bytes);
   void LeaveImage();
-  // Empty outside of an image.
+  // Empty while the stream has an offset.
   std::string ResumeToken() const;
 
  private:
@@ -179,6 +197,12 @@ class TailPlan {
   Phase phase_ = Phase::kNew;
   // Present while the reader has a part of an image.
   std::optional<ImageCursor> cursor_;
+  // Present from Seek to its result. A reader seeks only once, and never after a reset.
+  std::optional<RestoredSeek> seek_;
+  bool may_seek_ = true;
+  // The epoch that belongs to the end of the image that the reader has entered.
+  Epoch image_epoch_;
+  std::optional<OffsetAndEpoch> restored_position_;
   bool has_offset_ = false;
   bool continues_ = false;
   // True while batches before TailStart::timestamp_ms are left out.

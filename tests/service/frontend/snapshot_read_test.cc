@@ -194,7 +194,7 @@ class SnapshotReadTest : public testing::Test {
       pieces_ += message.snapshot_piece().data();
       const bool has_offset =
           message.records().has_next_offset() || message.progress().has_next_offset();
-      EXPECT_FALSE(has_offset && !message.resume_token().empty());
+      EXPECT_FALSE(has_offset && !message.resume_token().empty() && !tail_.restored_offsets());
       last_ = message;
     }
     const grpc::Status status = reader->Finish();
