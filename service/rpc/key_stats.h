@@ -70,6 +70,8 @@ struct KeyStats {
   uint64_t expiries = 0;
   // Since when the oldest key that still exists should be gone.
   Duration overdue = Duration::zero();
+  // The calls of AwaitTurn that wait in this node's queues.
+  uint64_t lock_waiters = 0;
   // The watches that were ended because their clients had stopped reading.
   uint64_t stalled_watches = 0;
   // The attempts of writes that were repeated after an unknown outcome.

@@ -29,6 +29,7 @@
 #include "quorum/v1/log.pb.h"
 #include "quorum/v1/node.pb.h"
 #include "quorum/v1/observer.pb.h"
+#include "quorum/v1/turn.pb.h"
 #include "quorum/v1/voter.pb.h"
 #include "service/base/check.h"
 #include "service/base/wire.h"
@@ -284,6 +285,7 @@ void LinkSchemas() {
   (void)grpc::health::v1::HealthCheckRequest::descriptor();
   (void)grpc::reflection::v1::ServerReflectionRequest::descriptor();
   (void)grpc::reflection::v1alpha::ServerReflectionRequest::descriptor();
+  (void)v1::AwaitTurnRequest::descriptor();
   (void)v1::CommitRequest::descriptor();
   (void)v1::CreateTopicRequest::descriptor();
   (void)v1::FetchRequest::descriptor();

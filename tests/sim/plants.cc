@@ -160,6 +160,8 @@ constexpr KnownPlant kKnownPlants[] = {
     {"SearchNeedsOlderBatch", kFirstKeySeed + 61},
     {"FoldIsOfferedAtImageEnd", kFirstKeySeed + 137},
     {"HistoryPassesReset", kFirstKeySeed + 17},
+    {"TurnWakeUpLost", kFirstLockSeed},
+    {"TurnNeverEnds", kFirstLockSeed},
 };
 
 }  // namespace

@@ -89,5 +89,16 @@ TEST(SimCluster, ARunIsAFunctionOfItsSeed) {
   EXPECT_NE(HashOf(1), HashOf(2));
 }
 
+TEST(SimCluster, LockersTakeTurns) {
+  Statistics statistics;
+  for (uint64_t seed = kFirstLockSeed; seed < kFirstLockSeed + 20; ++seed) {
+    if (DrawOptions(seed).keys.lockers == 0) continue;
+    SimCluster cluster(DrawOptions(seed), &statistics, nullptr);
+    cluster.Run();
+    EXPECT_FALSE(cluster.failed()) << "seed " << seed << ": " << cluster.failure();
+  }
+  EXPECT_GT(statistics.Get(Counter::kLockTurnsTaken), 0u);
+}
+
 }  // namespace
 }  // namespace quorum::sim

@@ -19,7 +19,10 @@ constexpr int kPutVisitShare = 40;
 void Expiry::Sweep(size_t step) {
   const Hold hold = tables_->Hold();
   if (hold == nullptr) return;
-  if (step == 0) ListReplicas();
+  if (step == 0) {
+    ListReplicas();
+    turns_->KeepOnly(swept_);
+  }
   const size_t steps = std::clamp<size_t>(swept_.size(), 1, kSweepStepsMax);
   for (size_t i = step; i < swept_.size(); i += steps) Visit(swept_[i], hold);
   parts_.scheduler.RunAfter(parts_.limits.lease_sweep / static_cast<int64_t>(steps),
@@ -91,6 +94,7 @@ void Expiry::Visit(PartitionId id, const Hold& hold) {
   const bool only_warms = !partition.leases_keys;
   const auto done = [self = shared_from_this(), id, hold, only_warms](const Refreshed& refreshed) {
     if (only_warms) return self->EndVisit(id, kNever);
+    self->turns_->NoteRefreshed(id, refreshed);
     self->OnRefreshed(id, hold, refreshed);
   };
   TableRequest request{parts_.clock.Now() + parts_.limits.wait_max, [] { return false; }, done};

@@ -29,14 +29,16 @@
 #include "service/base/mutex.h"
 #include "service/base/time.h"
 #include "service/frontend/keys/key_tables.h"
+#include "service/frontend/keys/turns.h"
 #include "service/rpc/key_stats.h"
 
 namespace quorum::transport {
 
 class Expiry : public std::enable_shared_from_this<Expiry> {
  public:
-  explicit Expiry(std::shared_ptr<KeyTables> tables)
-      : tables_(std::move(tables)), parts_(tables_->parts()) {}
+  // `turns` sees each refresh, so that it learns of expired locks and of a lost leadership.
+  Expiry(std::shared_ptr<KeyTables> tables, std::shared_ptr<Turns> turns)
+      : tables_(std::move(tables)), turns_(std::move(turns)), parts_(tables_->parts()) {}
 
   void Start() { Sweep(0); }
   // A Put with a TTL was committed here.
@@ -74,6 +76,7 @@ class Expiry : public std::enable_shared_from_this<Expiry> {
   void VisitAt(PartitionId id, MonoTime at, Replica* replica) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   const std::shared_ptr<KeyTables> tables_;
+  const std::shared_ptr<Turns> turns_;
   ClientParts& parts_;
   // Only the sweep uses these two: its partitions, as of this position of the metadata log.
   std::vector<PartitionId> swept_;

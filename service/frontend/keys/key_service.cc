@@ -58,6 +58,7 @@ KeyStats KeyService::stats() const {
   stats.repeated_writes = writes_->repeated_writes;
   stats.unstamped_writes = writes_->unstamped_writes;
   stats.unknown_unstamped_writes = writes_->unknown_unstamped_writes;
+  stats.lock_waiters = writes_->turns->waiters();
   writes_->expiry->AddStats(&stats);
   watchers_->AddStats(&stats);
   return stats;

@@ -59,10 +59,7 @@ template <typename Message>
 const char* FindKeyFault(const Message& message) {
   return message.has_key() || message.has_binary_key() ? nullptr : "is required";
 }
-const char* FindKeyFault(const v1::TxnRequest::Put& put) {
-  if (KeyIn(put).empty()) return "is required, and must not be empty";
-  return KeyIn(put).size() > kWrittenKeyBytesMax ? "has more than 4096 bytes" : nullptr;
-}
+const char* FindKeyFault(const v1::TxnRequest::Put& put) { return FindWrittenKeyFault(KeyIn(put)); }
 
 bool Holds(const Condition& condition, const std::optional<RecordView>& row, TopicId topic) {
   if (!row.has_value() || condition.if_absent()) return !row.has_value() && condition.if_absent();
@@ -73,7 +70,13 @@ bool Holds(const Condition& condition, const std::optional<RecordView>& row, Top
 
 }  // namespace
 
+const char* FindWrittenKeyFault(const std::string& key) {
+  if (key.empty()) return "is required, and must not be empty";
+  return key.size() > kWrittenKeyBytesMax ? "has more than 4096 bytes" : nullptr;
+}
+
 Txn::Txn(const v1::PutRequest& request) : request_(TxnWithoutWrites(request)) {
+  request_.set_turn(request.turn());
   v1::TxnRequest::Put* put = request_.add_puts();
   CopyKey(request, put);
   if (request.has_value() || request.has_binary_value()) put->set_binary_value(ValueIn(request));
@@ -102,7 +105,14 @@ std::optional<CallError> Txn::Check(const ClientLimits& limits) const {
   for (const auto& deletion : request_.deletes()) bytes += deletion.ByteSizeLong();
   if (auto error = CheckWrites(limits)) return error;
   if (bytes > kTxnBytesMax) return RecordsTooLarge("the Txn", kTxnBytesMax, bytes);
-  return CheckConditions();
+  if (auto error = CheckConditions()) return error;
+  if (!v1::Turn_IsValid(request_.turn())) {
+    return InvalidField("turn", "must be TURN_YIELD or TURN_TAKE, or left out");
+  }
+  if (request_.turn() == v1::TURN_UNSPECIFIED || LockKey() != nullptr) return std::nullopt;
+  return InvalidField("turn",
+                      "is only for the acquire of a lock: the first condition must be if_absent, "
+                      "on a key that is put with a ttl");
 }
 
 std::optional<CallError> Txn::CheckConditions() const {
@@ -186,6 +196,22 @@ const std::string& Txn::first_key() const {
 bool Txn::HasTtl() const {
   return std::any_of(request_.puts().begin(), request_.puts().end(),
                      [](const auto& put) { return put.has_ttl(); });
+}
+
+const std::string* Txn::LockKey() const {
+  if (request_.conditions().empty() || !request_.conditions(0).if_absent()) return nullptr;
+  const std::string& key = KeyIn(request_.conditions(0));
+  const auto leases_key = [&key](const auto& put) { return put.has_ttl() && KeyIn(put) == key; };
+  return std::any_of(request_.puts().begin(), request_.puts().end(), leases_key) ? &key : nullptr;
+}
+
+grpc::Status Txn::OthersWait() const {
+  CallError error(v1::ERROR_REASON_CONDITION_FAILED,
+                  absl::StrCat("others wait for the key \"", text::Shown(*LockKey()),
+                               "\", so nothing was written: call AwaitTurn"));
+  error.With("condition", 0);
+  if (request_.conditions_size() > 1) error.With("false_conditions", "0");
+  return error.ToGrpc();
 }
 
 grpc::Status Txn::Judge(const KeyTable& table, PartitionId partition) const {

@@ -24,6 +24,9 @@
 
 namespace quorum::transport {
 
+// Why no put can have this key; null if one can.
+const char* FindWrittenKeyFault(const std::string& key);
+
 class Txn {
  public:
   explicit Txn(v1::TxnRequest request) : request_(std::move(request)), names_lists_(true) {}
@@ -39,8 +42,13 @@ class Txn {
 
   const std::string& first_key() const;
   bool HasTtl() const;
+  // The key of the first condition, if that is `if_absent` and the key is put with a TTL. Null for
+  // a Txn that acquires no lock.
+  const std::string* LockKey() const;
   // CONDITION_FAILED for the first condition that does not hold; OK if all hold.
   grpc::Status Judge(const KeyTable& table, PartitionId partition) const;
+  // CONDITION_FAILED for TURN_YIELD, if all conditions hold.
+  grpc::Status OthersWait() const;
   // Whether a put has a new key, or a larger value than the table.
   bool Grows(const KeyTable& table) const;
 

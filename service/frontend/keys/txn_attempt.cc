@@ -14,10 +14,23 @@
 namespace quorum::transport {
 namespace {
 
+// The attempt is always in one of four states, and waits there for one completion:
+//
+//   Refresh      The table catches up, and OnRefreshed judges the conditions. If they hold, Append
+//                follows. If not, CatchUp does, unless the table has reached `read_index_`.
+//   CatchUp      The attempt gets a ReadIndex, waits until the replica shows it, and refreshes
+//   again.
+//                Only the first ReadIndex counts, so other writers cannot delay a refusal.
+//   Append       A commit or an error ends the attempt. If a checked key or the epoch has changed,
+//                nothing was appended, and the attempt catches up.
+//   LookUpStamp  The refusal waits in `verdict_`. If the log has the stamp, an earlier attempt has
+//                committed, and its result is the answer.
+//
+// A write that needs no table begins with Append.
 class LocalTxn : private TxnAttempt, public std::enable_shared_from_this<LocalTxn> {
  public:
-  LocalTxn(KeyTables& tables, TxnAttempt attempt)
-      : TxnAttempt(std::move(attempt)), tables_(tables), parts_(tables.parts()) {}
+  LocalTxn(KeyTables& tables, Turns& turns, TxnAttempt attempt)
+      : TxnAttempt(std::move(attempt)), tables_(tables), turns_(turns), parts_(tables.parts()) {}
 
   void Start() {
     const bool puts_beside_leases = partition.leases_keys && !txn.request().puts().empty();
@@ -31,6 +44,7 @@ class LocalTxn : private TxnAttempt, public std::enable_shared_from_this<LocalTx
  private:
   const std::string& topic() const { return txn.request().topic(); }
   bool has_conditions() const { return !txn.request().conditions().empty(); }
+  v1::Turn turn() const { return txn.request().turn(); }
   bool IsLate() const { return parts_.clock.Now() >= options.deadline; }
 
   template <typename... Args>
@@ -65,10 +79,15 @@ class LocalTxn : private TxnAttempt, public std::enable_shared_from_this<LocalTx
     // An append cannot name the position of an empty log.
     if (refreshed.end.epoch == Epoch(0)) return CatchUp();
     const KeyTable& table = *refreshed.table;
-    if (const grpc::Status verdict = txn.Judge(table, partition.id); !verdict.ok()) {
+    if (const grpc::Status verdict = Judge(table); !verdict.ok()) {
       const bool proven = refreshed.end.offset >= read_index_.value_or(kOffsetLimit) ||
                           Planted(Plant::kConditionFailsWithoutReadIndex);
-      return proven ? RefuseUnlessStored(verdict) : CatchUp();
+      if (!proven) return CatchUp();
+      const std::string* key = txn.LockKey();
+      if (key != nullptr && turn() == v1::TURN_UNSPECIFIED && table.Find(*key).has_value()) {
+        turns_.AddSharedPlace({topic(), partition.id, *key});
+      }
+      return RefuseUnlessStored(verdict);
     }
     if (table.leases_keys() && txn.Grows(table)) {
       // About what a row and its lease take beyond their record.
@@ -79,6 +98,13 @@ class LocalTxn : private TxnAttempt, public std::enable_shared_from_this<LocalTx
       if (error.has_value()) return RefuseUnlessStored(error->ToGrpc());
     }
     Append(&refreshed);
+  }
+
+  grpc::Status Judge(const KeyTable& table) {
+    const grpc::Status verdict = txn.Judge(table, partition.id);
+    const bool yields =
+        verdict.ok() && turn() == v1::TURN_YIELD && turns_.IsPromised(partition.id, *txn.LockKey());
+    return yields ? txn.OthersWait() : verdict;
   }
 
   shard::AppendCall CallWith(BatchDraft draft) const {
@@ -111,6 +137,9 @@ class LocalTxn : private TxnAttempt, public std::enable_shared_from_this<LocalTx
 
   void OnAppended(const shard::AppendResult& result) {
     if (result.outcome == shard::AppendResult::Outcome::kCommitted) {
+      // The next waiter's turn begins before the answer, or a holder could take its lock right
+      // back.
+      if (partition.leases_keys) turns_.NoteCommitted(partition.id, txn, result.base_offset);
       v1::CommitResponse response;
       *response.mutable_txn() = txn.Response(partition.id, {result.base_offset, result.epoch});
       response.set_duplicate(result.duplicate);
@@ -202,6 +231,7 @@ class LocalTxn : private TxnAttempt, public std::enable_shared_from_this<LocalTx
   }
 
   KeyTables& tables_;
+  Turns& turns_;
   ClientParts& parts_;
   // The first ReadIndex of this attempt.
   std::optional<Offset> read_index_;
@@ -212,8 +242,8 @@ class LocalTxn : private TxnAttempt, public std::enable_shared_from_this<LocalTx
 
 }  // namespace
 
-void StartAttempt(KeyTables& tables, TxnAttempt attempt) {
-  std::make_shared<LocalTxn>(tables, std::move(attempt))->Start();
+void StartAttempt(KeyTables& tables, Turns& turns, TxnAttempt attempt) {
+  std::make_shared<LocalTxn>(tables, turns, std::move(attempt))->Start();
 }
 
 }  // namespace quorum::transport

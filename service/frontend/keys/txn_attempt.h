@@ -8,7 +8,8 @@
 //   4. A condition that is false at or above a ReadIndex of this attempt has failed, unless the log
 //      has the stamp. An earlier attempt may be what has made it false.
 //
-// So no refusal is spurious.
+// So no refusal is spurious. With TURN_YIELD, a queue for the key (turns.h) counts as a false
+// condition.
 //
 // Thread: any, one step at a time.
 
@@ -22,6 +23,7 @@
 
 #include "quorum/v1/commit.pb.h"
 #include "service/frontend/keys/key_tables.h"
+#include "service/frontend/keys/turns.h"
 #include "service/frontend/keys/txn.h"
 #include "service/frontend/routing/call_options.h"
 
@@ -40,6 +42,6 @@ struct TxnAttempt {
   UnaryDone<v1::CommitResponse> done;
 };
 
-void StartAttempt(KeyTables& tables, TxnAttempt attempt);
+void StartAttempt(KeyTables& tables, Turns& turns, TxnAttempt attempt);
 
 }  // namespace quorum::transport

@@ -111,7 +111,7 @@ class TxnFlow final : public RoutedCall {
 
   void TryHere() override {
     if (!BeginAttempt()) return;
-    StartAttempt(shared_.tables,
+    StartAttempt(shared_.tables, *shared_.turns,
                  {options(), partition(), write_->txn,
                   Planted(Plant::kLocalAttemptIsUnstamped) ? write_->stamp : stamp(), IsInDoubt(),
                   committed_before_, Then(&TxnFlow::OnLocalAnswer)});
@@ -279,7 +279,8 @@ class TxnFlow final : public RoutedCall {
 
 TxnParts::TxnParts(const std::shared_ptr<KeyTables>& key_tables)
     : tables(*key_tables),
-      expiry(std::make_shared<Expiry>(key_tables)),
+      turns(std::make_shared<Turns>(key_tables)),
+      expiry(std::make_shared<Expiry>(key_tables, turns)),
       slots(
           tables.parts().limits.stamp_slots,
           [&parts = tables.parts()](int64_t spared) { return parts.producer_ids.Take(spared); },

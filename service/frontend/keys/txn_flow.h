@@ -18,6 +18,7 @@
 #include "service/frontend/keys/expiry.h"
 #include "service/frontend/keys/key_tables.h"
 #include "service/frontend/keys/stamp_slots.h"
+#include "service/frontend/keys/turns.h"
 #include "service/frontend/keys/txn.h"
 #include "service/frontend/routing/call_options.h"
 #include "service/rpc/peer_calls.h"
@@ -29,6 +30,7 @@ struct TxnParts {
   explicit TxnParts(const std::shared_ptr<KeyTables>& key_tables);
 
   KeyTables& tables;
+  const std::shared_ptr<Turns> turns;
   const std::shared_ptr<Expiry> expiry;
   StampSlots slots;
   // See KeyStats.

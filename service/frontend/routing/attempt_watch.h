@@ -30,8 +30,8 @@ enum class GiveUp {
   // planned move, its answer is still to come. A node without a replica suspects nobody, so an old
   // leader that leaves a probe unanswered counts as silent too.
   kIfReplacedAndSilent,
-  // The old leader must also be suspected, or be this node with a hung disk. This is for a stream,
-  // which is never overdue, and so must cause no questions or probes.
+  // The old leader must also be suspected, or be this node with a hung disk. This is for a stream
+  // or a long poll, which is never overdue, and so must cause no questions or probes.
   kIfReplacedAndSuspected,
 };
 

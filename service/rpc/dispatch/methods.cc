@@ -66,6 +66,9 @@ constexpr Rights kCommit = kKeyWriting.On("txn.topic")
                                    "txn.conditions.if_binary_value txn.conditions.if_absent")
                                .Exempting("txn.topic_id")
                                .SentBy("txn.forwarded_by");
+// A waiter can delay others, so it needs `write` and `read`, as an acquire does. It counts as a
+// read, because waiters must not use up the quota of the holder's renewals.
+constexpr Rights kAwaitTurn = kKeyReading.RaisedBy("topic", Right::kWrite).ReadingBy("topic");
 // A member whose appends use up its quota must not lose its partitions for lack of heartbeats.
 constexpr Rights kLeading =
     Needs(Right::kFence)
@@ -128,6 +131,8 @@ constexpr Method kMethods[] = {
 
     {"/quorum.v1.HistoryService/History", kKeyReading.Exempting("topic_id page_token"), kPlain,
      Repeat::kAlways},
+
+    {"/quorum.v1.TurnService/AwaitTurn", kAwaitTurn, kName, Repeat::kAlways},
 
     {"/quorum.v1.LeadService/Lead", kLeading, kPlain, Repeat::kAlways},
     {"/quorum.v1.LeadService/DescribeOwners", kOwners, kName, Repeat::kAlways},

@@ -192,6 +192,8 @@ void AddKeys(const transport::KeyStats& keys, Page* page) {
       "quorum_key_expiry_delay_seconds",
       "How long the oldest key of the partitions that this node leads has outlived its TTL.");
   page->Row(std::chrono::duration<double>(keys.overdue).count());
+  page->Gauge("quorum_lock_waiters", "Waiters for locks in the partitions that this node leads.");
+  page->Row(keys.lock_waiters);
   page->Counter("quorum_stalled_watches_total",
                 "Watches ended because their clients had stopped reading.");
   page->Row(keys.stalled_watches);

@@ -161,6 +161,7 @@ bool NodeHealth::Update(const HealthInputs& inputs) {
   Say("quorum.v1.KeyService", serves);
   Say("quorum.v1.CommitService", serves);
   Say("quorum.v1.HistoryService", serves);
+  Say("quorum.v1.TurnService", serves);
   Say("quorum.v1.LeadService", serves);
   Say("quorum.v1.AdminService", serves);
   Say("quorum.v1.VoterService", live_);

@@ -19,6 +19,7 @@
 #include "service/frontend/keys/commit_service.h"
 #include "service/frontend/keys/history_service.h"
 #include "service/frontend/keys/key_service.h"
+#include "service/frontend/keys/turn_service.h"
 #include "service/frontend/lead/bindings.h"
 #include "service/frontend/lead/lead_service.h"
 #include "service/frontend/log_service.h"
@@ -112,6 +113,7 @@ class Front {
   transport::KeyService key_service_;
   transport::CommitService commit_service_{key_service_};
   transport::HistoryService history_service_{*log_service_.tables()};
+  transport::TurnService turn_service_{key_service_};
   // Null without TLS.
   const std::unique_ptr<transport::ConnectionAges> ages_;
   transport::LeadService lead_service_;

@@ -115,6 +115,7 @@ MethodRules::MethodRules(const Method& method)
                       absl::StartsWith(name(), "quorum.v1.KeyService/") ||
                       absl::StartsWith(name(), "quorum.v1.CommitService/") ||
                       absl::StartsWith(name(), "quorum.v1.HistoryService/") ||
+                      absl::StartsWith(name(), "quorum.v1.TurnService/") ||
                       absl::StartsWith(name(), "quorum.v1.LeadService/") ||
                       absl::StartsWith(name(), "quorum.v1.AdminService/")) {
   const Descriptor& request = *declared_.input_type();

@@ -29,6 +29,7 @@ from google.protobuf import json_format, struct_pb2
 from quorum.v1 import admin_pb2, admin_pb2_grpc, lead_pb2, lead_pb2_grpc, log_pb2, log_pb2_grpc
 from quorum.v1 import commit_pb2, commit_pb2_grpc, history_pb2, history_pb2_grpc
 from quorum.v1 import key_pb2, key_pb2_grpc, observer_pb2, observer_pb2_grpc, record_pb2
+from quorum.v1 import turn_pb2, turn_pb2_grpc
 
 TOPIC = "orders"
 COMPACTED = "settings"
@@ -36,6 +37,7 @@ ATTEMPTS = 5
 READS = {"Tail", "ListOffsets", "ListTopics", "DescribeTopic", "DescribeQuorum", "DescribeCluster"}
 READS |= {"Metadata", "Read", "DescribeAccess", "DescribeCaller", "DescribeNode"}
 READS |= {"DescribeOwners", "WatchOwners", "Get", "Key.Get", "Key.List", "Key.Watch", "History"}
+READS |= {"AwaitTurn"}
 
 
 def short_name(service, method):
@@ -65,6 +67,7 @@ def read_calls(channel):
     observer = observer_pb2_grpc.ObserverServiceStub(channel)
     keys = key_pb2_grpc.KeyServiceStub(channel)
     history = history_pb2_grpc.HistoryServiceStub(channel)
+    turns = turn_pb2_grpc.TurnServiceStub(channel)
     tail = log_pb2.TailRequest(topic=TOPIC, partition=0, earliest=True, until_high_watermark=True)
     offsets = log_pb2.ListOffsetsRequest(topics=[log_pb2.ListOffsetsRequest.Topic(topic=TOPIC)])
     quorum = admin_pb2.DescribeQuorumRequest(
@@ -78,6 +81,7 @@ def read_calls(channel):
         "Key.List": lambda: keys.List(key_pb2.ListRequest(topic=COMPACTED)),
         "Key.Watch": lambda: next(keys.Watch(key_pb2.WatchRequest(topic=COMPACTED))),
         "History": lambda: history.History(history_pb2.HistoryRequest(topic=COMPACTED)),
+        "AwaitTurn": lambda: turns.AwaitTurn(turn_pb2.AwaitTurnRequest(topic=COMPACTED, key="k")),
         "ListOffsets": lambda: log.ListOffsets(offsets),
         "DescribeOwners": lambda: lead.DescribeOwners(lead_pb2.DescribeOwnersRequest(topic=TOPIC)),
         "WatchOwners": lambda: next(lead.WatchOwners(lead_pb2.WatchOwnersRequest(topic=TOPIC))),
@@ -202,6 +206,7 @@ class CountedTest(unittest.TestCase):
         services += [key_pb2.DESCRIPTOR.services_by_name["KeyService"]]
         services += [commit_pb2.DESCRIPTOR.services_by_name["CommitService"]]
         services += [history_pb2.DESCRIPTOR.services_by_name["HistoryService"]]
+        services += [turn_pb2.DESCRIPTOR.services_by_name["TurnService"]]
         services += [admin_pb2.DESCRIPTOR.services_by_name["AdminService"]]
         there = {(service.full_name, method.name) for service in services for method in
                  service.methods}
@@ -227,7 +232,8 @@ class ClusterTest(unittest.TestCase):
 
     def test_reads_find_the_leader_of_the_moment(self):
         self.log.Append(append_request(b"first"))
-        self.cluster.create_topic(COMPACTED, config={"cleanup.policy": "compact"})
+        self.cluster.create_topic(COMPACTED, config={
+            "cleanup.policy": "compact", "key.partitioner": "murmur2", "key.leases": "true"})
         for _ in range(2):
             leader, epoch = self.cluster.leader(TOPIC, 0)
             self.cluster.kill(leader)

@@ -32,6 +32,7 @@ from quorum.v1 import (  # noqa: E402
     log_pb2,
     node_pb2,
     observer_pb2,
+    turn_pb2,
     voter_pb2,
 )
 
@@ -42,7 +43,7 @@ METHODS = {
         f"/{service.full_name}/{method.name}", getattr(module, method.input_type.name),
         getattr(module, method.output_type.name))
     for module in (admin_pb2, commit_pb2, history_pb2, key_pb2, lead_pb2, log_pb2, node_pb2,
-                   observer_pb2, voter_pb2, health_pb2)
+                   observer_pb2, turn_pb2, voter_pb2, health_pb2)
     for service in module.DESCRIPTOR.services_by_name.values()
     for method in service.methods
 }

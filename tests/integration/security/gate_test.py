@@ -170,6 +170,17 @@ class EnforcingTest(ClusterTest):
                                  ("THROTTLED", "refused"))
             must(channel, "Key.Get", topic="written", key="none")
 
+    def test_a_waiter_for_a_lock_pays_only_the_read_quota(self) -> None:
+        self.cluster.create_topic("locked", replicas=1, config={
+            "cleanup.policy": "compact", "key.partitioner": "murmur2", "key.leases": "true"})
+        for node in (1, 2):
+            channel = self.limited(f"app-waiter{node}", node, read_bytes_per_second=8 * KIB,
+                                   write_bytes_per_second=8 * KIB)
+            must(channel, "Key.Put", topic="locked", key="large", value="v" * 900 * KIB)
+            must(channel, "AwaitTurn", topic="locked", key=f"free{node}")
+            must(channel, "Key.Get", topic="locked", key="large")
+            self.assertEqual(call(channel, "AwaitTurn", topic="locked", key="k").reason, "THROTTLED")
+
     def test_a_watch_is_charged_for_other_keys_only_in_a_replay(self) -> None:
         self.create_keys("watched")
         key = {"topic": "watched", "key": "k"}
@@ -224,6 +235,7 @@ class EnforcingTest(ClusterTest):
         for method, code in (("LogService/Append", "UNAUTHENTICATED"),
                              ("CommitService/Commit", "UNAUTHENTICATED"),
                              ("HistoryService/History", "UNAUTHENTICATED"),
+                             ("TurnService/AwaitTurn", "UNAUTHENTICATED"),
                              ("AdminService/CreateTopic", "UNAUTHENTICATED"),
                              ("ObserverService/Fetch", "UNAUTHENTICATED"),
                              ("AdminService/DescribeCaller", "OK")):

@@ -58,6 +58,7 @@ CALLS: list[tuple[str, dict[str, Any], set[str]]] = [
         ("Commit", commit(1, **PUTS, topic_id=2, conditions=[{"key": "k", **condition}]),
          READERS & WRITERS),
         ("Key.Txn", {**PUTS, "conditions": [{"key": "k", **condition}]}, READERS & WRITERS))),
+    ("AwaitTurn", KEY, READERS & WRITERS),
     ("Append", record("orders"), WRITERS),
     ("AppendBatch", batch("orders"), WRITERS),
     ("AppendStream", batch("orders"), WRITERS),

@@ -41,7 +41,11 @@ Request RequestAbout(const controller::Topic& topic, std::optional<PartitionId> 
 }  // namespace
 
 KeyUsers::KeyUsers(World* world, size_t nodes, Prng prng)
-    : world_(*world), nodes_(nodes), prng_(prng), oracle_(world) {
+    : world_(*world),
+      nodes_(nodes),
+      prng_(prng),
+      oracle_(world),
+      lockers_(world, &oracle_, nodes, prng.Fork("lockers")) {
   for (size_t i = 0; i < kWatchers; ++i) {
     watchers_.push_back(std::make_unique<KeyWatcher>(world, &oracle_, nodes,
                                                      prng_.Fork(absl::StrCat("watcher ", i))));
@@ -316,7 +320,14 @@ void KeyUsers::AddWrite(const controller::Topic& topic, const std::string& key,
 
 void KeyUsers::AbandonLeases() {
   abandons_ = true;
+  lockers_.Heal();
   for (const auto& watcher : watchers_) watcher->Heal();
+}
+
+std::string KeyUsers::WhoLacksLock() {
+  std::string missing = MayLag(world_.options) ? "" : lockers_.WhoStillWaits();
+  if (missing.empty()) lockers_.Stop();
+  return missing;
 }
 
 // A new leader may load its table only now, and sees the end of the grace at its next sweep.
@@ -346,7 +357,7 @@ std::string KeyUsers::WhatHasNotExpired() {
 
 std::string KeyUsers::WhatIsMissing() {
   oracle_.Advance();
-  if (calls_ > 0) return "a call of KeyService is not answered";
+  if (calls_ + lockers_.calls() > 0) return "a call of KeyService is not answered";
   for (const auto& watcher : watchers_) {
     if (std::string missing = watcher->WhatIsMissing(); !missing.empty()) return missing;
   }
@@ -356,13 +367,14 @@ std::string KeyUsers::WhatIsMissing() {
 void KeyUsers::OnRecovered() {
   ++recoveries_;
   oracle_.OnRecovered();
+  lockers_.OnRecovered();
   for (const auto& watcher : watchers_) watcher->Reconnect();
 }
 
 size_t KeyUsers::pending() const {
   // Each partition may have a refresh, an expiry and a call of each user. The reads of a closed
   // stream wait for their deadlines.
-  size_t each = 2 + 2 * calls_;
+  size_t each = 2 + 2 * (calls_ + lockers_.calls());
   for (const auto& watcher : watchers_) each += 2 * watcher->streams();
   return each * world_.catalog.partitions().size();
 }

@@ -20,6 +20,7 @@
 #include "service/base/prng.h"
 #include "service/controller/catalog/catalog.h"
 #include "tests/sim/clients/key_watcher.h"
+#include "tests/sim/clients/lockers.h"
 #include "tests/sim/oracles/oracle_keys.h"
 #include "tests/sim/world/world.h"
 
@@ -33,6 +34,8 @@ class KeyUsers {
   // The faults have ended, and each partition commits. From now on no lease is written, and the
   // present ones must expire in time.
   void AbandonLeases();
+  // Empty if each sound locker has had its lock since then. The lockers stop at that point.
+  std::string WhoLacksLock();
   // Empty if no lease is left.
   std::string WhatHasNotExpired();
   // The longest time until a leader has expired a lease with this TTL.
@@ -93,6 +96,7 @@ class KeyUsers {
   const size_t nodes_;
   Prng prng_;
   KeyOracle oracle_;
+  Lockers lockers_;
   std::vector<std::unique_ptr<KeyWatcher>> watchers_;
   std::vector<ProducerStamp> free_stamps_;
   int64_t stamp_ids_ = 0;

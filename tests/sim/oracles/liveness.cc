@@ -328,6 +328,12 @@ void SimCluster::DeleteLostTopics(Duration limit) {
 void SimCluster::AwaitExpiries(Duration limit) {
   key_users_->AbandonLeases();
   NoteTargets();
+  if (options_.keys.lockers > 0) {
+    // A locker may wait for an abandoned lock, and for the turns that pass all liars.
+    const Duration each = key_users_->LifeOf(options_.keys.ttl_max) + std::chrono::seconds(6);
+    RunUntil(limit + TransferTime() + options_.keys.lockers * each, "lock not acquired",
+             [this] { return key_users_->WhoLacksLock(); });
+  }
   RunUntil(limit + TransferTime() + 2 * key_users_->LifeOf(options_.keys.ttl_max),
            "leases not expired", [this] { return key_users_->WhatHasNotExpired(); });
   key_users_->Stop();

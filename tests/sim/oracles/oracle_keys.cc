@@ -227,6 +227,8 @@ void KeyOracle::OnAnswer(const Txn& txn, const grpc::Status& status,
   world_.statistics.Add(Counter::kFailedConditionsChecked);
   int index = 0;
   CHECK(absl::SimpleAtoi(transport::ErrorInfoOf(error)->metadata().at("condition"), &index));
+  // A queue refuses a key that is absent.
+  if (index == 0 && txn.request.turn() == v1::TURN_YIELD) return;
   const v1::TxnRequest::Condition& condition = txn.request.conditions(index);
   for (const State state : StatesOf(txn.partition, condition.key(), txn.from)) {
     if (!Holds(txn.partition, condition, state)) return;

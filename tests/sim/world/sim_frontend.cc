@@ -9,6 +9,7 @@
 #include "service/frontend/keys/commit_service.h"
 #include "service/frontend/keys/history_service.h"
 #include "service/frontend/keys/key_service.h"
+#include "service/frontend/keys/turn_service.h"
 #include "service/frontend/lead/bindings.h"
 #include "service/frontend/lead/lead_service.h"
 #include "service/frontend/log_service.h"
@@ -132,12 +133,13 @@ struct SimFrontend::Services {
   transport::KeyService key_service{log_service.tables()};
   transport::CommitService commit_service{key_service};
   transport::HistoryService history_service{*log_service.tables()};
+  transport::TurnService turn_service{key_service};
   transport::BindingService binding_service{parts};
   transport::LeadService lead_service{parts, /*ages=*/nullptr,
                                       [this](const auto& step) { seams.OnLeadStep(step); }};
-  const std::vector<const transport::Service*> all{&log_service,     &key_service,
-                                                   &commit_service,  &history_service,
-                                                   &binding_service, &lead_service};
+  const std::vector<const transport::Service*> all{
+      &log_service,  &key_service,     &commit_service, &history_service,
+      &turn_service, &binding_service, &lead_service};
 };
 
 SimFrontend::SimFrontend(World* world, const Parts& parts, Prng prng)
@@ -162,7 +164,8 @@ SimFrontend::SimFrontend(World* world, const Parts& parts, Prng prng)
 SimFrontend::~SimFrontend() = default;
 
 void SimFrontend::Serve(const std::string& path, transport::ServerCall& call) {
-  if (lacks_commit_ && services_->commit_service.handlers().count(path) > 0) {
+  if (lacks_commit_ && (services_->commit_service.handlers().count(path) > 0 ||
+                        services_->turn_service.handlers().count(path) > 0)) {
     return call.Finish({grpc::StatusCode::UNIMPLEMENTED, ""});
   }
   for (const transport::Service* service : services_->all) {

@@ -242,15 +242,19 @@ inline constexpr uint32_t kGrownPartitionsMax = 7;
 
 // The seeds from here on have users of KeyService instead of members. Their topics never grow.
 inline constexpr uint64_t kFirstKeySeed = 2 * kFirstMemberSeed;
+// From here on, half of those with leases also have lockers.
+inline constexpr uint64_t kFirstLockSeed = kFirstKeySeed + 1'000;
 
 struct KeyOptions {
   // Zero: the run does not use KeyService.
   int users = 0;
+  int lockers = 0;
   Duration think_max = Duration::zero();
   // Whether most topics have leases, and the longest TTL.
   bool leases = false;
   Duration ttl_max = Duration::zero();
-  // How often a process lacks Commit, as one of 0.5.0, and how often a Commit arrives late.
+  // How often a process lacks Commit and AwaitTurn, as one of 0.5.0, and how often a Commit arrives
+  // late.
   uint64_t without_commit_ppm = 0;
   uint64_t late_commit_ppm = 0;
   // See ClientLimits.

@@ -109,6 +109,10 @@ void DrawKeyUsers(Prng prng, SimOptions* options) {
   keys.warm_tables = prng.Chance(500'000);
   if (keys.late_commit_ppm == 0 && prng.Chance(500'000))
     options->producers.table_max = 1 + prng.Below(3);
+  if (Prng locks = prng.Fork("lockers");
+      options->seed >= kFirstLockSeed && keys.leases && locks.Chance(500'000)) {
+    keys.lockers = static_cast<int>(locks.Between(2, 5));
+  }
   // A partition must remember a stamp while its write is retried, and wrong clocks jump by a year
   // in each direction (docs/internals/keys.md, "Stamps").
   options->producers.expiry = std::chrono::hours(3 * 365 * 24);

@@ -21,7 +21,8 @@ std::string DescribeKeys(const SimOptions& options) {
       " key_writes=", options.key_writes_max, " in_flight=", options.raft.appends_in_flight_max,
       " page=", keys.page_entries_max, " backlog=", keys.backlog_bytes_max,
       " memory=", keys.memory_max, keys.without_commit_ppm > 0 ? " without-commit" : "",
-      keys.late_commit_ppm > 0 ? " late-commits" : "");
+      keys.late_commit_ppm > 0 ? " late-commits" : "",
+      keys.lockers > 0 ? absl::StrCat(" lockers=", keys.lockers) : "");
 }
 
 }  // namespace

@@ -107,6 +107,7 @@ constexpr CounterName kNames[] = {
     {"failed conditions checked", kOptional},
     {"watched maps checked", kOptional},
     {"expiries checked", kOptional},
+    {"turns at a lock taken", kOptional},
     {"histories checked", kOptional},
     {"folds at the limit of a history", kOptional},
     {"losses of a history", kOptional},

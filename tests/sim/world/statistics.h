@@ -80,6 +80,7 @@ enum class Counter : size_t {
   kFailedConditionsChecked,
   kWatchedMapsChecked,
   kExpiriesChecked,
+  kLockTurnsTaken,
   kHistoriesChecked,
   kFoldsAtLimit,
   kHistoryLosses,

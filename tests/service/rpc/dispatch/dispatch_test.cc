@@ -28,6 +28,7 @@
 #include "quorum/v1/log.pb.h"
 #include "quorum/v1/node.pb.h"
 #include "quorum/v1/observer.pb.h"
+#include "quorum/v1/turn.pb.h"
 #include "quorum/v1/voter.pb.h"
 #include "service/rpc/dispatch/methods.h"
 #include "service/rpc/dispatch/parsed_size.h"
@@ -49,8 +50,9 @@ std::vector<const MethodDescriptor*> DeclaredMethods() {
        {v1::AppendRequest::descriptor(), v1::CreateTopicRequest::descriptor(),
         v1::LeadRequest::descriptor(), v1::PutRequest::descriptor(),
         v1::CommitRequest::descriptor(), v1::HistoryRequest::descriptor(),
-        v1::VoteRequest::descriptor(), v1::FetchRequest::descriptor(),
-        v1::ReportPlansRequest::descriptor(), grpc::health::v1::HealthCheckRequest::descriptor(),
+        v1::AwaitTurnRequest::descriptor(), v1::VoteRequest::descriptor(),
+        v1::FetchRequest::descriptor(), v1::ReportPlansRequest::descriptor(),
+        grpc::health::v1::HealthCheckRequest::descriptor(),
         grpc::reflection::v1::ServerReflectionRequest::descriptor(),
         grpc::reflection::v1alpha::ServerReflectionRequest::descriptor()}) {
     for (int i = 0; i < message->file()->service_count(); ++i) {

@@ -1,0 +1,147 @@
+#include "service/frontend/keys/turn_service.h"
+
+#include <algorithm>
+#include <chrono>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <variant>
+
+#include "quorum/v1/turn.pb.h"
+#include "service/frontend/keys/key_records.h"
+#include "service/frontend/keys/key_topic.h"
+#include "service/frontend/keys/turns.h"
+#include "service/frontend/keys/txn.h"
+#include "service/frontend/keys/txn_flow.h"
+#include "service/frontend/routing/forward_call.h"
+#include "service/frontend/routing/routed_call.h"
+#include "service/rpc/call_deadline.h"
+
+namespace quorum::transport {
+namespace {
+
+using ServedWait = ServedCall<v1::AwaitTurnRequest, v1::AwaitTurnResponse>;
+
+// The leader does not learn of a caller that cancels at a forwarding node, so waits are short.
+constexpr Duration kTurnWaitMax = std::chrono::seconds(2);
+// A shorter wait could end before it has found the leader, which would look like an outage.
+constexpr Duration kTurnWaitMin = std::chrono::milliseconds(1);
+// Most waits last until their timeout, so a slow network must not make the leader look silent.
+constexpr Duration kTurnHopSlack = std::chrono::milliseconds(400);
+
+class RoutedWait final : public RoutedCall {
+ public:
+  RoutedWait(TxnParts& shared, const CallOptions& options, PartitionId id, MonoTime since,
+             const ServedWait& call)
+      : RoutedCall(shared.tables.parts(), options,
+                   {/*may_wait=*/!options.forwarded, MayRepeat<v1::AwaitTurnRequest>(),
+                    /*any_replica=*/false, ChannelUse::kTails}),
+        turns_(*shared.turns),
+        lock_{call.request.topic(), id, KeyIn(call.request)},
+        since_(since),
+        wait_end_(std::min(options.deadline, parts_.clock.Now() + kTurnWaitMax)),
+        call_(call) {}
+
+ private:
+  std::variant<FoundPartition, CallError> Find() const override {
+    return FindToAppend(parts_, options(), lock_.topic, lock_.partition.index,
+                        lock_.partition.topic);
+  }
+
+  void TryHere() override {
+    if (parts_.shutting_down.load()) return Refuse(NodeShuttingDown());
+    if (parts_.hints.Find(lock_.partition).leader == parts_.self.self) return Join();
+    PostOrRefuse(shard::DescribeCall{lock_.partition, Then(&RoutedWait::OnDescribed)});
+  }
+
+  void OnDescribed(const shard::PartitionDescription& own) {
+    if (own.leads_since.has_value()) return Join();
+    Note(own.hint);
+    Fail(NotLeader(parts_, own.hint), AttemptResult::kElsewhere);
+  }
+
+  void Join() {
+    turns_.Wait(lock_, since_, wait_end_, {options().cancelled, Then(&RoutedWait::OnWaited)});
+  }
+
+  void TryAt(NodeId /*target*/, const std::shared_ptr<PeerChannel>& channel) override {
+    v1::AwaitTurnRequest request = call_.request;
+    request.set_partition(lock_.partition.index);
+    request.set_topic_id(lock_.partition.topic.value());
+    EncodeDuration(parts_.clock.Now() - since_, request.mutable_waited());
+    const Duration timeout = MarkForwarded(parts_, wait_end_, &request) + kTurnHopSlack;
+    CallUnary<v1::AwaitTurnResponse>(
+        *channel, PrincipalOf(options().caller.get()), request, timeout,
+        UntilReplaced(Then(&RoutedWait::OnForwarded), LeaderReplaced(), v1::AwaitTurnResponse()));
+  }
+
+  // A deposed leader ends its waits itself. With the other rules, each wait would count as overdue,
+  // and make this node ask the replicas for a successor.
+  GiveUp GiveUpRule() const override { return GiveUp::kIfReplacedAndSuspected; }
+
+  void OnForwarded(const grpc::Status& status, const v1::AwaitTurnResponse& response) {
+    OnWaited(status, response.called());
+  }
+
+  void OnWaited(const grpc::Status& status, bool called) {
+    status_ = status;
+    call_.response->set_called(called);
+    if (status.ok()) return Ended(AttemptResult::kDone);
+    // After UNIMPLEMENTED or THROTTLED the caller acquires without the queue, so it must see them.
+    if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED) {
+      status_ = {status.error_code(),
+                 "AwaitTurn needs quorumd 0.8.0 or later on the leader: acquire without `turn`"};
+      return Ended(AttemptResult::kRefused);
+    }
+    const google::rpc::Status error = RpcStatusOf(status);
+    Ended(ResultOf(error, ErrorInfoOf(error).has_value()));
+  }
+
+  void Answer() override { call_.Finish(status_); }
+  void Refuse(const CallError& error) override { call_.Fail(error); }
+
+  Turns& turns_;
+  const Turns::Lock lock_;
+  const MonoTime since_;
+  const MonoTime wait_end_;
+  const ServedWait call_;
+};
+
+void ServeAwaitTurn(TxnParts& shared,
+                    const ClientCall<v1::AwaitTurnRequest, v1::AwaitTurnResponse>& call) {
+  if (const char* fault = FindWrittenKeyFault(KeyIn(call.request))) {
+    return call.Fail(InvalidField("key", fault));
+  }
+  const std::optional<Duration> waited = DecodeDuration(call.request.waited());
+  if (!waited.has_value()) {
+    return call.Fail(InvalidField("waited", "must be a duration of at least 0s"));
+  }
+  const ServedWait& served = call;
+  const auto wait = [&shared, served,
+                     since = call.parts.clock.Now() - *waited](const KeyTopic& topic) {
+    const auto found = topic.PlaceOf(KeyIn(served.request));
+    if (const auto* error = std::get_if<CallError>(&found)) return served.Fail(*error);
+    const auto& partition = std::get<FoundPartition>(found);
+    if (!partition.leases_keys) {
+      return served.Fail(InvalidField("topic",
+                                      "locks need a topic with key.leases=true: create one with "
+                                      "'quorumctl topic create NAME --leases'"));
+    }
+    if (topic.options.deadline < topic.parts.clock.Now() + kTurnWaitMin) {
+      return served.Finish(grpc::Status::OK);
+    }
+    std::make_shared<RoutedWait>(shared, topic.options, partition.id, since, served)->Start();
+  };
+  FindKeyTopic(call.parts, call.options, TopicAskedBy(call.request), wait,
+               [served](const CallError& error) { served.Fail(error); });
+}
+
+}  // namespace
+
+TurnService::TurnService(KeyService& keys)
+    : ClientService("quorum.v1.TurnService", keys.writes().tables.parts()) {
+  AddCall<v1::AwaitTurnRequest, v1::AwaitTurnResponse>(
+      "AwaitTurn", [&writes = keys.writes()](const auto& call) { ServeAwaitTurn(writes, call); });
+}
+
+}  // namespace quorum::transport
