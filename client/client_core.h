@@ -15,7 +15,7 @@
 #include "client/client_options.h"
 #include "client/commit_slots.h"
 #include "client/event_loop.h"
-#include "client/lock_lines.h"
+#include "client/internal/lock_lines.h"
 #include "client/metadata_cache.h"
 #include "client/option_checks.h"
 #include "service/base/prng.h"

@@ -222,8 +222,8 @@ class KV {
   KeyWatch Watch(const std::string& prefix, WatchOptions options = {}) const;
 
   // Waits for the lock, calls `work(const KeyLock&)` once on this thread, and releases the lock,
-  // also if `work` throws. After any error but IsLockLost, `work` was not called. Waiters take
-  // turns, and the lock is not reentrant.
+  // also if `work` throws. After any error but IsLockLost, `work` was not called. Waiters get the
+  // lock in their order, and the lock is not reentrant.
   template <typename Work>
   [[nodiscard]] std::optional<Error> Lock(const std::string& key, const LockOptions& options,
                                           Work&& work) const {

@@ -22,10 +22,10 @@
 #include "absl/strings/str_cat.h"
 #include "client/client_core.h"
 #include "client/deadline.h"
+#include "client/internal/lock_turn.h"
 #include "client/key_lease.h"
 #include "client/key_messages.h"
 #include "client/kv.h"
-#include "client/lock_turn.h"
 #include "service/base/mutex.h"
 
 namespace quorum::client {
@@ -127,7 +127,7 @@ class LockAcquisition {
         }
         claim = NewClaim();
         if (std::exchange(in_doubt, false)) continue;
-        if (!turn_.AwaitChance() && !turn_.IsCancelled()) return error;
+        if (!turn_.AwaitChance(error) && !turn_.IsCancelled()) return error;
         retry_until = turn_.give_up_at();
         failures = 0;
         continue;
@@ -140,7 +140,7 @@ class LockAcquisition {
         return error;
       }
       ++failures;
-      turn_.Pause(kCancelLook);
+      turn_.PauseUntil(Now() + kCancelLook);
     }
     if (in_doubt) Abandon();
     return NotSentError(google::rpc::CANCELLED, "the wait for the lock was cancelled");
@@ -162,11 +162,13 @@ class LockAcquisition {
   std::optional<Result<v1::TxnResponse>> Attempt(const LockClaim& claim, bool renews,
                                                  const CallOptions& call) {
     cleanup_ = std::make_shared<ClaimCleanup>(calls_, claim);
+    v1::TxnRequest request = claim.Put(renews);
+    if (!renews) request.set_turn(turn_.BeginAttempt());
     if (!options_.cancelled)
-      return calls_->Write(claim.Put(renews), KeyCalls::Stamper::kNode, call);
+      return calls_->Write(std::move(request), KeyCalls::Stamper::kNode, call);
     const auto given = std::make_shared<std::promise<Result<v1::TxnResponse>>>();
     auto answer = given->get_future();
-    calls_->StartOnce(claim.Put(renews), call,
+    calls_->StartOnce(std::move(request), call,
                       [given, cleanup = cleanup_](Result<v1::TxnResponse> result) mutable {
                         cleanup.reset();
                         given->set_value(std::move(result));

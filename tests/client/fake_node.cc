@@ -208,12 +208,26 @@ class FakeNode::Commits : public v1::CommitService::Service {
   FakeNode& node_;
 };
 
+class FakeNode::Turns : public v1::TurnService::Service {
+ public:
+  explicit Turns(FakeNode& node) : node_(node) {}
+
+  grpc::Status AwaitTurn(grpc::ServerContext* context, const v1::AwaitTurnRequest* request,
+                         v1::AwaitTurnResponse* response) override {
+    return node_.await_turn.Run(context, *request, response);
+  }
+
+ private:
+  FakeNode& node_;
+};
+
 FakeNode::FakeNode()
     : log_(std::make_unique<Log>(*this)),
       admin_(std::make_unique<Admin>(*this)),
       lead_(std::make_unique<Coordinator>(*this)),
       keys_(std::make_unique<Keys>(*this)),
-      commits_(std::make_unique<Commits>(*this)) {
+      commits_(std::make_unique<Commits>(*this)),
+      turns_(std::make_unique<Turns>(*this)) {
   SetAnswer(probe, ClusterOf());
   init_producer.Always(
       [id = std::make_shared<std::atomic<int64_t>>(100)](
@@ -232,6 +246,7 @@ FakeNode::FakeNode()
   builder.RegisterService(lead_.get());
   builder.RegisterService(keys_.get());
   builder.RegisterService(commits_.get());
+  builder.RegisterService(turns_.get());
   server_ = builder.BuildAndStart();
   CHECK(server_ != nullptr) << "no port for the fake node";
   address_ = absl::StrCat("127.0.0.1:", port);

@@ -26,6 +26,7 @@
 #include "quorum/v1/key.grpc.pb.h"
 #include "quorum/v1/lead.grpc.pb.h"
 #include "quorum/v1/log.grpc.pb.h"
+#include "quorum/v1/turn.grpc.pb.h"
 #include "service/base/mutex.h"
 
 namespace quorum::client {
@@ -146,6 +147,7 @@ class FakeNode {
   Script<v1::TxnRequest, v1::TxnResponse*> txn;
   Script<v1::WatchRequest, grpc::ServerWriter<v1::WatchResponse>*> watch;
   Script<v1::CommitRequest, v1::CommitResponse*> commit;
+  Script<v1::AwaitTurnRequest, v1::AwaitTurnResponse*> await_turn;
 
  private:
   class Log;
@@ -153,12 +155,14 @@ class FakeNode {
   class Coordinator;
   class Keys;
   class Commits;
+  class Turns;
 
   const std::unique_ptr<Log> log_;
   const std::unique_ptr<Admin> admin_;
   const std::unique_ptr<Coordinator> lead_;
   const std::unique_ptr<Keys> keys_;
   const std::unique_ptr<Commits> commits_;
+  const std::unique_ptr<Turns> turns_;
   std::unique_ptr<grpc::Server> server_;
   std::string address_;
 };

@@ -8,6 +8,7 @@
 #include <chrono>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "client/client_core.h"
@@ -85,6 +86,14 @@ class KVTest : public testing::Test {
     std::string text;
     for (const auto& [key, entry] : watch.rows()) text += key + "=" + entry.value + " ";
     for (const std::string& key : watch.changed()) text += key;
+    return text;
+  }
+
+  std::string TurnsSent() {
+    std::string text;
+    for (const v1::TxnRequest& request : node_.txn.requests()) {
+      text += std::string(v1::Turn_Name(request.turn())).substr(std::string("TURN_").size()) + " ";
+    }
     return text;
   }
 
@@ -304,6 +313,7 @@ TEST_F(KVTest, Lock_SettlesAnUnknownOutcomeAndFencesAllItsWrites) {
   ASSERT_EQ(sent.size(), 2u);
   EXPECT_EQ(sent[0].puts(0).binary_value(), value);
   EXPECT_EQ(sent[1].conditions(0).if_binary_value(), value);
+  EXPECT_EQ(TurnsSent(), "YIELD UNSPECIFIED ");
   const v1::TxnRequest release = node_.commit.requests().at(1).txn();
   EXPECT_EQ(release.conditions(0).if_binary_value(), value);
   EXPECT_EQ(release.deletes(0).binary_key(), "k");
@@ -332,16 +342,67 @@ TEST_F(KVTest, ReleaseWithoutAStamp_RepeatsADeleteThatHangs) {
   EXPECT_EQ(sent[2].deletes_size(), 1);
 }
 
-TEST_F(KVTest, Waiter_SeesTheHolderAndTriesAgainWithANewValue) {
-  node_.txn.Then(FailWith(conflict_));
-  ServeWatch({"reset", "k=" + std::string(32, 'f') + "-host-1", "synced", "k"});
+TEST_F(KVTest, Waiter_RepeatsAwaitTurnUntilItIsCalledAndKeepsItsPlaceAfterALostRace) {
+  for (int i = 0; i < 2; ++i) node_.txn.Then(FailWith(conflict_));
+  node_.await_turn.Then([](auto...) { return grpc::Status::OK; });
+  node_.await_turn.Then(FailWith({google::rpc::UNAVAILABLE, "SHUTTING_DOWN"}));
+  v1::AwaitTurnResponse called;
+  called.set_called(true);
+  SetAnswer(node_.await_turn, called);
+  ASSERT_FALSE(kv_.Lock("k", {std::chrono::hours(1)}, [](const KeyLock&) {}).has_value());
+  EXPECT_EQ(TurnsSent(), "YIELD TAKE TAKE ");
+  const std::vector<v1::AwaitTurnRequest> waits = node_.await_turn.requests();
+  ASSERT_EQ(waits.size(), 4u);
+  const auto waited = [&waits](size_t i) {
+    return std::pair(waits[i].waited().seconds(), waits[i].waited().nanos());
+  };
+  for (size_t i = 1; i < waits.size(); ++i) EXPECT_GT(waited(i), waited(i - 1));
+  EXPECT_EQ(waits[0].binary_key(), "k");
+  const std::vector<v1::TxnRequest> sent = node_.txn.requests();
+  EXPECT_NE(sent.at(0).puts(0).binary_value(), sent.at(1).puts(0).binary_value());
+  EXPECT_TRUE(node_.watch.requests().empty());
+}
+
+TEST_F(KVTest, QueuedWaiter_SeesTheHolderAndEndsItsCallWhenItIsCancelled) {
+  node_.txn.Always(FailWith(conflict_));
+  node_.await_turn.Always([](auto* call, auto...) { return HangUntilCancelled(call); });
+  ServeWatch({"reset", "k=" + std::string(32, 'f') + "-host-1", "synced"});
   std::string seen;
   LockOptions options;
   options.on_wait = [&seen](const std::string& holder) { seen += holder; };
-  ASSERT_FALSE(kv_.Lock("k", options, [](const KeyLock&) {}).has_value());
+  options.cancelled = [&seen] { return !seen.empty(); };
+  EXPECT_EQ(kv_.Lock("k", options, MustNotRun).value().code, google::rpc::CANCELLED);
   EXPECT_EQ(seen, "host-1");
-  const std::vector<v1::TxnRequest> sent = node_.txn.requests();
-  EXPECT_NE(sent.at(0).puts(0).binary_value(), sent.at(1).puts(0).binary_value());
+}
+
+TEST_F(KVTest, WaiterNearItsLimit_TakesAFreeLockOutOfTurn) {
+  node_.txn.Always([this](auto*, const v1::TxnRequest& request, v1::TxnResponse* response) {
+    *response = written_;
+    return request.turn() == v1::TURN_YIELD ? ToStatus(conflict_) : grpc::Status::OK;
+  });
+  node_.await_turn.Always([](auto* call, auto...) { return HangUntilCancelled(call); });
+  LockOptions options{std::chrono::hours(1)};
+  options.wait_max = std::chrono::seconds(1);
+  EXPECT_FALSE(kv_.Lock("k", options, [](const KeyLock&) {}).has_value());
+  EXPECT_EQ(node_.txn.requests().back().turn(), v1::TURN_TAKE);
+}
+
+TEST_F(KVTest, WaiterThatGetsNoPlace_WatchesTheKeyAndSendsNoTurnForAWhile) {
+  node_.await_turn.Then(FailWith({google::rpc::RESOURCE_EXHAUSTED, "THROTTLED"}));
+  // The second client meets a node without the method.
+  for (int run = 0; run < 2; ++run) {
+    const QuorumClient client(OptionsOfNode(node_));
+    for (int i = 0; i < 2; ++i) node_.txn.Then(FailWith(conflict_));
+    ServeWatch({"reset", "k=" + std::string(32, 'f') + "-host-1", "synced", "k"});
+    for (int i = 0; i < 2; ++i) {
+      const auto error = KV(client, "live").Lock("k", {std::chrono::hours(1)}, [](const auto&) {});
+      ASSERT_FALSE(error.has_value());
+    }
+  }
+  const std::string each = "YIELD UNSPECIFIED UNSPECIFIED UNSPECIFIED ";
+  EXPECT_EQ(TurnsSent(), each + each);
+  EXPECT_EQ(node_.await_turn.requests().size(), 2u);
+  EXPECT_EQ(node_.watch.requests().size(), 2u);
 }
 
 TEST_F(KVTest, LockWithoutAWait_TriesOnce) {
@@ -349,6 +410,7 @@ TEST_F(KVTest, LockWithoutAWait_TriesOnce) {
   LockOptions options;
   options.wait_max = Duration(0);
   EXPECT_TRUE(IsConflict(kv_.Lock("k", options, MustNotRun).value()));
+  EXPECT_EQ(TurnsSent(), "TAKE ");
 }
 
 TEST_F(KVTest, BadLockOption_IsNamed) {

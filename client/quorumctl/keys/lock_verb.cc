@@ -13,7 +13,6 @@
 #include "client/quorumctl/keys/key_command.h"
 #include "client/quorumctl/lead/job.h"
 #include "client/quorumctl/lead/supervised_command.h"
-#include "service/base/mutex.h"
 #include "service/base/system_clock.h"
 
 namespace quorum::client::quorumctl {
@@ -26,8 +25,9 @@ Examples:
   quorumctl lock live sync --ttl=30s --give-up-after=0 -- ./sync.sh
 
 The lock is a key with a TTL, in a topic of topic create --leases. quorumctl waits until the key is
-absent, renews it while the command runs, and deletes it afterwards. Waiters take turns. The
-key's value ends with the holder's host and process id, which a waiter at a terminal sees.
+absent, renews it while the command runs, and deletes it afterwards. Waiters get the lock in their
+order. The key's value ends with the holder's host and process id, which a waiter at a terminal
+sees.
 
 A lock keeps runs apart, but a short job that cron starts on three machines still runs three times.
 To run it once, use quorumctl lead with --hold.
@@ -69,9 +69,6 @@ struct LockCommand : Command {
 
 // How often a wait looks for a signal.
 constexpr Duration kLockLook = std::chrono::milliseconds(50);
-// Longer than the rest of a library's waiter (client/lock_turn.h).
-constexpr Duration kStandBackTime = std::chrono::milliseconds(200);
-constexpr Duration kStandBackPeriod = std::chrono::seconds(4);
 
 class LockRun {
  public:
@@ -86,20 +83,17 @@ class LockRun {
     options.ttl = command_.ttl;
     options.wait_max = command_.job.give_up_after;
     options.cancelled = [this] { return signals_.came(); };
-    bool has_rival = false;
-    options.on_wait = [this, &has_rival](const std::string& holder) {
-      has_rival = true;
-      // Cron would send any output as a mail.
-      if (!session_.streams.err_is_terminal) return;
-      session_.Note("quorumctl: waiting for the lock, which is held by " + holder);
-    };
-    const MonoTime began = SystemClock().Now();
+    // Cron would send any output as a mail.
+    if (session_.streams.err_is_terminal) {
+      options.on_wait = [this](const std::string& holder) {
+        session_.Note("quorumctl: waiting for the lock, which is held by " + holder);
+      };
+    }
     std::optional<SupervisedCommand::End> end;
     const std::optional<Error> error = kv_.Lock(command_.key, options, [&](const KeyLock& lock) {
       if (!signals_.came()) end = RunCommand(lock);
     });
     if (!end.has_value()) return signals_.came() ? ExitCode::kFailed : FailToAcquire(*error);
-    StandBack(began, has_rival);
     if (end->stopped && !signals_.came()) {
       return session_.Abort(
           ExitCode::kUnknown, what() + ": the lock is lost, so the command was killed",
@@ -115,18 +109,6 @@ class LockRun {
   }
 
  private:
-  // A process remembers no round, so a shell loop would win each race against a distant waiter. The
-  // run that has met a rival, or that spans the end of a period, leaves a gap before it exits.
-  void StandBack(MonoTime began, bool has_rival) const {
-    if (signals_.came() || command_.job.give_up_after == Duration(0)) return;
-    const auto period = [](MonoTime time) { return time.time_since_epoch() / kStandBackPeriod; };
-    if (has_rival || period(began) != period(SystemClock().Now())) {
-      Mutex mutex;
-      MutexLock lock(&mutex);
-      CondVar().WaitFor(&mutex, kStandBackTime);
-    }
-  }
-
   ExitCode FailToAcquire(const Error& error) const {
     if (!IsConflict(error)) {
       const ExitCode code = FailWrite(session_, what(), error, command_.target);

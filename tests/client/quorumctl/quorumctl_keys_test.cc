@@ -74,7 +74,10 @@ TEST_F(KeyVerbsTest, Lock_NamesTheHolderOnlyAtATerminal) {
   EXPECT_EQ(lock("--give-up-after=0").err, "");
   err_is_terminal_ = true;
   EXPECT_THAT(lock("--give-up-after=0").err, testing::HasSubstr("held by web1-77\n"));
-  node_.txn.Then(FailWith(AsRefused({google::rpc::ABORTED, "CONDITION_FAILED"})));
+  // The node lacks AwaitTurn, so the second acquire has no `turn`, and a watch follows it.
+  for (int i = 0; i < 2; ++i) {
+    node_.txn.Then(FailWith(AsRefused({google::rpc::ABORTED, "CONDITION_FAILED"})));
+  }
   Fail(node_.txn, AsRefused({google::rpc::NOT_FOUND, "UNKNOWN_TOPIC_OR_PARTITION"}));
   EXPECT_THAT(lock("--ttl=1h").err,
               testing::HasSubstr("waiting for the lock, which is held by new"));

@@ -1,0 +1,68 @@
+// LockLines holds what a client's calls for locks share (lock_turn.h).
+//
+// Thread: any.
+
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <iterator>
+#include <list>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <tuple>
+
+#include "absl/base/thread_annotations.h"
+#include "service/base/mutex.h"
+#include "service/base/time.h"
+
+namespace quorum::client {
+
+class LockTurn;
+
+struct LockLine {
+  Mutex mutex;
+  CondVar moved;
+  // Only the first waiter asks the cluster.
+  std::list<const LockTurn*> queue ABSL_GUARDED_BY(mutex);
+  // The value of the key that the first waiter has seen last.
+  std::string holder ABSL_GUARDED_BY(mutex);
+  // Without the leader's queue, a new call leaves the lock to others until then.
+  MonoTime yields_until ABSL_GUARDED_BY(mutex) = MonoTime::min();
+};
+
+class LockLines {
+ public:
+  // The topic, the named partition and the key.
+  using Name = std::tuple<std::string, std::optional<uint32_t>, std::string>;
+
+  std::shared_ptr<LockLine> Enter(const Name& name, MonoTime now) {
+    const auto is_over = [now](const std::shared_ptr<LockLine>& line) {
+      MutexLock lock(&line->mutex);
+      return line.use_count() == 1 && line->yields_until < now;
+    };
+    MutexLock lock(&mutex_);
+    if (swept_at_ + std::chrono::seconds(1) < now) {
+      swept_at_ = now;
+      for (auto next = lines_.begin(); next != lines_.end();) {
+        next = is_over(next->second) ? lines_.erase(next) : std::next(next);
+      }
+    }
+    std::shared_ptr<LockLine>& line = lines_[name];
+    if (line == nullptr) line = std::make_shared<LockLine>();
+    return line;
+  }
+
+  // Until then the client acquires without `turn`, because AwaitTurn has failed.
+  std::atomic<MonoTime> unqueued_until{MonoTime::min()};
+
+ private:
+  Mutex mutex_;
+  std::map<Name, std::shared_ptr<LockLine>> lines_ ABSL_GUARDED_BY(mutex_);
+  MonoTime swept_at_ ABSL_GUARDED_BY(mutex_);
+};
+
+}  // namespace quorum::client
