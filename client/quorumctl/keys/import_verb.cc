@@ -36,9 +36,9 @@ the topic may stay in use, and the command may be repeated.
 A key goes to the named partition, or else to that of its hash. If the topic has several partitions
 but no key.partitioner, it goes to the partition that its line names.
 
-The command stops at the first line that fails, and names it. All earlier lines are done. If the
-cluster has refused that line, later ones of other partitions may be done too, but not with
---overwrite. The exit codes are those of put, but a key that exists is no error.)";
+The command stops at the first line that fails, and names it. All earlier lines are done. Later
+ones of other partitions may be done too, but not with --overwrite. The exit codes are those of put,
+but a key that exists is no error.)";
 
 // An input that pauses for so long gets its lines written.
 constexpr Duration kImportPause = std::chrono::milliseconds(250);
@@ -78,8 +78,8 @@ class KeyImport {
     batches_.Flush();
     ExitCode code = ExitCode::kDone;
     if (const auto& failure = batches_.failure()) {
-      code = FailWrite(session_, absl::StrCat(what(), " from line ", failure->number, " on"),
-                       failure->error, command_.target);
+      code = batches_.Fail(absl::StrCat(what(), " from line ", failure->number, " on"),
+                           command_.target);
     } else if (!input.ok()) {
       session_.Explain(what() + ": invalid input", std::string(input.message()),
                        "correct the input, and run the command again");
@@ -149,7 +149,9 @@ class KeyImport {
   const ImportKeys& command_;
   const Topic& topic_;
   const Session& session_;
-  KeyBatches batches_{session_, topic_, /*in_order=*/command_.overwrite};
+  KeyBatches batches_{
+      session_, topic_,
+      command_.overwrite ? KeyBatches::Order::kTotal : KeyBatches::Order::kByPartition};
   bool warned_of_place_ = false;
 };
 

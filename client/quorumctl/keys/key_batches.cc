@@ -1,77 +1,164 @@
 #include "client/quorumctl/keys/key_batches.h"
 
 #include <algorithm>
+#include <chrono>
 #include <set>
 #include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "client/quorumctl/keys/key_command.h"
 
 namespace quorum::client::quorumctl {
 namespace {
 
 // A Txn has at most 128 conditions and writes, and 2 MiB.
-constexpr size_t kBatchedKeysMax = 64;
+constexpr size_t kBatchedOperationsMax = 128;
 constexpr size_t kBatchedBytesMax = size_t{512} << 10;
+// About what a write takes beyond its put: its condition on the wire, and its fields in memory.
+constexpr size_t kWriteOverheadBytes = 100;
 // For the batches of all partitions.
 constexpr size_t kWaitingBytesMax = size_t{32} << 20;
+// More bytes would only queue on a slow link, until their calls time out.
+constexpr size_t kFlightsMax = 16;
+constexpr size_t kFlyingBytesMax = size_t{512} << 10;
+
+size_t BytesOfWrite(const KeyBatches::Write& write) {
+  return write.put.ByteSizeLong() + kWriteOverheadBytes;
+}
+size_t OperationsOfWrite(const KeyBatches::Write& write) { return write.has_condition() ? 2 : 1; }
+
+bool LeavesOutcomeUnknown(const Error& error) { return !ProvesRefusal(error) && !IsDenial(error); }
 
 }  // namespace
 
+void KeyBatches::Batch::Add(Write write) {
+  operations += OperationsOfWrite(write);
+  bytes += BytesOfWrite(write);
+  writes.push_back(std::move(write));
+}
+
 void KeyBatches::Add(Write write) {
-  if (waiting_bytes_ > kWaitingBytesMax || (in_order_ && batches_.count(write.partition) == 0)) {
+  while (!flights_.empty() &&
+         flights_.front().error.wait_for(Duration::zero()) != std::future_status::timeout) {
+    Land();
+  }
+  if (waiting_bytes_ > kWaitingBytesMax ||
+      (order_ == Order::kTotal && open_.count(write.partition) == 0)) {
     Flush();
   }
-  Batch& batch = batches_[write.partition];
-  const size_t bytes = write.put.ByteSizeLong();
+  Batch& batch = open_[write.partition];
+  const size_t bytes = BytesOfWrite(write);
   const auto has_its_key = [&write](const Write& earlier) {
     return earlier.put.binary_key() == write.put.binary_key();
   };
-  if (batch.writes.size() == kBatchedKeysMax || batch.bytes + bytes > kBatchedBytesMax ||
+  if (batch.operations + OperationsOfWrite(write) > kBatchedOperationsMax ||
+      batch.bytes + bytes > kBatchedBytesMax ||
       std::any_of(batch.writes.begin(), batch.writes.end(), has_its_key)) {
-    Flush(&batch);
+    Seal(&batch);
+    // A listing is sorted by partition, so only reading ahead finds work for the other ones.
+    while (order_ != Order::kByPartition && !ready_.empty()) Land();
   }
-  batch.writes.push_back(std::move(write));
-  batch.bytes += bytes;
+  batch.Add(std::move(write));
   waiting_bytes_ += bytes;
 }
 
 void KeyBatches::Flush() {
-  for (auto& [partition, batch] : std::exchange(batches_, {})) Flush(&batch);
+  for (auto& [partition, batch] : std::exchange(open_, {})) Seal(&batch);
+  while (!flights_.empty()) Land();
 }
 
-void KeyBatches::Flush(Batch* batch) {
-  waiting_bytes_ -= batch->bytes;
-  Send(std::exchange(*batch, {}).writes);
+void KeyBatches::Seal(Batch* batch) {
+  ready_.push_back(std::exchange(*batch, {}));
+  SendReady();
 }
 
-void KeyBatches::Send(std::vector<Write> writes) {
-  while (failure_.has_value() && !writes.empty() && writes.back().number > failure_->number) {
-    writes.pop_back();
+void KeyBatches::SendReady() {
+  for (auto next = ready_.begin(); next != ready_.end() && flights_.size() < kFlightsMax;) {
+    Trim(&next->writes);
+    if (!next->writes.empty()) {
+      if (IsHeldBack(*next)) {
+        ++next;
+        continue;
+      }
+      if (!flights_.empty() && flying_bytes_ + next->bytes > kFlyingBytesMax) return;
+      const auto commit = [this, request = Encode(next->writes),
+                           call = session_.Call()]() -> std::optional<Error> {
+        const auto result = calls_.Write(request, KeyCalls::Stamper::kClient, call);
+        return result.ok() ? std::nullopt : std::optional(result.error());
+      };
+      flying_bytes_ += next->bytes;
+      flights_.push_back({{std::move(next->writes), next->operations, next->bytes},
+                          // If the process may start no more threads, Land runs the call itself.
+                          std::async(std::launch::async | std::launch::deferred, commit)});
+    }
+    waiting_bytes_ -= next->bytes;
+    next = ready_.erase(next);
   }
-  if (writes.empty()) return;
-  // Only an invalid write leaves hope for the earlier ones of other partitions.
-  if (failure_.has_value() && failure_->error.code != google::rpc::INVALID_ARGUMENT) {
-    failure_->number = writes.front().number;
-    return;
-  }
-  const std::optional<Error> error = Commit(writes);
-  if (!error.has_value()) {
-    written_ += writes.size();
-    return;
-  }
-  const bool is_false = error->reason == v1::ERROR_REASON_CONDITION_FAILED;
-  const bool is_invalid = error->code == google::rpc::INVALID_ARGUMENT;
-  if (writes.size() == 1 && (is_false || (is_invalid && on_skipped_))) {
-    Skip(writes.front(), *error);
-  } else if (is_false && SkipFalseConditions(*error, &writes)) {
-    Send(std::move(writes));
-  } else if (writes.size() > 1 && (is_false || is_invalid)) {
-    for (Write& write : writes) Send({std::move(write)});
+}
+
+void KeyBatches::Trim(std::vector<Write>* writes) {
+  if (!failure_.has_value()) return;
+  while (!writes->empty() && writes->back().number > failure_->number) writes->pop_back();
+  if (!stopped_ || writes->empty()) return;
+  failure_->number = writes->front().number;
+  writes->clear();
+}
+
+bool KeyBatches::IsHeldBack(const Batch& batch) const {
+  return std::any_of(flights_.begin(), flights_.end(), [&](const Flight& flight) {
+    return order_ == Order::kTotal ||
+           (order_ == Order::kByPartition &&
+            flight.batch.writes.front().partition == batch.writes.front().partition);
+  });
+}
+
+void KeyBatches::Land() {
+  Flight flight = std::move(flights_.front());
+  flights_.pop_front();
+  flying_bytes_ -= flight.batch.bytes;
+  if (const std::optional<Error> error = flight.error.get()) {
+    Settle(std::move(flight.batch.writes), *error);
   } else {
-    failure_ = Failure{writes.front().number, *error};
+    written_ += flight.batch.writes.size();
   }
+  SendReady();
+}
+
+void KeyBatches::Settle(std::vector<Write> writes, const Error& error) {
+  const bool is_false = error.reason == v1::ERROR_REASON_CONDITION_FAILED;
+  const bool is_invalid = error.code == google::rpc::INVALID_ARGUMENT;
+  if (writes.size() == 1 && (is_false || (is_invalid && on_skipped_))) {
+    Skip(writes.front(), error);
+  } else if (is_false && SkipFalseConditions(error, &writes)) {
+    SendAgain(std::move(writes));
+  } else if (writes.size() > 1 && (is_false || is_invalid)) {
+    for (auto write = writes.rbegin(); write != writes.rend(); ++write) {
+      SendAgain({std::move(*write)});
+    }
+  } else {
+    stopped_ = stopped_ || !is_invalid;
+    if (!unknown_.has_value() && LeavesOutcomeUnknown(error)) unknown_ = error;
+    if (!failure_.has_value() || writes.front().number < failure_->number) {
+      failure_ = Failure{writes.front().number, error};
+    }
+  }
+}
+
+// The writes go before all others that are ready, which keeps the order of their partition.
+void KeyBatches::SendAgain(std::vector<Write> writes) {
+  Batch& batch = ready_.emplace_front();
+  for (Write& write : writes) batch.Add(std::move(write));
+  waiting_bytes_ += batch.bytes;
+}
+
+ExitCode KeyBatches::Fail(const std::string& what, const Target& target) const {
+  const ExitCode code = FailWrite(session_, what, failure_->error, target);
+  if (!unknown_.has_value() || LeavesOutcomeUnknown(failure_->error)) return code;
+  session_.Warn("other keys may have been written, because their call failed too: " +
+                unknown_->ToString());
+  return ExitCode::kUnknown;
 }
 
 void KeyBatches::Skip(const Write& write, const Error& error) {
@@ -92,9 +179,9 @@ bool KeyBatches::SkipFalseConditions(const Error& error, std::vector<Write>* wri
   return writes->size() < before;
 }
 
-std::optional<Error> KeyBatches::Commit(const std::vector<Write>& writes) {
+v1::TxnRequest KeyBatches::Encode(const std::vector<Write>& writes) const {
   v1::TxnRequest request;
-  request.set_topic_id(topic_.topic_id());
+  request.set_topic_id(topic_id_);
   if (writes.front().partition.has_value()) request.set_partition(*writes.front().partition);
   for (const Write& write : writes) {
     if (write.deletes) {
@@ -107,9 +194,7 @@ std::optional<Error> KeyBatches::Commit(const std::vector<Write>& writes) {
     condition.set_binary_key(write.put.binary_key());
     write.if_absent ? condition.set_if_absent(true) : condition.set_if_version(write.if_version);
   }
-  const auto result = calls_.Write(std::move(request), KeyCalls::Stamper::kClient, session_.Call());
-  if (result.ok()) return std::nullopt;
-  return result.error();
+  return request;
 }
 
 }  // namespace quorum::client::quorumctl

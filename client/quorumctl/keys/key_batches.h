@@ -2,13 +2,19 @@
 // Txn. A Txn is all or nothing, so a refused one is sent again without the writes that are to
 // blame.
 //
-// Thread: one. Add and Flush block.
+// Several Txns are in flight, because one at a time would make a round trip for each. KeyCalls
+// blocks, so each has a thread. Their results are taken in the order in which they were sent.
+//
+// Thread: one, which also runs `on_skipped`. Add and Flush block.
 
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <functional>
+#include <future>
+#include <list>
 #include <map>
 #include <optional>
 #include <string>
@@ -16,12 +22,22 @@
 #include <vector>
 
 #include "client/key_calls.h"
+#include "client/quorumctl/cli/arguments.h"
+#include "client/quorumctl/cli/exit_code.h"
 #include "client/quorumctl/cli/session.h"
 
 namespace quorum::client::quorumctl {
 
 class KeyBatches {
  public:
+  enum class Order {
+    // The keys must be distinct.
+    kNone,
+    // A write is sent only when the earlier ones of its partition are done.
+    kByPartition,
+    // The same for all earlier writes, so only consecutive writes share a Txn.
+    kTotal,
+  };
   struct Write {
     // Its place in the input. The numbers must rise.
     int64_t number = 0;
@@ -45,12 +61,15 @@ class KeyBatches {
 
   using OnSkipped = std::function<void(const Write&, const Error&)>;
 
-  // With `in_order`, no write is sent before all earlier ones are done, so only consecutive writes
-  // share a Txn. `on_skipped` gets each write whose condition was false. It also gets the invalid
-  // ones, which are otherwise a failure.
-  KeyBatches(const Session& session, const Topic& topic, bool in_order,
+  // `on_skipped` gets each write whose condition was false. It also gets the invalid ones, which
+  // are otherwise a failure.
+  KeyBatches(const Session& session, const Topic& topic, Order order,
              OnSkipped on_skipped = nullptr)
-      : session_(session), topic_(topic), in_order_(in_order), on_skipped_(std::move(on_skipped)) {}
+      : session_(session),
+        topic_id_(topic.topic_id()),
+        order_(order),
+        on_skipped_(std::move(on_skipped)),
+        calls_(session.client.core(), topic.name(), std::nullopt) {}
 
   void Add(Write write);
   void Flush();
@@ -58,32 +77,60 @@ class KeyBatches {
   size_t written() const { return written_; }
   // The writes whose condition was false.
   size_t skipped() const { return skipped_; }
-  // Final after Flush.
+  // The first one by its number. Final after Flush.
   const std::optional<Failure>& failure() const { return failure_; }
+  // Reports that failure. The exit code says "unknown" if any write's outcome is.
+  ExitCode Fail(const std::string& what, const Target& target) const;
 
  private:
   struct Batch {
+    void Add(Write write);
+
     std::vector<Write> writes;
+    size_t operations = 0;
     size_t bytes = 0;
   };
+  struct Flight {
+    Batch batch;
+    std::future<std::optional<Error>> error;
+  };
 
-  void Flush(Batch* batch);
-  void Send(std::vector<Write> writes);
+  void Seal(Batch* batch);
+  // Sends the ready batches that the order and the limits allow.
+  void SendReady();
+  // Removes the writes that a failure rules out.
+  void Trim(std::vector<Write>* writes);
+  bool IsHeldBack(const Batch& batch) const;
+  v1::TxnRequest Encode(const std::vector<Write>& writes) const;
+  // Waits for the oldest Txn in flight.
+  void Land();
+  void Settle(std::vector<Write> writes, const Error& error);
+  void SendAgain(std::vector<Write> writes);
   void Skip(const Write& write, const Error& error);
   // Returns false if the error does not name them.
   bool SkipFalseConditions(const Error& error, std::vector<Write>* writes);
-  std::optional<Error> Commit(const std::vector<Write>& writes);
 
   const Session& session_;
-  const Topic& topic_;
-  const bool in_order_;
+  const uint64_t topic_id_;
+  const Order order_;
   const OnSkipped on_skipped_;
-  KeyCalls calls_{session_.client.core(), topic_.name(), std::nullopt};
-  std::map<std::optional<uint32_t>, Batch> batches_;
+  KeyCalls calls_;
+  // A batch is first open, then ready, and then in flight. Some Txn is in flight while one is
+  // ready.
+  std::map<std::optional<uint32_t>, Batch> open_;
+  std::list<Batch> ready_;
+  // Declared after `calls_`, because its destructor waits for the threads.
+  std::deque<Flight> flights_;
+  // Those of the open and ready batches, and those in flight.
   size_t waiting_bytes_ = 0;
+  size_t flying_bytes_ = 0;
   size_t written_ = 0;
   size_t skipped_ = 0;
   std::optional<Failure> failure_;
+  // Nothing more is sent. Only an invalid write leaves hope for the earlier ones.
+  bool stopped_ = false;
+  // The first error that leaves a Txn's outcome unknown.
+  std::optional<Error> unknown_;
 };
 
 }  // namespace quorum::client::quorumctl

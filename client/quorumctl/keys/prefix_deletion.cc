@@ -1,19 +1,17 @@
 #include "client/quorumctl/keys/prefix_deletion.h"
 
-#include <cstddef>
+#include <cstdint>
+#include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "client/key_stream.h"
 #include "client/quorumctl/keys/folded_state.h"
+#include "client/quorumctl/keys/key_batches.h"
 #include "client/quorumctl/keys/key_command.h"
 
 namespace quorum::client::quorumctl {
 namespace {
-
-constexpr int kTxnOperationsMax = 128;
-// Half of a Txn's limit. An append may have written keys of this size.
-constexpr size_t kTxnKeyBytesMax = size_t{1} << 20;
 
 class PrefixDeleter {
  public:
@@ -31,7 +29,11 @@ class PrefixDeleter {
     if (read_error.has_value() && read_error->reason == v1::ERROR_REASON_QUOTA_EXCEEDED) {
       read_error = TakeWatched();
     }
-    const std::optional<Error>& error = write_error_.has_value() ? write_error_ : read_error;
+    if (batches_.has_value()) {
+      batches_->Flush();
+      count_ = static_cast<int64_t>(batches_->written());
+    }
+    const std::optional<Error> error = HasFailed() ? batches_->failure()->error : read_error;
     if (!error.has_value() && deletion_.dry_run) {
       session_.streams.out.flush();
       session_.Note(absl::StrCat("dry run: would delete ", count_));
@@ -43,8 +45,8 @@ class PrefixDeleter {
     }
     const std::string what = "delete from " + deletion_.target.ToString();
     if (count_ == 0 || deletion_.dry_run) {
-      const auto fail = write_error_.has_value() ? FailWrite : FailRead;
-      return fail(session_, what, *error, deletion_.target);
+      return HasFailed() ? batches_->Fail(what, deletion_.target)
+                         : FailRead(session_, what, *error, deletion_.target);
     }
     session_.Explain(absl::StrCat(what, ": stopped after ", count_, " keys"), *error,
                      "run the command again");
@@ -90,41 +92,35 @@ class PrefixDeleter {
         ++count_;
         continue;
       }
-      const bool fits = txn_.partition() == place.first &&
-                        txn_.deletes_size() < kTxnOperationsMax &&
-                        txn_bytes_ + place.second.size() <= kTxnKeyBytesMax;
-      if (!fits && !Flush()) return false;
-      txn_.set_partition(place.first);
-      txn_.add_deletes()->set_binary_key(place.second);
-      txn_bytes_ += place.second.size();
+      Delete(place);
+      if (HasFailed()) return false;
     }
-    return Flush();
+    return true;
   }
 
-  bool Flush() {
-    if (txn_.deletes().empty()) return true;
-    txn_.set_topic_id(*topic_id_);
-    txn_bytes_ = 0;
-    const auto result = calls_.Write(std::exchange(txn_, v1::TxnRequest()),
-                                     KeyCalls::Stamper::kClient, session_.Call());
-    if (result.ok()) {
-      count_ += result.value().entries_size();
-    } else {
-      write_error_ = result.error();
+  void Delete(const KeyPlace& place) {
+    if (!batches_.has_value()) {
+      Topic topic;
+      topic.set_name(deletion_.target.topic);
+      topic.set_topic_id(*topic_id_);
+      batches_.emplace(session_, topic, KeyBatches::Order::kNone);
     }
-    return result.ok();
+    KeyBatches::Write write{++count_, place.first, {}};
+    write.put.set_binary_key(place.second);
+    write.deletes = true;
+    batches_->Add(std::move(write));
   }
+
+  bool HasFailed() const { return batches_.has_value() && batches_->failure().has_value(); }
 
   const Session& session_;
   const PrefixDeletion& deletion_;
   KeyCalls calls_;
   std::optional<uint64_t> topic_id_;
   std::optional<KeyPlace> last_;
-  // The deletions that are not sent yet.
-  v1::TxnRequest txn_;
-  size_t txn_bytes_ = 0;
+  // From the first deletion on, because only a response tells the topic's id.
+  std::optional<KeyBatches> batches_;
   int64_t count_ = 0;
-  std::optional<Error> write_error_;
 };
 
 }  // namespace

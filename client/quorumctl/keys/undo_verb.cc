@@ -65,7 +65,7 @@ class Undo {
               command.all || command.by_prefix(),
               /*keys_only=*/false,
               topic.topic_id()},
-        batches_(session, topic, /*in_order=*/false,
+        batches_(session, topic, KeyBatches::Order::kNone,
                  [this](const KeyBatches::Write& write, const Error& error) {
                    --(write.deletes ? deleted_ : restored_);
                    Keep({*write.partition, write.put.binary_key()},
@@ -175,7 +175,7 @@ class Undo {
           "raise the limit before you repeat the undo, because deleting keys until they fit "
           "--table-memory erases the history");
     }
-    if (batches_.written() == 0) return FailWrite(session_, what_, error, command_.target);
+    if (batches_.written() == 0) return batches_.Fail(what_, command_.target);
     session_.Explain(absl::StrCat(what_, ": stopped after ", batches_.written(), " keys"), error,
                      "run the command again with " + times_);
     return ExitCode::kUnknown;
