@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "client/deadline.h"
@@ -116,6 +117,12 @@ void CallFlow::TryCandidate() {
   // An append or a change is sent only if SendTimeMin() is left, so the wait for a connection ends
   // earlier by that time.
   const Duration left = std::min(deadline_ - core_.loop.Now() - SendTimeMin(), Left());
+  // The look-up of a name may have ended during this round.
+  if (next_candidate_ == candidates_.size()) {
+    for (std::string& seed : core_.cache.Seeds()) {
+      if (!absl::c_linear_search(candidates_, seed)) candidates_.push_back(std::move(seed));
+    }
+  }
   if (next_candidate_ == candidates_.size() || left <= Duration(0)) {
     return AttemptFailed(Unreached());
   }
@@ -142,9 +149,14 @@ Error CallFlow::Unreached() const {
   const auto name = [&](std::string* out, const std::string& address) {
     absl::StrAppend(out, address, is_stranger(address) ? " (another cluster)" : "");
   };
-  Error error = NotSentError(
-      absl::StrCat("no node could be reached at ", absl::StrJoin(candidates_, ", ", name)));
-  error.unreached = candidates_;
+  // The name of a seed is a candidate too, and callers may dial these addresses.
+  std::vector<std::string> tried;
+  for (const std::string& address : candidates_) {
+    if (DialedName::Of(address).target == address) tried.push_back(address);
+  }
+  Error error =
+      NotSentError(absl::StrCat("no node could be reached at ", absl::StrJoin(tried, ", ", name)));
+  error.unreached = std::move(tried);
   return error;
 }
 
@@ -152,6 +164,7 @@ void CallFlow::OnConnected(NodeStubs* node) {
   // The call was cancelled while the connection was being made.
   if (state_ == State::kDone) return;
   if (node == nullptr) {
+    if (core_.pool.has_passed_over()) core_.reached = true;
     core_.cache.NoteUnreachable(address_, core_.loop.Now() + core_.options.avoid_time);
     return TryCandidate();
   }
@@ -319,6 +332,7 @@ void CallFlow::LearnFrom(const Error& error) {
   }
   // Another node may succeed where this one failed, so this one is asked last for a while.
   if (!hint.node.has_value() && elsewhere) {
+    core_.pool.LookUp(address_);
     core_.cache.NoteUnreachable(address_, core_.loop.Now() + core_.options.avoid_time);
   }
 }

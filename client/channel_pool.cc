@@ -32,6 +32,8 @@ constexpr Duration kProbePatienceMin = std::chrono::milliseconds(750);
 constexpr Duration kSlowProbeMax = std::chrono::seconds(5);
 // So many other nodes are probed to find one that answers.
 constexpr size_t kPeerProbesMax = 4;
+// The cluster may have no controller at all, so nodes are passed over only for this time.
+constexpr Duration kPassOverTime = std::chrono::seconds(1);
 
 Error WrongClusterError(const std::string& address, const v1::DescribeClusterResponse& answer) {
   Error error = ClientError(
@@ -82,6 +84,7 @@ struct ChannelPool::ProbeCall {
   EventLoop::TimerId timer;
   // The node's patience has passed.
   bool overdue = false;
+  bool seeks_controller = false;
 };
 
 ChannelPool::ChannelPool(EventLoop& loop, std::shared_ptr<Credentials> credentials, Cluster cluster)
@@ -140,7 +143,15 @@ ChannelPool::Node& ChannelPool::NodeAt(const std::string& address) {
 }
 
 void ChannelPool::UseChannel(Node* node, std::shared_ptr<grpc::Channel> channel) {
-  if (channel == nullptr) channel = MakeChannel(node->address, credentials_.get(), Arguments());
+  if (channel == nullptr) {
+    const DialedName name = DialedName::Of(node->address);
+    grpc::ChannelArguments arguments = Arguments();
+    if (name.authority != name.target) {
+      arguments.SetString(GRPC_ARG_DEFAULT_AUTHORITY, name.authority);
+    }
+    channel = MakeChannel(name.target, credentials_.get(), arguments);
+    names_.LookUp(node->address);
+  }
   node->stubs = {channel, v1::LogService::NewStub(channel), v1::AdminService::NewStub(channel),
                  v1::LeadService::NewStub(channel)};
   node->was_ready = node->checked = false;
@@ -214,7 +225,9 @@ void ChannelPool::Ask(Node* node) {
   // A slow link needs the time, so the deadline only ends a probe that a proxy has lost.
   probe_call->context.set_deadline(TimeSpan(patience + 4 * kSlowProbeMax));
   v1::DescribeClusterRequest request;
-  request.set_no_forward(true);
+  probe_call->seeks_controller = loop_.Now() < seeks_controller_until_ && !node->was_checked &&
+                                 !node->was_passed_over && names_.MayHaveSiblings(node->address);
+  request.set_no_forward(!probe_call->seeks_controller);
   probe_call->reader =
       node->stubs.admin->AsyncDescribeCluster(&probe_call->context, request, loop_.queue());
   probe_call->reader->Finish(
@@ -244,7 +257,7 @@ void ChannelPool::OnAnswer(Node* node, const ProbeCall& probe_call) {
   node->probe_call = nullptr;
   if (closed_) return Serve(node, false);
   node->answered_at = loop_.Now();
-  const bool usable = Check(node, probe_call);
+  const bool usable = Check(node, probe_call) && !PassOver(node, probe_call);
   if (probe_call.status.error_code() != grpc::StatusCode::DEADLINE_EXCEEDED) node->silent = false;
   const Duration took = loop_.Now() - probe_call.sent_at;
   if (took < kSlowProbeMax) node->patience = std::max(2 * took, node->patience / 2);
@@ -294,6 +307,20 @@ bool ChannelPool::Check(Node* node, const ProbeCall& probe_call) {
   return true;
 }
 
+bool ChannelPool::PassOver(Node* node, const ProbeCall& probe_call) {
+  if (!probe_call.seeks_controller) return false;
+  const v1::DescribeClusterResponse& answer = probe_call.answer;
+  // A node that does not reach the controller answers itself. Any node would repeat a denial.
+  const bool serves = probe_call.status.ok()
+                          ? answer.has_controller_id() && answer.node_id() == answer.controller_id()
+                          : probe_call.status.error_code() != grpc::StatusCode::UNAVAILABLE;
+  if (serves) seeks_controller_until_ = MonoTime::min();
+  if (serves || !names_.MayHaveSiblings(node->address)) return false;
+  seeks_controller_until_ = std::min(seeks_controller_until_, loop_.Now() + kPassOverTime);
+  node->was_passed_over = has_passed_over_ = true;
+  return true;
+}
+
 // Addresses from another source may be newer, so they stay.
 void ChannelPool::LearnAddresses() {
   if (cluster_.cache == nullptr || cluster_.cache->knows_nodes() || !answer_.has_value()) return;
@@ -307,6 +334,7 @@ std::optional<Error> ChannelPool::StrangerAt(const std::string& address) const {
 
 void ChannelPool::Close() {
   closed_ = true;
+  names_.Close();
   for (auto& [address, node] : nodes_) {
     if (node.probe_call != nullptr) node.probe_call->context.TryCancel();
   }

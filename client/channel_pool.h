@@ -26,6 +26,10 @@
 //     *silent* if it leaves a probe unanswered while another node answers one. The second condition
 //     keeps a client at its node when the fault is the client's own link or processor.
 //
+// One name may stand for all nodes, and lead to one that cannot serve. So the first probes behind
+// such a name ask for the controller, and calls pass over a node that does not reach it. They find
+// the name's other addresses among their candidates (internal/name_seeds.h).
+//
 // Thread: the event loop's.
 
 #pragma once
@@ -45,6 +49,7 @@
 #include "client/credentials.h"
 #include "client/error.h"
 #include "client/event_loop.h"
+#include "client/internal/name_seeds.h"
 #include "client/metadata_cache.h"
 #include "quorum/v1/admin.grpc.pb.h"
 #include "quorum/v1/lead.grpc.pb.h"
@@ -106,6 +111,10 @@ class ChannelPool {
   bool has_several_nodes() const { return answer_.has_value() && answer_->nodes_size() > 1; }
   // Makes their addresses candidates, because a node is lost, late or cut off.
   void LearnAddresses();
+  // A call has failed at this address, so its name may have better ones by now.
+  void LookUp(const std::string& address) { names_.LookUp(address); }
+  // True once a node has answered and was passed over.
+  bool has_passed_over() const { return has_passed_over_; }
   // When a node last became silent.
   MonoTime silence_at() const { return silence_at_; }
 
@@ -130,6 +139,7 @@ class ChannelPool {
     bool checked = false;
     bool was_checked = false;
     bool silent = false;
+    bool was_passed_over = false;
     std::optional<Error> wrong_cluster;
     // The probe on its way, the end of the last one, and the time that the node has for one.
     std::shared_ptr<ProbeCall> probe_call;
@@ -153,10 +163,16 @@ class ChannelPool {
   void OnAnswer(Node* node, const ProbeCall& probe_call);
   // Returns whether the waiting calls may use the connection.
   bool Check(Node* node, const ProbeCall& probe_call);
+  // Returns whether they should rather try the other addresses of the name.
+  bool PassOver(Node* node, const ProbeCall& probe_call);
 
   EventLoop& loop_;
   const std::shared_ptr<Credentials> credentials_;
   const Cluster cluster_;
+  NameSeeds names_{loop_, cluster_.cache};
+  // Probes ask for the controller until one has reached it, or until it seems to be down.
+  MonoTime seeks_controller_until_ = kNever;
+  bool has_passed_over_ = false;
   ClusterIdentity identity_;
   // The last answer of the client's own cluster. Its addresses become candidates only when a node
   // is lost or late, so that a command that was given one node shows the view of that node.

@@ -61,8 +61,22 @@ bool MetadataCache::LacksLeaderAddress(const PartitionName& partition) const {
   return address.empty() || avoid_until_.count(address) > 0;
 }
 
+bool MetadataCache::TakesSeeds(const std::string& name) const {
+  return !direct_ && absl::c_linear_search(bootstrap_, name);
+}
+
+void MetadataCache::NoteSeeds(const std::string& name, std::vector<std::string> seeds) {
+  seeds_[name] = std::move(seeds);
+}
+
+std::vector<std::string> MetadataCache::Seeds() const {
+  std::vector<std::string> all;
+  for (const auto& [name, seeds] : seeds_) all.insert(all.end(), seeds.begin(), seeds.end());
+  return all;
+}
+
 bool MetadataCache::IsGiven(const std::string& address) const {
-  return absl::c_count(bootstrap_, address) > 0;
+  return absl::c_count(bootstrap_, address) > 0 || absl::c_count(Seeds(), address) > 0;
 }
 
 std::vector<std::string> MetadataCache::Candidates(const std::optional<PartitionName>& partition,
@@ -78,6 +92,8 @@ std::vector<std::string> MetadataCache::Candidates(const std::optional<Partition
   add(answered_last_);
   for (const std::string& address : bootstrap_) add(address);
   for (const auto& [node, address] : nodes_) add(address);
+  // These are older than the cluster's own addresses, and a dead one costs a connect timeout.
+  for (const auto& [name, seeds] : seeds_) absl::c_for_each(seeds, add);
 
   const auto avoided_until = [this, now](const std::string& address) {
     const auto found = avoid_until_.find(address);

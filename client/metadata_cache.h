@@ -54,11 +54,17 @@ class MetadataCache {
   // True from the first NoteNode on.
   bool knows_nodes() const { return !nodes_.empty(); }
 
-  // True for an address of the bootstrap list.
+  // Whether the addresses behind this name may become candidates (internal/name_seeds.h).
+  bool TakesSeeds(const std::string& name) const;
+  // Replaces the seeds of the name.
+  void NoteSeeds(const std::string& name, std::vector<std::string> seeds);
+  std::vector<std::string> Seeds() const;
+
+  // True for an address of the bootstrap list, and for a seed.
   bool IsGiven(const std::string& address) const;
 
   // All known addresses, each once, the best first: the leader of `partition` if one is given, the
-  // address that answered last, the bootstrap list, the other nodes. Addresses that were
+  // address that answered last, the bootstrap list, the other nodes, the seeds. Addresses that were
   // unreachable come last, beginning with the one that failed longest ago. Never empty.
   std::vector<std::string> Candidates(const std::optional<PartitionName>& partition,
                                       MonoTime now) const;
@@ -74,6 +80,7 @@ class MetadataCache {
   const bool direct_;
   std::map<PartitionName, Leader> leaders_;
   std::map<NodeId, std::string> nodes_;
+  std::map<std::string, std::vector<std::string>> seeds_;
   std::map<std::string, MonoTime> avoid_until_;
   std::string answered_last_;
 };

@@ -12,6 +12,7 @@
 #include "client/calls.h"
 #include "client/client_core.h"
 #include "client/deadline.h"
+#include "client/internal/name_seeds.h"
 #include "client/waiter.h"
 
 namespace quorum::client {
@@ -19,11 +20,6 @@ namespace {
 
 // Shorter than the time from the start of one pod to the stop of the next in a rolling update.
 constexpr Duration kFollowNodesPeriod = std::chrono::seconds(2);
-
-bool MatchesHost(const std::string& address) {
-  return address.rfind('[', 0) != 0 &&
-         address.find_first_not_of("0123456789.:") != std::string::npos;
-}
 
 // Nodes behind a name may all get new addresses, one after the other, while the client talks to
 // only one of them. When that one stops, a DNS cache may still hold the old addresses. So the
@@ -69,7 +65,7 @@ void ClientCore::LeaveSilent(const std::string& address) {
 
 QuorumClient::QuorumClient(ClientOptions options) : core_(MakeCore(std::move(options))) {
   const std::vector<std::string>& bootstrap = core_->options.bootstrap;
-  if (std::any_of(bootstrap.begin(), bootstrap.end(), MatchesHost)) {
+  if (std::any_of(bootstrap.begin(), bootstrap.end(), HasHostName)) {
     core_->loop.Post([core = core_.get()] { FollowNodes(core); });
   }
 }

@@ -5,6 +5,7 @@
 
 #include <string>
 
+#include "client/internal/name_seeds.h"
 #include "client/learn.h"
 
 namespace quorum::client {
@@ -20,6 +21,22 @@ TEST(MetadataCacheTest, NothingKnown_KeepsTheOrderOfBootstrap) {
   const MetadataCache cache({"a:1", "b:1"});
   EXPECT_THAT(cache.Candidates(kOrders, At(0)), ElementsAre("a:1", "b:1"));
   EXPECT_THAT(cache.Candidates(std::nullopt, At(0)), ElementsAre("a:1", "b:1"));
+}
+
+TEST(MetadataCacheTest, SeedsOfAName_ComeLastAndAreReplacedByTheNextLookUp) {
+  MetadataCache cache({"a:1"});
+  cache.NoteSeeds("a:1", {"a:1 at 10.0.0.1:1"});
+  cache.NoteSeeds("a:1", {"a:1 at 10.0.0.2:1", "a:1 at [::2]:1"});
+  cache.NoteNode(NodeId(3), "c:1");
+  EXPECT_THAT(cache.Candidates(kOrders, At(0)),
+              ElementsAre("a:1", "c:1", "a:1 at 10.0.0.2:1", "a:1 at [::2]:1"));
+  EXPECT_TRUE(cache.IsGiven("a:1 at 10.0.0.2:1"));
+  EXPECT_FALSE(cache.IsGiven("a:1 at 10.0.0.1:1"));
+  EXPECT_EQ(DialedName::Of("a:1 at [::2]:1").authority, "a:1");
+  EXPECT_EQ(DialedName::Of("a:1 at [::2]:1").target, "[::2]:1");
+  EXPECT_TRUE(cache.TakesSeeds("a:1"));
+  EXPECT_FALSE(cache.TakesSeeds("c:1"));
+  EXPECT_FALSE(MetadataCache({"a:1"}, /*direct=*/true).TakesSeeds("a:1"));
 }
 
 TEST(MetadataCacheTest, LeaderWhoseAddressFails_GetsItsNewOne) {
