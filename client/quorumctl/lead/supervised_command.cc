@@ -164,8 +164,11 @@ bool ObeyOrders(ProcessTree& tree, int child_signals, KeeperOrder order, Duratio
   return terminated;
 }
 
-// gRPC's fork handlers would disturb the connections. glibc 2.28 has no _Fork.
-pid_t ForkWithoutHandlers() { return static_cast<pid_t>(syscall(SYS_fork)); }
+// gRPC's fork handlers would disturb the connections. glibc 2.28 has no _Fork, and arm64 has no
+// SYS_fork. The order of the last arguments differs between architectures, but all are zero.
+pid_t ForkWithoutHandlers() {
+  return static_cast<pid_t>(syscall(SYS_clone, long{SIGCHLD}, 0L, 0L, 0L, 0L));
+}
 
 // glibc 2.28 has no closefrom, and Linux has close_range only since 5.9.
 void CloseFrom(int first) {
