@@ -30,6 +30,7 @@ v1::ReadRequest RequestOf(const ReadSpec& spec) {
   if (spec.topic_id.has_value()) request.set_topic_id(*spec.topic_id);
   if (spec.max_bytes.has_value()) request.set_max_bytes(static_cast<int64_t>(*spec.max_bytes));
   request.set_linearizable(spec.linearizable);
+  request.set_restored_offsets(spec.restored_offsets);
   return request;
 }
 
@@ -60,7 +61,11 @@ bool ContinueAfter(const v1::ReadResponse& answer, ReadSpec* spec) {
   spec->last_epoch.reset();
   if (answer.has_last_epoch()) spec->last_epoch = Epoch(answer.last_epoch());
   spec->resume_token = answer.resume_token();
-  if (!spec->resume_token.empty()) return true;
+  if (!spec->resume_token.empty()) {
+    // The epoch belongs to the position of a restored record, and not to the token.
+    if (answer.has_next_offset()) spec->last_epoch.reset();
+    return true;
+  }
   spec->start = Offset(answer.next_offset());
   return *spec->start < *spec->end;
 }

@@ -49,6 +49,8 @@ struct ReadSpec {
   std::optional<Epoch> last_epoch = {};
   // The most bytes in one answer, unless one batch has more; at least 1. Empty: about 1 MiB.
   std::optional<uint64_t> max_bytes = {};
+  // True: with `topic_id`, the range may start among the records that a restore has brought back.
+  bool restored_offsets = false;
 };
 
 // Returns the first part of the range. Errors: UNKNOWN_TOPIC_OR_PARTITION, TOPIC_REPLACED,

@@ -28,6 +28,7 @@ TailSpec RestOf(const PartitionName& partition, const TableState& state) {
   spec.topic_id = state.topic_id;
   spec.last_epoch = state.last_epoch;
   spec.tell_replayed = false;
+  spec.restored_offsets = false;
   return spec;
 }
 

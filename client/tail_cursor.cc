@@ -24,6 +24,12 @@ std::optional<Epoch> ValidEpoch(int64_t value) {
   return Epoch(value);
 }
 
+// An offset without a topic id may stem from another topic, even if the first stream tells an id.
+bool AsksForRestoredOffsets(const TailSpec& spec) {
+  return spec.restored_offsets &&
+         (spec.topic_id.has_value() || !std::holds_alternative<Offset>(spec.start));
+}
+
 }  // namespace
 
 TailCursor::TailCursor(TailSpec spec)
@@ -41,6 +47,7 @@ v1::TailRequest TailCursor::NextRequest() {
   request.set_topic(spec_.partition.topic);
   request.set_partition(spec_.partition.index);
   request.set_stale_ok(spec_.stale_ok);
+  request.set_restored_offsets(AsksForRestoredOffsets(spec_));
   if (topic_id_.has_value()) request.set_topic_id(*topic_id_);
   if (spec_.min_offset.has_value()) request.set_min_offset(spec_.min_offset->value());
   if (spec_.linearizable && first_high_watermark_.has_value()) {
@@ -131,8 +138,8 @@ std::optional<Error> TailCursor::AfterEnd(Error status) {
 }
 
 TailEvent TailCursor::LastEvent(const Error* error) const {
-  if (error == nullptr) return TailEnd{next_, topic_id_, last_epoch()};
-  return TailFailure{*error, next_, topic_id_, last_epoch()};
+  if (error == nullptr) return TailEnd{next_offset(), topic_id_, last_epoch()};
+  return TailFailure{*error, next_offset(), topic_id_, last_epoch()};
 }
 
 void TailCursor::NoteReplayEnd(Offset end) {
@@ -161,7 +168,12 @@ std::optional<TailEvent> TailCursor::AcceptRecords(v1::TailResponse::Records mes
   const auto next = ValidOffset(message.has_next_offset(), message.next_offset());
   if (next.has_value() && !done_) AdvanceTo(*next, message_epoch_);
   if (event.records.empty()) return std::nullopt;
-  event.next_offset = *next_;
+  restored_.reset();
+  if (wants_positions_ && next.has_value()) {
+    const TailRecord& last = event.records.back();
+    restored_ = TailPosition{last.offset + 1, ValidEpoch(last.leader_epoch.value())};
+  }
+  event.next_offset = *next_offset();
   event.topic_id = topic_id_;
   event.in_snapshot = snapshot_end_.has_value();
   event.last_epoch = last_epoch();
@@ -188,6 +200,8 @@ void TailCursor::TakeBatch(v1::RecordBatch* batch, TailRecords* out) {
 std::optional<TailEvent> TailCursor::AcceptSnapshotEnd() {
   if (!snapshot_end_.has_value()) return std::nullopt;
   delivered_.reset();
+  restored_.reset();
+  wants_positions_ = false;
   AdvanceTo(*std::exchange(snapshot_end_, std::nullopt), last_epoch_);
   return TailSnapshotEnd{*next_, topic_id_, last_epoch_};
 }
@@ -211,7 +225,7 @@ std::optional<TailEvent> TailCursor::AcceptProgress(const v1::TailResponse::Prog
   if (message.has_next_offset()) NoteHighWatermark(event.high_watermark);
   const auto next = ValidOffset(message.has_next_offset(), message.next_offset());
   if (next.has_value()) AdvanceTo(*next, message_epoch_);
-  event.next_offset = next_;
+  event.next_offset = next_offset();
   event.last_epoch = last_epoch();
   return event;
 }
@@ -224,6 +238,9 @@ std::optional<TailEvent> TailCursor::AcceptReset(const v1::TailResponse::Reset& 
   if (!offset.has_value()) return std::nullopt;
   TailReset event{message.has_snapshot(), *offset};
   last_epoch_ = message_epoch_;
+  restored_.reset();
+  wants_positions_ = event.snapshot && message.kind() == v1::SNAPSHOT_KIND_RESTORED &&
+                     AsksForRestoredOffsets(spec_);
   if (event.snapshot) {
     event.kind = message.kind();
     event.size_bytes = message.size_bytes();

@@ -80,10 +80,13 @@ class TailCursor {
   bool done() const { return done_; }
 
   // The next offset to read; empty while the tail has only "latest" or "earliest" as its start.
-  std::optional<Offset> next_offset() const { return next_; }
+  std::optional<Offset> next_offset() const {
+    return restored_.has_value() ? restored_->offset : next_;
+  }
 
   // The epoch that belongs to next_offset(); empty if it is not known.
   std::optional<Epoch> last_epoch() const {
+    if (restored_.has_value()) return restored_->epoch;
     return snapshot_end_.has_value() ? std::nullopt : last_epoch_;
   }
 
@@ -125,6 +128,11 @@ class TailCursor {
   // Inside a snapshot: its end, and the token of the last message.
   std::optional<Offset> snapshot_end_;
   std::string resume_token_;
+  // The snapshot holds restored records, whose positions the tail has asked for.
+  bool wants_positions_ = false;
+  // Inside such a snapshot: the position behind the last delivered record, if its node has told
+  // one.
+  std::optional<TailPosition> restored_;
 };
 
 // Passes the events of a cursor to the tail's receiver. TailFlow and TailMux share it, so they

@@ -384,5 +384,56 @@ TEST(TailCursorTest, LaterStreams_NameTheTopicIdAndTheWatermarkOfTheFirst) {
   EXPECT_FALSE(request.linearizable());
 }
 
+v1::TailResponse RestoredReset() {
+  v1::TailResponse reset;
+  reset.mutable_reset()->mutable_snapshot()->set_end_offset(50);
+  reset.mutable_reset()->set_kind(v1::SNAPSHOT_KIND_RESTORED);
+  reset.set_resume_token("a");
+  reset.set_last_epoch(9);
+  return reset;
+}
+
+TEST(TailCursorTest, RestoredOffsets_AreAskedForExceptAtABareOffset) {
+  EXPECT_TRUE(TailCursor(SpecFrom(TailFromEarliest{})).NextRequest().restored_offsets());
+  TailSpec spec = SpecFrom(Offset(7));
+  TailCursor bare(spec);
+  v1::TailResponse progress = Progress(50, std::nullopt);
+  progress.mutable_progress()->set_topic_id(17);
+  (void)bare.Accept(progress);
+  EXPECT_FALSE(bare.NextRequest().restored_offsets()) << "the id is not the caller's";
+  spec.topic_id = 17;
+  EXPECT_TRUE(TailCursor(spec).NextRequest().restored_offsets());
+  spec.restored_offsets = false;
+  EXPECT_FALSE(TailCursor(spec).NextRequest().restored_offsets());
+}
+
+TEST(TailCursorTest, RestoredRecords_HavePositionsButResumeByTheirToken) {
+  TailCursor cursor(SpecFrom(TailFromEarliest{}));
+  (void)cursor.Accept(RestoredReset());
+  v1::TailResponse records = Records(7, 8);
+  records.set_resume_token("b");
+  records.set_last_epoch(4);
+  const TailRecords event = std::get<TailRecords>(*cursor.Accept(records));
+  EXPECT_TRUE(event.in_snapshot);
+  EXPECT_EQ(event.next_offset, Offset(9));
+  EXPECT_EQ(event.last_epoch, Epoch(4));
+  EXPECT_EQ(std::get<TailProgress>(*cursor.Accept(Progress(60, {}))).next_offset, Offset(9));
+  EXPECT_EQ(std::get<TailEnd>(cursor.LastEvent(nullptr)).next_offset, Offset(9));
+  EXPECT_EQ(cursor.NextRequest().resume_token(), "b");
+  EXPECT_EQ(cursor.NextRequest().last_epoch(), 9);
+  (void)cursor.Accept(SnapshotEnd());
+  EXPECT_EQ(cursor.next_offset(), Offset(50));
+  EXPECT_EQ(cursor.last_epoch(), Epoch(9));
+}
+
+TEST(TailCursorTest, RestoredRecordsOfAnOlderNode_HaveNoPosition) {
+  TailCursor cursor(SpecFrom(TailFromEarliest{}));
+  (void)cursor.Accept(RestoredReset());
+  (void)cursor.Accept(Records(5, 6));
+  v1::TailResponse records = Records(7, 8);
+  records.mutable_records()->clear_next_offset();
+  EXPECT_EQ(std::get<TailRecords>(*cursor.Accept(records)).next_offset, Offset(0));
+}
+
 }  // namespace
 }  // namespace quorum::client

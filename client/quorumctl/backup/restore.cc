@@ -30,7 +30,8 @@
 namespace quorum::client::quorumctl {
 namespace {
 
-// The old topic may hold elections between our look at its epochs and its deletion.
+// The old topic may hold elections after its backup, and between our look at its epochs and its
+// deletion.
 constexpr int64_t kEpochMargin = 1000;
 constexpr int64_t kAfterEpochMax = kEpochLimit.value() / 2;
 // The check for disk space leaves smaller topics out, because each takes two lookups.
@@ -51,7 +52,10 @@ directory of backup --into, the command uses the newest backup. A backup that ca
 disks is refused before anything changes.
 
 Fencing tokens rise above those of a replaced topic. If the old topic is deleted, unavailable or in
-another cluster, give its highest epoch with --after-epoch. Both need format level 3.)";
+another cluster, give its highest epoch with --after-epoch. Both need format level 3.
+
+With -o json, endOffsets has the end of the restored records of each partition. A consumer that was
+ahead of the backup gets RECORDS_LOST, and continues there.)";
 
 struct Restore : Command {
   // Empty: all topics of the backup.
@@ -218,6 +222,16 @@ Epoch EpochAbove(const Topic& topic, const Restore& command, const Session& sess
   return std::max(command.after_epoch, Epoch(highest + kEpochMargin));
 }
 
+// An epoch above those that the old topic has reached after its backup. A reader that has seen such
+// an epoch is ahead of the restored log, and nodes can tell that only if the new log skips it.
+Epoch EpochAbove(const BackupTopic& backup) {
+  Epoch highest(0);
+  for (const BackupPartition& partition : backup.partitions) {
+    highest = std::max(highest, partition.epoch);
+  }
+  return Epoch(std::min(highest.value() + kEpochMargin, kAfterEpochMax));
+}
+
 // Finds the topic of an earlier attempt, or creates one. Sets `creates` before that change.
 Result<Destination> Prepare(const Restore& command, const CheckedTopic& checked,
                             const Session& session, bool* creates) {
@@ -249,6 +263,9 @@ Result<Destination> Prepare(const Restore& command, const CheckedTopic& checked,
   spec.after_epoch = spec.replace_topic_id.has_value()
                          ? EpochAbove(existing.value(), command, session)
                          : command.after_epoch;
+  if (LevelAllows(command.format_level, Feature::kRestoreAfterEpoch)) {
+    spec.after_epoch = std::max(spec.after_epoch, EpochAbove(backup));
+  }
   if (spec.replace_topic_id.has_value() && existing.value().partition_count() > spec.partitions &&
       !LevelAllows(command.format_level, Feature::kInheritedEpochs)) {
     session.Warn(

@@ -67,6 +67,15 @@ void PrintTitle(const RecordReadCommand& command, const Session& session) {
                       << "VALUE\n";
 }
 
+std::string RecordLine(const RecordReadCommand& command, const PartitionName& partition,
+                       const TailRecord& record, const Session& session) {
+  if (session.json) return JsonLine(partition, record, session.json_bytes);
+  if (!session.raw) return TextLine(command, partition, record);
+  const std::string& separator = command.key_separator;
+  return absl::StrCat(separator.empty() ? "" : record.record.key(), separator,
+                      record.record.value(), "\n");
+}
+
 LogPrinter::LogPrinter(const RecordReadCommand& command, PartitionName partition,
                        const Session& session)
     : command_(command),
@@ -76,15 +85,18 @@ LogPrinter::LogPrinter(const RecordReadCommand& command, PartitionName partition
 
 void LogPrinter::Print(const std::vector<TailRecord>& records) {
   session_.ClearProgress();
-  for (const TailRecord& record : records) session_.streams.out << LineOf(record);
+  for (const TailRecord& record : records) {
+    session_.streams.out << RecordLine(command_, partition_, record, session_);
+  }
   session_.streams.out << std::flush;
   has_position_ = true;
 }
 
-void LogPrinter::Print(const TailReset& reset) {
+void LogPrinter::Print(const TailReset& reset, std::optional<uint64_t> topic_id) {
   Note(absl::StrCat(reset.snapshot ? "a snapshot follows, which replaces all records below offset "
                                    : "records were removed: the log continues at offset ",
                     reset.offset.value()));
+  if (reset.kind == v1::SNAPSHOT_KIND_RESTORED) NoteRestored(topic_id);
   told_piece_ = false;
   if (!session_.json || !has_position_) return;
   session_.streams.out << Line({{"topic", partition_.topic},
@@ -92,6 +104,24 @@ void LogPrinter::Print(const TailReset& reset) {
                                 {"reset", reset.snapshot ? "snapshot" : "start"},
                                 {"offset", absl::StrCat(reset.offset.value())}})
                        << std::flush;
+}
+
+void LogPrinter::NoteRestored(std::optional<uint64_t> topic_id) const {
+  if (std::holds_alternative<TailFromTime>(command_.from)) {
+    Note("restored records have no append times, so --since shows all of them");
+  }
+  const Offset* from = std::get_if<Offset>(&command_.from);
+  if (from == nullptr || *from == Offset(0)) return;
+  if (command_.topic_id.has_value() || !topic_id.has_value()) return;
+  Note(absl::StrCat("the topic was restored; unless it is compacted, --id=", *topic_id,
+                    " starts at offset ", from->value(), " instead"));
+}
+
+void LogPrinter::NoteBeyondEnd(Offset high_watermark) const {
+  const Offset* from = std::get_if<Offset>(&command_.from);
+  if (from == nullptr || *from <= high_watermark) return;
+  Note(absl::StrCat("offset ", from->value(), " is beyond the end of the log, which is ",
+                    high_watermark.value()));
 }
 
 void LogPrinter::NoteUploadedSnapshot() {
@@ -104,14 +134,6 @@ void LogPrinter::Note(const std::string& text) const {
   session_.ClearProgress();
   if (!command_.target.partition.has_value()) session_.streams.err << partition_.ToString() << ": ";
   session_.streams.err << MessageLine(text) << "\n";
-}
-
-std::string LogPrinter::LineOf(const TailRecord& record) const {
-  if (session_.json) return JsonLine(partition_, record, session_.json_bytes);
-  if (!session_.raw) return TextLine(command_, partition_, record);
-  const std::string& separator = command_.key_separator;
-  return absl::StrCat(separator.empty() ? "" : record.record.key(), separator,
-                      record.record.value(), "\n");
 }
 
 }  // namespace quorum::client::quorumctl

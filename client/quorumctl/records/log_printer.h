@@ -5,6 +5,8 @@
 
 #pragma once
 
+#include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -18,6 +20,10 @@ namespace quorum::client::quorumctl {
 // Prints the column headers to standard error, if that is a terminal and the output is text.
 void PrintTitle(const RecordReadCommand& command, const Session& session);
 
+// The record in the output format of the session, with its line feed.
+std::string RecordLine(const RecordReadCommand& command, const PartitionName& partition,
+                       const TailRecord& record, const Session& session);
+
 class LogPrinter {
  public:
   LogPrinter(const RecordReadCommand& command, PartitionName partition, const Session& session);
@@ -25,14 +31,18 @@ class LogPrinter {
   const PartitionName& partition() const { return partition_; }
 
   void Print(const std::vector<TailRecord>& records);
-  void Print(const TailReset& reset);
+  // `topic_id` is that of the stream or answer which has brought the reset.
+  void Print(const TailReset& reset, std::optional<uint64_t> topic_id);
+  // Says so if --from lies above the high watermark. The user could think that nobody appends.
+  void NoteBeyondEnd(Offset high_watermark) const;
   // Says once per snapshot that its bytes, which an application has uploaded, are not printed.
   void NoteUploadedSnapshot();
   // Writes a line to standard error. The line names the partition if the command reads a topic.
   void Note(const std::string& text) const;
 
  private:
-  std::string LineOf(const TailRecord& record) const;
+  // Says why all restored records follow, although the command has asked for a later start.
+  void NoteRestored(std::optional<uint64_t> topic_id) const;
 
   const RecordReadCommand& command_;
   const PartitionName partition_;

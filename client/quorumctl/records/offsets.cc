@@ -1,4 +1,6 @@
 #include <algorithm>
+#include <cstdint>
+#include <ostream>
 #include <string>
 #include <vector>
 
@@ -17,6 +19,22 @@ bool HasCompactedHistory(const TopicOffsets& offsets, const Session& session) {
     return false;
   const Result<Topic> topic = session.admin.DescribeTopic(offsets.topic(), session.Call());
   return topic.ok() && topic.value().config().count("history.ms") > 0;
+}
+
+// EARLIEST is the end of the restored records, so they would look lost.
+void NoteRestoredRecords(const TopicOffsets& offsets, const Session& session) {
+  std::vector<uint32_t> indexes;
+  for (const PartitionOffsets& entry : offsets.partitions()) {
+    if (!entry.has_error() && entry.earliest_offset() > 0) indexes.push_back(entry.partition());
+  }
+  if (indexes.empty()) return;
+  const Result<TopicQuorums> quorums =
+      session.admin.DescribeTopicQuorums(offsets.topic(), indexes, View::kLeader, session.Call());
+  if (!quorums.ok()) return;
+  for (const PartitionQuorum& quorum : quorums.value().partitions()) {
+    if (quorum.image().kind() != v1::IMAGE_KIND_RESTORED) continue;
+    return session.Note("restored records lie below EARLIEST; tail and read show them");
+  }
 }
 
 struct Offsets : Command {
@@ -60,7 +78,8 @@ struct Offsets : Command {
       if (shows_history) cells.push_back(CompleteSince(entry));
       table.AddRow(cells);
     }
-    session.streams.out << table.ToString();
+    session.streams.out << table.ToString() << std::flush;
+    NoteRestoredRecords(topic, session);
     return EntriesCode("offsets of", topic, session);
   }
 };

@@ -37,6 +37,7 @@ struct ReadRange : RecordReadCommand {
     spec.min_offset = min_offset;
     spec.topic_id = topic_id;
     spec.last_epoch = last_epoch;
+    spec.restored_offsets = UsesRestoredOffsets();
     PrintTitle(*this, session);
     LogPrinter printer(*this, spec.partition, session);
     for (bool more = true; more && session.streams.out;) {
@@ -47,7 +48,11 @@ struct ReadRange : RecordReadCommand {
       }
       v1::ReadResponse& page = result.value();
       if (page.has_snapshot_begin()) {
-        printer.Print(TailReset{true, Offset(page.snapshot_begin().snapshot().end_offset())});
+        const v1::TailResponse::Reset& reset = page.snapshot_begin();
+        printer.Print(TailReset{true, Offset(reset.snapshot().end_offset()), reset.kind()},
+                      page.has_topic_id() ? std::optional(page.topic_id()) : std::nullopt);
+      } else if (page.batches().empty() && page.has_high_watermark()) {
+        printer.NoteBeyondEnd(Offset(page.high_watermark()));
       }
       if (!page.snapshot_data().empty()) printer.NoteUploadedSnapshot();
       for (v1::RecordBatch& batch : *page.mutable_batches()) {
@@ -69,7 +74,8 @@ Examples:
   quorumctl read orders:0 --max=10 -o json-text
 
 The output is the same as that of tail. The command fails if records of the range were deleted. If a
-snapshot has replaced them, it prints the whole snapshot.)");
+snapshot has replaced them, it prints the whole snapshot. To start among the records of a restore,
+name the restored topic with --id.)");
 
 }  // namespace
 }  // namespace quorum::client::quorumctl

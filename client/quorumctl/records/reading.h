@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <variant>
 
 #include "client/quorumctl/cli/verb.h"
 #include "client/tail_spec.h"
@@ -31,6 +32,10 @@ struct RecordReadCommand : Command {
   // Declares everything except the target. `starts` lists the forms that --from takes.
   void DeclareShared(Options& options, const std::string& starts);
   std::string Check(const Globals& globals) override;
+  // An offset without --id may stem from another topic.
+  bool UsesRestoredOffsets() const {
+    return topic_id.has_value() && std::holds_alternative<Offset>(from);
+  }
   bool HasRawOutput() const override { return true; }
   Need Needs() const override { return {v1::ACCESS_ROLE_READ, target.topic}; }
 };

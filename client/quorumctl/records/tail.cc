@@ -62,7 +62,8 @@ and valueText instead if they are UTF-8.
 
 If retention or compaction has removed records, the command says so on standard error, and continues
 with the snapshot or the earliest record. With -o json it also prints a "reset" line, except at the
-start of --from=earliest. The command fails if the topic is restored meanwhile.)";
+start of --from=earliest. The command fails if the topic is restored meanwhile. To start among the
+records of a restore, name the restored topic with --id.)";
 
 struct Tail : RecordReadCommand {
   std::optional<int64_t> since_ms;
@@ -143,6 +144,8 @@ class TailRun {
     std::string stalled = {};
     // The partition was added while the command ran, so all its records are new.
     bool added = false;
+    // The id that the stream has named.
+    std::optional<uint64_t> topic_id = {};
   };
 
   std::optional<ExitCode> Prepare() {
@@ -204,6 +207,7 @@ class TailRun {
       // A time inside a snapshot has the offset 0, but older records may lie anywhere in it.
       if (time_ms.has_value()) {
         part.cut.EndAt(Offset(std::max(entry.timestamp_offset(), entry.earliest_offset())));
+        if (command_.UsesRestoredOffsets()) part.cut.NoteLogStart(Offset(entry.earliest_offset()));
         if (entry.timestamp_offset() >= entry.earliest_offset()) {
           part.cut.NoteOlderBelow(Offset(entry.timestamp_offset()));
         } else if (entry.has_complete_since()) {
@@ -313,6 +317,7 @@ class TailRun {
     spec.linearizable = command_.linearizable;
     spec.min_offset = command_.min_offset;
     spec.last_epoch = command_.last_epoch;
+    spec.restored_offsets = command_.UsesRestoredOffsets();
     return spec;
   }
 
@@ -334,9 +339,10 @@ class TailRun {
 
   void Take(const TailProgress& event, Part& part) {
     part.cut.Take(event);
+    part.topic_id = event.topic_id;
     if (!part.old_end.has_value() && event.high_watermark.has_value()) {
       part.old_end = event.high_watermark;
-      NoteBeyondEnd(part);
+      part.printer.NoteBeyondEnd(*part.old_end);
     }
     if (!event.stalled.empty()) catch_ups_.End(part.printer.partition().index);
     NoteStall(event, part);
@@ -344,7 +350,7 @@ class TailRun {
   }
 
   void Take(const TailReset& event, Part& part) {
-    if (part.cut.Take(event)) part.printer.Print(event);
+    if (part.cut.Take(event)) part.printer.Print(event, part.topic_id);
   }
 
   void Take(const TailSnapshotPiece&, Part& part) {
@@ -364,15 +370,6 @@ class TailRun {
 
   void RestartSilence() {
     if (command_.silence_max.has_value()) silence_end_ = clock_.Now() + *command_.silence_max;
-  }
-
-  // Without this note, the user could think that nobody appends.
-  void NoteBeyondEnd(const Part& part) const {
-    const Offset* from = std::get_if<Offset>(&command_.from);
-    if (from == nullptr || *from <= *part.old_end) return;
-    part.printer.Note(absl::StrCat("offset ", from->value(),
-                                   " is beyond the end of the log, which is ",
-                                   part.old_end->value()));
   }
 
   // These two kinds of tail do not leave a stalled node, so no retry tells the user.

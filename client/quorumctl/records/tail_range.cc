@@ -81,6 +81,7 @@ void TailRangeFilter::Take(TailRecords* event) {
   const auto outside = [this](const TailRecord& record) {
     if (record.offset < first_.value_or(Offset(0))) return true;
     if (snapshot_end_.has_value()) return !KeepsOfSnapshot(record, *snapshot_end_);
+    if (record.offset < log_start_) return !KeepsOfSnapshot(record, log_start_);
     return end_.has_value() && record.offset >= *end_;
   };
   std::vector<TailRecord>& records = event->records;

@@ -30,6 +30,8 @@ class TailRangeFilter {
   void EndAt(Offset end);
   // All records below this offset were appended before --until.
   void NoteOlderBelow(Offset offset) { older_below_ = offset; }
+  // The records below this offset belong to a snapshot, even if the stream began inside it.
+  void NoteLogStart(Offset offset) { log_start_ = offset; }
 
   // Take tracks the stream's position, and drops records outside the range. Returns false if the
   // reset must not be printed, because only a part of its snapshot follows.
@@ -51,6 +53,7 @@ class TailRangeFilter {
  private:
   std::optional<int64_t> until_ms_;
   Offset older_below_;
+  Offset log_start_;
   std::optional<Offset> first_;
   std::optional<Offset> end_;
   std::optional<Offset> position_;
