@@ -3,9 +3,11 @@
 #include <cstddef>
 #include <initializer_list>
 #include <string>
+#include <variant>
 
 #include "absl/strings/str_cat.h"
 #include "client/client_options.h"
+#include "client/consume.h"
 #include "client/consumer.h"
 #include "client/lead.h"
 #include "client/producer.h"
@@ -41,6 +43,19 @@ std::optional<Error> CheckOptions(const ClientOptions& options) {
           {!options.bootstrap.empty(), "bootstrap needs at least one address"},
           {IsPositive(options.contact_time_max), "contact_time_max must be positive"},
           {IsPositive(options.attempt_timeout), "attempt_timeout must be positive"},
+      });
+}
+
+std::optional<Error> CheckOptions(const ConsumeOptions& options) {
+  const auto* time = std::get_if<TailFromTime>(&options.start);
+  return FirstBroken(
+      "ConsumeOptions",
+      {
+          {options.batch_records_max >= 1, "batch_records_max must be at least 1"},
+          {!std::holds_alternative<Offset>(options.start),
+           "start cannot be an offset, because each partition has offsets of its own"},
+          {time == nullptr || time->timestamp_ms >= 0, "start lies before 1970"},
+          {IsPositive(options.timeout), "timeout must be positive"},
       });
 }
 

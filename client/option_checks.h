@@ -13,12 +13,14 @@
 namespace quorum::client {
 
 struct ClientOptions;
+struct ConsumeOptions;
 struct ConsumerOptions;
 struct LeadOptions;
 struct ProducerOptions;
 
 // Each returns INVALID_ARGUMENT with the name of the first bad option; empty if there is none.
 std::optional<Error> CheckOptions(const ClientOptions& options);
+std::optional<Error> CheckOptions(const ConsumeOptions& options);
 std::optional<Error> CheckOptions(const ConsumerOptions& options);
 std::optional<Error> CheckOptions(const LeadOptions& options);
 std::optional<Error> CheckOptions(const ProducerOptions& options);

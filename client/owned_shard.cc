@@ -97,15 +97,15 @@ Shard::State OwnedShard::state() {
   return state_;
 }
 
-bool OwnedShard::AwaitEnd(Duration time_max) {
+bool OwnedShard::AwaitState(State least, Duration time_max) {
   const MonoTime until = DeadlineAfter(clock_.Now(), time_max);
   {
     MutexLock lock(&mutex_);
-    while (state_ == State::kOwned && clock_.Now() < until) {
+    while (state_ < least && clock_.Now() < until) {
       changed_.WaitFor(&mutex_, until - clock_.Now());
     }
   }
-  return state() != State::kOwned;
+  return state() >= least;
 }
 
 AppendOutcome OwnedShard::Append(std::vector<v1::Record> records) {
@@ -148,21 +148,20 @@ std::set<std::string> OwnedShard::AwaitChanges(Duration time_max) {
   return std::exchange(changed_keys_, {});
 }
 
-void OwnedShard::Pump(MonoTime until, State stop) {
-  std::deque<TailEvent> events;
-  bool was_full = false;
-  {
-    MutexLock lock(&mutex_);
-    while (events_.empty() && state_ < stop && clock_.Now() < until) {
-      changed_.WaitFor(&mutex_, until - clock_.Now());
-    }
-    // After a failure, the next events would leave a gap.
-    if (state_ == State::kLost) return;
-    events.swap(events_);
-    was_full = std::exchange(event_bytes_, 0) >= kShardBacklogMax;
+OwnedShard::Events OwnedShard::TakeEvents(MonoTime until, State stop) {
+  MutexLock lock(&mutex_);
+  while (events_.empty() && state_ < stop && clock_.Now() < until) {
+    changed_.WaitFor(&mutex_, until - clock_.Now());
   }
-  if (was_full) on_demand_();
-  for (TailEvent& event : events) {
+  // After a failure, the next events would leave a gap.
+  if (state_ == State::kLost) return {};
+  return {std::exchange(events_, {}), std::exchange(event_bytes_, 0) >= kShardBacklogMax};
+}
+
+void OwnedShard::Pump(MonoTime until, State stop) {
+  Events taken = TakeEvents(until, stop);
+  if (taken.was_full) on_demand_();
+  for (TailEvent& event : taken.events) {
     const Result<bool> handled = fold_->Handle(event);
     if (!handled.ok()) return Fail(handled.error());
   }

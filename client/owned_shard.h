@@ -42,6 +42,17 @@ class OwnedShard final : public Shard {
   void Follow(const LeadOptions& options, std::function<void()> on_demand);
   // Queues an event. False is backpressure: offer no more until `on_demand` is called.
   bool Offer(TailEvent event, size_t bytes);
+  struct Events {
+    std::deque<TailEvent> events;
+    // Offer has returned false for them.
+    bool was_full = false;
+  };
+  // Waits for events until `until` or the state `stop`, and removes those that have come. A lost
+  // shard has none.
+  Events TakeEvents(MonoTime until, State stop);
+
+  // Waits for the state kLost, at most for `time_max`. Returns true if that is the state.
+  bool AwaitLoss(Duration time_max) { return AwaitState(State::kLost, time_max); }
 
   // Advances the state; it never goes back.
   void End(State state);
@@ -54,7 +65,7 @@ class OwnedShard final : public Shard {
 
   const Grant& grant() const override { return grant_; }
   State state() override;
-  bool AwaitEnd(Duration time_max) override;
+  bool AwaitEnd(Duration time_max) override { return AwaitState(State::kRevoked, time_max); }
   MonoTime lease_end() const override { return lease_end_.load(); }
   const TableState& table() const override { return fold_.has_value() ? fold_->state() : table_; }
   using Shard::AwaitChanges;
@@ -63,8 +74,9 @@ class OwnedShard final : public Shard {
   AppendOutcome Append(std::vector<v1::Record> records) override;
 
  private:
+  bool AwaitState(State least, Duration time_max);
   void Apply(Offset offset, std::vector<v1::Record> records);
-  // Waits for events until `until` or the state `stop`, and applies those that have come.
+  // Applies the result of TakeEvents to the table.
   void Pump(MonoTime until, State stop);
   // Waits until the table has applied an append that ends at `end`. A timeout loses the shard.
   void AwaitApplied(Offset end, Epoch epoch, MonoTime until);

@@ -6,6 +6,7 @@
 //   QuorumClient client(options);
 //   Producer producer(client);    // Appends (producer.h).
 //   Consumer consumer(client);    // Reads partitions (consumer.h).
+//   Consume(client, ...);         // Handles a topic in a consumer group (consume.h).
 //   KV kv(client, "live");        // Reads, writes, watches and locks keys (kv.h).
 //   Admin admin(client);          // Manages topics and quorums (admin.h).
 //

@@ -2,6 +2,7 @@
 //
 //   driver ROLE NODES TOPIC NAME [OPTION...]
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <cstdio>
@@ -21,6 +22,7 @@
 #include "absl/strings/str_split.h"
 #include "client/admin.h"
 #include "client/bootstrap.h"
+#include "client/consume.h"
 #include "client/consumer.h"
 #include "client/get.h"
 #include "client/keyed_table.h"
@@ -86,7 +88,7 @@ struct Run {
   const QuorumClient& client;
   std::string topic;
   std::string name;
-  std::map<std::string, int> options;
+  std::map<std::string, int64_t> options;
   Commands& commands;
 
   bool Has(const std::string& option) const { return options.count(option) > 0; }
@@ -212,6 +214,43 @@ std::optional<Error> PlayTails(const Run& run, bool many) {
     }
   }
   return std::nullopt;
+}
+
+std::optional<Error> HandleBatch(const Run& run, const Batch& batch) {
+  const std::string name = absl::StrCat(batch.partition(), " ", batch.grant().token.value());
+  std::string offsets;
+  for (const TailRecord& one : batch.records()) absl::StrAppend(&offsets, " ", one.offset.value());
+  Print(stdout, "batch ", name, offsets);
+  const auto has = [&batch](const std::string& value) {
+    return std::any_of(batch.records().begin(), batch.records().end(),
+                       [&value](const TailRecord& one) { return one.record.value() == value; });
+  };
+  if (has("poison")) return ClientError(google::rpc::INVALID_ARGUMENT, "the batch has poison");
+  bool lost = false;
+  while (has("hang") && !lost && !run.commands.Await("return")) lost = batch.AwaitLoss(kLook);
+  if (lost || (run.Has("pause") && batch.AwaitLoss(milliseconds(run.options.at("pause"))))) {
+    Print(stdout, "cancelled ", name);
+    return ClientError(google::rpc::CANCELLED, "the partition is lost");
+  }
+  Print(stdout, "handled ", name);
+  return std::nullopt;
+}
+
+std::optional<Error> PlayConsume(const Run& run) {
+  ConsumeOptions options;
+  options.member = run.name;
+  if (run.Has("batch")) options.batch_records_max = static_cast<size_t>(run.options.at("batch"));
+  if (run.Has("latest")) options.start = TailFromLatest{};
+  if (run.Has("since")) options.start = TailFromTime{run.options.at("since")};
+  options.until_end = run.Has("until-end");
+  options.cancelled = [&run] { return run.commands.Await(kEnd); };
+  options.on_retry = LogRetry;
+  options.on_error = [](uint32_t partition, const Error& error) {
+    Print(stderr, error.ToString());
+    Print(stdout, "failed ", partition, " ", error.ToString());
+  };
+  return Consume(run.client, run.topic, run.topic + "-group", options,
+                 [&run](const Batch& batch) { return HandleBatch(run, batch); });
 }
 
 std::optional<Error> PlayTable(const Run& run) {
@@ -417,10 +456,10 @@ std::shared_ptr<Credentials> LoadTlsFiles() {
 }
 
 std::optional<Error> Play(const std::vector<std::string>& words, Commands& commands) {
-  std::map<std::string, int> options;
+  std::map<std::string, int64_t> options;
   for (size_t i = 5; i < words.size(); ++i) {
     const std::pair<std::string, std::string> option = absl::StrSplit(words[i], '=');
-    options[option.first] = std::atoi(option.second.c_str());
+    options[option.first] = std::atoll(option.second.c_str());
   }
   ClientOptions client_options;
   client_options.bootstrap = ParseBootstrap(words.at(2)).value();
@@ -432,6 +471,7 @@ std::optional<Error> Play(const std::vector<std::string>& words, Commands& comma
   if (role == "member") return PlayMember(run);
   if (role == "produce") return PlayProducer(run);
   if (role == "tail" || role == "tail-many") return PlayTails(run, role == "tail-many");
+  if (role == "consume") return PlayConsume(run);
   if (role == "table") return PlayTable(run);
   if (role == "keys") return PlayKeys(run);
   if (role == "kv") return PlayKV(run);

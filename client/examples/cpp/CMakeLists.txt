@@ -2,6 +2,8 @@ cmake_minimum_required(VERSION 3.22)
 project(controller CXX)
 
 add_subdirectory(../.. quorum_client)
+add_executable(consume consume.cc)
+target_link_libraries(consume quorum_client)
 add_executable(controller controller.cc)
 target_link_libraries(controller quorum_client)
 add_executable(keys keys.cc)

@@ -5,13 +5,16 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <csignal>
 #include <string>
+#include <variant>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "client/admin.h"
 #include "client/kv.h"
+#include "client/producer.h"
 #include "client/quorum_client.h"
 #include "tests/integration/harness/cluster.h"
 #include "tests/integration/harness/process.h"
@@ -95,8 +98,38 @@ TEST(ExamplesTest, Lock_WritesItsKeyAndIsReleased) {
   EXPECT_EQ(left[0].key + "=" + left[0].value, "release=v2");
 }
 
+TEST(ExamplesTest, Consume_ResumesAfterAStop) {
+  Cluster cluster{ClusterOptions()};
+  ASSERT_TRUE(cluster.Start());
+  client::ClientOptions options;
+  options.bootstrap = {cluster.node(1).address()};
+  const client::QuorumClient connection(options);
+  const client::Admin admin(connection);
+  const std::vector<std::string> words = {ExamplePath("consume"), BootstrapOf(&cluster)};
+  ASSERT_TRUE(admin.CreateTopic({"orders"}).ok());
+  ASSERT_TRUE(cluster.AwaitAllLed("orders"));
+  EXPECT_THAT(RunProgram(words).error, HasSubstr("quorumctl topic create billing --partitions=1"));
+  ASSERT_TRUE(admin.CreateTopic({"billing", 1, 3, {{"cleanup.policy", "compact"}}}).ok());
+  ASSERT_TRUE(cluster.AwaitAllLed("billing"));
+  client::Producer producer(connection);
+  for (const std::string order : {"first", "second"}) {
+    ASSERT_TRUE(std::holds_alternative<client::Committed>(
+        producer.AppendAndWait({{"orders", 0}, {client::RecordOf(order)}})));
+    const std::string log = absl::StrCat(MakeScratchFolder("billing-" + order), "/log");
+    Process billing(words, log);
+    ASSERT_TRUE(Await("a charge", [&]() -> std::string {
+      return ReadFile(log).empty() ? "nothing charged" : "";
+    }));
+    billing.Signal(SIGTERM);
+    int code = -1;
+    ASSERT_TRUE(billing.AwaitExit(&code));
+    EXPECT_EQ(code, 0);
+    EXPECT_EQ(ReadFile(log), "charged " + order + "\n");
+  }
+}
+
 TEST(ExamplesTest, WrongArguments_ShowTheUsage) {
-  for (const char* name : {"admin", "consumer", "lock", "producer"}) {
+  for (const char* name : {"admin", "consume", "consumer", "lock", "producer"}) {
     const ProgramResult result = RunProgram({ExamplePath(name), "nonsense"});
     EXPECT_EQ(result.exit_code, 2) << name;
     EXPECT_THAT(result.error, HasSubstr("usage: ")) << name;

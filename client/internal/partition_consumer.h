@@ -1,0 +1,66 @@
+// ConsumePartition: the function that Consume (consume.h) runs for each grant. It loads the
+// position, tails the input from there, calls the handler, and stores the position after each
+// success.
+//
+// It never retries. After a failure, Lead grants the partition again, and that grant loads the
+// position again. So an operator can replace the position of a partition that fails.
+//
+// Thread: that of the shard's function.
+
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "client/consume.h"
+#include "client/error.h"
+#include "client/owned_shard.h"
+#include "client/quorum_client.h"
+#include "client/tail_mux.h"
+#include "client/tail_spec.h"
+#include "service/base/ids.h"
+
+namespace quorum::client {
+
+// The parts of one Consume call that all its partitions share.
+struct ConsumeCall {
+  const QuorumClient& client;
+  const std::string& topic;
+  const std::string& group;
+  const ConsumeOptions& options;
+  const BatchHandler& handler;
+  const std::shared_ptr<TailMux> mux;
+  // No new batch begins once this is true.
+  std::atomic<bool> stopping{false};
+};
+
+struct ConsumePlan {
+  // Counts only if no position is stored.
+  TailStart start;
+  // With ConsumeOptions::until_end: the end, and the id of the topic that it belongs to.
+  std::optional<Offset> end = {};
+  std::optional<uint64_t> topic_id = {};
+};
+
+struct PartitionOutcome {
+  enum class Kind {
+    // The shard has ended, or the call stops.
+    kInterrupted,
+    // All records below ConsumePlan::end are handled, and their position is stored.
+    kFinished,
+    kPartitionFailed,
+    // The other partitions would fail in the same way.
+    kTopicFailed,
+  };
+
+  Kind kind = Kind::kInterrupted;
+  Error error = {};
+};
+
+PartitionOutcome ConsumePartition(const ConsumeCall& call, const ConsumePlan& plan,
+                                  OwnedShard& shard);
+
+}  // namespace quorum::client

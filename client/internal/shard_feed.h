@@ -1,0 +1,47 @@
+// ShardFeed: brings the events of one tail of a TailMux to the thread of an owned shard. While too
+// many events wait, the tail leaves the stream, so that a slow shard neither delays the others nor
+// fills the memory.
+//
+// Thread: that of the shard's function. Ownership: the function must destroy the feed before it
+// returns. The shard's table must not follow its log.
+
+#pragma once
+
+#include <deque>
+#include <memory>
+
+#include "client/event_loop.h"
+#include "client/owned_shard.h"
+#include "client/tail_event.h"
+#include "client/tail_mux.h"
+#include "client/tail_spec.h"
+
+namespace quorum::client {
+
+class ShardFeed {
+ public:
+  ShardFeed(EventLoop& loop, const std::shared_ptr<TailMux>& mux, OwnedShard& shard,
+            const TailSpec& spec);
+  ~ShardFeed();
+  ShardFeed(const ShardFeed&) = delete;
+  ShardFeed& operator=(const ShardFeed&) = delete;
+
+  // Returns the events that have arrived. If there is none, `waits` waits for one while the shard
+  // is owned.
+  std::deque<TailEvent> Take(bool waits);
+
+ private:
+  // It belongs to the loop's thread.
+  struct Subscription {
+    std::shared_ptr<TailMux> mux;
+    TailMux::TailPointer tail;
+    bool is_full = false;
+    bool is_suspended = false;
+  };
+
+  EventLoop& loop_;
+  OwnedShard& shard_;
+  const std::shared_ptr<Subscription> subscription_ = std::make_shared<Subscription>();
+};
+
+}  // namespace quorum::client
