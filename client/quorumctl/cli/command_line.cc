@@ -33,7 +33,7 @@ Examples:
   quorumctl status --watch)";
 
 const VerbGroup kProgram("", kProgramHelp,
-                         "topic append tail read table offsets snapshot "
+                         "topic append tail read consume lag table offsets snapshot "
                          "get put delete list watch import history undo "
                          "lock lead owners "
                          "backup verify restore rewrite "
@@ -77,7 +77,7 @@ Exit codes:
   7  not authenticated, or denied by the ACL; the append or change did not take effect
      (for an input of several records, 3 to 7 refer to the first one that was not committed)
   8  for put and delete: the condition is false; nothing was changed
- 10  for status: a partition has no leader; for doctor: it found a problem
+ 10  for status: a partition has no leader; for doctor and lag: it found a problem
  11  for doctor: it found no problem, but could not run all checks)";
 
 class Parser {

@@ -31,7 +31,7 @@ enum class ExitCode : int {
   kDenied = 7,
   // A condition of put or delete was false; nothing was changed.
   kConditionFailed = 8,
-  // For status: a partition has no leader. For doctor: it has found a problem.
+  // For status: a partition has no leader. For doctor and lag: it has found a problem.
   kUnhealthy = 10,
   // For doctor: it has found no problem, but could not make all checks.
   kIncomplete = 11,

@@ -48,7 +48,7 @@ std::string OptionAdvice(const Error& error, const std::string& look, const std:
   if (reason == v1::ERROR_REASON_OFFSET_OUT_OF_RANGE && (verb == "tail" || verb == "read")) {
     return "use an offset within the log, or read with --from=earliest: " + look;
   }
-  if (reason == v1::ERROR_REASON_MEMBER_REPLACED && verb == "lead") {
+  if (reason == v1::ERROR_REASON_MEMBER_REPLACED && (verb == "lead" || verb == "consume")) {
     return "give each instance its own --member; see the others: " + look;
   }
   if (reason == v1::ERROR_REASON_NOT_ENOUGH_NODES && (sizes_topic || verb == "restore")) {

@@ -14,12 +14,11 @@ namespace {
 // The names that other tools have for our verbs.
 const std::map<std::string, std::string>& Synonyms() {
   static const auto* const words = new std::map<std::string, std::string>{
-      {"produce", "append"}, {"publish", "append"}, {"set", "put"},      {"del", "delete"},
-      {"write", "append"},   {"consume", "tail"},   {"get", "tail"},     {"cat", "tail"},
-      {"add", "create"},     {"new", "create"},     {"make", "create"},  {"remove", "delete"},
-      {"rm", "delete"},      {"drop", "delete"},    {"ls", "list"},      {"show", "describe"},
-      {"info", "describe"},  {"health", "status"},  {"leader", "elect"}, {"nodes", "cluster"},
-      {"members", "cluster"}};
+      {"produce", "append"}, {"publish", "append"}, {"set", "put"},       {"del", "delete"},
+      {"write", "append"},   {"get", "tail"},       {"cat", "tail"},      {"add", "create"},
+      {"new", "create"},     {"make", "create"},    {"remove", "delete"}, {"rm", "delete"},
+      {"drop", "delete"},    {"ls", "list"},        {"show", "describe"}, {"info", "describe"},
+      {"health", "status"},  {"leader", "elect"},   {"nodes", "cluster"}, {"members", "cluster"}};
   return *words;
 }
 

@@ -1,5 +1,5 @@
-// The options that `quorumctl lead` and `quorumctl owners` share. Both name a group: processes that
-// divide a topic's partitions among them as exclusive writers, like a consumer group.
+// The options of the verbs that name a group: processes that divide a topic's partitions among them
+// as exclusive writers.
 //
 // Thread: the main thread.
 
@@ -22,6 +22,11 @@ inline void ShortText(Options& options, const std::string& names, std::string* f
     return value.size() <= bytes_max && text::IsUtf8(value) ? std::optional(value) : std::nullopt;
   };
   options.Value(names, field, fits, absl::StrCat("UTF-8 of at most ", bytes_max, " bytes"), help);
+}
+
+inline void DeclareMember(Options& options, std::string* field) {
+  ShortText(options, "--member", field, 255,
+            "The member id, which fences an older member with that id; default: random");
 }
 
 struct GroupCommand : Command {

@@ -17,6 +17,7 @@
 #include "client/quorumctl/cli/stop_signals.h"
 #include "client/quorumctl/lead/group_options.h"
 #include "client/quorumctl/lead/job.h"
+#include "client/quorumctl/lead/owned_command.h"
 #include "client/quorumctl/lead/supervised_command.h"
 #include "service/base/mutex.h"
 #include "service/base/system_clock.h"
@@ -62,8 +63,7 @@ struct LeadCommand : GroupCommand {
   void Declare(Options& options) override {
     GroupCommand::Declare(options);
     job.Declare(options);
-    ShortText(options, "--member", &member, 255,
-              "The member id, which fences an older member with that id; default: random");
+    DeclareMember(options, &member);
     ShortText(options, "--address", &address, 1024, "The address that quorumctl owners shows");
     options.Time("--hold", &hold, "After a success, keep the partitions this long from the start");
   }
@@ -71,19 +71,6 @@ struct LeadCommand : GroupCommand {
   Need Needs() const override { return {v1::ACCESS_ROLE_FENCE, topic}; }
   ExitCode Run(Session& session) override;
 };
-
-// How often a thread looks at its shard while it waits for its command, and the main thread at all.
-constexpr Duration kLeadLook = std::chrono::milliseconds(50);
-
-std::vector<std::string> VariablesOf(const Grant& grant) {
-  return {absl::StrCat("QUORUM_LEAD_TOPIC=", grant.partition.topic),
-          absl::StrCat("QUORUM_LEAD_PARTITION=", grant.partition.index),
-          absl::StrCat("QUORUM_LEAD_MEMBER=", grant.member),
-          absl::StrCat("QUORUM_LEAD_TOKEN=", grant.token.value()),
-          absl::StrCat("QUORUM_LEAD_EPOCH=", grant.leader_epoch.value()),
-          absl::StrCat("QUORUM_LEAD_PRODUCER_ID=", grant.producer.producer_id),
-          absl::StrCat("QUORUM_LEAD_PRODUCER_EPOCH=", grant.producer.epoch)};
-}
 
 class LeadRun {
  public:
@@ -186,18 +173,9 @@ void LeadRun::Own(Shard& shard) {
 SupervisedCommand::End LeadRun::RunCommand(Shard& shard) {
   SupervisedCommand kept(command_.job.words, VariablesOf(shard.grant()), shard.lease_end(),
                          command_.job.kill_after, command_.job.passes_input);
-  MonoTime kill_at = kNever;
-  for (;;) {
-    if (const auto end = kept.Await(kLeadLook)) return *end;
-    const Shard::State state = shard.state();
-    if (state == Shard::State::kLost) {
-      kill_at = std::min(kill_at, clock_.Now());
-    } else if (state == Shard::State::kRevoked || stopping_) {
-      kill_at = std::min(kill_at, clock_.Now() + command_.job.kill_after);
-      kept.Terminate();
-    }
-    kept.KillAt(std::min(kill_at, shard.lease_end()));
-  }
+  return AwaitWhileOwned(
+      kept, shard,
+      {[this] { return stopping_.load(); }, /*sends_sigterm=*/true, command_.job.kill_after});
 }
 
 std::optional<ExitCode> LeadRun::Verdict() {
@@ -268,7 +246,7 @@ void LeadRun::NoteOwners() {
 
 ExitCode LeadRun::Run(const StopSignals& signals) {
   std::optional<ExitCode> code;
-  while (!code.has_value() && !signals.came() && !member_.AwaitEnd(kLeadLook)) {
+  while (!code.has_value() && !signals.came() && !member_.AwaitEnd(kShardLook)) {
     NoteOwners();
     code = Verdict();
   }

@@ -180,11 +180,13 @@ void CloseFrom(int first) {
 }
 
 // The connections to the nodes must end with quorumctl, because that tells them of its end.
-void KeepOnlyOwnFiles(int socket, bool passes_input) {
+void KeepOnlyOwnFiles(int socket, std::optional<int> input) {
+  // Comes first, because the input may have the number of the keeper's socket.
+  if (input.has_value()) dup2(*input, STDIN_FILENO);
   dup3(socket, kKeeperSocket, 0);
   fcntl(kKeeperSocket, F_SETFD, FD_CLOEXEC);
   CloseFrom(kKeeperSocket + 1);
-  if (passes_input) return;
+  if (input.has_value()) return;
   close(STDIN_FILENO);
   // Takes the number that has just become free.
   open("/dev/null", O_RDONLY);
@@ -192,12 +194,12 @@ void KeepOnlyOwnFiles(int socket, bool passes_input) {
 
 // All signals are blocked.
 [[noreturn]] void BecomeKeeper(char* const* words, char* const* variables, int socket,
-                               MonoTime kill_at, Duration linger, bool passes_input) {
+                               MonoTime kill_at, Duration linger, std::optional<int> input) {
   // A signal for quorumctl by its group, its terminal or its name must not reach the keeper.
   setsid();
   prctl(PR_SET_NAME, "lead-keeper");
   prctl(PR_SET_CHILD_SUBREAPER, 1);
-  KeepOnlyOwnFiles(socket, passes_input);
+  KeepOnlyOwnFiles(socket, input);
   std::signal(SIGCHLD, SIG_DFL);
   sigset_t of_children;
   sigemptyset(&of_children);
@@ -248,7 +250,7 @@ std::vector<std::string> WithOwnVariables(const std::vector<std::string>& added)
 
 SupervisedCommand::SupervisedCommand(std::vector<std::string> words,
                                      std::vector<std::string> variables, MonoTime kill_at,
-                                     Duration linger, bool passes_input)
+                                     Duration linger, bool passes_input, int input)
     : kill_at_(kill_at) {
   variables = WithOwnVariables(variables);
   const std::vector<char*> word_pointers = PointersTo(&words);
@@ -265,7 +267,7 @@ SupervisedCommand::SupervisedCommand(std::vector<std::string> words,
   keeper_ = ForkWithoutHandlers();
   if (keeper_ == 0) {
     BecomeKeeper(word_pointers.data(), variable_pointers.data(), sockets[1], kill_at, linger,
-                 passes_input);
+                 passes_input ? std::optional(input) : std::nullopt);
   }
   if (keeper_ < 0) start_error_ = errno;
   pthread_sigmask(SIG_SETMASK, &before, nullptr);

@@ -11,6 +11,7 @@
 #pragma once
 
 #include <sys/types.h>
+#include <unistd.h>
 
 #include <optional>
 #include <string>
@@ -36,9 +37,9 @@ class SupervisedCommand {
 
   // `words` is the argv. `variables` are NAME=VALUE, and are added to the environment of this
   // process. Descendants may outlive the command by `linger`, but never the deadline. Without
-  // `passes_input`, the command's stdin is /dev/null.
+  // `passes_input`, the command's stdin is /dev/null, and otherwise the descriptor `input`.
   SupervisedCommand(std::vector<std::string> words, std::vector<std::string> variables,
-                    MonoTime kill_at, Duration linger, bool passes_input);
+                    MonoTime kill_at, Duration linger, bool passes_input, int input = STDIN_FILENO);
   // Kills the command if it runs, and waits until all its processes are gone.
   ~SupervisedCommand();
   SupervisedCommand(const SupervisedCommand&) = delete;

@@ -26,14 +26,18 @@ std::optional<TailStart> ParseStart(const std::string& text) {
 
 }  // namespace
 
-void RecordReadCommand::DeclareShared(Options& options, const std::string& starts) {
-  options.Value("--from", &from, ParseStart, starts, starts).Default("earliest");
-  options.Number("--max", &max_records, 1, std::numeric_limits<int64_t>::max(),
-                 "Stop after this many records");
+void RecordReadCommand::DeclareFormat(Options& options) {
   options.Flag("--print-epoch", &print_epoch, "Show each record's leader epoch");
   options.Flag("--print-headers", &print_headers, "Show each record's headers");
   DeclareSeparator(options, &key_separator,
                    "With -o raw: print the key and this before each value");
+}
+
+void RecordReadCommand::DeclareShared(Options& options, const std::string& starts) {
+  options.Value("--from", &from, ParseStart, starts, starts).Default("earliest");
+  options.Number("--max", &max_records, 1, std::numeric_limits<int64_t>::max(),
+                 "Stop after this many records");
+  DeclareFormat(options);
   options.Flag("--linearizable", &linearizable,
                "Include every append that was acknowledged before the command; needs a leader");
   options.Number("--min-offset", &min_offset, 0, kOffsetMax,

@@ -31,6 +31,8 @@ struct RecordReadCommand : Command {
 
   // Declares everything except the target. `starts` lists the forms that --from takes.
   void DeclareShared(Options& options, const std::string& starts);
+  // Declares only the options that shape a record's line.
+  void DeclareFormat(Options& options);
   std::string Check(const Globals& globals) override;
   // An offset without --id may stem from another topic.
   bool UsesRestoredOffsets() const {

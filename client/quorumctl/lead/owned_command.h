@@ -1,0 +1,60 @@
+// The parts that `lead` and `consume` share to run a command for an owned partition.
+//
+// Thread: that of the partition.
+
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "client/lead.h"
+#include "client/quorumctl/lead/supervised_command.h"
+#include "service/base/system_clock.h"
+#include "service/base/time.h"
+
+namespace quorum::client::quorumctl {
+
+// How often a thread looks at its shard while it waits for its command.
+inline constexpr Duration kShardLook = std::chrono::milliseconds(50);
+
+inline std::vector<std::string> VariablesOf(const Grant& grant) {
+  return {absl::StrCat("QUORUM_LEAD_TOPIC=", grant.partition.topic),
+          absl::StrCat("QUORUM_LEAD_PARTITION=", grant.partition.index),
+          absl::StrCat("QUORUM_LEAD_MEMBER=", grant.member),
+          absl::StrCat("QUORUM_LEAD_TOKEN=", grant.token.value()),
+          absl::StrCat("QUORUM_LEAD_EPOCH=", grant.leader_epoch.value()),
+          absl::StrCat("QUORUM_LEAD_PRODUCER_ID=", grant.producer.producer_id),
+          absl::StrCat("QUORUM_LEAD_PRODUCER_EPOCH=", grant.producer.epoch)};
+}
+
+// How a command ends after a revoke, or when quorumctl stops.
+struct StopPolicy {
+  std::function<bool()> is_stopping;
+  bool sends_sigterm = false;
+  Duration kill_after;
+};
+
+// Waits for the command, and kills it at once if its partition is lost. `owner` is a Shard or a
+// Batch.
+template <typename Owner>
+SupervisedCommand::End AwaitWhileOwned(SupervisedCommand& command, Owner& owner,
+                                       const StopPolicy& policy) {
+  MonoTime kill_at = kNever;
+  for (;;) {
+    if (const auto end = command.Await(kShardLook)) return *end;
+    const Shard::State state = owner.state();
+    if (state == Shard::State::kLost) {
+      kill_at = std::min(kill_at, SystemClock().Now());
+    } else if (state == Shard::State::kRevoked || policy.is_stopping()) {
+      kill_at = std::min(kill_at, SystemClock().Now() + policy.kill_after);
+      if (policy.sends_sigterm) command.Terminate();
+    }
+    command.KillAt(std::min(kill_at, owner.lease_end()));
+  }
+}
+
+}  // namespace quorum::client::quorumctl
