@@ -48,6 +48,11 @@ std::string OptionAdvice(const Error& error, const std::string& look, const std:
   if (reason == v1::ERROR_REASON_OFFSET_OUT_OF_RANGE && (verb == "tail" || verb == "read")) {
     return "use an offset within the log, or read with --from=earliest: " + look;
   }
+  // The usual advice, a later time, would leave bad values in place.
+  if (reason == v1::ERROR_REASON_HISTORY_COMPACTED && verb == "undo") {
+    return "take the old values from a backup that precedes the mistake; to keep more from now on, "
+           "raise history.ms or history.bytes with quorumctl topic alter";
+  }
   if (reason == v1::ERROR_REASON_MEMBER_REPLACED && (verb == "lead" || verb == "consume")) {
     return "give each instance its own --member; see the others: " + look;
   }

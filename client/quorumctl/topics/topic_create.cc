@@ -83,7 +83,7 @@ Settings:
                    default -1, no deadline
   history.ms       with compact: writes stay this long for history, --at and undo; default 0
   history.bytes    a write leaves the history sooner once this many newer bytes exist, and three
-                   times the size of the partition's snapshot; default 33554432
+                   times the size of the partition's older data; default 33554432
   key.partitioner  with compact: murmur2 refuses a key outside the partition of its hash, and fixes
                    the partition count. --keys sets it, and segment.bytes=4MiB
   key.leases       with murmur2: true allows TTLs, and refuses append. --leases sets it

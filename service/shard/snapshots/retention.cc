@@ -20,7 +20,7 @@ constexpr int64_t kPointsInRetentionTime = 16;
 constexpr uint64_t kPointsInRetentionBytes = 4;
 constexpr uint64_t kPointDistanceMin = 64 << 10;
 
-// Records expire when they are this old, or when so many newer bytes exist.
+// Records expire when they are this old, or when at least so many newer bytes exist.
 struct RetentionRule {
   std::optional<int64_t> ms;
   std::optional<uint64_t> bytes;
@@ -32,6 +32,20 @@ bool HoldsRecordsBelow(const HostedReplica& hosted, Offset data_end) {
   const ImageId& image = hosted.points().Newest()->adopted.image;
   const ImageKind finished = hosted.policy.keeps_history() ? ImageKind::kFold : ImageKind::kEmpty;
   return data_end > image.end || (image.kind != ImageKind::kEmpty && image.kind != finished);
+}
+
+// Whether the size of the log above the point lets the records below it go.
+//
+// The bound of a history must leave room for an overwrite of all keys and its undo. The keys may
+// have doubled since the last image, so the bound follows the image that a fold at the point would
+// make. In the worst case, each record below the point has a new key.
+bool IsExpiredBySize(const HostedReplica& hosted, const PointState* point) {
+  const CleanupPolicy& policy = hosted.policy;
+  const uint64_t above = hosted.log.derived.BytesAbove(point);
+  if (!policy.keeps_history()) return above >= policy.retention_bytes.value_or(UINT64_MAX);
+  const Adoption& adopted = hosted.points().Newest()->adopted;
+  const uint64_t whole = hosted.log.derived.BytesAbove(hosted.points().Find(adopted.start).get());
+  return above >= policy.HistoryBytesMax(adopted.image.size + (whole - above));
 }
 
 RetentionRule RuleOf(const HostedReplica& hosted) {
@@ -76,8 +90,8 @@ const PointState* Retention::FindExpired(const HostedReplica& hosted) {
   for (const PointState* point : hosted.points().Adoptable()) {
     if (point->offset() < lowest || !HoldsRecordsBelow(hosted, point->summary.data_end)) break;
     // The compaction of a restored image alone costs no history.
-    bool expired = (folds && point->summary.data_end <= adopted.image.end) ||
-                   (rule.bytes.has_value() && hosted.log.derived.BytesAbove(point) >= *rule.bytes);
+    bool expired =
+        (folds && point->summary.data_end <= adopted.image.end) || IsExpiredBySize(hosted, point);
     if (!expired && time.has_value() && point->time_ms.has_value()) {
       const int64_t age = time->earliest - *point->time_ms;
       expired = age >= *rule.ms;

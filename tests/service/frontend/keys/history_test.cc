@@ -101,6 +101,21 @@ TEST(HistoryTest, ALargeSegmentDoesNotLetAnOverwriteEraseItsOwnHistory) {
   EXPECT_EQ(cluster.CountSince(before), "560");
 }
 
+TEST(HistoryTest, AnUndoKeepsItsHistoryHoweverMuchTheKeysHaveGrownSinceTheLastImage) {
+  for (const int keys : {100, 150, 220, 330, 500}) {
+    HistoryCluster cluster(topics::TopicConfig{{"history.bytes", "0"}});
+    ASSERT_EQ(cluster.Fill("cfg", 0, keys, 500), "OK");
+    cluster.RunFor(seconds(5));
+    const int64_t before = cluster.Mark();
+    for (int i = 0; i < 2; ++i) {
+      ASSERT_EQ(cluster.Fill("cfg", 0, keys, 500), "OK");
+      cluster.RunFor(seconds(5));
+    }
+    EXPECT_GT(cluster.ImageEnd(), Offset(0));
+    EXPECT_EQ(cluster.CountSince(before), absl::StrCat(2 * keys));
+  }
+}
+
 TEST(HistoryTest, EachRecordIsCompactedWithinHalfOfTheErasureDeadline) {
   ExpectOnlyPlantFails(Plant::kOfferRestartsDeadline, [] {
     HistoryCluster cluster({{"max.compaction.lag.ms", "40000"}, {"segment.bytes", "1000000"}});
