@@ -282,8 +282,13 @@ void KeyTables::AwaitSlot(PartitionId partition, std::function<void()> resume) {
     };
     MoveRequests(&entry.serving, &leaving, leaves);
     MoveRequests(&entry.waiting, &leaving, leaves);
-    parked_.emplace_back(partition, std::move(resume));
-    GiveSlots();
+    if (entry.table != nullptr && entry.leases_keys) {
+      // Renewals wait for this table, so it must not wait for others.
+      parts_.workers.Post(std::move(resume));
+    } else {
+      parked_.emplace_back(partition, std::move(resume));
+      GiveSlots();
+    }
   }
   for (const TableRequest& request : leaving) request.done({TableIsLoading()});
 }

@@ -77,7 +77,7 @@ class KeyTables final : public TableRefresh::Owner, public std::enable_shared_fr
   bool Has(PartitionId partition) const;
   // Whether the table is loaded.
   bool IsLoaded(PartitionId partition) const;
-  // Whether a load is under way that takes long enough to need a slot.
+  // Whether a large load is under way.
   bool IsLoading(PartitionId partition) const;
   // The error for a new or larger key in a partition with leases, if it has no room. Call this from
   // the `done` of a request.

@@ -114,8 +114,7 @@ void TableRefresh::Send(std::shared_ptr<const TailMessage> message) {
   }
   const bool wanted = owner_->EndAbandoned(partition_, result_);
   if (table == nullptr && !wanted) return Finish(grpc::Status::CANCELLED, RefreshResult::kKeep);
-  const bool needs_slot =
-      result_.scanned_bytes >= kBytesWithoutSlot && (table == nullptr || !table->leases_keys());
+  const bool needs_slot = result_.scanned_bytes >= kBytesWithoutSlot;
   if (!needs_slot || std::exchange(has_asked_for_slot_, true)) return tail->OnSent();
   owner_->AwaitSlot(partition_, [this, &clock, tail] {
     sent_at_ = clock.Now();

@@ -177,6 +177,10 @@ void SimFrontend::Serve(const std::string& path, transport::ServerCall& call) {
 
 transport::KeyStats SimFrontend::key_stats() const { return services_->key_service.stats(); }
 
+bool SimFrontend::LoadsKeys(PartitionId partition) const {
+  return services_->key_service.IsLoading(partition);
+}
+
 size_t SimFrontend::many_tails() const { return services_->parts.many_tails; }
 
 size_t SimFrontend::reader_bytes() const {

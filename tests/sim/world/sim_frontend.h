@@ -56,6 +56,7 @@ class SimFrontend final : public CallListener {
   void Serve(const std::string& path, transport::ServerCall& call) override;
 
   transport::KeyStats key_stats() const;
+  bool LoadsKeys(PartitionId partition) const;
   // The memory that readers hold.
   size_t reader_bytes() const;
   // The tails that it serves on TailMany streams, which include those that other nodes relay.

@@ -71,6 +71,23 @@ TEST(KeyTablesTest, ASmallGetOvertakesMoreLoadsThanThereAreSlots) {
   for (const auto& load : loads) EXPECT_EQ(cluster.Await(load).reason(), "OK");
 }
 
+TEST(KeyTablesTest, ALargeLoadCountsAsLoadingWithAndWithoutLeases) {
+  for (const bool leases : {false, true}) {
+    SimOptions options = OneNode(16'384 * kKiB);
+    options.keys.warm_tables = true;
+    KeyCluster cluster(options);
+    const PartitionId id = cluster.Create("cfg", leases);
+    ASSERT_EQ(cluster.Fill("cfg", 0, 200, 10 * kKiB), "OK");
+    cluster.node(1).Crash(/*power_cut=*/false);
+    SlowReads(&cluster);
+    cluster.node(1).Start();
+    cluster.RunUntil([&] { return cluster.stats(1).table_bytes > 1'500 * kKiB; });
+    EXPECT_TRUE(cluster.node(1).Frontend().LoadsKeys(id)) << "leases: " << leases;
+    EXPECT_TRUE(cluster.Call(1, GetOf("cfg", "k/199")).response.has_entry());
+    EXPECT_FALSE(cluster.node(1).Frontend().LoadsKeys(id));
+  }
+}
+
 TEST(KeyTablesTest, GetsShareAScanWhichEndsWithItsLastCaller) {
   KeyCluster cluster(OneNode(0));
   cluster.Create("cfg");
