@@ -129,6 +129,17 @@ bool Shard::HasFullProducerTable(PartitionId partition) const {
   return router_->replicas().Find(partition)->log.derived.producers().IsFull();
 }
 
+std::optional<Shard::HistoryExtent> Shard::HistoryOf(PartitionId partition) const {
+  const HostedReplica& hosted = *router_->replicas().Find(partition);
+  const CleanupPolicy& policy = hosted.policy;
+  if (!policy.keeps_history()) return std::nullopt;
+  const LogStart& start = hosted.points().start();
+  return HistoryExtent{
+      std::min(policy.history_ms, policy.compaction_lag_ms.value_or(INT64_MAX) / 4),
+      hosted.points().CompleteSinceMs().value_or(0),
+      hosted.log.derived.BytesAbove(start.state.get()) >= policy.HistoryBytesMax(start.image.size)};
+}
+
 uint64_t Shard::UncompactedBytes(PartitionId partition) const {
   const uint64_t fold = FoldBytes(partition);
   if (fold == 0) return 0;

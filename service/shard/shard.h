@@ -21,6 +21,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -93,6 +94,17 @@ class Shard : public ShardApi {
   uint64_t UncompactedBytes(PartitionId partition) const;
   // Whether each new producer of an open replica evicts an old one.
   bool HasFullProducerTable(PartitionId partition) const;
+
+  struct HistoryExtent {
+    // The reach that the settings ask for.
+    int64_t wanted_ms = 0;
+    // See LogPoints::CompleteSinceMs. 0 if nothing was compacted yet.
+    int64_t complete_since_ms = 0;
+    // The log is so large that its size limits the history.
+    bool is_full = false;
+  };
+  // Empty unless the topic of this open replica keeps a history.
+  std::optional<HistoryExtent> HistoryOf(PartitionId partition) const;
 
  private:
   const Clock& clock_;

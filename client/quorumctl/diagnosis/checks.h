@@ -39,6 +39,7 @@ void CheckRestoredDisks(const Survey& survey, Findings* found);
 // checks_of_keys.cc
 void CheckKeyTables(const Survey& survey, Findings* found);
 void CheckLeases(const Survey& survey, Findings* found);
+void CheckHistories(const Survey& survey, Findings* found);
 
 // checks_of_links.cc
 void CheckReachability(const Survey& survey, Findings* found);

@@ -1,8 +1,10 @@
-// The checks of the limits on keys and leases. Each finding names the topic to look at.
+// The checks of the limits on keys, leases and history. Each finding names the topic to look at.
 
 #include <algorithm>
 #include <cstddef>
+#include <cstdint>
 #include <map>
+#include <string>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -106,6 +108,23 @@ void CheckLeases(const Survey& survey, Findings* found) {
   }
   for (const auto& [node, usage] : largest) {
     AddFullLeases(usage, "raise --table-memory, or delete keys", found).nodes.push_back(node);
+  }
+}
+
+void CheckHistories(const Survey& survey, Findings* found) {
+  const auto rough = [](int64_t ms) { return RoughTime(static_cast<double>(ms) / 1000); };
+  for (const ShortHistory& history : survey.short_histories) {
+    const std::string& topic = history.partitions.front().topic;
+    AddFinding(found, Severity::kNote, "room",
+               absl::StrCat("the history of ", topic, " reaches back ", rough(history.reach_ms),
+                            " instead of ", rough(history.wanted_ms),
+                            ", because its log has reached history.bytes"))
+        .Advise(history.has_leases
+                    ? "renewals count too: move the leases to a topic without history.ms, or raise "
+                      "history.bytes"
+                    : "raise history.bytes, or move the busiest keys to another topic",
+                "quorumctl topic describe " + topic, "The history is too short")
+        .partitions = history.partitions;
   }
 }
 

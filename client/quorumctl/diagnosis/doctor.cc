@@ -106,6 +106,7 @@ ExitCode Doctor::Run(Session& session) {
   options.timeout = session.wait_limit.value_or(options.timeout);
   options.with_details = bundle.has_value();
   options.with_large_probes = true;
+  options.with_histories = true;
   Survey survey = TakeSettledSurvey(options, session);
   session.ClearProgress();
   if (survey.cluster_error.has_value() && survey.nodes.empty()) {

@@ -17,8 +17,8 @@ std::vector<Finding> Diagnose(const Survey& survey) {
   // Causes come before their effects.
   for (const auto check :
        {CheckReachability, CheckLinks, CheckLargePackets, CheckPacketLoss, CheckDiskSpace,
-        CheckKeyTables, CheckLeases, CheckFsyncs, CheckCertificates, CheckClocks, CheckLogTimes,
-        CheckVersions, CheckSnapshots, CheckPartitions, CheckReplication, CheckRacks,
+        CheckKeyTables, CheckLeases, CheckHistories, CheckFsyncs, CheckCertificates, CheckClocks,
+        CheckLogTimes, CheckVersions, CheckSnapshots, CheckPartitions, CheckReplication, CheckRacks,
         CheckReadiness, CheckRestoredDisks}) {
     check(survey, &found);
   }

@@ -152,6 +152,10 @@ Survey Surveyor::Take(const SurveyOptions& options) {
   AskControllerAgain(options, &survey);
   if (options.with_large_probes) ProbeLinks(options, &survey);
   if (options.with_partitions) AskPartitions(options, &survey);
+  if (options.with_histories) {
+    survey.short_histories =
+        FindShortHistories(Admin(client_), survey.partitions, {options.timeout, nullptr});
+  }
   return survey;
 }
 

@@ -23,6 +23,7 @@
 #include "client/quorum_client.h"
 #include "client/quorumctl/cluster/key_usage.h"
 #include "client/quorumctl/cluster/status_rows.h"
+#include "client/quorumctl/diagnosis/short_histories.h"
 #include "service/base/time.h"
 #include "service/base/tls/certificate.h"
 
@@ -64,6 +65,8 @@ struct Survey {
   // `partitions` is empty if `partitions_error` is set. Otherwise it is sorted by SortRows.
   std::optional<Error> partitions_error;
   std::vector<StatusRow> partitions;
+  // Only with SurveyOptions::with_histories.
+  std::vector<ShortHistory> short_histories;
   // The validity periods of the certificates in the caller's own TLS directory.
   tls::Validities own_certificates;
 };
@@ -81,6 +84,8 @@ struct SurveyOptions {
   bool with_large_probes = false;
   // Limits `partitions` to one topic.
   std::optional<std::string> topic = std::nullopt;
+  // Needs `with_partitions`, and costs a call for each topic whose history is full.
+  bool with_histories = false;
 };
 
 // Keeps its connections from one survey to the next.

@@ -274,6 +274,14 @@ groups:
         annotations:
           summary: "The keys of {{ $value }} partitions do not fit --table-memory on {{ $labels.instance }}, so List and conditions fail."
           runbook: docs/operations/troubleshooting.md, "Keys do not fit the memory"
+      - alert: QuorumHistoryShort
+        # One alert for a topic, so that it outlasts the moves of its leaders.
+        expr: max by (job, topic) (quorum_history_shortfall_seconds{job=~".*quorum.*"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The history of {{ $labels.topic }} is {{ $value | humanizeDuration }} shorter than history.ms, because it has reached history.bytes."
+          runbook: docs/operations/troubleshooting.md, "The history is too short"
       - alert: QuorumKeyExpiryLate
         expr: quorum_key_expiry_delay_seconds{job=~".*quorum.*"} > 60
         for: 1m

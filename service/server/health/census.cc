@@ -56,6 +56,7 @@ void Census::Add(const Census& other) {
   largest_snapshot_bytes = std::max(largest_snapshot_bytes, other.largest_snapshot_bytes);
   uncompacted += other.uncompacted;
   full_producer_tables.insert(other.full_producer_tables.begin(), other.full_producer_tables.end());
+  for (const auto& [topic, reach] : other.histories) histories[topic].Add(reach);
   margin.Add(other.margin);
   voters.insert(other.voters.begin(), other.voters.end());
   leaders.insert(other.leaders.begin(), other.leaders.end());
@@ -116,6 +117,9 @@ void CensusCollector::Take(MonoTime now) {
     }
     if (replica.is_ready_leader() && shard.HasFullProducerTable(id))
       census.full_producer_tables.insert(id);
+    if (const auto history = replica.is_ready_leader() ? shard.HistoryOf(id) : std::nullopt) {
+      census.histories[id.topic].Add(HistoryReach::Of(*history));
+    }
     if (replicas_ <= facts_max_) rows.push_back(FactsOf(id, replica, now));
   });
   // These things change with the time alone.

@@ -15,12 +15,14 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <set>
 #include <vector>
 
 #include "service/base/ids.h"
 #include "service/base/time.h"
 #include "service/raft/replica.h"
+#include "service/server/health/history_report.h"
 #include "service/server/health/node_observer.h"
 #include "service/server/health/partition_facts.h"
 #include "service/server/health/shard_stats.h"
@@ -56,6 +58,7 @@ struct Census {
   uint64_t uncompacted = 0;
   // Among the partitions that are led here.
   std::set<PartitionId> full_producer_tables;
+  std::map<TopicId, HistoryReach> histories;
 
   // Counts the partitions that are led here and are close to losing their majority.
   transport::VoterMargin margin;

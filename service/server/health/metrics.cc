@@ -258,11 +258,6 @@ void AddStarts(const NodeStats& stats, Page* page) {
   page->Row(Sum(stats, &ShardStats::folds));
   page->Counter("quorum_folded_bytes_total", "Bytes of the snapshots built by compaction.");
   page->Row(Sum(stats, &ShardStats::folded_bytes));
-  page->Counter("quorum_history_losses_total",
-                "Compactions that have removed records within history.ms, by cause.");
-  for (size_t i = 0; i < kHistoryLosses.size(); ++i) {
-    page->Row(Sum(stats, &ShardStats::history_losses, i), {{"cause", kHistoryLosses[i].first}});
-  }
   page->Counter("quorum_refills_total", "Rebuilds of quarantined replicas from their leaders.");
   page->Row(Sum(stats, &ShardStats::refills));
   page->Gauge("quorum_loading_replicas", "Replicas that load a snapshot, or wait for their turn.");
@@ -282,6 +277,25 @@ void AddStarts(const NodeStats& stats, Page* page) {
   page->Row(stats.format_level);
   page->Gauge("quorum_format_level_max", "The highest format level that this program supports.");
   page->Row(kFormatLevelMax);
+}
+
+void AddHistory(const NodeStats& stats, Page* page) {
+  page->Counter("quorum_history_losses_total",
+                "Compactions that have removed the whole history of a partition, by cause.");
+  for (size_t i = 0; i < kHistoryLosses.size(); ++i) {
+    page->Row(Sum(stats, &ShardStats::history_losses, i), {{"cause", kHistoryLosses[i].first}});
+  }
+  page->Gauge(
+      "quorum_history_reach_seconds",
+      "The shortest history of the partitions that this node leads, once one is compacted.");
+  for (const HistoryRow& row : stats.histories) {
+    if (row.reach_seconds.has_value()) page->Row(*row.reach_seconds, {{"topic", row.topic}});
+  }
+  page->Gauge("quorum_history_shortfall_seconds",
+              "How much of history.ms those partitions lack because of history.bytes.");
+  for (const HistoryRow& row : stats.histories) {
+    page->Row(row.shortfall_seconds, {{"topic", row.topic}});
+  }
 }
 
 // Voters that change (docs/internals/voters.md).
@@ -539,6 +553,7 @@ std::string MetricsPage(const NodeStats& stats) {
   AddKeysByTopic(stats, &page);
   AddDisk(stats, &page);
   AddStarts(stats, &page);
+  AddHistory(stats, &page);
   AddState(stats, &page);
   AddVoters(stats, &page);
   AddLead(stats.lead, &page);

@@ -18,6 +18,7 @@
 #include "service/base/tls/certificate.h"
 #include "service/rpc/key_stats.h"
 #include "service/rpc/lead_stats.h"
+#include "service/server/health/history_report.h"
 #include "service/server/health/node_meters.h"
 #include "service/server/health/partition_facts.h"
 #include "service/server/health/shard_stats.h"
@@ -81,6 +82,8 @@ struct NodeStats {
   uint64_t uncompacted_bytes = 0;
   // The led partitions whose producer table is full, by the name of their topic.
   std::vector<std::pair<std::string, uint32_t>> full_producer_tables;
+  // Of the partitions that are led here.
+  std::vector<HistoryRow> histories;
   // The part of the low-water mark that is kept for a compaction.
   uint64_t compaction_reserve = 0;
   storage::EngineBacklog backlog;

@@ -502,6 +502,11 @@ NodeStats Server::Node::Stats() const {
   for (const PartitionId id : census.full_producer_tables) {
     stats.full_producer_tables.emplace_back(TopicName(controller->view(), id.topic), id.index);
   }
+  std::map<std::string, HistoryReach> histories;
+  for (const auto& [id, reach] : census.histories) {
+    histories[TopicName(controller->view(), id)].Add(reach);
+  }
+  stats.histories = HistoryRows(histories, stats.key_topics_max, clock.WallTimeMs());
   stats.format_level = controller->view().FormatLevel();
   stats.silence_timeout = raft::SilenceTimeoutAt(config.shard.raft, stats.format_level);
   stats.founding_number = controller->view().FoundingNumber();

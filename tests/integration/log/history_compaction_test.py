@@ -103,6 +103,28 @@ class LimitTest(HistoryCase):
             (found := history(keys).response) and found.ByteSize() < 1.5 * SHORT_BYTES), pause=0.1)
         self.assertEqual(len(writes(keys, since=since)), count)
 
+    def test_a_history_that_its_size_has_cut_is_reported(self):
+        def metric(name):
+            return self.total(f'quorum_history_{name}_seconds{{topic="cut"}}')
+
+        def notes():
+            findings = json.loads(self.ctl("doctor -o json", None).stdout)["findings"]
+            return [(one["severity"], one["heading"]) for one in findings
+                    if one["partitions"] == ["cut:0"] and "history" in one["summary"]]
+
+        (keys,) = self.create("cut", config=SHORT)
+        keys.put("k", "v")
+        self.assertEqual(notes(), [])
+        self.compact(keys)
+        wait_until("the shortfall is exported", lambda: metric("shortfall") > 0, pause=0.2)
+        self.assertAlmostEqual(metric("reach") + metric("shortfall"), 86_400, delta=600)
+        self.assertEqual(notes(), [("note", "The history is too short")])
+        # The history is still short, but now it grows.
+        self.ctl("topic alter cut --config=history.bytes=1GiB")
+        wait_until("the shortfall ends", lambda: keys.put("k", "v") and metric("shortfall") == 0,
+                   pause=0.2)
+        self.assertEqual(notes(), [])
+
     def test_a_watcher_that_has_missed_1000_writes_needs_a_reset_only_without_history(self):
         topics = [self.create(name, config=config)[0] for name, config in (
             ("with", KEPT), ("without", KEYS | {"segment.bytes": "4096"}))]

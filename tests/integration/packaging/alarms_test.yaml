@@ -296,6 +296,15 @@ tests:
     promql_expr_test:
       - {eval_time: 0m, expr: &KeysDoNotFit 'count by (job, instance) (ALERTS{alertname="QuorumKeysDoNotFit",alertstate="firing"})'}
       - {eval_time: 1m, expr: *KeysDoNotFit, exp_samples: [{labels: '{job="quorum",instance="bad"}', value: 1}]}
+  - name: QuorumHistoryShort
+    interval: 1m
+    input_series:
+      - {series: 'quorum_history_shortfall_seconds{job="quorum",instance="first",topic="bad"}', values: 80000+0x7 stale}
+      - {series: 'quorum_history_shortfall_seconds{job="quorum",instance="second",topic="bad"}', values: _x8 80000+0x32}
+      - {series: 'quorum_history_shortfall_seconds{job="quorum",instance="first",topic="good"}', values: 0+0x40}
+    promql_expr_test:
+      - {eval_time: 14m, expr: &HistoryShort 'count by (job, topic) (ALERTS{alertname="QuorumHistoryShort",alertstate="firing"})'}
+      - {eval_time: 15m, expr: *HistoryShort, exp_samples: [{labels: '{job="quorum",topic="bad"}', value: 1}]}
   - name: QuorumKeyExpiryLate
     interval: 1m
     input_series:
