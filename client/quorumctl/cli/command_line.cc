@@ -247,7 +247,8 @@ std::string Parser::CheckLine() {
   if (std::string fault = line_.command->Check(globals); !fault.empty()) return fault;
   if (std::string fault = TakeConnection(); !fault.empty()) return fault;
   if (globals.format != Format::kRaw || line_.command->HasRawOutput()) return "";
-  return "-o raw works only with tail, read, table, get, put, list and topic list; use -o json";
+  return "-o raw works only with tail, read, consume, table, get, put, list and topic list; use -o "
+         "json";
 }
 
 ExitCode Parser::UsageError(const std::string& why, const std::string& verb) {
@@ -297,6 +298,11 @@ std::variant<CommandLine, ExitCode> Parser::Parse(const std::vector<std::string>
   line_.verb = scan.verb->path;
   line_.command = std::move(scan.command);
   line_.globals.given = scan.given;
+  for (const auto& [name, value] : scan.given) {
+    const Option* option = scan.Find(name);
+    const std::string warning = option != nullptr && option->warn ? option->warn(value) : "";
+    if (!warning.empty()) streams_.err << "warning: " << MessageLine(warning) << "\n";
+  }
   if (fault.empty()) fault = CheckLine();
   if (!fault.empty()) return UsageError(fault, scan.verb->path);
   if (scan.options_after_end) {

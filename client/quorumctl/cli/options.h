@@ -57,6 +57,8 @@ struct Option {
   std::string type = "TEXT";
   // Null for a flag, which takes no value.
   Take take;
+  // Returns a warning about a valid value, or "". May be null.
+  Take warn;
   // May be null for a flag that is read from Globals::given.
   bool* flag = nullptr;
   // The possible values, if there is a fixed set. They are matched in any case.

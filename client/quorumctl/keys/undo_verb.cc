@@ -230,7 +230,7 @@ const Verb<UndoCommand> kUndo("undo", R"(Give keys the values that they had befo
 
 Examples:
   quorumctl undo cfg --prefix=web/ --since=10m --until=now --dry-run
-  quorumctl undo cfg web/color --since="2026-01-31 12:00" --until="2026-01-31 12:05"
+  quorumctl undo cfg web/color --since=2026-01-31T12:00-05:00 --until=2026-01-31T12:05-05:00
 
 Each key that was written from --since on gets its earlier value, or is deleted if it had none.
 quorumctl history shows the times. The topic's history must reach back to --since; otherwise nothing

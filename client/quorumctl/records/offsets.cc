@@ -90,7 +90,7 @@ Examples:
   quorumctl offsets orders:0
   quorumctl offsets orders
   quorumctl offsets orders --since=7d
-  quorumctl offsets orders --since="2026-01-31 12:00"
+  quorumctl offsets orders --since="2026-01-31 12:00-05:00"
 
 --since takes an age (10m, 7d, 1w2d), a date with or without a time, or milliseconds since 1970. A
 time without a zone is UTC.)");

@@ -1,11 +1,13 @@
 #include "client/quorumctl/records/reading.h"
 
+#include <ctime>
 #include <limits>
 #include <variant>
 
 #include "absl/status/statusor.h"
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "absl/time/time.h"
 #include "service/base/system_clock.h"
@@ -22,6 +24,25 @@ std::optional<TailStart> ParseStart(const std::string& text) {
     return std::nullopt;
   }
   return Offset(offset);
+}
+
+// A time without a zone is UTC, and scripts rely on that. But a person may have read it from a wall
+// clock.
+std::string ZoneWarning(const std::string& name, const std::string& value) {
+  // Only a date without a zone can be followed by this one.
+  const absl::StatusOr<int64_t> time_ms = text::ParseTime(value + " GMT", absl::UnixEpoch());
+  if (!time_ms.ok()) return "";
+  const absl::Time time = absl::FromUnixMillis(*time_ms);
+  // Abseil reads no TZ that is a rule, such as EST5, so the C library converts.
+  std::tm fields = absl::ToTM(time, absl::UTCTimeZone());
+  fields.tm_isdst = -1;
+  if (std::mktime(&fields) == -1 || fields.tm_gmtoff == 0) return "";
+  const absl::TimeZone local = absl::FixedTimeZone(static_cast<int>(fields.tm_gmtoff));
+  return absl::StrCat(
+      name, " has no zone, so it means ", text::FormatTime(*time_ms), " in UTC, which is ",
+      absl::FormatTime("%Y-%m-%d %H:%M", time, local), " on this machine; for local time, write ",
+      name, "=",
+      absl::FormatTime(absl::RFC3339_full, time - absl::Seconds(fields.tm_gmtoff), local));
 }
 
 }  // namespace
@@ -70,12 +91,14 @@ void DeclareSeparator(Options& options, std::string* field, const std::string& h
 
 Option& DeclareInstant(Options& options, const std::string& name, std::optional<int64_t>* field,
                        const std::string& help) {
-  return options.Add(name, help, [field](const std::string& value) {
+  Option& option = options.Add(name, help, [field](const std::string& value) {
     const absl::StatusOr<int64_t> time =
         text::ParseTime(value, absl::FromUnixMillis(SystemClock().WallTimeMs()));
     if (time.ok()) *field = *time;
     return std::string(time.status().message());
   });
+  option.warn = [name](const std::string& value) { return ZoneWarning(name, value); };
+  return option;
 }
 
 std::string TimeRangeFault(std::optional<int64_t> since_ms, std::optional<int64_t> until_ms) {

@@ -45,7 +45,8 @@ struct RecordReadCommand : Command {
 // Declares --key-separator. It reads "\\t" as a tab, which is hard to type in a shell.
 void DeclareSeparator(Options& options, std::string* field, const std::string& help);
 
-// Declares an option that takes a time or an age, and stores milliseconds since 1970 UTC.
+// Declares an option that takes a time or an age, and stores milliseconds since 1970 UTC. It
+// warns about a time without a zone, unless this machine is on UTC.
 Option& DeclareInstant(Options& options, const std::string& name, std::optional<int64_t>* field,
                        const std::string& help);
 // The usage error if --until lies before --since, or "".

@@ -113,6 +113,25 @@ class HistoryCommandsTest(HistoryCase):
             self.refuses(f"{verb} strict k --at=1m --stale-ok", 2, "--stale-ok")
         self.refuses("history strict --since=1m --until=2m", 2, "--until")
 
+    def test_each_time_without_a_zone_gets_a_warning_outside_of_utc(self):
+        self.create("zoned", config=KEPT)
+        for words in ("get zoned k --at", "list zoned --at", "history zoned --since",
+                      "history zoned --until", "undo zoned k --until=now --dry-run --since",
+                      "tail zoned --until-end --since", "tail zoned --until",
+                      "offsets zoned --since", "consume zoned --group=none true --since"):
+            said = self.ctl(f"{words}=2020-01-31T12:00", None, TZ="EST5").stderr
+            self.assertIn("2020-01-31 07:00 on this machine", said, words)
+            self.assertIn(f"{words.split()[-1]}=2020-01-31T12:00:00-05:00", said, words)
+        london = "GMT0BST,M3.5.0/1,M10.5.0"
+        for zone, time, warns in (("UTC0", "2020-01-31", False), ("CET-1", "2020-01-31", True),
+                                  (london, "2020-01-31T12:00", False),
+                                  (london, "2020-07-31T12:00", True),
+                                  *(("EST5", time, False) for time in (
+                                      "2020-01-31T12:00Z", "2020-01-31T12:00+01:00", "10m", "now",
+                                      "1580472000"))):
+            said = self.ctl(f"offsets zoned --since={time}", TZ=zone).stderr
+            self.assertEqual("no zone" in said, warns, (zone, time))
+
     def at_terminal(self, line):
         """Returns the messages of a command, which must fit the terminal's buffer."""
         screen, terminal = pty.openpty()
