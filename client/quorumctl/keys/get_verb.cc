@@ -11,7 +11,9 @@
 #include "client/quorumctl/cli/json.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/keys/key_command.h"
+#include "client/quorumctl/keys/log_times.h"
 #include "client/quorumctl/keys/past_keys.h"
+#include "client/quorumctl/records/reading.h"
 #include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
@@ -38,7 +40,7 @@ struct GetCommand : KeyOrPrefixCommand {
   void Declare(Options& options) override {
     KeyOrPrefixCommand::Declare(options);
     options.Flag("--stale-ok", &stale_ok, "Accept a replica that may lack new changes");
-    DeclarePastInstant(options, "--at", &at_ms, "Show the value as it was at this time or age")
+    DeclareInstant(options, "--at", &at_ms, "Show the value as it was at this time or age")
         .Excludes("--stale-ok");
     options
         .NonEmpty("--value-file", &value_file, "Write just the value there; - is standard output")
@@ -68,12 +70,13 @@ struct GetCommand : KeyOrPrefixCommand {
   }
 
   ExitCode GetPast(const Session& session, const std::string& what) const {
+    if (const auto refused = RefuseFuture(session, target, "--at", *at_ms)) return *refused;
     const Result<Topic> topic = session.admin.DescribeTopic(target.topic, session.Call());
     if (!topic.ok()) return FailRead(session, what, topic.error(), target);
     const uint32_t index =
         target.partition.value_or(PartitionOfKey(*key, topic.value().partition_count()));
     const auto past =
-        PastKeys{session, {target.topic, index}, *key, /*by_prefix=*/false}.StateBefore(*at_ms + 1);
+        PastKeys{session, {target.topic, index}, *key, /*by_prefix=*/false}.StateAt(*at_ms);
     if (!past.ok()) return FailRead(session, what, past.error(), target);
     KeyState state;
     state.partition = {target.topic, index};

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "client/quorumctl/keys/key_command.h"
+#include "client/quorumctl/keys/log_times.h"
 #include "client/quorumctl/keys/past_keys.h"
 #include "client/quorumctl/records/reading.h"
 #include "service/base/text/quantities.h"
@@ -24,7 +25,7 @@ struct HistoryCommand : KeyOrPrefixCommand {
 
   void Declare(Options& options) override {
     KeyOrPrefixCommand::Declare(options);
-    DeclarePastInstant(options, "--since", &since_ms, "Begin at this time or age");
+    DeclareInstant(options, "--since", &since_ms, "Begin at this time or age");
     DeclareInstant(options, "--until", &until_ms, "Stop before this time or age");
     options.Flag("--keys-only", &keys_only, "Leave out the values");
   }
@@ -34,6 +35,9 @@ struct HistoryCommand : KeyOrPrefixCommand {
   }
 
   ExitCode Run(Session& session) override {
+    if (const auto refused = RefuseFuture(session, target, "--since", since_ms.value_or(0))) {
+      return *refused;
+    }
     const PastKeys past{session, target, key.value_or(""), by_prefix() || !key.has_value(),
                         keys_only};
     int64_t complete_ms = 0;

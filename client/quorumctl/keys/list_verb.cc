@@ -3,6 +3,7 @@
 
 #include "client/quorumctl/keys/key_command.h"
 #include "client/quorumctl/keys/past_keys.h"
+#include "client/quorumctl/records/reading.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -16,7 +17,7 @@ struct ListKeys : KeyOrPrefixCommand {
     KeyOrPrefixCommand::Declare(options);
     options.Flag("--keys-only", &keys_only, "Leave out the values");
     options.Flag("--stale-ok", &stale_ok, "Accept a replica that may lack new changes");
-    DeclarePastInstant(options, "--at", &at_ms, "Show the keys as they were at this time or age")
+    DeclareInstant(options, "--at", &at_ms, "Show the keys as they were at this time or age")
         .Excludes("--stale-ok");
   }
   bool HasRawOutput() const override { return true; }

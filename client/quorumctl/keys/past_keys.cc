@@ -7,21 +7,9 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "client/quorumctl/records/reading.h"
-#include "client/system_clock.h"
+#include "client/quorumctl/keys/log_times.h"
 
 namespace quorum::client::quorumctl {
-
-Option& DeclarePastInstant(Options& options, const std::string& name, std::optional<int64_t>* field,
-                           const std::string& help) {
-  Option& option = DeclareInstant(options, name, field, help);
-  option.take = [field, parse = option.take](const std::string& value) {
-    std::string fault = parse(value);
-    if (!fault.empty() || *field <= SystemClock().WallTimeMs()) return fault;
-    return absl::StrCat("\"", value, "\" lies in the future; a time without a zone is UTC");
-  };
-  return option;
-}
 
 std::optional<Error> PastKeys::Read(
     std::optional<int64_t> since_ms, std::optional<int64_t> until_ms,
@@ -70,8 +58,18 @@ Result<PastKeys::Entries> PastKeys::StateBefore(int64_t time_ms, const Entries* 
   }
 }
 
+Result<PastKeys::Entries> PastKeys::StateAt(int64_t time_ms) const {
+  Result<Entries> state = StateBefore(time_ms + 1);
+  if (state.ok() && state.value().empty() && IsBeforeCreation(session, target, time_ms + 1)) {
+    session.Warn(absl::StrCat("--at lies before the creation of ", target.ToString(),
+                              ", so it has no keys; those of a deleted topic are only in backups"));
+  }
+  return state;
+}
+
 ExitCode PastKeys::PrintAt(int64_t time_ms) const {
-  const Result<Entries> state = StateBefore(time_ms + 1);
+  if (const auto refused = RefuseFuture(session, target, "--at", time_ms)) return *refused;
+  const Result<Entries> state = StateAt(time_ms);
   if (!state.ok()) return FailRead(session, "list " + target.ToString(), state.error(), target);
   for (const auto& [place, entry] : state.value()) PrintListed(session, entry, keys_only);
   return ExitCode::kDone;

@@ -16,10 +16,6 @@
 
 namespace quorum::client::quorumctl {
 
-// As DeclareInstant, but refuses a time in the future.
-Option& DeclarePastInstant(Options& options, const std::string& name, std::optional<int64_t>* field,
-                           const std::string& help);
-
 struct PastKeys {
   using Entries = std::map<KeyPlace, v1::KeyEntry>;
 
@@ -28,7 +24,9 @@ struct PastKeys {
                             const std::function<bool(const v1::HistoryResponse&)>& take) const;
   // The keys that had a value just before this time; with `among`, only those of its keys.
   Result<Entries> StateBefore(int64_t time_ms, const Entries* among = nullptr) const;
-  // Prints the state up to and including this time, as the verb `list` does.
+  // The state up to and including the time of --at. Warns if the topic is younger.
+  Result<Entries> StateAt(int64_t time_ms) const;
+  // Prints that state, as the verb `list` does. Refuses a time in the future.
   ExitCode PrintAt(int64_t time_ms) const;
 
   const Session& session;

@@ -5,24 +5,26 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
+#include <variant>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "client/quorumctl/keys/key_batches.h"
 #include "client/quorumctl/keys/key_command.h"
+#include "client/quorumctl/keys/log_times.h"
 #include "client/quorumctl/keys/past_keys.h"
+#include "client/quorumctl/keys/undo_period.h"
 #include "client/quorumctl/records/reading.h"
-#include "client/system_clock.h"
 #include "service/base/text/quantities.h"
 #include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {
 
-constexpr int64_t kUsualSkewMs = 100;
-constexpr int64_t kLogAheadMsMax = 60'000;
 // A Put refuses a longer key and the empty one, which only an append can have written.
 constexpr size_t kPutKeyBytesMax = 4 << 10;
 constexpr int64_t kKeysPerProgress = 1024;
@@ -32,80 +34,70 @@ struct UndoCommand : KeyOrPrefixCommand {
   std::optional<int64_t> until_ms;
   bool all = false;
   bool dry_run = false;
+  bool also_repeated = false;
+  UndoPeriod period;
 
   void Declare(Options& options) override {
     KeyOrPrefixCommand::Declare(options);
     options.Flag("--all", &all, "All keys of the topic").Excludes("--prefix").Excludes("--key");
-    DeclarePastInstant(options, "--since", &since_ms, "The time or age at which the mistake began")
+    DeclareInstant(options, "--since", &since_ms, "The time or age at which the mistake began")
         .Required();
     DeclareInstant(options, "--until", &until_ms, "A time or age after its end, or now").Required();
     options.Flag("--dry-run", &dry_run, "List the changes, and write nothing");
+    options.Flag("--also-repeated", &also_repeated,
+                 "Also revert keys whose later writes only repeat values of the period");
   }
   std::string Check(const Globals& globals) override {
     if (std::string fault = KeyOrPrefixCommand::Check(globals); !fault.empty()) return fault;
     if (!all && key.value_or("").empty()) return "name a key or a prefix, or pass --all";
-    // Otherwise a repetition with the printed times would revert later work.
-    until_ms = std::min(*until_ms, SystemClock().WallTimeMs());
+    period = {*since_ms, *until_ms, IsRelativeTime(globals.given.at("--since")),
+              IsRelativeTime(globals.given.at("--until"))};
     return TimeRangeFault(since_ms, until_ms);
   }
   Need Needs() const override {
     return {dry_run ? v1::ACCESS_ROLE_READ : v1::ACCESS_ROLE_WRITE, target.topic};
   }
   ExitCode Run(Session& session) override;
+
+  // The arguments that select the keys, for a shell.
+  std::string Selection() const {
+    if (all) return target.ToString() + " --all";
+    return absl::StrCat(target.ToString(),
+                        by_prefix() ? " --prefix=" : " --key=", ShellQuote(*key));
+  }
 };
 
 class Undo {
  public:
-  Undo(const UndoCommand& command, const Session& session, const Topic& topic)
+  Undo(const UndoCommand& command, const Topic& topic, const PastKeys& past,
+       const ScannedPeriod& scanned, const PastKeys::Entries& old)
       : command_(command),
-        session_(session),
-        past_{session,
-              command.target,
-              command.key.value_or(""),
-              command.all || command.by_prefix(),
-              /*keys_only=*/false,
-              topic.topic_id()},
-        batches_(session, topic, KeyBatches::Order::kNone,
+        session_(past.session),
+        past_(past),
+        scanned_(scanned),
+        old_(old),
+        batches_(session_, topic, KeyBatches::Order::kNone,
                  [this](const KeyBatches::Write& write, const Error& error) {
+                   const KeyPlace place(*write.partition, write.put.binary_key());
                    --(write.deletes ? deleted_ : restored_);
-                   Keep({*write.partition, write.put.binary_key()},
-                        error.reason == v1::ERROR_REASON_CONDITION_FAILED ? "later-write"
-                                                                          : "value-size");
+                   written_.erase(place);
+                   ++refused_;
+                   Keep(place, error.reason == v1::ERROR_REASON_CONDITION_FAILED ? kLaterWrite
+                                                                                 : "value-size");
                  }) {}
 
   ExitCode Run() {
-    PastKeys::Entries last;
-    int64_t latest_ms = 0;
-    const auto error =
-        past_.Read(command_.since_ms, std::nullopt, [&](const v1::HistoryResponse& page) {
-          for (const v1::KeyEntry& entry : page.entries()) {
-            last[{entry.partition(), KeyOf(entry)}] = entry;
-            latest_ms = std::max(latest_ms, TimeMsOf(entry));
-          }
-          return true;
-        });
-    if (error.has_value()) return FailRead(session_, what_, *error, command_.target);
-    const int64_t ahead_ms = latest_ms - SystemClock().WallTimeMs();
-    if (ahead_ms > kLogAheadMsMax) {
-      return session_.Abort(ExitCode::kFailed, what_ + ": nothing was written",
-                            absl::StrCat("the log's time, ", text::FormatTime(latest_ms),
-                                         ", is over a minute ahead of this machine's clock; after "
-                                         "a clock jump, good and bad writes share one time"),
-                            "check the clocks, or take the old values from quorumctl history");
-    }
-    if (ahead_ms > kUsualSkewMs) {
-      session_.Warn(absl::StrCat("this machine's clock is at least ", ahead_ms,
-                                 " ms behind the log's. If a part of the mistake is kept as later "
-                                 "work, repeat the command with --since=",
-                                 since_, " and a later --until"));
-    }
-    const Result<PastKeys::Entries> old = past_.StateBefore(*command_.since_ms, &last);
-    if (!old.ok()) return FailRead(session_, what_, old.error(), command_.target);
-
     session_.Note(absl::StrCat(command_.dry_run ? "dry run of " : "undoing ", times_));
+    ListDamagedKeys();
+    const PastKeys::Entries& last = scanned_.writes.last();
     for (const auto& [place, entry] : last) {
-      const auto before = old.value().find(place);
-      Revert(place, entry, before == old.value().end() ? nullptr : &before->second);
+      if (IsSame(place, entry)) {
+        ++unchanged_;
+      } else if (const char* reason = WhyKept(place, entry); reason == nullptr) {
+        Revert(place, entry);
+      } else if (!scanned_.writes.IsWrittenInPeriod(place)) {
+        Keep(place, reason);
+      }
       if (batches_.failure().has_value()) break;
       if (++seen_ % kKeysPerProgress == 0 && !command_.dry_run) {
         session_.streams.out.flush();
@@ -113,35 +105,75 @@ class Undo {
       }
     }
     batches_.Flush();
-    return batches_.failure().has_value() ? Fail(batches_.failure()->error) : Summarize();
+    if (batches_.failure().has_value()) return Fail(batches_.failure()->error);
+    Summarize();
+    AdviseToFinish();
+    if (!written_.empty()) AdviseToReverse();
+    return ExitCode::kDone;
   }
 
  private:
-  // `old` is null if the key had no value.
-  void Revert(const KeyPlace& place, const v1::KeyEntry& last, const v1::KeyEntry* old) {
-    const bool is_same = old == nullptr ? last.deleted()
-                                        : !last.deleted() && ValueOf(last) == ValueOf(*old) &&
-                                              last.has_ttl() == old->has_ttl();
-    if (is_same) {
-      ++unchanged_;
-      return;
+  static constexpr char kLaterWrite[] = "later-write";
+
+  // Null if the key had no value.
+  const v1::KeyEntry* OldOf(const KeyPlace& place) const {
+    const auto found = old_.find(place);
+    return found == old_.end() ? nullptr : &found->second;
+  }
+
+  bool IsSame(const KeyPlace& place, const v1::KeyEntry& last) const {
+    const v1::KeyEntry* old = OldOf(place);
+    if (old == nullptr) return last.deleted();
+    return !last.deleted() && ValueOf(last) == ValueOf(*old) && last.has_ttl() == old->has_ttl();
+  }
+
+  // Null if the key is to be reverted.
+  const char* WhyKept(const KeyPlace& place, const v1::KeyEntry& last) const {
+    const v1::KeyEntry* old = OldOf(place);
+    if (last.has_ttl() || (old != nullptr && old->has_ttl())) return "ttl";
+    if (TimeMsOf(last) >= scanned_.period.until_ms &&
+        !(command_.also_repeated && scanned_.writes.OnlyRepeats(place, old))) {
+      return kLaterWrite;
     }
-    const auto& [partition, key] = place;
-    if (last.has_ttl() || (old != nullptr && old->has_ttl())) return Keep(place, "ttl");
-    if (TimeMsOf(last) >= *command_.until_ms) return Keep(place, "later-write");
-    if (old != nullptr && (key.empty() || key.size() > kPutKeyBytesMax))
-      return Keep(place, "key-size");
+    const size_t key_bytes = place.second.size();
+    return old != nullptr && (key_bytes == 0 || key_bytes > kPutKeyBytesMax) ? "key-size" : nullptr;
+  }
+
+  // In a busy topic, the few kept keys that the mistake has touched would be lost among the others.
+  void ListDamagedKeys() {
+    std::vector<std::pair<const KeyPlace*, const char*>> damaged;
+    for (const auto& [place, entry] : scanned_.writes.last()) {
+      const char* reason = IsSame(place, entry) ? nullptr : WhyKept(place, entry);
+      if (reason == kLaterWrite) {
+        if (TimeMsOf(entry) == scanned_.period.until_ms) ++kept_at_until_;
+        if (scanned_.writes.OnlyRepeats(place, OldOf(place))) ++kept_repeated_;
+      }
+      if (reason != nullptr && scanned_.writes.IsWrittenInPeriod(place)) {
+        damaged.emplace_back(&place, reason);
+      }
+    }
+    if (damaged.empty()) return;
+    session_.Warn(absl::StrCat(
+        "kept keys that were written in the period may still be damaged, and are listed first: ",
+        damaged.size()));
+    for (const auto& [place, reason] : damaged) Keep(*place, reason);
+    session_.streams.out.flush();
+  }
+
+  void Revert(const KeyPlace& place, const v1::KeyEntry& last) {
+    const v1::KeyEntry* old = OldOf(place);
     ++(old == nullptr ? deleted_ : restored_);
     if (command_.dry_run)
       return old == nullptr ? Print("delete", place) : Print("put", place, &ValueOf(*old));
     KeyBatches::Write write{seen_,
-                            partition,
+                            place.first,
                             {},
                             last.deleted(),
                             last.deleted() ? "" : last.version(),
                             /*deletes=*/old == nullptr};
-    write.put.set_binary_key(key);
+    write.put.set_binary_key(place.second);
     if (old != nullptr) write.put.set_binary_value(ValueOf(*old));
+    written_.insert(place);
     batches_.Add(std::move(write));
   }
 
@@ -160,6 +192,7 @@ class Undo {
       AddBytes("key", place.second, session_.json_bytes, &json);
       if (value != nullptr) AddBytes("value", *value, session_.json_bytes, &json);
       if (reason != nullptr) json["reason"] = reason;
+      if (reason != nullptr && scanned_.writes.IsWrittenInPeriod(place)) json["inPeriod"] = true;
       out << Line(json);
     } else if (value == nullptr && reason == nullptr) {
       out << absl::StrFormat("%-6s  %s\n", action, name);
@@ -181,7 +214,7 @@ class Undo {
     return ExitCode::kUnknown;
   }
 
-  ExitCode Summarize() const {
+  void Summarize() const {
     if (restored_ + deleted_ + kept_ == 0) {
       session_.Note(
           absl::StrCat("quorumctl: no selected key differs from its state before --since; see the "
@@ -192,8 +225,8 @@ class Undo {
               {"deleted", absl::StrCat(deleted_)},
               {"unchanged", absl::StrCat(unchanged_)},
               {"kept", absl::StrCat(kept_)},
-              {"since", since_},
-              {"until", until_}};
+              {"since", text::FormatTime(scanned_.period.since_ms)},
+              {"until", text::FormatTime(scanned_.period.until_ms)}};
     if (command_.dry_run) json["dryRun"] = true;
     session_.ClearProgress();
     session_.streams.out << (session_.json
@@ -202,28 +235,105 @@ class Undo {
                                        "%srestored %d, deleted %d, unchanged %d, kept %d\n",
                                        command_.dry_run ? "dry run: " : "", restored_, deleted_,
                                        unchanged_, kept_));
-    return ExitCode::kDone;
+    session_.streams.out.flush();
+  }
+
+  void AdviseToFinish() const {
+    if (refused_ > 0) {
+      session_.Warn(absl::StrCat(
+          "keys that were written during the undo, or whose old value was refused, may still be "
+          "damaged: ",
+          refused_));
+    }
+    if (kept_at_until_ > 0) {
+      session_.Warn(absl::StrCat(
+          "--until is exclusive, and kept keys have exactly that time: ", kept_at_until_,
+          ". To revert them too, repeat the command with ",
+          UndoPeriod{scanned_.period.since_ms, scanned_.period.until_ms + 1}.ToString()));
+    }
+    if (kept_repeated_ > 0) {
+      session_.Warn(absl::StrCat(
+          "kept keys have only been given values of the period again, as by an undo that began "
+          "too late: ",
+          kept_repeated_, ". To revert them too, repeat the command with ", times_,
+          " --also-repeated"));
+    }
+  }
+
+  // The history has the exact times of the undo's writes. Each of them directly follows the last
+  // write that the scan has seen, because that was its condition.
+  void AdviseToReverse() {
+    UndoPeriod own{INT64_MAX, 0};
+    std::vector<int64_t> others_ms;
+    PastKeys keys = past_;
+    keys.keys_only = true;
+    const auto error =
+        keys.Read(scanned_.scanned_at_ms, std::nullopt, [&](const v1::HistoryResponse& page) {
+          for (const v1::KeyEntry& entry : page.entries()) {
+            const KeyPlace place(entry.partition(), KeyOf(entry));
+            if (written_.count(place) == 0 ||
+                entry.offset() <= scanned_.writes.last().at(place).offset()) {
+              others_ms.push_back(TimeMsOf(entry));
+              continue;
+            }
+            written_.erase(place);
+            own.since_ms = std::min(own.since_ms, TimeMsOf(entry));
+            own.until_ms = std::max(own.until_ms, TimeMsOf(entry) + 1);
+          }
+          return true;
+        });
+    if (error.has_value() || !written_.empty()) {
+      return session_.Note(
+          "to reverse this undo, find the times of its writes: quorumctl history " +
+          command_.target.ToString());
+    }
+    const auto others = std::count_if(others_ms.begin(), others_ms.end(), [&own](int64_t time_ms) {
+      return time_ms >= own.since_ms && time_ms < own.until_ms;
+    });
+    session_.Note(absl::StrCat(
+        "to reverse this undo",
+        others == 0 ? "" : absl::StrCat(", but also ", others, " of the other writers' writes"),
+        ": quorumctl undo ", command_.Selection(), " ", own.ToString()));
   }
 
   const UndoCommand& command_;
   const Session& session_;
-  const PastKeys past_;
+  const PastKeys& past_;
+  const ScannedPeriod& scanned_;
+  const PastKeys::Entries& old_;
   KeyBatches batches_;
   const std::string what_ = "undo in " + command_.target.ToString();
-  const std::string since_ = text::FormatTime(*command_.since_ms);
-  const std::string until_ = text::FormatTime(*command_.until_ms);
-  const std::string times_ = absl::StrCat("--since=", since_, " --until=", until_);
+  const std::string times_ = scanned_.period.ToString();
+  std::set<KeyPlace> written_;
   int64_t seen_ = 0;
   int64_t restored_ = 0;
   int64_t deleted_ = 0;
   int64_t unchanged_ = 0;
   int64_t kept_ = 0;
+  // Parts of `kept_`.
+  int64_t refused_ = 0;
+  int64_t kept_at_until_ = 0;
+  int64_t kept_repeated_ = 0;
 };
 
 ExitCode UndoCommand::Run(Session& session) {
+  if (const auto refused = RefuseFuture(session, target, "--since", *since_ms)) return *refused;
+  const std::string what = "undo in " + target.ToString();
   const Result<Topic> topic = session.admin.DescribeTopic(target.topic, session.Call());
-  if (!topic.ok()) return FailRead(session, "undo in " + target.ToString(), topic.error(), target);
-  return Undo(*this, session, topic.value()).Run();
+  if (!topic.ok()) return FailRead(session, what, topic.error(), target);
+  const PastKeys past{session,
+                      target,
+                      key.value_or(""),
+                      all || by_prefix(),
+                      /*keys_only=*/false,
+                      topic.value().topic_id()};
+  const std::variant<ScannedPeriod, ExitCode> read = ReadPeriod(past, period, what);
+  if (const ExitCode* failed = std::get_if<ExitCode>(&read)) return *failed;
+  const ScannedPeriod& scanned = *std::get_if<ScannedPeriod>(&read);
+  const Result<PastKeys::Entries> old =
+      past.StateBefore(scanned.period.since_ms, &scanned.writes.last());
+  if (!old.ok()) return FailRead(session, what, old.error(), target);
+  return Undo(*this, topic.value(), past, scanned, old.value()).Run();
 }
 
 const Verb<UndoCommand> kUndo("undo", R"(Give keys the values that they had before a mistake.
@@ -233,17 +343,20 @@ Examples:
   quorumctl undo cfg web/color --since=2026-01-31T12:00-05:00 --until=2026-01-31T12:05-05:00
 
 Each key that was written from --since on gets its earlier value, or is deleted if it had none.
-quorumctl history shows the times. The topic's history must reach back to --since; otherwise nothing
-is written, and the exit code is 1.
+quorumctl history shows the times; a time without a zone is UTC. The topic's history must reach back
+to --since; otherwise nothing is written, and the exit code is 1.
 
 These keys are kept as they are, and listed with the reason:
   later-write  the key was written from --until on, or during the undo
   ttl          it has or had a TTL, and a lock must never return
   key-size     it is empty or above 4 KiB, so only append can write it
   value-size   a Put refuses its old value, which --dry-run does not foresee
+Those that were written in the period may still be damaged. They come first, and have inPeriod in
+JSON. After an undo that began too late, repeat it with the right --since and --also-repeated.
 
 An undo is not atomic. If it is interrupted, repeat it with the absolute times that it has printed.
-It only appends, so versions rise, and it can itself be undone. It does not restore headers.)");
+It only appends, so versions rise, and it prints the command that reverses it. It does not restore
+headers.)");
 
 }  // namespace
 }  // namespace quorum::client::quorumctl

@@ -19,6 +19,7 @@ from history_case import (
     SHORT,
     HistoryCase,
     mark,
+    ms_of,
     text_of,
     writes,
 )
@@ -236,6 +237,74 @@ class UndoTest(UndoCase):
         self.assertEqual(kept, {"": "key-size", long: "key-size", "large": "value-size"})
         self.assertEqual(keys.map(), {"z": "old"})
 
+    def test_kept_keys_of_the_period_come_first(self):
+        (keys,) = self.create("listed", config=KEPT)
+        keys.fill({"undone": "old", "z-damaged": "old"})
+        since = text_of(mark())
+        keys.fill({"undone": "bad", "z-damaged": "bad"})
+        words = f"undo listed --all --since={since} --until={text_of(mark())}"
+        keys.fill({"other": "later", "z-damaged": "later"})
+        done = self.ctl(f"{words} --dry-run")
+        self.assertEqual(done.stdout.split()[:3], ["keep", "z-damaged", "later-write"])
+        self.assertIn("may still be damaged, and are listed first: 1", done.stderr)
+        self.assertNotIn("--also-repeated", done.stderr)
+        self.assertEqual({row["keyText"]: row.get("inPeriod") for row in self.rows(words)[:-1]},
+                         {"z-damaged": True, "other": None})
+
+    def test_an_until_that_was_copied_from_the_last_write_is_corrected(self):
+        (keys,) = self.create("copied", config=KEPT)
+        keys.put("k", "old")
+        mark()
+        keys.must("Delete", key="k")
+        time = self.rows("history copied k")[-1]["time"]
+        mark()
+        said = self.ctl(f"undo copied k --since={time} --until={time}").stderr
+        self.assertEqual(keys.map(), {})
+        self.undo("copied k " + re.search(r"repeat the command with (.*)", said)[1])
+        self.assertEqual(keys.map(), {"k": "old"})
+
+    def test_an_undo_that_began_too_late_is_finished(self):
+        (keys,) = self.create("late", config=KEPT)
+        names = ("repeated", "deleted", "fixed", "fixed and repeated")
+        keys.fill(dict.fromkeys(names, "old"))
+        since = text_of(mark())
+        keys.fill(dict.fromkeys(names, "bad"))
+        keys.must("Delete", key="deleted")
+        too_late = text_of(mark())
+        keys.fill(dict.fromkeys(names, "worse"))
+        until = f"--until={text_of(mark())}"
+        self.undo(f"late --all --since={too_late} {until}")
+        keys.fill({"fixed": "good", "fixed and repeated": "good", "new": "bad"})
+        keys.put("fixed and repeated", "bad")
+        said = self.ctl(f"undo late --all --since={since} {until}").stderr
+        self.undo("late --all " + re.search(r"repeat the command with (.*)", said)[1])
+        self.assertEqual(keys.map(), {"repeated": "old", "deleted": "old", "fixed": "good",
+                                      "fixed and repeated": "bad", "new": "bad"})
+
+    def test_the_printed_command_reverses_the_undo_and_nothing_else(self):
+        (keys,) = self.create("reversed", 3, config=KEPT)
+        self.ctl("append reversed -K=", stdin="".join(f"k{n}=old\n" for n in range(20)))
+        times = from_now_on()
+        self.ctl("append reversed -K=", stdin="".join(f"k{n}=bad\n" for n in range(30)))
+        mark()
+        bad = keys.map()
+        last = self.ctl(f"undo reversed --prefix=k {times}").stderr.splitlines()[-1]
+        mark()
+        keys.put("k-later", "good")
+        self.ctl(last.removeprefix("to reverse this undo: quorumctl "))
+        self.assertEqual(keys.map(), bad | {"k-later": "good"})
+
+    def test_a_time_before_the_topic_gets_a_warning(self):
+        before = text_of(mark())
+        (keys,) = self.create("young", config=KEPT)
+        keys.put("other", "v")
+        after = text_of(mark())
+        keys.put("k", "v")
+        for words in ("list young k --at", "get young k --at",
+                      "undo young k --dry-run --until=now --since"):
+            self.assertIn("before the creation", self.ctl(f"{words}={before}", None).stderr)
+            self.assertNotIn("warning", self.ctl(f"{words}={after}", None).stderr)
+
     def test_no_partition_is_written_if_one_lacks_the_history(self):
         (keys,) = self.create("uneven", 2, config=SHORT | {"key.partitioner": "none"})
         times = from_now_on()
@@ -243,6 +312,7 @@ class UndoTest(UndoCase):
             keys.put(f"k{partition}", "bad", partition=partition)
         self.compact(keys, 1)
         self.refuses(f"undo uneven --prefix=k {times}", 1, "HISTORY_COMPACTED")
+        self.assertNotIn("later", self.ctl(f"undo uneven --prefix=k {times}", 1).stderr)
         self.assertEqual(keys.map(prefix="k"), {"k0": "bad", "k1": "bad"})
 
     def test_a_mistake_changes_nothing_and_says_what_is_wrong(self):
@@ -264,7 +334,64 @@ class UndoTest(UndoCase):
         self.assertEqual(writes(keys), [("k", "v")])
 
 
+class WrongClockTest(UndoCase):
+    @staticmethod
+    def slow_by(seconds):
+        return preloading(CLOCK_BACK, QUORUM_TEST_CLOCK_BACK_SECONDS=seconds)
+
+    def mistake(self, topic):
+        """Returns the keys, and the times of the good and of the bad write."""
+        (keys,) = self.create(topic, config=KEPT)
+        for value in ("good", "bad"):
+            keys.put("k", value)
+            mark()
+        return keys, *(row["time"] for row in self.rows(f"history {topic} k"))
+
+    def test_a_slow_machine_takes_the_times_of_the_history(self):
+        keys, good, bad = self.mistake("slow")
+        slow = self.slow_by(7200)
+        self.assertEqual(self.ctl(f"get slow k --at={good}", **slow).stdout, "good\n")
+        self.assertIn("bad", self.ctl(f"history slow k --since={bad}", **slow).stdout)
+        self.ctl(f"list slow --at={text_of(mark() + 3_600_000)}", 2, **slow)
+        self.ctl(f"undo slow k --since={bad} --until={text_of(mark())}", **slow)
+        self.assertEqual(keys.map(), {"k": "good"})
+
+    def test_ages_of_a_far_too_slow_machine_count_by_the_leader(self):
+        self.mistake("aged")
+        began = mark()
+        done = self.ctl("undo aged k --since=1h --until=now --dry-run -o json",
+                        **self.slow_by(7200))
+        self.assertIn("the leaders' clock", done.stderr)
+        period = json.loads(done.stdout.splitlines()[-1])
+        self.assertAlmostEqual(ms_of(period["since"]), began - 3_600_000, delta=600_000)
+        self.assertEqual(counts(period), {"deleted": 1})
+
+    def test_the_period_of_a_fast_machine_ends_in_the_present(self):
+        _, _, bad = self.mistake("fast")
+        done = self.ctl(f"undo fast k --since={bad} --until=now -o json", **self.slow_by(-7200))
+        self.assertIn("ahead of a leader", done.stderr)
+        self.assertLess(ms_of(json.loads(done.stdout)["until"]), mark())
+
+
 class ClockJumpTest(UndoCase):
+    def test_writes_that_have_inherited_their_time_get_a_warning(self):
+        """The node is an hour ahead, and then only half an hour. So the writes of its second run
+        have the time of the first. In its third run, that time has passed."""
+        def restart_ahead(seconds):
+            self.cluster.variables[1] = preloading(
+                CLOCK_BACK, QUORUM_TEST_CLOCK_BACK_SECONDS=-seconds)
+            self.restart()
+            return self.at(1, "jumped")
+
+        self.addCleanup(self.cluster.variables.clear)
+        self.create("jumped", config=KEPT)
+        restart_ahead(3600).put("other", "v")
+        restart_ahead(1800).put("k/good", "v")
+        restart_ahead(7200).put("k/sound", "v")
+        times = f"--since={text_of(mark() + 2_700_000)} --until={text_of(mark() + 9_000_000)}"
+        self.assertIn("clock jump", self.ctl(f"undo jumped k/good {times} --dry-run").stderr)
+        self.assertNotIn("clock jump", self.ctl(f"undo jumped k/sound {times} --dry-run").stderr)
+
     def test_a_log_whose_time_is_ahead_is_refused(self):
         self.cluster.variables[1] = preloading(CLOCK_BACK, QUORUM_TEST_CLOCK_BACK_SECONDS=-3600)
         self.restart()
