@@ -45,6 +45,7 @@
 #include "service/server/node/file_watch.h"
 #include "service/server/node/front.h"
 #include "service/server/node/health_watch.h"
+#include "service/server/node/metadata_growth.h"
 #include "service/server/node/node_id.h"
 #include "service/server/node/node_security.h"
 #include "service/server/node/part_configs.h"
@@ -108,7 +109,6 @@ struct Server::Node {
   MonoTime WatchSyncs();
   MonoTime KeepFiles();
   MonoTime KeepHouse();
-  void TellGrowth();
   void UpdateHealth();
   void LookForLeader();
   void Introduce(std::vector<ReplicaKey> known);
@@ -399,18 +399,6 @@ MonoTime Server::Node::KeepHouse() {
   return clock.Now() + (health_watch->hurries() ? kHousekeepingPeriodInHaste : kHousekeepingPeriod);
 }
 
-void Server::Node::TellGrowth() {
-  using Growth = transport::Founding::Growth;
-  const auto metadata = controller->view().FindTopic(kMetadataPartition.topic);
-  const std::vector<ReplicaKey>& voters = metadata->partitions.front().assignment;
-  if (voters.empty()) return;
-  if (voters != std::vector<ReplicaKey>{self()} || !founding.founders().Contains(self())) {
-    return founding.SetGrowth(Growth::kHasVoters);
-  }
-  const bool alone = controller->view().Nodes().size() == 1;
-  founding.SetGrowth(alone ? Growth::kAlone : Growth::kHasObservers);
-}
-
 std::vector<LostSnapshot> Server::Node::LostSnapshots() const {
   std::vector<LostSnapshot> lost;
   for (const PartitionId id : shards->LostImages()) {
@@ -430,7 +418,7 @@ void Server::Node::UpdateHealth() {
   inputs.has_met_cluster = HasMetCluster();
   inputs.fenced = fenced.Look(*store_state.starts, now);
   inputs.catalog_failed = catalog_failed;
-  if (inputs.caught_up) TellGrowth();
+  if (inputs.caught_up) TellGrowth(controller->view(), self(), &founding);
   if (founding.stray()) inputs.refusal = transport::kStrayReason;
   const std::string stranger = founding.Fault();
   if (!stranger.empty()) inputs.faults.push_back(stranger);
