@@ -160,8 +160,8 @@ constexpr KnownPlant kKnownPlants[] = {
     {"SearchNeedsOlderBatch", kFirstKeySeed + 61},
     {"FoldIsOfferedAtImageEnd", kFirstKeySeed + 137},
     {"HistoryPassesReset", kFirstKeySeed + 17},
-    {"TurnWakeUpLost", kFirstLockSeed},
-    {"TurnNeverEnds", kFirstLockSeed},
+    {"TurnWakeUpLost", kFirstLockSeed + 3},
+    {"TurnNeverEnds", kFirstLockSeed + 3},
 };
 
 }  // namespace
