@@ -179,7 +179,8 @@ class EnforcingTest(ClusterTest):
             must(channel, "Key.Put", topic="locked", key="large", value="v" * 900 * KIB)
             must(channel, "AwaitTurn", topic="locked", key=f"free{node}")
             must(channel, "Key.Get", topic="locked", key="large")
-            self.assertEqual(call(channel, "AwaitTurn", topic="locked", key="k").reason, "THROTTLED")
+            outcome = call(channel, "AwaitTurn", topic="locked", key="k")
+            self.assertEqual(outcome.reason, "THROTTLED")
 
     def test_a_watch_is_charged_for_other_keys_only_in_a_replay(self) -> None:
         self.create_keys("watched")
