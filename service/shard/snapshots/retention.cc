@@ -19,6 +19,10 @@ using std::chrono::milliseconds;
 constexpr int64_t kPointsInRetentionTime = 16;
 constexpr uint64_t kPointsInRetentionBytes = 4;
 constexpr uint64_t kPointDistanceMin = 64 << 10;
+// A record that is appended alone takes about this much more in the log than in an image. That is
+// at most so many times the size of the smallest records.
+constexpr uint64_t kBatchHeaderBytes = 64;
+constexpr uint64_t kBatchHeaderShareMax = 6;
 
 // Records expire when they are this old, or when at least so many newer bytes exist.
 struct RetentionRule {
@@ -45,7 +49,14 @@ bool IsExpiredBySize(const HostedReplica& hosted, const PointState* point) {
   if (!policy.keeps_history()) return above >= policy.retention_bytes.value_or(UINT64_MAX);
   const Adoption& adopted = hosted.points().Newest()->adopted;
   const uint64_t whole = hosted.log.derived.BytesAbove(hosted.points().Find(adopted.start).get());
-  return above >= policy.HistoryBytesMax(adopted.image.size + (whole - above));
+  const uint64_t image = adopted.image.size + (whole - above);
+  // If tiny values are overwritten one by one, their batch headers exceed that room. There are no
+  // more such writes than records on either side of the point.
+  const int64_t writes =
+      std::clamp<int64_t>(hosted.data_end() - point->offset(), 0, point->offset().value());
+  const uint64_t headers =
+      std::min(kBatchHeaderBytes * static_cast<uint64_t>(writes), kBatchHeaderShareMax * image);
+  return above >= std::max(policy.HistoryBytesMax(image), 2 * image + headers);
 }
 
 RetentionRule RuleOf(const HostedReplica& hosted) {

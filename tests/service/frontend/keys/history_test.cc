@@ -116,6 +116,18 @@ TEST(HistoryTest, AnUndoKeepsItsHistoryHoweverMuchTheKeysHaveGrownSinceTheLastIm
   }
 }
 
+TEST(HistoryTest, AnUndoKeepsItsHistoryIfTinyValuesWereOverwrittenOneByOne) {
+  constexpr int kKeys = 1000;
+  HistoryCluster cluster(topics::TopicConfig{{"history.bytes", "0"}});
+  ASSERT_EQ(cluster.Fill("cfg", 0, kKeys, 1), "OK");
+  const int64_t before = cluster.Mark();
+  for (int key = 0; key < kKeys; ++key) ASSERT_EQ(cluster.Fill("cfg", key, key + 1, 1), "OK");
+  ASSERT_EQ(cluster.Fill("cfg", 0, kKeys, 1), "OK");
+  cluster.RunFor(seconds(30));
+  EXPECT_GT(cluster.ImageEnd(), Offset(0));
+  EXPECT_EQ(cluster.CountSince(before), absl::StrCat(2 * kKeys));
+}
+
 TEST(HistoryTest, EachRecordIsCompactedWithinHalfOfTheErasureDeadline) {
   ExpectOnlyPlantFails(Plant::kOfferRestartsDeadline, [] {
     HistoryCluster cluster({{"max.compaction.lag.ms", "40000"}, {"segment.bytes", "1000000"}});
