@@ -21,8 +21,8 @@ record ConsumerGroup(ClientCore client, String input, String name) {
     String policy = policyOf(topic);
     if (policy.equals("compact") || policy.equals("snapshot")) {
       throw unfit(
-          ("the input has cleanup.policy=%s, and a snapshot is no sequence of events; use a watch, a table"
-                  + " or a tail")
+          ("the input has cleanup.policy=%s, and a snapshot is no sequence of events; use a watch,"
+                  + " a table or a tail")
               .formatted(policy));
     }
     TopicDescription group = describeGroup(topic);
