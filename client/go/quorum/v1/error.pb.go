@@ -207,80 +207,96 @@ type ErrorReason int32
 const (
 	// Not used.
 	ErrorReason_ERROR_REASON_UNSPECIFIED ErrorReason = 0
-	// INVALID_ARGUMENT: a field is missing, malformed or out of range; BadRequest names it.
+	// INVALID_ARGUMENT: a field is missing, malformed or out of range; BadRequest names it. An append
+	// to a topic with leases fails so too: write leased keys through KeyService.
 	ErrorReason_ERROR_REASON_INVALID_REQUEST ErrorReason = 1
-	// FAILED_PRECONDITION: the call names another cluster. Metadata: cluster_id (that of the node).
+	// FAILED_PRECONDITION: the call names another cluster. Check the addresses and the cluster id.
+	// Metadata: cluster_id (that of the node).
 	ErrorReason_ERROR_REASON_INCONSISTENT_CLUSTER_ID ErrorReason = 2
-	// NOT_FOUND: no such topic, or the topic has no such partition. Metadata: topic, partition.
+	// NOT_FOUND: no such topic, or the topic has no such partition. Create it, or retry if it was
+	// just created, because this node may not know it yet. Metadata: topic, partition.
 	ErrorReason_ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION ErrorReason = 3
 	// UNAVAILABLE: the node does not lead the partition, and the request forbids forwarding or the
 	// node's knowledge of the leader is old. Metadata: leader_id, leader_epoch, leader_endpoint, as
 	// far as known. The error proves that nothing was executed: retry at once at `leader_endpoint`.
 	ErrorReason_ERROR_REASON_NOT_LEADER ErrorReason = 4
-	// UNAVAILABLE: no leader is known, and none was elected within the time of the call. Retry with
-	// back-off. With the metadata `stray`, this node was bootstrapped alone by mistake and serves
-	// nobody, so ask another node.
+	// UNAVAILABLE: no leader is known, and none was elected within the time of the call. Or a Tail's
+	// replica is stalled, or the node cannot confirm its metadata. Retry with back-off. With the
+	// metadata `stray`, this node was bootstrapped alone by mistake and serves nobody, so ask another
+	// node.
 	ErrorReason_ERROR_REASON_LEADER_NOT_AVAILABLE ErrorReason = 5
-	// FAILED_PRECONDITION: the leader epoch that the client named is not the current one. Metadata:
-	// leader_id, leader_epoch, log_end.
+	// FAILED_PRECONDITION: the leader epoch that the client named is not the current one. Stop and
+	// read the log, because another writer may have taken over. With the epoch of a Get, act as for
+	// OFFSET_MISMATCH. Metadata: leader_id, leader_epoch, log_end.
 	//
 	// `log_end` (the committed end) is present only for a batch with a producer stamp. It proves that
 	// no earlier attempt of that batch is in the log either, or ever will be.
 	ErrorReason_ERROR_REASON_FENCED_LEADER_EPOCH ErrorReason = 6
 	// OUT_OF_RANGE: a Read asks for records that were deleted, or a trim or an upload names an offset
-	// that is not committed. Metadata: log_start (the earliest offset), log_end (the committed end).
+	// that is not committed. Start at `log_start`, or fix the offset. Metadata: log_start (the
+	// earliest offset), log_end (the committed end).
 	ErrorReason_ERROR_REASON_OFFSET_OUT_OF_RANGE ErrorReason = 7
-	// INVALID_ARGUMENT: a record or the batch is too large. Metadata: limit, size (bytes).
+	// INVALID_ARGUMENT: a record or the batch is too large. Send smaller ones. Metadata: limit, size
+	// (bytes).
 	ErrorReason_ERROR_REASON_RECORD_TOO_LARGE ErrorReason = 8
-	// RESOURCE_EXHAUSTED: a queue or buffer of the server is full. Retry after the wait in RetryInfo.
+	// RESOURCE_EXHAUSTED: a queue or buffer of the server is full, or the caller is over its quota.
+	// Retry after the wait in RetryInfo.
 	ErrorReason_ERROR_REASON_THROTTLED ErrorReason = 9
 	// RESOURCE_EXHAUSTED: the disks of a majority of the partition's voters are nearly full. Retry
 	// after the wait in RetryInfo, and tell an operator. Appends succeed again once the disks have
 	// free space, for example because a topic was deleted.
 	ErrorReason_ERROR_REASON_STORAGE_FULL ErrorReason = 10
-	// UNAVAILABLE: the partition's data cannot be read or written on this node.
+	// UNAVAILABLE: the partition's data cannot be read or written on this node. Use another node, and
+	// tell an operator. With the metadata `files_lost`, its voters have lost files
+	// (docs/operations/troubleshooting.md, "Files of the data directory are lost").
 	ErrorReason_ERROR_REASON_STORAGE_FAILED ErrorReason = 11
 	// DEADLINE_EXCEEDED, or UNAVAILABLE when leadership was lost: the append is in the log of a
-	// leader and is not known to be committed. The outcome is unknown, never refused. Metadata:
-	// offset. For a write of keys, `final` = "true" says that a retry cannot settle the outcome.
+	// leader and is not known to be committed. The outcome is unknown, never refused. Retry with the
+	// same producer stamp. Without one, read the log or the key instead. Metadata: offset. For a
+	// write of keys, `final` = "true" says that a retry cannot settle the outcome, so read the key.
 	ErrorReason_ERROR_REASON_COMMIT_UNKNOWN ErrorReason = 12
 	// ABORTED: the condition `expected_offset` is not met. The log has a record of a client at or
-	// above that offset, or does not reach it. Metadata: log_end (the committed end).
+	// above that offset, or does not reach it. Read again, and retry with the same stamp, because an
+	// earlier attempt may have won (docs/api.md, "Conditions"). Metadata: log_end (the committed
+	// end).
 	ErrorReason_ERROR_REASON_OFFSET_MISMATCH ErrorReason = 13
 	// FAILED_PRECONDITION: a newer epoch of the producer exists, so no append with this epoch can
-	// succeed again. Metadata: producer_epoch (the newest).
+	// succeed again. Stop, because a successor has taken over. Metadata: producer_epoch (the newest).
 	ErrorReason_ERROR_REASON_PRODUCER_FENCED ErrorReason = 14
 	// FAILED_PRECONDITION: the sequence does not follow the producer's last one. Metadata:
 	// expected_sequence (the one that does). If it is above the sequence of the request, the log
 	// already has records with the request's sequence. They came in a batch that the partition no
-	// longer remembers, or that had another number of records.
+	// longer remembers, or that had another number of records. If it is below, an earlier batch is
+	// missing.
 	ErrorReason_ERROR_REASON_OUT_OF_ORDER_SEQUENCE ErrorReason = 15
 	// FAILED_PRECONDITION: the partition does not know the producer id, or has forgotten it because
 	// it expired. A producer with a name also gets this error if its name was never bound to this
 	// epoch. Call InitProducer again.
 	ErrorReason_ERROR_REASON_UNKNOWN_PRODUCER ErrorReason = 16
-	// ALREADY_EXISTS: a topic of that name exists. Metadata: topic, topic_id.
+	// ALREADY_EXISTS: a topic of that name exists. Use that topic, or another name. Metadata: topic,
+	// topic_id.
 	ErrorReason_ERROR_REASON_TOPIC_ALREADY_EXISTS ErrorReason = 17
-	// FAILED_PRECONDITION: the cluster has too few live nodes for the replicas asked for. Metadata:
-	// replicas, live_nodes. DrainNode: the other nodes cannot hold the replicas of the node; the
-	// message has the numbers.
+	// FAILED_PRECONDITION: the cluster has too few live nodes for the replicas asked for. Use fewer
+	// replicas, or add nodes. Metadata: replicas, live_nodes. DrainNode: the other nodes cannot hold
+	// the replicas of the node; the message has the numbers.
 	ErrorReason_ERROR_REASON_NOT_ENOUGH_NODES ErrorReason = 18
 	// ALREADY_EXISTS: the node is a voter of the partition already, or is assigned to become one
-	// (KIP-853).
+	// (KIP-853). Check DescribeQuorum.
 	ErrorReason_ERROR_REASON_DUPLICATE_VOTER ErrorReason = 19
 	// NOT_FOUND: the replica is not a voter of the partition, or is the last one (KIP-853).
-	// ElectLeader: the node is no voter, or does not answer its leader.
+	// ElectLeader: the node is no voter, or does not answer its leader. Check DescribeQuorum.
 	ErrorReason_ERROR_REASON_VOTER_NOT_FOUND ErrorReason = 20
 	// UNIMPLEMENTED: this version does not support the call. The message names what is missing.
 	ErrorReason_ERROR_REASON_NOT_IMPLEMENTED ErrorReason = 21
 	// UNAVAILABLE: this node is shutting down. Retry elsewhere.
 	ErrorReason_ERROR_REASON_SHUTTING_DOWN ErrorReason = 22
 	// DEADLINE_EXCEEDED: an administrative change may be committed or not; read the topic or the
-	// quorum to find out. For an append or a write of keys: refused, because its time was over
-	// before it reached the log. For a read: no replica has answered in time.
+	// quorum to find out. For an append or a write of keys: refused, because its time was over before
+	// it reached the log, as when rivals keep changing the keys of its conditions. For a read: no
+	// replica has answered in time. Retry such a write or read.
 	ErrorReason_ERROR_REASON_REQUEST_TIMED_OUT ErrorReason = 23
-	// INTERNAL: an invariant of the server is broken, and the server has logged it. For an append:
-	// unknown, never refused.
+	// INTERNAL: an invariant of the server is broken, and the server has logged it. Report the bug.
+	// For an append: unknown, never refused.
 	ErrorReason_ERROR_REASON_INTERNAL ErrorReason = 24
 	// FAILED_PRECONDITION: the topic belongs to the system and clients may not change it.
 	ErrorReason_ERROR_REASON_INTERNAL_TOPIC ErrorReason = 25
@@ -291,15 +307,17 @@ const (
 	ErrorReason_ERROR_REASON_FENCED_INCARNATION ErrorReason = 26
 	// FAILED_PRECONDITION, only between nodes: the sender's cluster has the same id as the
 	// responder's, but was bootstrapped by other voters. One of the two nodes was formatted by
-	// mistake.
-	// Metadata: voters (those that bootstrapped the responder's cluster).
+	// mistake. The operator wipes one (docs/operations/troubleshooting.md, "A node does not belong
+	// here"). Metadata: voters (those that bootstrapped the responder's cluster).
 	ErrorReason_ERROR_REASON_INCONSISTENT_FOUNDING ErrorReason = 27
-	// DATA_LOSS: a Tail has reached a record that is malformed in the log of every replica. Metadata:
-	// offset (the first one of its batch). A reader that does not need the batch continues after it.
+	// DATA_LOSS: a Tail has reached a record that is malformed in the log of every replica. Report
+	// it. Metadata: offset (the first one of its batch). A reader that does not need the batch
+	// continues after it.
 	ErrorReason_ERROR_REASON_RECORD_UNREADABLE ErrorReason = 28
 	// FAILED_PRECONDITION: the topic of that name has another id than the call names. It was deleted
 	// and created again, or restored. Offsets and producers of the old topic mean nothing in the new
-	// one. Metadata: topic, topic_id (the present one).
+	// one. Discard them and your state, and start at `earliest`. Metadata: topic, topic_id (the
+	// present one).
 	ErrorReason_ERROR_REASON_TOPIC_REPLACED ErrorReason = 29
 	// FAILED_PRECONDITION: a restore has created the partition, and its records have not arrived
 	// yet. Wait for the restore, or run it again if it was interrupted.
@@ -308,17 +326,17 @@ const (
 	// than one of its nodes supports. Update all nodes, and run `quorumctl cluster upgrade`.
 	ErrorReason_ERROR_REASON_FORMAT_LEVEL_TOO_LOW ErrorReason = 31
 	// FAILED_PRECONDITION: the topic's `cleanup.policy` does not allow the call, or the partition
-	// awaits no restore.
+	// awaits no restore. Check DescribeTopic.
 	ErrorReason_ERROR_REASON_WRONG_CLEANUP_POLICY ErrorReason = 32
 	// ABORTED: the partition has another snapshot at this offset or above, or another upload is in
-	// progress. Metadata: log_start (the end of the snapshot in force).
+	// progress. Upload a newer one later. Metadata: log_start (the end of the snapshot in force).
 	ErrorReason_ERROR_REASON_SNAPSHOT_SUPERSEDED ErrorReason = 33
 	// FAILED_PRECONDITION: the replica cannot be rebuilt. The message says why, and what to do
 	// instead.
 	ErrorReason_ERROR_REASON_REFILL_REFUSED ErrorReason = 34
 	// UNAVAILABLE: the replica is loading a snapshot, is joining or leaving its partition, has not
 	// reached `min_offset` in time, or cannot judge `last_epoch` yet. Retry with back-off, or at
-	// another node.
+	// another node. Metadata: snapshot_lost = "true" if the replica has lost its snapshot.
 	ErrorReason_ERROR_REASON_REPLICA_BEHIND ErrorReason = 35
 	// ABORTED: the partition's assignment has changed since the caller read it, or a later one has
 	// undone the change that AddVoter or RemoveVoter waited for. Read it again.
@@ -326,21 +344,24 @@ const (
 	// FAILED_PRECONDITION: the partition has not committed its first voter set, so its replicas
 	// cannot change yet. Wait until DescribeTopic shows it as created.
 	ErrorReason_ERROR_REASON_PARTITION_CREATING ErrorReason = 37
-	// NOT_FOUND: no node with this id is registered.
+	// NOT_FOUND: no node with this id is registered. Check DescribeCluster.
 	ErrorReason_ERROR_REASON_UNKNOWN_NODE ErrorReason = 38
 	// FAILED_PRECONDITION: the node cannot take a replica, for example because it is draining or has
-	// another data directory than the call names.
+	// another data directory than the call names. Choose another node, or cancel the drain.
 	ErrorReason_ERROR_REASON_NODE_UNFIT ErrorReason = 39
 	// FAILED_PRECONDITION: the node cannot be removed, because it still has replicas. Drain it first.
+	// A node that was declared lost fails so if it is alive.
 	ErrorReason_ERROR_REASON_NODE_IN_USE ErrorReason = 40
 	// DATA_LOSS: the reader has seen records that a recovery from a lost majority has given up. Other
 	// records have their offsets now. Discard the position and the state that was built from the log,
 	// and read it again. Metadata: offset, last_epoch (the refused position). The error may be false
 	// for a reader that pairs a `next_offset` with the `leader_epoch` of its last record: that epoch
-	// belongs to the offset directly after the record.
+	// belongs to the offset directly after the record. A reader that was ahead of a restored backup
+	// also gets it, with the metadata restored_end (the offset after the restored records).
 	ErrorReason_ERROR_REASON_RECORDS_LOST ErrorReason = 41
 	// UNAUTHENTICATED: the caller's token or certificate is not valid, or a caller without either has
-	// no grant. Any call may fail so. Metadata: outcome = "refused", cause.
+	// no grant. Any call may fail so. Reload the bearer token, and retry once. Metadata: outcome =
+	// "refused", cause.
 	//
 	// `cause` is "unknown_signing_key" if no key of the node verifies the caller's JWT. It is absent
 	// otherwise, and from nodes older than 0.3.0. An issuer may sign with a new key before the nodes
@@ -348,8 +369,8 @@ const (
 	// cause, with its usual back-off and a token that is read again. Other calls fail.
 	ErrorReason_ERROR_REASON_UNAUTHENTICATED ErrorReason = 42
 	// PERMISSION_DENIED: no grant allows the call. Any call may fail so, and the answer is the same
-	// whether the topic exists or not. Metadata: outcome = "refused", principal, role (the missing
-	// one), topic.
+	// whether the topic exists or not. Ask for that ACL entry. Metadata: outcome = "refused",
+	// principal, role (the missing one), topic.
 	ErrorReason_ERROR_REASON_ACCESS_DENIED ErrorReason = 43
 	// UNAVAILABLE: the token of an open stream has expired. Resume the stream with a new token. A
 	// stream of LeadService also ends so before its connection reaches the node's limit of age.
@@ -357,11 +378,13 @@ const (
 	// UNAVAILABLE, only between nodes: a node has forwarded a call to a port for clients. The sender
 	// tries the next address. Metadata: outcome = "refused".
 	ErrorReason_ERROR_REASON_WRONG_PORT ErrorReason = 45
-	// FAILED_PRECONDITION: the new topic would take its pattern above a quota of partitions.
-	// Metadata: quota (the pattern), limit, size (the partitions with the new topic).
+	// FAILED_PRECONDITION: the new topic would take its pattern above a quota of partitions. So would
+	// added partitions. Delete a topic, or raise the quota. Metadata: quota (the pattern), limit,
+	// size (the partitions with the new topic).
 	//
-	// KeyService: the keys do not fit the node's `--table-memory`, or a partition with leases is full.
-	// Metadata: limit (bytes).
+	// KeyService: the keys do not fit the node's `--table-memory`, or a partition with leases is
+	// full. Make room for the keys (docs/operations/troubleshooting.md, "Keys do not fit the
+	// memory"). Metadata: limit (bytes).
 	ErrorReason_ERROR_REASON_QUOTA_EXCEEDED ErrorReason = 46
 	// ABORTED: another instance has joined the group with the same member id. Do not join again,
 	// because two processes with one id would replace each other in turn. Metadata: member.
@@ -372,19 +395,21 @@ const (
 	// member.
 	ErrorReason_ERROR_REASON_MEMBER_EXPIRED ErrorReason = 48
 	// FAILED_PRECONDITION: the group has the most members that it may have, or the topic the most
-	// groups. Metadata: limit.
+	// groups. Stop a member, or use another topic. Metadata: limit.
 	ErrorReason_ERROR_REASON_GROUP_LIMIT_REACHED ErrorReason = 49
 	// FAILED_PRECONDITION: Get has scanned the most bytes that it may, and has not reached the end of
 	// the partition. A retry does not help. Raise `--table-memory`, or delete keys. Metadata: limit.
 	ErrorReason_ERROR_REASON_SCAN_LIMIT_EXCEEDED ErrorReason = 50
-	// ABORTED: a condition of KeyService was false at some moment of the call, so nothing was written.
-	// Metadata: condition (its index in a Txn), version (absent if the key has no value). If the key
-	// has one, the details also have its KeyEntry, without a key or a value above 1 KiB.
-	// For a Txn with several conditions, false_conditions has the indexes of all false ones, such as
-	// "0,3". Nodes older than 0.7.0 omit it.
+	// ABORTED: a condition of KeyService was false at some moment of the call, so nothing was
+	// written. Read the key, and decide again; the holder of a lock must stop. Metadata: condition
+	// (its index in a Txn), version (absent if the key has no value). If the key has one, the details
+	// also have its KeyEntry, without a key or a value above 1 KiB. For a Txn with several
+	// conditions, false_conditions has the indexes of all false ones, such as "0,3". Nodes older than
+	// 0.7.0 omit it.
 	ErrorReason_ERROR_REASON_CONDITION_FAILED ErrorReason = 51
 	// OUT_OF_RANGE: History cannot return all writes that the request asks for, because a compaction
-	// has removed some. Metadata: complete_since (the earliest time that works, in RFC 3339).
+	// has removed some, perhaps between two pages. Start again with a time from `complete_since` on,
+	// or use a backup. Metadata: complete_since (the earliest time that works, in RFC 3339).
 	ErrorReason_ERROR_REASON_HISTORY_COMPACTED ErrorReason = 52
 )
 
