@@ -18,7 +18,7 @@ namespace quorum::explorer {
 
 using HistoryId = uint32_t;
 
-// The rules that a search checks. The numbers are those of tests/conformance/CASES.md,
+// The rules that a search checks. The numbers are those of docs/internals/protocol.md,
 // "Invariants".
 inline constexpr char kTwoLeaders[] = "an epoch has two leaders";
 inline constexpr char kLeaderLacksRecords[] = "a leader lacks committed records";

@@ -1,5 +1,5 @@
 // The bootstrap rule: what a founder (the node that may bootstrap the cluster) with a blank data
-// directory does next (docs/operations/bootstrap.md).
+// directory does next (docs/operations/install.md, "The bootstrap rule").
 //
 // A blank directory may be the first of a new cluster, or the replacement of a lost one. A second
 // bootstrap would begin an empty history under the old name. So the founder needs proof that there

@@ -1,6 +1,5 @@
-// Voter sets and their history by offset: C-151 of the conformance list
-// (tests/conformance/CASES.md, "Cases"). The overlap function is compared with all majorities of
-// all small sets.
+// Voter sets and their history by offset: C-151 of the conformance list. The overlap function is
+// compared with all majorities of all small sets.
 
 #include "service/base/cluster/voter_set.h"
 

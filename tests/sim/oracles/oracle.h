@@ -1,4 +1,4 @@
-// Oracle: checks the safety invariants of tests/conformance/CASES.md, "Invariants" after every
+// Oracle: checks the safety invariants of docs/internals/protocol.md, "Invariants" after every
 // round of every shard.
 //
 // It would be simple to ask the replicas how they voted, what their disks hold and what is

@@ -1,5 +1,5 @@
 // ClientOracle: compares the answers that clients get with the committed log (I9, I14 and I18 of
-// tests/conformance/CASES.md, "Invariants").
+// docs/internals/protocol.md, "Invariants").
 //
 // Every append carries a payload that no other append has, so its records can be found in the log.
 // It is sent once, and gets one of three answers:

@@ -15,7 +15,7 @@ namespace quorum::sim {
 
 class Failure {
  public:
-  // `invariant` names the rule: a number of tests/conformance/CASES.md, "Invariants" (I1 to I29),
+  // `invariant` names the rule: a number of docs/internals/protocol.md, "Invariants" (I1 to I29),
   // or a word. `parts` say what was seen.
   template <typename... Parts>
   void Report(const char* invariant, const Parts&... parts) {
