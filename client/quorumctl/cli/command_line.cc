@@ -185,12 +185,14 @@ std::string Parser::Help(const LineScan& scan) {
     app->description(scan.verb->Summary());
     app->footer(absl::StrCat(call, " VERB --help shows examples, ", call, " --help all options."));
   } else {
-    app->description(scan.verb->help)->footer(kExitCodesHelp);
+    app->description(scan.verb->help);
     // CLI11 would repeat the global options in the help of every verb.
     if (app == &app_) {
       Add(globals_, app);
+      app->footer(kExitCodesHelp);
     } else {
       app->set_help_flag("-h,--help", "Print this help");
+      app->footer("quorumctl --help lists the exit codes, and the options of all verbs.");
     }
   }
   CLI::Formatter formatter;
