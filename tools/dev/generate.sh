@@ -1,11 +1,17 @@
 #!/bin/bash
-# ./dev generate: regenerates the committed stubs of the Go and Python clients from the schemas.
+# ./dev generate [--flags]: regenerates the committed stubs of the Go and Python clients, and the
+# manual's tables of errors and metrics. --flags also builds the programs, and copies their help
+# into docs/reference.md.
 set -euo pipefail
 # shellcheck source=tools/dev/common.bash
 source "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 
-if (($# > 0)); then
-  echo "usage: ./dev generate" >&2
+programs=()
+if [[ "$*" == --flags ]]; then
+  tools/dev/build.sh //service/server:quorumd //client/quorumctl
+  programs=(bazel-bin/service/server/quorumd bazel-bin/client/quorumctl/quorumctl)
+elif (($# > 0)); then
+  echo "usage: ./dev generate [--flags]" >&2
   exit 2
 fi
 
@@ -14,3 +20,4 @@ tools="$(tools/install/npm_tools.sh)"
 python="$(tools/install/python_client_tools.sh)"
 "${tools}/node_modules/.bin/buf" generate
 "${python}" -B client/python/generate.py
+"${python}" -B tests/integration/manual/tables.py "${programs[@]}"

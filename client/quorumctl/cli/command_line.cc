@@ -30,7 +30,16 @@ Examples:
   quorumctl tail orders:0 --from=earliest --max=10
   quorumctl tail orders:0 --until-end -o raw >values
   quorumctl quorum describe orders:0 -o json | jq .leaderId
-  quorumctl status --watch)";
+  quorumctl status --watch
+
+Flags override variables, which override the context. Three rules keep a bearer token from
+reaching the wrong cluster: --context ignores all variables, --bootstrap ignores QUORUM_CONTEXT,
+and --bootstrap or QUORUM_BOOTSTRAP disables the current context. A bearer token has at most 16
+KiB, and requires TLS. No flag skips certificate verification or takes a bearer token inline.
+Tunnels and the peer port require --direct.
+
+Output to a terminal has control and bidirectional characters escaped, in every format. So read
+binary values without docker -t.)";
 
 const VerbGroup kProgram("", kProgramHelp,
                          "topic append tail read consume lag table offsets snapshot "

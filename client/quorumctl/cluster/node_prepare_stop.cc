@@ -38,7 +38,9 @@ node that has lost files which its next start needs, because it may hold the las
 
 It does not wait if waiting cannot help: for partitions with a replication factor below 3 or without
 a majority, if all nodes are stopping, or if the node has not joined or does not answer. A node with
-an id above 3 is drained while it waits for a higher node that is down.)";
+an id above 3 is drained while it waits for a higher node that is down.
+
+With --direct, the command still contacts the peer ports of other nodes.)";
 
 std::optional<std::string> ParseOneAddress(const std::string& text) {
   const auto list = ParseBootstrap(text);

@@ -38,7 +38,11 @@ The command prints a URL, and serves it on 127.0.0.1 until Ctrl-C. The page is r
 your credentials. The URL contains a secret that changes at each start. Do not share it, because any
 local user who has it can read what you can.
 
-With ACLs, the console needs the observe role, and the read role to show a topic's records.)";
+With ACLs, the console needs the observe role, and the read role to show a topic's records.
+
+With -o json the command prints {"url": ...}. It exits with 1 if its port is in use. Its calls
+time out after 4 s (--timeout), the first after 30 s. Its internal JSON is not a stable
+interface.)";
 
 struct Console : Command {
   // 0: any free port.

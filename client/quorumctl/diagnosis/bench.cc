@@ -43,7 +43,9 @@ Examples:
 
 The command creates a topic with a random name, appends random bytes, and deletes the topic, even
 after Ctrl-C. It touches no other topic, but slows other clients: use --rate on a cluster in
-production. It needs the manage role on 'quorumctl-bench-*', or on the names of --prefix.)";
+production. It needs the manage role on 'quorumctl-bench-*', or on the names of --prefix.
+
+The limits are 1 MB per record, 4 MB per append, and 1 GiB in flight.)";
 
 // The defaults of a node's --record-bytes-max and --batch-bytes-max, less the framing.
 constexpr int64_t kBenchValueBytesMax = 1'000'000;

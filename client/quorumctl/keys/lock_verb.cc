@@ -45,7 +45,14 @@ After the command's exit, the lock stays held until all descendants have ended. 
 after --kill-after get SIGKILL, with a warning.
 
 The exit code is that of the command. It is 5 after --give-up-after, and 6 if the lock was lost.
-After SIGTERM, SIGINT or SIGHUP, quorumctl releases the lock and then dies of that signal.)";
+After SIGTERM, SIGINT or SIGHUP, quorumctl releases the lock and then dies of that signal.
+
+quorumctl needs the roles read and write. The lock counts as lost if it is not renewed for 0.9 of
+--ttl, or if the release finds it lost.
+
+Put -- before the command, or quorumctl takes the command's options for its own. A lead-keeper
+process signals the command's process group. If it is killed itself, only the command's first
+process dies.)";
 
 struct LockCommand : Command {
   Target target;

@@ -199,7 +199,9 @@ input is stored byte for byte, with its final newline. The output is the new ver
 --if-version; get -o json shows it too.
 
 The exit code is 8 if the condition is false, and 4 after an outage. In both cases nothing was
-changed. With 6 the outcome is unknown.)");
+changed. With 6 the outcome is unknown.
+
+Without a value, the command refuses an empty input, unless you give --value-file=-.)");
 
 const Verb<DeleteKeys> kDeleteKeys("delete", R"(Delete a key, or all keys with a prefix.
 

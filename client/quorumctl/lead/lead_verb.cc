@@ -52,7 +52,22 @@ still run after --kill-after get SIGKILL, with a warning.
 
 The exit code is 0 if all commands succeed, and otherwise that of the first one that fails. After
 --give-up-after it is 5, or 6 if a command had to be stopped earlier. With --stdin, a stopped
-command does not start again, and the exit code is 6.)";
+command does not start again, and the exit code is 6.
+
+quorumctl needs the role fence. The command has no terminal, and inherits the output. Its
+producer also works with snapshot upload. If it fails, the other commands get SIGTERM, and
+quorumctl exits with its code: 128 plus a signal, 127 if not found, 126 if not executable. A
+rebalance waits for a revoked command, up to lead.timeout.ms. A partition counts as lost if no
+node responds, or quorumctl is paused, for 0.9 of that time. If the member is replaced, the topic
+deleted, or access revoked, the command gets SIGKILL, and quorumctl exits with 1, 3 or 7. After
+SIGTERM, SIGINT or SIGHUP, quorumctl releases its partitions, and dies of that signal.
+
+If the partition has no owner when --give-up-after ends, as during a leader election, quorumctl
+waits up to --timeout longer, so that not all instances give up.
+
+Put -- before the command, or quorumctl takes the command's options for its own. A lead-keeper
+process signals the command's process group. If it is killed itself, only the command's first
+process dies.)";
 
 struct LeadCommand : GroupCommand {
   Job job;

@@ -25,7 +25,9 @@ constexpr char kOwnersHelp[] = R"(Show the members of a group, and the partition
 Examples:
   quorumctl owners orders
   quorumctl owners orders --watch
-  quorumctl owners orders -o json | jq -r '.members[].address')";
+  quorumctl owners orders -o json | jq -r '.members[].address'
+
+The command needs any role on the topic.)";
 
 struct ShowOwners : GroupCommand {
   bool watch = false;

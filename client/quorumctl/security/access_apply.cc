@@ -24,7 +24,9 @@ The file has the format of access list -o json:
    "quotas": [{"principal": "cn:shop", "writeBytesPerSecond": "10MiB", "callsMax": 100}],
    "topicQuotas": [{"topic": "team-*", "partitionsMax": 64}], "tokens": [{"name": "ci"}]}
 
-The whole file is validated first. Up to 1000 changes are atomic. A file cannot create tokens.)";
+The whole file is validated first. Up to 1000 changes are atomic. A file cannot create tokens.
+
+The command refuses to prune all administrators, and --prune-tokens requires a tokens list.)";
 
 struct AccessApply : Command {
   std::string path;

@@ -19,7 +19,11 @@ constexpr char kAccessHelp[] = R"(Manage ACLs: grant, revoke and list the roles 
 Examples:
   quorumctl access grant cn:shop write 'orders-*'
   quorumctl access list
-  quorumctl access whoami)";
+  quorumctl access whoami
+
+The commands of access, token and quota need the role admin, except access whoami and token new.
+A change waits up to 2 s for all live nodes to apply it, and warns about the rest. With --direct
+it does not wait.)";
 
 constexpr char kAccessListHelp[] = R"(List all ACL entries, bearer tokens and quotas.
 

@@ -27,7 +27,9 @@ Examples:
 
 The exit code is 1 if a file is missing, corrupt or expired, if the files do not match, or if a
 client certificate names no principal. Without --as, a certificate with a urn:quorum: URI is checked
-as a node's, any other with clientAuth as a client's, and the rest for --client-tls-dir.)";
+as a node's, any other with clientAuth as a client's, and the rest for --client-tls-dir.
+
+Without --as, the command also verifies a client certificate against ca.crt.)";
 
 struct CertsCheck : Command {
   std::string dir;

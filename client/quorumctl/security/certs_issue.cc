@@ -34,7 +34,9 @@ constexpr char kCertsHelp[] = R"(Issue and check mTLS certificates. This needs n
 Examples:
   quorumctl certs init --dir=pki --cluster-id=demo --node=1=host1 --node=2=host2 --node=3=host3
   quorumctl certs client shop --dir=pki
-  quorumctl certs check pki/shop)";
+  quorumctl certs check pki/shop
+
+These commands write P-256 keys with mode 0600.)";
 
 constexpr char kCertsInitHelp[] = R"(Create a CA, and certificates for the nodes and cn:admin.
 

@@ -73,23 +73,33 @@ Examples:
   quorumctl topic create events --config=cleanup.policy=delete --config=retention.ms=7d
 
 Settings:
-  cleanup.policy   none keeps all records (default), delete applies retention, compact keeps each
-                   key's latest value, snapshot lets an application replace records with its state
-  retention.ms     with delete: records older than this may be deleted; default -1, no limit
-  retention.bytes  with delete: retention keeps at least this many bytes; default -1, no limit
-  segment.bytes    cleanup works in steps of about this size; default 67108864
+  cleanup.policy   none keeps all records, delete applies retention, compact keeps each key's latest
+                   value, snapshot lets an application replace records with its state. It cannot
+                   change to or from compact; default none
+  retention.ms     with delete: records older than this may be deleted. Up to 100 years; -1 is no
+                   limit; default -1
+  retention.bytes  with delete: retention keeps at least this many bytes of each partition. Up to
+                   2^60; -1 is no limit; default -1
+  segment.bytes    cleanup works in steps of about this size, or earlier if a disk needs space.
+                   Lower it for many small partitions. From 4 KiB to 2^60; default 64MiB
   max.compaction.lag.ms
-                   with compact: a deleted or overwritten value is purged within this time;
-                   default -1, no deadline
-  history.ms       with compact: writes stay this long for history, --at and undo; default 0
-  history.bytes    a write leaves the history sooner once this many newer bytes exist, and three
-                   times the size of the partition's older data; default 33554432
-  key.partitioner  with compact: murmur2 refuses a key outside the partition of its hash, and fixes
-                   the partition count. --keys sets it, and segment.bytes=4MiB
-  key.leases       with murmur2: true allows TTLs, and refuses append. --leases sets it
-  lead.timeout.ms  the session timeout: a silent group member loses its partitions; default 10000
-  lead.grace.ms    the time in which a disconnected member may reconnect; default 300
-  lead.standbys    1 keeps a warm standby for each partition; default 0
+                   with compact: a deleted or overwritten value is purged within this time. From 1
+                   ms to 100 years; -1 and Kafka's 2^63 - 1 mean no deadline; default -1
+  history.ms       with compact: writes stay this long for history, --at and undo. Up to 100 years;
+                   0 is off; default 0
+  history.bytes    a write leaves the history sooner once its partition has this many newer bytes,
+                   and three times the size of its older data. Up to 2^60; default 32MiB
+  key.partitioner  with compact: murmur2 refuses a key outside the partition of its hash. The
+                   setting and the partition count are then fixed. --keys sets it, with compact and
+                   segment.bytes=4MiB; default none
+  key.leases       with murmur2: true allows TTLs, and only KeyService may write. It is fixed at
+                   creation. --leases sets both; default false
+  lead.timeout.ms  a group member loses its partitions after this time without a heartbeat. It sends
+                   one every tenth of that time, and at least every 2.5 s. From 500 ms to 1 hour;
+                   default 10s
+  lead.grace.ms    the time in which a disconnected member may reconnect. From 0 to lead.timeout.ms;
+                   default 300ms
+  lead.standbys    1 keeps a warm standby for each partition, and 0 none; default 0
 
 A setting that ends in .ms takes a duration, such as 90s, 12h, 7d or 1w2d. One that ends in .bytes
 takes a size, such as 500MB or 64MiB. A number without a unit is milliseconds or bytes.)");

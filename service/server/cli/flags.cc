@@ -99,7 +99,8 @@ std::vector<Flag> CommonFlags(Flags* flags) {
           BoolFlag(
               "check_config", &flags->check_config,
               "[stable] Only checks the flags, and the TLS and JWKS files that they name: exit "
-              "code 0 if a node can be started with them, else 2.")),
+              "code 0 if a node can be started with them, else 2. "
+              "Without --node-id, it accepts any node's certificate.")),
   };
 }
 
@@ -138,7 +139,8 @@ std::vector<Flag> FormatFlags(Flags* flags) {
                  "separated by commas. Bootstrap waits until all have answered."),
       ParsedFlag("also_ask", &flags->also_ask, ParseAddresses,
                  "[stable] format --founder: further HTTP addresses, separated by commas. Each IP "
-                 "address of a name may veto the bootstrap, but need not answer."),
+                 "address of a name may veto the bootstrap, but need not answer. "
+                 "A headless Service is such a name."),
       TextFlag("founding_mark", &flags->founding_mark, IsKubernetesNameOrEmpty,
                "[stable] format --founder: the name of a ConfigMap that marks the namespace as "
                "bootstrapped. It prevents a second bootstrap after all volumes are lost. "
@@ -198,7 +200,8 @@ std::vector<Flag> OfflineFlags(Flags* flags) {
                "then gets the newer copy of each partition. - is a tar stream on standard output."),
       BoolFlag("committed_only", &flags->dump.committed_only,
                "[stable] dump backup: leave out the records above the stored high watermark. "
-               "Default: off, because they may be acknowledged."),
+               "Default: off, because they may be acknowledged. "
+               "Give it a new --to."),
       For("dump verify",
           TextFlag("format", &flags->format, IsDumpFormat,
                    "[stable] dump, verify: text (key=value) or json (one object per line).")),
@@ -217,7 +220,8 @@ std::vector<Flag> AddressFlags(Flags* flags) {
       TextFlag("listen_address", &serve.listen_address, IsListenAddress,
                "[stable] HOST:PORT to which the gRPC server binds. By default only this machine "
                "can reach it, because a node without --tls-dir serves everybody. With --tls-dir "
-               "this is the port for clients. dev takes port 0 for any free port."),
+               "this is the port for clients. dev takes port 0 for any free port. "
+               "[::] also accepts IPv4, even without IPv6."),
       ParsedFlag(
           "advertised_address", &serve.advertised_address, NormalPodAddress,
           "[stable] HOST:PORT at which clients and other nodes reach this node. Default: the "
@@ -228,10 +232,12 @@ std::vector<Flag> AddressFlags(Flags* flags) {
               "bootstrap", &serve.bootstrap, ParseAddresses,
               "[stable] Addresses of other nodes, separated by commas. A joining node discovers "
               "its cluster through them. Initial voters know each other, and a restarted node "
-              "remembers its peers.")),
+              "remembers its peers. "
+              "Two or three are enough.")),
       TextFlag("http_address", &serve.http_address, IsListenAddressOrEmpty,
                "[stable] HOST:PORT that serves /metrics, /livez, /readyz and /stoppable. Default: "
-               "off, because the port has no authentication."),
+               "off, because the port has no authentication. "
+               "It accepts 1,000 connections, 100 per address."),
       NumberFlag("metrics_partitions_max", &serve.metrics_partitions_max, 0, 10'000,
                  "[stable] /metrics has per-partition series only if the node has no more replicas "
                  "than this. 100 replicas make 800 series, which any Prometheus can handle. Also "
@@ -250,14 +256,16 @@ std::vector<Flag> SizeFlags(Flags* flags) {
                  "[stable] Number of event loops, each with its own thread. 0: half the cores that "
                  "the affinity and the CPU quota allow, at least 1, because gRPC and compaction "
                  "need the rest. A number above the --lanes of format counts as that, because each "
-                 "lane belongs to one shard."),
+                 "lane belongs to one shard. "
+                 "1 suits a light load."),
       NumberFlag(
           "reader_threads", &serve.reader_threads, 1, 256,
           "[advanced] Number of threads that read data which is no longer in the cache. With "
           "2, one slow read does not stop all others."),
       NumberFlag("cache_bytes", &serve.shard.cache_bytes_max, kMiB, kTiB,
                  "[stable] Memory for recent batches, for all shards together. With 64 MiB, "
-                 "followers that keep up cause no reads from the disk."),
+                 "followers that keep up cause no reads from the disk. "
+                 "A batch counts 160 bytes more. Raise it if readers often lag."),
       NumberFlag(
           "unsynced_bytes_max", &serve.shard.unsynced_bytes_max, kMiB, kTiB,
           "[stable] Limit of appended bytes that await their fsync, for all shards together. Above "
@@ -269,7 +277,8 @@ std::vector<Flag> SizeFlags(Flags* flags) {
                  "partition refuses appends if most of its nodes are in this state. Half is "
                  "reserved for votes, the metadata log and deletions, and must hold the WAL and "
                  "the data in flight. 512 MiB are twice as much as needed. If the flag is not "
-                 "given, it is at least four times --unsynced-bytes-max."),
+                 "given, it is at least four times --unsynced-bytes-max. "
+                 "Raise it on a shared disk."),
       NumberFlag(
           "memory_max", &serve.limits.memory_max, 0, kTiB,
           "[stable] Bytes of memory that all calls of clients may use together, from the first "
@@ -316,7 +325,8 @@ std::vector<Flag> SnapshotFlags(Flags* flags) {
       NumberFlag("snapshot_memory", &serve.shard.snapshots.memory, kMiB, kTiB,
                  "[advanced] Bytes of memory for snapshot chunks that this node downloads. Chunks "
                  "for other nodes may take as much again, and so may those for readers. 16 MiB are "
-                 "enough for 16 downloads at a time."),
+                 "enough for 16 downloads at a time. "
+                 "Raise it above 16 shards."),
       NumberFlag("fold_memory", &serve.images.fold_memory, kMiB, kTiB,
                  "[advanced] Bytes of memory for the keys of a compaction. If the keys do not fit, "
                  "the log is read several times, with the same result. 64 MiB hold several hundred "
@@ -348,7 +358,8 @@ std::vector<Flag> PlacementFlags(Flags* flags) {
                "over the racks. Default: the node is a domain of its own."),
       NumberFlag("metadata_voters", &controller.metadata_voters, 1, 15,
                  "[stable] Target replication factor of the metadata log, which gains voters as "
-                 "nodes join. The cluster controller's value applies. With 3, one node may fail."),
+                 "nodes join. The cluster controller's value applies. With 3, one node may fail. "
+                 "With 5, two may."),
       NumberFlag("move_after_ms", &controller.move_after, 0, kYearMs,
                  "[stable] A node's replicas are reassigned once it has been unreachable for this "
                  "long; 0: never. The cluster controller's value applies. Half an hour is longer "
@@ -389,7 +400,10 @@ std::vector<Flag> TimeFlags(Flags* flags) {
       NumberFlag(
           "fetch_timeout_ms", &raft.fetch_timeout, 40, 600'000,
           "[stable] How long a leader may answer no Fetch before a follower campaigns. 2000 as in "
-          "Kafka. It must be above the election timeout, and more than twice the fetch wait."),
+          "Kafka. It must be above the election timeout, and more than twice the fetch wait. "
+          "Two shorter sets of this flag, the request timeout, the election timeout, its "
+          "backoff and the fetch wait work, but are not recommended: "
+          "1000/1000/500/500/250, and 600/600/300/300/150."),
       RangeFlag(
           "silence_timeout_ms", raft::kSilenceTimeout / std::chrono::milliseconds(1),
           [&raft](int64_t ms) { raft.silence_timeout = std::chrono::milliseconds(ms); }, 0, 600'000,
@@ -420,7 +434,8 @@ std::vector<Flag> TimeFlags(Flags* flags) {
       NumberFlag("disk_stuck_exit_after_ms", &serve.disk_stuck_exit_after, 100, 86'400'000,
                  "[stable] If one fsync takes longer than this, the process ends with exit code 4. "
                  "The default is far above the fetch timeout, after which the node transfers its "
-                 "leaderships, because a stalled network disk often recovers."),
+                 "leaderships, because a stalled network disk often recovers. "
+                 "Log to another disk or a pipe, or logging hangs with the fsync."),
       NumberFlag("shutdown_timeout_ms", &serve.shutdown_timeout, 0, 600'000,
                  "[stable] Time limit of a graceful shutdown. A value below 2000 counts as 2000. "
                  "Most of the time goes to leadership transfers. Keep it below the grace period of "
@@ -483,7 +498,9 @@ std::vector<Flag> TlsFlags(Flags* flags) {
                "[stable] With --tls-dir: the URI or DNS names that make a certificate a node's, "
                "separated by commas. One {id} in a name stands for the node id, and a name "
                "without it fits every node. Default: "
-               "urn:quorum:CLUSTER:node:{id},urn:quorum:CLUSTER:nodes."),
+               "urn:quorum:CLUSTER:node:{id},urn:quorum:CLUSTER:nodes. "
+               "Names are compared bytewise, and the cluster id is percent-encoded. A node "
+               "without an id needs a name without {id}."),
       TextFlag("client_tls_dir", &security.client_tls_dir,
                "[stable] A separate TLS directory for the client port. If it has no ca.crt, that "
                "of --tls-dir applies. Default: --tls-dir."),
@@ -518,7 +535,9 @@ std::vector<Flag> TlsFlags(Flags* flags) {
       NumberFlag("connection_age_ms", &security.connection_age, 100, 604'800'000,
                  "[advanced] With --tls-dir: a client must connect again after this time, because "
                  "only a handshake verifies its certificate. With an hour, an expired one stops "
-                 "working within 80 minutes."),
+                 "working within 80 minutes. "
+                 "The time varies by 10 %. Open streams end 60 s later; LeadService streams "
+                 "earlier, with CREDENTIAL_EXPIRED, to avoid a rebalance."),
       NumberFlag(
           "handshakes_per_second", &security.handshakes_per_second, 1, 100'000,
           "[advanced] With --tls-dir: the most TLS handshakes that clients may begin in a "

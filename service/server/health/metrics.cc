@@ -224,14 +224,17 @@ void AddKeysByTopic(const NodeStats& stats, Page* page) {
 }
 
 void AddTraffic(const NodeStats& stats, Page* page) {
-  page->Gauge("quorum_open_calls", "Calls and streams that are open, by method.");
+  page->Gauge("quorum_open_calls",
+              "Calls and streams that are open, by method. "
+              "Forwarded calls count on both nodes, and a TailMany is one call.");
   uint64_t tails = stats.many_tails;
   for (const transport::MethodReading& row : stats.calls) {
     page->Row(row.open, {{"method", row.method}});
     if (row.method == "quorum.v1.LogService/Tail") tails += row.open;
   }
   page->Gauge("quorum_open_tails",
-              "Open Tail streams and tails of TailMany, also those that another node relays.");
+              "Open Tail streams and tails of TailMany, also those that another node relays. "
+              "These count on both nodes.");
   page->Row(tails);
   page->Counter("quorum_topic_appended_records_total",
                 "Records appended by leaders of this node, by topic.");
@@ -239,7 +242,9 @@ void AddTraffic(const NodeStats& stats, Page* page) {
   page->Counter("quorum_topic_appended_bytes_total",
                 "Bytes of the records appended by leaders of this node, by topic.");
   for (const auto& row : stats.meters.topics) page->Row(row.bytes, {{"topic", row.name}});
-  page->Gauge("quorum_peer_reachable", "1 if the peer has answered this node's last probe.");
+  page->Gauge("quorum_peer_reachable",
+              "1 if the peer has answered this node's last probe. "
+              "Checked every second, with a 2 s timeout.");
   for (const auto& [peer, reach] : stats.reachable) {
     page->Row(reach.reached ? 1.0 : 0.0, {{"peer", absl::StrCat(peer.value())}});
   }
@@ -363,10 +368,12 @@ void AddDisk(const NodeStats& stats, Page* page) {
   page->Counter("quorum_disk_stalls_total", "Fsyncs that took longer than the fetch timeout.");
   page->Row(stats.disk_stalls);
   page->Counter("quorum_rocksdb_stall_seconds_total",
-                "How long writes have waited for flushes and compactions.");
+                "How long writes have waited for flushes and compactions. "
+                "Sampled every 10 s.");
   page->Row(stats.backlog.stall_seconds);
   page->Gauge("quorum_rocksdb_pending_compaction_bytes",
-              "RocksDB's estimate of the bytes that compactions must still rewrite.");
+              "RocksDB's estimate of the bytes that compactions must still rewrite. "
+              "Sampled every 10 s.");
   page->Row(stats.backlog.pending_compaction_bytes);
   page->Gauge("quorum_rocksdb_running_compactions", "Compactions that run now.");
   page->Row(stats.backlog.running_compactions);
@@ -386,10 +393,12 @@ void AddState(const NodeStats& stats, Page* page) {
       "Partitions whose voter here hears no leader, or of which this node reaches no replica.");
   page->Row(Sum(stats, &ShardStats::without_leader_contact) + stats.unreached_partitions);
   page->Gauge("quorum_partitions_short_of_voters",
-              "Partitions of the cluster with fewer live voters than voters or assigned replicas.");
+              "Partitions of the cluster with fewer live voters than voters or assigned replicas. "
+              "It lags up to 1 s per 32 nodes, and excludes leaderless partitions.");
   page->Row(stats.margin.short_of_voters);
   page->Gauge("quorum_partitions_at_last_majority",
-              "Partitions of the cluster that would lose their majority with one more node.");
+              "Partitions of the cluster that would lose their majority with one more node. "
+              "It lags up to 1 s per 32 nodes, and excludes leaderless partitions.");
   page->Row(stats.margin.at_last_majority);
   page->Gauge("quorum_catching_up_replicas",
               "Voters that have not caught up with their leader since startup.");
@@ -433,7 +442,8 @@ void AddState(const NodeStats& stats, Page* page) {
 
 void AddLead(const transport::LeadStats& lead, Page* page) {
   page->Gauge("quorum_lead_streams",
-              "Open streams of members and watchers, relayed ones included.");
+              "Open streams of members and watchers, relayed ones included. "
+              "These count on both nodes.");
   page->Row(lead.streams);
   page->Gauge("quorum_lead_groups", "Groups with members that this node coordinates.");
   page->Row(lead.groups);

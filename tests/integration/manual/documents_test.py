@@ -283,8 +283,9 @@ class ExitCodesTest(unittest.TestCase):
         self.assertLessEqual(tokens, listed)
 
     def test_the_codes_of_quorumctl_are_those_of_the_program(self):
-        table = sections("docs/reference.md")["Exit codes of quorumctl"]
-        self.assertEqual(re.findall(r"^\| (\d+) ", table, re.MULTILINE),
+        source = read("client/quorumctl/cli/command_line.cc")
+        listed = source.split("Exit codes:")[1].split(')";')[0]
+        self.assertEqual(re.findall(r"^ +(\d+)  ", listed, re.MULTILINE),
                          re.findall(r"k\w+ = (\d+),", read("client/quorumctl/cli/exit_code.h")))
 
 

@@ -13,6 +13,7 @@ import unittest
 
 import case_report
 import generated_stubs
+import tables
 
 QUORUMD, QUORUMCTL = (os.path.abspath(path) for path in sys.argv[1:3])
 UNITS = {"ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000,
@@ -28,9 +29,9 @@ def plain(value):
 def documented_defaults(kind):
     """The default of each name in the tables whose first columns are `kind` and "default"."""
     with open(os.path.join(generated_stubs.ROOT, "docs/reference.md"), encoding="utf-8") as page:
-        tables = re.findall(rf"^\| {kind} \| default \|.*\n.*\n((?:\|.*\n)+)", page.read(), re.M)
+        found = re.findall(rf"^\| {kind} \| default \|.*\n.*\n((?:\|.*\n)+)", page.read(), re.M)
     defaults = {}
-    for row in "".join(tables).splitlines():
+    for row in "".join(found).splitlines():
         names, default = row.split("|")[1:3]
         for name in re.findall(r"`(.*?)`", names):
             assert name not in defaults, f"{name} has two rows"
@@ -41,14 +42,15 @@ def documented_defaults(kind):
 class FlagsTest(unittest.TestCase):
     maxDiff = None
 
+    def test_the_tables_are_current(self):
+        for page, text in tables.from_programs(QUORUMD, QUORUMCTL).items():
+            self.assertEqual(tables.read(page), text, "run ./dev generate --flags")
+
     def test_the_tables_have_every_flag_with_its_default(self):
         defaults = {}
         for verb in ([], ["serve"], ["format"], ["dump"], ["verify"], ["recover"]):
             text = subprocess.check_output([QUORUMD, *verb, "--help"], text=True)
             defaults.update(re.findall(r'^  (--[a-z-]+) \(\w+, default "?(.*?)"?\)$', text, re.M))
-        # The help keeps this released default, but an unset flag follows the machine's memory.
-        self.assertEqual(defaults["--table-memory"], plain("1GiB"))
-        defaults["--table-memory"] = ""
         self.assertEqual(documented_defaults("flag"), defaults)
 
 
