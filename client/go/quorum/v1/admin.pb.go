@@ -1153,9 +1153,9 @@ type AlterTopicRequest struct {
 	// INCONSISTENT_CLUSTER_ID. Empty: not checked.
 	ClusterId string `protobuf:"bytes,8,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	// The new partition count, from the current count to 10,000. The added partitions are empty, and
-	// no record moves. So hashed keys change their partition and lose their order; the server does
-	// not check for keys. Needs format level 3. A topic that predates a recovery of the metadata log
-	// cannot grow.
+	// no record moves. So hashed keys change their partition and lose their order; the server
+	// refuses that only for a topic with `key.partitioner`. Needs format level 3. A topic that
+	// predates a recovery of the metadata log cannot grow.
 	Partitions *uint32 `protobuf:"varint,9,opt,name=partitions,proto3,oneof" json:"partitions,omitempty"`
 	// The new replication factor, from the current one to 15. Each smaller assignment is extended,
 	// and keeps its preferred leader. The new replicas catch up after the response.
@@ -2928,7 +2928,9 @@ func (*RemoveNodeResponse) Descriptor() ([]byte, []int) {
 	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{29}
 }
 
-// Asks leaders to hand over their leadership.
+// Asks leaders to hand over their leadership. Writers see a pause but no error. The call refuses a
+// successor that is unresponsive, loading or full. It fails with REQUEST_TIMED_OUT if the successor
+// does not catch up in time.
 type ElectLeaderRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The partitions, by topic. At least one topic.
@@ -3905,7 +3907,8 @@ func (x *PrincipalQuota) GetCallsMax() uint32 {
 	return 0
 }
 
-// Limits all topics of a pattern together.
+// Limits all topics of a pattern together. A new topic must fit every quota whose pattern matches
+// it.
 type TopicQuota struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// As in AccessGrant.
@@ -3961,7 +3964,8 @@ func (x *TopicQuota) GetPartitionsMax() uint32 {
 }
 
 // Changes grants, tokens and quotas. All lists together have at most 1000 entries. A cluster holds
-// at most 10000 entries of each kind. Deleting what does not exist is no error.
+// at most 10000 entries of each kind. Deleting what does not exist is no error. A request must not
+// both put and delete an entry.
 type AlterAccessRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Grants to add.
@@ -3970,7 +3974,8 @@ type AlterAccessRequest struct {
 	DeleteGrants []*AccessGrant `protobuf:"bytes,2,rep,name=delete_grants,json=deleteGrants,proto3" json:"delete_grants,omitempty"`
 	// Tokens to add. A name that exists must keep its digest, and a digest has one name.
 	PutTokens []*StaticToken `protobuf:"bytes,3,rep,name=put_tokens,json=putTokens,proto3" json:"put_tokens,omitempty"`
-	// The names of tokens to delete.
+	// The names of tokens to delete. Deleting a token keeps the ACL entries of `token:NAME`, so a
+	// later token with that name inherits them.
 	DeleteTokens []string `protobuf:"bytes,4,rep,name=delete_tokens,json=deleteTokens,proto3" json:"delete_tokens,omitempty"`
 	// Quotas to add or replace.
 	PutQuotas []*PrincipalQuota `protobuf:"bytes,5,rep,name=put_quotas,json=putQuotas,proto3" json:"put_quotas,omitempty"`
@@ -4686,8 +4691,11 @@ type DescribeNodeResponse struct {
 	// Up to 100 partitions that the node leads, as TOPIC:INDEX, in which each new producer id evicts
 	// the oldest one.
 	FullProducerTables []string `protobuf:"bytes,29,rep,name=full_producer_tables,json=fullProducerTables,proto3" json:"full_producer_tables,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// Up to 1,000 replicas whose snapshot is missing or corrupt. Each asks its peers for a copy. Empty
+	// from nodes older than 0.8.0.
+	LostSnapshots []*DescribeNodeResponse_LostSnapshot `protobuf:"bytes,30,rep,name=lost_snapshots,json=lostSnapshots,proto3" json:"lost_snapshots,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DescribeNodeResponse) Reset() {
@@ -4919,6 +4927,13 @@ func (x *DescribeNodeResponse) GetLostVitalFileCount() uint64 {
 func (x *DescribeNodeResponse) GetFullProducerTables() []string {
 	if x != nil {
 		return x.FullProducerTables
+	}
+	return nil
+}
+
+func (x *DescribeNodeResponse) GetLostSnapshots() []*DescribeNodeResponse_LostSnapshot {
+	if x != nil {
+		return x.LostSnapshots
 	}
 	return nil
 }
@@ -5706,9 +5721,13 @@ type DescribeQuorumResponse_Partition struct {
 	// and its size was not stored.
 	LogBytesEstimated bool `protobuf:"varint,28,opt,name=log_bytes_estimated,json=logBytesEstimated,proto3" json:"log_bytes_estimated,omitempty"`
 	// True if the topic has `cleanup.policy=compact`. Nodes older than 0.5.0 omit it.
-	Compacted     bool `protobuf:"varint,29,opt,name=compacted,proto3" json:"compacted,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Compacted bool `protobuf:"varint,29,opt,name=compacted,proto3" json:"compacted,omitempty"`
+	// The part of `log_bytes` that retention deletes first, and only as a whole. It far exceeds
+	// `segment.bytes` if a node older than 0.8.0 has written the log without a cleanup policy. Such
+	// nodes omit the field.
+	OldestSegmentBytes *int64 `protobuf:"varint,30,opt,name=oldest_segment_bytes,json=oldestSegmentBytes,proto3,oneof" json:"oldest_segment_bytes,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *DescribeQuorumResponse_Partition) Reset() {
@@ -5942,6 +5961,13 @@ func (x *DescribeQuorumResponse_Partition) GetCompacted() bool {
 		return x.Compacted
 	}
 	return false
+}
+
+func (x *DescribeQuorumResponse_Partition) GetOldestSegmentBytes() int64 {
+	if x != nil && x.OldestSegmentBytes != nil {
+		return *x.OldestSegmentBytes
+	}
+	return 0
 }
 
 // The reason why a leader does not change its voters at the moment.
@@ -6890,6 +6916,70 @@ func (x *DescribeClusterResponse_Node) GetHoldReason() string {
 	return ""
 }
 
+// A replica without its snapshot.
+type DescribeNodeResponse_LostSnapshot struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The topic's name.
+	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	// Index of the partition.
+	Partition *uint32 `protobuf:"varint,2,opt,name=partition,proto3,oneof" json:"partition,omitempty"`
+	// The process still has the partition's keys in memory, and a stop would lose that copy.
+	HasKeys       bool `protobuf:"varint,3,opt,name=has_keys,json=hasKeys,proto3" json:"has_keys,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeNodeResponse_LostSnapshot) Reset() {
+	*x = DescribeNodeResponse_LostSnapshot{}
+	mi := &file_quorum_v1_admin_proto_msgTypes[80]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeNodeResponse_LostSnapshot) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeNodeResponse_LostSnapshot) ProtoMessage() {}
+
+func (x *DescribeNodeResponse_LostSnapshot) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_admin_proto_msgTypes[80]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeNodeResponse_LostSnapshot.ProtoReflect.Descriptor instead.
+func (*DescribeNodeResponse_LostSnapshot) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{52, 0}
+}
+
+func (x *DescribeNodeResponse_LostSnapshot) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *DescribeNodeResponse_LostSnapshot) GetPartition() uint32 {
+	if x != nil && x.Partition != nil {
+		return *x.Partition
+	}
+	return 0
+}
+
+func (x *DescribeNodeResponse_LostSnapshot) GetHasKeys() bool {
+	if x != nil {
+		return x.HasKeys
+	}
+	return false
+}
+
 // The keys that a node has in memory.
 type DescribeNodeResponse_KeyTables struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -6909,7 +6999,7 @@ type DescribeNodeResponse_KeyTables struct {
 
 func (x *DescribeNodeResponse_KeyTables) Reset() {
 	*x = DescribeNodeResponse_KeyTables{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[80]
+	mi := &file_quorum_v1_admin_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6921,7 +7011,7 @@ func (x *DescribeNodeResponse_KeyTables) String() string {
 func (*DescribeNodeResponse_KeyTables) ProtoMessage() {}
 
 func (x *DescribeNodeResponse_KeyTables) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[80]
+	mi := &file_quorum_v1_admin_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6934,7 +7024,7 @@ func (x *DescribeNodeResponse_KeyTables) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeNodeResponse_KeyTables.ProtoReflect.Descriptor instead.
 func (*DescribeNodeResponse_KeyTables) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{52, 0}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{52, 1}
 }
 
 func (x *DescribeNodeResponse_KeyTables) GetSizeBytes() uint64 {
@@ -7000,7 +7090,7 @@ type DescribeNodeResponse_Disk struct {
 
 func (x *DescribeNodeResponse_Disk) Reset() {
 	*x = DescribeNodeResponse_Disk{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[81]
+	mi := &file_quorum_v1_admin_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7012,7 +7102,7 @@ func (x *DescribeNodeResponse_Disk) String() string {
 func (*DescribeNodeResponse_Disk) ProtoMessage() {}
 
 func (x *DescribeNodeResponse_Disk) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[81]
+	mi := &file_quorum_v1_admin_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7025,7 +7115,7 @@ func (x *DescribeNodeResponse_Disk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeNodeResponse_Disk.ProtoReflect.Descriptor instead.
 func (*DescribeNodeResponse_Disk) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{52, 1}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{52, 2}
 }
 
 func (x *DescribeNodeResponse_Disk) GetSizeBytes() uint64 {
@@ -7125,7 +7215,7 @@ type DescribeNodeResponse_Peer struct {
 
 func (x *DescribeNodeResponse_Peer) Reset() {
 	*x = DescribeNodeResponse_Peer{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[82]
+	mi := &file_quorum_v1_admin_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7137,7 +7227,7 @@ func (x *DescribeNodeResponse_Peer) String() string {
 func (*DescribeNodeResponse_Peer) ProtoMessage() {}
 
 func (x *DescribeNodeResponse_Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[82]
+	mi := &file_quorum_v1_admin_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7150,7 +7240,7 @@ func (x *DescribeNodeResponse_Peer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeNodeResponse_Peer.ProtoReflect.Descriptor instead.
 func (*DescribeNodeResponse_Peer) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{52, 2}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{52, 3}
 }
 
 func (x *DescribeNodeResponse_Peer) GetNodeId() int32 {
@@ -7203,7 +7293,7 @@ type DescribeNodeResponse_Certificate struct {
 
 func (x *DescribeNodeResponse_Certificate) Reset() {
 	*x = DescribeNodeResponse_Certificate{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[83]
+	mi := &file_quorum_v1_admin_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7215,7 +7305,7 @@ func (x *DescribeNodeResponse_Certificate) String() string {
 func (*DescribeNodeResponse_Certificate) ProtoMessage() {}
 
 func (x *DescribeNodeResponse_Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[83]
+	mi := &file_quorum_v1_admin_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7228,7 +7318,7 @@ func (x *DescribeNodeResponse_Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeNodeResponse_Certificate.ProtoReflect.Descriptor instead.
 func (*DescribeNodeResponse_Certificate) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{52, 3}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{52, 4}
 }
 
 func (x *DescribeNodeResponse_Certificate) GetFile() string {
@@ -7268,7 +7358,7 @@ type DescribeNodeResponse_Details struct {
 
 func (x *DescribeNodeResponse_Details) Reset() {
 	*x = DescribeNodeResponse_Details{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[84]
+	mi := &file_quorum_v1_admin_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7280,7 +7370,7 @@ func (x *DescribeNodeResponse_Details) String() string {
 func (*DescribeNodeResponse_Details) ProtoMessage() {}
 
 func (x *DescribeNodeResponse_Details) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[84]
+	mi := &file_quorum_v1_admin_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7293,7 +7383,7 @@ func (x *DescribeNodeResponse_Details) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeNodeResponse_Details.ProtoReflect.Descriptor instead.
 func (*DescribeNodeResponse_Details) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{52, 4}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{52, 5}
 }
 
 func (x *DescribeNodeResponse_Details) GetFlags() map[string]string {
@@ -7530,7 +7620,7 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\x02 \x03(\rR\n" +
 	"partitionsB\x0f\n" +
-	"\r_forwarded_by\"\x9d\x19\n" +
+	"\r_forwarded_by\"\xed\x19\n" +
 	"\x16DescribeQuorumResponse\x12?\n" +
 	"\x06topics\x18\x01 \x03(\v2'.quorum.v1.DescribeQuorumResponse.TopicR\x06topics\x12.\n" +
 	"\x05nodes\x18\x02 \x03(\v2\x18.quorum.v1.NodeEndpointsR\x05nodes\x12&\n" +
@@ -7543,7 +7633,7 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\x04 \x03(\v2+.quorum.v1.DescribeQuorumResponse.PartitionR\n" +
 	"partitionsB\v\n" +
-	"\t_topic_id\x1a\xf0\v\n" +
+	"\t_topic_id\x1a\xc0\f\n" +
 	"\tPartition\x12!\n" +
 	"\tpartition\x18\x01 \x01(\rH\x00R\tpartition\x88\x01\x01\x12(\n" +
 	"\x05error\x18\x02 \x01(\v2\x12.google.rpc.StatusR\x05error\x12 \n" +
@@ -7576,7 +7666,8 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\vlog_time_ms\x18\x1b \x01(\x03H\n" +
 	"R\tlogTimeMs\x88\x01\x01\x12.\n" +
 	"\x13log_bytes_estimated\x18\x1c \x01(\bR\x11logBytesEstimated\x12\x1c\n" +
-	"\tcompacted\x18\x1d \x01(\bR\tcompactedB\f\n" +
+	"\tcompacted\x18\x1d \x01(\bR\tcompacted\x125\n" +
+	"\x14oldest_segment_bytes\x18\x1e \x01(\x03H\vR\x12oldestSegmentBytes\x88\x01\x01B\f\n" +
 	"\n" +
 	"_partitionB\f\n" +
 	"\n" +
@@ -7590,7 +7681,8 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\x0f_image_distanceB\f\n" +
 	"\n" +
 	"_log_bytesB\x0e\n" +
-	"\f_log_time_ms\x1a\\\n" +
+	"\f_log_time_msB\x17\n" +
+	"\x15_oldest_segment_bytes\x1a\\\n" +
 	"\bPlanWait\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
 	"\anode_id\x18\x02 \x01(\x05H\x00R\x06nodeId\x88\x01\x01\x12\x12\n" +
@@ -7962,7 +8054,7 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\rbound_seconds\x18\x01 \x03(\x01R\fboundSeconds\x12\x16\n" +
 	"\x06counts\x18\x02 \x03(\x04R\x06counts\x12\x1f\n" +
 	"\vsum_seconds\x18\x03 \x01(\x01R\n" +
-	"sumSeconds\"\x9e\x1a\n" +
+	"sumSeconds\"\xe5\x1b\n" +
 	"\x14DescribeNodeResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x17\n" +
@@ -7997,7 +8089,14 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"key_tables\x18\x1b \x01(\v2).quorum.v1.DescribeNodeResponse.KeyTablesR\tkeyTables\x121\n" +
 	"\x15lost_vital_file_count\x18\x1c \x01(\x04R\x12lostVitalFileCount\x120\n" +
-	"\x14full_producer_tables\x18\x1d \x03(\tR\x12fullProducerTables\x1a\xa5\x01\n" +
+	"\x14full_producer_tables\x18\x1d \x03(\tR\x12fullProducerTables\x12S\n" +
+	"\x0elost_snapshots\x18\x1e \x03(\v2,.quorum.v1.DescribeNodeResponse.LostSnapshotR\rlostSnapshots\x1ap\n" +
+	"\fLostSnapshot\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12!\n" +
+	"\tpartition\x18\x02 \x01(\rH\x00R\tpartition\x88\x01\x01\x12\x19\n" +
+	"\bhas_keys\x18\x03 \x01(\bR\ahasKeysB\f\n" +
+	"\n" +
+	"_partition\x1a\xa5\x01\n" +
 	"\tKeyTables\x12\x1d\n" +
 	"\n" +
 	"size_bytes\x18\x01 \x01(\x04R\tsizeBytes\x12\x1f\n" +
@@ -8147,7 +8246,7 @@ func file_quorum_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_quorum_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_quorum_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 86)
+var file_quorum_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 87)
 var file_quorum_v1_admin_proto_goTypes = []any{
 	(PartitionState)(0),                            // 0: quorum.v1.PartitionState
 	(ReplicaRole)(0),                               // 1: quorum.v1.ReplicaRole
@@ -8237,37 +8336,38 @@ var file_quorum_v1_admin_proto_goTypes = []any{
 	(*ElectLeaderResponse_Topic)(nil),              // 85: quorum.v1.ElectLeaderResponse.Topic
 	(*ElectLeaderResponse_Partition)(nil),          // 86: quorum.v1.ElectLeaderResponse.Partition
 	(*DescribeClusterResponse_Node)(nil),           // 87: quorum.v1.DescribeClusterResponse.Node
-	(*DescribeNodeResponse_KeyTables)(nil),         // 88: quorum.v1.DescribeNodeResponse.KeyTables
-	(*DescribeNodeResponse_Disk)(nil),              // 89: quorum.v1.DescribeNodeResponse.Disk
-	(*DescribeNodeResponse_Peer)(nil),              // 90: quorum.v1.DescribeNodeResponse.Peer
-	(*DescribeNodeResponse_Certificate)(nil),       // 91: quorum.v1.DescribeNodeResponse.Certificate
-	(*DescribeNodeResponse_Details)(nil),           // 92: quorum.v1.DescribeNodeResponse.Details
-	nil,                                            // 93: quorum.v1.DescribeNodeResponse.Details.FlagsEntry
-	(*durationpb.Duration)(nil),                    // 94: google.protobuf.Duration
-	(*NodeEndpoints)(nil),                          // 95: quorum.v1.NodeEndpoints
-	(*timestamppb.Timestamp)(nil),                  // 96: google.protobuf.Timestamp
-	(*ReplicaKey)(nil),                             // 97: quorum.v1.ReplicaKey
-	(*status.Status)(nil),                          // 98: google.rpc.Status
-	(*ImageId)(nil),                                // 99: quorum.v1.ImageId
-	(*SnapshotId)(nil),                             // 100: quorum.v1.SnapshotId
-	(Soundness)(0),                                 // 101: quorum.v1.Soundness
-	(*errdetails.ErrorInfo)(nil),                   // 102: google.rpc.ErrorInfo
-	(*Endpoint)(nil),                               // 103: quorum.v1.Endpoint
+	(*DescribeNodeResponse_LostSnapshot)(nil),      // 88: quorum.v1.DescribeNodeResponse.LostSnapshot
+	(*DescribeNodeResponse_KeyTables)(nil),         // 89: quorum.v1.DescribeNodeResponse.KeyTables
+	(*DescribeNodeResponse_Disk)(nil),              // 90: quorum.v1.DescribeNodeResponse.Disk
+	(*DescribeNodeResponse_Peer)(nil),              // 91: quorum.v1.DescribeNodeResponse.Peer
+	(*DescribeNodeResponse_Certificate)(nil),       // 92: quorum.v1.DescribeNodeResponse.Certificate
+	(*DescribeNodeResponse_Details)(nil),           // 93: quorum.v1.DescribeNodeResponse.Details
+	nil,                                            // 94: quorum.v1.DescribeNodeResponse.Details.FlagsEntry
+	(*durationpb.Duration)(nil),                    // 95: google.protobuf.Duration
+	(*NodeEndpoints)(nil),                          // 96: quorum.v1.NodeEndpoints
+	(*timestamppb.Timestamp)(nil),                  // 97: google.protobuf.Timestamp
+	(*ReplicaKey)(nil),                             // 98: quorum.v1.ReplicaKey
+	(*status.Status)(nil),                          // 99: google.rpc.Status
+	(*ImageId)(nil),                                // 100: quorum.v1.ImageId
+	(*SnapshotId)(nil),                             // 101: quorum.v1.SnapshotId
+	(Soundness)(0),                                 // 102: quorum.v1.Soundness
+	(*errdetails.ErrorInfo)(nil),                   // 103: google.rpc.ErrorInfo
+	(*Endpoint)(nil),                               // 104: quorum.v1.Endpoint
 }
 var file_quorum_v1_admin_proto_depIdxs = []int32{
 	64,  // 0: quorum.v1.TopicDescription.partitions:type_name -> quorum.v1.TopicDescription.Partition
 	63,  // 1: quorum.v1.TopicDescription.config:type_name -> quorum.v1.TopicDescription.ConfigEntry
 	9,   // 2: quorum.v1.TopicDescription.origins:type_name -> quorum.v1.PartitionOrigin
-	94,  // 3: quorum.v1.CreateTopicRequest.timeout:type_name -> google.protobuf.Duration
+	95,  // 3: quorum.v1.CreateTopicRequest.timeout:type_name -> google.protobuf.Duration
 	65,  // 4: quorum.v1.CreateTopicRequest.config:type_name -> quorum.v1.CreateTopicRequest.ConfigEntry
 	9,   // 5: quorum.v1.CreateTopicRequest.origins:type_name -> quorum.v1.PartitionOrigin
 	10,  // 6: quorum.v1.CreateTopicResponse.topic:type_name -> quorum.v1.TopicDescription
-	94,  // 7: quorum.v1.DeleteTopicRequest.timeout:type_name -> google.protobuf.Duration
+	95,  // 7: quorum.v1.DeleteTopicRequest.timeout:type_name -> google.protobuf.Duration
 	66,  // 8: quorum.v1.AlterTopicRequest.config:type_name -> quorum.v1.AlterTopicRequest.ConfigEntry
-	94,  // 9: quorum.v1.AlterTopicRequest.timeout:type_name -> google.protobuf.Duration
+	95,  // 9: quorum.v1.AlterTopicRequest.timeout:type_name -> google.protobuf.Duration
 	10,  // 10: quorum.v1.AlterTopicResponse.topic:type_name -> quorum.v1.TopicDescription
 	67,  // 11: quorum.v1.TrimTopicRequest.topics:type_name -> quorum.v1.TrimTopicRequest.Topic
-	94,  // 12: quorum.v1.TrimTopicRequest.timeout:type_name -> google.protobuf.Duration
+	95,  // 12: quorum.v1.TrimTopicRequest.timeout:type_name -> google.protobuf.Duration
 	69,  // 13: quorum.v1.TrimTopicResponse.topics:type_name -> quorum.v1.TrimTopicResponse.Topic
 	10,  // 14: quorum.v1.ListTopicsResponse.topics:type_name -> quorum.v1.TopicDescription
 	10,  // 15: quorum.v1.DescribeTopicResponse.topic:type_name -> quorum.v1.TopicDescription
@@ -8276,152 +8376,153 @@ var file_quorum_v1_admin_proto_depIdxs = []int32{
 	72,  // 18: quorum.v1.TopicKeyUsage.nearest_limit:type_name -> quorum.v1.TopicKeyUsage.Limit
 	73,  // 19: quorum.v1.DescribeQuorumRequest.topics:type_name -> quorum.v1.DescribeQuorumRequest.Topic
 	74,  // 20: quorum.v1.DescribeQuorumResponse.topics:type_name -> quorum.v1.DescribeQuorumResponse.Topic
-	95,  // 21: quorum.v1.DescribeQuorumResponse.nodes:type_name -> quorum.v1.NodeEndpoints
+	96,  // 21: quorum.v1.DescribeQuorumResponse.nodes:type_name -> quorum.v1.NodeEndpoints
 	79,  // 22: quorum.v1.AlterQuorumRequest.topics:type_name -> quorum.v1.AlterQuorumRequest.Topic
-	94,  // 23: quorum.v1.AlterQuorumRequest.timeout:type_name -> google.protobuf.Duration
+	95,  // 23: quorum.v1.AlterQuorumRequest.timeout:type_name -> google.protobuf.Duration
 	81,  // 24: quorum.v1.AlterQuorumResponse.topics:type_name -> quorum.v1.AlterQuorumResponse.Topic
 	8,   // 25: quorum.v1.VoterChange.voter:type_name -> quorum.v1.ReplicaName
 	8,   // 26: quorum.v1.VoterChangeResult.voters:type_name -> quorum.v1.ReplicaName
 	8,   // 27: quorum.v1.AddVoterRequest.voter:type_name -> quorum.v1.ReplicaName
-	94,  // 28: quorum.v1.AddVoterRequest.timeout:type_name -> google.protobuf.Duration
+	95,  // 28: quorum.v1.AddVoterRequest.timeout:type_name -> google.protobuf.Duration
 	28,  // 29: quorum.v1.AddVoterRequest.changes:type_name -> quorum.v1.VoterChange
 	8,   // 30: quorum.v1.AddVoterResponse.voters:type_name -> quorum.v1.ReplicaName
 	29,  // 31: quorum.v1.AddVoterResponse.results:type_name -> quorum.v1.VoterChangeResult
 	8,   // 32: quorum.v1.RemoveVoterRequest.voter:type_name -> quorum.v1.ReplicaName
-	94,  // 33: quorum.v1.RemoveVoterRequest.timeout:type_name -> google.protobuf.Duration
+	95,  // 33: quorum.v1.RemoveVoterRequest.timeout:type_name -> google.protobuf.Duration
 	28,  // 34: quorum.v1.RemoveVoterRequest.changes:type_name -> quorum.v1.VoterChange
 	8,   // 35: quorum.v1.RemoveVoterResponse.voters:type_name -> quorum.v1.ReplicaName
 	29,  // 36: quorum.v1.RemoveVoterResponse.results:type_name -> quorum.v1.VoterChangeResult
-	94,  // 37: quorum.v1.DrainNodeRequest.timeout:type_name -> google.protobuf.Duration
-	94,  // 38: quorum.v1.RemoveNodeRequest.timeout:type_name -> google.protobuf.Duration
+	95,  // 37: quorum.v1.DrainNodeRequest.timeout:type_name -> google.protobuf.Duration
+	95,  // 38: quorum.v1.RemoveNodeRequest.timeout:type_name -> google.protobuf.Duration
 	83,  // 39: quorum.v1.ElectLeaderRequest.topics:type_name -> quorum.v1.ElectLeaderRequest.Topic
-	94,  // 40: quorum.v1.ElectLeaderRequest.timeout:type_name -> google.protobuf.Duration
+	95,  // 40: quorum.v1.ElectLeaderRequest.timeout:type_name -> google.protobuf.Duration
 	85,  // 41: quorum.v1.ElectLeaderResponse.topics:type_name -> quorum.v1.ElectLeaderResponse.Topic
 	87,  // 42: quorum.v1.DescribeClusterResponse.nodes:type_name -> quorum.v1.DescribeClusterResponse.Node
-	94,  // 43: quorum.v1.UpgradeClusterRequest.timeout:type_name -> google.protobuf.Duration
-	94,  // 44: quorum.v1.RefillReplicaRequest.timeout:type_name -> google.protobuf.Duration
-	94,  // 45: quorum.v1.AllocateProducerIdsRequest.timeout:type_name -> google.protobuf.Duration
+	95,  // 43: quorum.v1.UpgradeClusterRequest.timeout:type_name -> google.protobuf.Duration
+	95,  // 44: quorum.v1.RefillReplicaRequest.timeout:type_name -> google.protobuf.Duration
+	95,  // 45: quorum.v1.AllocateProducerIdsRequest.timeout:type_name -> google.protobuf.Duration
 	2,   // 46: quorum.v1.AccessGrant.role:type_name -> quorum.v1.AccessRole
-	96,  // 47: quorum.v1.StaticToken.expire_time:type_name -> google.protobuf.Timestamp
+	97,  // 47: quorum.v1.StaticToken.expire_time:type_name -> google.protobuf.Timestamp
 	48,  // 48: quorum.v1.AlterAccessRequest.put_grants:type_name -> quorum.v1.AccessGrant
 	48,  // 49: quorum.v1.AlterAccessRequest.delete_grants:type_name -> quorum.v1.AccessGrant
 	49,  // 50: quorum.v1.AlterAccessRequest.put_tokens:type_name -> quorum.v1.StaticToken
 	50,  // 51: quorum.v1.AlterAccessRequest.put_quotas:type_name -> quorum.v1.PrincipalQuota
 	51,  // 52: quorum.v1.AlterAccessRequest.put_topic_quotas:type_name -> quorum.v1.TopicQuota
-	94,  // 53: quorum.v1.AlterAccessRequest.timeout:type_name -> google.protobuf.Duration
+	95,  // 53: quorum.v1.AlterAccessRequest.timeout:type_name -> google.protobuf.Duration
 	48,  // 54: quorum.v1.DescribeAccessResponse.grants:type_name -> quorum.v1.AccessGrant
 	49,  // 55: quorum.v1.DescribeAccessResponse.tokens:type_name -> quorum.v1.StaticToken
 	50,  // 56: quorum.v1.DescribeAccessResponse.quotas:type_name -> quorum.v1.PrincipalQuota
 	51,  // 57: quorum.v1.DescribeAccessResponse.topic_quotas:type_name -> quorum.v1.TopicQuota
 	48,  // 58: quorum.v1.DescribeCallerResponse.grants:type_name -> quorum.v1.AccessGrant
 	50,  // 59: quorum.v1.DescribeCallerResponse.quota:type_name -> quorum.v1.PrincipalQuota
-	96,  // 60: quorum.v1.DescribeCallerResponse.token_expire_time:type_name -> google.protobuf.Timestamp
-	96,  // 61: quorum.v1.DescribeCallerResponse.certificate_expire_time:type_name -> google.protobuf.Timestamp
-	96,  // 62: quorum.v1.DescribeCallerResponse.certificate_start_time:type_name -> google.protobuf.Timestamp
-	96,  // 63: quorum.v1.DescribeCallerResponse.due_certificate_expire_time:type_name -> google.protobuf.Timestamp
-	96,  // 64: quorum.v1.DescribeNodeResponse.time:type_name -> google.protobuf.Timestamp
-	96,  // 65: quorum.v1.DescribeNodeResponse.start_time:type_name -> google.protobuf.Timestamp
-	89,  // 66: quorum.v1.DescribeNodeResponse.disk:type_name -> quorum.v1.DescribeNodeResponse.Disk
+	97,  // 60: quorum.v1.DescribeCallerResponse.token_expire_time:type_name -> google.protobuf.Timestamp
+	97,  // 61: quorum.v1.DescribeCallerResponse.certificate_expire_time:type_name -> google.protobuf.Timestamp
+	97,  // 62: quorum.v1.DescribeCallerResponse.certificate_start_time:type_name -> google.protobuf.Timestamp
+	97,  // 63: quorum.v1.DescribeCallerResponse.due_certificate_expire_time:type_name -> google.protobuf.Timestamp
+	97,  // 64: quorum.v1.DescribeNodeResponse.time:type_name -> google.protobuf.Timestamp
+	97,  // 65: quorum.v1.DescribeNodeResponse.start_time:type_name -> google.protobuf.Timestamp
+	90,  // 66: quorum.v1.DescribeNodeResponse.disk:type_name -> quorum.v1.DescribeNodeResponse.Disk
 	59,  // 67: quorum.v1.DescribeNodeResponse.append_times:type_name -> quorum.v1.DurationHistogram
-	90,  // 68: quorum.v1.DescribeNodeResponse.peers:type_name -> quorum.v1.DescribeNodeResponse.Peer
-	91,  // 69: quorum.v1.DescribeNodeResponse.certificates:type_name -> quorum.v1.DescribeNodeResponse.Certificate
-	92,  // 70: quorum.v1.DescribeNodeResponse.details:type_name -> quorum.v1.DescribeNodeResponse.Details
-	97,  // 71: quorum.v1.DescribeNodeResponse.refused_by:type_name -> quorum.v1.ReplicaKey
-	88,  // 72: quorum.v1.DescribeNodeResponse.key_tables:type_name -> quorum.v1.DescribeNodeResponse.KeyTables
-	7,   // 73: quorum.v1.SetStopNoticeRequest.stage:type_name -> quorum.v1.SetStopNoticeRequest.Stage
-	0,   // 74: quorum.v1.TopicDescription.Partition.state:type_name -> quorum.v1.PartitionState
-	8,   // 75: quorum.v1.TopicDescription.Partition.replicas:type_name -> quorum.v1.ReplicaName
-	68,  // 76: quorum.v1.TrimTopicRequest.Topic.partitions:type_name -> quorum.v1.TrimTopicRequest.Partition
-	70,  // 77: quorum.v1.TrimTopicResponse.Topic.partitions:type_name -> quorum.v1.TrimTopicResponse.Partition
-	98,  // 78: quorum.v1.TrimTopicResponse.Partition.error:type_name -> google.rpc.Status
-	3,   // 79: quorum.v1.TopicKeyUsage.Limit.kind:type_name -> quorum.v1.TopicKeyUsage.LimitKind
-	98,  // 80: quorum.v1.DescribeQuorumResponse.Topic.error:type_name -> google.rpc.Status
-	75,  // 81: quorum.v1.DescribeQuorumResponse.Topic.partitions:type_name -> quorum.v1.DescribeQuorumResponse.Partition
-	98,  // 82: quorum.v1.DescribeQuorumResponse.Partition.error:type_name -> google.rpc.Status
-	77,  // 83: quorum.v1.DescribeQuorumResponse.Partition.current_voters:type_name -> quorum.v1.DescribeQuorumResponse.ReplicaState
-	77,  // 84: quorum.v1.DescribeQuorumResponse.Partition.observers:type_name -> quorum.v1.DescribeQuorumResponse.ReplicaState
-	8,   // 85: quorum.v1.DescribeQuorumResponse.Partition.committed_voters:type_name -> quorum.v1.ReplicaName
-	78,  // 86: quorum.v1.DescribeQuorumResponse.Partition.pending_change:type_name -> quorum.v1.DescribeQuorumResponse.PendingChange
-	8,   // 87: quorum.v1.DescribeQuorumResponse.Partition.target_replicas:type_name -> quorum.v1.ReplicaName
-	99,  // 88: quorum.v1.DescribeQuorumResponse.Partition.image:type_name -> quorum.v1.ImageId
-	76,  // 89: quorum.v1.DescribeQuorumResponse.Partition.plan_wait:type_name -> quorum.v1.DescribeQuorumResponse.PlanWait
-	1,   // 90: quorum.v1.DescribeQuorumResponse.ReplicaState.role:type_name -> quorum.v1.ReplicaRole
-	96,  // 91: quorum.v1.DescribeQuorumResponse.ReplicaState.last_fetch_time:type_name -> google.protobuf.Timestamp
-	96,  // 92: quorum.v1.DescribeQuorumResponse.ReplicaState.last_caught_up_time:type_name -> google.protobuf.Timestamp
-	94,  // 93: quorum.v1.DescribeQuorumResponse.ReplicaState.last_fetch_age:type_name -> google.protobuf.Duration
-	94,  // 94: quorum.v1.DescribeQuorumResponse.ReplicaState.last_caught_up_age:type_name -> google.protobuf.Duration
-	100, // 95: quorum.v1.DescribeQuorumResponse.ReplicaState.loading_snapshot:type_name -> quorum.v1.SnapshotId
-	101, // 96: quorum.v1.DescribeQuorumResponse.ReplicaState.soundness:type_name -> quorum.v1.Soundness
-	4,   // 97: quorum.v1.DescribeQuorumResponse.PendingChange.kind:type_name -> quorum.v1.DescribeQuorumResponse.PendingChange.Kind
-	8,   // 98: quorum.v1.DescribeQuorumResponse.PendingChange.replica:type_name -> quorum.v1.ReplicaName
-	94,  // 99: quorum.v1.DescribeQuorumResponse.PendingChange.age:type_name -> google.protobuf.Duration
-	102, // 100: quorum.v1.DescribeQuorumResponse.PendingChange.blocked:type_name -> google.rpc.ErrorInfo
-	80,  // 101: quorum.v1.AlterQuorumRequest.Topic.partitions:type_name -> quorum.v1.AlterQuorumRequest.Partition
-	8,   // 102: quorum.v1.AlterQuorumRequest.Partition.target_replicas:type_name -> quorum.v1.ReplicaName
-	82,  // 103: quorum.v1.AlterQuorumResponse.Topic.partitions:type_name -> quorum.v1.AlterQuorumResponse.Partition
-	98,  // 104: quorum.v1.AlterQuorumResponse.Partition.error:type_name -> google.rpc.Status
-	84,  // 105: quorum.v1.ElectLeaderRequest.Topic.partitions:type_name -> quorum.v1.ElectLeaderRequest.Partition
-	86,  // 106: quorum.v1.ElectLeaderResponse.Topic.partitions:type_name -> quorum.v1.ElectLeaderResponse.Partition
-	98,  // 107: quorum.v1.ElectLeaderResponse.Partition.error:type_name -> google.rpc.Status
-	103, // 108: quorum.v1.DescribeClusterResponse.Node.endpoints:type_name -> quorum.v1.Endpoint
-	23,  // 109: quorum.v1.DescribeNodeResponse.KeyTables.topics:type_name -> quorum.v1.TopicKeyUsage
-	5,   // 110: quorum.v1.DescribeNodeResponse.Disk.room:type_name -> quorum.v1.DescribeNodeResponse.Room
-	59,  // 111: quorum.v1.DescribeNodeResponse.Disk.sync_times:type_name -> quorum.v1.DurationHistogram
-	59,  // 112: quorum.v1.DescribeNodeResponse.Disk.recent_sync_times:type_name -> quorum.v1.DurationHistogram
-	94,  // 113: quorum.v1.DescribeNodeResponse.Disk.sync_outstanding:type_name -> google.protobuf.Duration
-	6,   // 114: quorum.v1.DescribeNodeResponse.Peer.large_probe:type_name -> quorum.v1.DescribeNodeResponse.LargeProbe
-	96,  // 115: quorum.v1.DescribeNodeResponse.Certificate.expire_time:type_name -> google.protobuf.Timestamp
-	96,  // 116: quorum.v1.DescribeNodeResponse.Certificate.start_time:type_name -> google.protobuf.Timestamp
-	93,  // 117: quorum.v1.DescribeNodeResponse.Details.flags:type_name -> quorum.v1.DescribeNodeResponse.Details.FlagsEntry
-	11,  // 118: quorum.v1.AdminService.CreateTopic:input_type -> quorum.v1.CreateTopicRequest
-	13,  // 119: quorum.v1.AdminService.DeleteTopic:input_type -> quorum.v1.DeleteTopicRequest
-	15,  // 120: quorum.v1.AdminService.AlterTopic:input_type -> quorum.v1.AlterTopicRequest
-	17,  // 121: quorum.v1.AdminService.TrimTopic:input_type -> quorum.v1.TrimTopicRequest
-	19,  // 122: quorum.v1.AdminService.ListTopics:input_type -> quorum.v1.ListTopicsRequest
-	21,  // 123: quorum.v1.AdminService.DescribeTopic:input_type -> quorum.v1.DescribeTopicRequest
-	24,  // 124: quorum.v1.AdminService.DescribeQuorum:input_type -> quorum.v1.DescribeQuorumRequest
-	26,  // 125: quorum.v1.AdminService.AlterQuorum:input_type -> quorum.v1.AlterQuorumRequest
-	30,  // 126: quorum.v1.AdminService.AddVoter:input_type -> quorum.v1.AddVoterRequest
-	32,  // 127: quorum.v1.AdminService.RemoveVoter:input_type -> quorum.v1.RemoveVoterRequest
-	34,  // 128: quorum.v1.AdminService.DrainNode:input_type -> quorum.v1.DrainNodeRequest
-	36,  // 129: quorum.v1.AdminService.RemoveNode:input_type -> quorum.v1.RemoveNodeRequest
-	38,  // 130: quorum.v1.AdminService.ElectLeader:input_type -> quorum.v1.ElectLeaderRequest
-	40,  // 131: quorum.v1.AdminService.DescribeCluster:input_type -> quorum.v1.DescribeClusterRequest
-	42,  // 132: quorum.v1.AdminService.UpgradeCluster:input_type -> quorum.v1.UpgradeClusterRequest
-	44,  // 133: quorum.v1.AdminService.RefillReplica:input_type -> quorum.v1.RefillReplicaRequest
-	46,  // 134: quorum.v1.AdminService.AllocateProducerIds:input_type -> quorum.v1.AllocateProducerIdsRequest
-	52,  // 135: quorum.v1.AdminService.AlterAccess:input_type -> quorum.v1.AlterAccessRequest
-	54,  // 136: quorum.v1.AdminService.DescribeAccess:input_type -> quorum.v1.DescribeAccessRequest
-	56,  // 137: quorum.v1.AdminService.DescribeCaller:input_type -> quorum.v1.DescribeCallerRequest
-	58,  // 138: quorum.v1.AdminService.DescribeNode:input_type -> quorum.v1.DescribeNodeRequest
-	61,  // 139: quorum.v1.AdminService.SetStopNotice:input_type -> quorum.v1.SetStopNoticeRequest
-	12,  // 140: quorum.v1.AdminService.CreateTopic:output_type -> quorum.v1.CreateTopicResponse
-	14,  // 141: quorum.v1.AdminService.DeleteTopic:output_type -> quorum.v1.DeleteTopicResponse
-	16,  // 142: quorum.v1.AdminService.AlterTopic:output_type -> quorum.v1.AlterTopicResponse
-	18,  // 143: quorum.v1.AdminService.TrimTopic:output_type -> quorum.v1.TrimTopicResponse
-	20,  // 144: quorum.v1.AdminService.ListTopics:output_type -> quorum.v1.ListTopicsResponse
-	22,  // 145: quorum.v1.AdminService.DescribeTopic:output_type -> quorum.v1.DescribeTopicResponse
-	25,  // 146: quorum.v1.AdminService.DescribeQuorum:output_type -> quorum.v1.DescribeQuorumResponse
-	27,  // 147: quorum.v1.AdminService.AlterQuorum:output_type -> quorum.v1.AlterQuorumResponse
-	31,  // 148: quorum.v1.AdminService.AddVoter:output_type -> quorum.v1.AddVoterResponse
-	33,  // 149: quorum.v1.AdminService.RemoveVoter:output_type -> quorum.v1.RemoveVoterResponse
-	35,  // 150: quorum.v1.AdminService.DrainNode:output_type -> quorum.v1.DrainNodeResponse
-	37,  // 151: quorum.v1.AdminService.RemoveNode:output_type -> quorum.v1.RemoveNodeResponse
-	39,  // 152: quorum.v1.AdminService.ElectLeader:output_type -> quorum.v1.ElectLeaderResponse
-	41,  // 153: quorum.v1.AdminService.DescribeCluster:output_type -> quorum.v1.DescribeClusterResponse
-	43,  // 154: quorum.v1.AdminService.UpgradeCluster:output_type -> quorum.v1.UpgradeClusterResponse
-	45,  // 155: quorum.v1.AdminService.RefillReplica:output_type -> quorum.v1.RefillReplicaResponse
-	47,  // 156: quorum.v1.AdminService.AllocateProducerIds:output_type -> quorum.v1.AllocateProducerIdsResponse
-	53,  // 157: quorum.v1.AdminService.AlterAccess:output_type -> quorum.v1.AlterAccessResponse
-	55,  // 158: quorum.v1.AdminService.DescribeAccess:output_type -> quorum.v1.DescribeAccessResponse
-	57,  // 159: quorum.v1.AdminService.DescribeCaller:output_type -> quorum.v1.DescribeCallerResponse
-	60,  // 160: quorum.v1.AdminService.DescribeNode:output_type -> quorum.v1.DescribeNodeResponse
-	62,  // 161: quorum.v1.AdminService.SetStopNotice:output_type -> quorum.v1.SetStopNoticeResponse
-	140, // [140:162] is the sub-list for method output_type
-	118, // [118:140] is the sub-list for method input_type
-	118, // [118:118] is the sub-list for extension type_name
-	118, // [118:118] is the sub-list for extension extendee
-	0,   // [0:118] is the sub-list for field type_name
+	91,  // 68: quorum.v1.DescribeNodeResponse.peers:type_name -> quorum.v1.DescribeNodeResponse.Peer
+	92,  // 69: quorum.v1.DescribeNodeResponse.certificates:type_name -> quorum.v1.DescribeNodeResponse.Certificate
+	93,  // 70: quorum.v1.DescribeNodeResponse.details:type_name -> quorum.v1.DescribeNodeResponse.Details
+	98,  // 71: quorum.v1.DescribeNodeResponse.refused_by:type_name -> quorum.v1.ReplicaKey
+	89,  // 72: quorum.v1.DescribeNodeResponse.key_tables:type_name -> quorum.v1.DescribeNodeResponse.KeyTables
+	88,  // 73: quorum.v1.DescribeNodeResponse.lost_snapshots:type_name -> quorum.v1.DescribeNodeResponse.LostSnapshot
+	7,   // 74: quorum.v1.SetStopNoticeRequest.stage:type_name -> quorum.v1.SetStopNoticeRequest.Stage
+	0,   // 75: quorum.v1.TopicDescription.Partition.state:type_name -> quorum.v1.PartitionState
+	8,   // 76: quorum.v1.TopicDescription.Partition.replicas:type_name -> quorum.v1.ReplicaName
+	68,  // 77: quorum.v1.TrimTopicRequest.Topic.partitions:type_name -> quorum.v1.TrimTopicRequest.Partition
+	70,  // 78: quorum.v1.TrimTopicResponse.Topic.partitions:type_name -> quorum.v1.TrimTopicResponse.Partition
+	99,  // 79: quorum.v1.TrimTopicResponse.Partition.error:type_name -> google.rpc.Status
+	3,   // 80: quorum.v1.TopicKeyUsage.Limit.kind:type_name -> quorum.v1.TopicKeyUsage.LimitKind
+	99,  // 81: quorum.v1.DescribeQuorumResponse.Topic.error:type_name -> google.rpc.Status
+	75,  // 82: quorum.v1.DescribeQuorumResponse.Topic.partitions:type_name -> quorum.v1.DescribeQuorumResponse.Partition
+	99,  // 83: quorum.v1.DescribeQuorumResponse.Partition.error:type_name -> google.rpc.Status
+	77,  // 84: quorum.v1.DescribeQuorumResponse.Partition.current_voters:type_name -> quorum.v1.DescribeQuorumResponse.ReplicaState
+	77,  // 85: quorum.v1.DescribeQuorumResponse.Partition.observers:type_name -> quorum.v1.DescribeQuorumResponse.ReplicaState
+	8,   // 86: quorum.v1.DescribeQuorumResponse.Partition.committed_voters:type_name -> quorum.v1.ReplicaName
+	78,  // 87: quorum.v1.DescribeQuorumResponse.Partition.pending_change:type_name -> quorum.v1.DescribeQuorumResponse.PendingChange
+	8,   // 88: quorum.v1.DescribeQuorumResponse.Partition.target_replicas:type_name -> quorum.v1.ReplicaName
+	100, // 89: quorum.v1.DescribeQuorumResponse.Partition.image:type_name -> quorum.v1.ImageId
+	76,  // 90: quorum.v1.DescribeQuorumResponse.Partition.plan_wait:type_name -> quorum.v1.DescribeQuorumResponse.PlanWait
+	1,   // 91: quorum.v1.DescribeQuorumResponse.ReplicaState.role:type_name -> quorum.v1.ReplicaRole
+	97,  // 92: quorum.v1.DescribeQuorumResponse.ReplicaState.last_fetch_time:type_name -> google.protobuf.Timestamp
+	97,  // 93: quorum.v1.DescribeQuorumResponse.ReplicaState.last_caught_up_time:type_name -> google.protobuf.Timestamp
+	95,  // 94: quorum.v1.DescribeQuorumResponse.ReplicaState.last_fetch_age:type_name -> google.protobuf.Duration
+	95,  // 95: quorum.v1.DescribeQuorumResponse.ReplicaState.last_caught_up_age:type_name -> google.protobuf.Duration
+	101, // 96: quorum.v1.DescribeQuorumResponse.ReplicaState.loading_snapshot:type_name -> quorum.v1.SnapshotId
+	102, // 97: quorum.v1.DescribeQuorumResponse.ReplicaState.soundness:type_name -> quorum.v1.Soundness
+	4,   // 98: quorum.v1.DescribeQuorumResponse.PendingChange.kind:type_name -> quorum.v1.DescribeQuorumResponse.PendingChange.Kind
+	8,   // 99: quorum.v1.DescribeQuorumResponse.PendingChange.replica:type_name -> quorum.v1.ReplicaName
+	95,  // 100: quorum.v1.DescribeQuorumResponse.PendingChange.age:type_name -> google.protobuf.Duration
+	103, // 101: quorum.v1.DescribeQuorumResponse.PendingChange.blocked:type_name -> google.rpc.ErrorInfo
+	80,  // 102: quorum.v1.AlterQuorumRequest.Topic.partitions:type_name -> quorum.v1.AlterQuorumRequest.Partition
+	8,   // 103: quorum.v1.AlterQuorumRequest.Partition.target_replicas:type_name -> quorum.v1.ReplicaName
+	82,  // 104: quorum.v1.AlterQuorumResponse.Topic.partitions:type_name -> quorum.v1.AlterQuorumResponse.Partition
+	99,  // 105: quorum.v1.AlterQuorumResponse.Partition.error:type_name -> google.rpc.Status
+	84,  // 106: quorum.v1.ElectLeaderRequest.Topic.partitions:type_name -> quorum.v1.ElectLeaderRequest.Partition
+	86,  // 107: quorum.v1.ElectLeaderResponse.Topic.partitions:type_name -> quorum.v1.ElectLeaderResponse.Partition
+	99,  // 108: quorum.v1.ElectLeaderResponse.Partition.error:type_name -> google.rpc.Status
+	104, // 109: quorum.v1.DescribeClusterResponse.Node.endpoints:type_name -> quorum.v1.Endpoint
+	23,  // 110: quorum.v1.DescribeNodeResponse.KeyTables.topics:type_name -> quorum.v1.TopicKeyUsage
+	5,   // 111: quorum.v1.DescribeNodeResponse.Disk.room:type_name -> quorum.v1.DescribeNodeResponse.Room
+	59,  // 112: quorum.v1.DescribeNodeResponse.Disk.sync_times:type_name -> quorum.v1.DurationHistogram
+	59,  // 113: quorum.v1.DescribeNodeResponse.Disk.recent_sync_times:type_name -> quorum.v1.DurationHistogram
+	95,  // 114: quorum.v1.DescribeNodeResponse.Disk.sync_outstanding:type_name -> google.protobuf.Duration
+	6,   // 115: quorum.v1.DescribeNodeResponse.Peer.large_probe:type_name -> quorum.v1.DescribeNodeResponse.LargeProbe
+	97,  // 116: quorum.v1.DescribeNodeResponse.Certificate.expire_time:type_name -> google.protobuf.Timestamp
+	97,  // 117: quorum.v1.DescribeNodeResponse.Certificate.start_time:type_name -> google.protobuf.Timestamp
+	94,  // 118: quorum.v1.DescribeNodeResponse.Details.flags:type_name -> quorum.v1.DescribeNodeResponse.Details.FlagsEntry
+	11,  // 119: quorum.v1.AdminService.CreateTopic:input_type -> quorum.v1.CreateTopicRequest
+	13,  // 120: quorum.v1.AdminService.DeleteTopic:input_type -> quorum.v1.DeleteTopicRequest
+	15,  // 121: quorum.v1.AdminService.AlterTopic:input_type -> quorum.v1.AlterTopicRequest
+	17,  // 122: quorum.v1.AdminService.TrimTopic:input_type -> quorum.v1.TrimTopicRequest
+	19,  // 123: quorum.v1.AdminService.ListTopics:input_type -> quorum.v1.ListTopicsRequest
+	21,  // 124: quorum.v1.AdminService.DescribeTopic:input_type -> quorum.v1.DescribeTopicRequest
+	24,  // 125: quorum.v1.AdminService.DescribeQuorum:input_type -> quorum.v1.DescribeQuorumRequest
+	26,  // 126: quorum.v1.AdminService.AlterQuorum:input_type -> quorum.v1.AlterQuorumRequest
+	30,  // 127: quorum.v1.AdminService.AddVoter:input_type -> quorum.v1.AddVoterRequest
+	32,  // 128: quorum.v1.AdminService.RemoveVoter:input_type -> quorum.v1.RemoveVoterRequest
+	34,  // 129: quorum.v1.AdminService.DrainNode:input_type -> quorum.v1.DrainNodeRequest
+	36,  // 130: quorum.v1.AdminService.RemoveNode:input_type -> quorum.v1.RemoveNodeRequest
+	38,  // 131: quorum.v1.AdminService.ElectLeader:input_type -> quorum.v1.ElectLeaderRequest
+	40,  // 132: quorum.v1.AdminService.DescribeCluster:input_type -> quorum.v1.DescribeClusterRequest
+	42,  // 133: quorum.v1.AdminService.UpgradeCluster:input_type -> quorum.v1.UpgradeClusterRequest
+	44,  // 134: quorum.v1.AdminService.RefillReplica:input_type -> quorum.v1.RefillReplicaRequest
+	46,  // 135: quorum.v1.AdminService.AllocateProducerIds:input_type -> quorum.v1.AllocateProducerIdsRequest
+	52,  // 136: quorum.v1.AdminService.AlterAccess:input_type -> quorum.v1.AlterAccessRequest
+	54,  // 137: quorum.v1.AdminService.DescribeAccess:input_type -> quorum.v1.DescribeAccessRequest
+	56,  // 138: quorum.v1.AdminService.DescribeCaller:input_type -> quorum.v1.DescribeCallerRequest
+	58,  // 139: quorum.v1.AdminService.DescribeNode:input_type -> quorum.v1.DescribeNodeRequest
+	61,  // 140: quorum.v1.AdminService.SetStopNotice:input_type -> quorum.v1.SetStopNoticeRequest
+	12,  // 141: quorum.v1.AdminService.CreateTopic:output_type -> quorum.v1.CreateTopicResponse
+	14,  // 142: quorum.v1.AdminService.DeleteTopic:output_type -> quorum.v1.DeleteTopicResponse
+	16,  // 143: quorum.v1.AdminService.AlterTopic:output_type -> quorum.v1.AlterTopicResponse
+	18,  // 144: quorum.v1.AdminService.TrimTopic:output_type -> quorum.v1.TrimTopicResponse
+	20,  // 145: quorum.v1.AdminService.ListTopics:output_type -> quorum.v1.ListTopicsResponse
+	22,  // 146: quorum.v1.AdminService.DescribeTopic:output_type -> quorum.v1.DescribeTopicResponse
+	25,  // 147: quorum.v1.AdminService.DescribeQuorum:output_type -> quorum.v1.DescribeQuorumResponse
+	27,  // 148: quorum.v1.AdminService.AlterQuorum:output_type -> quorum.v1.AlterQuorumResponse
+	31,  // 149: quorum.v1.AdminService.AddVoter:output_type -> quorum.v1.AddVoterResponse
+	33,  // 150: quorum.v1.AdminService.RemoveVoter:output_type -> quorum.v1.RemoveVoterResponse
+	35,  // 151: quorum.v1.AdminService.DrainNode:output_type -> quorum.v1.DrainNodeResponse
+	37,  // 152: quorum.v1.AdminService.RemoveNode:output_type -> quorum.v1.RemoveNodeResponse
+	39,  // 153: quorum.v1.AdminService.ElectLeader:output_type -> quorum.v1.ElectLeaderResponse
+	41,  // 154: quorum.v1.AdminService.DescribeCluster:output_type -> quorum.v1.DescribeClusterResponse
+	43,  // 155: quorum.v1.AdminService.UpgradeCluster:output_type -> quorum.v1.UpgradeClusterResponse
+	45,  // 156: quorum.v1.AdminService.RefillReplica:output_type -> quorum.v1.RefillReplicaResponse
+	47,  // 157: quorum.v1.AdminService.AllocateProducerIds:output_type -> quorum.v1.AllocateProducerIdsResponse
+	53,  // 158: quorum.v1.AdminService.AlterAccess:output_type -> quorum.v1.AlterAccessResponse
+	55,  // 159: quorum.v1.AdminService.DescribeAccess:output_type -> quorum.v1.DescribeAccessResponse
+	57,  // 160: quorum.v1.AdminService.DescribeCaller:output_type -> quorum.v1.DescribeCallerResponse
+	60,  // 161: quorum.v1.AdminService.DescribeNode:output_type -> quorum.v1.DescribeNodeResponse
+	62,  // 162: quorum.v1.AdminService.SetStopNotice:output_type -> quorum.v1.SetStopNoticeResponse
+	141, // [141:163] is the sub-list for method output_type
+	119, // [119:141] is the sub-list for method input_type
+	119, // [119:119] is the sub-list for extension type_name
+	119, // [119:119] is the sub-list for extension extendee
+	0,   // [0:119] is the sub-list for field type_name
 }
 
 func init() { file_quorum_v1_admin_proto_init() }
@@ -8476,15 +8577,16 @@ func file_quorum_v1_admin_proto_init() {
 	file_quorum_v1_admin_proto_msgTypes[76].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[78].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[79].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[81].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[80].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[82].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[83].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorum_v1_admin_proto_rawDesc), len(file_quorum_v1_admin_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   86,
+			NumMessages:   87,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

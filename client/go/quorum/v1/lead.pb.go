@@ -644,7 +644,7 @@ func (x *DescribeOwnersResponse) GetOwners() *Owners {
 	return nil
 }
 
-// Asks for the owners of a group, and for their changes.
+// Asks for the owners of a group, and for their changes. These come at most 20 times per second.
 type WatchOwnersRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The topic's name.

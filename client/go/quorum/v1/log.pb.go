@@ -904,16 +904,17 @@ type TailRequest struct {
 	// `stalled`. It may then lack committed records for any time.
 	StaleOk bool `protobuf:"varint,21,opt,name=stale_ok,json=staleOk,proto3" json:"stale_ok,omitempty"`
 	// True: the reader can use the offsets of records that `quorumctl restore` has brought back. Such
-	// records form the snapshot below the log. The field has no effect on other snapshots, on a topic
-	// with `cleanup.policy=compact`, or on nodes older than 0.8.0.
+	// records form the snapshot below the log. The field has no effect on other snapshots, on one with
+	// uploaded bytes, with `cleanup.policy=compact`, or on nodes older than 0.8.0. With `offset`, it
+	// also needs `topic_id`.
 	//
 	// A stream that begins with a `reset` still has that, the tokens and `snapshot_end`. But each of
 	// its messages with records also has `next_offset` and `last_epoch`.
 	//
-	// With `topic_id`, a stream from an `offset` among the restored records begins there, like one in
-	// the log: without `reset`, tokens or `snapshot_end`. Without `topic_id`, or below the first
-	// restored record, it begins with the `reset`. A `last_epoch` that does not fit the restored
-	// records gives RECORDS_LOST, as for a reader that was ahead of the backup.
+	// A stream from an `offset` among the restored records begins there, like one in the log: without
+	// `reset`, tokens or `snapshot_end`. Below the first restored record, it begins with the `reset`.
+	// A `last_epoch` that does not fit the restored records gives RECORDS_LOST, as for a reader that
+	// was ahead of the backup. Its metadata `restored_end` is the offset after those records.
 	RestoredOffsets bool `protobuf:"varint,22,opt,name=restored_offsets,json=restoredOffsets,proto3" json:"restored_offsets,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache

@@ -409,7 +409,7 @@ class DescribeQuorumResponse(_message.Message):
         partitions: _containers.RepeatedCompositeFieldContainer[DescribeQuorumResponse.Partition]
         def __init__(self, topic: _Optional[str] = ..., topic_id: _Optional[int] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., partitions: _Optional[_Iterable[_Union[DescribeQuorumResponse.Partition, _Mapping]]] = ...) -> None: ...
     class Partition(_message.Message):
-        __slots__ = ("partition", "error", "leader_id", "leader_directory_id", "leader_epoch", "high_watermark", "log_start_offset", "log_end_offset", "current_voters", "observers", "committed_voters", "pending_change", "target_replicas", "plan_version", "epoch_committed", "compaction_horizon", "stale", "image", "image_distance", "log_bytes", "alarm", "restoring", "loading", "moving", "plan_wait", "move_reason", "log_time_ms", "log_bytes_estimated", "compacted")
+        __slots__ = ("partition", "error", "leader_id", "leader_directory_id", "leader_epoch", "high_watermark", "log_start_offset", "log_end_offset", "current_voters", "observers", "committed_voters", "pending_change", "target_replicas", "plan_version", "epoch_committed", "compaction_horizon", "stale", "image", "image_distance", "log_bytes", "alarm", "restoring", "loading", "moving", "plan_wait", "move_reason", "log_time_ms", "log_bytes_estimated", "compacted", "oldest_segment_bytes")
         PARTITION_FIELD_NUMBER: _ClassVar[int]
         ERROR_FIELD_NUMBER: _ClassVar[int]
         LEADER_ID_FIELD_NUMBER: _ClassVar[int]
@@ -439,6 +439,7 @@ class DescribeQuorumResponse(_message.Message):
         LOG_TIME_MS_FIELD_NUMBER: _ClassVar[int]
         LOG_BYTES_ESTIMATED_FIELD_NUMBER: _ClassVar[int]
         COMPACTED_FIELD_NUMBER: _ClassVar[int]
+        OLDEST_SEGMENT_BYTES_FIELD_NUMBER: _ClassVar[int]
         partition: int
         error: _status_pb2.Status
         leader_id: int
@@ -468,7 +469,8 @@ class DescribeQuorumResponse(_message.Message):
         log_time_ms: int
         log_bytes_estimated: bool
         compacted: bool
-        def __init__(self, partition: _Optional[int] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., leader_id: _Optional[int] = ..., leader_directory_id: _Optional[str] = ..., leader_epoch: _Optional[int] = ..., high_watermark: _Optional[int] = ..., log_start_offset: _Optional[int] = ..., log_end_offset: _Optional[int] = ..., current_voters: _Optional[_Iterable[_Union[DescribeQuorumResponse.ReplicaState, _Mapping]]] = ..., observers: _Optional[_Iterable[_Union[DescribeQuorumResponse.ReplicaState, _Mapping]]] = ..., committed_voters: _Optional[_Iterable[_Union[ReplicaName, _Mapping]]] = ..., pending_change: _Optional[_Union[DescribeQuorumResponse.PendingChange, _Mapping]] = ..., target_replicas: _Optional[_Iterable[_Union[ReplicaName, _Mapping]]] = ..., plan_version: _Optional[int] = ..., epoch_committed: _Optional[bool] = ..., compaction_horizon: _Optional[int] = ..., stale: _Optional[bool] = ..., image: _Optional[_Union[_record_pb2.ImageId, _Mapping]] = ..., image_distance: _Optional[int] = ..., log_bytes: _Optional[int] = ..., alarm: _Optional[str] = ..., restoring: _Optional[bool] = ..., loading: _Optional[bool] = ..., moving: _Optional[bool] = ..., plan_wait: _Optional[_Union[DescribeQuorumResponse.PlanWait, _Mapping]] = ..., move_reason: _Optional[str] = ..., log_time_ms: _Optional[int] = ..., log_bytes_estimated: _Optional[bool] = ..., compacted: _Optional[bool] = ...) -> None: ...
+        oldest_segment_bytes: int
+        def __init__(self, partition: _Optional[int] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., leader_id: _Optional[int] = ..., leader_directory_id: _Optional[str] = ..., leader_epoch: _Optional[int] = ..., high_watermark: _Optional[int] = ..., log_start_offset: _Optional[int] = ..., log_end_offset: _Optional[int] = ..., current_voters: _Optional[_Iterable[_Union[DescribeQuorumResponse.ReplicaState, _Mapping]]] = ..., observers: _Optional[_Iterable[_Union[DescribeQuorumResponse.ReplicaState, _Mapping]]] = ..., committed_voters: _Optional[_Iterable[_Union[ReplicaName, _Mapping]]] = ..., pending_change: _Optional[_Union[DescribeQuorumResponse.PendingChange, _Mapping]] = ..., target_replicas: _Optional[_Iterable[_Union[ReplicaName, _Mapping]]] = ..., plan_version: _Optional[int] = ..., epoch_committed: _Optional[bool] = ..., compaction_horizon: _Optional[int] = ..., stale: _Optional[bool] = ..., image: _Optional[_Union[_record_pb2.ImageId, _Mapping]] = ..., image_distance: _Optional[int] = ..., log_bytes: _Optional[int] = ..., alarm: _Optional[str] = ..., restoring: _Optional[bool] = ..., loading: _Optional[bool] = ..., moving: _Optional[bool] = ..., plan_wait: _Optional[_Union[DescribeQuorumResponse.PlanWait, _Mapping]] = ..., move_reason: _Optional[str] = ..., log_time_ms: _Optional[int] = ..., log_bytes_estimated: _Optional[bool] = ..., compacted: _Optional[bool] = ..., oldest_segment_bytes: _Optional[int] = ...) -> None: ...
     class PlanWait(_message.Message):
         __slots__ = ("kind", "node_id", "text")
         KIND_FIELD_NUMBER: _ClassVar[int]
@@ -1066,7 +1068,7 @@ class DurationHistogram(_message.Message):
     def __init__(self, bound_seconds: _Optional[_Iterable[float]] = ..., counts: _Optional[_Iterable[int]] = ..., sum_seconds: _Optional[float] = ...) -> None: ...
 
 class DescribeNodeResponse(_message.Message):
-    __slots__ = ("cluster_id", "node_id", "directory_id", "incarnation", "software_version", "rack", "time", "start_time", "not_ready_reasons", "disk", "append_times", "appended_record_count", "appended_bytes", "open_tail_count", "replica_count", "leading_replica_count", "leaderless_replica_count", "quarantined_replica_count", "peers", "certificates", "credentials_stale", "suspected_bug_count", "details", "credential_faults", "refused_credentials", "refused_by", "key_tables", "lost_vital_file_count", "full_producer_tables")
+    __slots__ = ("cluster_id", "node_id", "directory_id", "incarnation", "software_version", "rack", "time", "start_time", "not_ready_reasons", "disk", "append_times", "appended_record_count", "appended_bytes", "open_tail_count", "replica_count", "leading_replica_count", "leaderless_replica_count", "quarantined_replica_count", "peers", "certificates", "credentials_stale", "suspected_bug_count", "details", "credential_faults", "refused_credentials", "refused_by", "key_tables", "lost_vital_file_count", "full_producer_tables", "lost_snapshots")
     class Room(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         ROOM_UNSPECIFIED: _ClassVar[DescribeNodeResponse.Room]
@@ -1087,6 +1089,15 @@ class DescribeNodeResponse(_message.Message):
     LARGE_PROBE_ANSWERED: DescribeNodeResponse.LargeProbe
     LARGE_PROBE_LOST: DescribeNodeResponse.LargeProbe
     LARGE_PROBE_NOT_CONNECTED: DescribeNodeResponse.LargeProbe
+    class LostSnapshot(_message.Message):
+        __slots__ = ("topic", "partition", "has_keys")
+        TOPIC_FIELD_NUMBER: _ClassVar[int]
+        PARTITION_FIELD_NUMBER: _ClassVar[int]
+        HAS_KEYS_FIELD_NUMBER: _ClassVar[int]
+        topic: str
+        partition: int
+        has_keys: bool
+        def __init__(self, topic: _Optional[str] = ..., partition: _Optional[int] = ..., has_keys: _Optional[bool] = ...) -> None: ...
     class KeyTables(_message.Message):
         __slots__ = ("size_bytes", "limit_bytes", "too_large_count", "topics")
         SIZE_BYTES_FIELD_NUMBER: _ClassVar[int]
@@ -1190,6 +1201,7 @@ class DescribeNodeResponse(_message.Message):
     KEY_TABLES_FIELD_NUMBER: _ClassVar[int]
     LOST_VITAL_FILE_COUNT_FIELD_NUMBER: _ClassVar[int]
     FULL_PRODUCER_TABLES_FIELD_NUMBER: _ClassVar[int]
+    LOST_SNAPSHOTS_FIELD_NUMBER: _ClassVar[int]
     cluster_id: str
     node_id: int
     directory_id: str
@@ -1219,7 +1231,8 @@ class DescribeNodeResponse(_message.Message):
     key_tables: DescribeNodeResponse.KeyTables
     lost_vital_file_count: int
     full_producer_tables: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, cluster_id: _Optional[str] = ..., node_id: _Optional[int] = ..., directory_id: _Optional[str] = ..., incarnation: _Optional[int] = ..., software_version: _Optional[str] = ..., rack: _Optional[str] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., not_ready_reasons: _Optional[_Iterable[str]] = ..., disk: _Optional[_Union[DescribeNodeResponse.Disk, _Mapping]] = ..., append_times: _Optional[_Union[DurationHistogram, _Mapping]] = ..., appended_record_count: _Optional[int] = ..., appended_bytes: _Optional[int] = ..., open_tail_count: _Optional[int] = ..., replica_count: _Optional[int] = ..., leading_replica_count: _Optional[int] = ..., leaderless_replica_count: _Optional[int] = ..., quarantined_replica_count: _Optional[int] = ..., peers: _Optional[_Iterable[_Union[DescribeNodeResponse.Peer, _Mapping]]] = ..., certificates: _Optional[_Iterable[_Union[DescribeNodeResponse.Certificate, _Mapping]]] = ..., credentials_stale: _Optional[bool] = ..., suspected_bug_count: _Optional[int] = ..., details: _Optional[_Union[DescribeNodeResponse.Details, _Mapping]] = ..., credential_faults: _Optional[_Iterable[str]] = ..., refused_credentials: _Optional[_Iterable[str]] = ..., refused_by: _Optional[_Iterable[_Union[_common_pb2.ReplicaKey, _Mapping]]] = ..., key_tables: _Optional[_Union[DescribeNodeResponse.KeyTables, _Mapping]] = ..., lost_vital_file_count: _Optional[int] = ..., full_producer_tables: _Optional[_Iterable[str]] = ...) -> None: ...
+    lost_snapshots: _containers.RepeatedCompositeFieldContainer[DescribeNodeResponse.LostSnapshot]
+    def __init__(self, cluster_id: _Optional[str] = ..., node_id: _Optional[int] = ..., directory_id: _Optional[str] = ..., incarnation: _Optional[int] = ..., software_version: _Optional[str] = ..., rack: _Optional[str] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., not_ready_reasons: _Optional[_Iterable[str]] = ..., disk: _Optional[_Union[DescribeNodeResponse.Disk, _Mapping]] = ..., append_times: _Optional[_Union[DurationHistogram, _Mapping]] = ..., appended_record_count: _Optional[int] = ..., appended_bytes: _Optional[int] = ..., open_tail_count: _Optional[int] = ..., replica_count: _Optional[int] = ..., leading_replica_count: _Optional[int] = ..., leaderless_replica_count: _Optional[int] = ..., quarantined_replica_count: _Optional[int] = ..., peers: _Optional[_Iterable[_Union[DescribeNodeResponse.Peer, _Mapping]]] = ..., certificates: _Optional[_Iterable[_Union[DescribeNodeResponse.Certificate, _Mapping]]] = ..., credentials_stale: _Optional[bool] = ..., suspected_bug_count: _Optional[int] = ..., details: _Optional[_Union[DescribeNodeResponse.Details, _Mapping]] = ..., credential_faults: _Optional[_Iterable[str]] = ..., refused_credentials: _Optional[_Iterable[str]] = ..., refused_by: _Optional[_Iterable[_Union[_common_pb2.ReplicaKey, _Mapping]]] = ..., key_tables: _Optional[_Union[DescribeNodeResponse.KeyTables, _Mapping]] = ..., lost_vital_file_count: _Optional[int] = ..., full_producer_tables: _Optional[_Iterable[str]] = ..., lost_snapshots: _Optional[_Iterable[_Union[DescribeNodeResponse.LostSnapshot, _Mapping]]] = ...) -> None: ...
 
 class SetStopNoticeRequest(_message.Message):
     __slots__ = ("node_id", "stage")
