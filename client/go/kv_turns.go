@@ -129,7 +129,11 @@ func (t *lockTurn) standBack() {
 		}
 	}
 	if yield > 0 {
-		sleep(t.queueing, yield)
+		// A rival's turn may end within the pause, and the next attempt would then not notice it.
+		pause, end := context.WithCancel(t.queueing)
+		defer end()
+		defer time.AfterFunc(yield, end).Stop()
+		t.contended = t.awaitKey(pause, true) == nil
 	}
 }
 
@@ -161,7 +165,13 @@ func (t *lockTurn) awaitChance(waiting context.Context) *Error {
 	if t.called, t.contended = false, true; t.queued {
 		t.awaitCall()
 	} else if t.reachFront(waiting) {
-		return t.awaitAbsence(waiting)
+		if failure := t.awaitKey(waiting, false); failure != nil {
+			return failure
+		}
+		// The attempt follows even if the key is taken again during the pause, because a refused one
+		// renews the place that callers without a `turn` share.
+		sleep(waiting, rand.N(lockJitterMax))
+		return nil
 	}
 	if waiting.Err() != nil {
 		return interrupted(waiting, nil)
@@ -214,18 +224,16 @@ func (t *lockTurn) ask(w *routeOptions) *Error {
 	return failure
 }
 
-// awaitAbsence returns even if the key is taken again during the pause, because a refused attempt
-// renews the place that callers without a `turn` share.
-func (t *lockTurn) awaitAbsence(ctx context.Context) *Error {
+// awaitKey returns nil once the key is taken, or once it is absent.
+func (t *lockTurn) awaitKey(ctx context.Context, taken bool) *Error {
 	for changes, err := range t.kv.WatchKey(ctx, t.name.key) {
 		if failure, failed := errors.AsType[*Error](err); failed {
 			return failure
 		}
-		if _, taken := changes.Rows[t.name.key]; !taken {
+		if _, found := changes.Rows[t.name.key]; found == taken {
 			break
 		}
 	}
-	sleep(ctx, rand.N(lockJitterMax))
 	return nil
 }
 

@@ -207,13 +207,18 @@ func TestClientsShareALockEvenly(t *testing.T) {
 }
 
 func TestClientsShareALockAtOlderNodes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		store := newLockStore(false)
-		callers := []*KV{store.connect(t, farLink), store.connect(t, nearLink)}
-		if counts := takeTurns(t, callers, 100, 200*time.Millisecond); slices.Min(counts) < 30 {
-			t.Errorf("got %v", counts)
-		}
-	})
+	// A short turn fits into its rival's pause.
+	for link, hold := range map[time.Duration]time.Duration{
+		farLink: lockYieldTime, 2 * nearLink: lockYieldTime / 4,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			store := newLockStore(false)
+			callers := []*KV{store.connect(t, link), store.connect(t, nearLink)}
+			if counts := takeTurns(t, callers, 200, hold); slices.Min(counts) < 60 {
+				t.Errorf("got %v", counts)
+			}
+		})
+	}
 }
 
 func TestALoneLoopNeverWaits(t *testing.T) {
@@ -325,7 +330,10 @@ func TestAClientDoesWithoutTheQueueForAMinute(t *testing.T) {
 			// Only a contended turn is followed by a pause.
 			for _, pause := range []time.Duration{lockYieldTime, 0} {
 				began := time.Now()
-				acquire(lockAside(t, kv, nil), plain)
+				if done = lockAside(t, kv, nil); pause > 0 {
+					step(t, calls, "WatchRequest", "synced: true")
+				}
+				acquire(done, plain)
 				expectEqual(t, time.Since(began), pause)
 			}
 			time.Sleep(noQueueTime)
