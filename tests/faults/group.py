@@ -104,6 +104,12 @@ class Group:
         self.wait("all have joined again", lambda: self.partitions == sum(
             len(one.partitions) for one in self.described().values() if not one.disconnected))
 
+    def await_grants(self, count: int) -> None:
+        """Waits until each node knows so many ACL entries for topics."""
+        for node in self.cluster.healthy():
+            self.wait(f"node {node} has the grants", lambda: count == sum(
+                bool(one.topic) for one in self.ask("Admin", "DescribeAccess", node).grants))
+
     def progress(self, *partitions: int) -> None:
         """Waits until each partition gets another count, from its newest owner."""
         before = {one: len(self.counts(one)) for one in partitions or range(self.partitions)}
@@ -172,6 +178,10 @@ class Group:
                  replicas=min(replicas, len(self.cluster.addresses)))
         for node in self.cluster.healthy():
             self.ask("Admin", "DescribeTopic", node, name=self.topic)
+
+    def grow(self, partitions: int) -> None:
+        self.ask("Admin", "AlterTopic", name=self.topic, partitions=partitions)
+        self.partitions = partitions
 
     def place(self, partition: int, *nodes: int) -> None:
         """Makes these nodes the voters of the partition, and the first one its leader."""

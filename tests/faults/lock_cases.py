@@ -22,6 +22,7 @@ LOCK = f"lock job {LONG_TTL_MS}"
 ABSENT = "done ok - -\n"
 HOLD_SECONDS = 0.2
 PRODUCERS_MAX = 10_000
+WAITERS = "quorum_lock_waiters"
 
 
 def _take_turns(group: Group, drivers: Sequence[Driver], each: int,
@@ -58,6 +59,31 @@ def _acquires(method: str, request: bytes) -> bool:
     from quorum.v1.key_pb2 import TxnRequest
 
     return method == "Txn" and TxnRequest.FromString(request).conditions[0].if_absent
+
+
+def _await_waiters(group: Group, count: int) -> None:
+    group.wait(f"the leader has {count} waiters",
+               lambda: group.cluster.metric(group.leader(0), WAITERS) == count)
+
+
+@case()
+def lock_absent_waiters(scene: Scene) -> None:
+    """The first waiter is frozen, and the second is dead. Neither keeps the lock from the third."""
+    group = scene.group(1, LEASES, scene.cluster(1))
+    holder, frozen, dead, last = (group.start("kv", name) for name in "abcd")
+    for count, driver in enumerate(group.drivers):
+        driver.tell(f"lock job {10 * LONG_TTL_MS}")
+        group.wait("the lock is held", lambda: holder.said("locked"))
+        _await_waiters(group, count)
+    frozen.freeze()
+    dead.kill()
+    holder.tell("unlock")
+    group.wait("the third waiter has the lock", lambda: last.said("locked"))
+    frozen.thaw()
+    _await_waiters(group, 1)
+    scene.assertEqual(frozen.said("locked"), [])
+    last.tell("unlock")
+    group.wait("the thawed waiter has the lock", lambda: frozen.said("locked"))
 
 
 @case()

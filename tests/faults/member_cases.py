@@ -1,6 +1,7 @@
 """Cases in which members come, go and fail, or in which the user's code fails."""
 
 import functools
+import re
 import time
 
 from drivers import Driver
@@ -221,6 +222,27 @@ def error_ends_the_member(scene: Scene) -> None:
     a.must_run = False
     group.put(1, {b"poison": b"x"})
     scene.assertRegex(a.exit(), "^error .*poison")
+
+
+@case(["go", "java", "python"])
+def refused_send(scene: Scene) -> None:
+    """Nobody awaits the send, so the library must log its refusal. If that ends the shard, the next
+    grant must wait, because it would fail in the same way."""
+    # Java's shards cannot stop at a failure.
+    for options in [[]] if "java" in scene.programs else [[], ["stop-at-failure"]]:
+        group = scene.group(1)
+        a = group.join("a", "oversized", *options)
+        a.tell("count")
+        group.wait("the refusal is logged", lambda: re.search(
+            f"{group.topic}.*(?i:too.large)|(?i:too.large).*{group.topic}", a.errors()))
+        if options:
+            # A busy machine can only lower this count.
+            before, began = len(a.grants()), time.monotonic()
+            time.sleep(5)
+            scene.assertLess(len(a.grants()) - before, 3 * (time.monotonic() - began))
+            group.wait("the shard starts again", lambda: a.grants()[1:])
+            scene.assertEqual(group.counts(0), [], "a record has followed the refused one")
+        a.leave()
 
 
 @case(["go"])

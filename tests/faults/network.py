@@ -63,9 +63,13 @@ class TlsCluster(Cluster, SecureCluster):
         self.cluster_id = cluster_id
         SecureCluster.__init__(self, quorumd, folder, nodes)
         self.quorumctl = quorumctl
+        # The TLS directory of new drivers.
+        self.driver_dir = self.admin_dir
+
+    @property
+    def driver_prefix(self) -> list[str]:
         files = {"CA": "ca.crt", "CERT": "tls.crt", "KEY": "tls.key"}
-        self.driver_prefix = [
-            "env", *(f"DRIVER_{name}={self.admin_dir}/{file}" for name, file in files.items())]
+        return ["env", *(f"DRIVER_{name}={self.driver_dir}/{file}" for name, file in files.items())]
 
     def bootstrap(self, *nodes: int) -> str:
         return ",".join(self.addresses[node] for node in nodes or self.addresses)

@@ -15,6 +15,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "integration/harness"))
 
 import builds  # noqa: E402
+import consume_cases  # noqa: E402, F401
 import generated_stubs  # noqa: E402
 import key_cases  # noqa: E402, F401
 import key_service_cases  # noqa: E402, F401
