@@ -1,6 +1,179 @@
-"""The driver of the fault suite for the Python library. README.md describes its protocol.
+"""The driver of the fault suite for the Python library, and the protocol of all four drivers.
 
 usage: driver.py ROLE NODES TOPIC NAME [OPTION...]
+
+`NODES` is the bootstrap list. An option is `word` or `word=NUMBER`. The driver uses the library's
+defaults, except where an option says otherwise, and it never retries by itself. It reads commands
+from its input, one a line. It writes each output line whole, and flushes it. The library's log,
+with its retries, goes to the standard error.
+
+At the end of its input, the driver stops in the library's normal way. Its last line is one of
+these, and its exit code is then 0:
+  exit ok               The role has stopped because the input has ended.
+  exit replaced         A newer member has the same id.
+  exit error TEXT       The library has returned an error, also from connecting. `TEXT` is one line,
+                        and has the reason, such as `TOPIC_REPLACED`.
+
+Options of every role:
+  direct                Use only the bootstrap addresses.
+  tls                   Use mTLS, with the PEM files that the variables `DRIVER_CA`, `DRIVER_CERT`
+                        and `DRIVER_KEY` name.
+  partitions=N          The topic has N partitions. The default is 1. Only `produce` and `tail-many`
+                        need it.
+
+== member
+The driver joins the group `lead` with the id `NAME` and the address `at-NAME`. At the end of its
+input it leaves. Each function does this:
+
+1. It prints `own P TOKEN ROWS N`. The table has `ROWS` keys. `N` is the number at the start of the
+   value of the key `n`, or 0.
+2. It waits for the command `count`, which holds for all present and later functions.
+3. It makes a *step* every 50 ms until its shard ends. A step reads `N` from the table again, and
+   puts `N+1 TOKEN` at the key `n`. If the table has the key `poison`, the step instead fails with
+   an error whose text contains `poison`.
+4. If a put fails, it prints `failed P TOKEN TEXT`. After a failed step, the function returns that
+   error to the library.
+5. It prints `end P TOKEN` just before it returns, for any reason.
+
+Options:
+  deadline=MS           Each put has this deadline. After a failed put, the function prints `failed`
+                        and goes on with the next step.
+  last-word             No pause between steps. After its shard has ended, the function makes one
+                        more, and prints `last P TOKEN ok` or `... failed`.
+  restart, leave-stuck  Set the options *restart on error* and *leave on hang* of the contract.
+  hang                  After `own`, the function ignores its shard and blocks until the command
+                        `return`. Later functions do not block.
+  changes               No steps. The function prints `seen P VALUE` for each new value of the key
+                        `job`, from its start on. It must not poll.
+  panic                 The table's change callback panics with the text `a bug` at the key `panic`.
+                        Go only: Python's shard has no callback.
+  oversized             Each step first sends 2 MiB at the key `big`, and never looks at the
+                        outcome. Not in C++.
+  stop-at-failure       The shards stop at their first failed append. Go only: Python's always do,
+                        and Java's function flushes after that send instead.
+  cancelled-child       The function awaits a task that was cancelled. Python only.
+
+== produce
+The driver has one producer without a name. After the command `count`, it appends the values `NAME
+I` for I = 1, 2, ..., without a key, to partition I mod N. It waits for each outcome, prints it, and
+pauses for 10 ms.
+
+Lines:
+  acked I P OFFSET      The append is committed at this offset.
+  refused I TEXT        The append is not in the log, and never will be.
+  unknown I TEXT        The outcome is unknown.
+
+Options:
+  pad=BYTES             Each value ends with a space and this many `x`.
+  window=N              No pause. One thread sends the values in their order, whenever fewer than N
+                        have no outcome. Outcomes may be printed in any order. At the end of its
+                        input, the driver sends no more, and prints all outcomes. Not in C++.
+  batch-bytes=N         The producer's limit for the bytes of a batch. Not in C++.
+
+== consume
+The driver calls Consume on the topic, with the group `TOPIC-group` and the member id `NAME`. At the
+end of its input it stops the call. The error callback prints `failed P TEXT`. The handler does this
+with each batch:
+
+1. It prints `batch P TOKEN OFFSET...`, with the offset of each entry.
+2. If a value is `poison`, it fails with an error whose text contains `poison`.
+3. If a value is `hang`, it waits for the command `return`, which holds for all present and later
+   batches. Then it waits for `pause=MS`.
+4. It prints `handled P TOKEN`, and succeeds. But if the library ends one of those waits, it prints
+   `cancelled P TOKEN`, and fails.
+
+Options:
+  batch=N               A batch has at most N records.
+  latest, since=MS      Where no position is stored, start at the end, or at this Unix time, which
+                        needs 64 bits.
+  until-end             Set that option. When the call returns, the driver prints its `exit` line
+                        and ends, without waiting for its input.
+
+== tail and tail-many
+`tail` follows partition 0 from its earliest record. `tail-many` follows all N partitions over one
+stream. Both print `record P OFFSET VALUE` for each record.
+
+Options:
+  panic                 The body of the loop panics, or raises, with the text `a bug` at the first
+                        record. Go and Python only.
+
+== table
+The driver opens the table of partition 0. It takes one consistent view of the table every `poll=MS`
+(default 50), in C++ at each change. It prints `rows A B` for the first view and for each view that
+differs. `A` and `B` are the values of the keys `a` and `b`, or `-`. After each command `sync`, it
+calls the table's sync, takes a view, and prints `synced A B`. A table that has failed is an `exit
+error`.
+
+== owners
+The driver watches the owners of the group `lead`. It prints `owners MEMBERS UNOWNED` for each
+answer, with the number of members and the number of partitions without an owner.
+
+== keys
+The driver has one producer without a name. It obeys one command at a time, and answers each with
+one line. The library chooses the partition. Keys and values are single words, and the value `-`
+stands for an absent key.
+
+Commands:
+  get KEY, stale KEY    a linearizable get, or one that allows a stale read; the driver keeps the
+                        last state that it got
+  put KEY VALUE         a put, or a delete for `-`
+  cas VALUE             a compare-and-set with the kept state, which deletes for `-`
+
+Lines:
+  done ok VALUE         The get has returned this value.
+  done ok               The write is committed.
+  done conflict         The library has reported a conflict.
+  done refused TEXT     The write was refused for another reason, or the get has failed.
+  done unknown TEXT     The outcome of the write is unknown.
+
+== kv
+The driver has one `KV` of the topic. It obeys one command at a time, and answers each with one
+`done` line. Each call has a deadline of 30 s, except a watch and the wait for a lock. Keys, values
+and versions are single words.
+
+Commands:
+  get KEY               Get. Success: `done ok VALUE VERSION`, or `done ok - -` for an absent key
+  put KEY VALUE         Put, or Delete for the value `-`. Success: `done ok`
+  cas KEY VALUE VERSION Put if the key has this version, or for the version `-` if it is absent.
+                        Success: `done ok`
+  lease KEY VALUE MS    Put with this TTL. Success: `done ok`
+  echo KEY VALUE        Put. Success: `done ok` and the value of the returned entry
+  try KEY MS            `lock`, with the default TTL and this limit for the wait. Success: as for
+                        `lock`
+  cancel KEY MS         Lock with a TTL of 1 h and an empty function, cancelled after this time.
+                        Success: any `done` line
+  history KEY           History, on the library's stub and with its usual retries. Success: `done ok
+                        VALUE...` in the library's order, with `-` for a deletion
+  list PREFIX           List. Success: `done ok KEY=VALUE...`, sorted by key
+
+A failure is `done conflict`, `done refused TEXT` or `done unknown TEXT`, as in `keys`. A failed
+read counts as refused. Three commands last longer:
+
+* `start put KEY VALUE` and `start cas KEY VALUE -` run beside later commands. They answer with
+  `ended KEY` instead of `done`.
+* `watch PREFIX` is the driver's last command, and has no `done` line. For each step of Watch it
+  prints `map KEY=VALUE...`, the whole map sorted by key. The end of the input ends it with `exit
+  ok`, and an error with `exit error TEXT`.
+* `lock KEY MS` calls Lock with this TTL and the holder `NAME`, and waits for the lock. The function
+  prints `locked TOKEN`, with the token as in `member`. It then reads the commands below. When Lock
+  returns, the driver prints `done ok`, `done lost` or one of the failures.
+
+Commands in the function:
+  fenced KEY VALUE      One put with the lock's Txn. It prints `fenced ok`, or `fenced failed TEXT`
+                        after any error.
+  held                  It prints `held true` or `held false`.
+  await-loss            The function waits until the library tells it to stop, and returns.
+  unlock, or the end of the input The function returns.
+
+If the library cancels the function while it waits for a command, it may return at once. So the
+driver ignores these four commands outside a function.
+
+== machine
+Go only. The driver runs a machine with a state of `state=BYTES` on partition 0. It proposes like
+`produce`, and prints `applied I COUNT` or `no-result I` for a success. The command `burst` makes
+`burst=N` proposals, and then prints `burst I`. The command `sync` prints `synced COUNT CHECKSUM`.
+With `hang`, an upload prints `uploading POSITION` after its first piece, and blocks until the
+command `return`.
 """
 
 import asyncio

@@ -1,4 +1,4 @@
-"""A running driver, and the lines that it has printed. README.md describes the protocol."""
+"""A running driver, and the lines that it has printed. driver.py describes the protocol."""
 
 import contextlib
 import queue
