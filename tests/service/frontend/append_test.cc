@@ -386,16 +386,5 @@ TEST_F(AppendTest, EachEntryOfABatchHasItsOwnOutcome) {
                         v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION));
 }
 
-// --- producer stamps and expected offsets
-
-shard::AppendResult RefusedFor(shard::AppendRefusal refusal) {
-  shard::AppendResult result;
-  result.refusal = refusal;
-  result.producer_epoch = 9;
-  result.expected_sequence = 41;
-  result.committed_end = Offset(77);
-  return result;
-}
-
 }  // namespace
 }  // namespace quorum::transport

@@ -20,6 +20,15 @@
 namespace quorum::transport {
 namespace {
 
+shard::AppendResult RefusedFor(shard::AppendRefusal refusal) {
+  shard::AppendResult result;
+  result.refusal = refusal;
+  result.producer_epoch = 9;
+  result.expected_sequence = 41;
+  result.committed_end = Offset(77);
+  return result;
+}
+
 TEST_F(AppendTest, TheStampAndTheExpectedOffsetReachTheShard) {
   OnAppend(&one_, [](const shard::AppendCall& call) {
     EXPECT_EQ(call.draft.producer, (ProducerStamp{7, 1, 40}));
