@@ -55,10 +55,14 @@ class PreparingFileSystem : public rocksdb::FileSystemWrapper {
                                     rocksdb::IODebugContext* debug) override {
     const absl::string_view name = absl::string_view(path).substr(path.rfind('/') + 1);
     const bool is_wal = absl::EndsWith(name, ".log");
+    const bool is_manifest = absl::StartsWith(name, "MANIFEST-");
+    if (is_manifest && written_->is_sealed()) {
+      return rocksdb::IOStatus::IOError(path, "would name tables that the folder lacks");
+    }
     rocksdb::FileOptions chosen = options;
     if (is_wal) chosen.fallocate_with_keep_size = false;
     rocksdb::IOStatus status = target()->NewWritableFile(path, chosen, file, debug);
-    if (status.ok() && absl::StartsWith(name, "MANIFEST-")) written_->NoteNewManifest(path);
+    if (status.ok() && is_manifest) written_->NoteNewManifest(path);
     if (!status.ok() || !is_wal) return status;
     written_->NoteNewWal(path);
     *file = std::make_unique<PreparedWal>(std::move(*file), step_bytes_, path, written_);

@@ -89,6 +89,7 @@ class RocksDatabase : public Database {
   rocksdb::DB* db() const { return db_.get(); }
   BackgroundPace& pace() const { return *pace_; }
   const WrittenFiles& written_files() const { return written_files_; }
+  WrittenFiles& written_files() { return written_files_; }
   // The parts of the log files that were read. The files must be cut to them before the database at
   // this path is opened for writing. Empty if the database is open for writing.
   const WholeSizes& whole_sizes() const { return whole_sizes_; }

@@ -191,15 +191,19 @@ std::vector<std::string> RocksStore::GuardVitalFiles() {
 }
 
 // RocksDB writes a new manifest when it closes with another one on the disk. So a flush just before
-// turns a copy of the database into the real one.
+// turns a copy of the database into the real one. A copy that lacks a table keeps its own manifest,
+// because it would not open with the new one.
 void RocksStore::SaveBeforeClose() {
   const bool is_copy = database_->written_files().manifest().IsDisplaced() &&
                        access((DatabasePath(directory_) + "/CURRENT").c_str(), F_OK) == 0;
-  if (is_copy) {
-    (void)ReplaceWal();
-  } else {
+  if (!is_copy) {
     (void)GuardVitalFiles();
+    return;
   }
+  const std::vector<std::string> lost = vital_files_->FindLost();
+  const auto is_table = [](const std::string& path) { return absl::EndsWith(path, ".sst"); };
+  if (std::any_of(lost.begin(), lost.end(), is_table)) return database_->written_files().Seal();
+  (void)ReplaceWal();
 }
 
 // The memtables have all that the WAL had, and a flush begins a new WAL.

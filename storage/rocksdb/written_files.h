@@ -6,6 +6,7 @@
 
 #pragma once
 
+#include <atomic>
 #include <string>
 
 #include "absl/base/thread_annotations.h"
@@ -32,6 +33,9 @@ class WrittenFiles {
   void NoteNewManifest(const std::string& path);
   // CURRENT names the new manifest now.
   void NoteInstalled();
+  // From now on, RocksDB cannot create a manifest.
+  void Seal() { is_sealed_ = true; }
+  bool is_sealed() const { return is_sealed_; }
 
   // The newest WAL.
   File wal() const;
@@ -41,6 +45,7 @@ class WrittenFiles {
   File next_manifest() const;
 
  private:
+  std::atomic<bool> is_sealed_ = false;
   mutable Mutex mutex_;
   File wal_ ABSL_GUARDED_BY(mutex_);
   File manifest_ ABSL_GUARDED_BY(mutex_);

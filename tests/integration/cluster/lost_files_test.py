@@ -189,6 +189,9 @@ class OnlyNodeTest(EveryKind, LostFilesCase):
         self.assertNotEqual(self.ctl("put cfg late v --timeout=5s", None).returncode, 0)
         self.cluster.await_page(1, "readyz", 503, "a copy does not")
         self.cluster.kill(1)
+        self.assert_the_directory_has_all_keys()
+
+    def assert_the_directory_has_all_keys(self):
         subprocess.run([QUORUMD, "dump", "backup", f"--data-dir={self.root}/data1", "--topic=cfg",
                         f"--to={self.root}/backup"], check=True, capture_output=True)
         self.assert_restore_has_all_keys()
@@ -204,6 +207,21 @@ class OnlyNodeTest(EveryKind, LostFilesCase):
         self.assertEqual(self.cluster.terminate(1), 0)
         self.cluster.start()
         self.assert_writes_survive_a_crash()
+
+    def test_a_graceful_stop_leaves_a_copy_from_before_a_flush_readable(self):
+        database = self.root / "data1/db"
+        older = shutil.copytree(database, self.root / "older")
+        # The node answers the loss of its WAL with a flush.
+        tables = set(database.glob("*.sst"))
+        for wal in database.glob("*.log"):
+            wal.unlink()
+        wait_until("a new table", lambda: set(database.glob("*.sst")) - tables)
+        self.copy_away(database)
+        older.rename(database)
+        current = (database / "CURRENT").read_text()
+        self.assertEqual(self.cluster.terminate(1), 0)
+        self.assertEqual((database / "CURRENT").read_text(), current)
+        self.assert_the_directory_has_all_keys()
 
     def test_a_directory_that_was_replaced_by_a_link_to_its_copy_survives_a_crash(self):
         directory = self.root / "data1"
