@@ -61,6 +61,8 @@ class TxnFlow final : public RoutedCall {
     return request().conditions().empty() ? StampSlots::kPlain : StampSlots::kConditional;
   }
 
+  bool IsRenewal() const { return slot_.has_value() && slot_->kind == StampSlots::kRenewal; }
+
   // Returns false if the write waits for a slot instead.
   bool BeginAttempt() {
     // No earlier attempt can commit, so none lies below this position.
@@ -210,9 +212,9 @@ class TxnFlow final : public RoutedCall {
     } else if (has_unknown_ && (HasReason(error, v1::ERROR_REASON_THROTTLED) ||
                                 HasReason(error, v1::ERROR_REASON_REQUEST_TIMED_OUT))) {
       result = AttemptResult::kUnknown;
-    } else if (has_queued_ && HasReason(error, v1::ERROR_REASON_THROTTLED)) {
-      // Freed writes have filled the leader. This one would have succeeded in the queue, so it
-      // returns there, or backs off if it has a slot.
+    } else if ((has_queued_ || IsRenewal()) && HasReason(error, v1::ERROR_REASON_THROTTLED)) {
+      // Freed writes have filled the leader. This one would have succeeded in the queue or in the
+      // reserve, so it returns to the queue, or backs off if it has a slot.
       was_throttled_ = true;
       result = AttemptResult::kElsewhere;
     }

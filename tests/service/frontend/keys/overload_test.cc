@@ -73,6 +73,22 @@ TEST(OverloadTest, ABurstBeyondTheLimitOfTheLeaderSucceeds) {
   EXPECT_GT(cluster.stats(node).unstamped_writes, 0u);
 }
 
+TEST(OverloadTest, RenewalsSucceedWhileFreedWritesFillTheLeader) {
+  KeyCluster cluster(WithFewSlots());
+  const int node = cluster.Beside(cluster.Create("cfg", /*leases=*/true));
+  for (int id = 1; id <= 3; ++id) cluster.node(id).SlowDisk(milliseconds(400));
+  SentPuts puts;
+  SentPuts renewals;
+  while (puts.size() < 600) SendNextPut(cluster, node, "cfg", seconds(30), &puts);
+  while (renewals.size() < 4) {
+    cluster.RunFor(milliseconds(1'000));
+    renewals.push_back(cluster.Send<v1::PutResponse>(node, PutOf("cfg", "lease/", "v", 30)));
+    for (int i = 0; i < 300; ++i) SendNextPut(cluster, node, "cfg", seconds(30), &puts);
+  }
+  EXPECT_EQ(CountSuccesses(cluster, renewals), renewals.size());
+  EXPECT_GT(CountSuccesses(cluster, puts), 0u);
+}
+
 TEST(OverloadTest, ABurstKeepsItsStampsIfItsLeaderDiesAfterTheFirstAnswer) {
   KeyCluster cluster;
   const PartitionId id = cluster.Create("cfg");
