@@ -83,8 +83,9 @@ void KeyBatches::SendReady() {
         continue;
       }
       if (!flights_.empty() && flying_bytes_ + next->bytes > kFlyingBytesMax) return;
-      const auto commit = [this, request = Encode(next->writes),
-                           call = session_.Call()]() -> std::optional<Error> {
+      // Session::Call would print its notices from the flight's thread.
+      const auto commit = [this, request = Encode(next->writes)]() -> std::optional<Error> {
+        const CallOptions call{session_.timeout, nullptr};
         const auto result = calls_.Write(request, KeyCalls::Stamper::kClient, call);
         return result.ok() ? std::nullopt : std::optional(result.error());
       };
