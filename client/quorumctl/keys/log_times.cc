@@ -39,9 +39,12 @@ LeadersClock::LeadersClock(const Session& session, const Target& target) {
   std::optional<int64_t> slowest_ms;
   for (int i = 0; quorums.ok() && i < quorums.value().partitions_size(); ++i) {
     const std::optional<int64_t> clock_ms = LeaderClockMs(quorums.value().partitions(i));
-    if (clock_ms.has_value()) slowest_ms = std::min(*clock_ms, slowest_ms.value_or(*clock_ms));
+    if (!clock_ms.has_value()) continue;
+    slowest_ms = std::min(*clock_ms, slowest_ms.value_or(*clock_ms));
+    fastest_ms_ = std::max(fastest_ms_, *clock_ms);
   }
   read_ms_ = slowest_ms.value_or(answered_ms);
+  fastest_ms_ = std::max(fastest_ms_, read_ms_);
   ahead_ms_ = read_ms_ - std::max(asked_ms, std::min(read_ms_, answered_ms));
 }
 

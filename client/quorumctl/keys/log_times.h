@@ -23,11 +23,15 @@ class LeadersClock {
 
   // The time that it showed when it was read.
   int64_t read_ms() const { return read_ms_; }
-  // How far it is ahead of this machine's clock. The duration of the call counts as no difference.
+  // The same for the fastest clock, which no write so far has passed.
+  int64_t fastest_ms() const { return fastest_ms_; }
+  // How far the slowest is ahead of this machine's clock. The duration of the call counts as no
+  // difference.
   int64_t ahead_ms() const { return ahead_ms_; }
 
  private:
   int64_t read_ms_ = 0;
+  int64_t fastest_ms_ = 0;
   int64_t ahead_ms_ = 0;
 };
 

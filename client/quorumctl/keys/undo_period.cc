@@ -23,7 +23,8 @@ constexpr size_t kJumpChecksMax = 64;
 
 Result<ScannedPeriod> ScanPeriod(const PastKeys& past, UndoPeriod period,
                                  const LeadersClock& leaders) {
-  period.until_ms = std::max(period.since_ms, std::min(period.until_ms, leaders.read_ms()));
+  // By the slowest clock, one wrong leader would empty the period of all partitions.
+  period.until_ms = std::max(period.since_ms, std::min(period.until_ms, leaders.fastest_ms()));
   ScannedPeriod scanned{period, UndoScan(period.until_ms), leaders.read_ms()};
   const auto error = past.Read(period.since_ms, std::nullopt, [&](const v1::HistoryResponse& page) {
     for (const v1::KeyEntry& entry : page.entries()) scanned.writes.Add(entry);

@@ -211,6 +211,9 @@ class Undo {
     if (batches_.written() == 0) return batches_.Fail(what_, command_.target);
     session_.Explain(absl::StrCat(what_, ": stopped after ", batches_.written(), " keys"), error,
                      "run the command again with " + times_);
+    session_.Note(absl::StrCat(
+        "to reverse this part, find the times of its writes: quorumctl history ",
+        command_.target.ToString(), " --since=", text::FormatTime(scanned_.scanned_at_ms)));
     return ExitCode::kUnknown;
   }
 
