@@ -7,11 +7,13 @@
 #include <variant>
 #include <vector>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "client/admin.h"
 #include "client/internal/batch_queue.h"
 #include "client/internal/consumer_group.h"
 #include "client/internal/shard_feed.h"
+#include "client/read.h"
 #include "client/retry_policy.h"
 #include "service/base/text/shown.h"
 
@@ -43,6 +45,7 @@ class PartitionConsumer {
   Step Load(TailSpec* spec);
   // A tail from beyond the end would wait, and then skip the records up to its offset.
   Step CheckAgainstEnd(TailSpec* spec);
+  Error WhyAhead(Offset end) const;
   Step Handle(std::vector<TailRecord> records);
   Step Store(const GroupPosition& position);
 
@@ -134,11 +137,26 @@ PartitionConsumer::Step PartitionConsumer::CheckAgainstEnd(TailSpec* spec) {
     const uint64_t id = listed.value().topic_id();
     const Offset end(listed.value().partitions(0).latest_offset());
     if (position_->topic_id.value_or(id) != id) return FailRead(PositionReplacedError(id));
-    if (position_->offset > end) return FailRead(PositionAheadError(end));
     topic_id_ = spec->topic_id = id;
+    if (position_->offset > end) return FailRead(WhyAhead(end));
     return std::nullopt;
   }
   return PartitionOutcome();
+}
+
+// Only a node can tell whether a restore has lost the records below the position.
+Error PartitionConsumer::WhyAhead(Offset end) const {
+  if (!position_->topic_id.has_value() || !position_->last_epoch.has_value()) {
+    return PositionAheadError(end);
+  }
+  ReadSpec spec{{call_.topic, index_}, position_->offset};
+  spec.max_records = 1;
+  spec.topic_id = position_->topic_id;
+  spec.last_epoch = position_->last_epoch;
+  spec.restored_offsets = true;
+  const Result<v1::ReadResponse> read = ReadLog(call_.client, spec, {kEndLookupMin, nullptr});
+  const bool is_lost = !read.ok() && read.error().reason == v1::ERROR_REASON_RECORDS_LOST;
+  return is_lost ? read.error() : PositionAheadError(end);
 }
 
 PartitionConsumer::Step PartitionConsumer::Handle(std::vector<TailRecord> records) {
@@ -191,6 +209,13 @@ PartitionOutcome PartitionConsumer::FailRead(const Error& error) const {
 
 PartitionOutcome PartitionConsumer::FailPosition(const Error& error,
                                                  const std::string& text) const {
+  const auto found = error.metadata.find("restored_end");
+  if (int64_t end = 0; found != error.metadata.end() && absl::SimpleAtoi(found->second, &end)) {
+    const GroupPosition restored{topic_id_, Offset(end), std::nullopt};
+    return Fail(Kind::kPartitionFailed, error,
+                absl::StrCat(text, "; to continue at the restored end, run: quorumctl put ",
+                             KeyArguments(), " '", restored.ToJson(), "'"));
+  }
   return Fail(Kind::kPartitionFailed, error,
               absl::StrCat(text, "; to start again as a new group would, run: quorumctl delete ",
                            KeyArguments()));

@@ -83,10 +83,12 @@ class ConsumeCase(QuorumctlCase):
     def store(self, value):
         self.ctl(f"put {self.group}:0 {self.topic}", stdin=value)
 
-    def is_gone(self, reason):
+    def is_gone(self, *words):
         before = self.position()
         self.assertEqual(self.drain(code=1), [])
-        self.assertIn(reason, self.said())
+        said = self.said()
+        for word in words:
+            self.assertIn(word, said)
         self.assertEqual(self.position(), before)
         self.assertEqual(self.lag(10)[0]["state"], "gone")
 
@@ -307,9 +309,11 @@ class RestoredTest(ConsumeCase):
         self.ctl(f"topic delete {self.topic}")
         restored = self.restore()
         self.assertGreater(int(self.json(f"offsets {self.topic}:0")["leaderEpoch"]), 1000)
-        self.append(numbers(1, 30))
         self.carry_over(restored)
-        self.is_gone("RECORDS_LOST")
+        # First the position lies above the end, and then among the new records.
+        for appended in (numbers(1, 2), numbers(3, 30)):
+            self.append(appended)
+            self.is_gone("RECORDS_LOST", "to continue at the restored end, run: quorumctl put")
         self.store(json.dumps({"topicId": restored["topicId"],
                                "offset": restored["endOffsets"][0]}))
         self.assertEqual(self.drain(), numbers(1, 30))
