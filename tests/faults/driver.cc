@@ -1,4 +1,4 @@
-// The driver of the fault suite for the C++ library. README.md describes its protocol.
+// The driver of the fault suite for the C++ library. driver.py describes its protocol.
 //
 //   driver ROLE NODES TOPIC NAME [OPTION...]
 
