@@ -32,6 +32,13 @@ struct LockLine {
   std::string holder ABSL_GUARDED_BY(mutex);
   // Without the leader's queue, a new call leaves the lock to others until then.
   MonoTime yields_until ABSL_GUARDED_BY(mutex) = MonoTime::min();
+  // Until then the client expects rivals. It has held the lock for `held` since it last yielded.
+  MonoTime contended_until ABSL_GUARDED_BY(mutex) = MonoTime::min();
+  Duration held ABSL_GUARDED_BY(mutex) = Duration(0);
+  // The client has used the key without a break since then.
+  MonoTime streak_began ABSL_GUARDED_BY(mutex);
+  // The line outlives a release until then, so that a loop continues its streak.
+  MonoTime kept_until ABSL_GUARDED_BY(mutex) = MonoTime::min();
 };
 
 class LockLines {
@@ -42,7 +49,7 @@ class LockLines {
   std::shared_ptr<LockLine> Enter(const Name& name, MonoTime now) {
     const auto is_over = [now](const std::shared_ptr<LockLine>& line) {
       MutexLock lock(&line->mutex);
-      return line.use_count() == 1 && line->yields_until < now;
+      return line.use_count() == 1 && line->kept_until < now;
     };
     MutexLock lock(&mutex_);
     if (swept_at_ + std::chrono::seconds(1) < now) {
@@ -52,7 +59,11 @@ class LockLines {
       }
     }
     std::shared_ptr<LockLine>& line = lines_[name];
-    if (line == nullptr) line = std::make_shared<LockLine>();
+    if (line == nullptr || is_over(line)) {
+      line = std::make_shared<LockLine>();
+      MutexLock line_lock(&line->mutex);
+      line->streak_began = now;
+    }
     return line;
   }
 

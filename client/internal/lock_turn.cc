@@ -28,6 +28,8 @@ constexpr Duration kLockBackoffMax = std::chrono::seconds(1);
 constexpr Duration kLockUnqueuedTime = std::chrono::minutes(1);
 constexpr Duration kLockJitter = std::chrono::milliseconds(10);
 constexpr Duration kLockYield = std::chrono::milliseconds(200);
+// A loop that wins each race meets no conflict, so it asks for the queue after this time.
+constexpr Duration kLockStreakMax = std::chrono::seconds(3);
 
 // An AwaitTurn is not late before its timeout, so its node is not probed until then.
 class AwaitTurnCall final : public UnaryCall<v1::AwaitTurnRequest, v1::AwaitTurnResponse> {
@@ -85,25 +87,47 @@ LockTurn::LockTurn(const KV& kv, const KeyCalls& calls, const std::string& key,
 
 LockTurn::~LockTurn() {
   LeaveLine();
-  if (!has_acquired_ || !has_rival_ || !IsUnqueued()) return;
+  if (!acquired_at_.has_value()) return;
+  const MonoTime now = clock_.Now();
   MutexLock lock(&line_->mutex);
-  line_->yields_until = clock_.Now() + kLockYield;
+  line_->kept_until = now + kLockYield;
+  if (has_rival_) line_->contended_until = now + kLockStreakMax;
+  if (!IsUnqueued() || now >= line_->contended_until) return;
+  // Short turns add up until they outlast a rival's pause, so that the rival meets a conflict too.
+  line_->streak_began = now;
+  line_->held += now - *acquired_at_;
+  if (line_->held < kLockYield) return;
+  line_->held = Duration(0);
+  line_->yields_until = now + kLockYield;
 }
 
 bool LockTurn::StandBack() {
   bool has_line = false;
-  MonoTime yields_until;
+  bool is_in_streak = false;
   {
     MutexLock lock(&line_->mutex);
     has_line = !line_->queue.empty();
+    is_in_streak = line_->streak_began + kLockStreakMax < clock_.Now();
+  }
+  if ((has_line || is_in_streak) && ReachFront(hurry_at_)) EndLongStreak();
+  MonoTime yields_until;
+  {
+    MutexLock lock(&line_->mutex);
     yields_until = line_->yields_until;
   }
-  if (has_line) {
-    ReachFront(hurry_at_);
-  } else {
-    PauseUntil(std::min(yields_until, hurry_at_));
-  }
+  PauseUntil(std::min(yields_until, hurry_at_));
   return has_line;
+}
+
+void LockTurn::EndLongStreak() {
+  {
+    MutexLock lock(&line_->mutex);
+    if (clock_.Now() <= line_->streak_began + kLockStreakMax) return;
+    line_->streak_began = clock_.Now();
+  }
+  // The wait is short, because an outage must still fail a call that has not seen the lock taken.
+  if (!IsUnqueued()) AwaitCall(std::min(clock_.Now() + kLockWaitMax, hurry_at_));
+  if (IsUnqueued()) PauseUntil(std::min(clock_.Now() + kLockYield, hurry_at_));
 }
 
 v1::Turn LockTurn::BeginAttempt() {
@@ -123,13 +147,13 @@ bool LockTurn::AwaitChance(const Error& conflict) {
   if (has_chance && (hurried_ || turn_ == v1::TURN_UNSPECIFIED)) {
     has_chance = AwaitAbsence(until);
   } else if (has_chance) {
-    AwaitCall();
+    AwaitCall(hurry_at_);
   }
   return has_chance || !hurried_;
 }
 
 void LockTurn::NoteAcquired() {
-  has_acquired_ = true;
+  acquired_at_ = clock_.Now();
   LeaveLine();
 }
 
@@ -156,10 +180,10 @@ void LockTurn::LeaveLine() {
   line_->moved.NotifyAll();
 }
 
-void LockTurn::AwaitCall() {
+void LockTurn::AwaitCall(MonoTime until) {
   std::optional<KeyWatch> watch;
   Duration backoff = kLockBackoffMin;
-  while (!is_called_ && MayWait(hurry_at_)) {
+  while (!is_called_ && MayWait(until)) {
     const std::optional<Result<bool>> answer = AskLeader(&watch);
     if (!answer.has_value()) return;
     if (answer->ok()) {
@@ -173,7 +197,7 @@ void LockTurn::AwaitCall() {
       lines_.unqueued_until = clock_.Now() + kLockUnqueuedTime;
       return;
     }
-    PauseUntil(std::min(clock_.Now() + prng_.Between(backoff / 2, backoff), hurry_at_));
+    PauseUntil(std::min(clock_.Now() + prng_.Between(backoff / 2, backoff), until));
     backoff = std::min(2 * backoff, kLockBackoffMax);
   }
 }

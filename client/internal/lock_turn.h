@@ -52,8 +52,11 @@ class LockTurn {
   bool ReachFront(MonoTime until);
   bool AwaitAbsence(MonoTime until);
   void LeaveLine();
-  // Returns when the leader calls, when it has no queue, or when the call must hurry.
-  void AwaitCall();
+  // After a long streak, asks whether the leader has a queue, and pauses if it has none.
+  void EndLongStreak();
+  // Returns when the leader calls, when it has no queue, or when the call must hurry. It does not
+  // ask again after `until`.
+  void AwaitCall(MonoTime until);
   // One AwaitTurn. Empty if the call must hurry or is cancelled first. `watch` serves on_wait.
   std::optional<Result<bool>> AskLeader(std::optional<KeyWatch>* watch);
   bool HasListener() const;
@@ -77,7 +80,7 @@ class LockTurn {
   bool is_front_ = false;
   bool is_called_ = false;
   bool has_rival_ = false;
-  bool has_acquired_ = false;
+  std::optional<MonoTime> acquired_at_;
   std::string told_holder_;
 };
 

@@ -97,6 +97,16 @@ class KVTest : public testing::Test {
     return text;
   }
 
+  // The line of the key "k" lasts as long as the result.
+  auto KeepLine() { return client_.core()->lock_lines.Enter({"live", std::nullopt, "k"}, Now()); }
+
+  MonoTime Now() const { return client_.core()->clock.Now(); }
+
+  void HoldFor(Duration time) {
+    const auto hold = [time](const KeyLock& lock) { EXPECT_FALSE(lock.AwaitLoss(time)); };
+    EXPECT_FALSE(kv_.Lock("k", {std::chrono::hours(1)}, hold).has_value());
+  }
+
   static void MustNotRun(const KeyLock&) { ADD_FAILURE() << "the function ran without the lock"; }
 
   const FakeError conflict_ = AsRefused({google::rpc::ABORTED, "CONDITION_FAILED"});
@@ -403,6 +413,52 @@ TEST_F(KVTest, WaiterThatGetsNoPlace_WatchesTheKeyAndSendsNoTurnForAWhile) {
   EXPECT_EQ(TurnsSent(), each + each);
   EXPECT_EQ(node_.await_turn.requests().size(), 2u);
   EXPECT_EQ(node_.watch.requests().size(), 2u);
+}
+
+TEST_F(KVTest, LongStreak_AsksForTheQueueAndPausesIfThereIsNone) {
+  const auto line = KeepLine();
+  const auto lock_in_streak = [&] {
+    {
+      MutexLock lock(&line->mutex);
+      line->streak_began = Now() - std::chrono::seconds(4);
+    }
+    HoldFor(Duration(0));
+  };
+  node_.await_turn.Then([](auto*, const auto&, v1::AwaitTurnResponse* response) {
+    response->set_called(true);
+    return grpc::Status::OK;
+  });
+  lock_in_streak();
+  const MonoTime began = Now();
+  lock_in_streak();
+  EXPECT_GE(Now() - began, std::chrono::milliseconds(200));
+  EXPECT_EQ(TurnsSent(), "TAKE UNSPECIFIED ");
+  EXPECT_EQ(node_.await_turn.requests().size(), 2u);
+  MutexLock lock(&line->mutex);
+  EXPECT_GE(line->streak_began, began);
+}
+
+TEST_F(KVTest, ClientWithoutAQueue_YieldsOnlyAfterAConflictAndThenAlsoAfterLaterTurns) {
+  const auto line = KeepLine();
+  client_.core()->lock_lines.unqueued_until = kNever;
+  HoldFor(std::chrono::milliseconds(250));
+  {
+    MutexLock lock(&line->mutex);
+    EXPECT_EQ(line->yields_until, MonoTime::min());
+  }
+  node_.txn.Then(FailWith(conflict_));
+  ServeWatch({"reset", "synced"});
+  HoldFor(Duration(0));
+  {
+    MutexLock lock(&line->mutex);
+    EXPECT_GT(line->contended_until, MonoTime::min());
+    // A slow machine must not let the conflict be forgotten.
+    line->contended_until = kNever;
+  }
+  const MonoTime began = Now();
+  for (int i = 0; i < 2; ++i) HoldFor(std::chrono::milliseconds(110));
+  HoldFor(Duration(0));
+  EXPECT_GE(Now() - began, std::chrono::milliseconds(420));
 }
 
 TEST_F(KVTest, LockWithoutAWait_TriesOnce) {
