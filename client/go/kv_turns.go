@@ -29,7 +29,7 @@ const (
 	// Without the queue, the last holder would win each race.
 	lockYieldTime = 200 * time.Millisecond
 	// A client that wins each race meets no conflict. So after this time in a loop, it asks whether
-	// there is a queue, and yields if there is none.
+	// there is a queue, and yields if there is none. It also remembers a conflict for so long.
 	lockStreakMax = 3 * time.Second
 )
 
@@ -60,15 +60,33 @@ type lockLine struct {
 	front                   chan struct{}
 	calls                   int
 	streakSince, yieldUntil time.Time
+	contendedUntil          time.Time
+	// For how long the client has held the lock since it last yielded.
+	held time.Duration
+}
+
+// noteTurn follows a turn without the queue. Short turns add up until they outlast a rival's pause,
+// so that the rival meets a conflict too.
+func (l *lockLine) noteTurn(acquiredAt time.Time, contended bool) {
+	now := time.Now()
+	if contended {
+		l.contendedUntil = now.Add(lockStreakMax)
+	}
+	if now.Before(l.contendedUntil) {
+		l.streakSince = now
+		if l.held += now.Sub(acquiredAt); l.held >= lockYieldTime {
+			l.held, l.yieldUntil = 0, now.Add(lockYieldTime)
+		}
+	}
 }
 
 // lockTurn is the place of one call in its line.
 type lockTurn struct {
-	kv    *KV
-	name  lockName
-	lines *lockLines
-	line  *lockLine
-	began time.Time
+	kv               *KV
+	name             lockName
+	lines            *lockLines
+	line             *lockLine
+	began, waitEnded time.Time
 	// Ends at hurryAt, which is zero if the call has no limit.
 	queueing context.Context
 	hurryAt  time.Time
@@ -108,6 +126,7 @@ func (t *lockTurn) beginWait(waiting context.Context) (endWait func()) {
 		t.standBack()
 	}
 	return func() {
+		t.waitEnded = time.Now()
 		stopTimer()
 		if hurry(); t.isFront {
 			<-t.line.front
@@ -129,11 +148,7 @@ func (t *lockTurn) standBack() {
 		}
 	}
 	if yield > 0 {
-		// A rival's turn may end within the pause, and the next attempt would then not notice it.
-		pause, end := context.WithCancel(t.queueing)
-		defer end()
-		defer time.AfterFunc(yield, end).Stop()
-		t.contended = t.awaitKey(pause, true) == nil
+		sleep(t.queueing, yield)
 	}
 }
 
@@ -165,13 +180,7 @@ func (t *lockTurn) awaitChance(waiting context.Context) *Error {
 	if t.called, t.contended = false, true; t.queued {
 		t.awaitCall()
 	} else if t.reachFront(waiting) {
-		if failure := t.awaitKey(waiting, false); failure != nil {
-			return failure
-		}
-		// The attempt follows even if the key is taken again during the pause, because a refused one
-		// renews the place that callers without a `turn` share.
-		sleep(waiting, rand.N(lockJitterMax))
-		return nil
+		return t.awaitAbsence(waiting)
 	}
 	if waiting.Err() != nil {
 		return interrupted(waiting, nil)
@@ -224,16 +233,18 @@ func (t *lockTurn) ask(w *routeOptions) *Error {
 	return failure
 }
 
-// awaitKey returns nil once the key is taken, or once it is absent.
-func (t *lockTurn) awaitKey(ctx context.Context, taken bool) *Error {
+// awaitAbsence returns even if the key is taken again during the pause, because a refused attempt
+// renews the place that callers without a `turn` share.
+func (t *lockTurn) awaitAbsence(ctx context.Context) *Error {
 	for changes, err := range t.kv.WatchKey(ctx, t.name.key) {
 		if failure, failed := errors.AsType[*Error](err); failed {
 			return failure
 		}
-		if _, found := changes.Rows[t.name.key]; found == taken {
+		if _, taken := changes.Rows[t.name.key]; !taken {
 			break
 		}
 	}
+	sleep(ctx, rand.N(lockJitterMax))
 	return nil
 }
 
@@ -250,9 +261,9 @@ func (t *lockTurn) end(held bool) {
 		leave()
 		return
 	}
-	if t.contended && !t.lines.hasQueue() {
+	if !t.lines.hasQueue() {
 		t.lines.Lock()
-		t.line.yieldUntil = time.Now().Add(lockYieldTime)
+		t.line.noteTurn(t.waitEnded, t.contended)
 		t.lines.Unlock()
 	}
 	time.AfterFunc(lockYieldTime, leave)

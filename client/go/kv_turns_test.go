@@ -209,7 +209,7 @@ func TestClientsShareALockEvenly(t *testing.T) {
 func TestClientsShareALockAtOlderNodes(t *testing.T) {
 	// A short turn fits into its rival's pause.
 	for link, hold := range map[time.Duration]time.Duration{
-		farLink: lockYieldTime, 2 * nearLink: lockYieldTime / 4,
+		farLink: lockYieldTime, 2 * nearLink: lockYieldTime / 4, 3 * nearLink: lockYieldTime * 3 / 5,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			store := newLockStore(false)
@@ -219,6 +219,14 @@ func TestClientsShareALockAtOlderNodes(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestALoneLoopAtOlderNodesPausesOnlyAfterEachStreak(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		kv, began := newLockStore(false).connect(t, 0), time.Now()
+		takeTurns(t, []*KV{kv}, 200, 50*time.Millisecond-2*lockCommitTime)
+		expectEqual(t, time.Since(began), 10*time.Second+3*lockYieldTime)
+	})
 }
 
 func TestALoneLoopNeverWaits(t *testing.T) {
@@ -326,14 +334,15 @@ func TestAClientDoesWithoutTheQueueForAMinute(t *testing.T) {
 			time.Sleep(time.Second)
 			expectEqual(t, len(calls), 0)
 			watch.answer("synced: true")
-			acquire(done, plain)
-			// Only a contended turn is followed by a pause.
+			step(t, calls, plain, txnDone)
+			release := step(t, calls, "CommitRequest")
+			time.Sleep(lockYieldTime)
+			release.answer(commitDone)
+			expectError(t, <-done, nil)
+			// A pause follows only when the turns since the last one add up to its length.
 			for _, pause := range []time.Duration{lockYieldTime, 0} {
 				began := time.Now()
-				if done = lockAside(t, kv, nil); pause > 0 {
-					step(t, calls, "WatchRequest", "synced: true")
-				}
-				acquire(done, plain)
+				acquire(lockAside(t, kv, nil), plain)
 				expectEqual(t, time.Since(began), pause)
 			}
 			time.Sleep(noQueueTime)

@@ -33,7 +33,8 @@ _FALLBACK_SECONDS = 60.0
 _JITTER_SECONDS = 0.01
 _YIELD_SECONDS = 0.2
 # A client that locks in a tight loop never meets a conflict, and so would never learn that its
-# nodes have no queue. It asks after so many seconds, and yields if they have none.
+# nodes have no queue. It asks after so many seconds, and yields if they have none. It also
+# remembers a conflict for so long.
 _STREAK_SECONDS = 3.0
 # `random` may have one seed in all waiters.
 _RANDOM = secrets.SystemRandom()
@@ -48,6 +49,21 @@ class _Line:
     users: int = 0
     streak_began: float = field(default_factory=lambda: time.monotonic())
     yields_until: float = -math.inf
+    contended_until: float = -math.inf
+    # For how long the client has held the lock since it last yielded.
+    held_seconds: float = 0.0
+
+    def note_turn(self, acquired_at: float, had_conflict: bool) -> None:
+        """Follows a turn without the queue. Short turns add up until they outlast a rival's pause,
+        so that the rival meets a conflict too."""
+        now = time.monotonic()
+        if had_conflict:
+            self.contended_until = now + _STREAK_SECONDS
+        if now < self.contended_until:
+            self.streak_began = now
+            self.held_seconds += now - acquired_at
+            if self.held_seconds >= _YIELD_SECONDS:
+                self.held_seconds, self.yields_until = 0.0, now + _YIELD_SECONDS
 
 
 @dataclass
@@ -71,7 +87,8 @@ class Turn:
         self._line.users += 1
         self._began = time.monotonic()
         self._give_up_at = self._began + seconds
-        self._is_front = self._had_conflict = self._has_acquired = False
+        self._is_front = self._had_conflict = False
+        self._acquired_at: float | None = None
         self.kind = key_pb2.TURN_UNSPECIFIED
 
     async def stand_back(self) -> bool:
@@ -106,18 +123,18 @@ class Turn:
 
     def end_wait(self, acquired: bool) -> None:
         """Lets the client's next waiter ask the cluster."""
-        self._has_acquired = acquired
+        self._acquired_at = time.monotonic() if acquired else None
         if self._is_front:
             self._line.front.release()
 
     def end(self) -> None:
         """Follows the release."""
-        if self._has_acquired and self._had_conflict and self._falls_back():
-            self._line.yields_until = time.monotonic() + _YIELD_SECONDS
-        if self._has_acquired:
-            asyncio.get_running_loop().call_later(_YIELD_SECONDS, self._leave_line)
-        else:
+        if self._acquired_at is None:
             self._leave_line()
+            return
+        if self._falls_back():
+            self._line.note_turn(self._acquired_at, self._had_conflict)
+        asyncio.get_running_loop().call_later(_YIELD_SECONDS, self._leave_line)
 
     def _leave_line(self) -> None:
         self._line.users -= 1

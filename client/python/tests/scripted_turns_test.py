@@ -127,14 +127,22 @@ class TurnsTest(WithKV):
         self.assertRaisesRegex(RefusedError, "UNKNOWN_TOPIC", self.lock)
 
     @mock.patch("quorum_client._turns._YIELD_SECONDS", WAIT)
-    def test_without_the_queue_a_client_pauses_after_a_contended_turn(self):
+    def test_without_the_queue_a_client_pauses_once_its_turns_since_a_conflict_add_up(self):
         self.node.writes += [FALSE, ok]
         self.node.turns.append(OLD_NODE)
-        self.lock()
+        for _ in range(2):
+            self.kv.lock("k", lambda _: self.skip(0.5 * WAIT), ttl=TTL)
         self.lock(wait=False)
         pausing = aio.KV(self.kv._core).lock("k", lambda _: asyncio.sleep(0))
         self.assertRaises(TimeoutError, self.client._thread.run, asyncio.wait_for(pausing, 0.3))
-        self.assertEqual(self.acquires(), "yield none none")
+        self.assertEqual(self.acquires(), "yield none none none")
+
+    @mock.patch("quorum_client._turns._YIELD_SECONDS", WAIT)
+    def test_without_the_queue_a_lone_client_does_not_yield(self):
+        self.kv._core.lines.fallback_until = float("inf")
+        self.kv.lock("k", lambda _: self.skip(2 * WAIT), ttl=TTL)
+        (line,) = self.kv._core.lines.by_lock.values()
+        self.assertLess(line.yields_until, 0)
 
     @mock.patch.multiple("quorum_client._turns", _YIELD_SECONDS=WAIT, _AWAIT_SECONDS=WAIT)
     def test_a_tight_loop_asks_for_the_queue_and_pauses_if_there_is_none(self):

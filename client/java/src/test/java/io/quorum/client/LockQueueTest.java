@@ -87,6 +87,7 @@ class LockQueueTest extends KeysFixture {
     KeyWatchTest.send(watch, "reset k=other synced", "reset synced");
     expect(Turn.TURN_UNSPECIFIED).reply(written(5));
     var release = keys.commits.take();
+    Thread.sleep(210);
     long releasedAt = System.nanoTime();
     release.reply(CommitResponse.getDefaultInstance());
     call.get();
@@ -96,6 +97,31 @@ class LockQueueTest extends KeysFixture {
     assertTrue(System.nanoTime() - releasedAt > MILLISECONDS.toNanos(190), "it has not yielded");
     finish(Turn.TURN_UNSPECIFIED, lock(LockOptions.builder().noWait()));
     assertTrue(keys.turns.isEmpty());
+  }
+
+  @Test
+  void shortTurnsAfterConflictAddUpToPause() throws Exception {
+    var options = LockOptions.builder().ttl(Duration.ofMinutes(10)).build();
+    var loop =
+        start(
+            () -> {
+              while (true) {
+                kv.lock("k", options, lock -> {});
+              }
+            });
+    expect(Turn.TURN_YIELD).refuse("CONDITION_FAILED");
+    keys.turns.take().fail(Status.UNIMPLEMENTED);
+    long began = System.nanoTime();
+    for (int i = 0; i < 4; i++) {
+      expect(Turn.TURN_UNSPECIFIED).reply(written(5));
+      var release = keys.commits.take();
+      Thread.sleep(110);
+      release.reply(CommitResponse.getDefaultInstance());
+    }
+    expect(Turn.TURN_UNSPECIFIED);
+    assertTrue(
+        System.nanoTime() - began > MILLISECONDS.toNanos(4 * 110 + 2 * 190), "too few pauses");
+    loop.cancel(true);
   }
 
   @Test

@@ -11,6 +11,9 @@ final class LockLine {
   /** A pause that lets rivals acquire without a queue. A line outlives its calls by this time. */
   static final long YIELD_MS = 200;
 
+  /** A client asks for the queue after so long in a loop, and remembers a conflict for so long. */
+  static final long BUSY_MS_MAX = 3000;
+
   /** The lines of a client. */
   static final class Table {
     private static final long SWEEP_MS = 1000;
@@ -53,6 +56,29 @@ final class LockLine {
   // The table guards these.
   private int calls;
   private long idleAt;
+
+  // The line guards these. The client has held the lock for heldMs since it last yielded.
+  private long contendedUntil;
+  private long heldMs;
+
+  /**
+   * Follows a turn without a queue. Short turns add up until they outlast a rival's pause, so that
+   * the rival meets a conflict too.
+   */
+  synchronized void noteTurn(long acquiredAt, boolean contended) {
+    long now = Time.now();
+    if (contended) {
+      contendedUntil = now + BUSY_MS_MAX;
+    }
+    if (now < contendedUntil) {
+      busySince = now;
+      heldMs += now - acquiredAt;
+      if (heldMs >= YIELD_MS) {
+        heldMs = 0;
+        yieldUntil = now + YIELD_MS;
+      }
+    }
+  }
 
   private boolean isIdle() {
     return calls == 0 && Time.now() >= idleAt;

@@ -28,7 +28,6 @@ final class LockTurn implements AutoCloseable {
   private static final long QUEUELESS_MS = 60_000;
   // Without a queue, all waiters see a deletion at once.
   private static final long JITTER_MS = 10;
-  private static final long BUSY_MS_MAX = 3000;
 
   private final TopicKeys keys;
   private final ByteString key;
@@ -40,7 +39,7 @@ final class LockTurn implements AutoCloseable {
   private Turn turn = Turn.TURN_YIELD;
   private boolean isFront;
   private boolean contended;
-  private boolean acquired;
+  private long acquiredAt = Time.NEVER;
 
   LockTurn(TopicKeys keys, ByteString key, long giveUpAt) {
     this.keys = keys;
@@ -58,7 +57,7 @@ final class LockTurn implements AutoCloseable {
       return queues;
     }
     // A tight loop wins every race, so no conflict would ever show it that the leader has no queue.
-    if (Time.now() - line.busySince > BUSY_MS_MAX) {
+    if (Time.now() - line.busySince > LockLine.BUSY_MS_MAX) {
       // The call has not seen the lock taken, so it must not outlast an outage.
       if (!isQueueless() && awaitCall(Math.min(hurryAt, Time.now() + keys.timeoutMs()))) {
         turn = Turn.TURN_TAKE;
@@ -96,15 +95,15 @@ final class LockTurn implements AutoCloseable {
   }
 
   void noteAcquired() {
-    acquired = true;
+    acquiredAt = Time.now();
     leaveFront();
   }
 
   /** Follows the release. */
   @Override
   public void close() {
-    if (acquired && contended) {
-      line.yieldUntil = Time.now() + LockLine.YIELD_MS;
+    if (acquiredAt != Time.NEVER && isQueueless()) {
+      line.noteTurn(acquiredAt, contended);
     }
     leaveFront();
     lines.exit(line);
