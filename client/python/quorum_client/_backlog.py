@@ -145,7 +145,8 @@ class Backlog:
                     "records need nodes of 0.8.0 or later"
                 )
             if self.start is None:
-                self.start = Position(event.offset, None, self._cursor.topic_id)
+                # Each epoch begins with a control record, so the record before has the same epoch.
+                self.start = Position(event.offset, event.leader_epoch, self._cursor.topic_id)
             if self._end is None or event.offset < self._end:
                 self._records.append(event)
                 self._sizes.append(size := _size_of(event))

@@ -17,7 +17,7 @@ from typing import Literal, TypeAlias
 
 import grpc
 
-from ._attempts import ENDLESS_SECONDS
+from ._attempts import ENDLESS_SECONDS, Attempts, Kind
 from ._backlog import Backlog, Intake, records_gone
 from ._barrier import Barrier
 from ._client import ClientCore
@@ -32,9 +32,11 @@ from ._groups import (
     invalid,
     parse_position,
 )
+from ._link import READ
 from ._member import LeadOptions
 from ._rows import TABLE_BYTES
 from ._shard import ShardCore
+from ._v1 import log_pb2
 from ._values import (
     NewRecord,
     OnError,
@@ -397,8 +399,25 @@ class Consumer:
                 raise RefusedError(text, grpc.StatusCode.FAILED_PRECONDITION, "TOPIC_REPLACED")
             # The tail would wait for that offset, and skip the records before it.
             if position.offset > end.offset:
+                await self._check_for_loss(partition, position)
                 raise records_gone(f"the log ends at offset {end.offset}")
         return position
+
+    async def _check_for_loss(self, partition: int, position: Position) -> None:
+        """Raises a node's RECORDS_LOST for a position above the end, and no other error."""
+        if not position.topic_id or not position.last_epoch:
+            return
+        request = log_pb2.ReadRequest(
+            topic=self._options.topic, partition=partition, offset=position.offset,
+            topic_id=position.topic_id, last_epoch=position.last_epoch, restored_offsets=True,
+            max_records=1, linearizable=True,
+        )
+        attempts = Attempts(Kind.READ, self._client.timeout)
+        try:
+            await self._client.nodes.call(READ, request, attempts, lambda _: None)
+        except QuorumError as error:
+            if error.reason == "RECORDS_LOST":
+                raise
 
     async def _store(self, shard: ShardCore, position: Position) -> None:
         record = NewRecord(format_position(position), self._options.topic)
@@ -411,16 +430,20 @@ class Consumer:
         except QuorumError as error:
             if position is not None and error.reason in _GONE:
                 text = f"the position {format_position(position)} is gone: {error.message}"
-                text = self._with_advice(partition, text)
+                end = error.metadata.get("restored_end", "")
+                restored = Position(int(end), None, position.topic_id) if end.isdecimal() else None
+                text = self._with_advice(partition, text, restored)
             else:
                 text = f"{self._name(partition)}: {error.message}"
             raise type(error)(text, error.code, error.reason, error.metadata) from None
 
-    def _with_advice(self, partition: int, text: str) -> str:
-        return (
-            f"{self._name(partition)}: {text}; to start again as a new group would, run: "
-            f"quorumctl delete {self._options.group}:{partition} {self._options.topic}"
-        )
+    def _with_advice(self, partition: int, text: str, restored_end: Position | None = None) -> str:
+        key = f"{self._options.group}:{partition} {self._options.topic}"
+        advice = f"to start again as a new group would, run: quorumctl delete {key}"
+        if restored_end is not None:
+            value = format_position(restored_end)
+            advice = f"to continue at the restored end, run: quorumctl put {key} '{value}'"
+        return f"{self._name(partition)}: {text}; {advice}"
 
     def _name(self, partition: int) -> str:
         return f"consume {self._options.topic}:{partition} in group {self._options.group}"

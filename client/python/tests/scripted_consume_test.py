@@ -14,7 +14,7 @@ from quorum_client import Position, RecordsGoneError
 from quorum_client._cursor import Cursor
 from quorum_client._groups import format_position, parse_position
 from scripted_lead_test import added, ending, grant, send
-from scripted_node import Talk
+from scripted_node import Talk, fail
 from support import WAIT, until
 
 START = {"progress": {"next_offset": 0, "high_watermark": 113, "topic_id": 7}}
@@ -142,7 +142,7 @@ class BacklogTest(scripts.Scripted):
         send(self.many, feed, START, RESET, restored(50, 51))
         until("three positions", lambda: len(self.stored()) == 3)
         self.assertEqual(self.stored(),
-                         [Position(50, None, 7), Position(51, 2, 7), Position(52, 2, 7)])
+                         [Position(50, 2, 7), Position(51, 2, 7), Position(52, 2, 7)])
 
     def test_a_restored_record_without_a_position_never_reaches_the_handler(self) -> None:
         feed = self.open(1)
@@ -158,6 +158,21 @@ class BacklogTest(scripts.Scripted):
         self.assertIn(f"{format_position(Position(1, 2, 7))} is gone", str(error))
         self.assertEqual((self.offsets(), self.batches.qsize()), ([0], 0))
         self.assertEqual(self.stored()[-1].offset, 1)
+
+    def test_a_position_above_the_end_is_lost_only_if_a_node_says_so(self) -> None:
+        self.node.rows[b"t"] = {"value": format_position(Position(21, 2, 7))}
+        self.node.reads.append(fail("DATA_LOSS", "RECORDS_LOST", restored_end="18"))
+        grant(self.talk, 1, 9)
+        error = self.errors.get(timeout=WAIT)
+        self.assertEqual(error.reason, "RECORDS_LOST")
+        self.assertRegex(str(error), "; to continue at the restored end, run: quorumctl put g:1 t "
+                                     """'{"topicId":"7","offset":"18"}'$""")
+        (read,) = self.node.read_requests
+        self.assertEqual((read.offset, read.last_epoch, read.topic_id, read.restored_offsets),
+                         (21, 2, 7, True))
+        grant(self.talk, 2, 9)
+        self.assertRegex(str(self.errors.get(timeout=WAIT)), "the log ends at.*delete g:2 t$")
+        self.assertEqual(self.stored(), [])
 
     def test_lost_records_pause_the_partition(self) -> None:
         feed = self.open(1)
