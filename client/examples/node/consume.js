@@ -70,7 +70,9 @@ async function consume({ topicId: groupId, partition, producerId, producerEpoch 
       if (entries.length && !textRecords.nextOffset) throw new Error('a snapshot has no positions');
       // Without a first position, records could expire unnoticed.
       const first = entries[0]?.offset ?? (progress?.caughtUp && progress.nextOffset);
-      if (!position && first) await store({ topicId, offset: first });
+      // Each epoch begins with a control record, so the record before has the same epoch.
+      const lastEpoch = entries[0]?.leaderEpoch ?? message.lastEpoch;
+      if (!position && first) await store({ topicId, offset: first, lastEpoch });
       const last = entries.at(-1);
       if (!last) continue;
       await handle(partition, entries);
