@@ -126,7 +126,8 @@ func (in *inbox) entry(entry Entry) error {
 	in.mutex.Lock()
 	defer in.mutex.Unlock()
 	if in.first == nil {
-		in.first = &Position{TopicID: entry.Next.TopicID, Offset: entry.Offset}
+		// Each epoch begins with a control record, so the record before has the same epoch.
+		in.first = &Position{entry.Next.TopicID, entry.Offset, entry.Next.LastEpoch}
 	}
 	if in.end != nil && entry.Offset >= in.end.Offset {
 		return errAtEnd

@@ -7,9 +7,16 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strconv"
 	"time"
 
+	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
 	"google.golang.org/grpc/codes"
+)
+
+const (
+	leaseCheckInterval = 100 * time.Millisecond
+	lossCheckTimeout   = 10 * time.Second
 )
 
 // consumption is one grant of one partition.
@@ -57,7 +64,16 @@ func (k *consumer) work(ctx context.Context, shard *Shard) error {
 	return errReported
 }
 
-func (p *consumption) mayGoOn() bool { return p.running.Err() == nil && p.shard.Held() }
+// mayGoOn waits while the lease is over, because a renewal may be just about to arrive. The shard
+// then stays owned, and nothing would start its work again. So false is final.
+func (p *consumption) mayGoOn() bool {
+	for !p.shard.Held() {
+		if p.acting.Err() != nil || !sleep(p.reading, leaseCheckInterval) {
+			return false
+		}
+	}
+	return p.running.Err() == nil
+}
 
 func (p *consumption) run() *Error {
 	in := newInbox(p.tails, p.at, p.options.BatchRecords)
@@ -122,9 +138,28 @@ func (p *consumption) load(topicID uint64) (Start, *Error) {
 	// A tail would wait for a position above the end, and skip the records that arrive until then.
 	end, failure := p.client.endOf(p.reading, p.at, cmp.Or(position.TopicID, topicID), 0)
 	if failure == nil && position.Offset > end.Offset {
-		failure = &Error{cause: missingRecords(fmt.Sprintf("it ends at offset %d", end.Offset))}
+		failure = cmp.Or(p.lossBelow(position),
+			&Error{cause: missingRecords(fmt.Sprintf("it ends at offset %d", end.Offset))})
 	}
 	return From(position), failure
+}
+
+// lossBelow returns a node's RECORDS_LOST for a position above the end, or else nil.
+func (p *consumption) lossBelow(position Position) *Error {
+	if position.TopicID == 0 || position.LastEpoch == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(p.reading, lossCheckTimeout)
+	defer cancel()
+	_, failure := invoke(ctx, p.client, p.client.log.Read, &pb.ReadRequest{
+		ClusterId: p.client.clusterID, Topic: p.topic, Partition: &p.at.index,
+		Start:   &pb.ReadRequest_Offset{Offset: position.Offset},
+		TopicId: &position.TopicID, LastEpoch: &position.LastEpoch, RestoredOffsets: true,
+		MaxRecords: new(int64(1)), Linearizable: true})
+	if failure == nil || !failure.Is(ErrRecordsLost) {
+		return nil
+	}
+	return failure
 }
 
 func (p *consumption) process(entries []Entry) *Error {
@@ -169,7 +204,12 @@ func (p *consumption) explain(failure *Error) *Error {
 		gone.Code, gone.Message = codes.OutOfRange, string(missing)
 		gone.cause = fmt.Errorf("%w: %w", gone.cause, ErrRecordsGone)
 	}
-	gone.Message += "; " + p.restartAdvice()
+	advice := p.restartAdvice()
+	if end, err := strconv.ParseInt(failure.Metadata["restored_end"], 10, 64); err == nil {
+		advice = fmt.Sprintf("to continue at the restored end, run: quorumctl put %s:%d %s '%s'",
+			p.group, p.at.index, p.topic, formatPosition(Position{p.stored.TopicID, end, 0}))
+	}
+	gone.Message += "; " + advice
 	return &gone
 }
 

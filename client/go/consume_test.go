@@ -56,6 +56,7 @@ func consumeTest(t *testing.T, options ConsumeOptions, count uint32, test func(*
 		c.inputCount.Store(count)
 		// The tables then take the member's own commits.
 		c.epoch, c.client.admin = 1, groupAdmin{c.client.admin, &c.inputCount}
+		c.client.log = restoredLog{c.client.log}
 		options.OnError = func(_ uint32, err error) { c.failures <- err }
 		var ctx context.Context
 		ctx, c.cancel = context.WithCancel(t.Context())
@@ -202,7 +203,7 @@ func TestAPositionThatIsGoneIsNeverOverwritten(t *testing.T) {
 		{positionAt(3), snapshotUpTo(9), ErrRecordsGone},
 		{positionAt(3), lost, ErrRecordsLost},
 		{positionAt(3), replaced, ErrTopicReplaced},
-		{positionAt(21), nil, ErrRecordsGone},
+		{positionAt(22), nil, ErrRecordsGone},
 		{"17", nil, nil},
 	} {
 		consumeTest(t, ConsumeOptions{}, 2, func(c *consuming) {
@@ -220,6 +221,62 @@ func TestAPositionThatIsGoneIsNeverOverwritten(t *testing.T) {
 			}
 			expectEqual(c.t, c.sizes()+c.stored(), "[]")
 			expectEqual(c.t, len(c.result), 0)
+		})
+	}
+}
+
+// restoredLog refuses a Read that has all that a node needs to notice a loss.
+type restoredLog struct{ pb.LogServiceClient }
+
+var lostByRestore = nodeError(codes.DataLoss, "RECORDS_LOST", "restored_end", "18")
+
+func (restoredLog) Read(
+	_ context.Context, r *pb.ReadRequest, _ ...grpc.CallOption,
+) (*pb.ReadResponse, error) {
+	if r.RestoredOffsets && r.GetPartition() == 1 &&
+		(Position{r.GetTopicId(), r.GetOffset(), r.GetLastEpoch()} == Position{7, 21, 1}) {
+		return nil, lostByRestore
+	}
+	return &pb.ReadResponse{}, nil
+}
+
+func TestAGroupAheadOfABackupIsToldTheRestoredEnd(t *testing.T) {
+	// The new log has not reached the first position, and has passed the second.
+	for _, offset := range []int{21, 19} {
+		consumeTest(t, ConsumeOptions{}, 2, func(c *consuming) {
+			if c.grant(positionAt(offset)); offset == 19 {
+				c.awaitTail()
+				c.bring(lostByRestore)
+			}
+			err := <-c.failures
+			expectError(c.t, err, ErrRecordsLost)
+			if !strings.HasSuffix(err.Error(), "; to continue at the restored end, run: "+
+				`quorumctl put group:1 in '{"topicId":"7","offset":"18"}'`) {
+				c.t.Errorf("got %v", err)
+			}
+			expectEqual(c.t, c.sizes()+c.stored(), "[]")
+		})
+	}
+}
+
+func TestAConsumerWaitsForALateRenewalOrTheEndOfItsShard(t *testing.T) {
+	for _, renewed := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			life, end := context.WithCancel(t.Context())
+			defer end()
+			shard := &Shard{writer: &Writer{buffer: &buffer{life: t.Context()}}, life: life,
+				lease: &atomic.Pointer[time.Time]{}}
+			shard.lease.Store(new(time.Now()))
+			time.AfterFunc(time.Second, func() {
+				if renewed {
+					shard.lease.Store(new(time.Now().Add(time.Minute)))
+				} else {
+					end()
+				}
+			})
+			p := &consumption{consumer: &consumer{running: t.Context()}, shard: shard,
+				reading: life, acting: t.Context()}
+			expectEqual(t, p.mayGoOn(), renewed)
 		})
 	}
 }
@@ -256,7 +313,7 @@ func TestAConsumerOfRestoredRecords(t *testing.T) {
 			expectEqual(c.t, c.awaitTail().RestoredOffsets, true)
 			c.bring(opening, snapshotUpTo(9), restoredAt(4, "a"))
 			expectEqual(c.t, c.sizes(), "[1]")
-			expectEqual(c.t, c.stored(), `{"topicId":"7","offset":"4"} `+positionAt(5))
+			expectEqual(c.t, c.stored(), positionAt(4)+" "+positionAt(5))
 		})
 	}
 	consumeTest(t, ConsumeOptions{}, 2, func(c *consuming) {

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"os/signal"
+	"syscall"
 
 	quorum "github.com/quorum-log/quorum/client/go"
 )
@@ -23,5 +25,10 @@ func main() {
 		}
 		return nil // stores the position behind the batch
 	}
-	log.Fatal(client.Consume(context.Background(), "orders", "billing", nil, charge))
+	// A signal lets running batches finish.
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if err := client.Consume(ctx, "orders", "billing", nil, charge); err != nil {
+		log.Fatal(err)
+	}
 }
