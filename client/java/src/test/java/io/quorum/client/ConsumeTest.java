@@ -16,6 +16,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.LinkedBlockingQueue;
@@ -48,6 +49,41 @@ class ConsumeTest extends DevNodeFixture {
     assertEquals(List.of(), readToEnd(Start.latest()));
     append(0, 3, 5, 0);
     assertEquals(List.of(3, 4), readToEnd(Start.latest()));
+  }
+
+  @Test
+  void firstPositionHasEpochOfFirstRecord() throws Exception {
+    create(1, 1);
+    Committed first = append(0, 0, 1, 0);
+    var stored = new CopyOnWriteArrayList<String>();
+    BatchHandler handler =
+        batch -> stored.add(client.get(group(), topic).value().orElseThrow().toStringUtf8());
+    client.consume(topic, group(), untilEnd(Start.earliest()), handler).await();
+    String wanted = ".*\"offset\":\"" + first.offset() + "\",\"lastEpoch\":\"[1-9].*";
+    assertTrue(stored.get(0).matches(wanted), stored.toString());
+  }
+
+  @Test
+  void lastBatchThatFailsAfterLapseOfLeaseIsHandledAgain() throws Exception {
+    client.createTopic(topic, 1, Map.of());
+    client.createTopic(group(), 1, Map.of("cleanup.policy", "compact", "lead.timeout.ms", "30000"));
+    append(0, 0, 1, 0);
+    var member = new CompletableFuture<Member>();
+    var seen = new CopyOnWriteArrayList<Integer>();
+    BatchHandler handler =
+        batch -> {
+          seen.addAll(numbers(batch));
+          if (seen.size() == 1) {
+            // As after a pause of the process: the lease is over, and its timer has not run yet.
+            var leaseUntil = member.get().getClass().getDeclaredField("leaseUntil");
+            leaseUntil.setAccessible(true);
+            leaseUntil.setLong(member.get(), Long.MIN_VALUE);
+            throw new IOException("too late");
+          }
+        };
+    member.complete(client.consume(topic, group(), untilEnd(Start.earliest()), handler));
+    member.get().await();
+    assertEquals(List.of(0, 0), seen);
   }
 
   @Test

@@ -25,8 +25,12 @@ import io.quorum.v1.InitProducerResponse;
 import io.quorum.v1.LeadRequest;
 import io.quorum.v1.LeadResponse;
 import io.quorum.v1.LeadServiceGrpc;
+import io.quorum.v1.ListOffsetsRequest;
+import io.quorum.v1.ListOffsetsResponse;
 import io.quorum.v1.LogServiceGrpc;
 import io.quorum.v1.ProducerStamp;
+import io.quorum.v1.ReadRequest;
+import io.quorum.v1.ReadResponse;
 import io.quorum.v1.TailManyRequest;
 import io.quorum.v1.TailManyResponse;
 import io.quorum.v1.TopicDescription;
@@ -101,11 +105,13 @@ final class ScriptedNode implements AutoCloseable {
   final BlockingQueue<Exchange<TailManyRequest, TailManyResponse>> tails =
       new LinkedBlockingQueue<>();
   final BlockingQueue<Exchange<LeadRequest, LeadResponse>> leads = new LinkedBlockingQueue<>();
+  final BlockingQueue<Exchange<ReadRequest, ReadResponse>> reads = new LinkedBlockingQueue<>();
   final Queue<ServerCallStreamObserver<?>> ignored = new ConcurrentLinkedQueue<>();
   volatile boolean knowsController;
   volatile boolean refusesIds;
   volatile boolean withholdsIds;
   volatile int partitions = 20;
+  volatile long logEnd;
   volatile boolean answersHeartbeats = true;
   private final AtomicInteger producers;
   private final BlockingQueue<Batch> batches = new LinkedBlockingQueue<>();
@@ -242,6 +248,9 @@ final class ScriptedNode implements AutoCloseable {
         DescribeTopicRequest request, StreamObserver<DescribeTopicResponse> answers) {
       var topic =
           TopicDescription.newBuilder().setName("t").setTopicId(7).setPartitionCount(partitions);
+      if (request.getName().equals("group")) {
+        topic.putConfig("cleanup.policy", "compact");
+      }
       reply(answers, DescribeTopicResponse.newBuilder().setTopic(topic).build());
     }
   }
@@ -264,6 +273,19 @@ final class ScriptedNode implements AutoCloseable {
     @Override
     public void get(GetRequest request, StreamObserver<GetResponse> answers) {
       gets.add(new Exchange<>(request, answers, true));
+    }
+
+    @Override
+    public void read(ReadRequest request, StreamObserver<ReadResponse> answers) {
+      reads.add(new Exchange<>(request, answers, true));
+    }
+
+    @Override
+    public void listOffsets(
+        ListOffsetsRequest request, StreamObserver<ListOffsetsResponse> answers) {
+      var answer = ListOffsetsResponse.newBuilder();
+      answer.addTopicsBuilder().setTopicId(7).addPartitionsBuilder().setLatestOffset(logEnd);
+      reply(answers, answer.build());
     }
 
     @Override
@@ -296,7 +318,12 @@ final class ScriptedNode implements AutoCloseable {
               joined.getTimeoutBuilder().setSeconds(600);
               joined.getHeartbeatIntervalBuilder().setSeconds(60);
               answers.onNext(answer.build());
-              answer.getGrantBuilder().addPartitionsBuilder().setProducerId(9).setToken(1);
+              answer
+                  .getGrantBuilder()
+                  .addPartitionsBuilder()
+                  .setProducerId(9)
+                  .setToken(1)
+                  .setDataEnd(logEnd);
               answers.onNext(answer.build());
               leads.add(new Exchange<>(request, answers, false));
             } else if (request.hasHeartbeat() && answersHeartbeats) {

@@ -194,11 +194,11 @@ final class GroupConsumer {
           shard.whenEnded(feed::close);
         });
     try {
-      drain(feed, shard);
+      boolean storedAll = drain(feed, shard);
       Failure failure = feed.failure();
       if (failure != null) {
         onInputFailed(partition, feed.taken(), failure);
-      } else if (feed.isAtEnd() && !shard.ended()) {
+      } else if (storedAll && feed.isAtEnd() && !shard.ended()) {
         finish(shard);
       }
     } finally {
@@ -222,23 +222,28 @@ final class GroupConsumer {
       return Start.from(StoredPosition.parse(value.get()));
     } catch (IllegalArgumentException e) {
       var failure = Failure.local(Status.Code.FAILED_PRECONDITION, "", "" + e.getMessage());
-      throw unusable(shard.partition(), "the stored value is no position", failure);
+      throw unusable(shard.partition(), "the stored value is no position", failure, null);
     }
   }
 
-  private void drain(InputFeed feed, OwnedShard shard)
+  /** Returns whether it has stored the position of each step that it took. */
+  private boolean drain(InputFeed feed, OwnedShard shard)
       throws InterruptedException, PartitionFailure {
     // Retries thus advance to a bad record, and then fail on it alone.
     int limit = 1;
-    for (var step = feed.take(limit); step != null && awaitLease(shard); step = feed.take(limit)) {
+    for (var step = feed.take(limit); step != null; step = feed.take(limit)) {
+      if (!awaitLease(shard)) {
+        return false;
+      }
       if (!step.entries().isEmpty()) {
         if (!handle(shard, step)) {
-          return;
+          return false;
         }
         limit = (int) Math.min(2L * limit, options.batchRecords());
       }
       store(shard, step.end());
     }
+    return true;
   }
 
   /** Returns false if the shard has ended. A renewal may be just about to arrive. */
@@ -299,16 +304,22 @@ final class GroupConsumer {
       client.loop.execute(() -> member.fail(error));
     } else if (GONE.contains(failure.reason())) {
       String position = stored == null ? "" : " " + StoredPosition.format(stored);
-      throw unusable(partition, "the position" + position + " is gone", failure);
+      throw unusable(partition, "the position" + position + " is gone", failure, stored);
     } else {
       throw failed(partition, failure.message(), error);
     }
   }
 
-  private PartitionFailure unusable(int partition, String verdict, Failure failure) {
-    String text =
-        "%s: %s; to start again as a new group would, run: quorumctl delete %s:%d %s"
-            .formatted(verdict, failure.message(), group.name(), partition, group.input());
+  private PartitionFailure unusable(
+      int partition, String verdict, Failure failure, @Nullable Position stored) {
+    String key = "%s:%d %s".formatted(group.name(), partition, group.input());
+    String advice = "to start again as a new group would, run: quorumctl delete " + key;
+    String end = failure.metadata().getOrDefault("restored_end", "");
+    if (stored != null && end.matches("[0-9]{1,18}")) {
+      String value = StoredPosition.format(new Position(Long.parseLong(end), 0, stored.topicId()));
+      advice = "to continue at the restored end, run: quorumctl put %s '%s'".formatted(key, value);
+    }
+    String text = "%s: %s; %s".formatted(verdict, failure.message(), advice);
     return failed(partition, text, failure.toRefusal());
   }
 

@@ -28,6 +28,7 @@ final class InputFeed implements TailMultiplexer.Subscriber {
   private static final long LEAVE_BYTES = 3 * BATCH_BYTES;
   // The memory of the objects around a record.
   private static final int ENTRY_OVERHEAD = 150;
+  private static final long LOSS_CHECK_MS = 10_000;
 
   /** The next position to store, and the records that must be handled first, if any. */
   record Step(List<TailEvent.Entry> entries, Position end) {}
@@ -38,7 +39,7 @@ final class InputFeed implements TailMultiplexer.Subscriber {
   private final TailMultiplexer multiplexer;
   private final TopicPartition place;
 
-  private @Nullable UnaryCall<?, ?> barrier;
+  private @Nullable UnaryCall<?, ?> lookup;
   private @Nullable Cursor cursor;
   private TailMultiplexer.@Nullable Subscription subscription;
   // The records of the message that the loop is reading.
@@ -68,7 +69,7 @@ final class InputFeed implements TailMultiplexer.Subscriber {
   /** Begins to read. A position counts as stored, and any other start gives a first step. */
   void open(Start start) {
     var call = Requests.ends(cluster, place.topic(), List.of(place.partition()));
-    barrier = call;
+    lookup = call;
     call.start(
         Time.NEVER, answer -> onBarrier(start, Requests.endsIn(answer).get(0)), this::onFailure);
   }
@@ -76,8 +77,8 @@ final class InputFeed implements TailMultiplexer.Subscriber {
   /** Discards the records, and wakes {@link #take}. */
   synchronized void close() {
     closed = true;
-    if (barrier != null) {
-      barrier.cancel();
+    if (lookup != null) {
+      lookup.cancel();
     }
     leave();
     notifyAll();
@@ -137,7 +138,9 @@ final class InputFeed implements TailMultiplexer.Subscriber {
     if (start instanceof Values.AtPosition stored) {
       started = true;
       taken = stored.position();
-      check(stored.position(), end);
+      if (!check(stored.position(), end)) {
+        return;
+      }
     }
     if (stopAt != Long.MAX_VALUE) {
       // The topic may have been replaced by a shorter one.
@@ -147,15 +150,34 @@ final class InputFeed implements TailMultiplexer.Subscriber {
     subscribe();
   }
 
-  private void check(Position stored, Position end) {
+  /** Returns false if the feed has failed, or is about to. */
+  private boolean check(Position stored, Position end) {
     if (stored.topicId() != 0 && stored.topicId() != end.topicId()) {
       String text =
           "the topic was replaced, and now has the id " + Long.toUnsignedString(end.topicId());
       onFailure(Failure.local(Status.Code.FAILED_PRECONDITION, "TOPIC_REPLACED", text));
     } else if (stored.offset() > end.offset()) {
-      String text = "it is above the end of the log, which is offset " + end.offset();
-      onFailure(Failure.local(Status.Code.OUT_OF_RANGE, "OFFSET_OUT_OF_RANGE", text));
+      failAboveEnd(stored, end);
+    } else {
+      return true;
     }
+    return false;
+  }
+
+  /** Only a node can tell whether the records below the position were lost. */
+  private void failAboveEnd(Position stored, Position end) {
+    String text = "it is above the end of the log, which is offset " + end.offset();
+    var above = Failure.local(Status.Code.OUT_OF_RANGE, "OFFSET_OUT_OF_RANGE", text);
+    if (stored.topicId() == 0 || stored.lastEpoch() == 0) {
+      onFailure(above);
+      return;
+    }
+    var call = Requests.readAt(cluster, place, stored);
+    lookup = call;
+    call.start(
+        LOSS_CHECK_MS,
+        answer -> onFailure(above),
+        cause -> onFailure(cause.is("RECORDS_LOST") ? cause : above));
   }
 
   private synchronized void subscribe() {
@@ -204,8 +226,7 @@ final class InputFeed implements TailMultiplexer.Subscriber {
     // An earlier position may lie below the first record, and would not survive a restore.
     boolean idle = atEnd || (subscription != null && subscription.hasCaughtUp());
     if (!started && (idle || !incoming.isEmpty())) {
-      unstoredStart =
-          incoming.isEmpty() ? reached : new Position(incoming.get(0).entry.offset(), 0, topicId);
+      unstoredStart = incoming.isEmpty() ? reached : before(incoming.get(0));
       started = unstoredStart != null;
     }
     for (Item item : incoming) {
@@ -226,6 +247,11 @@ final class InputFeed implements TailMultiplexer.Subscriber {
     failure = cause;
     leave();
     notifyAll();
+  }
+
+  /** Each epoch begins with a control record, so the record before has the same epoch. */
+  private synchronized Position before(Item item) {
+    return new Position(item.entry.offset(), item.epoch, topicId);
   }
 
   private static Failure explain(TailEvent.Reset reset) {
