@@ -192,8 +192,11 @@ class OnlyNodeTest(EveryKind, LostFilesCase):
         self.assert_the_directory_has_all_keys()
 
     def assert_the_directory_has_all_keys(self):
-        subprocess.run([QUORUMD, "dump", "backup", f"--data-dir={self.root}/data1", "--topic=cfg",
-                        f"--to={self.root}/backup"], check=True, capture_output=True)
+        dump = subprocess.run(
+            [QUORUMD, "dump", "backup", f"--data-dir={self.root}/data1", "--topic=cfg",
+             f"--to={self.root}/backup"], check=False, capture_output=True, text=True)
+        # The node's own bookkeeping may have gone on after the copy, which the dump must report.
+        self.assertTrue(dump.returncode == 0 or "reason=INCOMPLETE" in dump.stderr, dump.stderr)
         self.assert_restore_has_all_keys()
 
     def test_a_database_that_was_copied_back_survives_a_crash(self):
@@ -212,10 +215,8 @@ class OnlyNodeTest(EveryKind, LostFilesCase):
         database = self.root / "data1/db"
         older = shutil.copytree(database, self.root / "older")
         # The node answers the loss of its WAL with a flush.
-        tables = set(database.glob("*.sst"))
-        for wal in database.glob("*.log"):
-            wal.unlink()
-        wait_until("a new table", lambda: set(database.glob("*.sst")) - tables)
+        self.delete(WAL)
+        wait_until("the flush has ended", lambda: "durable again" in self.log(1))
         self.copy_away(database)
         older.rename(database)
         current = (database / "CURRENT").read_text()
