@@ -11,7 +11,8 @@ from contextlib import suppress
 class Proxy:
     """Passes connections to the address that `choose(port of the caller)` returns, or to none."""
 
-    def __init__(self, choose: Callable[[int], str | None], port: int = 0) -> None:
+    def __init__(self, choose: Callable[[int], str | None], port: int = 0,
+                 host: str = "127.0.0.1") -> None:
         self.choose = choose
         self.received = 0
         self.returned = 0
@@ -28,8 +29,8 @@ class Proxy:
         self._link = threading.Lock()
         self._muted: set[socket.socket] = set()
         self.connections: list[tuple[int, socket.socket]] = []
-        self.listener = socket.create_server(("127.0.0.1", port))
-        self.address = f"127.0.0.1:{self.listener.getsockname()[1]}"
+        self.listener = socket.create_server((host, port))
+        self.address = f"{host}:{self.listener.getsockname()[1]}"
         self._acceptor = threading.Thread(target=self._accept, daemon=True)
         self._acceptor.start()
 
