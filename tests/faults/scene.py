@@ -3,6 +3,7 @@
 import contextlib
 import dataclasses
 import itertools
+import pathlib
 import tempfile
 import threading
 import unittest
@@ -21,17 +22,19 @@ class Case:
     languages: Sequence[str]
     # True: one run has the drivers of all languages, so that they share a cluster and its faults.
     together: bool
+    # True: the case needs the programs of a release.
+    only_by_name: bool
 
 
 CASES: dict[str, Case] = {}
 
 
-def case(languages: Sequence[str] = LANGUAGES, together: bool = False):
+def case(languages: Sequence[str] = LANGUAGES, together: bool = False, only_by_name: bool = False):
     """A case that leaves out a language needs a reason in docs/client-contract.md. One on bare
     stubs has no languages, and runs `together`."""
 
     def register(body):
-        CASES[body.__name__] = Case(body, languages, together)
+        CASES[body.__name__] = Case(body, languages, together, only_by_name)
         return body
 
     return register
@@ -43,9 +46,11 @@ class Scene(unittest.TestCase):
     _numbers = itertools.count(1)
     _starting_calm = threading.Lock()
 
-    def __init__(self, calm: Cluster, programs: dict[str, Sequence[str]]) -> None:
+    def __init__(self, calm: Cluster, programs: dict[str, Sequence[str]],
+                 released: pathlib.Path | None = None) -> None:
         super().__init__()
         self.programs = programs
+        self._released = released
         self._calm = calm
         self._groups: list[Group] = []
         self._owned = contextlib.ExitStack()
@@ -70,11 +75,14 @@ class Scene(unittest.TestCase):
         id: str = CLUSTER_ID,
         timeouts: Sequence[str] = PATIENT_NODES,
         tls: bool = False,
+        released: bool = False,
     ) -> Cluster:
-        """Starts a cluster for the faults of this run alone."""
+        """Starts a cluster for the faults of this run alone. `released`: of the last release."""
+        assert self._released or not released, "this case needs --released"
+        quorumd = self._released / "quorumd" if released else self._calm.quorumd
         folder = self._owned.enter_context(tempfile.TemporaryDirectory())
         kind = TlsCluster if tls else RelayedCluster if relayed else Cluster
-        cluster = kind(self._calm.quorumd, self._calm.quorumctl, folder, nodes, id)
+        cluster = kind(quorumd, self._calm.quorumctl, folder, nodes, id)
         cluster.timeouts = timeouts
         # The balancer would move replicas to the nodes that a case has left without one.
         cluster.flags.append("--balance-after-ms=0")

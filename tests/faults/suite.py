@@ -28,6 +28,7 @@ import reader_cases  # noqa: E402, F401
 import slow_cases  # noqa: E402, F401
 import storm  # noqa: E402
 import watch_cases  # noqa: E402, F401
+import window_cases  # noqa: E402, F401
 from network import Cluster  # noqa: E402
 from scene import CASES, LANGUAGES, Scene  # noqa: E402
 
@@ -42,9 +43,10 @@ Run = Callable[["Suite"], None]
 class Suite(contextlib.ExitStack):
     """The drivers, and the cluster without faults. `generated_stubs.make` must have run."""
 
-    def __init__(self, programs: pathlib.Path, jobs: int = JOBS) -> None:
+    def __init__(self, programs: pathlib.Path, jobs: int = JOBS,
+                 released: pathlib.Path | None = None) -> None:
         super().__init__()
-        self._programs = programs
+        self._programs, self._released = programs, released
         self._folder = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory()))
         self.calm = self.enter_context(Cluster(
             programs / "service/server/quorumd", programs / "client/quorumctl/quorumctl",
@@ -67,7 +69,7 @@ class Suite(contextlib.ExitStack):
     def play(self, body: Callable[[Scene], None], languages: Sequence[str], planted=False) -> None:
         drivers = {language: self._builder.submit(self._build, language, planted).result()
                    for language in languages}
-        Scene(self.calm, drivers).play(body)
+        Scene(self.calm, drivers, self._released).play(body)
 
     def find_bug(self, language: str) -> None:
         bug = builds.BUGS[language]
@@ -88,10 +90,12 @@ class Suite(contextlib.ExitStack):
         return self._builds[language, planted]
 
 
-def runs(languages: Sequence[str] = LANGUAGES) -> Iterator[tuple[str, Run]]:
+def runs(languages: Sequence[str] = LANGUAGES, by_name: bool = False) -> Iterator[tuple[str, Run]]:
     """The runs of the fixed part. Those with all languages take longest, so they come first."""
     for name, case in sorted(CASES.items(), key=lambda pair: not pair[1].together):
         chosen = [language for language in languages if language in case.languages]
+        if (case.only_by_name and not by_name) or (case.languages and not chosen):
+            continue
         for some in [chosen] if case.together else [[language] for language in chosen]:
             yield (name if case.together else f"{name}_{some[0]}",
                    functools.partial(Suite.play, body=case.body, languages=some))
@@ -104,13 +108,15 @@ def main() -> int:
     parser.add_argument("cases", nargs="*", help="prefixes of the names of runs; default: all")
     parser.add_argument("--bin", default=f"{generated_stubs.ROOT}/bazel-bin", type=pathlib.Path,
                         help="the programs, in the folders of bazel-bin")
+    parser.add_argument("--released", type=pathlib.Path, metavar="DIR",
+                        help="the folder with quorumd of the last release, for old_nodes")
     parser.add_argument("--language", action="append", choices=LANGUAGES, help="default: all")
     parser.add_argument("--jobs", type=int, default=JOBS, help="the number of runs at a time")
     parser.add_argument("--storm", type=int, metavar="SEED", help="run only a storm")
     parser.add_argument("--rounds", type=int, default=50, help="the length of the storm")
     options = parser.parse_args()
     languages = options.language or LANGUAGES
-    chosen = {name: run for name, run in runs(languages)
+    chosen = {name: run for name, run in runs(languages, bool(options.cases))
               if name.startswith(tuple(options.cases) or "")}
     if options.storm is not None:
         body = functools.partial(storm.run, seed=options.storm, rounds=options.rounds,
@@ -121,7 +127,7 @@ def main() -> int:
     failed = 0
     with tempfile.TemporaryDirectory() as stubs:
         generated_stubs.make(stubs)
-        with Suite(options.bin.resolve(), options.jobs) as suite:
+        with Suite(options.bin.resolve(), options.jobs, options.released) as suite:
             for name, future in suite.begin(chosen).items():
                 if (error := future.exception()) is None:
                     print(f"ok {name} ({future.result():.0f} s)", flush=True)
