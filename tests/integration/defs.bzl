@@ -9,17 +9,17 @@ SANDBOXED = ["block-network", "integration"]
 # The tests of this list get the tag "gate", so .ci/run runs them. They guard acknowledged data and access where the simulator
 # cannot. All others run in ./dev qualify. Each name costs every change about half a minute of CPU.
 _GATE = [
+    "backups/backup_test",
+    "backups/rewrite_test",
     "clients/quorumctl_undo_test",
     "cluster/deleted_wal_test",
     "cluster/refused_disk_test",
     "cluster/soundness_test",
     "cluster/two_foundings_test",
-    "log/backup_test",
-    "log/get_test",
-    "log/key_service_test",
+    "keys/get_test",
+    "keys/key_service_test",
+    "lead/restored_lead_test",
     "log/lost_records_test",
-    "log/restored_lead_test",
-    "log/rewrite_test",
     "log/same_keys_test",
     "security/access_test",
     "security/gate_test",

@@ -1,5 +1,5 @@
 #!/bin/bash
-# run.sh SCRIPT [ARGUMENT...]: runs a Python test of this folder, such as log/backup_test.py, with
+# run.sh SCRIPT [ARGUMENT...]: runs a Python test of this folder, such as keys/get_test.py, with
 # the modules of harness/ in its path.
 set -euo pipefail
 here="$(dirname "$(realpath "${BASH_SOURCE[0]}")")"

@@ -50,5 +50,5 @@ else
   needs_namespaces
   sanitized asan '*' //tests/{client,fuzz,storage}/... \
     //tests/service/{frontend,rpc,shard,transport}/... //tests/sim:{key,member}_seeds_test \
-    //tests/integration/log:{key_{commit,leases,service,tables},lead_service}_test
+    //tests/integration/{keys:key_{commit,leases,service,tables},lead:lead_service}_test
 fi

@@ -25,7 +25,7 @@ data. A row without a file names a case of this one.
 | the refusing peers are lost | `recover unfence` | cluster/refused_disk_test.py |
 | a corrupt replica of two | `replica refill` | manual/operations_test.py |
 | a deleted file | restart, which rebuilds | cluster/health_test.cc |
-| an unfinished restore | run it again | log/backup_test.py |
+| an unfinished restore | run it again | backups/backup_test.py |
 
 Two remedies have no case. Only a bug causes RECORD_UNREADABLE. A node that is never registered
 needs a disk loss between its first vote and its registration; its remedy is that of FENCED.

@@ -221,7 +221,7 @@ class QualifyTest(TreeCase):
                 ("client/python/tests/kv_test.py", "", ["examples"]),
                 ("client/go/kv.go", "", ["examples", "faults", "soak"]),
                 ("CHANGELOG.md", "", []),
-                ("docs/operations/troubleshooting.md", "", ["asan"]),
+                ("docs/operations/troubleshooting.md", "", []),
                 ("service/a.cc", "// New,\n// and longer.\nint a = 1;  // Why.\n", []),
                 ("service/a.cc", "int a = 2;\n", names),
                 ("client/rust/lib.rs", "", names)]:
