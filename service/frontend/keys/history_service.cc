@@ -45,6 +45,17 @@ int64_t CompleteSinceMs(const LeaderOffsets& offsets) {
   return latest;
 }
 
+// Answers one page. `at_` is all that the next page needs, so it becomes the page token. The flow
+// scans the partitions in order, and always waits for one completion:
+//
+//   OnAllOffsets  Only on the first page. The leaders say how far back each history is complete.
+//   OnOffsets     A partition is opened, at the start of a page or after the one before it. The
+//                 first time fixes `at_.end`, so that later writes cannot prolong the scan. Later
+//                 pages only check that no recovery has replaced the log.
+//   OnRead        The records up to `at_.image_end` come from the snapshot, and the others from the
+//                 log. Any other snapshot means that a compaction has overtaken the scan, and the
+//                 call fails, because it would skip changes. Only a scan from offset 0 that has
+//                 read nothing yet opens its partition again instead.
 class HistoryFlow : public std::enable_shared_from_this<HistoryFlow> {
  public:
   HistoryFlow(ReadParts& readers, const HistoryCall& call, const KeyTopic& topic,
@@ -75,14 +86,22 @@ class HistoryFlow : public std::enable_shared_from_this<HistoryFlow> {
   std::function<void(const grpc::Status&, const Result&)> Then(
       void (HistoryFlow::*step)(const Result&)) {
     return [self = shared_from_this(), step](const grpc::Status& status, const Result& result) {
-      status.ok() ? ((*self).*step)(result) : self->call_.Finish(status);
+      if (status.ok()) {
+        ((*self).*step)(result);
+      } else {
+        self->call_.Finish(status);
+      }
     };
   }
 
   // A time that any partition cannot serve fails the call before it has returned an entry.
   void OnAllOffsets(const LeaderOffsets& offsets) {
     at_.complete_since_ms = CompleteSinceMs(offsets);
-    Reaches(offsets) ? OpenPartition() : FailCompacted(offsets);
+    if (Reaches(offsets)) {
+      OpenPartition();
+    } else {
+      FailCompacted(offsets);
+    }
   }
 
   bool Reaches(const LeaderOffsets& offsets) const {
@@ -165,7 +184,11 @@ class HistoryFlow : public std::enable_shared_from_this<HistoryFlow> {
       at_.image_token = page.resume_token();
     }
     if (at_.next >= at_.end.offset) return EnterPartition(at_.partition + 1);
-    IsPageDone() ? Answer() : Read();
+    if (IsPageDone()) {
+      Answer();
+    } else {
+      Read();
+    }
   }
 
   // Returns false if the scan must stop before this record.
@@ -197,7 +220,11 @@ class HistoryFlow : public std::enable_shared_from_this<HistoryFlow> {
 
   void EnterPartition(uint32_t partition) {
     at_ = {at_.topic, at_.complete_since_ms, partition};
-    partition > last_partition_ || IsPageDone() ? Answer() : OpenPartition();
+    if (partition > last_partition_ || IsPageDone()) {
+      Answer();
+    } else {
+      OpenPartition();
+    }
   }
 
   bool IsFull() const {

@@ -18,8 +18,7 @@ namespace {
 //
 //   Refresh      The table catches up, and OnRefreshed judges the conditions. If they hold, Append
 //                follows. If not, CatchUp does, unless the table has reached `read_index_`.
-//   CatchUp      The attempt gets a ReadIndex, waits until the replica shows it, and refreshes
-//   again.
+//   CatchUp      The attempt gets a ReadIndex, waits until the replica shows it, and refreshes.
 //                Only the first ReadIndex counts, so other writers cannot delay a refusal.
 //   Append       A commit or an error ends the attempt. If a checked key or the epoch has changed,
 //                nothing was appended, and the attempt catches up.

@@ -4,7 +4,7 @@
 //   2. If they hold, append on condition that their keys are unchanged since the table's position.
 //      The commit proves that, so a success needs no ReadIndex.
 //   3. If they do not hold, or the log refuses the append, catch up with a ReadIndex and begin
-//   again.
+//      again.
 //   4. A condition that is false at or above a ReadIndex of this attempt has failed, unless the log
 //      has the stamp. An earlier attempt may be what has made it false.
 //
