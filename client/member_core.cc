@@ -256,8 +256,13 @@ void MemberCore::OnAlive(uint64_t number) {
   LoseAllIfLeaseIsOver();
   lease_end_ = beat->second + timeout_ / 10 * 9;
   heartbeats_.erase(heartbeats_.begin(), std::next(beat));
-  Set(&lease_, lease_end_.load() - loop().Now(),
-      [this] { leaving_ ? Stop(std::nullopt) : LoseAllIfLeaseIsOver(); });
+  Set(&lease_, lease_end_.load() - loop().Now(), [this] {
+    if (leaving_) {
+      Stop(std::nullopt);
+    } else {
+      LoseAllIfLeaseIsOver();
+    }
+  });
   flow_->ExpectWithin(ResponseTimeout(), heartbeat_interval_);
   if (!had_lease) AdvanceAll();
 }

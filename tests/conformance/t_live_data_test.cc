@@ -113,7 +113,11 @@ class LiveData : public StartFixture, public testing::WithParamInterface<uint64_
 };
 
 TEST_P(LiveData, EachHistorySettlesAtItsLiveBytes) {
-  prng_.Chance(300'000) ? BeginWithRestore() : Begin(Kind::kCompact);
+  if (prng_.Chance(300'000)) {
+    BeginWithRestore();
+  } else {
+    Begin(Kind::kCompact);
+  }
   const MonoTime began = cluster_->now();
   ExpectSettled();
   for (int phase = 0; phase < 6 && !HasFailure(); ++phase) {

@@ -148,7 +148,11 @@ void Work(const Run& run, Shard& shard) {
   while (run.Has("hang") && !run.commands.Await("return", kLook)) {
   }
   if (shard.state() == Shard::State::kOwned) {
-    run.Has("changes") ? ShowChanges(shard) : Count(run, shard);
+    if (run.Has("changes")) {
+      ShowChanges(shard);
+    } else {
+      Count(run, shard);
+    }
   }
   Print(stdout, "end ", NameOf(shard));
 }

@@ -13,6 +13,7 @@ _TOKEN = re.compile(
 )
 _INCLUDE = re.compile(r'^\s*#\s*include\s+[<"]([^>"]+)[>"]', re.MULTILINE)
 _DIRECTIVE = re.compile(r"^[ \t]*#(?:[^\n\\]|\\.|\\\n)*", re.MULTILINE)
+_BRACKETS = re.compile(r"\([^(){};]*\)|\[[^][{};]*\]|\{[^{};]*\}")
 _SCOPE = re.compile(r"\b(namespace|class|struct|enum|union|extern)\b")
 _MEMBER_INITIALISERS = re.compile(r"\)\s*(?:noexcept\s*)?:(?!:)")
 
@@ -72,6 +73,16 @@ def functions(code):
             if not head.strip() and not character.isspace():
                 head, head_line = "", line
             head += character
+
+
+def statements(code):
+    """Yields (line number, text) of each statement in stripped code, with its brackets and their
+    contents blanked. The statements in a lambda are yielded, but not the one around it."""
+    code, count = _DIRECTIVE.sub(_blank, code), 1
+    while count:
+        code, count = _BRACKETS.subn(_blank, code)
+    for match in re.finditer(r"(?<=[;{}])\s*+([^;{}]*+);", code):
+        yield code.count("\n", 0, match.start(1)) + 1, match.group(1)
 
 
 def _blank(match):

@@ -288,6 +288,17 @@ def switch_default(source):
             yield number, "name each case: a default hides the next enumerator from -Wswitch"
 
 
+def choice_statement(source):
+    """`a ? F() : G();` hides a branch in what looks like a value."""
+    if not source.is_cpp:
+        return
+    for number, text in cpp_text.statements(source.code):
+        condition, mark, _ = text.partition("?")
+        # A bracket or a comma that is left belongs to an expression around a lambda.
+        if mark and not re.search(r"\breturn\b|(?<![=!<>])=(?!=)|[(),]", condition):
+            yield number, "the value of ?: is not used: write if and else"
+
+
 def hash_order(source):
     """Iterating over a hash map lets the order of its buckets reach an effect."""
     if not source.is_cpp or not source.below(*_ORDERED):
@@ -336,6 +347,7 @@ RULES = {
     "pure_core": pure_core,
     "simulated_frontend": simulated_frontend,
     "switch_default": switch_default,
+    "choice_statement": choice_statement,
     "hash_order": hash_order,
     **{rule: _banned_rule(rule) for rule in BANNED},
 }

@@ -63,6 +63,14 @@ class RulesTest(unittest.TestCase):
             ],
         )
 
+    def test_choice_statement(self):
+        bad = ["a ? F() : G();", "a == b(c = 1) ? F({}) : G();", "if (x) a <= b\n? F()\n: G();",
+               "Post([] { a ? F() : G(); });"]
+        good = ["return a ? F() : G();", "x += a ? 1 : 2;", "F(a ? 1 : 2);", "T x{a ? 1 : 2};",
+                "x = a == T{1} ? 1 : 2;", "F([] { G(); }, a ? 1 : 2);", 'F("a ? b : c;");']
+        self.check("choice_statement", "a.cc",
+                   *([f"void H() {{ {code} }}" for code in codes] for codes in (bad, good)))
+
     def test_leftover(self):
         self.check("leftover", "a.md", ["TODO: later", "FIXME(bob)"], ["TODO(#12): later", "MTODO"])
 

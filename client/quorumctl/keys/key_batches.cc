@@ -175,7 +175,11 @@ bool KeyBatches::SkipFalseConditions(const Error& error, std::vector<Write>* wri
   size_t index = 0;
   for (Write& write : std::exchange(*writes, {})) {
     const bool is_false = write.has_condition() && indexes.count(absl::StrCat(index++)) > 0;
-    is_false ? Skip(write, error) : writes->push_back(std::move(write));
+    if (is_false) {
+      Skip(write, error);
+    } else {
+      writes->push_back(std::move(write));
+    }
   }
   return writes->size() < before;
 }
@@ -193,7 +197,11 @@ v1::TxnRequest KeyBatches::Encode(const std::vector<Write>& writes) const {
     if (!write.has_condition()) continue;
     v1::TxnRequest::Condition& condition = *request.add_conditions();
     condition.set_binary_key(write.put.binary_key());
-    write.if_absent ? condition.set_if_absent(true) : condition.set_if_version(write.if_version);
+    if (write.if_absent) {
+      condition.set_if_absent(true);
+    } else {
+      condition.set_if_version(write.if_version);
+    }
   }
   return request;
 }

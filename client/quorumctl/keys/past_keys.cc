@@ -16,7 +16,11 @@ std::optional<Error> PastKeys::Read(
     const std::function<bool(const v1::HistoryResponse&)>& take) const {
   using google::protobuf::util::TimeUtil;
   v1::HistoryRequest request;
-  by_prefix ? request.set_binary_prefix(key) : request.set_binary_key(key);
+  if (by_prefix) {
+    request.set_binary_prefix(key);
+  } else {
+    request.set_binary_key(key);
+  }
   request.set_keys_only(keys_only);
   if (topic_id.has_value()) request.set_topic_id(*topic_id);
   if (since_ms.has_value()) *request.mutable_since() = TimeUtil::MillisecondsToTimestamp(*since_ms);

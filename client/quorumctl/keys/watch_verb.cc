@@ -44,8 +44,11 @@ struct WatchKeys : KeyOrPrefixCommand {
 
   ExitCode Run(Session& session) override {
     v1::WatchRequest request;
-    if (key.has_value())
-      by_prefix() ? request.set_binary_prefix(*key) : request.set_binary_key(*key);
+    if (key.has_value() && by_prefix()) {
+      request.set_binary_prefix(*key);
+    } else if (key.has_value()) {
+      request.set_binary_key(*key);
+    }
     request.set_resume_token(resume_token);
     KeyStream watch(KeyCallsOf(session, target), request, {session.timeout, {}});
     FoldedState state;

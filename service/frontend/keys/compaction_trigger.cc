@@ -83,7 +83,11 @@ void CompactionTrigger::ReadNext(const std::shared_ptr<Scan>& scan) {
   options.cancelled = [hold, &parts = parts_] { return parts.shutting_down.load(); };
   ReadPage(readers_, options, scan->request,
            WhileAlive([this, scan](const grpc::Status& status, const v1::ReadResponse& page) {
-             status.ok() ? OnRead(scan, page) : LookAfter(kTriggerPause);
+             if (status.ok()) {
+               OnRead(scan, page);
+             } else {
+               LookAfter(kTriggerPause);
+             }
            }));
 }
 
@@ -95,8 +99,11 @@ void CompactionTrigger::OnRead(const std::shared_ptr<Scan>& scan, const v1::Read
   });
   if (error.has_value()) return LookAfter(kTriggerPause);
   v1::ReadRequest& request = scan->request;
-  page.has_next_offset() ? request.set_offset(page.next_offset())
-                         : request.set_resume_token(page.resume_token());
+  if (page.has_next_offset()) {
+    request.set_offset(page.next_offset());
+  } else {
+    request.set_resume_token(page.resume_token());
+  }
   if (page.next_offset() < request.end_offset()) return ReadNext(scan);
   scanned_end_ = Offset(request.end_offset());
   scanned_size_ = scan->size.bytes();

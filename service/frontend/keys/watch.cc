@@ -112,8 +112,11 @@ class WatchStream final : public Reactor, public std::enable_shared_from_this<Wa
     AskLeaderWatermarks(parts_, topic, spec.partitions,
                         [self = shared_from_this(), pass, spec](
                             const grpc::Status& status, const std::vector<Offset>& read_indexes) {
-                          status.ok() ? self->StartSources(pass, spec, read_indexes)
-                                      : self->Fail(pass, status);
+                          if (status.ok()) {
+                            self->StartSources(pass, spec, read_indexes);
+                          } else {
+                            self->Fail(pass, status);
+                          }
                         });
   }
 

@@ -21,7 +21,11 @@ class KeyVerbsTest : public QuorumctlTest {
         message.set_synced(word == "c=3");
         v1::KeyEntry& entry = *message.add_entries();
         entry.set_key(word.substr(0, 1));
-        word.size() == 1 ? entry.set_deleted(true) : entry.set_value(word.substr(2));
+        if (word.size() == 1) {
+          entry.set_deleted(true);
+        } else {
+          entry.set_value(word.substr(2));
+        }
         writer->Write(message);
       }
       return ToStatus({google::rpc::NOT_FOUND, "UNKNOWN_TOPIC_OR_PARTITION"});

@@ -158,7 +158,11 @@ void ParkingShard::Read(shard::ReadCall call) {
   }
   const bool waits = result.batches.empty() && result.error == raft::RaftError::kNone &&
                      call.seen.has_value() && call.seen->Version() == result.Version();
-  waits ? parked_.push_back(std::move(call)) : call.done(std::move(result));
+  if (waits) {
+    parked_.push_back(std::move(call));
+  } else {
+    call.done(std::move(result));
+  }
 }
 
 size_t ParkingShard::parked() const {

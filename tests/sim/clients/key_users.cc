@@ -234,7 +234,11 @@ void KeyUsers::Write(const controller::Topic& topic) {
   oracle_.OnSent(txn);
   // A first attempt must not be delayed until a whole table of producers has written.
   const bool stamps = world_.options.producers.table_max >= 10'000 && prng_.Chance(400'000);
-  stamps ? Commit(txn) : SendPlain(txn);
+  if (stamps) {
+    Commit(txn);
+  } else {
+    SendPlain(txn);
+  }
 }
 
 void KeyUsers::SendPlain(const KeyOracle::Txn& txn) {
@@ -290,7 +294,11 @@ void KeyUsers::OnAttempt(const std::shared_ptr<Stamped>& write, const grpc::Stat
   if (response.duplicate() && !write->in_doubt) return Commit(write->txn);
   free_stamps_.push_back(write->stamp);
   if (!is_certain || (lacks_commit && abandons_)) return;
-  lacks_commit ? SendPlain(write->txn) : oracle_.OnAnswer(write->txn, status, response.txn());
+  if (lacks_commit) {
+    SendPlain(write->txn);
+  } else {
+    oracle_.OnAnswer(write->txn, status, response.txn());
+  }
 }
 
 // Most conditions hold when they are sent.
@@ -300,8 +308,11 @@ void KeyUsers::AddCondition(PartitionId partition, const std::string& key,
   condition.set_key(key);
   const std::optional<v1::KeyEntry> latest = oracle_.Latest(partition, key);
   if (!latest.has_value() || prng_.Chance(100'000)) return condition.set_if_absent(true);
-  prng_.Chance(500'000) ? condition.set_if_version(latest->version())
-                        : condition.set_if_value(latest->value());
+  if (prng_.Chance(500'000)) {
+    condition.set_if_version(latest->version());
+  } else {
+    condition.set_if_value(latest->value());
+  }
 }
 
 void KeyUsers::AddWrite(const controller::Topic& topic, const std::string& key,

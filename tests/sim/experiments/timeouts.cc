@@ -62,7 +62,11 @@ void BeginTrouble(Lab& lab, Trouble trouble) {
     Repeat(lab, kMinute, [&lab, trouble, node = node.get()] {
       const Duration least = std::chrono::milliseconds(50 << lab.prng().Below(6));
       const Duration length = lab.prng().Between(least, 2 * least);
-      trouble == Trouble::kPauses ? node->Pause(length) : node->StallDisk(length);
+      if (trouble == Trouble::kPauses) {
+        node->Pause(length);
+      } else {
+        node->StallDisk(length);
+      }
     });
   }
 }

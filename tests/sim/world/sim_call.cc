@@ -268,7 +268,11 @@ void SimCall::Pump(Pipe& pipe, bool is_retry) {
     const Frame frame = pipe.wire.front();
     pipe.wire.pop_front();
     calls_.tracer_.Mix(id_ << 3 | static_cast<uint64_t>(frame.kind));
-    up ? ArriveAtServer(frame) : ArriveAtCaller(frame);
+    if (up) {
+      ArriveAtServer(frame);
+    } else {
+      ArriveAtCaller(frame);
+    }
   }
 }
 

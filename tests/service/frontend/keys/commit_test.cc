@@ -58,7 +58,11 @@ TEST_P(FailoverTest, EachPutAtAnotherNodeIsStoredOnce) {
     puts.push_back(cluster.Send<v1::PutResponse>(node, put));
     cluster.RunFor(std::chrono::microseconds(400));
   }
-  freezes ? leader.Pause(seconds(15)) : leader.Crash(/*power_cut=*/false);
+  if (freezes) {
+    leader.Pause(seconds(15));
+  } else {
+    leader.Crash(/*power_cut=*/false);
+  }
   cluster.RunFor(seconds(20));
   for (size_t i = 0; i < puts.size(); ++i) {
     EXPECT_EQ(puts[i]->reason(), "OK") << i;

@@ -102,7 +102,11 @@ class ThreadShard final : public shard::ShardApi {
     }
     const bool waits =
         result.batches.empty() && call.seen.has_value() && call.seen->Version() == result.Version();
-    waits ? parked_.push_back(call) : call.done(std::move(result));
+    if (waits) {
+      parked_.push_back(call);
+    } else {
+      call.done(std::move(result));
+    }
   }
 
   void Serve(const shard::AppendCall& call) {

@@ -117,7 +117,11 @@ TEST(RestartedVotersTest, CutsFromTheirDowntimeDoNotCountAgainstTheVoterThatStay
     CutsCall call;
     for (const int32_t node : {4, 5}) {
       call.cuts.emplace(NodeId(2), NodeId(node));
-      restart ? cluster.Kill(node) : cluster.Cut(node, 1);
+      if (restart) {
+        cluster.Kill(node);
+      } else {
+        cluster.Cut(node, 1);
+      }
     }
     ASSERT_TRUE(cluster.shard(1).Post(ShardCall(call)));
     cluster.Advance(Ms(10'000));
