@@ -118,7 +118,8 @@ class FindingsTest : public testing::Test {
 
   // "SEVERITY CHECK NODES" for each finding. Also checks what must hold for every finding.
   Lines Found() const {
-    static const std::string* const page = new std::string(ReadGolden(kTroubleshootingPage));
+    static const std::string* const headings =
+        new std::string(ReadGolden("tests/client/quorumctl/released_headings.txt"));
     Lines lines;
     for (const Finding& finding : Diagnose(survey_)) {
       lines.push_back(absl::StrCat(SeverityName(finding.severity), " ", finding.check,
@@ -129,7 +130,7 @@ class FindingsTest : public testing::Test {
           << finding.summary;
       EXPECT_EQ(std::count(std::begin(kChecks), std::end(kChecks), finding.check), 1);
       EXPECT_TRUE(finding.heading.empty() ||
-                  absl::StrContains(*page, absl::StrCat("## ", finding.heading, "\n")))
+                  absl::StrContains(*headings, absl::StrCat("\n", finding.heading, "\n")))
           << finding.heading;
     }
     return lines;

@@ -150,6 +150,15 @@ class ReferencesTest(unittest.TestCase):
     def test_cited_pages_and_headings_exist(self):
         self.check(broken_citations, self.sources() + pages())
 
+    def test_released_headings_stay(self):
+        # findings_test.cc checks the findings of `quorumctl doctor` against the same file.
+        released = set(re.findall(r"(?m)^[^#\n].*",
+                                  read("tests/client/quorumctl/released_headings.txt")))
+        self.assertEqual(released - set(sections("docs/operations/troubleshooting.md")), set())
+        alerts = re.findall(r'runbook: .*?"(.*)"', read("deploy/chart/monitoring/rules.yaml"))
+        self.assertTrue(alerts)
+        self.assertEqual(set(alerts) - released, set())
+
     def test_named_paths_exist(self):
         self.check(missing_paths, self.sources() + manual())
 
