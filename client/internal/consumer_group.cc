@@ -145,4 +145,9 @@ Error PositionAheadError(Offset high_watermark) {
                      absl::StrCat("the log ends at offset ", high_watermark.value()));
 }
 
+Error PositionOfLaterEpochError(Epoch reached) {
+  return ClientError(google::rpc::OUT_OF_RANGE,
+                     absl::StrCat("the log has only reached epoch ", reached.value()));
+}
+
 }  // namespace quorum::client

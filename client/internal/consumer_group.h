@@ -50,5 +50,7 @@ std::optional<std::string> WhyGone(const Error& error);
 Error PositionRemovedError(Offset log_start, v1::SnapshotKind kind);
 Error PositionReplacedError(uint64_t topic_id);
 Error PositionAheadError(Offset high_watermark);
+// The error for a position whose epoch is above `reached`, so that it is from another history.
+Error PositionOfLaterEpochError(Epoch reached);
 
 }  // namespace quorum::client

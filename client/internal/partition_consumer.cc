@@ -45,7 +45,7 @@ class PartitionConsumer {
   Step Load(TailSpec* spec);
   // A tail from beyond the end would wait, and then skip the records up to its offset.
   Step CheckAgainstEnd(TailSpec* spec);
-  Error WhyAhead(Offset end) const;
+  Error LossOr(const Error& ahead) const;
   Step Handle(std::vector<TailRecord> records);
   Step Store(const GroupPosition& position);
 
@@ -138,17 +138,20 @@ PartitionConsumer::Step PartitionConsumer::CheckAgainstEnd(TailSpec* spec) {
     const Offset end(listed.value().partitions(0).latest_offset());
     if (position_->topic_id.value_or(id) != id) return FailRead(PositionReplacedError(id));
     topic_id_ = spec->topic_id = id;
-    if (position_->offset > end) return FailRead(WhyAhead(end));
+    if (position_->offset > end) return FailRead(LossOr(PositionAheadError(end)));
+    // A follower would wait for a later epoch permanently.
+    const Epoch epoch(listed.value().partitions(0).leader_epoch());
+    if (epoch > Epoch(0) && position_->last_epoch > epoch) {
+      return FailRead(LossOr(PositionOfLaterEpochError(epoch)));
+    }
     return std::nullopt;
   }
   return PartitionOutcome();
 }
 
 // Only a node can tell whether a restore has lost the records below the position.
-Error PartitionConsumer::WhyAhead(Offset end) const {
-  if (!position_->topic_id.has_value() || !position_->last_epoch.has_value()) {
-    return PositionAheadError(end);
-  }
+Error PartitionConsumer::LossOr(const Error& ahead) const {
+  if (!position_->topic_id.has_value() || !position_->last_epoch.has_value()) return ahead;
   ReadSpec spec{{call_.topic, index_}, position_->offset};
   spec.max_records = 1;
   spec.topic_id = position_->topic_id;
@@ -156,7 +159,7 @@ Error PartitionConsumer::WhyAhead(Offset end) const {
   spec.restored_offsets = true;
   const Result<v1::ReadResponse> read = ReadLog(call_.client, spec, {kEndLookupMin, nullptr});
   const bool is_lost = !read.ok() && read.error().reason == v1::ERROR_REASON_RECORDS_LOST;
-  return is_lost ? read.error() : PositionAheadError(end);
+  return is_lost ? read.error() : ahead;
 }
 
 PartitionConsumer::Step PartitionConsumer::Handle(std::vector<TailRecord> records) {

@@ -87,6 +87,10 @@ std::optional<Error> MeasureLag(const Topic& input, uint32_t index, const Sessio
     for (v1::RecordBatch& batch : *page.mutable_batches()) {
       const std::vector<TailRecord> records = TakeRecords(&batch);
       if (records.empty()) continue;
+      const Epoch epoch = records[0].leader_epoch;
+      if (epoch > Epoch(0) && lag->position.has_value() && lag->position->last_epoch > epoch) {
+        return PositionOfLaterEpochError(epoch);
+      }
       // Restored records have only the timestamps of their producers.
       const int64_t time_ms =
           records[0].offset < restored_end ? records[0].timestamp_ms : batch.base_timestamp_ms();

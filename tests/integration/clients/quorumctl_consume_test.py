@@ -228,6 +228,8 @@ class ConsumeTest(ConsumeCase):
         self.is_gone("the log ends at offset")
         self.store('{"topicId":"1","offset":"1"}')
         self.is_gone("TOPIC_REPLACED")
+        self.store('{"offset":"1","lastEpoch":"1000000"}')
+        self.is_gone("the log has only reached epoch")
         self.store(position)
         self.append(["2"])
         end = self.json(f"offsets {self.topic}:0")["latestOffset"]
