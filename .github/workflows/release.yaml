@@ -38,6 +38,8 @@ jobs:
             exit 1
           fi
       - run: ./dev release
+      - name: Pack the libraries
+        run: tools/release/pack_libraries.sh dist
       - name: Push the image and the chart
         env:
           GH_TOKEN: ${{ github.token }}

@@ -58,7 +58,7 @@ publish() {
   local name
   if [[ -f "${out}/SHA256SUMS" ]]; then
     while read -r _ name; do
-      [[ "${name}" != quorum-* ]] || rm -f "${out}/${name##*/}"
+      [[ "${name}" != quorum[-_]* ]] || rm -f "${out}/${name##*/}"
     done <"${out}/SHA256SUMS"
   fi
   install -m 644 "${scratch}"/* "${out}/"

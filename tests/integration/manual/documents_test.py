@@ -244,7 +244,8 @@ class OperationsTest(unittest.TestCase):
         text = "".join(map(read, pages("docs/operations/")))
         named = set(re.findall(r"\b((?:quorum|process)_\w+)", text))
         self.assertGreater(len(named), 8)
-        self.assertLessEqual(named, metrics)
+        # The Python package has the same prefix.
+        self.assertLessEqual(named - {"quorum_client"}, metrics)
 
     def test_the_table_of_metrics_is_complete(self):
         page = read("docs/operations/metrics.md")

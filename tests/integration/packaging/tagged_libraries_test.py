@@ -1,13 +1,16 @@
-"""Releases the Go module with the step of the workflow, and installs it outside of the clone.
+"""Releases the libraries with the steps of the workflow, and installs each outside of the clone.
 
 A git server on loopback, which demands a password for pushes, stands in for GitHub.
 """
 
 import base64
+import hashlib
 import http.server
 import os
 import shutil
 import subprocess
+import sys
+import tempfile
 import threading
 import unittest
 from pathlib import Path
@@ -20,13 +23,26 @@ from workflow import run_step
 VERSION = yaml.safe_load((ROOT / "deploy/chart/Chart.yaml").read_text())["version"]
 MODULE = "github.com/quorum-log/quorum/client/go"
 TOKEN = "the-token"
-SOURCES = ("LICENSE", "client/go")
+SOURCES = ("LICENSE", "client", "dev", "proto", "third_party/toolchain", "tools")
 GO_PROGRAM = f"""package main
 
 import quorum "{MODULE}"
 
 func main() {{ println(quorum.PartitionOfKey([]byte("k"), 1)) }}
 """
+JAVA_PROGRAM = """class Main {
+  public static void main(String[] words) {
+    System.out.println(io.quorum.client.NewRecord.of("key", "value").key().toStringUtf8());
+  }
+}"""
+COPY_DEPENDENCIES = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies"
+POM = f"""<project>
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>user</groupId><artifactId>program</artifactId><version>1</version>
+  <dependencies><dependency>
+    <groupId>io.quorum</groupId><artifactId>quorum-client</artifactId><version>{VERSION}</version>
+  </dependency></dependencies>
+</project>"""
 
 
 class GitHandler(http.server.BaseHTTPRequestHandler):
@@ -115,6 +131,63 @@ class GoModuleTest(unittest.TestCase):
         self.assertIn("already exists", self.tag(code=1))
         self.assertEqual(self.git("-C", self.remote, "rev-parse", f"client/go/v{VERSION}"),
                          released)
+
+
+class PackagesTest(unittest.TestCase):
+    def release(self, version: str) -> Path:
+        """Returns a clone whose dist stands for that of ./dev release."""
+        clone, image = make_clone(self), f"quorum-{version}-image.tar"
+        (clone / "dist").mkdir()
+        (clone / "dist" / image).touch()
+        (clone / "dist/SHA256SUMS").write_text(f"{hashlib.sha256().hexdigest()}  {image}\n")
+        return clone
+
+    def test_the_attached_packages_work_without_the_clone(self):
+        clone = self.release(VERSION)
+        attached, programs = scratch_folder(self), scratch_folder(self)
+        run_step("Pack the libraries", clone, os.environ)
+        (programs / "gh").write_text(
+            f'#!/bin/sh\nfor word; do [ ! -f "$word" ] || cp "$word" {attached}; done\n')
+        (programs / "gh").chmod(0o755)
+        run_step("Attach the files", clone, os.environ | {
+            "PATH": f"{programs}:{os.environ['PATH']}", "GITHUB_SERVER_URL": "-",
+            "GITHUB_REPOSITORY": "-", "GITHUB_REF_NAME": f"v{VERSION}"})
+        shutil.rmtree(clone / "client")
+        checked = run("sha256sum", "--check", "SHA256SUMS", cwd=attached)
+        self.assertEqual(checked.count(": OK\n"), len(list(attached.iterdir())) - 1)
+        page = (ROOT / "docs/operations/install.md").read_text()
+        pip, maven = page.split("# The libraries\n")[1].split("```")[1].splitlines()[1:]
+        self.check_python(attached, pip.split())
+        self.check_java(attached, maven.split())
+
+    def check_python(self, attached: Path, install: list[str]) -> None:
+        venv = scratch_folder(self)
+        run(sys.executable, "-m", "venv", venv)
+        run(venv / "bin" / install[0], *install[1:],
+            f"--constraint={ROOT}/client/python/requirements.txt", cwd=attached, limit=None)
+        self.assertEqual(run(venv / "bin/python", "-I", "-c",
+                             "import quorum_client as q; print(q.__version__)"), f"{VERSION}\n")
+
+    def check_java(self, attached: Path, install: list[str]) -> None:
+        folder = scratch_folder(self)
+        # A local repository of its own, for the same reason as Go's cache. Links save downloads.
+        shared = Path.home() / ".m2/repository"
+        local = Path(self.enterContext(tempfile.TemporaryDirectory(dir=shared.parent))) / "local"
+        run("cp", "--archive", "--link", shared, local)
+        shutil.rmtree(local / "io/quorum", ignore_errors=True)
+        flags = ["--batch-mode", "--quiet", f"-Dmaven.repo.local={local}"]
+        run(*install, *flags, cwd=attached, limit=None)
+        (folder / "pom.xml").write_text(POM)
+        (folder / "Main.java").write_text(JAVA_PROGRAM)
+        run("mvn", *flags, COPY_DEPENDENCIES, cwd=folder, limit=None)
+        self.assertEqual(run("java", "-cp", "target/dependency/*", "Main.java", cwd=folder),
+                         "key\n")
+
+    def test_libraries_of_another_version_are_refused(self):
+        clone = self.release("0.0.1")
+        self.assertIn("give them the release's version",
+                      run_step("Pack the libraries", clone, os.environ, code=1))
+        self.assertEqual(len(list((clone / "dist").iterdir())), 2)
 
 
 if __name__ == "__main__":
