@@ -9,7 +9,7 @@ import tempfile
 from pathlib import Path
 
 import manual
-from stories import disasters, keys, old_manifests, outage, routine, secure, trial
+from stories import bad_pod, disasters, keys, old_manifests, outage, routine, secure, trial
 from story import Story
 
 STORIES = {
@@ -21,6 +21,8 @@ STORIES = {
     "adopt": old_manifests.tell_adoption,
     "outage": outage.tell_plain,
     "outage-tls": outage.tell_secured,
+    "bad-pod": bad_pod.tell_plain,
+    "bad-pod-tls": bad_pod.tell_secured,
     "keys": keys.tell,
 }
 # This story runs alone, because its pauses are the measurement, and because it cordons the machine.
@@ -30,7 +32,7 @@ ALONE = "routine"
 # This story restarts the apiserver, which would end the `kubectl exec` of all others.
 LAST = "keys"
 # These stories run every block of the manual.
-OF_THE_MANUAL = [name for name in STORIES if name != LAST]
+OF_THE_MANUAL = [name for name in STORIES if name not in (LAST, "bad-pod", "bad-pod-tls")]
 
 
 def tell(story: Story) -> None:

@@ -25,7 +25,7 @@ Without them, as on cgroup v2, only the rendered chart is tested, and --story or
   --old-programs=DIR   run the manifests of 0.1.0 with the quorumd and quorumctl of DIR
   --quick              only the rendered chart and the story routine
   --story=NAME         only this story: routine, disasters, secure, trial, apply, adopt, outage,
-                       outage-tls or keys; may be repeated
+                       outage-tls, bad-pod, bad-pod-tls or keys; may be repeated
   -- COMMAND...        run this in place of the tests, with kubectl and helm; for example: -- bash
 TEXT
 }
@@ -45,7 +45,8 @@ while (($#)); do
     --dns-cache=*) dns_cache="${1#*=}" ;;
     --old-programs=?*) old="$(cd "${caller}" && realpath -m -- "${1#*=}")" ;;
     --story=routine | --story=disasters | --story=secure | --story=trial | --story=apply | \
-      --story=adopt | --story=outage | --story=outage-tls | --story=keys)
+      --story=adopt | --story=outage | --story=outage-tls | --story=bad-pod | \
+      --story=bad-pod-tls | --story=keys)
       stories+=("${1#*=}")
       ;;
     --) command=("${@:2}") && break ;;
