@@ -2,6 +2,10 @@ package quorum
 
 // Decides when a waiter tries to acquire a lock. The waiters queue at the key's leader
 // (proto/quorum/v1/turn.proto). The queue only advises, so no rule here affects exclusion.
+//
+// Without a queue, the last holder would win each race. So a client uses a lock for a round, and
+// then rests until the key stays absent, which shows that the others have had their rounds too.
+// The library of 0.7.0 waits for the same gap (docs/internals/clients.md, "Taking turns").
 
 import (
 	"context"
@@ -26,11 +30,14 @@ const (
 	noQueueTime = time.Minute
 	// Without the queue, all waiters see a deletion at the same moment.
 	lockJitterMax = 10 * time.Millisecond
-	// Without the queue, the last holder would win each race.
-	lockYieldTime = 200 * time.Millisecond
-	// A client that wins each race meets no conflict. So after this time in a loop, it asks whether
-	// there is a queue, and yields if there is none. It also remembers a conflict for so long.
-	lockStreakMax = 3 * time.Second
+	// A round is cut short once the client has met another holder.
+	lockRoundTime, racedRoundTime = 3 * time.Second, 400 * time.Millisecond
+	// The library of 0.7.0 notices a gap of 120 ms, and leaves one of 150 ms.
+	lockGapTime = 135 * time.Millisecond
+	// The last holder waits longer, so that a distant client comes first.
+	ownGapTime = 250 * time.Millisecond
+	// Other clients may leave no gap, so a rest also ends when it has reached both limits.
+	restTimeMax, restHoldersMax = 10 * time.Second, 16
 )
 
 type lockName struct {
@@ -53,47 +60,30 @@ func (l *lockLines) hasQueue() bool {
 }
 
 // lockLine is shared by a client's calls for one lock. Only the first waiter asks the cluster,
-// because each wait takes a stream, and proxies limit these. The line outlives a turn by
-// lockYieldTime.
+// because each wait takes a stream, and proxies limit these.
 type lockLine struct {
 	// Has a value while a waiter asks the cluster. The others block on it, in their order.
-	front                   chan struct{}
-	calls                   int
-	streakSince, yieldUntil time.Time
-	contendedUntil          time.Time
-	// For how long the client has held the lock since it last yielded.
-	held time.Duration
-}
-
-// noteTurn follows a turn without the queue. Short turns add up until they outlast a rival's pause,
-// so that the rival meets a conflict too.
-func (l *lockLine) noteTurn(acquiredAt time.Time, contended bool) {
-	now := time.Now()
-	if contended {
-		l.contendedUntil = now.Add(lockStreakMax)
-	}
-	if now.Before(l.contendedUntil) {
-		l.streakSince = now
-		if l.held += now.Sub(acquiredAt); l.held >= lockYieldTime {
-			l.held, l.yieldUntil = 0, now.Add(lockYieldTime)
-		}
-	}
+	front chan struct{}
+	calls int
+	// Only the first waiter uses it.
+	roundEnd time.Time
 }
 
 // lockTurn is the place of one call in its line.
 type lockTurn struct {
-	kv               *KV
-	name             lockName
-	lines            *lockLines
-	line             *lockLine
-	began, waitEnded time.Time
+	kv    *KV
+	name  lockName
+	lines *lockLines
+	line  *lockLine
+	began time.Time
 	// Ends at hurryAt, which is zero if the call has no limit.
 	queueing context.Context
 	hurryAt  time.Time
 
 	isFront, called bool
-	// Whether the last attempt had a place in the queue, and whether any has met a holder.
-	queued, contended bool
+	// Whether the last attempt had a place in the queue, and whether the call has met a holder
+	// without the queue.
+	queued, raced bool
 }
 
 func (kv *KV) newTurn(key string) *lockTurn {
@@ -104,7 +94,8 @@ func (kv *KV) newTurn(key string) *lockTurn {
 	lines.Lock()
 	defer lines.Unlock()
 	if lines.byName[name] == nil {
-		lines.byName[name] = &lockLine{front: make(chan struct{}, 1), streakSince: time.Now()}
+		lines.byName[name] = &lockLine{
+			front: make(chan struct{}, 1), roundEnd: time.Now().Add(lockRoundTime)}
 	}
 	lines.byName[name].calls++
 	return &lockTurn{kv: kv, name: name, lines: lines, line: lines.byName[name], began: time.Now()}
@@ -122,33 +113,43 @@ func (t *lockTurn) beginWait(waiting context.Context) (endWait func()) {
 			hurry()
 		}
 	}
-	if t.reachFront(t.queueing) {
-		t.standBack()
+	if t.reachFront(t.queueing) && time.Now().After(t.line.roundEnd) {
+		// A client that wins each race meets no conflict, so it must ask whether there is a queue.
+		if t.awaitCall(); !t.lines.hasQueue() {
+			t.rest()
+		}
+		t.line.roundEnd = time.Now().Add(lockRoundTime)
 	}
 	return func() {
-		t.waitEnded = time.Now()
 		stopTimer()
-		if hurry(); t.isFront {
-			<-t.line.front
+		if hurry(); !t.isFront {
+			return
 		}
+		if t.raced && time.Until(t.line.roundEnd) > racedRoundTime {
+			t.line.roundEnd = time.Now().Add(racedRoundTime)
+		}
+		<-t.line.front
 	}
 }
 
-// standBack gives the others a chance if the cluster has no queue.
-func (t *lockTurn) standBack() {
-	t.lines.Lock()
-	yield, inStreak := time.Until(t.line.yieldUntil), time.Since(t.line.streakSince) > lockStreakMax
-	if inStreak {
-		t.line.streakSince = time.Now()
-	}
-	t.lines.Unlock()
-	if inStreak {
-		if t.awaitCall(); !t.lines.hasQueue() {
-			yield = lockYieldTime
+// rest waits for a gap. The key counts as absent at first, so that a slow watch cannot delay a free
+// lock. The next attempt reports any error.
+func (t *lockTurn) rest() {
+	resting, wake := context.WithCancel(t.queueing)
+	defer wake()
+	gap := time.AfterFunc(ownGapTime, wake)
+	defer gap.Stop()
+	began, holders := time.Now(), map[string]bool{}
+	for changes, err := range t.kv.WatchKey(resting, t.name.key) {
+		if err != nil || len(holders) >= restHoldersMax && time.Since(began) >= restTimeMax {
+			return
 		}
-	}
-	if yield > 0 {
-		sleep(t.queueing, yield)
+		if entry, taken := changes.Rows[t.name.key]; taken {
+			gap.Stop()
+			t.raced, holders[string(entry.Value)] = true, true
+		} else if t.raced {
+			gap.Reset(lockGapTime)
+		}
 	}
 }
 
@@ -177,7 +178,7 @@ func (t *lockTurn) next() pb.Turn {
 
 // awaitChance follows a conflict.
 func (t *lockTurn) awaitChance(waiting context.Context) *Error {
-	if t.called, t.contended = false, true; t.queued {
+	if t.called, t.raced = false, t.raced || !t.lines.hasQueue(); t.queued {
 		t.awaitCall()
 	} else if t.reachFront(waiting) {
 		return t.awaitAbsence(waiting)
@@ -248,7 +249,8 @@ func (t *lockTurn) awaitAbsence(ctx context.Context) *Error {
 	return nil
 }
 
-// end follows the release, or the end of a call that has not held the lock.
+// end follows the release, or the end of a call that has not held the lock. The line
+// outlives a turn, so that the client's next call continues the round.
 func (t *lockTurn) end(held bool) {
 	leave := func() {
 		t.lines.Lock()
@@ -257,14 +259,12 @@ func (t *lockTurn) end(held bool) {
 			delete(t.lines.byName, t.name)
 		}
 	}
-	if !held {
+	switch {
+	case !held:
 		leave()
-		return
+	case t.raced:
+		time.AfterFunc(lockRoundTime, leave)
+	default:
+		time.AfterFunc(ownGapTime, leave)
 	}
-	if !t.lines.hasQueue() {
-		t.lines.Lock()
-		t.line.noteTurn(t.waitEnded, t.contended)
-		t.lines.Unlock()
-	}
-	time.AfterFunc(lockYieldTime, leave)
 }

@@ -23,6 +23,9 @@ namespace quorum::client {
 
 class LockTurn;
 
+// The length of a round in which the client meets no other holder.
+inline constexpr Duration kLockRound = std::chrono::seconds(3);
+
 struct LockLine {
   Mutex mutex;
   CondVar moved;
@@ -30,14 +33,8 @@ struct LockLine {
   std::list<const LockTurn*> queue ABSL_GUARDED_BY(mutex);
   // The value of the key that the first waiter has seen last.
   std::string holder ABSL_GUARDED_BY(mutex);
-  // Without the leader's queue, a new call leaves the lock to others until then.
-  MonoTime yields_until ABSL_GUARDED_BY(mutex) = MonoTime::min();
-  // Until then the client expects rivals. It has held the lock for `held` since it last yielded.
-  MonoTime contended_until ABSL_GUARDED_BY(mutex) = MonoTime::min();
-  Duration held ABSL_GUARDED_BY(mutex) = Duration(0);
-  // The client has used the key without a break since then.
-  MonoTime streak_began ABSL_GUARDED_BY(mutex);
-  // The line outlives a release until then, so that a loop continues its streak.
+  MonoTime round_end ABSL_GUARDED_BY(mutex);
+  // The line outlives a release until then, so that a loop continues its round.
   MonoTime kept_until ABSL_GUARDED_BY(mutex) = MonoTime::min();
 };
 
@@ -62,7 +59,7 @@ class LockLines {
     if (line == nullptr || is_over(line)) {
       line = std::make_shared<LockLine>();
       MutexLock line_lock(&line->mutex);
-      line->streak_began = now;
+      line->round_end = now + kLockRound;
     }
     return line;
   }

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <future>
+#include <set>
 #include <utility>
 
 #include "client/calls.h"
@@ -23,13 +24,18 @@ constexpr Duration kLockWaitMax = std::chrono::seconds(2);
 constexpr Duration kLockAnswerTime = std::chrono::seconds(1);
 constexpr Duration kLockBackoffMin = std::chrono::milliseconds(20);
 constexpr Duration kLockBackoffMax = std::chrono::seconds(1);
-// These three apply without the leader's queue. All waiters then see a deletion at the same moment,
-// and the last holder would win each race.
+// The others apply without the leader's queue. All waiters then see a deletion at the same moment.
 constexpr Duration kLockUnqueuedTime = std::chrono::minutes(1);
 constexpr Duration kLockJitter = std::chrono::milliseconds(10);
-constexpr Duration kLockYield = std::chrono::milliseconds(200);
-// A loop that wins each race meets no conflict, so it asks for the queue after this time.
-constexpr Duration kLockStreakMax = std::chrono::seconds(3);
+// A round is cut short once the client has met another holder.
+constexpr Duration kLockRacedRound = std::chrono::milliseconds(400);
+// The library of 0.7.0 notices a gap of 120 ms, and leaves one of 150 ms.
+constexpr Duration kLockGap = std::chrono::milliseconds(135);
+// The last holder waits longer, so that a distant client comes first.
+constexpr Duration kLockOwnGap = std::chrono::milliseconds(250);
+// Other clients may leave no gap, so a rest also ends when it has reached both limits.
+constexpr Duration kLockRestMax = std::chrono::seconds(10);
+constexpr size_t kLockRestHoldersMax = 16;
 
 // An AwaitTurn is not late before its timeout, so its node is not probed until then.
 class AwaitTurnCall final : public UnaryCall<v1::AwaitTurnRequest, v1::AwaitTurnResponse> {
@@ -87,47 +93,52 @@ LockTurn::LockTurn(const KV& kv, const KeyCalls& calls, const std::string& key,
 
 LockTurn::~LockTurn() {
   LeaveLine();
-  if (!acquired_at_.has_value()) return;
-  const MonoTime now = clock_.Now();
+  if (!has_acquired_) return;
   MutexLock lock(&line_->mutex);
-  line_->kept_until = now + kLockYield;
-  if (has_rival_) line_->contended_until = now + kLockStreakMax;
-  if (!IsUnqueued() || now >= line_->contended_until) return;
-  // Short turns add up until they outlast a rival's pause, so that the rival meets a conflict too.
-  line_->streak_began = now;
-  line_->held += now - *acquired_at_;
-  if (line_->held < kLockYield) return;
-  line_->held = Duration(0);
-  line_->yields_until = now + kLockYield;
+  line_->kept_until =
+      std::max(line_->kept_until, clock_.Now() + (has_raced_ ? kLockRound : kLockOwnGap));
 }
 
 bool LockTurn::StandBack() {
   bool has_line = false;
-  bool is_in_streak = false;
   {
     MutexLock lock(&line_->mutex);
     has_line = !line_->queue.empty();
-    is_in_streak = line_->streak_began + kLockStreakMax < clock_.Now();
   }
-  if ((has_line || is_in_streak) && ReachFront(hurry_at_)) EndLongStreak();
-  MonoTime yields_until;
-  {
+  if ((has_line || IsRoundOver()) && ReachFront(hurry_at_) && IsRoundOver()) {
+    // A client that wins each race meets no conflict, so it must ask whether there is a queue.
+    // The wait is short, because an outage must still fail a call that has not seen the lock taken.
+    if (!IsUnqueued()) AwaitCall(std::min(clock_.Now() + kLockWaitMax, hurry_at_));
+    if (IsUnqueued()) Rest();
     MutexLock lock(&line_->mutex);
-    yields_until = line_->yields_until;
+    line_->round_end = clock_.Now() + kLockRound;
   }
-  PauseUntil(std::min(yields_until, hurry_at_));
-  return has_line;
+  return has_line || has_raced_;
 }
 
-void LockTurn::EndLongStreak() {
-  {
-    MutexLock lock(&line_->mutex);
-    if (clock_.Now() <= line_->streak_began + kLockStreakMax) return;
-    line_->streak_began = clock_.Now();
+bool LockTurn::IsRoundOver() const {
+  MutexLock lock(&line_->mutex);
+  return line_->round_end < clock_.Now();
+}
+
+void LockTurn::Rest() {
+  const MonoTime began = clock_.Now();
+  // The key counts as absent at first, so that a slow watch cannot delay a free lock.
+  MonoTime until = std::min(began + kLockOwnGap, hurry_at_);
+  std::set<std::string> holders;
+  KeyWatch watch = kv_.Watch(key_, {/*one_key=*/true});
+  // The next attempt tells whether an error matters.
+  while (MayWait(until) && !watch.error().has_value()) {
+    if (!watch.Next(std::clamp(until - clock_.Now(), Duration(0), kCancelLook))) continue;
+    if (holders.size() >= kLockRestHoldersMax && clock_.Now() >= began + kLockRestMax) return;
+    if (!watch.rows().empty()) {
+      NoteHolder(*holders.insert(watch.rows().begin()->second.value).first);
+      has_raced_ = true;
+      until = hurry_at_;
+    } else if (has_raced_) {
+      until = std::min(clock_.Now() + kLockGap, hurry_at_);
+    }
   }
-  // The wait is short, because an outage must still fail a call that has not seen the lock taken.
-  if (!IsUnqueued()) AwaitCall(std::min(clock_.Now() + kLockWaitMax, hurry_at_));
-  if (IsUnqueued()) PauseUntil(std::min(clock_.Now() + kLockYield, hurry_at_));
 }
 
 v1::Turn LockTurn::BeginAttempt() {
@@ -138,7 +149,7 @@ v1::Turn LockTurn::BeginAttempt() {
 }
 
 bool LockTurn::AwaitChance(const Error& conflict) {
-  has_rival_ = true;
+  has_raced_ = has_raced_ || IsUnqueued();
   is_called_ = false;
   // One more attempt follows at `hurry_at_`, because the key may be free and promised to others.
   const MonoTime until = hurried_ ? give_up_at_ : hurry_at_;
@@ -153,7 +164,11 @@ bool LockTurn::AwaitChance(const Error& conflict) {
 }
 
 void LockTurn::NoteAcquired() {
-  acquired_at_ = clock_.Now();
+  has_acquired_ = true;
+  if (has_raced_) {
+    MutexLock lock(&line_->mutex);
+    line_->round_end = std::min(line_->round_end, clock_.Now() + kLockRacedRound);
+  }
   LeaveLine();
 }
 

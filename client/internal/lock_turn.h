@@ -4,6 +4,9 @@
 // watches the key instead if the cluster has no queue for it, and in its last half second, in which
 // it takes a free lock out of turn. No rule here affects exclusion.
 //
+// Without a queue, the last holder would win each race. So a client uses a lock for a round, and
+// then rests until the key stays absent, which shows that the others have had their rounds too.
+//
 // Lifecycle: from before the first attempt until after the release. Thread: the caller's; it
 // blocks.
 
@@ -52,8 +55,8 @@ class LockTurn {
   bool ReachFront(MonoTime until);
   bool AwaitAbsence(MonoTime until);
   void LeaveLine();
-  // After a long streak, asks whether the leader has a queue, and pauses if it has none.
-  void EndLongStreak();
+  bool IsRoundOver() const;
+  void Rest();
   // Returns when the leader calls, when it has no queue, or when the call must hurry. It does not
   // ask again after `until`.
   void AwaitCall(MonoTime until);
@@ -79,8 +82,9 @@ class LockTurn {
   bool hurried_ = false;
   bool is_front_ = false;
   bool is_called_ = false;
-  bool has_rival_ = false;
-  std::optional<MonoTime> acquired_at_;
+  // Whether the call has met a holder without the leader's queue.
+  bool has_raced_ = false;
+  bool has_acquired_ = false;
   std::string told_holder_;
 };
 

@@ -423,12 +423,12 @@ TEST_F(KVTest, WaiterThatGetsNoPlace_WatchesTheKeyAndSendsNoTurnForAWhile) {
   EXPECT_EQ(node_.watch.requests().size(), 2u);
 }
 
-TEST_F(KVTest, LongStreak_AsksForTheQueueAndPausesIfThereIsNone) {
+TEST_F(KVTest, AfterARound_AClientAsksForTheQueueAndRestsIfThereIsNone) {
   const auto line = KeepLine();
-  const auto lock_in_streak = [&] {
+  const auto lock_after_round = [&] {
     {
       MutexLock lock(&line->mutex);
-      line->streak_began = Now() - std::chrono::seconds(4);
+      line->round_end = MonoTime::min();
     }
     HoldFor(Duration(0));
   };
@@ -436,37 +436,55 @@ TEST_F(KVTest, LongStreak_AsksForTheQueueAndPausesIfThereIsNone) {
     response->set_called(true);
     return grpc::Status::OK;
   });
-  lock_in_streak();
+  lock_after_round();
+  // The watch never answers, which must not keep the client from a free lock.
+  ServeWatch({});
   const MonoTime began = Now();
-  lock_in_streak();
+  lock_after_round();
   EXPECT_GE(Now() - began, std::chrono::milliseconds(200));
   EXPECT_EQ(TurnsSent(), "TAKE UNSPECIFIED ");
   EXPECT_EQ(node_.await_turn.requests().size(), 2u);
   MutexLock lock(&line->mutex);
-  EXPECT_GE(line->streak_began, began);
+  EXPECT_GE(line->round_end, began + std::chrono::seconds(3));
 }
 
-TEST_F(KVTest, ClientWithoutAQueue_YieldsOnlyAfterAConflictAndThenAlsoAfterLaterTurns) {
+TEST_F(KVTest, ClientWithoutAQueue_HasAShortRoundAfterARaceAndThenLeavesAGap) {
   const auto line = KeepLine();
   client_.core()->lock_lines.unqueued_until = kNever;
-  HoldFor(std::chrono::milliseconds(250));
   {
     MutexLock lock(&line->mutex);
-    EXPECT_EQ(line->yields_until, MonoTime::min());
+    line->round_end = kNever;
   }
+  HoldFor(std::chrono::milliseconds(450));
   node_.txn.Then(FailWith(conflict_));
   ServeWatch({"reset", "synced"});
-  HoldFor(Duration(0));
-  {
-    MutexLock lock(&line->mutex);
-    EXPECT_GT(line->contended_until, MonoTime::min());
-    // A slow machine must not let the conflict be forgotten.
-    line->contended_until = kNever;
-  }
+  HoldFor(std::chrono::milliseconds(450));
+  EXPECT_EQ(node_.watch.requests().size(), 1u);
+
+  ServeWatch({"reset", "k=" + std::string(32, 'f') + "-host-1", "synced", "k"});
   const MonoTime began = Now();
-  for (int i = 0; i < 2; ++i) HoldFor(std::chrono::milliseconds(110));
   HoldFor(Duration(0));
-  EXPECT_GE(Now() - began, std::chrono::milliseconds(420));
+  EXPECT_GE(Now() - began, std::chrono::milliseconds(120));
+}
+
+TEST_F(KVTest, RestingClient_DoesNotTryWhileAnotherHoldsTheLock) {
+  const auto line = KeepLine();
+  client_.core()->lock_lines.unqueued_until = kNever;
+  std::optional<MonoTime> seen_at;
+  LockOptions options{std::chrono::hours(1)};
+  options.on_wait = [&](const std::string&) { seen_at = Now(); };
+  options.cancelled = [&] { return seen_at && Now() > *seen_at + std::chrono::milliseconds(500); };
+  std::optional<Error> error;
+  // On a busy machine, a rest may end before its watch has answered.
+  for (int i = 0; i < 20 && !seen_at.has_value(); ++i) {
+    {
+      MutexLock lock(&line->mutex);
+      line->round_end = MonoTime::min();
+    }
+    ServeWatch({"reset", "k=" + std::string(32, 'f') + "-host-1", "synced"});
+    error = kv_.Lock("k", options, [](const KeyLock&) {});
+  }
+  EXPECT_EQ(error.value().code, google::rpc::CANCELLED);
 }
 
 TEST_F(KVTest, LockWithoutAWait_TriesOnce) {

@@ -1,7 +1,9 @@
 """Decides when a waiter tries to acquire a lock (turn.proto). No rule here affects exclusion.
 
 The partition's leader has the queue, and calls its first waiter. If a node is too old for that, or
-the queue is full, waiters watch the key and race for it.
+the queue is full, waiters watch the key and race for it. The last holder would win each race. So a
+client uses a lock for a round, and then rests until the key stays absent, which shows that the
+others have had their rounds too (docs/internals/clients.md, "Taking turns").
 """
 
 import asyncio
@@ -29,13 +31,18 @@ _HURRY_SECONDS = 0.5
 _AWAIT_SECONDS = 2.0
 _ANSWER_SECONDS = 1.0
 _FALLBACK_SECONDS = 60.0
-# Without the queue, all waiters see a release at once, and the last holder would win each race.
+# Without the queue, all waiters see a release at once.
 _JITTER_SECONDS = 0.01
-_YIELD_SECONDS = 0.2
-# A client that locks in a tight loop never meets a conflict, and so would never learn that its
-# nodes have no queue. It asks after so many seconds, and yields if they have none. It also
-# remembers a conflict for so long.
-_STREAK_SECONDS = 3.0
+# A round is cut short once the client has met another holder.
+_ROUND_SECONDS = 3.0
+_RACED_ROUND_SECONDS = 0.4
+# The library of 0.7.0 notices a gap of 120 ms, and leaves one of 150 ms.
+_GAP_SECONDS = 0.135
+# The last holder waits longer, so that a distant client comes first.
+_OWN_GAP_SECONDS = 0.25
+# Other clients may leave no gap, so a rest also ends when it has reached both limits.
+_REST_SECONDS_MAX = 10.0
+_REST_HOLDERS_MAX = 16
 # `random` may have one seed in all waiters.
 _RANDOM = secrets.SystemRandom()
 
@@ -47,23 +54,7 @@ class _Line:
     # Only its holder asks the cluster, because proxies limit streams. The others wait in order.
     front: asyncio.Lock = field(default_factory=asyncio.Lock)
     users: int = 0
-    streak_began: float = field(default_factory=lambda: time.monotonic())
-    yields_until: float = -math.inf
-    contended_until: float = -math.inf
-    # For how long the client has held the lock since it last yielded.
-    held_seconds: float = 0.0
-
-    def note_turn(self, acquired_at: float, had_conflict: bool) -> None:
-        """Follows a turn without the queue. Short turns add up until they outlast a rival's pause,
-        so that the rival meets a conflict too."""
-        now = time.monotonic()
-        if had_conflict:
-            self.contended_until = now + _STREAK_SECONDS
-        if now < self.contended_until:
-            self.streak_began = now
-            self.held_seconds += now - acquired_at
-            if self.held_seconds >= _YIELD_SECONDS:
-                self.held_seconds, self.yields_until = 0.0, now + _YIELD_SECONDS
+    round_end: float = field(default_factory=lambda: time.monotonic() + _ROUND_SECONDS)
 
 
 @dataclass
@@ -87,8 +78,9 @@ class Turn:
         self._line.users += 1
         self._began = time.monotonic()
         self._give_up_at = self._began + seconds
-        self._is_front = self._had_conflict = False
-        self._acquired_at: float | None = None
+        self._is_front = self._acquired = False
+        # Whether the call has met a holder without the queue.
+        self._raced = False
         self.kind = key_pb2.TURN_UNSPECIFIED
 
     async def stand_back(self) -> bool:
@@ -99,16 +91,14 @@ class Turn:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(seconds):
                     await self._reach_front()
-                    if time.monotonic() - self._line.streak_began > _STREAK_SECONDS:
-                        called = await self._end_streak()
-                    if (pause := self._line.yields_until - time.monotonic()) > 0:
-                        await asyncio.sleep(pause)
+                    if time.monotonic() > self._line.round_end:
+                        called = await self._await_round()
         self._choose_kind(called or not self._is_front)
-        return queues and seconds > 0
+        return self._raced or (queues and seconds > 0)
 
     async def await_chance(self) -> bool:
         """Follows a conflict. Returns False when the time to wait is over."""
-        self._had_conflict = True
+        self._raced |= self._falls_back()
         if self._is_front and self._seconds_to_queue() > 0 and not self._falls_back():
             await self._await_call(self._seconds_to_queue())
             self._choose_kind(called=True)
@@ -123,18 +113,20 @@ class Turn:
 
     def end_wait(self, acquired: bool) -> None:
         """Lets the client's next waiter ask the cluster."""
-        self._acquired_at = time.monotonic() if acquired else None
+        self._acquired = acquired
+        if self._raced:
+            line = self._line
+            line.round_end = min(line.round_end, time.monotonic() + _RACED_ROUND_SECONDS)
         if self._is_front:
             self._line.front.release()
 
     def end(self) -> None:
-        """Follows the release."""
-        if self._acquired_at is None:
+        """Follows the release. The line outlives a turn, so that the round continues."""
+        if self._acquired:
+            seconds = _ROUND_SECONDS if self._raced else _OWN_GAP_SECONDS
+            asyncio.get_running_loop().call_later(seconds, self._leave_line)
+        else:
             self._leave_line()
-            return
-        if self._falls_back():
-            self._line.note_turn(self._acquired_at, self._had_conflict)
-        asyncio.get_running_loop().call_later(_YIELD_SECONDS, self._leave_line)
 
     def _leave_line(self) -> None:
         self._line.users -= 1
@@ -159,14 +151,36 @@ class Turn:
     async def _reach_front(self) -> None:
         self._is_front = self._is_front or await self._line.front.acquire()
 
-    async def _end_streak(self) -> bool:
-        """Returns whether the leader has called. The wait is short, because an outage must still
-        fail a call that has not seen the lock taken."""
-        self._line.streak_began = time.monotonic()
-        called = not self._falls_back() and await self._await_call(_AWAIT_SECONDS)
-        if self._falls_back():
-            self._line.yields_until = time.monotonic() + _YIELD_SECONDS
-        return called
+    async def _await_round(self) -> bool:
+        """Returns whether the leader has called."""
+        try:
+            # A client that wins each race meets no conflict, so it must ask if there is a queue.
+            # The wait is short, because an outage must fail a call that has not seen a holder.
+            called = not self._falls_back() and await self._await_call(_AWAIT_SECONDS)
+            if self._falls_back():
+                with contextlib.suppress(QuorumError):  # The next write tells whether it lasts.
+                    await self._rest()
+            return called
+        finally:
+            self._line.round_end = time.monotonic() + _ROUND_SECONDS
+
+    async def _rest(self) -> None:
+        """The key counts as absent at first, so that a slow watch cannot delay a free lock."""
+        began, holders = time.monotonic(), set[bytes]()
+        gap_end: float | None = began + _OWN_GAP_SECONDS
+        watch = self._kv.watch("", self._key, TABLE_BYTES)
+        try:
+            while changes := await watch.next(gap_end and gap_end - time.monotonic()):
+                now = time.monotonic()
+                if len(holders) >= _REST_HOLDERS_MAX and now - began >= _REST_SECONDS_MAX:
+                    return
+                if self._key in changes.rows:
+                    holders.add(changes.rows[self._key])
+                    self._raced, gap_end = True, None
+                elif holders:
+                    gap_end = now + _GAP_SECONDS
+        finally:
+            self._kv.stop_watch(watch)
 
     async def _await_call(self, seconds: float) -> bool:
         """Returns False after so many seconds, or if the queue is of no use."""

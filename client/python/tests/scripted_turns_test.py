@@ -24,7 +24,8 @@ class TurnsTest(WithKV):
         self.enterContext(mock.patch("quorum_client._turns.time", clock))
         self.enterContext(mock.patch("quorum_client._turns._ANSWER_SECONDS", WAIT))
         self.enterContext(mock.patch("quorum_client._turns._FALLBACK_SECONDS", 10 * WAIT))
-        self.enterContext(mock.patch("quorum_client._turns._STREAK_SECONDS", 100 * WAIT))
+        self.enterContext(mock.patch("quorum_client._turns._ROUND_SECONDS", 100 * WAIT))
+        self.enterContext(mock.patch("quorum_client._turns._RACED_ROUND_SECONDS", 50 * WAIT))
 
     def skip(self, seconds):
         self.skipped += seconds
@@ -126,31 +127,47 @@ class TurnsTest(WithKV):
         self.node.turns.append(gone)
         self.assertRaisesRegex(RefusedError, "UNKNOWN_TOPIC", self.lock)
 
-    @mock.patch("quorum_client._turns._YIELD_SECONDS", WAIT)
-    def test_without_the_queue_a_client_pauses_once_its_turns_since_a_conflict_add_up(self):
-        self.node.writes += [FALSE, ok]
+    def rest(self, *steps):
+        """Returns a call that rests, and the Hold that keeps back the last step of its watch."""
+        self.node.key_watches.append([*steps[:-1], held := Hold(), steps[-1]])
+        call = self.pool.submit(self.lock)
+        self.assertTrue(held.reached.wait(WAIT))
+        self.assertRaises(TimeoutError, call.result, 0.5)
+        return call, held
+
+    def end_round_after_a_race(self):
+        self.node.writes += [FALSE, FALSE, ok]
         self.node.turns.append(OLD_NODE)
-        for _ in range(2):
-            self.kv.lock("k", lambda _: self.skip(0.5 * WAIT), ttl=TTL)
-        self.lock(wait=False)
-        pausing = aio.KV(self.kv._core).lock("k", lambda _: asyncio.sleep(0))
-        self.assertRaises(TimeoutError, self.client._thread.run, asyncio.wait_for(pausing, 0.3))
+        self.node.key_watches.append([state()])
+        self.lock()
+        self.lock()
         self.assertEqual(self.acquires(), "yield none none none")
-
-    @mock.patch("quorum_client._turns._YIELD_SECONDS", WAIT)
-    def test_without_the_queue_a_lone_client_does_not_yield(self):
+        self.assertEqual(len(self.node.watch_requests), 1)
+        self.skip(51 * WAIT)
         self.kv._core.lines.fallback_until = float("inf")
-        self.kv.lock("k", lambda _: self.skip(2 * WAIT), ttl=TTL)
-        (line,) = self.kv._core.lines.by_lock.values()
-        self.assertLess(line.yields_until, 0)
 
-    @mock.patch.multiple("quorum_client._turns", _YIELD_SECONDS=WAIT, _AWAIT_SECONDS=WAIT)
-    def test_a_tight_loop_asks_for_the_queue_and_pauses_if_there_is_none(self):
-        async def main():
-            pausing = asyncio.create_task(aio.KV(self.kv._core).lock("k", asyncio.sleep))
-            await asyncio.to_thread(until, "it has asked", lambda: not self.node.turns)
-            await asyncio.wait_for(pausing, 0.3)
+    @mock.patch("quorum_client._turns._OWN_GAP_SECONDS", 10 * WAIT)
+    def test_after_its_round_a_client_rests_until_the_key_stays_absent(self):
+        self.end_round_after_a_race()
+        freed, taken = {"entries": entries(k=None)}, {"entries": entries(k="y")}
+        with mock.patch("quorum_client._turns._GAP_SECONDS", 10 * WAIT):
+            call, held = self.rest(state(k="x"), freed, taken, freed)
+            self.lock(wait=False)
+            self.assertEqual(self.acquires(), "none")
+        held.go.set()
+        call.result(WAIT)
 
+    @mock.patch.multiple("quorum_client._turns", _OWN_GAP_SECONDS=10 * WAIT, _REST_HOLDERS_MAX=2,
+                         _REST_SECONDS_MAX=5 * WAIT)
+    def test_a_rest_ends_after_enough_holders_and_time_if_others_leave_no_gap(self):
+        self.end_round_after_a_race()
+        call, held = self.rest(state(k="a"), *({"entries": entries(k=one)} for one in "bcde"))
+        self.skip(5 * WAIT)
+        held.go.set()
+        call.result(WAIT)
+
+    @mock.patch.multiple("quorum_client._turns", _OWN_GAP_SECONDS=WAIT, _AWAIT_SECONDS=WAIT)
+    def test_after_a_round_a_lone_client_asks_for_the_queue_and_rests_if_there_is_none(self):
         self.lock()
         self.skip(101 * WAIT)
         self.lock()
@@ -158,8 +175,15 @@ class TurnsTest(WithKV):
         self.assertEqual((self.acquires(), len(self.node.turn_requests)), ("yield take yield", 1))
         self.skip(101 * WAIT)
         self.node.turns.append(OLD_NODE)
-        self.assertRaises(TimeoutError, self.client._thread.run, main())
-        self.assertEqual(self.acquires(), "")
+        # The watch never answers, which must not keep the client from a free lock.
+        with mock.patch("quorum_client._turns._OWN_GAP_SECONDS", 0.3):
+            began = time.monotonic()
+            self.lock()
+        self.assertGreaterEqual(time.monotonic() - began, 0.29)
+        self.skip(51 * WAIT)
+        self.kv._core.lines.fallback_until = float("inf")
+        self.lock()
+        self.assertEqual(self.acquires(), "none none")
 
 
 if __name__ == "__main__":

@@ -17,6 +17,8 @@ import io.quorum.v1.CommitResponse;
 import io.quorum.v1.Turn;
 import io.quorum.v1.TxnRequest;
 import io.quorum.v1.TxnResponse;
+import io.quorum.v1.WatchRequest;
+import io.quorum.v1.WatchResponse;
 import java.time.Duration;
 import java.util.concurrent.Future;
 import org.junit.jupiter.api.Test;
@@ -85,42 +87,42 @@ class LockQueueTest extends KeysFixture {
     var watch = keys.watches.take();
     assertEquals("k", watch.request().getBinaryKey().toStringUtf8());
     KeyWatchTest.send(watch, "reset k=other synced", "reset synced");
-    expect(Turn.TURN_UNSPECIFIED).reply(written(5));
-    var release = keys.commits.take();
-    Thread.sleep(210);
-    long releasedAt = System.nanoTime();
-    release.reply(CommitResponse.getDefaultInstance());
-    call.get();
-
-    var next = lock(LockOptions.builder());
-    finish(Turn.TURN_UNSPECIFIED, next);
-    assertTrue(System.nanoTime() - releasedAt > MILLISECONDS.toNanos(190), "it has not yielded");
+    finish(Turn.TURN_UNSPECIFIED, call);
     finish(Turn.TURN_UNSPECIFIED, lock(LockOptions.builder().noWait()));
     assertTrue(keys.turns.isEmpty());
   }
 
   @Test
-  void shortTurnsAfterConflictAddUpToPause() throws Exception {
-    var options = LockOptions.builder().ttl(Duration.ofMinutes(10)).build();
+  void afterItsRoundClientRestsUntilKeyStaysAbsent() throws Exception {
     var loop =
         start(
             () -> {
               while (true) {
-                kv.lock("k", options, lock -> {});
+                kv.lock("k", LockOptions.builder().ttl(Duration.ofMinutes(10)).build(), lock -> {});
               }
             });
     expect(Turn.TURN_YIELD).refuse("CONDITION_FAILED");
     keys.turns.take().fail(Status.UNIMPLEMENTED);
-    long began = System.nanoTime();
-    for (int i = 0; i < 4; i++) {
+    var acquire = expect(Turn.TURN_UNSPECIFIED);
+    // On a busy machine, a rest may end before its watch has answered. So there are three tries.
+    ScriptedKeys.Asked<WatchRequest, WatchResponse> rest = null;
+    for (int i = 0; i < 3 && acquire != null; i++) {
+      keys.watches.clear();
+      acquire.refuse("CONDITION_FAILED");
+      KeyWatchTest.send(keys.watches.take(), "reset synced");
       expect(Turn.TURN_UNSPECIFIED).reply(written(5));
       var release = keys.commits.take();
-      Thread.sleep(110);
+      Thread.sleep(450);
       release.reply(CommitResponse.getDefaultInstance());
+      rest = keys.watches.take();
+      KeyWatchTest.send(rest, "reset k=other synced");
+      acquire = keys.txns.poll(600, MILLISECONDS);
     }
+    assertNull(acquire, "it has not rested");
+    long freedAt = System.nanoTime();
+    KeyWatchTest.send(rest, "-k");
     expect(Turn.TURN_UNSPECIFIED);
-    assertTrue(
-        System.nanoTime() - began > MILLISECONDS.toNanos(4 * 110 + 2 * 190), "too few pauses");
+    assertTrue(System.nanoTime() - freedAt > MILLISECONDS.toNanos(120), "it has left no gap");
     loop.cancel(true);
   }
 

@@ -8,11 +8,8 @@ import java.util.concurrent.Semaphore;
 
 /** The state that a client's {@link LockTurn}s for one lock share. Any thread may use it. */
 final class LockLine {
-  /** A pause that lets rivals acquire without a queue. A line outlives its calls by this time. */
-  static final long YIELD_MS = 200;
-
-  /** A client asks for the queue after so long in a loop, and remembers a conflict for so long. */
-  static final long BUSY_MS_MAX = 3000;
+  /** The length of a round in which the client meets no other holder. */
+  static final long ROUND_MS = 3000;
 
   /** The lines of a client. */
   static final class Table {
@@ -38,47 +35,22 @@ final class LockLine {
       return line;
     }
 
-    synchronized void exit(LockLine line) {
+    /** The line outlives the call, so that the client's next call continues the round. */
+    synchronized void exit(LockLine line, long keepMs) {
       line.calls--;
-      line.idleAt = Time.now() + YIELD_MS;
+      line.idleAt = Math.max(line.idleAt, Time.now() + keepMs);
     }
   }
 
   /** Held by the waiter that asks the cluster, because proxies limit a connection's streams. */
   final Semaphore front = new Semaphore(1, true);
 
-  /** Without a queue, the client leaves the lock to its rivals until this time. */
-  volatile long yieldUntil;
-
-  /** The client has used the lock without a pause since this time. */
-  volatile long busySince = Time.now();
+  /** Only the holder of {@link #front} uses it. */
+  long roundEnd = Time.now() + ROUND_MS;
 
   // The table guards these.
   private int calls;
   private long idleAt;
-
-  // The line guards these. The client has held the lock for heldMs since it last yielded.
-  private long contendedUntil;
-  private long heldMs;
-
-  /**
-   * Follows a turn without a queue. Short turns add up until they outlast a rival's pause, so that
-   * the rival meets a conflict too.
-   */
-  synchronized void noteTurn(long acquiredAt, boolean contended) {
-    long now = Time.now();
-    if (contended) {
-      contendedUntil = now + BUSY_MS_MAX;
-    }
-    if (now < contendedUntil) {
-      busySince = now;
-      heldMs += now - acquiredAt;
-      if (heldMs >= YIELD_MS) {
-        heldMs = 0;
-        yieldUntil = now + YIELD_MS;
-      }
-    }
-  }
 
   private boolean isIdle() {
     return calls == 0 && Time.now() >= idleAt;

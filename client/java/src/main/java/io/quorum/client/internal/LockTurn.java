@@ -12,12 +12,17 @@ import io.quorum.v1.TurnServiceGrpc;
 import io.quorum.v1.WatchRequest;
 import java.lang.System.Logger.Level;
 import java.time.Duration;
+import java.util.HashSet;
 import java.util.Optional;
 import java.util.concurrent.ThreadLocalRandom;
 
 /**
  * Decides when one call tries to acquire a lock. The leader's queue gives the order; see
  * turn.proto. Without one, the call watches the key. No rule here affects exclusion.
+ *
+ * <p>Without a queue, the last holder would win each race. So a client uses a lock for a round, and
+ * then rests until the key stays absent, which shows that the others have had their rounds too
+ * (docs/internals/clients.md, "Taking turns").
  */
 final class LockTurn implements AutoCloseable {
   // A call leaves the queue so long before its limit, so that it still gets a free lock.
@@ -28,6 +33,15 @@ final class LockTurn implements AutoCloseable {
   private static final long QUEUELESS_MS = 60_000;
   // Without a queue, all waiters see a deletion at once.
   private static final long JITTER_MS = 10;
+  // A round is cut short once the client has met another holder.
+  private static final long RACED_ROUND_MS = 400;
+  // The library of 0.7.0 notices a gap of 120 ms, and leaves one of 150 ms.
+  private static final long GAP_MS = 135;
+  // The last holder waits longer, so that a distant client comes first.
+  private static final long OWN_GAP_MS = 250;
+  // Other clients may leave no gap, so a rest also ends when it has reached both limits.
+  private static final long REST_MS_MAX = 10_000;
+  private static final int REST_HOLDERS_MAX = 16;
 
   private final TopicKeys keys;
   private final ByteString key;
@@ -38,8 +52,8 @@ final class LockTurn implements AutoCloseable {
   private final long hurryAt;
   private Turn turn = Turn.TURN_YIELD;
   private boolean isFront;
-  private boolean contended;
-  private long acquiredAt = Time.NEVER;
+  // Whether the call has met a holder without the queue.
+  private boolean raced;
 
   LockTurn(TopicKeys keys, ByteString key, long giveUpAt) {
     this.keys = keys;
@@ -50,25 +64,20 @@ final class LockTurn implements AutoCloseable {
     line = lines.enter(keys, key);
   }
 
-  /** Precedes the first attempt. Returns whether other calls of this client were waiting. */
+  /** Precedes the first attempt. Returns whether the call has waited for others. */
   boolean standBack() throws InterruptedException {
     boolean queues = line.front.availablePermits() == 0;
-    if (!reachFront(hurryAt)) {
-      return queues;
-    }
-    // A tight loop wins every race, so no conflict would ever show it that the leader has no queue.
-    if (Time.now() - line.busySince > LockLine.BUSY_MS_MAX) {
+    if (reachFront(hurryAt) && Time.now() > line.roundEnd) {
+      // A client that wins each race meets no conflict, so it must ask whether there is a queue.
       // The call has not seen the lock taken, so it must not outlast an outage.
       if (!isQueueless() && awaitCall(Math.min(hurryAt, Time.now() + keys.timeoutMs()))) {
         turn = Turn.TURN_TAKE;
+      } else if (isQueueless()) {
+        rest();
       }
-      line.busySince = Time.now();
-      line.yieldUntil = Time.now() + LockLine.YIELD_MS;
+      line.roundEnd = Time.now() + LockLine.ROUND_MS;
     }
-    if (isQueueless()) {
-      MILLISECONDS.sleep(Math.min(line.yieldUntil, hurryAt) - Time.now());
-    }
-    return queues;
+    return queues || raced;
   }
 
   /** Returns how the next attempt treats the queue. */
@@ -83,7 +92,7 @@ final class LockTurn implements AutoCloseable {
 
   /** Follows a conflict. Returns false if the time to wait is over. */
   boolean awaitChance() throws InterruptedException {
-    contended = true;
+    raced |= isQueueless();
     boolean yielded = turn == Turn.TURN_YIELD;
     turn = Turn.TURN_TAKE;
     if (!isQueueless() && Time.now() < hurryAt) {
@@ -95,18 +104,17 @@ final class LockTurn implements AutoCloseable {
   }
 
   void noteAcquired() {
-    acquiredAt = Time.now();
+    if (raced && isFront) {
+      line.roundEnd = Math.min(line.roundEnd, Time.now() + RACED_ROUND_MS);
+    }
     leaveFront();
   }
 
   /** Follows the release. */
   @Override
   public void close() {
-    if (acquiredAt != Time.NEVER && isQueueless()) {
-      line.noteTurn(acquiredAt, contended);
-    }
     leaveFront();
-    lines.exit(line);
+    lines.exit(line, raced ? LockLine.ROUND_MS : OWN_GAP_MS);
   }
 
   private boolean isQueueless() {
@@ -143,6 +151,32 @@ final class LockTurn implements AutoCloseable {
       }
     }
     return called;
+  }
+
+  /** The key counts as absent at first, so that a slow watch cannot delay a free lock. */
+  private void rest() throws InterruptedException {
+    long restBegan = Time.now();
+    long gapEnd = restBegan + OWN_GAP_MS;
+    var holders = new HashSet<ByteString>();
+    try (KV.Watch watch = keys.openWatch(WatchRequest.newBuilder().setBinaryKey(key))) {
+      while (true) {
+        var step = watch.poll(Duration.ofMillis(Math.min(gapEnd, hurryAt) - Time.now()));
+        boolean isLong = Time.now() - restBegan >= REST_MS_MAX;
+        if (step.isEmpty() || (isLong && holders.size() >= REST_HOLDERS_MAX)) {
+          return;
+        }
+        KV.Entry held = step.get().rows().get(key);
+        if (held != null) {
+          holders.add(held.value());
+          raced = true;
+          gapEnd = Time.NEVER;
+        } else if (raced) {
+          gapEnd = Time.now() + GAP_MS;
+        }
+      }
+    } catch (RefusedException e) {
+      Log.write(Level.DEBUG, "the next attempt to lock tells if this lasts: " + e.getMessage());
+    }
   }
 
   /** Returns false if the key stays until the call's limit. */
