@@ -73,11 +73,16 @@ class RestoredLogTest(QuorumctlCase):
 
     def test_a_late_retention_frees_the_records_from_before_it(self):
         self.ctl("topic create kept --replicas=2 --config=segment.bytes=100KiB")
-        self.append("kept", ["x" * 10_000] * 11, "--batch=1")
-        # The cleaner writes the first point at its next look. The leader's own record is the first.
-        wait_until("the log has a point", lambda: self.call(
-            1, "Read", topic="kept", earliest=True).high_watermark > 12, pause=0.2)
-        self.append("kept", ["x" * 10_000] * 89, "--batch=1")
+
+        def end():
+            return self.call(1, "Read", topic="kept", earliest=True, linearizable=True,
+                             max_records=1).high_watermark
+
+        # A point is written at the cleaner's next look, so faster appends make larger segments.
+        for _ in range(6):
+            before = end()
+            self.append("kept", ["x" * 10_000] * 11, "--batch=11")
+            wait_until("a point follows the segment", lambda: end() > before + 11, pause=0.2)
         altered = self.ctl("topic alter kept --config=cleanup.policy=delete,retention.bytes=100KiB")
         self.assertNotIn("one segment", altered.stderr)
         wait_until("the old records are deleted", lambda: self.count("kept") <= 40, pause=0.5)
