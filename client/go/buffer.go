@@ -105,15 +105,22 @@ func newBuffer(c *Client, options ProducerOptions) *buffer {
 	return b
 }
 
-// The memory that a record takes in addition to its bytes.
-const recordOverhead = 384
+// memory adds the objects around the append, its records and their headers to its bytes.
+func (p *Pending) memory() int {
+	const perAppend, perRecord, perHeader = 352, 160, 112
+	bytes := p.bytes + perAppend
+	for _, record := range p.records {
+		bytes += perRecord + perHeader*len(record.Headers)
+	}
+	return bytes
+}
 
 // reserve waits until the buffer has room for the append.
 func (b *buffer) reserve(ctx context.Context, p *Pending) *Error {
 	if ctx.Err() != nil {
 		return interrupted(ctx, nil)
 	}
-	share := int64(min(p.bytes+recordOverhead*len(p.records), b.options.BufferBytes))
+	share := int64(min(p.memory(), b.options.BufferBytes))
 	if !b.budget.TryAcquire(share) {
 		ctx, cancel := context.WithDeadline(ctx, p.deadline)
 		defer cancel()

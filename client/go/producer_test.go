@@ -3,6 +3,8 @@ package quorum
 import (
 	"context"
 	"fmt"
+	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -243,6 +245,39 @@ func TestAFullBufferHoldsBackSend(t *testing.T) {
 		close(g.opened)
 		must(w.Append(patience(t), large))
 	})
+}
+
+func TestAFullBufferTakesTheMemoryOfItsBudget(t *testing.T) {
+	const budget = 4 << 20
+	heap := func() int {
+		var stats runtime.MemStats
+		// The second collection empties the pools.
+		runtime.GC()
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return int(stats.HeapAlloc)
+	}
+	for name, records := range map[string][]Record{
+		"tiny":    {value("v")},
+		"large":   {{Key: []byte("key"), Value: make([]byte, 10_000), Time: time.Now()}},
+		"many":    slices.Repeat([]Record{{Key: []byte("k"), Value: []byte("v")}}, 100),
+		"headers": {{Headers: slices.Repeat([]Header{{"h", []byte("v")}}, 20)}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			g := newGate(t)
+			defer close(g.opened)
+			w := writerFor(t, g.client, false, &ProducerOptions{BufferBytes: budget})
+			g.block(t, w)
+			before := heap()
+			for ctx := soon(t); ctx.Err() == nil; {
+				w.Send(ctx, records...)
+			}
+			// The allocator rounds sizes up by at most an eighth.
+			if used := heap() - before; used > budget*9/8 || used < budget/2 {
+				t.Errorf("%s: a full buffer of %d bytes takes %d", name, budget, used)
+			}
+		})
+	}
 }
 
 func TestAContextTakesBackOnlyAnAppendThatWasNotSent(t *testing.T) {

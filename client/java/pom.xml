@@ -113,7 +113,8 @@
         <artifactId>maven-surefire-plugin</artifactId>
         <version>3.5.4</version>
         <configuration>
-          <argLine>-XX:TieredStopAtLevel=1 "-Djdk.net.hosts.file=${project.basedir}/src/test/hosts"</argLine>
+          <!-- The default heap of a large machine has wider references, and a test counts memory. -->
+          <argLine>-Xmx2g -XX:TieredStopAtLevel=1 "-Djdk.net.hosts.file=${project.basedir}/src/test/hosts"</argLine>
         </configuration>
       </plugin>
       <plugin>

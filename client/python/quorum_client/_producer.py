@@ -46,9 +46,10 @@ BATCH_BYTES = 512 << 10
 _APPEND_BYTES_MAX = (16 << 20) - (64 << 10)
 # The tag and the length of a record in a request.
 _FRAME_BYTES = 5
-# The memory of the objects around an append, such as its future, and around each of its records.
-_APPEND_OVERHEAD_BYTES = 1800
+# The memory of the objects around an append, such as its future, each record and each header.
+_APPEND_OVERHEAD_BYTES = 2200
 _RECORD_OVERHEAD_BYTES = 700
+_HEADER_OVERHEAD_BYTES = 130
 # Records without a key go to one partition until they have this size, so that they share batches.
 _TURN_BYTES = 16 << 10
 # A failed send is logged if no flush reports it in this time, which also limits the rate of lines.
@@ -94,7 +95,10 @@ def check_request_size(what: str, size: int) -> None:
 
 
 def _memory_of(append: Append) -> int:
-    return append.size + _APPEND_OVERHEAD_BYTES + _RECORD_OVERHEAD_BYTES * len(append.records)
+    memory = append.size + _APPEND_OVERHEAD_BYTES
+    for record in append.records:
+        memory += _RECORD_OVERHEAD_BYTES + _HEADER_OVERHEAD_BYTES * len(record.headers)
+    return memory
 
 
 class _Partitions:

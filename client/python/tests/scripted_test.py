@@ -402,6 +402,32 @@ class ProcessTest(Scripted):
         self.assertEqual((process.returncode, errors), (0, ""))
         self.assertEqual(self.node.batches()[0][3], [b"last"])
 
+    def test_a_full_buffer_takes_the_memory_of_its_budget(self) -> None:
+        # The whole process is measured, because tracemalloc does not see protobuf's messages.
+        budget = 16 << 20
+        for shape in ("'v'", "bytes(10_000)", "'v', headers=[('h', 'v')] * 20"):
+            self.node.appends += [Hold() for _ in range(9)]
+            process = self.start(f"""
+                import mmap, os, sys, threading, time
+
+                def resident():
+                    return int(open('/proc/self/statm').read().split()[1]) * mmap.PAGESIZE
+
+                def fill():
+                    while True:
+                        producer.send('t', {shape}, partition=0)
+
+                producer = client.producer(buffer_bytes_max={budget}, batch_bytes_max=1)
+                before = resident()
+                threading.Thread(target=fill, daemon=True).start()
+                while not producer._core._waiting:
+                    time.sleep(0.05)
+                print(resident() - before, file=sys.stderr, flush=True)
+                os._exit(0)
+            """)
+            used = int(process.communicate(timeout=WAIT)[1])
+            self.assertTrue(budget / 2 < used < budget * 9 / 8, f"{shape} takes {used} bytes")
+
     def test_a_client_of_another_process_raises_instead_of_hanging(self) -> None:
         producer = self.connect().producer()
         with mock.patch("quorum_client._fork.os") as os:

@@ -14,6 +14,7 @@ import io.quorum.v1.GetRequest;
 import io.quorum.v1.GetResponse;
 import io.quorum.v1.TextRecord;
 import java.io.IOException;
+import java.lang.management.ManagementFactory;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashSet;
@@ -27,6 +28,7 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
 import java.util.concurrent.LinkedBlockingQueue;
+import java.util.function.Supplier;
 import java.util.logging.Logger;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -141,6 +143,45 @@ class OutcomesTest {
     assertThrows(UnknownOutcomeException.class, producer::flush);
     assertTrue(blocker.isDone() && queued.stream().allMatch(Future::isDone));
     producer.flush();
+  }
+
+  @Test
+  void fullBufferTakesMemoryOfItsBudget() throws Exception {
+    Map<String, Supplier<List<NewRecord>>> shapes =
+        Map.of(
+            "tiny", () -> List.of(NewRecord.of("k", "v")),
+            "large", () -> List.of(NewRecord.of("k", "v".repeat(10_000))),
+            "many", () -> Stream.generate(() -> NewRecord.of("k", "v")).limit(100).toList(),
+            "headers", () -> List.of(recordWithHeaders(20)));
+    for (var shape : shapes.entrySet()) {
+      Producer producer = client.producer("t");
+      Writer filling = producer.partition(0);
+      var last = send(filling, "blocker");
+      var blocker = node.next();
+      long before = heapBytes();
+      // An interrupt refuses the first send that would have to wait.
+      Thread.currentThread().interrupt();
+      while (!last.isDone()) {
+        last = filling.send(shape.getValue().get());
+      }
+      assertTrue(Thread.interrupted());
+      long used = heapBytes() - before;
+      // The flush waits until the memory is free for the next shape.
+      blocker.refuse("TOPIC_REPLACED");
+      assertThrows(RefusedException.class, producer::flush);
+      assertTrue(used > 16 << 20 && used < 36 << 20, shape.getKey() + " takes " + used);
+    }
+  }
+
+  private static NewRecord recordWithHeaders(int count) {
+    var headers = Stream.generate(() -> new Header("h", ByteString.copyFromUtf8("v")));
+    return new NewRecord(null, null, headers.limit(count).toList(), null);
+  }
+
+  private static long heapBytes() {
+    var memory = ManagementFactory.getMemoryMXBean();
+    memory.gc();
+    return memory.getHeapMemoryUsage().getUsed();
   }
 
   @Test

@@ -18,9 +18,10 @@ import org.jspecify.annotations.Nullable;
 
 /** Bounds the appends of a producer or shard that have no outcome. Any thread may call this. */
 final class AppendBuffer {
-  // The memory of the objects around an append, and around each of its records.
+  // The memory of the objects around an append, each record and each header.
   private static final int APPEND_OVERHEAD = 500;
   private static final int RECORD_OVERHEAD = 150;
+  private static final int HEADER_OVERHEAD = 100;
   private static final long UNHEARD_MS = 1000;
 
   private final long capacity;
@@ -172,6 +173,10 @@ final class AppendBuffer {
   }
 
   private static long memory(Append append) {
-    return append.bytes + APPEND_OVERHEAD + (long) RECORD_OVERHEAD * append.records.size();
+    long bytes = (long) append.bytes + APPEND_OVERHEAD;
+    for (var record : append.records) {
+      bytes += RECORD_OVERHEAD + (long) HEADER_OVERHEAD * record.getHeadersCount();
+    }
+    return bytes;
   }
 }
