@@ -23,6 +23,7 @@ import kv_cases  # noqa: E402, F401
 import lock_cases  # noqa: E402, F401
 import machine_cases  # noqa: E402, F401
 import member_cases  # noqa: E402, F401
+import name_cases  # noqa: E402, F401
 import node_cases  # noqa: E402, F401
 import reader_cases  # noqa: E402, F401
 import slow_cases  # noqa: E402, F401
