@@ -3,6 +3,7 @@
 import socket
 import struct
 import time
+from typing import Any
 
 from load import start_client
 from namespace import expect, wait_until
@@ -42,6 +43,7 @@ def tell_secured(story: Story) -> None:
 def survive(story: Story) -> None:
     nodes = story.nodes
     nodes.await_whole(3)
+    isolate_address(story)
     with story.step("a pod's machine is dead"):
         link = nodes.unplug(BAD)
         append_from_new_clients(story, "dead")
@@ -108,8 +110,21 @@ def route_other_pods(story: Story, verb: str) -> None:
     routes = [*(f"{address} dev eth0" for address in reached),
               *(f"blackhole {network}" for network in ALL_PODS)]
     for pod in sound:
-        container = pod["status"]["containerStatuses"][0]["containerID"].partition("//")[2]
-        story.space.run(f"""
-            processes=($(grep -ls {container} /proc/[0-9]*/cgroup || true))
-            nsenter "--net=${{processes[0]%/*}}/ns/net" ip -batch -""",
-                        "".join(f"route {verb} {route}\n" for route in routes))
+        configure_network(story, pod, [f"route {verb} {route}" for route in routes])
+
+
+def isolate_address(story: Story) -> None:
+    """Gives the client a subnet of its own, as Calico and Cilium do. In a shared subnet,
+    getaddrinfo undoes the shuffle and prefers the nearest address, which may always be sound."""
+    client = story.space.get("pod client")
+    address = client["status"]["podIP"]
+    configure_network(story, client, [
+        f"address add {address}/32 dev eth0", f"address delete {address}/22 dev eth0",
+        *(f"route add {network} dev eth0" for network in ALL_PODS)])
+
+
+def configure_network(story: Story, pod: Any, commands: list[str]) -> None:
+    container = pod["status"]["containerStatuses"][0]["containerID"].partition("//")[2]
+    story.space.run(f"""
+        processes=($(grep -ls {container} /proc/[0-9]*/cgroup || true))
+        nsenter "--net=${{processes[0]%/*}}/ns/net" ip -batch -""", "\n".join(commands) + "\n")
