@@ -94,6 +94,21 @@ class ConsumeTest(unittest.TestCase):
         for path, quote in quotes:
             self.assertIn(stripped(quote), stripped(Path(ROOT, "docs", path).read_text()), path)
 
+    def test_the_consumer_in_go_repeats_nothing_after_sigterm(self):
+        self.bash("""
+            quorumctl topic create orders
+            "$(./dev toolchain go)/bin/go" build -C client/examples/go -o "$PWD/charge" ./consume
+        """)
+        for order in ("tea", "cake"):
+            self.bash(f"""
+                quorumctl append orders:0 {order}
+                ./charge {NODES} >charged & member=$!
+                await 'grep {order} charged'
+                kill $member
+                wait $member
+            """)
+            self.assertEqual(self.bash("cat charged"), f"{order}\n")
+
     def test_the_alert_fires_for_old_records_gone_positions_and_missing_data(self):
         lines = (self.clone / ".quorum/lag.prom").read_text().splitlines()
         samples = dict(line.split() for line in lines)
