@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "absl/status/status.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "service/base/grpc_version/grpc_options.h"
 #include "service/rpc/wire_limits.h"
@@ -34,6 +35,20 @@ void Bound(const GrpcServerOptions& options, grpc::ChannelArguments* arguments) 
   arguments->SetInt(GRPC_ARG_HTTP2_BDP_PROBE, options.grow_windows ? 1 : 0);
   arguments->SetInt(GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, static_cast<int>(kStreamWindowBytes));
   arguments->SetResourceQuota(grpc::ResourceQuota("quorum").Resize(options.memory_max));
+}
+
+// The calls that bring the load. Replication, elections, probes and operators overtake them. So
+// does AwaitTurn, because the libraries stop queueing for locks after its refusal.
+void AllowWaiting(const GrpcServerOptions& options, CallServer::Options* served) {
+  for (const auto& [path, handler] : served->handlers) {
+    for (const char* service : {"Log", "Key", "Commit", "History"}) {
+      if (absl::StartsWith(path, absl::StrCat("/quorum.v1.", service, "Service/"))) {
+        served->may_wait.insert(path);
+      }
+    }
+  }
+  // A waiting call takes its window, and about as much for gRPC's objects.
+  served->waiting_max = options.memory_max / 4 / (2 * kStreamWindowBytes);
 }
 
 void Listen(grpc::ChannelArguments* arguments) {
@@ -89,6 +104,7 @@ absl::StatusOr<std::unique_ptr<GrpcServer>> GrpcServer::Start(
   for (const Service* service : services) {
     served.handlers.insert(service->handlers().begin(), service->handlers().end());
   }
+  AllowWaiting(options, &served);
   std::unique_ptr<GrpcServer> self(new GrpcServer());
   if (options.secured.has_value()) {
     if (self->ServeSecured(*options.secured, options.ages, std::move(served))) return self;

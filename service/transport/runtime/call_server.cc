@@ -7,7 +7,7 @@
 #include <chrono>
 #include <utility>
 
-#include "absl/container/flat_hash_set.h"
+#include "service/base/system_clock.h"
 #include "service/transport/runtime/core_call.h"
 
 namespace quorum::transport {
@@ -18,10 +18,14 @@ constexpr int kCallsAwaited = 32;
 
 }  // namespace
 
-// The calls of the server on one poller. Only that poller uses `calls_` and `stopping_`.
+// The calls of the server on one poller. Only that poller uses their state.
 class CallServer::PollerCalls final : public CoreCall::Host {
  public:
-  PollerCalls(CallServer* server, Poller* poller) : server_(*server), poller_(*poller) {}
+  PollerCalls(CallServer* server, Poller* poller)
+      : server_(*server),
+        poller_(*poller),
+        backlog_(clock_, server->options_.waiting_max / Poller::All().size(),
+                 [this] { AskForTurn(); }) {}
 
   void AwaitCall() {
     ++server_.open_;
@@ -32,6 +36,7 @@ class CallServer::PollerCalls final : public CoreCall::Host {
     ++server_.open_;
     poller_.RunAfter(Duration::zero(), [this] {
       stopping_ = true;
+      backlog_.StartAll();
       for (CoreCall* call : calls_) call->Stop();
       server_.Leave();
     });
@@ -47,6 +52,7 @@ class CallServer::PollerCalls final : public CoreCall::Host {
     if (handler == server_.options_.handlers.end()) {
       return call->Finish(grpc::Status(grpc::StatusCode::UNIMPLEMENTED, ""));
     }
+    if (options.may_wait.contains(path) && !stopping_) return backlog_.Add(*call, handler->second);
     handler->second(*call);
     if (stopping_) call->Stop();
   }
@@ -61,8 +67,18 @@ class CallServer::PollerCalls final : public CoreCall::Host {
   }
 
  private:
+  void AskForTurn() {
+    ++server_.open_;
+    poller_.RunWhenIdle([this] {
+      backlog_.Turn();
+      server_.Leave();
+    });
+  }
+
   CallServer& server_;
   Poller& poller_;
+  const SystemClock clock_;
+  CallBacklog backlog_;
   absl::flat_hash_set<CoreCall*> calls_;
   bool stopping_ = false;
 };

@@ -18,18 +18,17 @@
 
 #include "absl/base/thread_annotations.h"
 #include "absl/container/flat_hash_map.h"
+#include "absl/container/flat_hash_set.h"
 #include "service/base/grpc_version/socket_intake.h"
 #include "service/base/mutex.h"
 #include "service/base/time.h"
 #include "service/base/tls/peer_names.h"
 #include "service/rpc/server_call.h"
+#include "service/transport/runtime/call_backlog.h"
 #include "service/transport/runtime/call_meter.h"
 #include "service/transport/runtime/poller.h"
 
 namespace quorum::transport {
-
-// Must ensure that the call is finished. Nothing of the request has been read.
-using CallHandler = std::function<void(ServerCall&)>;
 
 class CallServer {
  public:
@@ -45,6 +44,9 @@ class CallServer {
     grpc::ChannelArguments arguments;
     // By "/package.Service/Method". Other methods are answered with UNIMPLEMENTED.
     absl::flat_hash_map<std::string, CallHandler> handlers;
+    // The methods whose calls may wait in a backlog, and the size of all backlogs together.
+    absl::flat_hash_set<std::string> may_wait;
+    size_t waiting_max = 0;
     // Gets the status of each ServerCall::Finish, on any thread. May be empty.
     std::function<void(const grpc::Status&)> on_status;
     // May be null.

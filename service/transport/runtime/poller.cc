@@ -12,6 +12,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
+#include "service/base/system_clock.h"
 #include "service/base/turns/borrower.h"
 
 namespace quorum::transport {
@@ -19,6 +20,13 @@ namespace {
 
 // While events keep coming for longer than this, the poller is busy, and wakes the shard instead.
 constexpr Duration kGatherMax = std::chrono::microseconds(500);
+// Streams may keep a poller busy without end. A turn of CallBacklog causes about half as many
+// events, so unary calls keep their share.
+constexpr int64_t kIdleWaitEventsMax = 512;
+constexpr Duration kIdleWaitMax = std::chrono::milliseconds(50);
+// After an event, gRPC's first look at the empty queue reads no socket. Each further one reads a
+// single socket, which may bring no event.
+constexpr int kIdleLooks = 4;
 
 std::atomic<size_t> g_poller_count{1};
 thread_local Poller* t_poller = nullptr;
@@ -79,12 +87,33 @@ void Poller::RunAfter(Duration wait, std::function<void()> run) {
   Timer::Start(&queue_, wait, std::move(run));
 }
 
+void Poller::RunWhenIdle(std::function<void()> run) {
+  CHECK(t_poller == this);
+  if (when_idle_.empty()) {
+    idle_due_ = SystemClock().Now() + kIdleWaitMax;
+    events_until_due_ = kIdleWaitEventsMax;
+  }
+  when_idle_.push_back(std::move(run));
+}
+
+void Poller::Step() {
+  if (when_idle_.empty()) {
+    RunNext(gpr_inf_future(GPR_CLOCK_MONOTONIC));
+    return;
+  }
+  const bool is_due = events_until_due_ <= 0 || SystemClock().Now() >= idle_due_;
+  for (int look = 0; look < kIdleLooks && !is_due; ++look) {
+    if (RunNext(gpr_inf_past(GPR_CLOCK_MONOTONIC))) return;
+  }
+  for (const std::function<void()>& run : std::exchange(when_idle_, {})) run();
+}
+
 void Poller::Run() {
   using Steady = std::chrono::steady_clock;
   t_poller = this;
   for (;;) {
     Borrower borrower;
-    RunNext(gpr_inf_future(GPR_CLOCK_MONOTONIC));
+    Step();
     if (!borrower.has_round()) continue;
     const Steady::time_point end = Steady::now() + kGatherMax;
     bool busy = true;
@@ -98,6 +127,7 @@ bool Poller::RunNext(gpr_timespec deadline) {
   bool ok = false;
   if (queue_.AsyncNext(&tag, &ok, deadline) != grpc::CompletionQueue::GOT_EVENT) return false;
   auto* const event = static_cast<Event*>(static_cast<grpc::internal::CompletionQueueTag*>(tag));
+  --events_until_due_;
   event->OnEvent(ok);
   return true;
 }

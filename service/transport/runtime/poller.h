@@ -18,6 +18,7 @@
 #include <grpcpp/completion_queue.h>
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <vector>
 
@@ -64,14 +65,22 @@ class Poller {
   grpc::CompletionQueue* queue() { return &queue_; }
   // Runs `run` once, on this poller, when `wait` has passed.
   void RunAfter(Duration wait, std::function<void()> run);
+  // Runs `run` once, when no event is ready, or after a bounded wait if events keep coming. Only
+  // on this poller.
+  void RunWhenIdle(std::function<void()> run);
 
  private:
   Poller() = default;
   [[noreturn]] void Run();
   // Runs the next event. Returns false if there is none by `deadline`.
   bool RunNext(gpr_timespec deadline);
+  // Runs the next event, or else the functions of RunWhenIdle.
+  void Step();
 
   grpc::CompletionQueue queue_;
+  std::vector<std::function<void()>> when_idle_;
+  MonoTime idle_due_;
+  int64_t events_until_due_ = 0;
 };
 
 }  // namespace quorum::transport

@@ -1,0 +1,75 @@
+// CallBacklog holds the calls of clients that arrive at a poller faster than it can start them.
+//
+// gRPC reads a socket only when the poller has no event left. If every call started at once, the
+// excess of an overload would wait in the sockets. There its age is unknown, and the answers of
+// other nodes wait behind it, until no call ends before its deadline. So the poller starts a few
+// calls, and then finishes what it can of the running ones, and reads the sockets again.
+//
+// Guarantees:
+//   1. Calls start in the order of their arrival.
+//   2. A call is refused only if the backlog has lasted for longer than the call's whole timeout.
+//      So a burst that the node can serve in time loses no call, and one without a deadline is
+//      never refused.
+//   3. After that time, a call is refused if the backlog is full. Otherwise refusals begin when
+//      most calls have waited for three quarters of their timeout. Until the backlog is empty, they
+//      then keep the waits to an eighth of it, because a standing queue serves no more calls, and
+//      leaves them less time at the leader.
+//
+// Thread: one poller.
+
+#pragma once
+
+#include <cstddef>
+#include <deque>
+#include <functional>
+#include <optional>
+#include <utility>
+
+#include "service/base/time.h"
+#include "service/rpc/server_call.h"
+
+namespace quorum::transport {
+
+// Must ensure that the call is finished. Nothing of the request has been read.
+using CallHandler = std::function<void(ServerCall&)>;
+
+class CallBacklog {
+ public:
+  static constexpr int kCallsPerTurn = 32;
+
+  // `ask_for_turn` must arrange one call of Turn, for when the poller has no event ready.
+  CallBacklog(const Clock& clock, size_t calls_max, std::function<void()> ask_for_turn)
+      : clock_(clock), calls_max_(calls_max), ask_for_turn_(std::move(ask_for_turn)) {}
+
+  // Gives the call to `handler`, now or later, or ends it. `handler` must live until then.
+  void Add(ServerCall& call, const CallHandler& handler);
+  void Turn();
+  // For a server that stops, because only a handler can end its call gracefully.
+  void StartAll();
+
+ private:
+  struct Waiting {
+    ServerCall* call;
+    const CallHandler* handler;
+    MonoTime since;
+  };
+
+  // Applies guarantees 2 and 3.
+  bool IsSurplus(const Waiting& waiting, bool is_full);
+  // Starts or ends the oldest call. If `is_full`, it cannot keep its place.
+  void TakeOldest(bool is_full);
+
+  const Clock& clock_;
+  const size_t calls_max_;
+  const std::function<void()> ask_for_turn_;
+  std::deque<Waiting> waiting_;
+  // Since when `waiting_` has not been empty. A turn is asked for as long as it is not.
+  MonoTime began_;
+  // By how many the recent calls that were close to their deadline outnumber the others.
+  int late_majority_ = 0;
+  // Present while the surplus is refused.
+  std::optional<Duration> wait_max_;
+  int starts_left_ = kCallsPerTurn;
+};
+
+}  // namespace quorum::transport

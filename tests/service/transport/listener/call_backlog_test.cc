@@ -1,0 +1,194 @@
+// Open loops against a backlog whose handler takes a fixed time.
+
+#include "service/transport/runtime/call_backlog.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <deque>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "service/rpc/call_error.h"
+
+namespace quorum::transport {
+namespace {
+
+using std::chrono::milliseconds;
+using std::chrono::seconds;
+
+constexpr Duration kCallCost = milliseconds(1);
+// The time from a call's start to its answer.
+constexpr Duration kAnswerTime = milliseconds(200);
+constexpr size_t kAmple = 1'000'000;
+
+class BacklogTest : public testing::Test, public Clock {
+ protected:
+  class Call final : public ServerCall {
+   public:
+    Call(const Clock& clock, MonoTime deadline) : clock_(clock), deadline_(deadline) {}
+
+    Duration remaining() const override {
+      return deadline_ == kNever ? Duration::max() : deadline_ - clock_.Now();
+    }
+    bool IsCancelled() const override { return remaining() <= Duration::zero(); }
+    void Finish(const grpc::Status& status) override { Close(nullptr, status); }
+    void Close(grpc::ByteBuffer*, const grpc::Status& status) override {
+      EXPECT_FALSE(std::exchange(end, status).has_value());
+    }
+
+    std::optional<absl::string_view> Header(absl::string_view) const override { return {}; }
+    size_t HeaderCount(absl::string_view) const override { return 0; }
+    const CallOrigin& origin() const override { return origin_; }
+    std::string RemoteAddress() const override { return ""; }
+    bool IsStopping() const override { return false; }
+    void AddTrailer(const char*, const std::string&) override {}
+    void Keep(std::shared_ptr<void>) override {}
+    void Bind(Reactor*) override {}
+    void Read(grpc::ByteBuffer*) override {}
+    void Write(grpc::ByteBuffer*) override {}
+    void WriteAndRead(grpc::ByteBuffer*, grpc::ByteBuffer*) override {}
+    void Cancel() override {}
+    void Hold() override {}
+    void Release() override {}
+
+    Duration in_socket{};
+    std::optional<grpc::Status> end;
+
+   private:
+    const Clock& clock_;
+    const MonoTime deadline_;
+    const CallOrigin origin_;
+  };
+
+  MonoTime Now() const override { return now_; }
+  int64_t WallTimeMs() const override { return 0; }
+
+  // Calls arrive `gap` apart. Returns when all have ended.
+  void Offer(size_t count, Duration gap, std::optional<Duration> timeout, size_t calls_max) {
+    bool has_turn = false;
+    CallBacklog backlog(*this, calls_max, [&] { EXPECT_FALSE(std::exchange(has_turn, true)); });
+    MonoTime due = now_;
+    for (size_t added = 0; added < count || has_turn;) {
+      if (!has_turn) now_ = std::max(now_, due);
+      for (const MonoTime read_at = now_; added < count && due <= read_at; ++added, due += gap) {
+        // A request has only its timeout, so the server misses the time in the socket.
+        Call& call = calls_.emplace_back(*this, timeout.has_value() ? now_ + *timeout : kNever);
+        call.in_socket = now_ - due;
+        backlog.Add(call, handler_);
+        const size_t open = calls_.size() - FirstOpen();
+        open_max_ = std::max(open_max_, open);
+      }
+      if (std::exchange(has_turn, false)) backlog.Turn();
+    }
+    EXPECT_EQ(FirstOpen(), calls_.size());
+  }
+
+  size_t FirstOpen() {
+    while (ended_ < calls_.size() && calls_[ended_].end.has_value()) ++ended_;
+    return ended_;
+  }
+
+  const MonoTime start_ = MonoTime(std::chrono::hours(1));
+  MonoTime now_ = start_;
+  std::deque<Call> calls_;
+  size_t ended_ = 0;
+  size_t open_max_ = 0;
+  size_t timely_ = 0;
+  const CallHandler handler_ = [this](ServerCall& call) {
+    EXPECT_EQ(&call, &calls_.at(FirstOpen())) << "a call has overtaken another";
+    now_ += kCallCost;
+    timely_ += call.remaining() > calls_.at(FirstOpen()).in_socket + kAnswerTime;
+    call.Close(nullptr, grpc::Status::OK);
+  };
+};
+
+TEST_F(BacklogTest, AnOverloadKeepsTheRateOfTimelyAnswers) {
+  for (const Duration timeout : {seconds(1), seconds(5)}) {
+    for (const size_t calls_max : {size_t{500}, kAmple}) {
+      for (const int percent : {110, 150, 300}) {
+        calls_.clear();
+        ended_ = open_max_ = timely_ = 0;
+        const size_t capacity = static_cast<size_t>(10 * timeout / kCallCost);
+        Offer(capacity * static_cast<size_t>(percent) / 100, kCallCost * 100 / percent, timeout,
+              calls_max);
+        EXPECT_GE(timely_, capacity * 9 / 10) << percent << " %, " << calls_max << " places";
+        EXPECT_LE(open_max_, calls_max);
+      }
+    }
+  }
+}
+
+TEST_F(BacklogTest, ARefusalSaysThatNothingWasExecuted) {
+  Offer(10'000, kCallCost / 2, seconds(1), kAmple);
+  const auto refused = std::find_if(calls_.begin(), calls_.end(), [](const Call& call) {
+    return call.end->error_code() == grpc::StatusCode::RESOURCE_EXHAUSTED;
+  });
+  ASSERT_NE(refused, calls_.end());
+  const google::rpc::Status status = RpcStatusOf(*refused->end);
+  EXPECT_TRUE(HasReason(status, v1::ERROR_REASON_THROTTLED));
+  EXPECT_EQ(MetadataText(status, kOutcomeKey), kOutcomeRefused);
+}
+
+TEST_F(BacklogTest, ABurstThatFitsItsTimeoutLosesNoCall) {
+  Offer(4'700, Duration::zero(), seconds(5), kAmple);
+  EXPECT_EQ(timely_, 4'700u);
+}
+
+TEST_F(BacklogTest, ABurstLosesNoCallIfTheBacklogIsFull) {
+  Offer(4'700, Duration::zero(), seconds(5), 100);
+  EXPECT_EQ(timely_, 4'700u);
+}
+
+TEST_F(BacklogTest, ASteadyQueueLosesOnlyTheCallsWhoseTimeoutIsTooShort) {
+  CallBacklog backlog(*this, kAmple, [] {});
+  while (calls_.size() < 60'000) {
+    while (calls_.size() - FirstOpen() < 3'000) {
+      const Duration timeout = seconds(calls_.size() % 10 == 0 ? 1 : 5);
+      backlog.Add(calls_.emplace_back(*this, now_ + timeout), handler_);
+    }
+    backlog.Turn();
+  }
+  for (size_t i = 0; i < FirstOpen(); ++i) ASSERT_TRUE(i % 10 == 0 || calls_[i].end->ok()) << i;
+}
+
+TEST_F(BacklogTest, CallsWithShorterTimeoutsGetTheirShareOfAnOverload) {
+  CallBacklog backlog(*this, kAmple, [] {});
+  while (calls_.size() < 90'000) {
+    for (int i = 0; i < CallBacklog::kCallsPerTurn * 3 / 2; ++i) {
+      const Duration timeout = seconds(calls_.size() % 11 == 0 ? 1 : 5);
+      backlog.Add(calls_.emplace_back(*this, now_ + timeout), handler_);
+    }
+    backlog.Turn();
+  }
+  size_t served = 0;
+  for (size_t i = 4'000; i < 8'000; ++i) served += calls_[11 * i].end->ok();
+  EXPECT_GT(served, 2'000u);
+}
+
+TEST_F(BacklogTest, ACallWithoutADeadlineIsNeverRefused) {
+  Offer(100'000, kCallCost / 3, std::nullopt, 100);
+  EXPECT_EQ(timely_, 100'000u);
+}
+
+TEST_F(BacklogTest, ACallWhoseClientHasGoneDoesNotStart) {
+  Offer(4'000, Duration::zero(), seconds(1), kAmple);
+  EXPECT_LE(now_ - start_, seconds(1) + CallBacklog::kCallsPerTurn * kCallCost);
+  EXPECT_EQ(calls_.back().end->error_code(), grpc::StatusCode::CANCELLED);
+}
+
+TEST_F(BacklogTest, AStoppingServerStartsAllCalls) {
+  CallBacklog backlog(*this, kAmple, [] {});
+  for (int i = 0; i < 100; ++i) backlog.Add(calls_.emplace_back(*this, kNever), handler_);
+  EXPECT_EQ(timely_, size_t{CallBacklog::kCallsPerTurn});
+  backlog.StartAll();
+  EXPECT_EQ(timely_, 100u);
+}
+
+}  // namespace
+}  // namespace quorum::transport
