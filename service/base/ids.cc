@@ -1,5 +1,8 @@
 #include "service/base/ids.h"
 
+#include <endian.h>
+
+#include <array>
 #include <cstdio>
 #include <optional>
 #include <ostream>
@@ -41,12 +44,8 @@ std::optional<DirectoryId> DirectoryId::Parse(const std::string& text) {
 }
 
 std::string DirectoryId::ToBytes() const {
-  std::string bytes;
-  bytes.reserve(kDirectoryBytes);
-  for (const uint64_t half : {high, low}) {
-    for (int shift = 56; shift >= 0; shift -= 8) bytes.push_back(static_cast<char>(half >> shift));
-  }
-  return bytes;
+  const std::array<uint64_t, 2> halves = {htobe64(high), htobe64(low)};
+  return std::string(reinterpret_cast<const char*>(halves.data()), kDirectoryBytes);
 }
 
 std::optional<DirectoryId> DirectoryId::FromBytes(absl::string_view bytes) {

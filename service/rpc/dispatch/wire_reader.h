@@ -81,7 +81,7 @@ class WireReader {
     return true;
   }
 
-  bool ReadField(WireField* field) {
+  [[gnu::always_inline]] bool ReadField(WireField* field) {
     uint64_t tag = 0;
     if (!ReadVarint(&tag, kShortBits)) return false;
     tag &= UINT32_MAX;
