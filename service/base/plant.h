@@ -290,6 +290,10 @@ enum class Plant {
   kUnsuspectedLeaderKeepsWrite,
   // A preferred leader that was deposed never asks for its leadership again.
   kDeposedLeaderStaysAway,
+  // A write that has left the queue for stamps fails if the leader has no room for it.
+  kFreedWriteFailsIfThrottled,
+  // A burst in one topic leaves no producer id for the others.
+  kBurstTakesAllProducerIds,
 };
 
 #ifdef QUORUM_PLANTS

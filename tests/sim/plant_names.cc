@@ -148,6 +148,8 @@ constexpr NamedPlant kPlants[] = {
     {"LonePreVoteRestartsTimeout", Plant::kLonePreVoteRestartsTimeout},
     {"UnsuspectedLeaderKeepsWrite", Plant::kUnsuspectedLeaderKeepsWrite},
     {"DeposedLeaderStaysAway", Plant::kDeposedLeaderStaysAway},
+    {"FreedWriteFailsIfThrottled", Plant::kFreedWriteFailsIfThrottled},
+    {"BurstTakesAllProducerIds", Plant::kBurstTakesAllProducerIds},
 };
 
 }  // namespace

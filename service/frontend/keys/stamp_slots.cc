@@ -38,7 +38,7 @@ bool StampSlots::Admit(Kind kind, bool answered, Topic* topic, Writes* writes,
   if (slot == topic->slots.size()) topic->slots.emplace_back();
   std::optional<ProducerStamp>& stamp = topic->slots[slot];
   int64_t spared = is_reserved ? kSparedForFirstSlots : kSparedForReserves;
-  if (writes->in_use() == 0) spared = 0;
+  if (writes->in_use() == 0 || Planted(Plant::kBurstTakesAllProducerIds)) spared = 0;
   if (stamp.has_value() && stamp->epoch < counter_max_) {
     ++stamp->epoch;
   } else if (const std::optional<int64_t> id = new_id_(spared)) {

@@ -212,7 +212,8 @@ class TxnFlow final : public RoutedCall {
     } else if (has_unknown_ && (HasReason(error, v1::ERROR_REASON_THROTTLED) ||
                                 HasReason(error, v1::ERROR_REASON_REQUEST_TIMED_OUT))) {
       result = AttemptResult::kUnknown;
-    } else if ((has_queued_ || IsRenewal()) && HasReason(error, v1::ERROR_REASON_THROTTLED)) {
+    } else if ((has_queued_ || IsRenewal()) && HasReason(error, v1::ERROR_REASON_THROTTLED) &&
+               !Planted(Plant::kFreedWriteFailsIfThrottled)) {
       // Freed writes have filled the leader. This one would have succeeded in the queue or in the
       // reserve, so it returns to the queue, or backs off if it has a slot.
       was_throttled_ = true;

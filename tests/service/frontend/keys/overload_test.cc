@@ -64,13 +64,14 @@ TEST(OverloadTest, TheRateStaysLevelBeyondTheLimitOfTheLeader) {
 }
 
 TEST(OverloadTest, ABurstBeyondTheLimitOfTheLeaderSucceeds) {
-  KeyCluster cluster(WithFewSlots());
-  const int node = cluster.Beside(cluster.Create("cfg"));
-  for (int id = 1; id <= 3; ++id) cluster.node(id).SlowDisk(milliseconds(100));
-  SentPuts puts;
-  while (puts.size() < 600) SendNextPut(cluster, node, "cfg", seconds(30), &puts);
-  EXPECT_EQ(CountSuccesses(cluster, puts), puts.size());
-  EXPECT_GT(cluster.stats(node).unstamped_writes, 0u);
+  ExpectOnlyPlantFails(Plant::kFreedWriteFailsIfThrottled, [] {
+    KeyCluster cluster(WithFewSlots());
+    const int node = cluster.Beside(cluster.Create("cfg"));
+    for (int id = 1; id <= 3; ++id) cluster.node(id).SlowDisk(milliseconds(100));
+    SentPuts puts;
+    while (puts.size() < 600) SendNextPut(cluster, node, "cfg", seconds(30), &puts);
+    return CountSuccesses(cluster, puts) == puts.size() && cluster.stats(node).unstamped_writes > 0;
+  });
 }
 
 TEST(OverloadTest, RenewalsSucceedWhileFreedWritesFillTheLeader) {
@@ -119,6 +120,25 @@ TEST(OverloadTest, AFailoverFailsNoPutWhenTheProducerIdsRunOut) {
       SendNextPut(cluster, node, "cfg", seconds(10), &puts);
       cluster.RunFor(milliseconds(10));
     }
+    return CountSuccesses(cluster, puts) == puts.size();
+  });
+}
+
+TEST(OverloadTest, ABurstLeavesProducerIdsForAnotherTopic) {
+  ExpectOnlyPlantFails(Plant::kBurstTakesAllProducerIds, [] {
+    SimOptions options = CalmKeyOptions();
+    options.raft.silence_timeout = raft::kSilenceTimeout;
+    options.keys.producer_ids = 40;
+    KeyCluster cluster(options);
+    const PartitionId id = cluster.Create("greedy");
+    std::string other = "other";
+    while (cluster.LeaderOf(cluster.Create(other)) != cluster.LeaderOf(id)) other += "-";
+    const int node = cluster.Beside(id);
+    cluster.node(cluster.LeaderOf(id)).Pause(seconds(15));
+    SentPuts puts;
+    while (puts.size() < 100) SendNextPut(cluster, node, "greedy", seconds(10), &puts);
+    cluster.RunFor(milliseconds(50));
+    SendNextPut(cluster, node, other, seconds(10), &puts);
     return CountSuccesses(cluster, puts) == puts.size();
   });
 }
