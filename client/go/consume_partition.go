@@ -135,16 +135,24 @@ func (p *consumption) load(topicID uint64) (Start, *Error) {
 			"the stored value %.100q is no position: %v; %s", value, err, p.restartAdvice())}
 	}
 	p.stored = &position
-	// A tail would wait for a position above the end, and skip the records that arrive until then.
 	end, failure := p.client.endOf(p.reading, p.at, cmp.Or(position.TopicID, topicID), 0)
-	if failure == nil && position.Offset > end.Offset {
-		failure = cmp.Or(p.lossBelow(position),
-			&Error{cause: missingRecords(fmt.Sprintf("it ends at offset %d", end.Offset))})
+	var why string
+	switch {
+	case failure != nil:
+		return Start{}, failure
+	case position.Offset > end.Offset:
+		// A tail would wait for that offset, and skip the records that arrive until then.
+		why = fmt.Sprintf("it ends at offset %d", end.Offset)
+	case end.LastEpoch > 0 && position.LastEpoch > end.LastEpoch:
+		// The position is from another history. A follower would wait for that epoch permanently.
+		why = fmt.Sprintf("it has only reached epoch %d", end.LastEpoch)
+	default:
+		return From(position), nil
 	}
-	return From(position), failure
+	return Start{}, cmp.Or(p.lossBelow(position), &Error{cause: missingRecords(why)})
 }
 
-// lossBelow returns a node's RECORDS_LOST for a position above the end, or else nil.
+// lossBelow returns a node's RECORDS_LOST for a position ahead of the log, or else nil.
 func (p *consumption) lossBelow(position Position) *Error {
 	if position.TopicID == 0 || position.LastEpoch == 0 {
 		return nil

@@ -8,6 +8,7 @@ import subprocess
 import time
 
 import tcp_proxy
+from call_proxy import CallProxy
 from consumers import COMPACT, Consumers
 from drivers import Driver
 from group import HASTY, PATIENT
@@ -185,8 +186,8 @@ def consume_start(scene: Scene) -> None:
 @case()
 def consume_bad_positions(scene: Scene) -> None:
     """Each pauses only its partition, skips nothing, and stays until a put repairs it."""
-    group = Consumers(scene, 8)
-    logs = [group.append(partition, *"xyz") for partition in range(8)]
+    group = Consumers(scene, 10)
+    logs = [group.append(partition, *"xyz") for partition in range(10)]
     group.input.cluster.ctl(f"topic trim {group.input.topic}:1 --before={logs[1][1]}")
     for node in group.input.cluster.addresses:
         group.wait("the node has trimmed", lambda: any(
@@ -199,7 +200,11 @@ def consume_bad_positions(scene: Scene) -> None:
            4: "",
            5: {"topicId": group.topic_id()},
            6: {"offset": "-1"},
-           7: "no position"}
+           7: "no position",
+           # These are from another history: with more elections, and after a recovery.
+           8: {"offset": str(logs[8][1]), "lastEpoch": "1000000"},
+           9: {"offset": str(logs[9][1]), "lastEpoch": str(2 * 10**15),
+               "topicId": group.topic_id()}}
     for partition, value in bad.items():
         group.store(partition, value)
     member = group.join("a")
@@ -277,6 +282,19 @@ def consume_stuck_handler(scene: Scene) -> None:
         scene.assertLess(link.returned - before, 8_000_000)
         member.tell("return")
         scene.assertEqual(group.check(), 0)
+        member.leave()
+
+
+@case()
+def consume_over_few_streams(scene: Scene) -> None:
+    """The proxy has fewer streams than the member has partitions."""
+    group = Consumers(scene, 40, replicas=1)
+    with CallProxy(group.input.cluster.addresses[1], lambda *_: None) as proxy:
+        group.input.nodes = proxy.address
+        member = group.join("a", "direct")
+        for partition in range(40):
+            group.append(partition, "x")
+        group.check()
         member.leave()
 
 

@@ -401,10 +401,14 @@ class Consumer:
             if position.offset > end.offset:
                 await self._check_for_loss(partition, position)
                 raise records_gone(f"the log ends at offset {end.offset}")
+            # The position is from another history. A follower would wait for its epoch permanently.
+            if end.last_epoch and (position.last_epoch or 0) > end.last_epoch:
+                await self._check_for_loss(partition, position)
+                raise records_gone(f"the log has only reached epoch {end.last_epoch}")
         return position
 
     async def _check_for_loss(self, partition: int, position: Position) -> None:
-        """Raises a node's RECORDS_LOST for a position above the end, and no other error."""
+        """Raises a node's RECORDS_LOST for a position ahead of the log, and no other error."""
         if not position.topic_id or not position.last_epoch:
             return
         request = log_pb2.ReadRequest(

@@ -157,7 +157,10 @@ final class InputFeed implements TailMultiplexer.Subscriber {
           "the topic was replaced, and now has the id " + Long.toUnsignedString(end.topicId());
       onFailure(Failure.local(Status.Code.FAILED_PRECONDITION, "TOPIC_REPLACED", text));
     } else if (stored.offset() > end.offset()) {
-      failAboveEnd(stored, end);
+      failAhead(stored, "it is above the end of the log, which is offset " + end.offset());
+    } else if (end.lastEpoch() > 0 && stored.lastEpoch() > end.lastEpoch()) {
+      // The position is from another history. A follower would wait for that epoch permanently.
+      failAhead(stored, "the log has only reached epoch " + end.lastEpoch());
     } else {
       return true;
     }
@@ -165,8 +168,7 @@ final class InputFeed implements TailMultiplexer.Subscriber {
   }
 
   /** Only a node can tell whether the records below the position were lost. */
-  private void failAboveEnd(Position stored, Position end) {
-    String text = "it is above the end of the log, which is offset " + end.offset();
+  private void failAhead(Position stored, String text) {
     var above = Failure.local(Status.Code.OUT_OF_RANGE, "OFFSET_OUT_OF_RANGE", text);
     if (stored.topicId() == 0 || stored.lastEpoch() == 0) {
       onFailure(above);
