@@ -26,7 +26,7 @@ class ConsumeAfterRestoreTest {
     String advice =
         "; to continue at the restored end, run: quorumctl put group:0 t"
             + " '{\"topicId\":\"7\",\"offset\":\"1\"}'";
-    assertTrue(message.endsWith(advice), message);
+    assertTrue(message.contains("is gone: RECORDS_LOST: ") && message.endsWith(advice), message);
   }
 
   @Test

@@ -304,7 +304,8 @@ final class GroupConsumer {
       client.loop.execute(() -> member.fail(error));
     } else if (GONE.contains(failure.reason())) {
       String position = stored == null ? "" : " " + StoredPosition.format(stored);
-      throw unusable(partition, "the position" + position + " is gone", failure, stored);
+      String verdict = "the position" + position + " is gone: " + failure.reason();
+      throw unusable(partition, verdict, failure, stored);
     } else {
       throw failed(partition, failure.message(), error);
     }
