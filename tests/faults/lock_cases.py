@@ -1,6 +1,7 @@
 """The rules of docs/client-contract.md, "KV", "Locks" and "Proxies that retry"."""
 
 import contextlib
+import math
 import pathlib
 import subprocess
 import tempfile
@@ -25,10 +26,11 @@ PRODUCERS_MAX = 10_000
 WAITERS = "quorum_lock_waiters"
 
 
-def _take_turns(group: Group, drivers: Sequence[Driver], each: int,
-                is_greedy: bool) -> Iterator[Driver]:
-    """Yields the holders, until each driver has had so many turns. Greedy ones go on after that."""
-    turns, token = dict.fromkeys(drivers, 0), -1
+def _take_turns(group: Group, drivers: Sequence[Driver], each: float = math.inf,
+                is_greedy: bool = True, patient: Driver | None = None) -> Iterator[Driver]:
+    """Yields the holders, until each driver has had so many turns. Greedy ones go on after that.
+    A holder asks again at once, except `patient`, which first lets another one have the lock."""
+    turns, token, holder = dict.fromkeys(drivers, 0), -1, None
 
     def holders() -> list[Driver]:
         group.check_running()
@@ -37,14 +39,17 @@ def _take_turns(group: Group, drivers: Sequence[Driver], each: int,
     for driver in drivers:
         driver.tell(LOCK)
     while min(turns.values()) < each:
-        holder = wait_until("a driver has the lock", holders, pause=0.01)[0]
+        last, holder = holder, wait_until("a driver has the lock", holders, pause=0.01)[0]
+        if last is not None and last is patient:
+            last.tell(LOCK)
         time.sleep(HOLD_SECONDS)
         assert holders() == [holder], f"{[one.title for one in holders()]} overlap"
         before, token = token, int(holder.said("locked")[-1][0])
         assert token > before, f"{holder.title} has the token {token} after {before}"
         turns[holder] += 1
         yield holder
-        holder.tell(f"unlock\n{LOCK}" if is_greedy or turns[holder] < each else "unlock")
+        asks_again = holder is not patient and (is_greedy or turns[holder] < each)
+        holder.tell(f"unlock\n{LOCK}" if asks_again else "unlock")
 
 
 @contextlib.contextmanager
@@ -64,6 +69,17 @@ def _acquires(method: str, request: bytes) -> bool:
 def _await_waiters(group: Group, count: int) -> None:
     group.wait(f"the leader has {count} waiters",
                lambda: group.cluster.metric(group.leader(0), WAITERS) == count)
+
+
+def _all_get_turns(holders: Iterator[Driver], drivers: Sequence[Driver], within: int = 200) -> None:
+    order = []
+    while not set(drivers) <= set(order):
+        order.append(next(holders))
+        assert len(order) < within, f"a client starves: {[one.title for one in order]}"
+
+
+def _start_released(group: Group, title: str, words: Sequence[str]) -> Driver:
+    return group.adopt(Driver([*words, group.nodes, group.topic], title, title))
 
 
 @case()
@@ -107,12 +123,53 @@ def lock_far_waiter(scene: Scene) -> None:
 def lock_with_released_clients(scene: Scene) -> None:
     group = scene.group(1, LEASES)
     with tempfile.TemporaryDirectory() as folder:
-        for language, words in released_lockers.build(scene.programs, pathlib.Path(folder)).items():
+        commands = released_lockers.build("0.6.0", scene.programs, pathlib.Path(folder))
+        for language, words in commands.items():
             group.adopt(Driver([*words, group.nodes, group.topic], language, f"{language} 0.6.0"))
         for language in scene.programs:
             group.start("kv", language)
         holders = list(_take_turns(group, group.drivers, each=8, is_greedy=False))
         scene.assertCountEqual(holders, 8 * group.drivers)
+
+
+def _through_versions(scene: Scene, release: str) -> None:
+    """The new libraries and the Go library of a release take turns at old nodes, and through an
+    upgrade and its rollback."""
+    cluster = scene.cluster(released=True)
+    with tempfile.TemporaryDirectory() as folder:
+        words = released_lockers.build(release, (), pathlib.Path(folder))["go"]
+        for program in (scene.quorumd, cluster.quorumd):
+            # Clients avoid the queue for a minute after an old node, so the rollback gets new ones.
+            group = scene.group(1, LEASES, cluster)
+            released = _start_released(group, f"go {release}", words)
+            drivers = [released, *(group.start("kv", language) for language in scene.programs)]
+            for driver in drivers[1:]:
+                scene.assertEqual(driver.ask("get job"), ABSENT)
+            # Without a queue, a tight loop of 0.6.0 starves the clients of every version.
+            holders = _take_turns(group, drivers, patient=released if release == "0.6.0" else None)
+            _all_get_turns(holders, drivers)
+            for _ in range(2):
+                # A client of 0.7.0 that sees no gap between the holders waits for 64 of them.
+                _all_get_turns(holders, drivers, within=64)
+            cluster.quorumd = program
+            for node in cluster.addresses:
+                scene.assertEqual(cluster.terminate(node), 0)
+                cluster.start()
+                # So each version leads while the other one forwards.
+                cluster.ctl(f"elect {group.topic}:0 --to={node}")
+                _all_get_turns(holders, drivers)
+            for driver in drivers:
+                driver.kill()
+
+
+@case(together=True, only_by_name=True)
+def old_nodes_lock_with_0_6_0(scene: Scene) -> None:
+    _through_versions(scene, "0.6.0")
+
+
+@case(together=True, only_by_name=True)
+def old_nodes_lock_with_0_7_0(scene: Scene) -> None:
+    _through_versions(scene, "0.7.0")
 
 
 @case()

@@ -1,4 +1,4 @@
-"""Builds the programs of the folder `released` with the libraries of 0.6.0."""
+"""Builds the programs of the folder `released` with the libraries of a release."""
 
 import pathlib
 import subprocess
@@ -8,16 +8,17 @@ from collections.abc import Container
 from builds import HERE, JVM_FLAGS
 from generated_stubs import ROOT
 
-SOURCES = HERE.parent / "releases/247e625/source.tar.gz"
+# The releases whose libraries have locks, but know no queue.
+RELEASES = {"0.6.0": "247e625", "0.7.0": "137e0a5"}
 
 
 def _installed(script: str) -> str:
     return subprocess.check_output([f"{ROOT}/tools/install/{script}"], text=True).splitlines()[-1]
 
 
-def build(languages: Container[str], folder: pathlib.Path) -> dict[str, list[str]]:
+def build(release: str, languages: Container[str], folder: pathlib.Path) -> dict[str, list[str]]:
     """Returns their commands. The release's record has no C++, so Go is always among them."""
-    with tarfile.open(SOURCES) as archive:
+    with tarfile.open(HERE.parent / "releases" / RELEASES[release] / "source.tar.gz") as archive:
         archive.extractall(folder)
     subprocess.run(["go", "build", "-buildvcs=false", "-o", folder / "locker",
                     HERE / "released/locker.go"], cwd=folder / "client/go", check=True)

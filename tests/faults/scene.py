@@ -22,7 +22,7 @@ class Case:
     languages: Sequence[str]
     # True: one run has the drivers of all languages, so that they share a cluster and its faults.
     together: bool
-    # True: the case needs the programs of a release.
+    # True: the case needs namespaces, or the programs of a release.
     only_by_name: bool
 
 
@@ -88,6 +88,11 @@ class Scene(unittest.TestCase):
         cluster.flags.append("--balance-after-ms=0")
         self._owned.enter_context(cluster).start()
         return cluster
+
+    @property
+    def quorumd(self) -> str:
+        """The program of today's nodes."""
+        return self._calm.quorumd
 
     def haproxy(self, cluster: Cluster, **settings) -> Haproxy:
         return self._owned.enter_context(contextlib.closing(Haproxy(cluster, **settings)))
