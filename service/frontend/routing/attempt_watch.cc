@@ -134,7 +134,7 @@ class AttemptWatch::Loop : public std::enable_shared_from_this<Loop> {
     };
     v1::ListOffsetsRequest request;
     request.set_stale_ok(true);
-    request.add_topics()->set_topic(parts_.catalog.FindTopic(kMetadataPartition.topic)->name);
+    request.add_topics()->set_topic("__metadata");
     ForwardCall<v1::ListOffsetsResponse>(parts_, /*caller=*/nullptr, *channel, request,
                                          parts_.clock.Now() + kRefusalTime - kHopSlack, done);
   }
