@@ -3,6 +3,7 @@ package io.quorum.client;
 import static io.quorum.client.ScriptedKeys.failure;
 import static io.quorum.client.ScriptedKeys.start;
 import static io.quorum.client.ScriptedKeys.written;
+import static java.util.Objects.requireNonNull;
 import static java.util.concurrent.TimeUnit.MILLISECONDS;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
@@ -120,7 +121,7 @@ class LockQueueTest extends KeysFixture {
     }
     assertNull(acquire, "it has not rested");
     long freedAt = System.nanoTime();
-    KeyWatchTest.send(rest, "-k");
+    KeyWatchTest.send(requireNonNull(rest), "-k");
     expect(Turn.TURN_UNSPECIFIED);
     assertTrue(System.nanoTime() - freedAt > MILLISECONDS.toNanos(120), "it has left no gap");
     loop.cancel(true);
