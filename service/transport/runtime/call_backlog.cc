@@ -24,7 +24,8 @@ void CallBacklog::Add(ServerCall& call, const CallHandler& handler) {
 
 void CallBacklog::Turn() {
   starts_left_ = kCallsPerTurn;
-  while (!waiting_.empty() && starts_left_ > 0) TakeOldest(/*is_full=*/false);
+  refusals_left_ = kRefusalsPerTurn;
+  while (!waiting_.empty() && starts_left_ > 0 && refusals_left_ > 0) TakeOldest(/*is_full=*/false);
   if (!waiting_.empty()) ask_for_turn_();
 }
 
@@ -51,7 +52,10 @@ void CallBacklog::TakeOldest(bool is_full) {
   waiting_.pop_front();
   const bool is_surplus = IsSurplus(oldest, is_full);
   if (oldest.call->IsCancelled()) return oldest.call->Close(nullptr, grpc::Status::CANCELLED);
-  if (is_surplus) return oldest.call->Finish(*overloaded);
+  if (is_surplus) {
+    --refusals_left_;
+    return oldest.call->Finish(*overloaded);
+  }
   if (!is_full) --starts_left_;
   (*oldest.handler)(*oldest.call);
 }

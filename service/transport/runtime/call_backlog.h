@@ -12,7 +12,7 @@
 //      never refused.
 //   3. After that time, a call is refused if the backlog is full. Otherwise refusals begin when
 //      most calls have waited for three quarters of their timeout. Until the backlog is empty, they
-//      then keep the waits to an eighth of it, because a standing queue serves no more calls, and
+//      then bring the waits to an eighth of it, because a standing queue serves no more calls, and
 //      leaves them less time at the leader.
 //
 // Thread: one poller.
@@ -36,6 +36,8 @@ using CallHandler = std::function<void(ServerCall&)>;
 class CallBacklog {
  public:
   static constexpr int kCallsPerTurn = 32;
+  // To refuse thousands at once would take seconds, in which no call starts and no vote is read.
+  static constexpr int kRefusalsPerTurn = 3 * kCallsPerTurn;
 
   // `ask_for_turn` must arrange one call of Turn, for when the poller has no event ready.
   CallBacklog(const Clock& clock, size_t calls_max, std::function<void()> ask_for_turn)
@@ -70,6 +72,7 @@ class CallBacklog {
   // Present while the surplus is refused.
   std::optional<Duration> wait_max_;
   int starts_left_ = kCallsPerTurn;
+  int refusals_left_ = 0;
 };
 
 }  // namespace quorum::transport

@@ -84,7 +84,9 @@ class BacklogTest : public testing::Test, public Clock {
         const size_t open = calls_.size() - FirstOpen();
         open_max_ = std::max(open_max_, open);
       }
+      const size_t ended = FirstOpen();
       if (std::exchange(has_turn, false)) backlog.Turn();
+      turn_max_ = std::max(turn_max_, FirstOpen() - ended);
     }
     EXPECT_EQ(FirstOpen(), calls_.size());
   }
@@ -99,6 +101,7 @@ class BacklogTest : public testing::Test, public Clock {
   std::deque<Call> calls_;
   size_t ended_ = 0;
   size_t open_max_ = 0;
+  size_t turn_max_ = 0;
   size_t timely_ = 0;
   const CallHandler handler_ = [this](ServerCall& call) {
     EXPECT_EQ(&call, &calls_.at(FirstOpen())) << "a call has overtaken another";
@@ -122,6 +125,12 @@ TEST_F(BacklogTest, AnOverloadKeepsTheRateOfTimelyAnswers) {
       }
     }
   }
+}
+
+TEST_F(BacklogTest, TheFirstRefusalsDoNotStallThePoller) {
+  Offer(30'000, kCallCost * 2 / 3, seconds(5), kAmple);
+  EXPECT_GE(turn_max_, size_t{CallBacklog::kRefusalsPerTurn});
+  EXPECT_LT(turn_max_, size_t{CallBacklog::kCallsPerTurn + CallBacklog::kRefusalsPerTurn});
 }
 
 TEST_F(BacklogTest, ARefusalSaysThatNothingWasExecuted) {
