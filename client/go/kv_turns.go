@@ -144,6 +144,10 @@ func (t *lockTurn) rest() {
 		if err != nil || len(holders) >= restHoldersMax && time.Since(began) >= restTimeMax {
 			return
 		}
+		// The nodes may have a queue by now.
+		if t.awaitCall(); t.lines.hasQueue() {
+			return
+		}
 		if entry, taken := changes.Rows[t.name.key]; taken {
 			gap.Stop()
 			t.raced, holders[string(entry.Value)] = true, true

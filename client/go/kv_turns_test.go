@@ -299,6 +299,22 @@ func TestARestEndsAlthoughOthersLeaveNoGap(t *testing.T) {
 	}
 }
 
+func TestARestEndsWhenTheNodesHaveAQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		kv, calls := keyPuppet(t)
+		turn := kv.newTurn("k")
+		turn.line.roundEnd, turn.lines.noQueueUntil = time.Time{}, time.Now().Add(time.Second/2)
+		done := lockAside(t, kv, nil)
+		watch := step(t, calls, "WatchRequest", `entries {key: "k" value: "1"} synced: true`)
+		time.Sleep(time.Second)
+		watch.answer(`entries {key: "k" value: "2"} synced: true`)
+		step(t, calls, awaitTurn, "called: true")
+		step(t, calls, take, txnDone)
+		step(t, calls, "CommitRequest", commitDone)
+		expectError(t, <-done, nil)
+	})
+}
+
 func TestALoneLoopAtOlderNodesPausesOnlyAfterEachRound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		kv, began := newLockStore(false).connect(t, 0), time.Now()

@@ -131,6 +131,9 @@ void LockTurn::Rest() {
   while (MayWait(until) && !watch.error().has_value()) {
     if (!watch.Next(std::clamp(until - clock_.Now(), Duration(0), kCancelLook))) continue;
     if (holders.size() >= kLockRestHoldersMax && clock_.Now() >= began + kLockRestMax) return;
+    // The nodes may have a queue by now.
+    if (!IsUnqueued()) AwaitCall(std::min(clock_.Now() + kLockWaitMax, hurry_at_));
+    if (!IsUnqueued()) return;
     if (!watch.rows().empty()) {
       NoteHolder(*holders.insert(watch.rows().begin()->second.value).first);
       has_raced_ = true;

@@ -159,13 +159,14 @@ class Turn:
             called = not self._falls_back() and await self._await_call(_AWAIT_SECONDS)
             if self._falls_back():
                 with contextlib.suppress(QuorumError):  # The next write tells whether it lasts.
-                    await self._rest()
+                    return await self._rest()
             return called
         finally:
             self._line.round_end = time.monotonic() + _ROUND_SECONDS
 
-    async def _rest(self) -> None:
-        """The key counts as absent at first, so that a slow watch cannot delay a free lock."""
+    async def _rest(self) -> bool:
+        """Returns whether the leader has called, because the nodes may get a queue meanwhile.
+        The key counts as absent at first, so that a slow watch cannot delay a free lock."""
         began, holders = time.monotonic(), set[bytes]()
         gap_end: float | None = began + _OWN_GAP_SECONDS
         watch = self._kv.watch("", self._key, TABLE_BYTES)
@@ -173,7 +174,10 @@ class Turn:
             while changes := await watch.next(gap_end and gap_end - time.monotonic()):
                 now = time.monotonic()
                 if len(holders) >= _REST_HOLDERS_MAX and now - began >= _REST_SECONDS_MAX:
-                    return
+                    break
+                called = not self._falls_back() and await self._await_call(_AWAIT_SECONDS)
+                if not self._falls_back():
+                    return called
                 if self._key in changes.rows:
                     holders.add(changes.rows[self._key])
                     self._raced, gap_end = True, None
@@ -181,6 +185,7 @@ class Turn:
                     gap_end = now + _GAP_SECONDS
         finally:
             self._kv.stop_watch(watch)
+        return False
 
     async def _await_call(self, seconds: float) -> bool:
         """Returns False after so many seconds, or if the queue is of no use."""

@@ -54,6 +54,8 @@ final class LockTurn implements AutoCloseable {
   private boolean isFront;
   // Whether the call has met a holder without the queue.
   private boolean raced;
+  // For how long the line outlives this call.
+  private long keptMs;
 
   LockTurn(TopicKeys keys, ByteString key, long giveUpAt) {
     this.keys = keys;
@@ -69,10 +71,7 @@ final class LockTurn implements AutoCloseable {
     boolean queues = line.front.availablePermits() == 0;
     if (reachFront(hurryAt) && Time.now() > line.roundEnd) {
       // A client that wins each race meets no conflict, so it must ask whether there is a queue.
-      // The call has not seen the lock taken, so it must not outlast an outage.
-      if (!isQueueless() && awaitCall(Math.min(hurryAt, Time.now() + keys.timeoutMs()))) {
-        turn = Turn.TURN_TAKE;
-      } else if (isQueueless()) {
+      if (!triesQueue()) {
         rest();
       }
       line.roundEnd = Time.now() + LockLine.ROUND_MS;
@@ -104,6 +103,7 @@ final class LockTurn implements AutoCloseable {
   }
 
   void noteAcquired() {
+    keptMs = raced ? LockLine.ROUND_MS : OWN_GAP_MS;
     if (raced && isFront) {
       line.roundEnd = Math.min(line.roundEnd, Time.now() + RACED_ROUND_MS);
     }
@@ -114,11 +114,19 @@ final class LockTurn implements AutoCloseable {
   @Override
   public void close() {
     leaveFront();
-    lines.exit(line, raced ? LockLine.ROUND_MS : OWN_GAP_MS);
+    lines.exit(line, keptMs);
   }
 
   private boolean isQueueless() {
     return Time.now() < lines.queuelessUntil;
+  }
+
+  /** Returns false if there is no queue. The wait is limited, because an outage must end it. */
+  private boolean triesQueue() {
+    if (!isQueueless() && awaitCall(Math.min(hurryAt, Time.now() + keys.timeoutMs()))) {
+      turn = Turn.TURN_TAKE;
+    }
+    return !isQueueless();
   }
 
   private boolean reachFront(long until) throws InterruptedException {
@@ -162,7 +170,7 @@ final class LockTurn implements AutoCloseable {
       while (true) {
         var step = watch.poll(Duration.ofMillis(Math.min(gapEnd, hurryAt) - Time.now()));
         boolean isLong = Time.now() - restBegan >= REST_MS_MAX;
-        if (step.isEmpty() || (isLong && holders.size() >= REST_HOLDERS_MAX)) {
+        if (step.isEmpty() || (isLong && holders.size() >= REST_HOLDERS_MAX) || triesQueue()) {
           return;
         }
         KV.Entry held = step.get().rows().get(key);
