@@ -18,7 +18,8 @@ if ((EUID != 0)) || ! unshare --net --mount --pid --fork true 2>/dev/null; then
 fi
 install_packages aardvark-dns buildah iproute2 iptables netavark podman runc
 debian="${QUORUM_TOOLS}/debian-trixie/fresh"
-make_fresh_root trixie "${debian}"
+# In a subshell, because the proxy that it exports may serve only apt.
+(make_fresh_root trixie "${debian}")
 use compose python
 
 scratch="$(mktemp -d)"
