@@ -64,7 +64,8 @@ type Client struct {
 // addresses of the other nodes, unless [WithDirect] forbids it. The context limits only this call.
 //
 // A name leads to one of its addresses. If that node cannot serve, the client also connects to the
-// name's other addresses, unless it has [WithDirect] or a dialer of its own.
+// name's other addresses, unless it has [WithDirect] or a dialer of its own. With HTTPS_PROXY,
+// NO_PROXY must cover those addresses too.
 //
 // The client stays in the cluster of that first answer, and ignores addresses that lead to another
 // one. With grpc.WithDefaultServiceConfig, the balancer of that config chooses the nodes. The
