@@ -21,7 +21,7 @@ const (
 	// narrow link carries one large batch at a time, and nothing follows a batch that hangs.
 	creditTime = time.Second
 	// A leader that has committed faster gets only full followers, because smaller batches would
-	// cost it more than they gain.
+	// cost it more than they gain. So does one that is busy with the client's other partitions.
 	distantCommitMin = 10 * time.Millisecond
 	followerPauseMin = 100 * time.Microsecond
 )
@@ -105,7 +105,7 @@ func (w *Writer) closeWindow(f *flight) {
 func (w *Writer) mayFollow() bool {
 	v, batchBytes := &w.window, w.buffer.options.BatchBytes
 	if v.newest == nil || v.pausing || len(v.followers) == followersMax || len(w.queue) == 0 ||
-		v.fastest < distantCommitMin && w.queueBytes < batchBytes {
+		w.queueBytes < batchBytes && (v.fastest < distantCommitMin || v.newest.gatherer.isCrowded()) {
 		return false
 	}
 	v.expireCredit()

@@ -300,6 +300,20 @@ func TestANearLeaderGetsOnlyFullFollowers(t *testing.T) {
 	})
 }
 
+func TestALeaderWithManyRequestsGetsOnlyFullFollowers(t *testing.T) {
+	windowTest(t, false, &ProducerOptions{BatchBytes: 16}, func(s *windowScene) {
+		s.writer.buffer.client.gatherers.Range(func(_, one any) bool {
+			g := one.(*gatherer)
+			g.mutex.Lock()
+			defer g.mutex.Unlock()
+			g.inFlight += requestsFree
+			return true
+		})
+		s.send("abcd")
+		s.batches.expect(s.T, "1/0/1 a", "1/0/2 bc")
+	})
+}
+
 func TestNumberedAppendsKeepTheirOrderThroughFaults(t *testing.T) {
 	for seed := range uint64(20) {
 		synctest.Test(t, func(t *testing.T) {

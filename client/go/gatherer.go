@@ -181,6 +181,13 @@ func (g *gatherer) timeSinceLeaving(try *attempt) time.Duration {
 	return time.Since(try.leftAt)
 }
 
+// isCrowded tells whether more requests are in flight than one writer can cause.
+func (g *gatherer) isCrowded() bool {
+	g.mutex.Lock()
+	defer g.mutex.Unlock()
+	return g.inFlight > requestsFree
+}
+
 // hasRoom tells whether a further request may leave. The caller holds the mutex.
 func (g *gatherer) hasRoom() bool {
 	return g.inFlight < requestsFree || g.counted < countedMax
