@@ -25,6 +25,8 @@ VALUE_BYTES = 256
 WARMUP_SECONDS = 0.3
 # A producer's window needs a second of commits to open, and Python as long to fill its queue.
 DEEP_WARMUP_SECONDS, PYTHON_DEEP_WARMUP_SECONDS = 1.2, 3
+# Python's calls of that load end in waves, which are seconds apart.
+PYTHON_DEEP_SECONDS = 10
 # The JIT compilers share the cores with three nodes.
 JAVA_WARMUP_SECONDS = 12
 UNDONE_KEYS = 6400
@@ -135,9 +137,11 @@ class Bench:
                          for one in clusters if case.load.rate]
                 for player in self.session.turns(players + stubs):
                     with self.session.attempt(f"{name}, {player.cluster.name}, {player.library}"):
-                        warmup = _warmup(case, player.library)
+                        warmup, seconds = _warmup(case, player.library), self.options.seconds
+                        if case.load == DEEP and player.library == "python":
+                            seconds = max(seconds, PYTHON_DEEP_SECONDS)
                         self.note(name, player.cluster, player.library,
-                                  player.load(case.load, warmup, self.options.seconds))
+                                  player.load(case.load, warmup, seconds))
 
     def burst(self) -> None:
         """Small appends first make the link look fast. The bursts mostly wait, so they run at the
