@@ -23,6 +23,8 @@ StampSlots::Offer StampSlots::Take(PartitionId partition, Kind kind, Waiter wait
   Offer offer;
   if (!writes.queues[kind].empty() ||
       !Admit(kind, /*answered=*/false, &topic, &writes, &offer.taken)) {
+    offer.freed = writes.is_slow && kind != kThrottled && !Planted(Plant::kLiveLeaderKeepsWaiters);
+    if (offer.freed) return offer;
     offer.ticket = ++last_ticket_;
     writes.queues[kind].emplace(last_ticket_, Waiting{std::move(waiter)});
   }
@@ -62,7 +64,7 @@ bool StampSlots::Withdraw(PartitionId partition, Kind kind, uint64_t ticket) {
 }
 
 void StampSlots::Release(PartitionId partition, const Taken& taken, Outcome outcome, MonoTime now) {
-  const bool answered = outcome == Outcome::kAnswered;
+  const bool answered = outcome == Outcome::kAnswered || outcome == Outcome::kAnsweredSlowly;
   Served served;
   {
     MutexLock lock(&mutex_);
@@ -70,6 +72,8 @@ void StampSlots::Release(PartitionId partition, const Taken& taken, Outcome outc
     Writes& writes = topic.writes.at(partition.index);
     writes.free.insert(taken.slot);
     --writes.busy[taken.kind];
+    if (answered) writes.is_slow = outcome == Outcome::kAnsweredSlowly;
+    const Duration patience = writes.is_slow ? Duration::zero() : kPatience;
     std::optional<ProducerStamp>& stamp = topic.slots[taken.slot];
     if (outcome == Outcome::kSpoiled && stamp.has_value() && stamp->id == taken.stamp.id)
       stamp.reset();
@@ -80,18 +84,20 @@ void StampSlots::Release(PartitionId partition, const Taken& taken, Outcome outc
            next.reset()) {
         served.emplace_back(std::move(queue.extract(queue.begin()).mapped().waiter), next);
       }
-      if (frees && !Planted(Plant::kLiveLeaderKeepsWaiters)) FreeOverdue(now, &queue, &served);
+      if (frees && !Planted(Plant::kLiveLeaderKeepsWaiters)) {
+        FreeOverdue(now, patience, &queue, &served);
+      }
     }
     if (writes.in_use() == 0) topic.writes.erase(partition.index);
   }
   for (const auto& [waiter, slot] : served) waiter(slot);
 }
 
-void StampSlots::FreeOverdue(MonoTime now, Queue* queue, Served* served) {
+void StampSlots::FreeOverdue(MonoTime now, Duration patience, Queue* queue, Served* served) {
   for (auto last = queue->rbegin(); last != queue->rend() && !last->second.passed_at; ++last) {
     last->second.passed_at = now;
   }
-  while (!queue->empty() && now - *queue->begin()->second.passed_at >= kPatience) {
+  while (!queue->empty() && now - *queue->begin()->second.passed_at >= patience) {
     served->emplace_back(std::move(queue->extract(queue->begin()).mapped().waiter), std::nullopt);
   }
 }

@@ -10,7 +10,9 @@
 // The queues are for outages, and must not limit a leader that is merely slow. So a waiter is
 // *freed*, which means that it goes on without a stamp, once answers have shown that the leader
 // lives. One answer frees a write that lacks only an id. Any other waiter needs two answers that
-// are kPatience apart, so that a burst and the backlog of an outage keep their stamps.
+// are kPatience apart, so that a burst and the backlog of an outage keep their stamps. If a
+// single attempt takes that long, a deadline may not allow for two more answers. So such an answer
+// frees all waiters, and all writes that find no slot, until a quick one comes.
 //
 // Thread: any.
 
@@ -56,6 +58,8 @@ class StampSlots {
     kNoAnswer,
     // The leader has committed the write, or found a condition false.
     kAnswered,
+    // The same, by an attempt that took kPatience or longer.
+    kAnsweredSlowly,
     // Somebody else has used the id.
     kSpoiled,
   };
@@ -65,11 +69,12 @@ class StampSlots {
     Kind kind = kPlain;
     ProducerStamp stamp;
   };
-  // With neither, there is no producer id, and no write whose slot is worth waiting for.
+  // With none of the three, there is no producer id, and no write whose slot is worth waiting for.
   struct Offer {
     std::optional<Taken> taken;
     // The write's place in the queue.
     std::optional<uint64_t> ticket;
+    bool freed = false;
   };
   // Gets the slot of a write that has waited, or nothing if it is freed. It runs inside Release,
   // without the lock.
@@ -109,6 +114,8 @@ class StampSlots {
     std::array<size_t, kKinds> busy = {};
     // A queue has waiters only while a slot is busy.
     std::array<Queue, kKinds> queues;
+    // The last answer was slow.
+    bool is_slow = false;
   };
   struct Topic {
     // The last stamp of each slot.
@@ -121,7 +128,7 @@ class StampSlots {
   // `answered` says that the leader has just answered.
   bool Admit(Kind kind, bool answered, Topic* topic, Writes* writes, std::optional<Taken>* taken)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  static void FreeOverdue(MonoTime now, Queue* queue, Served* served);
+  static void FreeOverdue(MonoTime now, Duration patience, Queue* queue, Served* served);
   void ForgetDeletedTopics() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   const size_t shared_;

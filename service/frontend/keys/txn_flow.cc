@@ -65,6 +65,7 @@ class TxnFlow final : public RoutedCall {
 
   // Returns false if the write waits for a slot instead.
   bool BeginAttempt() {
+    attempt_began_ = parts_.clock.Now();
     // No earlier attempt can commit, so none lies below this position.
     if (!IsInDoubt() || Planted(Plant::kRetryTakesNewPosition)) {
       committed_before_ = parts_.hints.FindCommitted(id_);
@@ -79,6 +80,7 @@ class TxnFlow final : public RoutedCall {
     const StampSlots::Offer offer = shared_.slots.Take(id_, queue, Then(&TxnFlow::OnSlot));
     if (!offer.ticket.has_value()) {
       UseSlot(offer.taken);
+      has_queued_ = has_queued_ || offer.freed;
       return true;
     }
     scheduler.RunAfter(left, [this, weak = weak_from_this(), queue, ticket = *offer.ticket] {
@@ -226,7 +228,10 @@ class TxnFlow final : public RoutedCall {
     if (!stamp().has_value() && options().may_forward && status_.ok()) ++shared_.unstamped_writes;
     const bool answered =
         status_.ok() || HasReason(RpcStatusOf(status_), v1::ERROR_REASON_CONDITION_FAILED);
-    ReleaseSlot(answered ? StampSlots::Outcome::kAnswered : StampSlots::Outcome::kNoAnswer);
+    using Outcome = StampSlots::Outcome;
+    const bool was_slow = parts_.clock.Now() - attempt_began_ >= StampSlots::kPatience;
+    const Outcome answer = was_slow ? Outcome::kAnsweredSlowly : Outcome::kAnswered;
+    ReleaseSlot(answered ? answer : Outcome::kNoAnswer);
     // The duplicate is this node's own, so the client must not take it for another write.
     if (has_unknown_ && !Planted(Plant::kRelayKeepsDuplicateMark)) response_.clear_duplicate();
     const bool is_certain = status_.ok() || !IsInDoubt() || Planted(Plant::kTxnRefusalHidesUnknown);
@@ -274,6 +279,7 @@ class TxnFlow final : public RoutedCall {
   // StampSlots has freed the write for its next attempt.
   bool may_skip_queue_ = false;
   bool has_queued_ = false;
+  MonoTime attempt_began_;
   bool was_throttled_ = false;
   v1::CommitResponse response_;
 };

@@ -42,13 +42,13 @@ size_t CountSuccesses(KeyCluster& cluster, const SentPuts& puts, size_t from = 0
 }
 
 // Returns how many Puts a second succeed in the second half of 20 s. Each fsync takes 800 ms.
-size_t RateWithSlowFsyncs(size_t offered) {
+size_t RateWithSlowFsyncs(size_t offered, Duration timeout = seconds(5)) {
   KeyCluster cluster(WithFewSlots());
   const int node = cluster.Beside(cluster.Create("cfg"));
   for (int id = 1; id <= 3; ++id) cluster.node(id).SlowDisk(milliseconds(800));
   SentPuts puts;
   while (puts.size() < 20 * offered) {
-    SendNextPut(cluster, node, "cfg", seconds(5), &puts);
+    SendNextPut(cluster, node, "cfg", timeout, &puts);
     cluster.RunFor(Duration(seconds(1)) / offered);
   }
   return CountSuccesses(cluster, puts, 10 * offered) / 10;
@@ -56,6 +56,12 @@ size_t RateWithSlowFsyncs(size_t offered) {
 
 TEST(OverloadTest, SlotsDoNotLimitASlowLeader) {
   ExpectOnlyPlantFails(Plant::kLiveLeaderKeepsWaiters, [] { return RateWithSlowFsyncs(50) == 50; });
+}
+
+// The commits take over half of the deadline, which leaves no time for the queue.
+TEST(OverloadTest, NoWriteWaitsForASlotAfterASlowAnswer) {
+  ExpectOnlyPlantFails(Plant::kLiveLeaderKeepsWaiters,
+                       [] { return RateWithSlowFsyncs(30, milliseconds(3'500)) == 30; });
 }
 
 TEST(OverloadTest, TheRateStaysLevelBeyondTheLimitOfTheLeader) {
