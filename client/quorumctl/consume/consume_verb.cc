@@ -50,7 +50,8 @@ warning has the command that skips it.
 The command gets the variables of quorumctl lead, where QUORUM_LEAD_TOPIC is the group. If its
 partition moves or quorumctl is asked to stop, it gets no signal, so that it can finish. It gets
 SIGKILL after --kill-after, or at once if the partition is lost, and its batch is repeated. So
-choose a --batch that ends within that time.
+choose a --batch that ends within that time. A longer batch needs three limits above its duration:
+--kill-after, the group's lead.timeout.ms (10s by default), and for a stop also --timeout.
 
 With --until-end, or if the command cannot start, the first failure ends consume. The exit code is
 then the command's, or 1 if a position is unreadable or its records are gone.)";

@@ -112,7 +112,7 @@ struct PutKey : Command {
     options.NonEmpty("--value-file", &value_file, "Take the value from there; - is standard input")
         .PathOrDash()
         .Excludes("--value");
-    options.Time("--ttl", &ttl, "Let the key expire unless it is written again; at least 1s");
+    options.Time("--ttl", &ttl, "Let the key expire unless it is written again; 1s to 24h");
     conditions.Declare(options);
     options.Flag("--if-absent", &conditions.absent, "Only if the key has no value")
         .Excludes("--if-version")
@@ -196,7 +196,7 @@ Examples:
 
 The topic is one of topic create --keys, or for --ttl of topic create --leases. A file or standard
 input is stored byte for byte, with its final newline. The output is the new version, for
---if-version; get -o json shows it too.
+--if-version; get -o json shows it too. A put without --ttl makes a leased key permanent.
 
 The exit code is 8 if the condition is false, and 4 after an outage. In both cases nothing was
 changed. With 6 the outcome is unknown.

@@ -171,7 +171,8 @@ Examples:
 An empty value restores the default. quorumctl topic create --help lists the settings.
 
 Added partitions are empty and no record moves, so a keyed topic is refused without --force. Use
-quorumctl rewrite to repartition such a topic, or to switch to cleanup.policy=compact.
+quorumctl rewrite to repartition such a topic, or to switch to cleanup.policy=compact. Add
+partitions to a topic's consumer groups first, with --force.
 
 New replicas catch up in the background, which quorumctl status shows. They are refused without
 --force if they cannot fit. To choose their nodes, or to lower the replication factor, use
